@@ -80,16 +80,8 @@ const layerRules = [
 const isolationRules = [
   only('encoding/', ['base/'], 'Encodings serve the embedded database and the client alike.'),
   only('requests/', ['base/'], 'Requests serve the embedded database and the client alike.'),
-  only(
-    'engine/',
-    ['base/', 'log/', 'requests/'],
-    'The engine gets clock, disk and workers through Env.',
-  ),
-  only(
-    'env/(?!workers/worker-entry)',
-    ['base/', 'env/'],
-    'Only the worker entry runs engine jobs.',
-  ),
+  only('engine/', ['base/', 'log/', 'requests/'], 'The engine gets clock, disk and workers through Env.'),
+  only('env/(?!workers/worker-entry)', ['base/', 'env/'], 'Only the worker entry runs engine jobs.'),
   only(
     'locks/',
     ['base/', 'requests/', 'engine/txn/attempts\\.ts$'],
@@ -97,10 +89,7 @@ const isolationRules = [
   ),
   only(
     'lists/',
-    [
-      ...['base/', 'encoding/', 'requests/', 'paging/'],
-      ...['locks/local-events\\.ts$', 'engine/key-range\\.ts$'],
-    ],
+    [...['base/', 'encoding/', 'requests/', 'paging/'], ...['locks/local-events\\.ts$', 'engine/key-range\\.ts$']],
     'Lists reach a database or a cluster only through RowSource and LiveHost.',
   ),
   only(
@@ -139,11 +128,7 @@ const isolationRules = [
   ),
   only('raft/core/', ['base/'], 'The Raft core has no engine, disk or network.'),
   only('raft/log/', ['base/', 'log/', 'raft/'], 'The Raft log does not use the engine.'),
-  only(
-    'rpc/',
-    ['base/', 'auth/', 'raft/core/'],
-    'The RPC layer reaches a store only through StoreService.',
-  ),
+  only('rpc/', ['base/', 'auth/', 'raft/core/'], 'The RPC layer reaches a store only through StoreService.'),
   only(
     'raftstore/',
     ['base/', 'auth/', 'log/', 'requests/', 'engine/', 'raft/', 'rpc/'],
@@ -166,10 +151,7 @@ const isolationRules = [
   ),
   only(
     'client/admin/',
-    [
-      ...['base/', 'auth/', 'env/', 'rpc/', 'config/', 'client/'],
-      'engine/(digest/|(options|key)\\.ts$)',
-    ],
+    [...['base/', 'auth/', 'env/', 'rpc/', 'config/', 'client/'], 'engine/(digest/|(options|key)\\.ts$)'],
     'Administration reaches stores only through RPCs.',
   ),
   only(

@@ -1,10 +1,11 @@
 /**
- * The lint rules that need no types. The bans keep a database runnable from one seed: no hidden clock, randomness, disk or thread outside
- * the folders that own them. Every ban names its replacement.
+ * The lint rules that need no types. The bans keep a database runnable from one seed: no hidden clock, randomness, disk
+ * or thread outside the folders that own them. Every ban names its replacement.
  *
- * .oxlintrc.json has the rules that need types, and .dependency-cruiser.cjs those on imports. A rule here must depend on one file only,
- * because ESLint caches the result of each file.
+ * .oxlintrc.json has the rules that need types, and .dependency-cruiser.cjs those on imports. A rule here must depend
+ * on one file only, because ESLint caches the result of each file.
  */
+
 import tseslint from 'typescript-eslint';
 
 const GLOBALS_BANNED = [
@@ -48,13 +49,11 @@ const MATH_RANDOM = {
 };
 
 /** They differ between V8 versions: one seed would no longer give one history. */
-const MATH_INEXACT = ['pow', 'log', 'log2', 'log10', 'log1p', 'exp', 'expm1', 'sin', 'cos'].map(
-  (property) => ({
-    object: 'Math',
-    property,
-    message: `Math.${property} differs between V8 versions: use integer arithmetic, Math.clz32 or a table.`,
-  }),
-);
+const MATH_INEXACT = ['pow', 'log', 'log2', 'log10', 'log1p', 'exp', 'expm1', 'sin', 'cos'].map((property) => ({
+  object: 'Math',
+  property,
+  message: `Math.${property} differs between V8 versions: use integer arithmetic, Math.clz32 or a table.`,
+}));
 
 const SYNTAX_BANNED = [
   {
@@ -73,8 +72,7 @@ const SYNTAX_BANNED = [
 
 const STATE_BANNED = [
   {
-    selector:
-      ':matches(Program, Program > ExportNamedDeclaration) > VariableDeclaration[kind="let"]',
+    selector: ':matches(Program, Program > ExportNamedDeclaration) > VariableDeclaration[kind="let"]',
     message: 'No module-level mutable state: make it a field of the object that owns it.',
   },
   {
@@ -86,8 +84,8 @@ const STATE_BANNED = [
 ];
 
 /**
- * A loop that sleeps is a retry if it catches errors and gives up on some, and a poll if it compares the time with a deadline.
- * A periodic background task does neither.
+ * A loop that sleeps is a retry if it catches errors and gives up on some, and a poll if it compares the time with a
+ * deadline. A periodic background task does neither.
  */
 const RETRY_LOOP_BANNED = {
   selector:
@@ -132,6 +130,24 @@ const SOURCE_SYNTAX_BANNED = [
 export default tseslint.config(
   { ignores: ['dist/**', 'coverage/**', 'demo/**', 'node_modules/**', '.cache/**'] },
   {
+    // The formatter wraps code at the same width, but it wraps no comment, cannot break a literal and adds no braces.
+    files: ['**/*.{ts,tsx,js,mjs,cjs}'],
+    rules: {
+      curly: ['error', 'multi-line', 'consistent'],
+      'max-len': [
+        'error',
+        {
+          code: 120,
+          ignoreStrings: true,
+          ignoreTemplateLiterals: true,
+          ignoreRegExpLiterals: true,
+          ignoreUrls: true,
+          ignorePattern: 'lint-disable-next-line|@ts-expect-error',
+        },
+      ],
+    },
+  },
+  {
     files: ['**/*.{ts,tsx}'],
     extends: [...tseslint.configs.strict],
     linterOptions: { reportUnusedDisableDirectives: 'error' },
@@ -163,12 +179,7 @@ export default tseslint.config(
     files: ['src/**/*.ts'],
     ignores: ['src/commands/**'],
     rules: {
-      'no-restricted-syntax': [
-        'error',
-        ...SOURCE_SYNTAX_BANNED,
-        DEFAULT_EXPORT_BANNED,
-        RETRY_LOOP_BANNED,
-      ],
+      'no-restricted-syntax': ['error', ...SOURCE_SYNTAX_BANNED, DEFAULT_EXPORT_BANNED, RETRY_LOOP_BANNED],
     },
   },
   {
@@ -191,10 +202,7 @@ export default tseslint.config(
     // Ciphers are pure functions. Their random bytes come from `secretBytes`, which the simulator can replace.
     files: ['src/base/crypto/**/*.ts', 'src/engine/encryption/encrypted-file.ts'],
     rules: {
-      'no-restricted-imports': [
-        'error',
-        { paths: MODULES_BANNED.filter(({ name }) => name !== 'node:crypto') },
-      ],
+      'no-restricted-imports': ['error', { paths: MODULES_BANNED.filter(({ name }) => name !== 'node:crypto') }],
     },
   },
   {
@@ -202,12 +210,7 @@ export default tseslint.config(
     files: ['src/sim/**/*.ts'],
     ignores: ['src/sim/env/**'],
     rules: {
-      'no-restricted-syntax': [
-        'error',
-        ...SOURCE_SYNTAX_BANNED,
-        ...STATE_BANNED,
-        DEFAULT_EXPORT_BANNED,
-      ],
+      'no-restricted-syntax': ['error', ...SOURCE_SYNTAX_BANNED, ...STATE_BANNED, DEFAULT_EXPORT_BANNED],
     },
   },
   {

@@ -2,12 +2,14 @@
  * A test file's name decides its project. docs/internals/testing.md describes the tiers.
  *
  *   `.long.` in the name    the tier `long` (npm run test:long); all other files are the tier `quick` (npm test)
- *   `.built.` in the name   the file spawns the command line or real workers, so the project first builds if a source has changed
+ *   `.built.` in the name   the file spawns the command line or real workers, so the project first builds if a source
+ *                           has changed
  *
- * Loading the sources and warming up the JIT compiler for each file would cost more than most tests. Tests therefore share their
- * processes, except for the files that mock a module, or that change or measure their process.
+ * Loading the sources and warming up the JIT compiler for each file would cost more than most tests. Tests therefore
+ * share their processes, except for the files that mock a module, or that change or measure their process.
  * The many seeds of `nokv sim` are a project of their own, so that .ci/run can run them with the other simulations.
  */
+
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { defineConfig, type TestProjectInlineConfiguration } from 'vitest/config';
@@ -17,8 +19,9 @@ import { timeoutOf } from './test/support/depth.js';
 import { V8_FLAGS } from './test/support/v8-flags.js';
 
 /**
- * The listed members are safe in a shared process. They change nothing in it, or test/support/setup.ts undoes the change after each file.
- * A test can use `process.exit` and `process.stdin` only in the text of a program that it spawns.
+ * The listed members are safe in a shared process. They change nothing in it, or test/support/setup.ts undoes the
+ * change after each file. A test can use `process.exit` and `process.stdin` only in the text of a program that it
+ * spawns.
  */
 const NEEDS_OWN_PROCESS = [
   /\bvi\.(?!fn|spyOn|restoreAllMocks|waitUntil|waitFor|stubEnv|unstubAllEnvs)/,
@@ -49,18 +52,15 @@ for (const name of readdirSync(join(import.meta.dirname, 'test'), {
 /** Starts the longest files first within their project. At the end of a run, they would leave the other cores idle. */
 class LongestFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
-    const rank = ({ moduleId }: TestSpecification): number =>
-      /\/test\/(sim|scripts|crash)\//.test(moduleId) ? 0 : 1;
-    return (await super.sort(files)).sort(
-      (a, b) => a.project.name.localeCompare(b.project.name) || rank(a) - rank(b),
-    );
+    const rank = ({ moduleId }: TestSpecification): number => (/\/test\/(sim|scripts|crash)\//.test(moduleId) ? 0 : 1);
+    return (await super.sort(files)).sort((a, b) => a.project.name.localeCompare(b.project.name) || rank(a) - rank(b));
   }
 }
 
 function configOf([name, include]: [string, string[]]): TestProjectInlineConfiguration {
   const isBuilt = /built|seeds/.test(name);
-  // The timeouts only end a test that hangs, so they are generous enough for a busy machine. A built test may start dozens of processes,
-  // and a long one may compute for a minute at a low priority.
+  // The timeouts only end a test that hangs, so they are generous enough for a busy machine. A built test may start
+  // dozens of processes, and a long one may compute for a minute at a low priority.
   const timeout = timeoutOf(name.startsWith('long') ? 600_000 : isBuilt ? 180_000 : 60_000);
   return {
     plugins: [bindImports],
@@ -73,12 +73,9 @@ function configOf([name, include]: [string, string[]]): TestProjectInlineConfigu
       // The flags would override the heap limits of real worker threads.
       execArgv: name.endsWith('unit') ? [...V8_FLAGS] : [],
       globalSetup: isBuilt ? ['test/support/build.ts'] : [],
-      setupFiles: [
-        'test/support/cpu-time.ts',
-        'test/support/equal-bytes.ts',
-        'test/support/setup.ts',
-      ],
-      // Without this cache, every project of every run would compile the sources again. An entry is named by the content of its source.
+      setupFiles: ['test/support/cpu-time.ts', 'test/support/equal-bytes.ts', 'test/support/setup.ts'],
+      // Without this cache, every project of every run would compile the sources again. An entry is named by the
+      // content of its source.
       experimental: { fsModuleCache: true },
       testTimeout: timeout,
       hookTimeout: timeout,

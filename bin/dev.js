@@ -1,5 +1,6 @@
 #!/usr/bin/env node
 /** Builds the command line from src, then runs it: development never runs stale code. */
+
 import { spawnSync } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 

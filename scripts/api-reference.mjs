@@ -4,22 +4,22 @@
  *   npm run docs:api               writes the pages
  *   npm run docs:api -- --check    writes nothing, and fails if a page is stale
  *
- * Both fail if a public member has no comment, or a main call has no example. The tag @hidden keeps a member out of the reference.
+ * Both fail if a public member has no comment, or a main call has no example. The tag @hidden keeps a member out of the
+ * reference.
  */
+
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { renderPage } from './api-reference/markdown.mjs';
 import { readApi } from './api-reference/model.mjs';
-import { PAGES } from './api-reference/pages.mjs';
 import { omissionsOf } from './api-reference/omissions.mjs';
+import { PAGES } from './api-reference/pages.mjs';
 import { flagsOf } from './lib/usage.mjs';
 
 const { check } = flagsOf(import.meta.url, { check: { type: 'boolean' } });
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
-const errorCodes = readFileSync(join(root, 'docs/reference/errors.md'), 'utf8').match(
-  /(?<=^## )NOKV_\w+/gm,
-);
+const errorCodes = readFileSync(join(root, 'docs/reference/errors.md'), 'utf8').match(/(?<=^## )NOKV_\w+/gm);
 const problems = new Set();
 
 for (const { page, exports } of await readApi(root, PAGES)) {

@@ -1,13 +1,16 @@
 /**
- * Shows what NoKV is for: it fills an embedded database, looks into it, migrates it in place to a cluster, and reads a row from there.
+ * Shows what NoKV is for: it fills an embedded database, looks into it, migrates it in place to a cluster, and reads a
+ * row from there.
  *
  *   npm start
  *
- * Each run takes a new folder, and free ports on this machine. It stops its nodes at the end, also after Ctrl-C, and deletes nothing.
+ * Each run takes a new folder, and free ports on this machine. It stops its nodes at the end, also after Ctrl-C, and
+ * deletes nothing.
  *
  *   --in DIR        where the folder of the run is created, default demo
  *   --records N     the number of rows, default 100000
  */
+
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, mkdirSync } from 'node:fs';
@@ -23,9 +26,7 @@ const flags = flagsOf(import.meta.url, {
 const records = String(orUsage(import.meta.url, () => integerOf(flags, 'records', 1, 10_000_000)));
 
 /** These variables set flags. NOKV_CLUSTER, for example, would send the benchmark to the user's own cluster. */
-const env = Object.fromEntries(
-  Object.entries(process.env).filter(([name]) => !/^NOKV_/i.test(name)),
-);
+const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !/^NOKV_/i.test(name)));
 /** The name of the signal that has ended the demo. */
 let signal;
 let running;
@@ -43,8 +44,7 @@ function newFolder(parent) {
   }
 }
 
-const lineOf = (args) =>
-  ['npx nokv', ...args.map((word) => (/\s/.test(word) ? `"${word}"` : word))].join(' ');
+const lineOf = (args) => ['npx nokv', ...args.map((word) => (/\s/.test(word) ? `"${word}"` : word))].join(' ');
 
 /** Runs a command, and resolves to its exit status and, if `isRead`, its output. */
 async function run(args, { isRead = false, detached = false } = {}) {
@@ -76,13 +76,7 @@ async function show(workdir, home) {
     ...['bench', 'ycsb', '--workdir', workdir, '--records', records, '--operations', records],
     ...['--workloads', 'A', '--value-size', '120', '--value-data', 'json'],
   ]);
-  await step('Add a row of your own.', [
-    'put',
-    'greeting',
-    'Hello from NoKV',
-    '--workdir',
-    workdir,
-  ]);
+  await step('Add a row of your own.', ['put', 'greeting', 'Hello from NoKV', '--workdir', workdir]);
   await step('Look inside. This also works while a program has the database open.', [
     ...['stats', '--workdir', workdir],
   ]);
@@ -97,7 +91,10 @@ async function show(workdir, home) {
   return address;
 }
 
-/** Returns true if no node is left. The command gets its own process group, so that a further Ctrl-C cannot end it early. */
+/**
+ * Returns true if no node is left. The command gets its own process group, so that a further Ctrl-C cannot end it
+ * early.
+ */
 async function stopNodes(home) {
   if (!existsSync(join(home, 'raft_config.json'))) return true;
   const args = ['cluster', 'stop', '--home', home];
@@ -108,7 +105,8 @@ async function stopNodes(home) {
 for (const name of ['SIGINT', 'SIGTERM', 'SIGHUP']) {
   process.on(name, () => {
     signal ??= name;
-    // A terminal sends Ctrl-C to the running command too, which would take a second signal as the order to quit at once.
+    // A terminal sends Ctrl-C to the running command too, which would take a second signal as the order to quit at
+    // once.
     if (name !== 'SIGINT') running?.kill('SIGTERM');
   });
 }
@@ -122,9 +120,7 @@ const address = await show(workdir, home).catch((error) => {
 });
 const isStopped = await stopNodes(home);
 if (address === undefined) {
-  console.log(
-    `\nThe demo has ended early. Run "npm start" to begin again. You may delete ${folder}.`,
-  );
+  console.log(`\nThe demo has ended early. Run "npm start" to begin again. You may delete ${folder}.`);
 } else {
   console.log(`
 # What to try next

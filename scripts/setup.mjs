@@ -1,5 +1,6 @@
 /**
- * Installs the packages and builds, as far as either is missing or out of date. `npm start` and `npm test` run it first.
+ * Installs the packages and builds, as far as either is missing or out of date. `npm start` and `npm test` run it
+ * first.
  *
  *   node scripts/setup.mjs
  */
@@ -10,21 +11,25 @@ import { join } from 'node:path';
 import { ROOT } from './lib/nokv.mjs';
 import { flagsOf } from './lib/usage.mjs';
 
-/** No package needs its install script. The build needs the development packages, which NODE_ENV=production would leave out. */
+/**
+ * No package needs its install script. The build needs the development packages, which NODE_ENV=production would leave
+ * out.
+ */
 const INSTALL = 'npm ci --ignore-scripts --include=dev --no-audit --no-fund --loglevel=error';
 
 flagsOf(import.meta.url, {});
 
-/** npm writes its record of `node_modules` last, so an interrupted installation has none. Optional packages depend on the platform. */
+/**
+ * npm writes its record of `node_modules` last, so an interrupted installation has none. Optional packages depend on
+ * the platform.
+ */
 function isInstalled() {
   const jsonAt = (...path) =>
     existsSync(join(ROOT, ...path)) ? JSON.parse(readFileSync(join(ROOT, ...path), 'utf8')) : {};
   if (!existsSync(join(ROOT, 'node_modules/.package-lock.json'))) return false;
   return Object.entries(jsonAt('package-lock.json').packages).every(
     ([path, { version, optional }]) =>
-      !path.includes('node_modules/') ||
-      optional ||
-      jsonAt(path, 'package.json').version === version,
+      !path.includes('node_modules/') || optional || jsonAt(path, 'package.json').version === version,
   );
 }
 
@@ -34,9 +39,7 @@ function exitUnlessDone({ status, error }) {
 }
 
 if (typeof process.getBuiltinModule !== 'function') {
-  console.error(
-    `NoKV needs Node 20.19 or later (not 21, nor 22 before 22.3), but this is ${process.version}.`,
-  );
+  console.error(`NoKV needs Node 20.19 or later (not 21, nor 22 before 22.3), but this is ${process.version}.`);
   process.exit(1);
 }
 const options = { cwd: ROOT, stdio: 'inherit' };

@@ -1,7 +1,8 @@
 /**
- * Checks the sources as text, for problems that neither the compiler nor the linter finds. Every failure says where the problem is and what
- * to do instead.
+ * Checks the sources as text, for problems that neither the compiler nor the linter finds. Every failure says where the
+ * problem is and what to do instead.
  */
+
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { basename, dirname, join, posix } from 'node:path';
@@ -26,7 +27,10 @@ const ROOTS = [
   /^src\/(pd\/ui\/main\.ts|ui\/page\/main\.tsx)$/, // run in a browser
 ];
 
-/** The subfolders that import each other, each with its partners. Pairs may only be removed; .dependency-cruiser.cjs has the other rules. */
+/**
+ * The subfolders that import each other, each with its partners. Pairs may only be removed; .dependency-cruiser.cjs has
+ * the other rules.
+ */
 const MUTUAL_IMPORTS = {
   'engine/async': ['read'],
   'engine/background': ['compaction', 'region'],
@@ -235,16 +239,16 @@ describe('every source file', () => {
 
 describe('the subfolders of engine, raftstore and redis', () => {
   it('import each other only in the known pairs', () => {
-    const folderOf = (file: string) =>
-      /^src\/((?:engine|raftstore|redis)\/[^/]+)\//.exec(file)?.[1];
+    const folderOf = (file: string) => /^src\/((?:engine|raftstore|redis)\/[^/]+)\//.exec(file)?.[1];
     const edges = new Set<string>();
     for (const file of SOURCES) {
       for (const imported of importsOf(file)) edges.add(`${folderOf(file)} ${folderOf(imported)}`);
     }
     const found: Record<string, string[]> = {};
     for (const [from = '', to = ''] of [...edges].sort().map((edge) => edge.split(' '))) {
-      if (from < to && dirname(from) === dirname(to) && edges.has(`${to} ${from}`))
+      if (from < to && dirname(from) === dirname(to) && edges.has(`${to} ${from}`)) {
         (found[from] ??= []).push(basename(to));
+      }
     }
     expect(found).toEqual(MUTUAL_IMPORTS);
   });
@@ -256,9 +260,7 @@ describe('the folders of test', () => {
       readdirSync(join(ROOT, parent), { withFileTypes: true })
         .filter((entry) => entry.isDirectory())
         .map((entry) => entry.name);
-    const section = /^## Where a test lives$([^]*?)^## /m.exec(
-      read('docs/internals/testing.md'),
-    )![1]!;
+    const section = /^## Where a test lives$([^]*?)^## /m.exec(read('docs/internals/testing.md'))![1]!;
     const unexplained = (parent: string, other: string) =>
       foldersOf(parent).filter(
         (name) => !foldersOf(other).includes(name) && !section.includes(`\`${parent}/${name}\``),
@@ -293,8 +295,7 @@ describe('banned names', () => {
 
 describe('docs', () => {
   it('errors.md has a heading for every error code, and no other', () => {
-    const codes = (file: string): Set<string> =>
-      new Set(Array.from(codeLiterals(read(file)), ([code]) => code));
+    const codes = (file: string): Set<string> => new Set(Array.from(codeLiterals(read(file)), ([code]) => code));
     const known = new Set([...codes('src/base/errors.ts'), ...codes('src/cli/command/failure.ts')]);
     const headings = [...read('docs/reference/errors.md').matchAll(/^## (NOKV_[A-Z_]+)$/gm)];
     expect(headings.map((match) => match[1]).sort()).toEqual([...known].sort());
@@ -314,9 +315,7 @@ describe('docs', () => {
     const pages = ['CONTRIBUTING.md', ...filesBelow('docs/internals', /\.md$/)];
     const files = ['src', 'test', 'scripts'].flatMap((folder) => filesBelow(folder, /\.ts$/));
     // A name may leave out the first folders of its path.
-    const known = new Set(
-      files.flatMap((file) => file.split('/').map((_, i, parts) => parts.slice(i).join('/'))),
-    );
+    const known = new Set(files.flatMap((file) => file.split('/').map((_, i, parts) => parts.slice(i).join('/'))));
     const missing: string[] = [];
     for (const [file, text] of [...TEXTS, ...pages.map((page) => [page, read(page)] as const)]) {
       for (const [name] of text.matchAll(/(?<![\w/.*-])\w[\w/-]*\.ts\b/g)) {
@@ -347,20 +346,16 @@ describe('package.json', () => {
   it.each(PACKAGE_ENTRIES)('exports by $default what the source exports', (entry) => {
     const listed = /module\.exports = \{([^}]*)\}/.exec(read(entry.default))?.[1] ?? '';
     const names = listed.split(',').map((name) => name.trim());
-    expect(names.filter(Boolean), 'instead: list every value there').toEqual(
-      valuesOf(sourceOf(entry)),
-    );
+    expect(names.filter(Boolean), 'instead: list every value there').toEqual(valuesOf(sourceOf(entry)));
   });
 });
 
 /** Names of the values, not the types, that a module exports. */
 function valuesOf(file: string): string[] {
   const names: string[] = [];
-  for (const statement of ts.createSourceFile(file, read(file), ts.ScriptTarget.ES2022)
-    .statements) {
+  for (const statement of ts.createSourceFile(file, read(file), ts.ScriptTarget.ES2022).statements) {
     if (ts.isExportDeclaration(statement) && !statement.isTypeOnly) {
-      if (statement.exportClause === undefined || !ts.isNamedExports(statement.exportClause))
-        continue;
+      if (statement.exportClause === undefined || !ts.isNamedExports(statement.exportClause)) continue;
       const values = statement.exportClause.elements.filter((element) => !element.isTypeOnly);
       names.push(...values.map((element) => element.name.text));
     }

@@ -20,13 +20,7 @@ x-node: &node
     NOKV_LET_EVERYBODY_IN: 'true'
   healthcheck:
     # The image has no curl. Unlike /readyz, /health waits for the first election.
-    test:
-      [
-        CMD,
-        node,
-        -e,
-        "fetch('http://127.0.0.1:20180/health').then(({ ok }) => process.exit(ok ? 0 : 1))",
-      ]
+    test: [CMD, node, -e, "fetch('http://127.0.0.1:20180/health').then(({ ok }) => process.exit(ok ? 0 : 1))"]
     interval: 5s
     timeout: 5s
     start_period: 60s

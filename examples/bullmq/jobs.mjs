@@ -1,4 +1,5 @@
 /** A BullMQ queue on the Redis gateway of NoKV. `add` queues three jobs, and `work` completes them. See README.md. */
+
 import { Queue, Worker } from 'bullmq';
 
 const connection = { host: '127.0.0.1', port: Number(process.env.REDIS_PORT ?? 6380) };
@@ -6,9 +7,7 @@ const queue = new Queue('emails', { connection });
 
 async function add() {
   const opts = { attempts: 3, backoff: { type: 'fixed', delay: 100 }, removeOnComplete: true };
-  const jobs = await queue.addBulk(
-    ['ada', 'grace', 'edsger'].map((to) => ({ name: 'welcome', data: { to }, opts })),
-  );
+  const jobs = await queue.addBulk(['ada', 'grace', 'edsger'].map((to) => ({ name: 'welcome', data: { to }, opts })));
   console.log(`Queued ${jobs.length} jobs`);
 }
 
@@ -31,9 +30,11 @@ async function work() {
   await worker.close();
 }
 
-if (process.argv[2] === 'add') await add();
-else if (process.argv[2] === 'work') await work();
-else {
+if (process.argv[2] === 'add') {
+  await add();
+} else if (process.argv[2] === 'work') {
+  await work();
+} else {
   console.error('Usage: node jobs.mjs add|work');
   process.exitCode = 2;
 }

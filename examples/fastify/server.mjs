@@ -1,4 +1,7 @@
-/** A Fastify server that keeps users in an embedded database. User names and email addresses are unique. See README.md. */
+/**
+ * A Fastify server that keeps users in an embedded database. User names and email addresses are unique. See README.md.
+ */
+
 import Fastify from 'fastify';
 import { hasCode, open } from 'nokv';
 

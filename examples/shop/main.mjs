@@ -1,4 +1,8 @@
-/** One day in the shop. With the address of a store as its argument, it runs on that cluster. README.md shows how to move it there. */
+/**
+ * One day in the shop. With the address of a store as its argument, it runs on that cluster. README.md shows how to
+ * move it there.
+ */
+
 import { hasCode, open } from 'nokv';
 import { connect } from 'nokv/client';
 import { openShop, OutOfStock } from './shop.mjs';

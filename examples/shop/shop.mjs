@@ -1,4 +1,6 @@
-/** A small shop: customers, stock and orders, with three indexes. It uses only calls that `open` and `connect` share. */
+/**
+ * A small shop: customers, stock and orders, with three indexes. It uses only calls that `open` and `connect` share.
+ */
 
 export class OutOfStock extends Error {}
 
@@ -33,7 +35,10 @@ export async function openShop(db) {
         return id;
       }),
 
-    /** Ships the oldest waiting order and resolves to its id, or to undefined if there is none. Workers may call this concurrently. */
+    /**
+     * Ships the oldest waiting order and resolves to its id, or to undefined if there is none. Workers may call this
+     * concurrently.
+     */
     shipNext: () =>
       orders.transaction(async (txn) => {
         const next = await txn.in(byStatus).get(['placed']);
@@ -44,8 +49,7 @@ export async function openShop(db) {
       }),
 
     /** Returns a page of a customer's orders, newest first, and the cursor of the next page. */
-    ordersOf: (customer, cursor) =>
-      byCustomer.page({ prefix: [customer], reverse: true, limit: 4, cursor }),
+    ordersOf: (customer, cursor) => byCustomer.page({ prefix: [customer], reverse: true, limit: 4, cursor }),
 
     /** Returns the totals of one instant, while other clients keep ordering. */
     report: (item) =>

@@ -1,4 +1,5 @@
 /** Uses each function of the tracker. With the address of a store as its argument, it runs on that cluster. */
+
 import { open, SchemaError } from 'nokv';
 import { connect } from 'nokv/client';
 import { openTracker } from './tracker.mjs';
@@ -40,8 +41,7 @@ console.log('Before the purge:', await tracker.counts());
 await tracker.purge(daysAgo(30));
 console.log('After the purge:', await tracker.counts());
 
-const titlesOf = (rows: readonly { value: { title: string } }[]) =>
-  rows.map(({ value }) => value.title).join(', ');
+const titlesOf = (rows: readonly { value: { title: string } }[]) => rows.map(({ value }) => value.title).join(', ');
 
 // The live list shows the new ticket without another query.
 let hasFiled = false;

@@ -1,4 +1,8 @@
-/** The data of an issue tracker: users, their sessions, and tickets with tags. It works on an embedded database and on a cluster. */
+/**
+ * The data of an issue tracker: users, their sessions, and tickets with tags. It works on an embedded database and on a
+ * cluster.
+ */
+
 import { randomUUID, type UUID } from 'node:crypto';
 import { type Database, DuplicateError } from 'nokv';
 import { z } from 'zod';
@@ -57,7 +61,9 @@ export async function openTracker(db: Database) {
       return token;
     },
 
-    /** Extends a session and resolves to its user. A session that has ended stays absent, and the result is undefined. */
+    /**
+     * Extends a session and resolves to its user. A session that has ended stays absent, and the result is undefined.
+     */
     async userOf(token: string) {
       const session = await sessions.modify(token, (same) => same, { ttlMs: SESSION_MS });
       return session && users.get(session.user);
@@ -86,8 +92,7 @@ export async function openTracker(db: Database) {
       byTag.find({ prefix: [tag], filter: isOpen, reverse: true, limit: 3, cursor }),
 
     /** Yields the first of those pages, and then each new state of it. */
-    followTag: (tag: string) =>
-      byTag.live({ prefix: [tag], filter: isOpen, reverse: true, limit: 3 }),
+    followTag: (tag: string) => byTag.live({ prefix: [tag], filter: isOpen, reverse: true, limit: 3 }),
 
     /** Counts the tickets in one snapshot. */
     counts: () =>
@@ -97,7 +102,10 @@ export async function openTracker(db: Database) {
         bugs: await txn.in(byTag).count({ prefix: ['bug'] }),
       })),
 
-    /** Deletes the tickets that were closed before `cutoff`. Each page is a transaction, so a ticket that is reopened meanwhile stays. */
+    /**
+     * Deletes the tickets that were closed before `cutoff`. Each page is a transaction, so a ticket that is reopened
+     * meanwhile stays.
+     */
     async purge(cutoff: Date) {
       for (let hasMore = true; hasMore;) {
         hasMore = await db.transaction(async (txn) => {

@@ -1,7 +1,8 @@
 /**
- * Renders the items of model.mjs as one Markdown page. Each call gets a heading such as `Db.put`, whose anchor is `#dbput`. Error codes,
- * paths such as docs/guides/watch.md, and names of the page in backticks become links.
+ * Renders the items of model.mjs as one Markdown page. Each call gets a heading such as `Db.put`, whose anchor is
+ * `#dbput`. Error codes, paths such as docs/guides/watch.md, and names of the page in backticks become links.
  */
+
 import { posix } from 'node:path';
 import { originalOf } from './omissions.mjs';
 import { CALL_ORDER, OPTION_ORDER, REFUSED_OPTIONS } from './pages.mjs';
@@ -41,10 +42,7 @@ function errorLines(text) {
   return text
     .replaceAll(/\s+/g, ' ')
     .replace('(rejects) ', '')
-    .replaceAll(
-      /\b(?!Type|Range|Nokv|Level|Aggregate)([A-Z]\w+)Error\b/g,
-      (_, name) => `NOKV${codeOf(name)}`,
-    )
+    .replaceAll(/\b(?!Type|Range|Nokv|Level|Aggregate)([A-Z]\w+)Error\b/g, (_, name) => `NOKV${codeOf(name)}`)
     .split(/; (?=[A-Z]|the )/)
     .map((line) => `${line[0].toUpperCase()}${line.slice(1).replace(/\.?$/, '.')}`);
 }
@@ -60,9 +58,7 @@ class Page {
   shownExamples = new Set();
 
   constructor(page, [module, ...exports], errorCodes) {
-    const alphabetical = exports.toSorted((a, b) =>
-      a.name.toLowerCase() < b.name.toLowerCase() ? -1 : 1,
-    );
+    const alphabetical = exports.toSorted((a, b) => (a.name.toLowerCase() < b.name.toLowerCase() ? -1 : 1));
     Object.assign(this, { page, module, errorCodes, exports: ordered(alphabetical, page.main) });
     const calls = exports.flatMap((owner) => this.ownMembers(owner, 'call'));
     const taken = new Set();
@@ -104,8 +100,7 @@ class Page {
   section(item, level) {
     const heading = `${level} ${this.headings.get(item.title)}`;
     if (item.kind === 'object') return [heading, ...this.object(item, level)];
-    const code =
-      item.kind === 'call' ? item.code : `type ${item.declared ?? item.name} = ${item.code}`;
+    const code = item.kind === 'call' ? item.code : `type ${item.declared ?? item.name} = ${item.code}`;
     // The comment of a computed type explains it better than its expansion does.
     const isShown = item.kind === 'call' || !/[{&?]/.test(code);
     return [heading, isShown && fenced('ts', code), ...this.description(item)];
@@ -118,18 +113,13 @@ class Page {
       originalOf(this.page, this.exports, owner, member),
     );
     const links = (members, type) =>
-      members
-        .map(({ name }) => this.link(`${type}.${name}`, name.replace(/^\[/, '[Symbol.')))
-        .join(', ');
+      members.map(({ name }) => this.link(`${type}.${name}`, name.replace(/^\[/, '[Symbol.'))).join(', ');
     const properties = this.ownMembers(owner, 'property');
     return [
       ...this.description(owner),
       repeated.length > 0 && `**As in ${this.link(original)}:** ${links(repeated, original)}.`,
       calls.length > 3 && `**Calls:** ${links(calls, owner.title)}.`,
-      this.table(
-        'Property',
-        /(Options|Range)$/.test(owner.title) ? accepted(owner.title, properties) : properties,
-      ),
+      this.table('Property', /(Options|Range)$/.test(owner.title) ? accepted(owner.title, properties) : properties),
       ...calls.flatMap((call) => this.section(call, `${level}#`)),
     ];
   }
@@ -138,11 +128,7 @@ class Page {
     const { text = '', throws = [], examples = [] } = comment ?? {};
     const tabled = new Set(options.map(({ type }) => /^\w*/.exec(type)[0]));
     const types = [...new Set(code.match(/\b[A-Z]\w+/g))].filter(
-      (name) =>
-        this.headings.has(name) &&
-        !tabled.has(name) &&
-        !title.startsWith(`${name}.`) &&
-        name !== title,
+      (name) => this.headings.has(name) && !tabled.has(name) && !title.startsWith(`${name}.`) && name !== title,
     );
     // A transaction inherits the comments of the database's reads, whose examples do not show a transaction.
     const fresh = examples.filter((example) => !this.shownExamples.has(example));
@@ -166,19 +152,13 @@ class Page {
     const [name] = /^\w*/.exec(type);
     const isElsewhere = members.length > OPTIONS_AT_CALL_MAX && this.headings.has(name);
     if (isElsewhere) return `**Options:** see ${this.link(name)}.`;
-    return this.table(
-      parameter === 'range' ? 'Field of `range`' : 'Option',
-      accepted(title, members),
-      false,
-    );
+    return this.table(parameter === 'range' ? 'Field of `range`' : 'Option', accepted(title, members), false);
   }
 
   table(what, members, marksOptional = true) {
     if (members.length === 0) return undefined;
     const rows = members.map(({ name, isOptional, code, comment }) => {
-      const type = this.headings.has(/^\w+/.exec(code)?.[0])
-        ? this.link(/^\w+/.exec(code)[0], code)
-        : `\`${code}\``;
+      const type = this.headings.has(/^\w+/.exec(code)?.[0]) ? this.link(/^\w+/.exec(code)[0], code) : `\`${code}\``;
       const errors = (comment?.throws ?? [])
         .flatMap(errorLines)
         .map((line) => ` Throws ${line}`)
@@ -205,8 +185,7 @@ class Page {
       /`([^`]+)`|\b(?:NokvError )?(NOKV_[A-Z_]+)|\b(docs\/[\w/-]+\.md(?:#[\w-]+)?)|\b([A-Z]\w+Error)\b|\*\*|[<*]/g;
     return text.replaceAll(token, (all, code, errorCode, path, errorClass) => {
       const name = code ?? errorCode ?? errorClass;
-      if (this.errorCodes.includes(name))
-        return `[\`${name}\`](../errors.md#${name.toLowerCase()})`;
+      if (this.errorCodes.includes(name)) return `[\`${name}\`](../errors.md#${name.toLowerCase()})`;
       if (name !== undefined) {
         const sibling = `${title.split('.')[0]}.${name}`;
         const target = this.headings.has(sibling) ? sibling : name;

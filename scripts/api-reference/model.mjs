@@ -1,8 +1,9 @@
 /**
  * Reads the public API with TypeDoc, which finds the exports, their inherited members and their comments.
  *
- * TypeDoc shows a type as it is written, and most options are written like `Omit<ScanOptions<K>, Past>`. A reader needs their names,
- * so this file asks the type checker for the properties of each parameter with options. It returns a tree of items:
+ * TypeDoc shows a type as it is written, and most options are written like `Omit<ScanOptions<K>, Past>`. A reader needs
+ * their names, so this file asks the type checker for the properties of each parameter with options. It returns a tree
+ * of items:
  *
  *   name, title   such as `put` and `Db.put`
  *   kind          call, property, object (a type with members) or alias
@@ -14,6 +15,7 @@
  *   encodedParameter  of a call: the name of the parameter that also takes encodings, if any
  *   where         the file and line of the declaration, for messages only
  */
+
 import { join, relative } from 'node:path';
 import { Application, Converter, ReflectionKind, TSConfigReader } from 'typedoc';
 import ts from 'typescript';
@@ -25,7 +27,10 @@ const FORMAT =
   ts.TypeFormatFlags.UseSingleQuotesForStringLiteralType |
   ts.TypeFormatFlags.UseAliasDefinedOutsideCurrentScope;
 
-/** Replaces the helper types, which a program cannot import, with what they mean. docs/reference/api.md explains `K` and `V`. */
+/**
+ * Replaces the helper types, which a program cannot import, with what they mean. docs/reference/api.md explains `K` and
+ * `V`.
+ */
 const SIMPLER_TYPES = [
   [/<ArrayBuffer(Like)?>|\breadonly (?=\w+\??:)/g, ''],
   [/\bGiven<Uint8Array>/g, 'string | Uint8Array'],
@@ -57,7 +62,8 @@ export async function readApi(root, pages) {
     },
     [new TSConfigReader()],
   );
-  // The entry points import only a part of src. Without a stable order, unrelated changes would reorder the members of unions.
+  // The entry points import only a part of src. Without a stable order, unrelated changes would reorder the members of
+  // unions.
   const compilerOptions = {
     ...app.options.getCompilerOptions(app.logger),
     stableTypeOrdering: true,
@@ -84,19 +90,12 @@ class ApiReader {
     const module = this.context.project.children.find((child) =>
       this.placeOf(this.context.getSymbolFromReflection(child)).startsWith(`${source}:`),
     );
-    const items = module.children
-      .filter((child) => child.name !== 'default')
-      .map((child) => this.exportOf(child));
-    return [
-      { kind: 'module', title: name, comment: commentOf(module.comment), where: source },
-      ...items,
-    ];
+    const items = module.children.filter((child) => child.name !== 'default').map((child) => this.exportOf(child));
+    return [{ kind: 'module', title: name, comment: commentOf(module.comment), where: source }, ...items];
   }
 
   exportOf(child) {
-    const reflection = child.kindOf(ReflectionKind.Reference)
-      ? child.getTargetReflectionDeep()
-      : child;
+    const reflection = child.kindOf(ReflectionKind.Reference) ? child.getTargetReflectionDeep() : child;
     const { name } = child;
     const isSecondName = reflection.name !== name && reflection.parent === child.parent;
     if (isSecondName) {
@@ -126,10 +125,7 @@ class ApiReader {
     const isError = /Error$/.test(name);
     const members = (reflection.children ?? [])
       // A program cannot construct what is exported only as a type, and has no reason to construct an error.
-      .filter(
-        (one) =>
-          one.name !== 'constructor' || (!isError && reflection.kindOf(ReflectionKind.Class)),
-      )
+      .filter((one) => one.name !== 'constructor' || (!isError && reflection.kindOf(ReflectionKind.Class)))
       .filter((one) => !(isError && (one.inheritedFrom || one.name === 'name')))
       .filter((one) => !isHidden(this.context.getSymbolFromReflection(one)))
       .map((one) => this.memberOf(one, one.name, `${name}.${one.name}`, reflection));
@@ -147,41 +143,38 @@ class ApiReader {
     const isConstructor = name === 'constructor';
     const symbol = this.context.getSymbolFromReflection(isConstructor ? owner : reflection);
     const item = { ...this.itemOf(reflection, title, symbol), name };
-    if (owner !== undefined && !isConstructor)
-      item.comment = this.declaredComment(symbol) ?? item.comment;
+    if (owner !== undefined && !isConstructor) item.comment = this.declaredComment(symbol) ?? item.comment;
     const type = this.checker.getTypeOfSymbol(symbol);
     const signatures = isConstructor ? type.getConstructSignatures() : type.getCallSignatures();
     if (signatures.length === 0) return { ...item, ...this.propertyOf(symbol) };
     const called = reflection.flags.isStatic ? title : name.replace(/^\[/, '[Symbol.');
-    // The last overload is the plain one. The earlier ones only derive the types of keys and values from the encodings of a call.
+    // The last overload is the plain one. The earlier ones only derive the types of keys and values from the encodings
+    // of a call.
     const signature = name === 'collection' ? signatures[0] : signatures.at(-1);
     const call = this.callOf(isConstructor ? `new ${owner.name}` : called, signature);
     return {
       ...item,
       ...call,
-      encodedParameter:
-        name === 'collection' ? undefined : this.encodedParameterOf(signatures.slice(0, -1)),
+      encodedParameter: name === 'collection' ? undefined : this.encodedParameterOf(signatures.slice(0, -1)),
     };
   }
 
-  /** In an intersection, the later type is the more specific one. TypeDoc would take the first, and misses a getter behind `Omit`. */
+  /**
+   * In an intersection, the later type is the more specific one. TypeDoc would take the first, and misses a getter
+   * behind `Omit`.
+   */
   declaredComment(symbol) {
     const { context } = this;
     return (symbol.declarations ?? [])
       .toReversed()
       .map((node) =>
-        commentOf(
-          ts.isFunctionLike(node)
-            ? context.getSignatureComment(node)
-            : context.getNodeComment(node, false),
-        ),
+        commentOf(ts.isFunctionLike(node) ? context.getSignatureComment(node) : context.getNodeComment(node, false)),
       )
       .find(Boolean);
   }
 
   encodedParameterOf(signatures) {
-    const takesEncodings = (symbol) =>
-      this.checker.getTypeOfSymbol(symbol).getProperty('keyEncoding') !== undefined;
+    const takesEncodings = (symbol) => this.checker.getTypeOfSymbol(symbol).getProperty('keyEncoding') !== undefined;
     return signatures.flatMap(({ parameters }) => parameters).find(takesEncodings)?.name;
   }
 

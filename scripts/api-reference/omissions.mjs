@@ -16,15 +16,12 @@ export function omissionsOf(page, exports) {
   ]);
   const options = items.flatMap((item) => item.options ?? []).flatMap(({ members }) => members);
   const bare = [...items, ...options].filter(({ comment }) => comment === undefined);
-  const hasExample = (title) =>
-    items.find((item) => item.title === title)?.comment?.examples.length > 0;
+  const hasExample = (title) => items.find((item) => item.title === title)?.comment?.examples.length > 0;
   return [
     ...bare.map(({ where, name = 'the module' }) => `${where}: ${name} has no doc comment`),
     ...exports
       .filter(({ hasMembers }) => hasMembers)
       .map(({ where, name }) => `${where}: ${name} needs the tag @interface`),
-    ...page.examples
-      .filter((title) => !hasExample(title))
-      .map((title) => `${page.module}: ${title} has no @example`),
+    ...page.examples.filter((title) => !hasExample(title)).map((title) => `${page.module}: ${title} has no @example`),
   ];
 }

@@ -2,13 +2,17 @@
  * The pages of the API reference.
  *
  *   main       the exports that open the page, in this order. The others follow in alphabetical order.
- *   sameCalls  maps a type to the one whose calls it repeats. The page links to those calls, and describes only the others.
+ *   sameCalls  maps a type to the one whose calls it repeats. The page links to those calls, and describes only the
+ *              others.
  *   examples   the calls that must have an example
  */
 const words = (text) => text.trim().split(/\s+/);
 const callsOf = (type, names) => words(names).map((name) => `${type}.${name}`);
 
-/** The calls of a database or transaction appear in this order, and the others after them in the order of their declarations. */
+/**
+ * The calls of a database or transaction appear in this order, and the others after them in the order of their
+ * declarations.
+ */
 export const CALL_ORDER = words(`
   constructor get getMany getEntry has getAsync getManyAsync put modify del batch add min max scan page find iterator count estimate
   deleteRange clear transaction update view begin snapshot versions watch live collection define collections lock tryLock election backup
@@ -19,7 +23,9 @@ export const OPTION_ORDER = words(`
   prefix gte gt lte lt filter reverse limit cursor maxRead keysOnly after ttlMs expiresAt keepExpiry ifAbsent ifValue ifVersion retries
   isolation readOnly timeoutMs durability snapshot asOf staleMs signal reuse detectConflicts columnFamily version readVersion`);
 
-/** The types whose members have their home elsewhere: where their comments say, or in the language's strings and arrays. */
+/**
+ * The types whose members have their home elsewhere: where their comments say, or in the language's strings and arrays.
+ */
 export const DESCRIBED_ELSEWHERE = words(
   'Stats Options LevelOptions ClusterLevelOptions FieldPath FieldValues TupleEnd Timed SchemaInput SchemaOutput DefinedScan IndexScan',
 );
@@ -27,7 +33,10 @@ export const DESCRIBED_ELSEWHERE = words(
 const CONDITIONS = words('ifAbsent ifValue ifVersion');
 const PAST_STATES = words('snapshot asOf staleMs');
 
-/** The options that the declarations of a type and its calls admit, but that a call refuses. The reference leaves them out. */
+/**
+ * The options that the declarations of a type and its calls admit, but that a call refuses. The reference leaves them
+ * out.
+ */
 export const REFUSED_OPTIONS = {
   Transaction: CONDITIONS,
   TxnPutOptions: CONDITIONS,

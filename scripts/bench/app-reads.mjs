@@ -1,22 +1,23 @@
 /**
- * Measures how applications read and write objects under string keys, in NoKV, lmdb, classic-level, RocksDB and better-sqlite3.
- * Needs a build.
+ * Measures how applications read and write objects under string keys, in NoKV, lmdb, classic-level, RocksDB and
+ * better-sqlite3. Needs a build.
  *
  *   npm run bench:app-reads
  *   npm run bench:app-reads -- --cache-mb 64 --better-sqlite3 ../other/node_modules/better-sqlite3
  *
- * Each data set is about twice as large as the cache, and lmdb's memory map has no limit. The rows are loaded in scattered order and
- * compacted, and 2 % of them are written again. Each engine has a process of its own, and the engines take turns at the same operations.
- * A figure is the median CPU time of all threads, in microseconds per row. A ratio is the median of lmdb's time divided by NoKV's, with
- * the faster of lmdb's JSON and default encodings, so NoKV is faster above 1. "lmdb shared" and rocksdb-js use
- * msgpackr's shared structures.
+ * Each data set is about twice as large as the cache, and lmdb's memory map has no limit. The rows are loaded in
+ * scattered order and compacted, and 2 % of them are written again. Each engine has a process of its own, and the
+ * engines take turns at the same operations. A figure is the median CPU time of all threads, in microseconds per row. A
+ * ratio is the median of lmdb's time divided by NoKV's, with the faster of lmdb's JSON and default encodings, so NoKV
+ * is faster above 1. "lmdb shared" and rocksdb-js use msgpackr's shared structures.
  *
- * An engine whose name ends in "cached" has the same data and a cache of four times the size, which holds all rows. Before the reads
- * are measured, every engine reads each row once.
+ * An engine whose name ends in "cached" has the same data and a cache of four times the size, which holds all rows.
+ * Before the reads are measured, every engine reads each row once.
  *
- * The writes follow the reads and replace random rows. Every engine hands a write to the operating system before it reports success, and
- * none waits for the disk. lmdb uses its synchronous calls, which take less CPU time than its asynchronous ones. The figures of NoKV,
- * classic-level and RocksDB include the time to flush a row to a table, but not the compactions that a longer run would cause.
+ * The writes follow the reads and replace random rows. Every engine hands a write to the operating system before it
+ * reports success, and none waits for the disk. lmdb uses its synchronous calls, which take less CPU time than its
+ * asynchronous ones. The figures of NoKV, classic-level and RocksDB include the time to flush a row to a table, but not
+ * the compactions that a longer run would cause.
  *
  *   logins     flat objects of about 160 bytes
  *   orders     nested objects of 350 to 2,000 bytes, with optional fields, and some text that is escaped or not ASCII
@@ -30,7 +31,8 @@
  *
  *   --data LIST             logins, orders, or the path of a file with one JSON object per line; default logins,orders
  *   --better-sqlite3 PATH   the directory of that package, which is left out by default because it may need a compiler
- *   --rocksdb-js PATH       the directory of the package @harperfast/rocksdb-js, which needs Node 22 or later; left out by default
+ *   --rocksdb-js PATH       the directory of the package @harperfast/rocksdb-js, which needs Node 22 or later; left out
+ *                           by default
  *   --baseline PATH         another built checkout of NoKV, which then takes part too
  *   --engines LIST          default all
  *   --workloads LIST        default all; they always run in the order above
@@ -38,6 +40,7 @@
  *   --rounds N              default 7
  *   --json                  prints each table as one line of JSON
  */
+
 import { fork } from 'node:child_process';
 import { existsSync, readdirSync, rmSync, statSync } from 'node:fs';
 import { join, resolve } from 'node:path';
@@ -76,17 +79,15 @@ const settings = orUsage(import.meta.url, () => {
     if (flags.engines === undefined) return false;
     throw new RangeError(`the engine ${name} needs --${flag} PATH`);
   });
-  if (!dataSets.every((name) => ['logins', 'orders'].includes(name) || existsSync(name)))
+  if (!dataSets.every((name) => ['logins', 'orders'].includes(name) || existsSync(name))) {
     throw new RangeError('--data takes logins, orders, or the path of a file');
+  }
   const all = Object.keys(WARM_ROUNDS);
   const chosen = namesOf(flags, 'workloads', all);
   const workloads = all.filter((name) => chosen.includes(name));
   mustBeBuilt(ROOT);
   if (flags.baseline !== undefined) mustBeBuilt(resolve(flags.baseline));
-  const [cacheMib, rounds] = [
-    integerOf(flags, 'cache-mb', 1, 4096),
-    integerOf(flags, 'rounds', 1, 1000),
-  ];
+  const [cacheMib, rounds] = [integerOf(flags, 'cache-mb', 1, 4096), integerOf(flags, 'rounds', 1, 1000)];
   return {
     dataSets,
     engines,
@@ -110,7 +111,10 @@ function diskBytesOf(directory) {
   return names.reduce((sum, name) => sum + 512 * statSync(join(directory, name)).blocks, 0);
 }
 
-/** Returns each contender's time to flush a row. The rounds are too short to fill a memtable, so this is measured separately. */
+/**
+ * Returns each contender's time to flush a row. The rounds are too short to fill a memtable, so this is measured
+ * separately.
+ */
 async function measureFlushes(processes) {
   const times = new Map();
   for (const [name, child] of processes) times.set(name, (await ask(child, { flush: true })).us);
@@ -151,8 +155,9 @@ async function compare(data, base) {
       table[contender.name] = { 'disk MB': diskBytesOf(given.directory) / 1e6 };
       processes.set(contender.name, await start(given));
       if (settings.workloads.every((name) => WRITES.includes(name))) continue;
-      for (const workload of ['short pages', 'every row'])
+      for (const workload of ['short pages', 'every row']) {
         await ask(processes.get(contender.name), { workload, round: 0 });
+      }
     }
     let flushTimes;
     for (const workload of settings.workloads) {

@@ -3,10 +3,12 @@
  *
  *   npm run bench:async-scans -- [--pages 2000] [--rounds 21] [--json]
  *
- * Each kind of value has a database of 10,000 rows in tables. A round reads --pages pages with each loop, and the time includes all
- * threads. The figures are medians of alternating rounds, and each ratio is taken within one round. Five earlier rounds warm the caches
- * and the compiler. The least ratio is what the language itself costs: it adds to `for` the time of `for await` over rows that are ready.
+ * Each kind of value has a database of 10,000 rows in tables. A round reads --pages pages with each loop, and the time
+ * includes all threads. The figures are medians of alternating rounds, and each ratio is taken within one round. Five
+ * earlier rounds warm the caches and the compiler. The least ratio is what the language itself costs: it adds to `for`
+ * the time of `for await` over rows that are ready.
  */
+
 import { randomBytes } from 'node:crypto';
 import { join } from 'node:path';
 import { open } from '../../dist/index.js';
@@ -91,8 +93,9 @@ async function compare(workdir, { options, valueOf }) {
     const pairs = [];
     for (let round = -WARM_ROUNDS; round < rounds; round++) {
       const pair = {};
-      for (const name of round % 2 === 0 ? ['plain', 'awaited'] : ['awaited', 'plain'])
+      for (const name of round % 2 === 0 ? ['plain', 'awaited'] : ['awaited', 'plain']) {
         pair[name] = await measure(db, LOOPS[name]);
+      }
       pair.bare = await measure(READY_ROWS, LOOPS.bare);
       if (round >= 0) pairs.push(pair);
     }
@@ -109,7 +112,6 @@ async function compare(workdir, { options, valueOf }) {
 
 await inTemporaryDirectory(async (base) => {
   const rows = {};
-  for (const [name, kind] of Object.entries(KINDS))
-    rows[name] = await compare(join(base, name), kind);
+  for (const [name, kind] of Object.entries(KINDS)) rows[name] = await compare(join(base, name), kind);
   printTable(`Microseconds of CPU time per page of ${PAGE_ROWS} rows`, rows, flags.json);
 });

@@ -8,24 +8,18 @@
  *   --stores N  the stores of each cluster, default 3
  *   --port N    the first port that a node may take, default any free one
  *
- * The import fills the first cluster, which is then exported and backed up. The restore fills a second one. Each command starts when
- * the nodes are idle. It prints the time of each command, the CPU time of the command and the nodes together, the peak resident memory
- * of the command and of the largest store, and the latency of one client on the quiet cluster and during further backups.
+ * The import fills the first cluster, which is then exported and backed up. The restore fills a second one. Each
+ * command starts when the nodes are idle. It prints the time of each command, the CPU time of the command and the nodes
+ * together, the peak resident memory of the command and of the largest store, and the latency of one client on the
+ * quiet cluster and during further backups.
  *
  * It reads /proc, so it needs Linux. The temporary folder needs about ten times the size of the values.
  */
+
 import { spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
-import {
-  closeSync,
-  fsyncSync,
-  mkdtempSync,
-  openSync,
-  readFileSync,
-  rmSync,
-  writeFileSync,
-} from 'node:fs';
+import { closeSync, fsyncSync, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -86,7 +80,10 @@ await withCluster(options, async (cluster) => {
   console.log(`restore / import: ${(restored / imported).toFixed(2)}`);
 });
 
-/** Writes the rows as an export does. The values are text that needs no escapes, which is the best case of export and import. */
+/**
+ * Writes the rows as an export does. The values are text that needs no escapes, which is the best case of export and
+ * import.
+ */
 function writeRows(path) {
   const file = openSync(path, 'w');
   for (let first = 0; first < rows; first += BATCH_ROWS) {
@@ -104,9 +101,7 @@ function writeRows(path) {
 /** Returns the resident memory of a process in MiB, or 0 if it has ended. */
 function residentMib(pid) {
   try {
-    return Math.round(
-      /^VmRSS:\s+(\d+)/m.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))[1] / 1024,
-    );
+    return Math.round(/^VmRSS:\s+(\d+)/m.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))[1] / 1024);
   } catch {
     return 0;
   }
@@ -140,8 +135,7 @@ async function run(cluster, args, onSample = () => undefined) {
 async function measure(cluster, name, args) {
   await untilIdle(cluster);
   const cpu = () => cpuOfNodes(cluster) + cpuOf(process.pid).children;
-  const largestStore = () =>
-    Math.max(...cluster.stores.map((store) => residentMib(store.process?.pid)));
+  const largestStore = () => Math.max(...cluster.stores.map((store) => residentMib(store.process?.pid)));
   const [startMs, startCpu, startMib] = [performance.now(), cpu(), largestStore()];
   let [commandMib, storeMib] = [0, startMib];
   await run(cluster, args, (pid) => {

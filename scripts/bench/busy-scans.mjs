@@ -7,7 +7,8 @@
  *   after a load    starts as soon as the load is acknowledged
  *   with updates    starts as soon as the load is acknowledged, and updates rows between the scans
  *
- * All rows count only the scans and inserts of E, but the time includes the updates. The figures are medians of alternating rounds.
+ * All rows count only the scans and inserts of E, but the time includes the updates. The figures are medians of
+ * alternating rounds.
  *
  *   --records N      default 1000000
  *   --operations N   of E, default 300000
@@ -15,6 +16,7 @@
  *   --rounds N       default 3
  *   --json           prints the table as one line of JSON
  */
+
 import { ROOT } from '../lib/nokv.mjs';
 import { alternate, inTemporaryDirectory, mapValues, printTable } from '../lib/rounds.mjs';
 import { flagsOf, integerOf, orUsage } from '../lib/usage.mjs';

@@ -1,6 +1,6 @@
 /**
- * Measures puts, gets and transactions of 1 KiB values on three local nodes, which sync every write on a majority. Runs alternate with
- * three members of etcd, which its own Go client loads in the same way:
+ * Measures puts, gets and transactions of 1 KiB values on three local nodes, which sync every write on a majority. Runs
+ * alternate with three members of etcd, which its own Go client loads in the same way:
  *
  *   npm run bench:cluster -- --clients 1,32,256 --seconds 10 --rounds 3
  *
@@ -8,43 +8,48 @@
  *   transfer-0       a transaction that reads two rows of one region and writes them
  *   transfer-100     the same with rows of two regions. etcd has no regions: it repeats the same transaction
  *
- * These work on one hot key, and run only if --operations names them. etcd has no atomic add: it compares and swaps until that succeeds.
+ * These work on one hot key, and run only if --operations names them. etcd has no atomic add: it compares and swaps
+ * until that succeeds.
  *
  *   counter          `add` on one counter. A run fails unless the counter is exact afterwards
  *   counter-txn      the same with a transaction that reads the counter and writes it
- *   burst            1,000 such transactions at once, over --clients connections. One that is not done after 60 s counts as refused
+ *   burst            1,000 such transactions at once, over --clients connections. One that is not done after 60 s
+ *                    counts as refused
  *   burst-2          the same with two counters in two regions. It needs --without-etcd, like the next one
- *   queue            --clients consumers take 5,000 jobs, each with a transaction that scans the first row and deletes it
+ *   queue            --clients consumers take 5,000 jobs, each with a transaction that scans the first row and deletes
+ *                    it
  *
- * These need --without-etcd too. --clients callers share one connection, and --latency-ms N delays its responses. With --baseline DIR,
- * the built client of another checkout takes turns with this one.
+ * These need --without-etcd too. --clients callers share one connection, and --latency-ms N delays its responses. With
+ * --baseline DIR, the built client of another checkout takes turns with this one.
  *
  *   pipeline-put, pipeline-add   all callers write one key
  *   pipeline-keys                each caller puts a key of its own
  *
- * Needs `go`, and `etcd` on the PATH or where --etcd says. It is available as etcd-server in Debian, as etcd in conda-forge, and from
- * https://github.com/etcd-io/etcd/releases; --without-etcd measures nokv alone.
- * The CPU time per operation is given for all servers, the control plane included, and for their busiest thread, which limits a cluster
- * whose nodes have machines of their own.
+ * Needs `go`, and `etcd` on the PATH or where --etcd says. It is available as etcd-server in Debian, as etcd in
+ * conda-forge, and from https://github.com/etcd-io/etcd/releases; --without-etcd measures nokv alone.
+ * The CPU time per operation is given for all servers, the control plane included, and for their busiest thread, which
+ * limits a cluster whose nodes have machines of their own.
  *
  *   --operations LIST   a list of the operations above; default: the first four
  *   --regions N         default: 3. With 1, there is no control plane and no transfer-100
  *   --spread            all nodes lead equally many regions; otherwise one leads all, as one member of etcd does
- *   --connections LIST  the numbers of connections that all clients share, for both stores. 1 is a program that connects once, and the
- *                       default, 0, gives each client its own
- *   --warm-up-seconds N how long 64 clients load the servers before each of the first four operations is measured. A lone client
+ *   --connections LIST  the numbers of connections that all clients share, for both stores. 1 is a program that
+ *                       connects once, and the default, 0, gives each client its own
+ *   --warm-up-seconds N how long 64 clients load the servers before each of the first four operations is measured. A
+ *   lone client
  *                       would otherwise measure code that V8 has not optimized yet; default: 10
  *   --warm-seconds N    how long the clients of the first four operations run before each measurement; default: 3
  *   --json              prints one line per measurement
  *
- * With --overload FACTOR, it measures the capacity for puts and then offers that many times as much, without etcd. If `taskset` is
- * installed, the load generator gets one core to itself:
+ * With --overload FACTOR, it measures the capacity for puts and then offers that many times as much, without etcd. If
+ * `taskset` is installed, the load generator gets one core to itself:
  *
  *   npm run bench:cluster -- --overload 10 --value-bytes 65536 --seconds 20
  *
  *   --overload-keys 500  the number of keys that the puts share, or "distinct" for a new key in each put
  *   --overload-control   a second cluster shares the cores of the first, and shows the capacity during the overload
  */
+
 import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -88,24 +93,21 @@ const flags = orUsage(import.meta.url, () => {
     .split(',')
     .find((one) => ![...OPERATIONS, ...HOT_OPERATIONS, ...PIPELINES].includes(one));
   if (unknown !== undefined) throw new RangeError(`there is no operation "${unknown}"`);
-  if (/burst-2|queue|pipeline/.test(values.operations) && !values['without-etcd'])
+  if (/burst-2|queue|pipeline/.test(values.operations) && !values['without-etcd']) {
     throw new RangeError('burst-2, queue and the pipelines need --without-etcd');
+  }
   const isPipelined = values.operations.split(',').every((one) => PIPELINES.includes(one));
-  if (!isPipelined && (values.baseline !== undefined || values['latency-ms'] !== '0'))
+  if (!isPipelined && (values.baseline !== undefined || values['latency-ms'] !== '0')) {
     throw new RangeError('--baseline and --latency-ms apply only to the pipelines');
-  if (!/^\d+(,\d+)*$/.test(values.connections))
-    throw new RangeError('--connections must be a list of whole numbers');
-  if (!/^\d+$/.test(values['warm-up-seconds']))
-    throw new RangeError('--warm-up-seconds must be a whole number');
-  if (!/^([1-9]\d*|distinct)$/.test(values['overload-keys']))
+  }
+  if (!/^\d+(,\d+)*$/.test(values.connections)) throw new RangeError('--connections must be a list of whole numbers');
+  if (!/^\d+$/.test(values['warm-up-seconds'])) throw new RangeError('--warm-up-seconds must be a whole number');
+  if (!/^([1-9]\d*|distinct)$/.test(values['overload-keys'])) {
     throw new RangeError('--overload-keys must be a positive number or "distinct"');
-  return values.overload === undefined
-    ? values
-    : { ...values, operations: 'put', 'without-etcd': true };
+  }
+  return values.overload === undefined ? values : { ...values, operations: 'put', 'without-etcd': true };
 });
-const operations = flags.operations
-  .split(',')
-  .filter((one) => one !== 'transfer-100' || flags.regions !== '1');
+const operations = flags.operations.split(',').filter((one) => one !== 'transfer-100' || flags.regions !== '1');
 mustBeThere();
 register();
 const { Cluster } = await import('../lib/cluster.ts');
@@ -153,16 +155,7 @@ async function startNokv(directory = 'nokv') {
   await untilReady(load);
   for (let region = 1; region <= regions; region++) {
     const to = flags.spread ? IDS[(region - 1) % IDS.length] : 1;
-    await nokv(
-      'regions',
-      'transfer-leader',
-      '--cluster',
-      addresses,
-      '--region',
-      region,
-      '--to',
-      to,
-    );
+    await nokv('regions', 'transfer-leader', '--cluster', addresses, '--region', region, '--to', to);
   }
   return { name: 'nokv', pids, addresses: cluster.addresses, load };
 }
@@ -191,9 +184,7 @@ async function startEtcd() {
 
 /** Returns each distinct way in which --connections connects this many clients. */
 function callersOf(clients) {
-  const counts = flags.connections
-    .split(',')
-    .map((one) => Math.min(clients, Number(one) || clients));
+  const counts = flags.connections.split(',').map((one) => Math.min(clients, Number(one) || clients));
   return [...new Set(counts)].map((connections) => ({ clients, connections }));
 }
 
@@ -201,8 +192,9 @@ function callersOf(clients) {
 async function untilReady(load) {
   for (let attempt = 1; ; attempt++) {
     try {
-      for (const operation of operations)
+      for (const operation of operations) {
         load(/^(burst|queue)/.test(operation) ? 'counter-txn' : operation, callersOf(4)[0], 1);
+      }
       return;
     } catch (error) {
       if (attempt === 20) throw error;
@@ -305,9 +297,7 @@ function mustBeThere() {
     if (versionOf('go', 'version') === undefined) problems.push('go');
   }
   if (problems.length === 0) return;
-  console.error(
-    `Cannot run: there is no ${problems.join(' and no ')}. See --help, or give --without-etcd`,
-  );
+  console.error(`Cannot run: there is no ${problems.join(' and no ')}. See --help, or give --without-etcd`);
   process.exit(2);
 }
 
@@ -322,9 +312,7 @@ async function showOverload(server) {
   const control = flags['overload-control'] ? await startNokv('control') : undefined;
   const row = await measureOverload(server, load, control);
   if (flags.json) console.log(JSON.stringify(row));
-  else
-    for (const [name, value] of Object.entries(row))
-      console.log(`${name.padEnd(20)}${String(value).padStart(10)}`);
+  else for (const [name, value] of Object.entries(row)) console.log(`${name.padEnd(20)}${String(value).padStart(10)}`);
 }
 
 async function compare(servers) {
@@ -335,16 +323,16 @@ async function compare(servers) {
   }
   if (!flags.json) {
     if (!flags['without-etcd']) console.log(`${versionOf(flags.etcd, '--version')}\n`);
-    if (regions > 1)
-      console.log(
-        `${flags.spread ? 'All nodes lead' : 'One node leads'} the ${regions} regions of nokv.\n`,
-      );
+    if (regions > 1) {
+      console.log(`${flags.spread ? 'All nodes lead' : 'One node leads'} the ${regions} regions of nokv.\n`);
+    }
     print(COLUMNS);
   }
   for (const operation of operations) {
     warmUp(servers, operation);
-    for (const callers of flags.clients.split(',').map(Number).flatMap(callersOf))
+    for (const callers of flags.clients.split(',').map(Number).flatMap(callersOf)) {
       show(measure(servers, operation, callers));
+    }
   }
 }
 

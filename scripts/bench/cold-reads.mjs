@@ -10,10 +10,12 @@
  *   --ms N          the length of one round, default 3000
  *   --rounds N      the rounds of each way of reading, default 3
  *
- * It compares `get`, `getAsync` and the Level adapter, which chooses between the two, in alternating rounds, and prints the medians.
- * The files are real and in the page cache, and the database has no cache. A blocking read sleeps for the latency. An asynchronous read
- * occupies one of the pool's threads for the latency. That wait is modelled by polling on the main thread, so CPU time means nothing here.
+ * It compares `get`, `getAsync` and the Level adapter, which chooses between the two, in alternating rounds, and prints
+ * the medians. The files are real and in the page cache, and the database has no cache. A blocking read sleeps for the
+ * latency. An asynchronous read occupies one of the pool's threads for the latency. That wait is modelled by polling on
+ * the main thread, so CPU time means nothing here.
  */
+
 import { randomBytes, randomInt } from 'node:crypto';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -69,13 +71,15 @@ class SlowDisk {
         this.#block();
         return read(...range);
       };
-      file.readAsync = async (...range) =>
-        (await Promise.all([readAsync(...range), this.#wait()]))[0];
+      file.readAsync = async (...range) => (await Promise.all([readAsync(...range), this.#wait()]))[0];
       return file;
     };
   }
 
-  /** A sleep ends late, which would flatter the asynchronous reads. So the thread sleeps for half of the latency, and then spins. */
+  /**
+   * A sleep ends late, which would flatter the asynchronous reads. So the thread sleeps for half of the latency, and
+   * then spins.
+   */
   #block() {
     const endMs = performance.now() + latencyMs;
     Atomics.wait(this.#sleeper, 0, 0, latencyMs / 2);
@@ -118,7 +122,10 @@ async function fill(workdir) {
   await db.close();
 }
 
-/** Each caller stands for a connection of a server: it reads one row, and gets its next request in a later turn of the event loop. */
+/**
+ * Each caller stands for a connection of a server: it reads one row, and gets its next request in a later turn of the
+ * event loop.
+ */
 async function measure(read) {
   const delay = monitorEventLoopDelay({ resolution: 1 });
   delay.enable();
@@ -159,9 +166,7 @@ try {
   const lineOf = (way) => ({
     'reads per second': Math.round(rateOf(way)),
     'times get': Number((rateOf(way) / rateOf(ways[0])).toFixed(1)),
-    'event-loop delay p99, ms': Number(
-      median(way.results.map(({ delayMs }) => delayMs)).toFixed(1),
-    ),
+    'event-loop delay p99, ms': Number(median(way.results.map(({ delayMs }) => delayMs)).toFixed(1)),
   });
   console.table(Object.fromEntries(ways.map((way) => [way.name, lineOf(way)])));
 } finally {

@@ -5,18 +5,21 @@
  *
  *   --mib N          the size of the rows, default 2048
  *   --value-bytes N  the size of a value, default 1000; values of 2,048 bytes or more lie in the value log
- *   --deletes KIND   scattered (every other row, the default), contiguous (the first half, row by row) or range (one range delete)
+ *   --deletes KIND   scattered (every other row, the default), contiguous (the first half, row by row) or range (one
+ *                    range delete)
  *   --stores N       the stores of the cluster, default 3
  *   --port N         the first port that a node may take, default any free one
  *
- * It loads incompressible rows, deletes half of them, waits until a history window of one minute has passed, and runs the command beside
- * one client that reads and writes. For each store it prints the size of the workdir, and the share of the deleted bytes that is gone.
- * Whatever the workdir holds beyond the keys and values of the remaining rows counts as not freed. The stores also compact by themselves,
- * so the size before the command shows how much they had left to it.
+ * It loads incompressible rows, deletes half of them, waits until a history window of one minute has passed, and runs
+ * the command beside one client that reads and writes. For each store it prints the size of the workdir, and the share
+ * of the deleted bytes that is gone. Whatever the workdir holds beyond the keys and values of the remaining rows counts
+ * as not freed. The stores also compact by themselves, so the size before the command shows how much they had left to
+ * it.
  *
- * It exits with status 1 if a share is below nine tenths, a call has failed, or a leader has changed during the command. The temporary
- * folder needs about twice the size of the rows for each store.
+ * It exits with status 1 if a share is below nine tenths, a call has failed, or a leader has changed during the
+ * command. The temporary folder needs about twice the size of the rows for each store.
  */
+
 import { spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
@@ -65,9 +68,7 @@ const half = Math.ceil((mib * MIB) / rowBytes / 2);
 const deletedRow = (i) => (flags.deletes === 'scattered' ? 2 * i : i);
 const keptRow = (i) => (flags.deletes === 'scattered' ? 2 * i + 1 : half + i);
 
-console.log(
-  `${2 * half} rows of ${rowBytes} bytes, ${flags.deletes} deletes, ${options.stores} stores`,
-);
+console.log(`${2 * half} rows of ${rowBytes} bytes, ${flags.deletes} deletes, ${options.stores} stores`);
 await withCluster(options, async (cluster) => {
   const db = await connect(cluster.addresses);
   try {
@@ -117,16 +118,13 @@ function sizeOf(workdir) {
 async function leadersOf(cluster) {
   if (cluster.problem !== undefined) throw new Error(cluster.problem);
   const statuses = [...(await cluster.statuses(cluster.stores)).values()];
-  return statuses
-    .flatMap((status) => status?.regions ?? [])
-    .filter(({ role }) => role === 'leader');
+  return statuses.flatMap((status) => status?.regions ?? []).filter(({ role }) => role === 'leader');
 }
 
 async function untilSafePointPasses(cluster, timeMs) {
   for (; ; await sleep(1000)) {
     const leaders = await leadersOf(cluster);
-    if (leaders.length > 0 && leaders.every(({ safePoint }) => wallMsOf(safePoint) > timeMs))
-      return;
+    if (leaders.length > 0 && leaders.every(({ safePoint }) => wallMsOf(safePoint) > timeMs)) return;
   }
 }
 
@@ -138,9 +136,7 @@ async function measure(cluster, db, deleted) {
   const terms = new Map((await leadersOf(cluster)).map(({ regionId, term }) => [regionId, term]));
   const busy = await callsDuring(db, nokv(cluster, 'compact'));
   const leaders = await leadersOf(cluster);
-  const changes = leaders.filter(
-    ({ regionId, term }) => term > (terms.get(regionId) ?? term),
-  ).length;
+  const changes = leaders.filter(({ regionId, term }) => term > (terms.get(regionId) ?? term)).length;
   const inMib = (bytes) => `${(bytes / MIB).toFixed(1)} MiB`;
   const shares = cluster.workdirs.map(sizeOf).map((after, i) => {
     const share = 2 - after / (half * rowBytes);
@@ -152,13 +148,14 @@ async function measure(cluster, db, deleted) {
   });
   console.log(`client without the command: ${quiet.text}`);
   console.log(`client with the command: ${busy.text}`);
-  console.log(
-    `failed calls: ${busy.failures}; regions with a new leader: ${changes} of ${leaders.length}`,
-  );
+  console.log(`failed calls: ${busy.failures}; regions with a new leader: ${changes} of ${leaders.length}`);
   if (Math.min(...shares) < SHARE_MIN || busy.failures > 0 || changes > 0) process.exitCode = 1;
 }
 
-/** Reads remaining rows and writes small new ones in turn until `work` ends. Returns the failures, and the percentiles as text. */
+/**
+ * Reads remaining rows and writes small new ones in turn until `work` ends. Returns the failures, and the percentiles
+ * as text.
+ */
 async function callsDuring(db, work) {
   const state = { isOver: false, failures: 0 };
   const end = () => (state.isOver = true);

@@ -1,20 +1,24 @@
 /**
- * Measures workloads that leave deleted and expired rows behind, beside other rows that never change. Needs a build, and Linux.
+ * Measures workloads that leave deleted and expired rows behind, beside other rows that never change. Needs a build,
+ * and Linux.
  *
  *   npm run bench:dead-rows -- --better-sqlite3 ../other/node_modules/better-sqlite3
  *   npm run bench:dead-rows -- --engines NoKV --other-rows 500000,5000000 --workloads queue
  *
- *   queue      100 jobs. An operation pushes a job, reads and deletes the first one, and records the progress in another table.
- *   sessions   An operation reads one of the 2,000 newest sessions and renews its TTL of 30 minutes. Every tenth starts a session instead.
+ *   queue      100 jobs. An operation pushes a job, reads and deletes the first one, and records the progress in
+ *              another table.
+ *   sessions   An operation reads one of the 2,000 newest sessions and renews its TTL of 30 minutes. Every tenth starts
+ *              a session instead.
  *   cache      An operation reads one of 5,000 keys, and after a miss stores 16 KiB with a TTL of one minute.
  *
- * Each write is awaited, and none waits for the disk. The clock is simulated, and advances by 100 ms per operation, so that every
- * engine sees the same rows expire. The other engines have no TTLs. They store the expiry with the row, and delete the expired rows
- * after every 1,000 operations: SQLite through an index, and the others by a scan.
+ * Each write is awaited, and none waits for the disk. The clock is simulated, and advances by 100 ms per operation, so
+ * that every engine sees the same rows expire. The other engines have no TTLs. They store the expiry with the row, and
+ * delete the expired rows after every 1,000 operations: SQLite through an index, and the others by a scan.
  *
- * Each run has a process of its own, and starts with a fifth as many unmeasured operations. The figures include all threads, and the
- * background work that is still running at the end. The disk size is the largest growth beyond the size of the other rows. The longest
- * block is the longest wait of a timer, while the benchmark itself yields after every 20 operations.
+ * Each run has a process of its own, and starts with a fifth as many unmeasured operations. The figures include all
+ * threads, and the background work that is still running at the end. The disk size is the largest growth beyond the
+ * size of the other rows. The longest block is the longest wait of a timer, while the benchmark itself yields after
+ * every 20 operations.
  *
  *   --better-sqlite3 PATH   the directory of that package, which is left out by default because it may need a compiler
  *   --engines LIST          default NoKV,lmdb,lmdb sync,classic-level
@@ -25,6 +29,7 @@
  *   --checkout PATH         the built checkout of NoKV to measure; default this one
  *   --json                  prints each table as one line of JSON
  */
+
 import { join, resolve } from 'node:path';
 import { ROOT } from '../lib/nokv.mjs';
 import { alternate, inTemporaryDirectory, outputOf, printTable } from '../lib/rounds.mjs';
@@ -67,8 +72,7 @@ async function compare(base, workload, otherRows) {
     const given = JSON.stringify({ ...settings, engine, workload, otherRows, directory });
     const program = join(ROOT, 'scripts/bench/dead-rows/process.mjs');
     const { sum, ...figures } = JSON.parse(await outputOf(process.execPath, [program, given]));
-    if (sums.add(sum).size > 1)
-      throw new Error(`${engine} has read different rows in "${workload}"`);
+    if (sums.add(sum).size > 1) throw new Error(`${engine} has read different rows in "${workload}"`);
     return figures;
   };
   const title = `${workload} beside ${otherRows} other rows`;

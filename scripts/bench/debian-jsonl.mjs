@@ -8,6 +8,7 @@
  * Key: name of the list, '#', ordinal of the stanza in eight digits. Value: the stanza. Rows come in the
  * order of their keys, in the form that `nokv export` writes.
  */
+
 import { basename } from 'node:path';
 import { NO_LISTS, packageLists, stanzasOf } from '../lib/apt-lists.mjs';
 import { answerHelp } from '../lib/usage.mjs';

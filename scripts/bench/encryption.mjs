@@ -18,15 +18,10 @@
  *   --checkout PATH   the built checkout of NoKV to measure; default this one
  *   --json            prints the table as one line of JSON
  */
+
 import { join, resolve } from 'node:path';
 import { ROOT } from '../lib/nokv.mjs';
-import {
-  alternate,
-  inTemporaryDirectory,
-  mapValues,
-  outputOf,
-  printTable,
-} from '../lib/rounds.mjs';
+import { alternate, inTemporaryDirectory, mapValues, outputOf, printTable } from '../lib/rounds.mjs';
 import { flagsOf, integerOf, namesOf, orUsage } from '../lib/usage.mjs';
 import { mustBeBuilt } from '../lib/ycsb.mjs';
 

@@ -1,6 +1,6 @@
 /**
- * Measures what an embedded database costs the server that hosts it on a slow disk: blocks of the event loop, slow requests and memory.
- * Needs a build, Linux and `cc`. A preloaded library delays every sync of every thread.
+ * Measures what an embedded database costs the server that hosts it on a slow disk: blocks of the event loop, slow
+ * requests and memory. Needs a build, Linux and `cc`. A preloaded library delays every sync of every thread.
  *
  *   npm run bench:host -- --better-sqlite3 ../other/node_modules/better-sqlite3
  *   npm run bench:host -- --engines NoKV --loads cache,tenants --hashing --checkout ../other
@@ -26,6 +26,7 @@
  *   --checkout PATH         the built checkout of NoKV to measure; default this one
  *   --json                  prints each table as one line of JSON
  */
+
 import { writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { ROOT } from '../lib/nokv.mjs';

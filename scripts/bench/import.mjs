@@ -11,8 +11,10 @@
  *   --port N       the first port that a node may take, default any free one
  *   --json         prints each table as one line of JSON
  *
- * It prints the medians of the time that the command reports, and of the CPU time of the command and the nodes together.
+ * It prints the medians of the time that the command reports, and of the CPU time of the command and the nodes
+ * together.
  */
+
 import { randomBytes } from 'node:crypto';
 import { appendFileSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
@@ -20,13 +22,7 @@ import { register } from 'tsx/esm/api';
 import { connect } from '../../dist/client/index.js';
 import { cpuOf } from '../lib/cpu.mjs';
 import { ROOT } from '../lib/nokv.mjs';
-import {
-  alternate,
-  inTemporaryDirectory,
-  mapValues,
-  outputOf,
-  printTable,
-} from '../lib/rounds.mjs';
+import { alternate, inTemporaryDirectory, mapValues, outputOf, printTable } from '../lib/rounds.mjs';
 import { flagsOf, integerOf, orUsage } from '../lib/usage.mjs';
 
 const ROW_BYTES = 1000;
@@ -45,8 +41,9 @@ const flags = flagsOf(import.meta.url, {
   json: { type: 'boolean', default: false },
 });
 const { mib, regions, rounds, port } = orUsage(import.meta.url, () => {
-  if (flags.order !== undefined && !ORDERS.includes(flags.order))
+  if (flags.order !== undefined && !ORDERS.includes(flags.order)) {
     throw new RangeError('--order must be sorted or shuffled');
+  }
   return {
     mib: integerOf(flags, 'mib', 1, 1_000_000),
     regions: integerOf(flags, 'regions', 1, 1000),
@@ -60,9 +57,7 @@ const { withCluster } = await import('../lib/cluster.ts');
 
 const rows = Math.ceil((mib * 2 ** 20) / ROW_BYTES / CHUNK_ROWS) * CHUNK_ROWS;
 const keyOf = (row) => `row/${String(row).padStart(12, '0')}`;
-const splitKeys = Array.from({ length: regions - 1 }, (_, i) =>
-  keyOf(Math.floor(((i + 1) * rows) / regions)),
-);
+const splitKeys = Array.from({ length: regions - 1 }, (_, i) => keyOf(Math.floor(((i + 1) * rows) / regions)));
 
 await inTemporaryDirectory(async (base) => {
   const file = join(base, 'rows.jsonl');
@@ -73,8 +68,9 @@ await inTemporaryDirectory(async (base) => {
       workdir: (directory) => measure(ROOT, [file, '--workdir', directory], []),
       cluster: () => intoCluster(ROOT, file),
     };
-    if (flags.compare !== undefined)
+    if (flags.compare !== undefined) {
       contenders['cluster, other build'] = () => intoCluster(resolve(flags.compare), file);
+    }
     const medians = await alternate({ title, rounds, base }, contenders);
     const withRatio = (figures) => ({
       ...figures,
@@ -85,8 +81,7 @@ await inTemporaryDirectory(async (base) => {
 });
 
 function writeRows(file, order) {
-  const rowAt = (line) =>
-    order === 'sorted' ? line : Number((BigInt(line) * STRIDE) % BigInt(rows));
+  const rowAt = (line) => (order === 'sorted' ? line : Number((BigInt(line) * STRIDE) % BigInt(rows)));
   writeFileSync(file, '');
   for (let first = 0; first < rows; first += CHUNK_ROWS) {
     const text = randomBytes((CHUNK_ROWS * ROW_BYTES * 3) / 4).toString('base64url');
@@ -100,11 +95,7 @@ function writeRows(file, order) {
 
 function intoCluster(build, file) {
   return withCluster({ build, splitKeys, port }, async (cluster) => {
-    const figures = await measure(
-      build,
-      [file, '--cluster', cluster.addresses.join(',')],
-      cluster.nodes,
-    );
+    const figures = await measure(build, [file, '--cluster', cluster.addresses.join(',')], cluster.nodes);
     const client = await connect(cluster.addresses);
     const count = await client.count().finally(() => client.close());
     if (count !== rows) throw new Error(`The cluster has ${count} rows instead of ${rows}`);
@@ -113,15 +104,9 @@ function intoCluster(build, file) {
 }
 
 async function measure(build, args, nodes) {
-  const cpu = () =>
-    nodes.reduce((sum, node) => sum + cpuOf(node.process.pid).own, cpuOf(process.pid).children);
+  const cpu = () => nodes.reduce((sum, node) => sum + cpuOf(node.process.pid).own, cpuOf(process.pid).children);
   const before = cpu();
-  const output = await outputOf(process.execPath, [
-    join(build, 'bin/run.js'),
-    'import',
-    ...args,
-    '--json',
-  ]);
+  const output = await outputOf(process.execPath, [join(build, 'bin/run.js'), 'import', ...args, '--json']);
   return {
     seconds: Math.max(1, JSON.parse(output).data.elapsed_ms) / 1000,
     'CPU ms per MiB': ((cpu() - before) * 1000) / mib,

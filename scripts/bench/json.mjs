@@ -1,18 +1,21 @@
 /**
- * Measures the disk size, load, gets and scans of real JSON in NoKV, classic-level, Pebble and LMDB. Needs a build and Go.
+ * Measures the disk size, load, gets and scans of real JSON in NoKV, classic-level, Pebble and LMDB. Needs a build and
+ * Go.
  *
  *   npm run bench:json
  *   npm run bench:json -- --file Packages --without-go
  *
- * The data are Debian's package descriptions from the lists that apt keeps on this machine: once as rows of one package (about
- * 1 KB), and once as documents of 20 packages (about 17 KB). All engines use their default compression. The figures are medians of
- * alternating rounds. Each data set has two tables. In the first, the values are bytes. In the second, they are objects, which the JSON
- * encoding of each engine for Node converts.
+ * The data are Debian's package descriptions from the lists that apt keeps on this machine: once as rows of one package
+ * (about 1 KB), and once as documents of 20 packages (about 17 KB). All engines use their default compression. The
+ * figures are medians of alternating rounds. Each data set has two tables. In the first, the values are bytes. In the
+ * second, they are objects, which the JSON encoding of each engine for Node converts.
  *
  *   load               16 clients put the rows in random order, without syncs, into a write buffer of 64 MiB
  *   load and compact   the same, until a full compaction has ended
- *   disk / data        the size of the closed, compacted database per byte of keys and values, without Pebble's recycled logs
- *   get, scan          one thread reads every row once, in random or key order, from a newly opened database in the page cache
+ *   disk / data        the size of the closed, compacted database per byte of keys and values, without Pebble's
+ *                      recycled logs
+ *   get, scan          one thread reads every row once, in random or key order, from a newly opened database in the
+ *                      page cache
  *   borrowed           the same reads with reused memory
  *
  *   --file FILE     a package list to use instead, such as the file Packages of a Debian archive
@@ -24,17 +27,12 @@
  *   --without-go    leaves out Pebble
  *   --json          prints each table as one line of JSON
  */
+
 import { statSync } from 'node:fs';
 import { join } from 'node:path';
 import { NO_LISTS, packageLists } from '../lib/apt-lists.mjs';
 import { ROOT } from '../lib/nokv.mjs';
-import {
-  alternate,
-  inTemporaryDirectory,
-  mapValues,
-  outputOf,
-  printTable,
-} from '../lib/rounds.mjs';
+import { alternate, inTemporaryDirectory, mapValues, outputOf, printTable } from '../lib/rounds.mjs';
 import { flagsOf, integerOf, orUsage } from '../lib/usage.mjs';
 import { buildGoProgram, mustBeBuilt, mustHaveGo, runGo } from '../lib/ycsb.mjs';
 import { readPackages, writeRows } from './json/data-set.mjs';
@@ -62,12 +60,14 @@ const settings = orUsage(import.meta.url, () => {
     cacheMb: integerOf(flags, 'cache-mb', 1, 4095),
     rounds: integerOf(flags, 'rounds', 1, 100),
   };
-  if (!given.values.every((name) => ['bytes', 'decoded'].includes(name)))
+  if (!given.values.every((name) => ['bytes', 'decoded'].includes(name))) {
     throw new RangeError('--values takes bytes, decoded');
+  }
   given.hasGo = !flags['without-go'] && given.values.includes('bytes');
   if (given.lists.length === 0) throw new RangeError(`${NO_LISTS} Or give --file.`);
-  if (statSync(given.lists[0], { throwIfNoEntry: false })?.isFile() !== true)
+  if (statSync(given.lists[0], { throwIfNoEntry: false })?.isFile() !== true) {
     throw new RangeError(`${given.lists[0]} is not a file`);
+  }
   mustBeBuilt(ROOT);
   if (given.hasGo) mustHaveGo();
   return given;
@@ -99,8 +99,7 @@ function contendersOf(values, file, dataBytes, goProgram) {
   if (values === 'decoded') return { ...contenders, lmdb: inNode('lmdb') };
   if (goProgram === undefined) return contenders;
   const args = ['--engine', 'pebble', '--rows', file, '--cache-mb', settings.cacheMb];
-  const Pebble = async (directory) =>
-    figuresOf((await runGo(goProgram, directory, args))[0], dataBytes);
+  const Pebble = async (directory) => figuresOf((await runGo(goProgram, directory, args))[0], dataBytes);
   return { ...contenders, Pebble };
 }
 

@@ -4,9 +4,9 @@
  *   npm run bench:members
  *   npm run bench:members -- --better-sqlite3 ../other/node_modules/better-sqlite3
  *
- * The processes share 100,000 rows of 100 bytes. No engine syncs its writes, and all other options have their defaults. Each figure is the
- * CPU time of all processes, including their threads, in microseconds per operation. It is the median of alternating rounds. Each
- * workload first runs unmeasured for the same time, so that the code is compiled.
+ * The processes share 100,000 rows of 100 bytes. No engine syncs its writes, and all other options have their defaults.
+ * Each figure is the CPU time of all processes, including their threads, in microseconds per operation. It is the
+ * median of alternating rounds. Each workload first runs unmeasured for the same time, so that the code is compiled.
  *
  *   get        reads random rows
  *   5% puts    like get, but one operation in 20 is an awaited put
@@ -15,7 +15,8 @@
  *   transfer   each process awaits one transaction at a time, which moves an amount between two random accounts
  *   hot key    like transfer, but every transaction increments the same row
  *   http       the first process is an HTTP server with 32 connections, which gets and puts a row for each request
- *   pause      the longest wait for a put of the other processes, in milliseconds, after the owner is killed with SIGKILL
+ *   pause      the longest wait for a put of the other processes, in milliseconds, after the owner is killed with
+ *              SIGKILL
  *
  *   --better-sqlite3 PATH   the directory of that package, which is left out by default because it may need a compiler
  *   --workloads LIST        default all
@@ -24,6 +25,7 @@
  *   --rounds N              default 3
  *   --json                  prints the table as one line of JSON
  */
+
 import { fork } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
@@ -48,15 +50,9 @@ const flags = flagsOf(import.meta.url, {
 const settings = orUsage(import.meta.url, () => {
   const sqlite = flags['better-sqlite3'];
   const known = ['NoKV', 'lmdb', ...(sqlite === undefined ? [] : ['better-sqlite3'])];
-  const [workloads, engines] = [
-    namesOf(flags, 'workloads', WORKLOADS),
-    namesOf(flags, 'engines', known),
-  ];
+  const [workloads, engines] = [namesOf(flags, 'workloads', WORKLOADS), namesOf(flags, 'engines', known)];
   mustBeBuilt(ROOT);
-  const [seconds, rounds] = [
-    integerOf(flags, 'seconds', 1, 600),
-    integerOf(flags, 'rounds', 1, 100),
-  ];
+  const [seconds, rounds] = [integerOf(flags, 'seconds', 1, 600), integerOf(flags, 'rounds', 1, 100)];
   return { workloads, engines, seconds, rounds, sqlite: resolve(sqlite ?? '.') };
 });
 
@@ -66,8 +62,7 @@ async function measure(children, workload) {
   const askAll = (command) => Promise.all(children.map((child) => ask(child, command)));
   const ms = 1000 * settings.seconds;
   const server = workload === 'http' && (await ask(children[0], { serve: true }));
-  const run = async () =>
-    server ? [await sendRequests(server.port, ms)] : askAll({ run: workload, ms });
+  const run = async () => (server ? [await sendRequests(server.port, ms)] : askAll({ run: workload, ms }));
   const warm = await run();
   const before = await askAll({ cpu: true });
   const results = await run();
@@ -76,8 +71,7 @@ async function measure(children, workload) {
   const operations = sum(results, 'operations');
   if (workload === 'hot key') {
     const { count } = await ask(children[0], { count: true });
-    if (count !== operations + sum(warm, 'operations'))
-      throw new Error(`The hot key has lost updates: ${count}`);
+    if (count !== operations + sum(warm, 'operations')) throw new Error(`The hot key has lost updates: ${count}`);
   }
   return (sum(after, 'us') - sum(before, 'us')) / operations;
 }
@@ -86,9 +80,7 @@ async function measure(children, workload) {
 async function measurePause(children, directory) {
   const { pid } = JSON.parse(readFileSync(join(directory, 'LOCK'), 'utf8'));
   const others = children.filter((child) => child.pid !== pid);
-  const running = others.map((child) =>
-    ask(child, { run: 'put', ms: 2000 + 1000 * settings.seconds }),
-  );
+  const running = others.map((child) => ask(child, { run: 'put', ms: 2000 + 1000 * settings.seconds }));
   const owner = children.find((child) => child.pid === pid);
   await ask(owner, { run: 'put', ms: 1000 });
   owner.kill('SIGKILL');
@@ -99,21 +91,16 @@ async function runEngine(engine, directory) {
   const children = [];
   try {
     for (let i = 0; i < PROCESSES; i++) {
-      children.push(
-        fork(join(ROOT, 'scripts/bench/members/process.mjs'), [
-          engine,
-          directory,
-          settings.sqlite,
-          i,
-        ]),
-      );
+      children.push(fork(join(ROOT, 'scripts/bench/members/process.mjs'), [engine, directory, settings.sqlite, i]));
       await ask(children[i], { open: true, load: i === 0 });
     }
     const figures = {};
-    for (const workload of settings.workloads.filter((name) => name !== 'pause'))
+    for (const workload of settings.workloads.filter((name) => name !== 'pause')) {
       figures[workload] = await measure(children, workload);
-    if (engine === 'NoKV' && settings.workloads.includes('pause'))
+    }
+    if (engine === 'NoKV' && settings.workloads.includes('pause')) {
       figures.pause = await measurePause(children, directory);
+    }
     return figures;
   } finally {
     await killAll(children);
@@ -126,8 +113,7 @@ await inTemporaryDirectory(async (base) => {
   );
   const medians = await alternate({ title: 'Members', rounds: settings.rounds, base }, contenders);
   const { NoKV, lmdb } = medians;
-  const ratios = NoKV &&
-    lmdb && { 'NoKV / lmdb': mapValues(lmdb, (figure, workload) => NoKV[workload] / figure) };
+  const ratios = NoKV && lmdb && { 'NoKV / lmdb': mapValues(lmdb, (figure, workload) => NoKV[workload] / figure) };
   printTable(
     `${PROCESSES} processes. Microseconds of CPU per operation; the pause in milliseconds`,
     { ...medians, ...ratios },

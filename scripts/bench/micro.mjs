@@ -1,7 +1,8 @@
 /**
- * Micro benchmarks of the hot structures, one after the other: `npm run bench:micro [-- NAME ...]`, NAME being a file of
- * scripts/bench/micro without its ending. Nothing else should run on the machine meanwhile.
+ * Micro benchmarks of the hot structures, one after the other: `npm run bench:micro [-- NAME ...]`, NAME being a file
+ * of scripts/bench/micro without its ending. Nothing else should run on the machine meanwhile.
  */
+
 import { spawnSync } from 'node:child_process';
 import { readdirSync } from 'node:fs';
 import { answerHelp } from '../lib/usage.mjs';

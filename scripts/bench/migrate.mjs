@@ -4,13 +4,14 @@
  *   npm run bench:migrate -- --mib 1024
  *   npm run bench:migrate -- --mib 10240 --init-only
  *
- * It fills a workdir through the library with rows of 1,000 bytes in three column families. One row in forty has 8,000 bytes in the value
- * log. Some rows expire, some have explicit versions, and some are deleted by ranges.
+ * It fills a workdir through the library with rows of 1,000 bytes in three column families. One row in forty has 8,000
+ * bytes in the value log. Some rows expire, some have explicit versions, and some are deleted by ranges.
  *
- * It prints the time of an open, of `migrate init`, and of the whole migration to three nodes, compared with `export` and `import` into
- * three others. It also measures a client's puts on an idle node, and while the other nodes receive their snapshots. Everything runs once,
- * on this machine.
+ * It prints the time of an open, of `migrate init`, and of the whole migration to three nodes, compared with `export`
+ * and `import` into three others. It also measures a client's puts on an idle node, and while the other nodes receive
+ * their snapshots. Everything runs once, on this machine.
  */
+
 import { spawn, spawnSync } from 'node:child_process';
 import { mkdtempSync, readdirSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';

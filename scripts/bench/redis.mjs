@@ -6,23 +6,26 @@
  *   npm run bench:redis -- --rival kvrocks --tests set,get,incr,lpush,hset,zadd
  *   npm run bench:redis -- --tests bullmq [--seconds 5]
  *   npm run bench:redis -- --elements 10000000
- *   npm run bench:redis -- --cluster [--regions 1,4] [--seconds 5] [--rounds 3] [--random KEYS] [--tests set,get] [--bullmq DIR]
+ *   npm run bench:redis -- --cluster [--regions 1,4] [--seconds 5] [--rounds 3] [--random KEYS]
+ *       [--tests set,get] [--bullmq DIR]
  *                          [--pipeline 16]
  *   npm run bench:redis -- --access [--seconds 5] [--rounds 3] [--tests set,get,hset,eval,rpc-put,rpc-get]
  *
- * The first form runs redis-benchmark -c 50 -d 100 in paired rounds, and prints the medians of the rates and of the CPU time per request.
- * --pipeline, --random and --tests are its -P, -r and -t. With a pipeline, --requests is multiplied by the square root of its depth.
- * With --rival kvrocks, the other server is Kvrocks, from PATH or the variable KVROCKS. Like NoKV it writes its log before each reply,
- * but it does not sync the log each second. The test bullmq counts the jobs of one BullMQ queue instead of requests.
- * The form with --elements fills one set, and prints memory, disk, and the speed of that set beside one of ten members.
- * The form with --cluster compares three nodes, each with a gateway, with a redis-server that has appendfsync always and two replicas. 50
- * clients send set, get, incr, lpush, hset, zadd and eval on 10,000 keys, and follow each write or pipeline to Redis with WAIT 1. With
- * --bullmq, it also measures the jobs of one BullMQ queue; DIR is a folder in which "npm install bullmq ioredis" has run. --build DIR runs
- * the nodes from another built checkout, and --port N gives them the ports from N on. The test hgetall reports the longest wait of an
- * unrelated GET, at any gateway, beside an HGETALL of 100,000 fields.
- * The form with --access measures the cost of access checks, and needs no redis-server. It compares a user with four prefixes to the
- * default user of the same gateway, and for the RPC protocol to a client of a store without a secret.
+ * The first form runs redis-benchmark -c 50 -d 100 in paired rounds, and prints the medians of the rates and of the CPU
+ * time per request. --pipeline, --random and --tests are its -P, -r and -t. With a pipeline, --requests is multiplied
+ * by the square root of its depth. With --rival kvrocks, the other server is Kvrocks, from PATH or the variable
+ * KVROCKS. Like NoKV it writes its log before each reply, but it does not sync the log each second. The test bullmq
+ * counts the jobs of one BullMQ queue instead of requests. The form with --elements fills one set, and prints memory,
+ * disk, and the speed of that set beside one of ten members. The form with --cluster compares three nodes, each with a
+ * gateway, with a redis-server that has appendfsync always and two replicas. 50 clients send set, get, incr, lpush,
+ * hset, zadd and eval on 10,000 keys, and follow each write or pipeline to Redis with WAIT 1. With --bullmq, it also
+ * measures the jobs of one BullMQ queue; DIR is a folder in which "npm install bullmq ioredis" has run. --build DIR
+ * runs the nodes from another built checkout, and --port N gives them the ports from N on. The test hgetall reports the
+ * longest wait of an unrelated GET, at any gateway, beside an HGETALL of 100,000 fields.
+ * The form with --access measures the cost of access checks, and needs no redis-server. It compares a user with four
+ * prefixes to the default user of the same gateway, and for the RPC protocol to a client of a store without a secret.
  */
+
 import { execFile } from 'node:child_process';
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -96,9 +99,7 @@ async function measureSet(served, directory) {
     const rate = await rateOf(served, '-r', count, 'SISMEMBER', key, 'member:__rand_int__');
     row[`SISMEMBER/s, ${key}`] = Math.round(rate);
   }
-  row['memory, MB'] = Math.round(
-    /used_memory_rss:(\d+)/.exec(await client.info('memory'))[1] / 1e6,
-  );
+  row['memory, MB'] = Math.round(/used_memory_rss:(\d+)/.exec(await client.info('memory'))[1] / 1e6);
   row['disk, MB'] = Math.round((parseInt(await output('du', '-sk', directory), 10) * 1024) / 1e6);
   const deleteMs = performance.now();
   await client.del('large');
@@ -112,8 +113,9 @@ async function compareOnWorkdir(home, servers) {
   mkdirSync(join(home, rival));
   servers[rival] = await RIVALS[rival](join(home, rival));
   servers.nokv = await startNokv('--workdir', join(home, 'nokv'));
-  if (flags.elements === undefined) await compareSpeed(servers, workdirOptions);
-  else {
+  if (flags.elements === undefined) {
+    await compareSpeed(servers, workdirOptions);
+  } else {
     const other = await measureSet(servers[rival], join(home, rival));
     console.table({ nokv: await measureSet(servers.nokv, join(home, 'nokv')), [rival]: other });
   }
@@ -128,9 +130,7 @@ const workdirOptions = orUsage(import.meta.url, () => ({
   rival: rivalOf(flags),
   seconds: integerOf(flags, 'seconds', 1, 3600),
   bullmq: flags.bullmq ?? ROOT,
-  pipelines: (flags.pipeline ?? '1,16')
-    .split(',')
-    .map((pipeline) => integerOf({ pipeline }, 'pipeline', 1, 10_000)),
+  pipelines: (flags.pipeline ?? '1,16').split(',').map((pipeline) => integerOf({ pipeline }, 'pipeline', 1, 10_000)),
   requests: integerOf(flags, 'requests', 1, 10_000_000),
   rounds: integerOf({ rounds: flags.rounds ?? '5' }, 'rounds', 1, 1000),
   keys: integerOf({ random: flags.random ?? '100000' }, 'random', 1, 2 ** 32),
@@ -141,9 +141,7 @@ const clusterOptions = orUsage(import.meta.url, () => ({
   seconds: integerOf(flags, 'seconds', 1, 3600),
   rounds: integerOf({ rounds: flags.rounds ?? '3' }, 'rounds', 1, 1000),
   keys: integerOf({ random: flags.random ?? '10000' }, 'random', 1, 2 ** 32),
-  pipeline: flags.cluster
-    ? integerOf({ pipeline: flags.pipeline ?? '1' }, 'pipeline', 1, 10_000)
-    : 1,
+  pipeline: flags.cluster ? integerOf({ pipeline: flags.pipeline ?? '1' }, 'pipeline', 1, 10_000) : 1,
   tests: flags.tests?.toLowerCase().split(','),
   bullmq: flags.bullmq,
   launch: { build: flags.build, port: flags.port && integerOf(flags, 'port', 1024, 65_000) },

@@ -1,45 +1,41 @@
 /**
- * Measures the YCSB workloads in NoKV, LMDB, LevelDB, RocksDB, Pebble and Badger in alternating rounds, and prints the medians.
- * Needs a build and Go.
+ * Measures the YCSB workloads in NoKV, LMDB, LevelDB, RocksDB, Pebble and Badger in alternating rounds, and prints the
+ * medians. Needs a build and Go.
  *
  *   npm run bench:rivals
  *   npm run bench:rivals -- --reads borrowed --only scans,large --against ../older-checkout
  *
- * There is one table for owned reads, which are the default calls, and one for borrowed reads, which return reused memory. NoKV runs on
- * one thread; the Go engines use all cores. rivals/ycsb/main.go lists their settings.
+ * There is one table for owned reads, which are the default calls, and one for borrowed reads, which return reused
+ * memory. NoKV runs on one thread; the Go engines use all cores. rivals/ycsb/main.go lists their settings.
  *
- * Every run has a process of its own. C runs directly after the load, and A after C. E, the small values and the large values each
- * start from a new load.
+ * Every run has a process of its own. C runs directly after the load, and A after C. E, the small values and the large
+ * values each start from a new load.
  *
  *   --reads LIST        owned, borrowed; default both
- *   --only LIST         main (load, C, A), scans (E), large (C, 4 KiB), small (C, 64 B), mixed (B, D, F); default the first three
+ *   --only LIST         main (load, C, A), scans (E), large (C, 4 KiB), small (C, 64 B), mixed (B, D, F); default the
+ *                       first three
  *   --records N         default 1000000; large uses a quarter
  *   --operations N      per workload, default 1000000; scans uses a fifth
  *   --rounds N          default 3
  *   --readers N         also measures NoKV with N reader threads
  *   --value-data KIND   random (default), or json, for which all engines use their default compression
  *   --against DIR       also measures another built checkout, on one thread, with owned gets and borrowed scans
- *   --rocksdb-js PATH   also measures RocksDB; the directory of the package @harperfast/rocksdb-js, which needs Node 22 or later
+ *   --rocksdb-js PATH   also measures RocksDB; the directory of the package @harperfast/rocksdb-js, which needs Node 22
+ *                       or later
  *   --without-go        leaves out Pebble and Badger
  *   --json              prints each table as one line of JSON
  *
  * The databases are created in TMPDIR, and each round's figures go to standard error.
  */
+
 import { ROOT } from '../lib/nokv.mjs';
 import { alternate, inTemporaryDirectory, mapValues, printTable } from '../lib/rounds.mjs';
 import { flagsOf, integerOf, namesOf, orUsage } from '../lib/usage.mjs';
-import {
-  buildGoProgram,
-  mustBeBuilt,
-  mustHaveGo,
-  rocksDbJsOf,
-  runGo,
-  runNokv,
-} from '../lib/ycsb.mjs';
+import { buildGoProgram, mustBeBuilt, mustHaveGo, rocksDbJsOf, runGo, runNokv } from '../lib/ycsb.mjs';
 
 /**
- * Each part loads a new database. `columns` maps the workloads that it reports to their columns in the table. Workload C runs first,
- * so that it starts with a cold cache.
+ * Each part loads a new database. `columns` maps the workloads that it reports to their columns in the table. Workload
+ * C runs first, so that it starts with a cold cache.
  */
 const PARTS = {
   main: { workloads: 'CA', columns: { load: 'load', A: 'A', C: 'C' } },
@@ -77,8 +73,7 @@ const settings = orUsage(import.meta.url, () => {
     rocksDbJs: rocksDbJsOf(flags),
     against: flags.against === undefined ? undefined : mustBeBuilt(flags.against),
   };
-  if (!['random', 'json'].includes(flags['value-data']))
-    throw new RangeError('--value-data must be random or json');
+  if (!['random', 'json'].includes(flags['value-data'])) throw new RangeError('--value-data must be random or json');
   mustBeBuilt(ROOT);
   if (!flags['without-go']) mustHaveGo();
   return given;
@@ -87,8 +82,7 @@ const settings = orUsage(import.meta.url, () => {
 /** The engines for Node. The benchmark reads only owned values from them. */
 const NODE = ['lmdb', 'classic-level', ...(settings.rocksDbJs === undefined ? [] : ['rocksdb-js'])];
 const NOKV = { NoKV: [] };
-if (settings.readers > 0)
-  NOKV[`NoKV, --readers ${settings.readers}`] = ['--readers', settings.readers];
+if (settings.readers > 0) NOKV[`NoKV, --readers ${settings.readers}`] = ['--readers', settings.readers];
 
 /** Returns the flags of a part, which both programs understand. An older build may not know --value-data. */
 function argumentsOf({ workloads, valueBytes = 1000, recordsShare = 1, operationsShare = 1 }) {
@@ -106,15 +100,12 @@ function contendersOf(part, goProgram) {
     contenders[name] = async (directory) => {
       const rows = await run(program, directory, [...argumentsOf(part), ...args], cwd);
       const shown = rows.filter(({ workload }) => workload in part.columns);
-      return Object.fromEntries(
-        shown.map((row) => [part.columns[row.workload], Math.round(row.ops_per_sec) / 1000]),
-      );
+      return Object.fromEntries(shown.map((row) => [part.columns[row.workload], Math.round(row.ops_per_sec) / 1000]));
     };
   };
   for (const mode of settings.modes) {
-    for (const [name, args] of Object.entries(NOKV))
-      add(`${name}, ${mode}`, runNokv, ROOT, [...args, '--reads', mode]);
-    for (const name of mode === 'owned' ? NODE : [])
+    for (const [name, args] of Object.entries(NOKV)) add(`${name}, ${mode}`, runNokv, ROOT, [...args, '--reads', mode]);
+    for (const name of mode === 'owned' ? NODE : []) {
       add(
         `${name}, ${mode}`,
         runNokv,
@@ -122,8 +113,10 @@ function contendersOf(part, goProgram) {
         ['--engines', name],
         name === 'rocksdb-js' ? settings.rocksDbJs : undefined,
       );
-    for (const [name, args] of Object.entries(goProgram === undefined ? {} : GO))
+    }
+    for (const [name, args] of Object.entries(goProgram === undefined ? {} : GO)) {
       add(`${name}, ${mode}`, runGo, goProgram, mode === 'owned' ? [...args, '--keep'] : args);
+    }
   }
   if (settings.against !== undefined) add(OTHER, runNokv, settings.against, []);
   return contenders;
@@ -139,10 +132,7 @@ function tableOf(medians, mode) {
     rows[name] = Object.fromEntries(columns.map((column) => [column, figures[column]]));
   }
   const ratios = (name, others) =>
-    mapValues(
-      rows[name],
-      (own, column) => own / Math.max(...others.map((one) => rows[one][column])),
-    );
+    mapValues(rows[name], (own, column) => own / Math.max(...others.map((one) => rows[one][column])));
   for (const name of Object.keys(NOKV)) {
     if ('lmdb' in rows) rows[`${name} / best Node`] = ratios(name, NODE);
     if ('Pebble' in rows) rows[`${name} / best Go`] = ratios(name, Object.keys(GO));
@@ -157,9 +147,9 @@ await inTemporaryDirectory(async (base) => {
   for (const title of settings.parts) {
     const contenders = contendersOf(PARTS[title], goProgram);
     const found = await alternate({ title, rounds: settings.rounds, base }, contenders);
-    for (const [name, figures] of Object.entries(found))
-      medians[name] = { ...medians[name], ...figures };
+    for (const [name, figures] of Object.entries(found)) medians[name] = { ...medians[name], ...figures };
   }
-  for (const mode of settings.modes)
+  for (const mode of settings.modes) {
     printTable(`Thousand operations per second, ${mode} reads`, tableOf(medians, mode), flags.json);
+  }
 });

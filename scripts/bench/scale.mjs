@@ -1,17 +1,20 @@
 /**
- * Measures what limits the size of a cluster or of a database. It needs Linux, because it reads the costs of processes from /proc.
+ * Measures what limits the size of a cluster or of a database. It needs Linux, because it reads the costs of processes
+ * from /proc.
  *
  *   npm run bench:scale
  *   npm run bench:scale -- --only repair --mib 1600 --against ../other-checkout
  *
- *   repair   Kills one of four stores, and times the re-replication from the time at which PD declares the store dead. One run has
- *            empty regions, and one has data. The lost store holds three quarters of the regions.
- *   pd       Sends the reports of synthetic stores to a real PD, polls its cluster page, and requests one timestamp after the other.
- *            The stores are unbalanced, and one falls silent, so that all schedulers have work. The `cold_` figures are from the first
- *            20 seconds, in which the empty PD learns the regions.
- *   store    Compares the memory and CPU time of stores with many hibernating regions to those of stores with one region.
- *   rows     Compares the CPU time of a uniform get in an embedded database of small rows to that in one of a tenth of its size. It runs
- *            with the default options, and with an index cache of 64 MiB. 70 million rows need 4 GB of disk.
+ *   repair   Kills one of four stores, and times the re-replication from the time at which PD declares the store dead.
+ *            One run has empty regions, and one has data. The lost store holds three quarters of the regions.
+ *   pd       Sends the reports of synthetic stores to a real PD, polls its cluster page, and requests one timestamp
+ *            after the other. The stores are unbalanced, and one falls silent, so that all schedulers have work. The
+ *            `cold_` figures are from the first 20 seconds, in which the empty PD learns the regions.
+ *   store    Compares the memory and CPU time of stores with many hibernating regions to those of stores with one
+ *            region.
+ *   rows     Compares the CPU time of a uniform get in an embedded database of small rows to that in one of a tenth of
+ *            its size. It runs with the default options, and with an index cache of 64 MiB. 70 million rows need 4 GB
+ *            of disk.
  *
  *   --only LIST         of those above, default all but `rows`
  *   --against DIR       also runs `repair` and `rows` with another built checkout
@@ -25,6 +28,7 @@
  *   --keep DIR          keeps the databases of `rows` in this directory, and reuses them
  *   --json              one line a measurement
  */
+
 import { resolve } from 'node:path';
 import { register } from 'tsx/esm/api';
 import { flagsOf, integerOf, orUsage } from '../lib/usage.mjs';
@@ -46,8 +50,7 @@ const flags = flagsOf(import.meta.url, {
 });
 const options = orUsage(import.meta.url, () => {
   const parts = flags.only.split(',');
-  if (!parts.every((part) => PARTS.includes(part)))
-    throw new RangeError(`--only takes ${PARTS.join(', ')}`);
+  if (!parts.every((part) => PARTS.includes(part))) throw new RangeError(`--only takes ${PARTS.join(', ')}`);
   return {
     parts,
     empty: integerOf(flags, 'empty', 0, 10_000),
@@ -84,10 +87,10 @@ if (options.parts.includes('repair')) {
   }
 }
 if (options.parts.includes('pd')) print({ measure: 'pd', ...(await measurePd(options)) });
-if (options.parts.includes('store'))
-  print({ measure: 'store', ...(await measureStore(options.idle)) });
+if (options.parts.includes('store')) print({ measure: 'store', ...(await measureStore(options.idle)) });
 if (options.parts.includes('rows')) {
   const { keep, against } = flags;
-  for await (const result of measureRows({ millions: options.millions, keep, against }))
+  for await (const result of measureRows({ millions: options.millions, keep, against })) {
     print({ measure: 'rows', ...result });
+  }
 }

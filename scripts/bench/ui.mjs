@@ -1,15 +1,19 @@
 /**
- * Measures `nokv ui` in Chromium, beside an application that writes 100 rows a second with `multiProcess`. Needs a build, and Linux.
+ * Measures `nokv ui` in Chromium, beside an application that writes 100 rows a second with `multiProcess`. Needs a
+ * build, and Linux.
  *
  *   npm run bench:ui -- [--rows 1000000,10000000] [--tables 10000] [--rounds 5] [--chromium PATH] [--json]
  *
- * The rows are orders of about 100 bytes with one index. Each round starts the command and a new browser profile. "first rows" runs from
- * opening the link until the table has been drawn, and "next page" from the click until then. "while searching" turns the pages in one
- * tab while another searches all rows. The memory is the largest resident size of the command after its search. The figures are medians.
+ * The rows are orders of about 100 bytes with one index. Each round starts the command and a new browser profile.
+ * "first rows" runs from opening the link until the table has been drawn, and "next page" from the click until then.
+ * "while searching" turns the pages in one tab while another searches all rows. The memory is the largest resident size
+ * of the command after its search. The figures are medians.
  *
- * The view of the tree is measured on a closed database with at least --tables small tables. "first picture" runs from opening the link
- * until the levels have been drawn, and the others from the click. An empty --rows, or --tables 0, leaves that part out.
+ * The view of the tree is measured on a closed database with at least --tables small tables. "first picture" runs from
+ * opening the link until the levels have been drawn, and the others from the click. An empty --rows, or --tables 0,
+ * leaves that part out.
  */
+
 import { spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
@@ -55,23 +59,22 @@ async function fill(db, count) {
   const orders = await db.define('orders');
   await orders.index('byPlaced', { fields: ['placed'] });
   for (let first = 0; first < count; first += BATCH_ROWS) {
-    const numbers = Array.from(
-      { length: Math.min(BATCH_ROWS, count - first) },
-      (_, i) => first + i,
-    );
+    const numbers = Array.from({ length: Math.min(BATCH_ROWS, count - first) }, (_, i) => first + i);
     await orders.batch(numbers.map((i) => ({ type: 'put', key: keyOf(i), value: orderOf(i) })));
   }
   await orders.put(keyOf(count - 1), { ...orderOf(count - 1), cents: -1 });
   return orders;
 }
 
-/** Runs in the page. It clicks a button, if one is named, and resolves to the milliseconds until a new first row has been drawn. */
+/**
+ * Runs in the page. It clicks a button, if one is named, and resolves to the milliseconds until a new first row has
+ * been drawn.
+ */
 async function untilDrawn(label) {
   const firstKey = () => document.querySelector('[aria-busy=false] tbody th')?.title;
   const [before, start] = label ? [firstKey(), performance.now()] : [undefined, 0];
   if (label) document.querySelector(`[aria-label="${label}"]`).click();
-  while (firstKey() === undefined || firstKey() === before)
-    await new Promise(requestAnimationFrame);
+  while (firstKey() === undefined || firstKey() === before) await new Promise(requestAnimationFrame);
   await new Promise((resolve) => setTimeout(resolve));
   return performance.now() - start;
 }
@@ -88,7 +91,10 @@ async function timed(work) {
   return performance.now() - start;
 }
 
-/** Starts the command and a browser profile, and resolves to the times that `measure` returns, with the memory of the command. */
+/**
+ * Starts the command and a browser profile, and resolves to the times that `measure` returns, with the memory of the
+ * command.
+ */
 async function round(browser, workdir, measure) {
   const stdio = ['ignore', 'pipe', 'inherit'];
   const args = [PROGRAM, 'ui', '--workdir', workdir, '--json', '--quiet'];
@@ -130,7 +136,10 @@ async function measureRows(page, link) {
   };
 }
 
-/** Writes random keys, so that the levels overlap, and the history has flushes and compactions. Returns the number of tables. */
+/**
+ * Writes random keys, so that the levels overlap, and the history has flushes and compactions. Returns the number of
+ * tables.
+ */
 async function fillTree(workdir) {
   const options = { tableBytes: 16 * 1024, memtableBytes: 16 << 20, baseLevelBytes: 16 << 20 };
   const count = () => readdirSync(workdir).filter((name) => name.endsWith('.sst')).length;
@@ -141,15 +150,19 @@ async function fillTree(workdir) {
   });
   do {
     const db = await open(workdir, options);
-    for (let batch = 0; batch < Math.min(20, tables / 200); batch++)
+    for (let batch = 0; batch < Math.min(20, tables / 200); batch++) {
       await db.batch(Array.from({ length: BATCH_ROWS }, put));
+    }
     await db.flush();
     await db.close();
   } while (count() < tables);
   return count();
 }
 
-/** Runs in the page. It clicks an element, if one is named, and resolves to the milliseconds until `awaited` has been drawn. */
+/**
+ * Runs in the page. It clicks an element, if one is named, and resolves to the milliseconds until `awaited` has been
+ * drawn.
+ */
 async function untilShown([clicked, awaited]) {
   const start = clicked ? performance.now() : 0;
   if (clicked) document.querySelector(clicked).click();
@@ -165,8 +178,7 @@ async function measureTree(page, link) {
   await page.locator('.spinner').first().waitFor({ state: 'detached' });
   const repeated = async (label, times) => {
     const all = [];
-    while (all.length < times)
-      all.push(await page.evaluate(untilShown, [`[aria-label="${label}"]`, '.plot']));
+    while (all.length < times) all.push(await page.evaluate(untilShown, [`[aria-label="${label}"]`, '.plot']));
     return median(all);
   };
   const step = await repeated('Previous edit', TURNS);
@@ -193,11 +205,7 @@ await inTemporaryDirectory(async (base) => {
       const write = (i) => orders.put(keyOf(i), { ...orderOf(i), status: `update ${written}` });
       const timer = setInterval(() => void write((7919 * written++) % (count - 1)), 10);
       try {
-        table[`${count.toLocaleString('en')} rows`] = await mediansOf(
-          browser,
-          db.workdir,
-          measureRows,
-        );
+        table[`${count.toLocaleString('en')} rows`] = await mediansOf(browser, db.workdir, measureRows);
       } finally {
         clearInterval(timer);
         await db.close();

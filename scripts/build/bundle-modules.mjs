@@ -1,30 +1,33 @@
 /**
  * Takes a bundle of esbuild apart into its modules, and finds the references between them.
  *
- * esbuild puts all modules into one scope, writes a comment with the path before each, and renames every variable that would shadow
- * a top-level name. An identifier that equals a top-level name is therefore a reference to it, and no scope analysis is needed.
+ * esbuild puts all modules into one scope, writes a comment with the path before each, and renames every variable that
+ * would shadow a top-level name. An identifier that equals a top-level name is therefore a reference to it, and no
+ * scope analysis is needed.
  */
+
 import ts from 'typescript';
 
 /** The path of the module that holds esbuild's helper functions. */
 export const HELPERS = 'helpers';
-/** The build rewrites the specifier of each `import()` to this prefix, followed by the export name of the module's namespace. */
+/**
+ * The build rewrites the specifier of each `import()` to this prefix, followed by the export name of the module's
+ * namespace.
+ */
 export const DYNAMIC = 'dynamic:';
 
 /**
  * Returns the modules, the module that declares each top-level name, and the name behind each export.
  *
- * A module has a `path` and `parts`. The parts are its code as CommonJS: strings, and references `{ name, before, after, isDynamic }`,
- * whose text is `before`, an expression for the name, and `after`. `statements` has the same parts by their position `at` in the bundle,
- * which is the order of evaluation; the statements of several modules may alternate. `inputs` is the table of that name in esbuild's
- * metadata.
+ * A module has a `path` and `parts`. The parts are its code as CommonJS: strings, and references
+ * `{ name, before, after, isDynamic }`, whose text is `before`, an expression for the name, and `after`. `statements`
+ * has the same parts by their position `at` in the bundle, which is the order of evaluation; the statements of several
+ * modules may alternate. `inputs` is the table of that name in esbuild's metadata.
  */
 export function modulesOf(text, inputs) {
   const { statements } = ts.createSourceFile('bundle.js', text, ts.ScriptTarget.Latest);
   const exportList = statements.find(ts.isExportDeclaration).exportClause.elements;
-  const exported = new Map(
-    exportList.map((one) => [one.name.text, (one.propertyName ?? one.name).text]),
-  );
+  const exported = new Map(exportList.map((one) => [one.name.text, (one.propertyName ?? one.name).text]));
   const modules = new Map();
   const declared = new Map();
   let path = HELPERS;
@@ -55,8 +58,7 @@ export function modulesOf(text, inputs) {
 
 function namesDeclaredBy(statement) {
   if (ts.isImportDeclaration(statement)) return bindingsOf(statement).map(([, name]) => ({ name }));
-  if (!ts.isVariableStatement(statement))
-    return statement.name ? [{ name: statement.name.text }] : [];
+  if (!ts.isVariableStatement(statement)) return statement.name ? [{ name: statement.name.text }] : [];
   const namesIn = (pattern) =>
     pattern === undefined
       ? []
@@ -68,7 +70,10 @@ function namesDeclaredBy(statement) {
   );
 }
 
-/** Returns pairs of an imported property and its local name. The property is undefined if the name stands for the whole module. */
+/**
+ * Returns pairs of an imported property and its local name. The property is undefined if the name stands for the whole
+ * module.
+ */
 function bindingsOf({ importClause }) {
   const { name, namedBindings } = importClause ?? {};
   const whole = [name, namedBindings?.name].filter(Boolean).map(({ text }) => [undefined, text]);
@@ -99,9 +104,11 @@ function partsOf(statement, { text, declared, exported, module }) {
       const isShorthand = ts.isShorthandPropertyAssignment(parent) && parent.name === node;
       const isName = [parent.name, parent.propertyName, parent.label].includes(node);
       if (isName && !isShorthand) return;
-      if (name === '__require') replace(start, node.end, 'require');
-      else if ((declared.get(name)?.module ?? module) !== module)
+      if (name === '__require') {
+        replace(start, node.end, 'require');
+      } else if ((declared.get(name)?.module ?? module) !== module) {
         replace(start, node.end, { name, before: isShorthand ? `${name}: ` : '', after: '' });
+      }
     } else if (isImportOfLiteral(node)) {
       const path = node.arguments[0].text;
       const [before, after] = ['Promise.resolve().then(() => ', ')'];
@@ -109,7 +116,9 @@ function partsOf(statement, { text, declared, exported, module }) {
         ? { name: exported.get(path.slice(DYNAMIC.length)), before, after, isDynamic: true }
         : before + builtin(path) + after;
       replace(node.expression.end - 'import'.length, node.end, part);
-    } else ts.forEachChild(node, (child) => void visit(child, node));
+    } else {
+      ts.forEachChild(node, (child) => void visit(child, node));
+    }
   };
   visit(statement, undefined);
   return [...parts, text.slice(done, statement.end)];

@@ -1,14 +1,19 @@
-/** Finds the third-party packages that the build contains. The licence notices and the bill of materials both list them. */
+/**
+ * Finds the third-party packages that the build contains. The licence notices and the bill of materials both list them.
+ */
+
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 
 /**
- * @typedef {{ name: string, version: string, license: string, author?: string | { name: string }, homepage?: string }} Manifest
+ * @typedef {{ name: string, version: string, license: string, author?: string | { name: string }, homepage?: string }}
+ * Manifest
  * @typedef {{ folder: string, manifest: Manifest }} BundledPackage
  */
 
 /**
- * Returns each version of a package once, sorted by name and version, so that the layout of node_modules does not matter.
+ * Returns each version of a package once, sorted by name and version, so that the layout of node_modules does not
+ * matter.
  *
  * @param {string} root
  * @param {import('esbuild').Metafile[]} metafiles

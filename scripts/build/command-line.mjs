@@ -1,7 +1,9 @@
 /**
- * Describes the bundle of the command line, which has one entry per command. The bundle includes oclif, because an unbundled start takes
- * twice as long. It also writes oclif.manifest.json, which holds the help texts so that listing the commands loads none of them.
+ * Describes the bundle of the command line, which has one entry per command. The bundle includes oclif, because an
+ * unbundled start takes twice as long. It also writes oclif.manifest.json, which holds the help texts so that listing
+ * the commands loads none of them.
  */
+
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Plugin } from '@oclif/core/config';
@@ -34,7 +36,10 @@ const BANNER = [
   `const __dirname = import.meta.dirname;`,
 ].join('\n');
 
-/** Removes the code with which oclif searches for commands and plugins without a manifest. It never runs, and takes 5 ms to load. */
+/**
+ * Removes the code with which oclif searches for commands and plugins without a manifest. It never runs, and takes 5 ms
+ * to load.
+ */
 const withoutSearch = {
   name: 'without-search',
   setup(builder) {
@@ -49,8 +54,9 @@ const withoutSearch = {
 };
 
 /**
- * Replaces imports of node:process with the global, which is the same object. The import reads every property to list its exports,
- * including stdin, and that makes a pipe on stdin non-blocking for every process that shares it, such as a shell loop.
+ * Replaces imports of node:process with the global, which is the same object. The import reads every property to list
+ * its exports, including stdin, and that makes a pipe on stdin non-blocking for every process that shares it, such as a
+ * shell loop.
  */
 const globalProcess = {
   name: 'global-process',
@@ -64,8 +70,8 @@ const globalProcess = {
 };
 
 /**
- * Replaces ejs with a plain lookup. oclif's texts contain only names such as `<%= config.bin %>`, but ejs compiles each text, which costs
- * 13 ms for --help.
+ * Replaces ejs with a plain lookup. oclif's texts contain only names such as `<%= config.bin %>`, but ejs compiles each
+ * text, which costs 13 ms for --help.
  */
 const plainTemplates = {
   name: 'plain-templates',
@@ -96,8 +102,9 @@ const withoutCollation = {
 };
 
 /**
- * Under a user id that the passwd file does not list, as with `docker run --user`, `os.userInfo()` throws, and so does `os.homedir()`
- * without HOME. oclif and its packages call both at every start. They accept empty results, and then use the temporary directory.
+ * Under a user id that the passwd file does not list, as with `docker run --user`, `os.userInfo()` throws, and so does
+ * `os.homedir()` without HOME. oclif and its packages call both at every start. They accept empty results, and then use
+ * the temporary directory.
  */
 const withoutPasswdEntry = {
   name: 'without-passwd-entry',
@@ -117,8 +124,8 @@ const withoutPasswdEntry = {
 };
 
 /**
- * Removes oclif's search for the user's shell, which starts PowerShell twice for each command on Windows. The result is only the
- * default of `nokv autocomplete`, which does not support cmd.exe.
+ * Removes oclif's search for the user's shell, which starts PowerShell twice for each command on Windows. The result is
+ * only the default of `nokv autocomplete`, which does not support cmd.exe.
  */
 const withoutShellSearch = {
   name: 'without-shell-search',

@@ -1,4 +1,5 @@
 /** Generates docs/reference/commands.md from oclif.manifest.json, so that the page and `--help` cannot disagree. */
+
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 
@@ -129,7 +130,10 @@ function table(header, rows) {
   return [header, header.map(() => '---'), ...rows].map(line).join('\n');
 }
 
-/** Converts help text to Markdown: pages of the manual become links, and markup characters outside code spans are escaped. */
+/**
+ * Converts help text to Markdown: pages of the manual become links, and markup characters outside code spans are
+ * escaped.
+ */
 function prose(text) {
   return text
     .replaceAll('<%= config.bin %>', 'nokv')
@@ -143,8 +147,7 @@ function sentence(text) {
 
 const isVisible = ({ hidden }) => hidden !== true;
 const flagsOf = (command) => Object.values(command.flags).filter(isVisible);
-const isSameFlag = (a, b) =>
-  a.name === b.name && a.env === b.env && a.description === b.description;
+const isSameFlag = (a, b) => a.name === b.name && a.env === b.env && a.description === b.description;
 const nameOf = ({ id }) => id.replaceAll(':', ' ');
 const link = (command) => `[${nameOf(command)}](#nokv-${command.id.replaceAll(':', '-')})`;
 const code = (text) => `\`${text}\``;

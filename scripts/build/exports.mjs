@@ -1,12 +1,15 @@
-/** Checks the result of the build against package.json. Neither npm nor Node notices a missing file before a program imports it. */
+/**
+ * Checks the result of the build against package.json. Neither npm nor Node notices a missing file before a program
+ * imports it.
+ */
+
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 
 /** @typedef {string | { [condition: string]: Target }} Target */
 
 /** @type {(target: Target) => string[]} */
-const pathsOf = (target) =>
-  typeof target === 'string' ? [target] : Object.values(target).flatMap(pathsOf);
+const pathsOf = (target) => (typeof target === 'string' ? [target] : Object.values(target).flatMap(pathsOf));
 
 /**
  * @param {string} root
@@ -17,6 +20,5 @@ export function checkExports(root, pjson) {
   const missing = [pjson.exports, pjson.imports ?? {}]
     .flatMap(pathsOf)
     .filter((path) => !existsSync(join(root, path.replace(/\*.*/, ''))));
-  if (missing.length > 0)
-    throw new Error(`The build lacks files that package.json exports: ${missing.join(', ')}`);
+  if (missing.length > 0) throw new Error(`The build lacks files that package.json exports: ${missing.join(', ')}`);
 }

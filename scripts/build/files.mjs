@@ -1,4 +1,5 @@
 /** Files of the project, as the build looks for them. */
+
 import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 

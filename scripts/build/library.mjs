@@ -1,10 +1,11 @@
 /**
- * Builds the library as ES modules, for bundlers. Node and Jest run another build for both `import` and `require` (node.mjs), so a
- * program never gets two copies, however it imports nokv.
+ * Builds the library as ES modules, for bundlers. Node and Jest run another build for both `import` and `require`
+ * (node.mjs), so a program never gets two copies, however it imports nokv.
  *
- * The `module` of every entry in package.json's `imports` is built, dist/NAME.js from src/NAME.ts. Shared code goes into chunks, so
- * that all entries use the same error classes.
+ * The `module` of every entry in package.json's `imports` is built, dist/NAME.js from src/NAME.ts. Shared code goes
+ * into chunks, so that all entries use the same error classes.
  */
+
 import { isBuiltin } from 'node:module';
 import { join } from 'node:path';
 import { build } from 'esbuild';

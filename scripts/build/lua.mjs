@@ -1,4 +1,5 @@
 /** Embeds the WebAssembly of the Lua interpreter in the bundle as text, replacing src/env/lua-binary.ts. */
+
 import { readFileSync } from 'node:fs';
 
 const MODULE = `import text from 'wasmoon-lua5.1/dist/liblua5.1.wasm';

@@ -1,6 +1,8 @@
 /**
- * Writes dist/THIRD-PARTY-NOTICES.txt, with the licences of all third-party code in the build, and NOTICE, which has further attributions.
+ * Writes dist/THIRD-PARTY-NOTICES.txt, with the licences of all third-party code in the build, and NOTICE, which has
+ * further attributions.
  */
+
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 

@@ -1,7 +1,8 @@
 /**
- * Copies the type declarations of bundled packages, which a user's compiler would not find otherwise. They go to dist/types/packages/NAME,
- * and every import of them, in our declarations or theirs, is redirected there.
+ * Copies the type declarations of bundled packages, which a user's compiler would not find otherwise. They go to
+ * dist/types/packages/NAME, and every import of them, in our declarations or theirs, is redirected there.
  */
+
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
 
@@ -9,8 +10,8 @@ import { dirname, join, relative } from 'node:path';
 const IMPORT = /^(?!\s*\*)(.*\bfrom )(['"])([^'".][^'"]*)\2/gm;
 
 /**
- * The declarations must also compile without Node's types. With those types, they match what the packages themselves declare: bytes are
- * Buffers, and emitters have all of Node's methods.
+ * The declarations must also compile without Node's types. With those types, they match what the packages themselves
+ * declare: bytes are Buffers, and emitters have all of Node's methods.
  */
 const BUFFER = `
 type Buffer = typeof globalThis extends { Buffer: { alloc(size: number): infer B } } ? B : Uint8Array;

@@ -1,7 +1,8 @@
 /**
- * Builds the web pages of PD and of `nokv ui`. Each becomes three strings, which replace its `page-files.ts` in the command line's bundle.
- * They are also written to a file in dist, for programs that run from source.
+ * Builds the web pages of PD and of `nokv ui`. Each becomes three strings, which replace its `page-files.ts` in the
+ * command line's bundle. They are also written to a file in dist, for programs that run from source.
  */
+
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { build } from 'esbuild';

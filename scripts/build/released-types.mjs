@@ -1,7 +1,8 @@
 /**
- * The names that a release exposed under `nokv/internal-types`, and that the source no longer declares at the same path. A program's
- * declaration files may import them. The build appends each text to the declarations of its module, and publishes the module even if no
- * entry point reaches it. These paths have no code, so a function that the source has dropped needs only its signature.
+ * The names that a release exposed under `nokv/internal-types`, and that the source no longer declares at the same
+ * path. A program's declaration files may import them. The build appends each text to the declarations of its module,
+ * and publishes the module even if no entry point reaches it. These paths have no code, so a function that the source
+ * has dropped needs only its signature.
  */
 export const RELEASED_TYPES = {
   'api/db': 'export { ByteDb as Db };',
@@ -10,8 +11,7 @@ export declare function joinWorkdir(workdir: string, optionsFile: string | undef
   'backup/log/alternatives': `
 export type { ChosenState, RestoreRequest } from '../history/alternatives.js';
 export { alternativesWarning, howToRestore } from '../history/alternatives-warning.js';`,
-  'backup/log/bases':
-    "export declare function departureOfBackup(backup: FullBackup): import('./origin.js').Departure;",
+  'backup/log/bases': "export declare function departureOfBackup(backup: FullBackup): import('./origin.js').Departure;",
   'backup/log/doubts': "export * from '../history/doubts.js';",
   'backup/log/origin': `
 import type { ChainOrigin, Origin } from '../history/origin.js';

@@ -1,7 +1,9 @@
 /**
- * The AWS SDK: src/env/s3/sdk.ts and all it needs, as one module that takes the place of that file. It is bundled separately because
- * only the SDK's ES modules can be tree-shaken, and they need other resolution rules than the other packages.
+ * The AWS SDK: src/env/s3/sdk.ts and all it needs, as one module that takes the place of that file. It is bundled
+ * separately because only the SDK's ES modules can be tree-shaken, and they need other resolution rules than the other
+ * packages.
  */
+
 import { build } from 'esbuild';
 import { builtinsOfProcess } from './worker.mjs';
 
@@ -9,15 +11,13 @@ const ENTRY = /[\\/]src[\\/]env[\\/]s3[\\/]sdk\.ts$/;
 
 /** The modules of the SDK that are left out, each with its replacement. */
 const REPLACED = [
-  // nokv passes explicit credentials and a region. Without these two modules, no setting can make it contact instance metadata.
+  // nokv passes explicit credentials and a region. Without these two modules, no setting can make it contact instance
+  // metadata.
   [
     /credential-provider-node[\\/]dist-es[\\/]index\.js$/,
     `export const defaultProvider = () => () => Promise.reject(new Error('No credentials were given'));`,
   ],
-  [
-    /[\\/]getInstanceMetadataRegion\.js$/,
-    'export const getInstanceMetadataRegion = async () => undefined;',
-  ],
+  [/[\\/]getInstanceMetadataRegion\.js$/, 'export const getInstanceMetadataRegion = async () => undefined;'],
   // It would apply the settings in ~/.aws/config and ~/.aws/credentials, and throw for a user without a home directory.
   [
     /[\\/]loadSharedConfigFiles\.js$/,
@@ -68,10 +68,10 @@ export async function buildS3(root) {
     logLevel: 'warning',
   });
   if (unmatched.size > 0) throw new Error(`The AWS SDK no longer has ${[...unmatched].join(', ')}`);
-  // esbuild attributes a replacement to the file that it replaces, which would list a package whose code is not in the build.
+  // esbuild attributes a replacement to the file that it replaces, which would list a package whose code is not in the
+  // build.
   const { inputs } = metafile.outputs['sdk.js'];
-  for (const path of Object.keys(inputs))
-    if (REPLACED.some(([filter]) => filter.test(path))) delete inputs[path];
+  for (const path of Object.keys(inputs)) if (REPLACED.some(([filter]) => filter.test(path))) delete inputs[path];
   return { code: outputFiles[0].text, metafile };
 }
 

@@ -1,7 +1,9 @@
 /**
- * Writes dist/nokv.cdx.json, the software bill of materials (SBOM) in the format CycloneDX 1.5. Vulnerability scanners need it, because
- * bundled packages appear in no user's lock file. Builds are reproducible, so the file has no timestamp, and its serial number is a hash.
+ * Writes dist/nokv.cdx.json, the software bill of materials (SBOM) in the format CycloneDX 1.5. Vulnerability scanners
+ * need it, because bundled packages appear in no user's lock file. Builds are reproducible, so the file has no
+ * timestamp, and its serial number is a hash.
  */
+
 import { createHash } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -28,7 +30,8 @@ export function writeSbom(root, pjson, packages) {
 }
 
 /**
- * Returns a hash in the layout of a UUID of version 5. The serial number is optional in CycloneDX, but some tools refuse a file without it.
+ * Returns a hash in the layout of a UUID of version 5. The serial number is optional in CycloneDX, but some tools
+ * refuse a file without it.
  * @param {string} content
  */
 function serialNumberOf(content) {

@@ -1,4 +1,8 @@
-/** Writes compacted code with its source map. The package has no sources, so each map must contain the text that it refers to. */
+/**
+ * Writes compacted code with its source map. The package has no sources, so each map must contain the text that it
+ * refers to.
+ */
+
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { basename, dirname } from 'node:path';
 

@@ -1,7 +1,8 @@
 /**
- * Builds the type declarations that the library's entry points reach, for TypeScript 5.4 and later, with or without skipLibCheck. Each
- * exists once, as a CommonJS module, which both `import` and `require` can use.
+ * Builds the type declarations that the library's entry points reach, for TypeScript 5.4 and later, with or without
+ * skipLibCheck. Each exists once, as a CommonJS module, which both `import` and `require` can use.
  */
+
 import { spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join, relative, sep } from 'node:path';
@@ -11,7 +12,10 @@ import { RELEASED_TYPES } from './released-types.mjs';
 /** None of TypeScript's default libraries declares `Symbol.dispose`. */
 const HEAD = '/// <reference lib="esnext.disposable" />\n';
 
-/** The modules whose declarations the package publishes. Each is a path below `nokv/internal-types`, which must resolve for ever. */
+/**
+ * The modules whose declarations the package publishes. Each is a path below `nokv/internal-types`, which must resolve
+ * for ever.
+ */
 const PATH_LIST = 'scripts/build/published-types.txt';
 
 /** Checks the types of the sources, and writes dist/types. */
@@ -31,9 +35,7 @@ export function buildTypes(root, entries) {
   const entryFiles = entries.map((name) => join(all, `${name}.d.ts`));
   const published = reachable([...entryFiles, ...releasedFiles]);
   const problems = pathProblems(
-    Array.from(published.keys(), (file) =>
-      relative(all, file).replaceAll(sep, '/').slice(0, -'.d.ts'.length),
-    ),
+    Array.from(published.keys(), (file) => relative(all, file).replaceAll(sep, '/').slice(0, -'.d.ts'.length)),
     readFileSync(join(root, PATH_LIST), 'utf8'),
   );
   if (problems.length > 0) {
@@ -45,10 +47,10 @@ export function buildTypes(root, entries) {
     mkdirSync(dirname(target), { recursive: true });
     const isEntry = entryFiles.includes(file);
     const declared =
-      (isEntry ? HEAD : '') +
-      withPackages(root, types, target, forOlderCompilers(isEntry ? text : nameable(text)));
+      (isEntry ? HEAD : '') + withPackages(root, types, target, forOlderCompilers(isEntry ? text : nameable(text)));
     writeFileSync(target, declared);
-    // `import` treats a whole CommonJS module as its default export, so an entry with a default export also needs an ES module declaration.
+    // `import` treats a whole CommonJS module as its default export, so an entry with a default export also needs an ES
+    // module declaration.
     if (isEntry && text.includes('export default')) {
       writeFileSync(target.replace(/\.d\.ts$/, '.d.mts'), declared);
     }
@@ -64,8 +66,7 @@ export function pathProblems(paths, listText) {
   const dropped = listed.filter((path) => !paths.includes(path));
   return [
     ...added.map(
-      (path) =>
-        `A public type now reaches src/${path}.ts. Keep that module private, or add "${path}" to ${PATH_LIST}.`,
+      (path) => `A public type now reaches src/${path}.ts. Keep that module private, or add "${path}" to ${PATH_LIST}.`,
     ),
     ...dropped.map(
       (path) =>
@@ -90,16 +91,17 @@ export function reachable(files) {
 }
 
 /**
- * Exports the interfaces and classes that a module keeps to itself. A program with declaration output must name every type that it infers
- * from our signatures. If no entry point exports such a type, the compiler imports it through `nokv/internal-types/*` (package.json).
+ * Exports the interfaces and classes that a module keeps to itself. A program with declaration output must name every
+ * type that it infers from our signatures. If no entry point exports such a type, the compiler imports it through
+ * `nokv/internal-types/*` (package.json).
  */
 export function nameable(text) {
   return text.replace(/^(?=interface |declare (abstract )?class )/gm, 'export ');
 }
 
 /**
- * Rewrites declarations so that every supported compiler accepts them. Before TypeScript 5.7, byte arrays had no type parameter, and a
- * program without Node's types has no `Buffer`.
+ * Rewrites declarations so that every supported compiler accepts them. Before TypeScript 5.7, byte arrays had no type
+ * parameter, and a program without Node's types has no `Buffer`.
  */
 function forOlderCompilers(text) {
   return text

@@ -1,7 +1,8 @@
 /**
- * Compiles src/base/bytes/wasm-module.wat into src/base/bytes/wasm-module.ts. The result is tracked, because the tests run from the sources
- * without a build.
+ * Compiles src/base/bytes/wasm-module.wat into src/base/bytes/wasm-module.ts. The result is tracked, because the tests
+ * run from the sources without a build.
  */
+
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 
@@ -11,10 +12,7 @@ export const MODULE_FILE = 'src/base/bytes/wasm-module.ts';
 /** Returns the content of MODULE_FILE for the text file in `root`. */
 export async function wasmModuleSource(root) {
   const { default: loadWabt } = await import('wabt');
-  const module = (await loadWabt()).parseWat(
-    TEXT_FILE,
-    readFileSync(join(root, TEXT_FILE), 'utf8'),
-  );
+  const module = (await loadWabt()).parseWat(TEXT_FILE, readFileSync(join(root, TEXT_FILE), 'utf8'));
   module.validate();
   const base64 = Buffer.from(module.toBinary({}).buffer).toString('base64');
   module.destroy();

@@ -1,7 +1,7 @@
 /**
  * Backs up a database under a load of half reads and half writes, most of them to a few hot rows. Every other backup is
- * made by the process itself, the others by "nokv backup create" beside it. Each is restored, and compared row by row with what the
- * database held at the time of the backup.
+ * made by the process itself, the others by "nokv backup create" beside it. Each is restored, and compared row by row
+ * with what the database held at the time of the backup.
  *
  *   npm run test:backup -- --minutes 30 --every 20
  *
@@ -13,17 +13,19 @@
  *   --to DIR        where the backups go, default beside the database; another disk makes copies of all files
  *   --json          one line, and no progress
  *
- * Exit status 1 when a backup differs, lacks a write that was acknowledged before it, or is corrupt. The directory is kept and named.
+ * Exit status 1 when a backup differs, lacks a write that was acknowledged before it, or is corrupt. The directory is
+ * kept and named.
  */
+
 import { execFile } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { open } from '../../dist/index.js';
-import { batchOf, keyOf, operation } from './backup/operations.mjs';
 import { PROGRAM } from '../lib/nokv.mjs';
 import { flagsOf } from '../lib/usage.mjs';
+import { batchOf, keyOf, operation } from './backup/operations.mjs';
 
 const flags = flagsOf(import.meta.url, {
   minutes: { type: 'string', default: '2' },
@@ -40,16 +42,13 @@ const numberOf = (name) => {
   console.error(`Cannot run: --${name} is a number above 0`);
   process.exit(2);
 };
-const [minutes, every, rows, rate, keep] = ['minutes', 'every', 'rows', 'rate', 'keep'].map(
-  numberOf,
-);
+const [minutes, every, rows, rate, keep] = ['minutes', 'every', 'rows', 'rate', 'keep'].map(numberOf);
 
 /** The number of writes that are in flight together. */
 const GROUP = 32;
 const home = mkdtempSync(join(tmpdir(), 'nokv-backup-'));
 const workdir = join(home, 'data');
-const backups =
-  flags.to === undefined ? join(home, 'backups') : mkdtempSync(join(flags.to, 'nokv-backups-'));
+const backups = flags.to === undefined ? join(home, 'backups') : mkdtempSync(join(flags.to, 'nokv-backups-'));
 const run = promisify(execFile);
 const here = import.meta.dirname;
 const nokv = async (...args) => {
@@ -88,11 +87,9 @@ async function write() {
   }
   await Promise.all(group);
   acknowledged = issued;
-  if (issued > 2 * rows)
-    report.slowest_write_ms = Math.max(
-      report.slowest_write_ms,
-      Math.round(performance.now() - started),
-    );
+  if (issued > 2 * rows) {
+    report.slowest_write_ms = Math.max(report.slowest_write_ms, Math.round(performance.now() - started));
+  }
 }
 
 async function writeOn() {
@@ -100,9 +97,7 @@ async function writeOn() {
   while (!mustStop) {
     await write();
     const aheadMs = ((issued - before) / rate) * 1000 - (performance.now() - start);
-    await new Promise((resolve) =>
-      aheadMs > 1 ? setTimeout(resolve, aheadMs) : setImmediate(resolve),
-    );
+    await new Promise((resolve) => (aheadMs > 1 ? setTimeout(resolve, aheadMs) : setImmediate(resolve)));
   }
 }
 
@@ -110,35 +105,24 @@ async function writeOn() {
 async function backUp(isOwn) {
   const low = acknowledged;
   const started = performance.now();
-  const made = isOwn
-    ? await db.backup(backups)
-    : await nokv('backup', 'create', '--workdir', workdir, '--to', backups);
+  const made = isOwn ? await db.backup(backups) : await nokv('backup', 'create', '--workdir', workdir, '--to', backups);
   const tookMs = Math.round(performance.now() - started);
   const high = issued;
-  const [copied, linked] = isOwn
-    ? [made.copiedBytes, made.linkedBytes]
-    : [made.copied_bytes, made.linked_bytes];
+  const [copied, linked] = isOwn ? [made.copiedBytes, made.linkedBytes] : [made.copied_bytes, made.linked_bytes];
   report.copied_mb += copied / 1e6;
   report.linked_mb += linked / 1e6;
   report[isOwn ? 'own_backups' : 'backups_beside']++;
   const restored = join(home, `restored-${made.id}`);
   await nokv('backup', 'restore', '--from', backups, '--id', String(made.id), '--to', restored);
-  const { stdout } = await run(process.execPath, [
-    join(here, 'backup', 'check.mjs'),
-    restored,
-    String(rows),
-  ]);
+  const { stdout } = await run(process.execPath, [join(here, 'backup', 'check.mjs'), restored, String(rows)]);
   const { last, openMs, problem } = JSON.parse(stdout);
   if (!flags.json) {
     const way = isOwn ? 'own   ' : 'beside';
     const size = `${(copied / 1e6).toFixed(1)} MB copied, ${(linked / 1e6).toFixed(1)} MB linked`;
-    console.error(
-      `backup ${made.id} ${way} ${tookMs} ms, ${size}; write ${last}, opens in ${openMs} ms`,
-    );
+    console.error(`backup ${made.id} ${way} ${tookMs} ms, ${size}; write ${last}, opens in ${openMs} ms`);
   }
   if (problem !== undefined) return `backup ${made.id}: ${problem}`;
-  if (last + 1 < low)
-    return `backup ${made.id} ends with write ${last}, but ${low} were acknowledged before it`;
+  if (last + 1 < low) return `backup ${made.id} ends with write ${last}, but ${low} were acknowledged before it`;
   if (last >= high) return `backup ${made.id} ends with write ${last}, which was not issued yet`;
   rmSync(restored, { recursive: true });
   return undefined;
@@ -152,8 +136,7 @@ const end = performance.now() + minutes * 60_000;
 for (let round = 0; problem === undefined && (round < 2 || performance.now() < end); round++) {
   const next = performance.now() + every * 1000;
   problem = await backUp(round % 2 === 0);
-  if (round % keep === keep - 1)
-    await nokv('backup', 'prune', '--from', backups, '--keep', String(keep));
+  if (round % keep === keep - 1) await nokv('backup', 'prune', '--from', backups, '--keep', String(keep));
   await new Promise((resolve) => setTimeout(resolve, Math.min(next, end) - performance.now()));
 }
 mustStop = true;

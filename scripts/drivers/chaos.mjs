@@ -1,6 +1,6 @@
 /**
- * Runs counter pairs, a bank, paged scans, TTL leases, watchers and Redis MULTI on real processes, under lost replies, splits, merges,
- * short timeouts, restarts and power losses. Every result is checked exactly.
+ * Runs counter pairs, a bank, paged scans, TTL leases, watchers and Redis MULTI on real processes, under lost replies,
+ * splits, merges, short timeouts, restarts and power losses. Every result is checked exactly.
  *
  *   npm run test:chaos -- --seconds 600 --seed 7
  *
@@ -11,19 +11,12 @@
  *   --pause-ms N    the mean pause of a worker between two operations, default 400
  *   --no-log-syncs  plants a bug: the nodes stop syncing their logs, so the run must fail after a power loss
  *
- * The power loss needs Linux, root and mkfs.ext4, because it keeps each workdir in a loop-mounted image. Elsewhere it is left out.
- * A failed run unmounts the images. To inspect a workdir, run `mount -o loop WORKDIR.image WORKDIR`.
+ * The power loss needs Linux, root and mkfs.ext4, because it keeps each workdir in a loop-mounted image. Elsewhere it
+ * is left out. A failed run unmounts the images. To inspect a workdir, run `mount -o loop WORKDIR.image WORKDIR`.
  */
+
 import { ROOT } from '../lib/nokv.mjs';
-import {
-  builtCheckout,
-  integer,
-  list,
-  runDriver,
-  settingsOf,
-  text,
-  toggle,
-} from './chaos/flags.mjs';
+import { builtCheckout, integer, list, runDriver, settingsOf, text, toggle } from './chaos/flags.mjs';
 
 const settings = settingsOf(import.meta.url, {
   seconds: integer(60, 0, 86_400),

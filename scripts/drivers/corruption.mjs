@@ -4,6 +4,7 @@
  *
  *   node scripts/drivers/corruption.mjs [vitest arguments]
  */
+
 import { spawnSync } from 'node:child_process';
 import { join } from 'node:path';
 import { ROOT } from '../lib/nokv.mjs';

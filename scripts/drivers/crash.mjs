@@ -1,25 +1,29 @@
 /**
- * Repeatedly kills a writing process with SIGKILL, and checks after each kill that every acknowledged write exists, that no batch is torn,
- * and that nothing else appears.
+ * Repeatedly kills a writing process with SIGKILL, and checks after each kill that every acknowledged write exists,
+ * that no batch is torn, and that nothing else appears.
  *
- *   node scripts/drivers/crash.mjs [--cycles 200] [--seed S] [--durability os|disk] [--wal-mib N] [--workdir DIR] [--json]
- *   node scripts/drivers/crash.mjs --workload bank [--cycles 200] [--seed S] [--durability os|disk] [--workdir DIR] [--json]
+ *   node scripts/drivers/crash.mjs [--cycles 200] [--seed S] [--durability os|disk] [--wal-mib N]
+ *       [--workdir DIR] [--json]
+ *   node scripts/drivers/crash.mjs --workload bank [--cycles 200] [--seed S] [--durability os|disk]
+ *       [--workdir DIR] [--json]
  *
  * --wal-mib kills when the WAL has that size, to measure the time of a reopen.
  *
- * Half of the kills come at random times. The others aim at the phase that was hit least, so that each phase gets its share. The bank
- * workload kills transactions (crash/bank.mjs). On a violation the exit status is 1, and the directory is kept and named.
+ * Half of the kills come at random times. The others aim at the phase that was hit least, so that each phase gets its
+ * share. The bank workload kills transactions (crash/bank.mjs). On a violation the exit status is 1, and the directory
+ * is kept and named.
  */
+
 import { spawn } from 'node:child_process';
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { build } from 'esbuild';
+import { ROOT } from '../lib/nokv.mjs';
+import { flagsOf } from '../lib/usage.mjs';
 import { copyWorkdir } from './crash/copy-workdir.mjs';
 import { rollOptions } from './crash/options.mjs';
 import { randomFrom } from './crash/program.mjs';
-import { ROOT } from '../lib/nokv.mjs';
-import { flagsOf } from '../lib/usage.mjs';
 
 const bundle = join(ROOT, 'dist', 'crash');
 
@@ -94,8 +98,7 @@ if (flags.workload === 'bank') {
 /** Chooses when to kill the next writer: at a random time, or in the phase that was hit least. */
 function aim(random, hits) {
   if (walBytes > 0) return { phase: 'any', afterMs: 1 };
-  if (random.below(2) === 0)
-    return { phase: 'any', afterMs: random.below(random.below(2) === 0 ? 20 : 120) };
+  if (random.below(2) === 0) return { phase: 'any', afterMs: random.below(random.below(2) === 0 ? 20 : 120) };
   const least = [...PHASES].sort((a, b) => hits[a] - hits[b] || a.localeCompare(b));
   const phase = least[random.below(2)];
   return {
@@ -112,8 +115,7 @@ const HOLDABLE = new Set(['open', 'rewrite', 'rotation', 'close']);
 /** Runs one writer. Resolves with what it has reported, once it is dead. */
 function live(workdir, generation, options, target) {
   const isHeld = HOLDABLE.has(target.phase);
-  const later =
-    target.phase === 'rewrite' || target.phase === 'rotation' ? 14 * target.occurrence : 0;
+  const later = target.phase === 'rewrite' || target.phase === 'rotation' ? 14 * target.occurrence : 0;
   const holdAt = isHeld ? { phase: target.phase, step: target.step + later } : null;
   const closeAfter = target.phase === 'close' ? 200 + 500 * target.occurrence : 0;
   const given = { workdir, seed, generation, options, holdAt, closeAfter, walBytes };
@@ -144,16 +146,14 @@ function live(workdir, generation, options, target) {
         break;
       case 'B':
         life.active.add(text);
-        if (text === target.phase && !isHeld && occurrence++ === target.occurrence)
-          killAfter(target.afterMs);
+        if (text === target.phase && !isHeld && occurrence++ === target.occurrence) killAfter(target.afterMs);
         break;
       case 'E':
         life.active.delete(text);
         break;
       case 'O':
         life.isOpen = true;
-        if (walBytes === 0)
-          killAfter(target.phase === 'any' ? target.afterMs : isHeld ? LIFE_HELD_MS : LIFE_MS);
+        if (walBytes === 0) killAfter(target.phase === 'any' ? target.afterMs : isHeld ? LIFE_HELD_MS : LIFE_MS);
         break;
       case 'H':
       case 'W':
@@ -167,8 +167,7 @@ function live(workdir, generation, options, target) {
         life.errors.push(text);
     }
   };
-  if (target.phase === 'any' && target.afterMs === 0)
-    timer = setTimeout(kill, 30 + (generation % 40));
+  if (target.phase === 'any' && target.afterMs === 0) timer = setTimeout(kill, 30 + (generation % 40));
   return new Promise((resolve) => {
     let rest = '';
     child.stdio[3].setEncoding('utf8').on('data', (chunk) => {
@@ -231,13 +230,7 @@ async function cycle(i) {
   where += `, ${isCopy ? 'copy' : 'in place'}, acknowledged ${life.acknowledged}, active ${[...life.active]}`;
   const current = { seed, generation: i, acknowledged: life.acknowledged };
   const runOn = isCopy ? undefined : RUN_ON_OFFSET + i;
-  const next = await checker.check(
-    checked,
-    rollOptions(random, flags.durability, walBytes),
-    model,
-    current,
-    runOn,
-  );
+  const next = await checker.check(checked, rollOptions(random, flags.durability, walBytes), model, current, runOn);
   if (isCopy) rmSync(checked, { recursive: true, force: true });
   else checkFiles(workdir);
   openMs.push(next.openMs);
@@ -251,9 +244,7 @@ async function cycle(i) {
 function checkFiles(directory) {
   const names = readdirSync(directory);
   const manifests = names.filter((name) => name.startsWith('MANIFEST-'));
-  const odd = names.filter(
-    (name) => !/^(CURRENT|LOCK|vlog|MANIFEST-\d+|\d+\.(wal|sst))$/.test(name),
-  );
+  const odd = names.filter((name) => !/^(CURRENT|LOCK|vlog|MANIFEST-\d+|\d+\.(wal|sst))$/.test(name));
   if (manifests.length !== 1) throw new Error(`${manifests.length} manifests after a clean close`);
   if (odd.length > 0) throw new Error(`left behind after a clean close: ${odd.join(' ')}`);
 }
@@ -266,9 +257,7 @@ function percentile(sorted, share) {
 function summary(failure) {
   const sorted = [...openMs].sort((a, b) => a - b);
   const kills = Math.max(1, totals.kills);
-  const shares = Object.fromEntries(
-    PHASES.map((phase) => [phase, Math.round((hits[phase] / kills) * 1000) / 1000]),
-  );
+  const shares = Object.fromEntries(PHASES.map((phase) => [phase, Math.round((hits[phase] / kills) * 1000) / 1000]));
   const isJudged = totals.kills >= SHARE_KILLS_MIN && walBytes === 0;
   const missed = isJudged ? MUST_HIT.filter((phase) => hits[phase] / kills < SHARE_MIN) : [];
   return {
@@ -308,8 +297,7 @@ function print(result) {
   console.log(
     `kills by phase: ${PHASES.map((phase) => `${phase} ${hits[phase]} (${(result.shares[phase] * 100).toFixed(1)} %)`).join(', ')}, none ${result.idle}`,
   );
-  if (result.missed_phases.length > 0)
-    console.log(`too few kills in: ${result.missed_phases.join(', ')}`);
+  if (result.missed_phases.length > 0) console.log(`too few kills in: ${result.missed_phases.join(', ')}`);
   if (result.violation !== null) {
     console.log(`VIOLATION: ${result.violation}`);
     console.log(`at ${result.where}`);

@@ -9,10 +9,11 @@
  *   kubernetes  runs the pods of deploy/kubernetes with their probes, restarts them, and adds one
  *   compose     runs the services of deploy/compose, and uses them through their published ports
  *
- * No service manager or container engine takes part: the driver reads their files and starts the processes itself. It needs a build,
- * root, overlayfs, a Node that all users may run, iproute2, util-linux, openssl, curl, redis-cli and prometheus.
- * Exit status 1 on a failure.
+ * No service manager or container engine takes part: the driver reads their files and starts the processes itself. It
+ * needs a build, root, overlayfs, a Node that all users may run, iproute2, util-linux, openssl, curl, redis-cli and
+ * prometheus. Exit status 1 on a failure.
  */
+
 import { spawnSync } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { flagsOf, orUsage } from '../lib/usage.mjs';
@@ -35,11 +36,14 @@ const flags = flagsOf(import.meta.url, {
 });
 const names = flags.only.split(',');
 orUsage(import.meta.url, () => {
-  if (!names.every((name) => Object.hasOwn(RUNS, name)))
+  if (!names.every((name) => Object.hasOwn(RUNS, name))) {
     throw new RangeError(`--only takes ${Object.keys(RUNS).join(', ')}`);
+  }
 });
 
-/** Each run has its own network, mounts and process ids. It can reach no real machine, and its processes end with it. */
+/**
+ * Each run has its own network, mounts and process ids. It can reach no real machine, and its processes end with it.
+ */
 const ISOLATION = '--net --mount --pid --fork --kill-child --mount-proc'.split(' ');
 const isIsolated = process.pid === 1 && process.env.DEPLOY_DRIVER_ISOLATED !== undefined;
 

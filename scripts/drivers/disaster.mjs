@@ -1,6 +1,6 @@
 /**
- * Takes backups of a real cluster, loses the cluster and restores them; then loses majorities and recovers from that. It uses only the
- * command line, and kills the commands at random times before it runs them again.
+ * Takes backups of a real cluster, loses the cluster and restores them; then loses majorities and recovers from that.
+ * It uses only the command line, and kills the commands at random times before it runs them again.
  *
  *   npm run test:disaster -- --backups 20 --points 50 --majorities 10
  *
@@ -10,6 +10,7 @@
  *   --stores N      the stores of the cluster that is backed up, default 5
  *   --kills N       how often each command is killed before it may finish, default 1
  */
+
 import { integer, runDriver, settingsOf } from './chaos/flags.mjs';
 
 const settings = settingsOf(import.meta.url, {

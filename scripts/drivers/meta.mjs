@@ -7,6 +7,7 @@
  * Invariant checks are on unless NOKV_INVARIANTS=0. Harness and engine are bundled first: a loader's helpers around
  * every function would cost a tenth of the time.
  */
+
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { build } from 'esbuild';

@@ -1,22 +1,16 @@
 /**
- * Installs nokv into projects outside the checkout, as its users do, and uses it there: from a tarball and from git (what is
- * committed), with webpack, rollup, Jest, vitest and examples/tracker. Needs the registry; takes some minutes. Status 1 when something fails.
+ * Installs nokv into projects outside the checkout, as its users do, and uses it there: from a tarball and from git
+ * (what is committed), with webpack, rollup, Jest, vitest and examples/tracker. Needs the registry; takes some minutes.
+ * Status 1 when something fails.
  *
  *   node scripts/drivers/package.mjs [--keep] [--without-git]
  *
  *   --keep          keeps the projects, and prints their folder
  *   --without-git   leaves out the installation from git, which installs all development packages and builds
  */
+
 import { spawnSync } from 'node:child_process';
-import {
-  cpSync,
-  mkdirSync,
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  writeFileSync,
-} from 'node:fs';
+import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { ROOT } from '../lib/nokv.mjs';
@@ -59,9 +53,7 @@ function newProject(name) {
 
 /** Runs the checks that every installation must pass, with nothing else installed. */
 function tryAlone(from, project) {
-  const packages = readdirSync(join(project, 'node_modules')).filter(
-    (name) => !name.startsWith('.'),
-  );
+  const packages = readdirSync(join(project, 'node_modules')).filter((name) => !name.startsWith('.'));
   console.log(`        ${packages.length} packages: ${packages.join(' ')}`);
   run(`${from}: import`, project, process.execPath, ['app.mjs', 'imported']);
   const script = `require('nokv').open('required').then((db) => db.close())`;
@@ -79,8 +71,9 @@ function tryTools(project) {
     cpSync(join(project, file), join(alone, file));
     run(`${file} runs alone`, alone, process.execPath, [file, `data-${file}`]);
     // Webpack puts the code that is loaded on demand into files such as 123.webpack.cjs.
-    for (const chunk of readdirSync(project).filter((name) => name.endsWith(`.${file}`)))
+    for (const chunk of readdirSync(project).filter((name) => name.endsWith(`.${file}`))) {
       cpSync(join(project, chunk), join(alone, chunk));
+    }
     const args = [file, `data-${file}`, 'multiProcess'];
     run(`${file} runs with multiProcess`, alone, process.execPath, args);
   }

@@ -7,6 +7,7 @@
  *
  * Folders are walked for *.txt. Exit status 1 on any difference, and when no script was found.
  */
+
 import { register } from 'tsx/esm/api';
 import { answerHelp } from '../lib/usage.mjs';
 

@@ -5,6 +5,7 @@
  *
  * Exit status 1 on a violation, and when too little happened for the run to prove anything.
  */
+
 import { register } from 'tsx/esm/api';
 import { answerHelp, orUsage } from '../lib/usage.mjs';
 

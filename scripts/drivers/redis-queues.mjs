@@ -4,6 +4,7 @@
  *
  *   node scripts/drivers/redis-queues.mjs [--seconds 60] [--regions 4] [--kill-every 8]
  */
+
 import { integer, runDriver, settingsOf } from './chaos/flags.mjs';
 
 const settings = settingsOf(import.meta.url, {

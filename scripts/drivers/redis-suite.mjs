@@ -1,16 +1,18 @@
 /**
  * Runs Redis' own test suite against `nokv redis`, in its external mode, on a fresh workdir, and says whether
- * everything passes that must. The units acl and acl-v2 need a workdir and leave users behind, so name them last. The unit tracking
- * needs a workdir too, because a cluster may send extra invalidations.
+ * everything passes that must. The units acl and acl-v2 need a workdir and leave users behind, so name them last. The
+ * unit tracking needs a workdir too, because a cluster may send extra invalidations.
  *
- *   npm run test:redis-suite -- --suite DIR [--cluster [--regions N] [--kill-every SECONDS]] [--unit NAME ...] [--without NAME ...]
+ *   npm run test:redis-suite -- --suite DIR [--cluster [--regions N] [--kill-every SECONDS]]
+ *       [--unit NAME ...] [--without NAME ...]
  *                               [--appendfsync always|everysec|no] [--all | --quick] [--keep] [--verbose]
  *
- *   --suite        the sources of Redis 7.4.1 or 7.0.15 (also REDIS_SUITE); without them, the driver says how to get them
+ *   --suite        the sources of Redis 7.4.1 or 7.0.15 (also REDIS_SUITE); without them, the driver says how to get
+ *                  them
  *   --cluster      serves a cluster of three nodes, instead of a workdir
  *   --regions      the number of regions in the cluster, default 1
- *   --kill-every   kills the node that leads most regions with -9 and restarts it, repeatedly; add --without unit/expire, whose tests
- *                  want answers within milliseconds
+ *   --kill-every   kills the node that leads most regions with -9 and restarts it, repeatedly; add --without
+ *                  unit/expire, whose tests want answers within milliseconds
  *   --unit         runs only this unit; it may be one that is not listed
  *   --without      omits a unit, even a listed one
  *   --all          skips nothing
@@ -19,9 +21,10 @@
  *   --verbose      prints the outcome of every test
  *
  * In test/redis, redis-suite-counts.tsv lists the units and how many tests of each must pass, redis-suite-names.tsv
- * names tests of 7.0 that must be among them, and redis-suite-skips.txt says what is left out and why. Exit status 1 when a
- * test fails, or one that must pass was not run.
+ * names tests of 7.0 that must be among them, and redis-suite-skips.txt says what is left out and why. Exit status 1
+ * when a test fails, or one that must pass was not run.
  */
+
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -29,10 +32,10 @@ import { devNull, tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { createInterface } from 'node:readline';
 import { setTimeout as pause } from 'node:timers/promises';
-import { startNokv, stopServer, withBackend } from '../lib/redis-servers.mjs';
-import { copySuite, versionOf, VERSIONS } from './redis-suite/suite-copy.mjs';
 import { ROOT } from '../lib/nokv.mjs';
+import { startNokv, stopServer, withBackend } from '../lib/redis-servers.mjs';
 import { flagsOf } from '../lib/usage.mjs';
+import { copySuite, versionOf, VERSIONS } from './redis-suite/suite-copy.mjs';
 
 const NAMES = join(ROOT, 'test', 'redis', 'redis-suite-names.tsv');
 const SKIPS = join(ROOT, 'test', 'redis', 'redis-suite-skips.txt');
@@ -84,15 +87,13 @@ function skipsOf(name) {
   });
 }
 
-/** The tests that count in redis-suite-counts.tsv, but that this run skips. A line that starts with a slash is a regular expression. */
-const SPARED = [
-  ...(values.quick ? [`/${STRESS.source}`] : []),
-  ...(values.cluster ? skipsOf('cluster') : []),
-];
+/**
+ * The tests that count in redis-suite-counts.tsv, but that this run skips. A line that starts with a slash is a regular
+ * expression.
+ */
+const SPARED = [...(values.quick ? [`/${STRESS.source}`] : []), ...(values.cluster ? skipsOf('cluster') : [])];
 const isSpared = (name) =>
-  SPARED.some((line) =>
-    line.startsWith('/') ? new RegExp(line.slice(1)).test(name) : line === name,
-  );
+  SPARED.some((line) => (line.startsWith('/') ? new RegExp(line.slice(1)).test(name) : line === name));
 
 /** Runs one unit, and returns the names of its tests by outcome. */
 async function runUnit(suite, port, skipFile, unit) {
@@ -112,12 +113,13 @@ async function runUnit(suite, port, skipFile, unit) {
       isInError = outcome === 'err' || outcome === 'exception';
       const name = text.replace(/ \(\d+ ms\)$/, '');
       outcomes[outcome === 'exception' ? 'err' : outcome].push(name);
-    } else if (/^(Testing|\[)/.test(line)) isInError = false;
+    } else if (/^(Testing|\[)/.test(line)) {
+      isInError = false;
+    }
     if (isInError || (values.verbose && outcome !== undefined)) console.log(line);
   }
   const [status] = await ended;
-  if (status !== 0 && outcomes.err.length === 0)
-    outcomes.err.push(`runtest ended with status ${status}`);
+  if (status !== 0 && outcomes.err.length === 0) outcomes.err.push(`runtest ended with status ${status}`);
   return outcomes;
 }
 
@@ -138,9 +140,7 @@ function missingOf(wanted, had) {
 function faultsOf(unit, { ok, err, skip }, expected = 1) {
   const spared = skip.filter(isSpared);
   const due = expected - spared.length;
-  const names = (version === '7.0' ? rowsOf(NAMES) : []).flatMap(([owner, name]) =>
-    owner === unit ? [name] : [],
-  );
+  const names = (version === '7.0' ? rowsOf(NAMES) : []).flatMap(([owner, name]) => (owner === unit ? [name] : []));
   const faults = [
     ...err.map((name) => `failed: ${name}`),
     ...missingOf(names, [...ok, ...spared]).map((name) => `missing: ${name}`),
@@ -156,9 +156,7 @@ function printRow(name, cells) {
 /** Prints a row as each unit ends, and returns the faults. */
 async function runUnits(suite, port, skipFile) {
   const counts = rowsOf(COUNTS).map(([unit, ...all]) => [unit, all[VERSIONS.indexOf(version)]]);
-  const expected = new Map(
-    counts.flatMap(([unit, count]) => (count === '-' ? [] : [[unit, Number(count)]])),
-  );
+  const expected = new Map(counts.flatMap(([unit, count]) => (count === '-' ? [] : [[unit, Number(count)]])));
   const faults = [];
   let totals = [0, 0, 0, 0, 0];
   printRow('unit', ['passed', 'failed', 'skipped', 'ignored', 'seconds']);

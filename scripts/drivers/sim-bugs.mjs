@@ -1,14 +1,16 @@
 /**
- * Puts known bugs back into the source, one at a time, and requires that the simulator finds each (test/sim/known-bugs.ts):
+ * Puts known bugs back into the source, one at a time, and requires that the simulator finds each
+ * (test/sim/known-bugs.ts):
  *
  *   npm run test:sim-bugs
  *   npm run test:sim-bugs -- --only expired      the bugs whose names contain this text
  *   npm run test:sim-bugs -- --seed 21           begin with another seed than 1
  *   npm run test:sim-bugs -- --no-baseline       do not first check that the seeds pass without a bug
  *
- * The bugs go into a temporary bundle; the source stays as it is. Exit status 1 when a bug is not found within 20 seeds,
- * or by the seed that its entry names.
+ * The bugs go into a temporary bundle; the source stays as it is. Exit status 1 when a bug is not found within 20
+ * seeds, or by the seed that its entry names.
  */
+
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -19,7 +21,10 @@ import { flagsOf, orUsage } from '../lib/usage.mjs';
 
 const SEEDS = 20;
 const STORM_MS = 20_000;
-/** Each bundle runs in a process of its own, because Node never unloads a module, and the bundles of all bugs need several GiB. */
+/**
+ * Each bundle runs in a process of its own, because Node never unloads a module, and the bundles of all bugs need
+ * several GiB.
+ */
 const ENTRY = `
   import { FAULT_KINDS } from './src/sim/plan.ts';
   import { runSeeds } from './src/sim/run-seeds.ts';
@@ -72,8 +77,7 @@ async function firstFailure({ scenario, seed, stormMs = STORM_MS }, edits) {
   }
 }
 
-const describe = ({ seed, promise, message }) =>
-  `seed ${seed} breaks "${promise}": ${message.split('\n')[0]}`;
+const describe = ({ seed, promise, message }) => `seed ${seed} breaks "${promise}": ${message.split('\n')[0]}`;
 
 const kinds = new Map(bugs.map((bug) => [`${bug.scenario} ${bug.stormMs} ${bug.seed}`, bug]));
 for (const kind of flags['no-baseline'] ? [] : kinds.values()) {

@@ -5,22 +5,23 @@
  *   node scripts/drivers/soak.mjs [--records 1000000] [--rounds 10] [--value-bytes 1000] [--value-log]
  *                         [--followers 2] [--durability os|disk] [--file-mib N] [--workdir DIR] [--json]
  *
- * --file-mib sets the size of memtables, tables and value-log segments. A small run needs it, because the garbage in one
- * file of the default size would exceed the space bound.
+ * --file-mib sets the size of memtables, tables and value-log segments. A small run needs it, because the garbage in
+ * one file of the default size would exceed the space bound.
  *
  * It checks that no snapshot changes; a tailer (--followers) never sees a row go back in time or another row's
  * bytes; no process grows beyond its budget; when all is quiet the directory holds at most 1.5 times the live
  * bytes; the last values are all there, also after reopening. Exit status 1 otherwise.
  */
+
 import { fork } from 'node:child_process';
 import { mkdtempSync, readdirSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { open } from '../../dist/index.js';
+import { flagsOf, integerOf, orUsage } from '../lib/usage.mjs';
 import { indexCacheBytes } from './soak/memory.mjs';
 import { checkRow, keyOf, makeRow, shuffled } from './soak/rows.mjs';
-import { flagsOf, integerOf, orUsage } from '../lib/usage.mjs';
 
 const MIB = 1024 * 1024;
 const SPACE_RATIO_MAX = 1.5;
@@ -41,12 +42,7 @@ const flags = flagsOf(import.meta.url, {
   workdir: { type: 'string' },
   json: { type: 'boolean', default: false },
 });
-const [records, rounds, valueBytes, followerCount] = [
-  'records',
-  'rounds',
-  'value-bytes',
-  'followers',
-].map((name) => {
+const [records, rounds, valueBytes, followerCount] = ['records', 'rounds', 'value-bytes', 'followers'].map((name) => {
   const value = Number(flags[name]);
   if (Number.isInteger(value) && value >= (name === 'followers' ? 0 : 1)) return value;
   console.error(`Cannot run: --${name} is a whole number`);
@@ -136,8 +132,7 @@ function checkSamples(db, reads, round, what) {
 
 const startedMs = performance.now();
 let db = await open(workdir, options);
-const fixedBytes =
-  db.options.cacheBytes + db.options.memtableBytes * db.options.memtableCount + RSS_BESIDE_BYTES;
+const fixedBytes = db.options.cacheBytes + db.options.memtableBytes * db.options.memtableCount + RSS_BESIDE_BYTES;
 const peak = { rss: 0, disk: 0, index: 0 };
 const sampler = setInterval(() => {
   peak.rss = Math.max(peak.rss, process.memoryUsage.rss());
@@ -169,8 +164,7 @@ await db.close();
 db = await open(workdir, options);
 for (let i = 0; i < records; i++) {
   const found = checkRow(db.get(keyOf(i)), i, valueBytes);
-  if (found !== rounds)
-    violations.push(`after reopening: row ${i} is of round ${found}, not ${rounds}`);
+  if (found !== rounds) violations.push(`after reopening: row ${i} is of round ${found}, not ${rounds}`);
 }
 await db.close();
 
@@ -182,11 +176,9 @@ const followerIndex = Math.max(0, ...reports.map((report) => report.indexPeak ??
 // A tailer reads a new WAL segment before it releases the one that the new segment replaces.
 const followerRssMax = fixedBytes + followerIndex + db.options.memtableBytes;
 const spaceRatio = diskBytes / liveBytes;
-if (spaceRatio > SPACE_RATIO_MAX)
-  violations.push(`space: ${spaceRatio.toFixed(2)} of ${SPACE_RATIO_MAX}`);
+if (spaceRatio > SPACE_RATIO_MAX) violations.push(`space: ${spaceRatio.toFixed(2)} of ${SPACE_RATIO_MAX}`);
 if (peak.rss > rssMax) violations.push(`memory of the writer: ${peak.rss} of ${rssMax} bytes`);
-if (followerRss > followerRssMax)
-  violations.push(`memory of a tailer: ${followerRss} of ${followerRssMax} bytes`);
+if (followerRss > followerRssMax) violations.push(`memory of a tailer: ${followerRss} of ${followerRssMax} bytes`);
 const result = {
   ok: violations.length === 0,
   records,
@@ -206,8 +198,9 @@ const result = {
   follower_refreshes: reports.reduce((sum, report) => sum + (report.refreshes ?? 0), 0),
   violations: violations.slice(0, 20),
 };
-if (flags.json) console.log(JSON.stringify(result));
-else {
+if (flags.json) {
+  console.log(JSON.stringify(result));
+} else {
   for (const [name, value] of Object.entries(result)) {
     if (name !== 'violations') console.log(`${name.padEnd(24)} ${String(value)}`);
   }

@@ -1,12 +1,12 @@
 /**
- * Fills a new cluster of five nodes that starts with one region on three of them. The cluster must split and rebalance automatically, while
- * other clients read and write:
+ * Fills a new cluster of five nodes that starts with one region on three of them. The cluster must split and rebalance
+ * automatically, while other clients read and write:
  *
  *   npm run test:spread -- --mib 2048 --region-size 20MiB
  *   npm run test:spread -- --mib 10240 --region-size 96MiB
  *
- * No call may fail. In the end the stores differ by at most 10 % in size and leaders, or by one leader. The same clients' latencies are
- * reported for three phases: filling, rebalancing, and the balanced cluster afterwards.
+ * No call may fail. In the end the stores differ by at most 10 % in size and leaders, or by one leader. The same
+ * clients' latencies are reported for three phases: filling, rebalancing, and the balanced cluster afterwards.
  *
  *   --nodes N       the number of nodes, default 5
  *   --writers N     clients that fill the cluster with batches of 32 rows of 1 KiB, default 16
@@ -14,6 +14,7 @@
  *   --still N       seconds of the last phase, default 60
  *   --kill          kills one node permanently at the end, and waits until each region has three replicas again
  */
+
 import { integer, runDriver, settingsOf, text, toggle } from './chaos/flags.mjs';
 
 const settings = settingsOf(import.meta.url, {

@@ -1,6 +1,6 @@
 /**
- * Uses the built library, the commands and a local cluster once each, on the real disk. It needs only Node, so it shows whether NoKV
- * works on a platform.
+ * Uses the built library, the commands and a local cluster once each, on the real disk. It needs only Node, so it shows
+ * whether NoKV works on a platform.
  *
  *   node scripts/drivers/tour.mjs [--short] [--only PATTERN] [--ports A,B,C,D,E,F,G]
  *
@@ -10,6 +10,7 @@
  *
  * Each step has its own directory. After a failure, the exit status is 1, and the directories are kept.
  */
+
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -27,8 +28,9 @@ const flags = flagsOf(import.meta.url, {
 
 const steps = orUsage(import.meta.url, () => {
   const ports = flags.ports?.split(',');
-  if (ports !== undefined && ports.length !== CLUSTER_PORTS)
+  if (ports !== undefined && ports.length !== CLUSTER_PORTS) {
     throw new RangeError(`--ports must name ${CLUSTER_PORTS} ports`);
+  }
   const selected = [...LIBRARY_STEPS, ...COMMAND_STEPS, ...clusterSteps(ports)].filter(
     ({ name, isShort }) => (isShort || !flags.short) && new RegExp(flags.only).test(name),
   );

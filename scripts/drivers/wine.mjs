@@ -1,16 +1,18 @@
 /**
- * Runs the Windows build of Node under Wine, on Linux. The arguments are those of Node, and so are the output and the exit status.
+ * Runs the Windows build of Node under Wine, on Linux. The arguments are those of Node, and so are the output and the
+ * exit status.
  *
  *   node scripts/drivers/wine.mjs scripts/drivers/tour.mjs
  *   node scripts/drivers/wine.mjs --copy scripts/build.mjs
  *   node scripts/drivers/wine.mjs --copy node_modules/vitest/vitest.mjs run test/env
  *
- * The variable WINDOWS_NODE is the path of node.exe; docs/internals/testing.md says how to install it. Each run has its own Wine prefix,
- * and ends all processes in it.
+ * The variable WINDOWS_NODE is the path of node.exe; docs/internals/testing.md says how to install it. Each run has its
+ * own Wine prefix, and ends all processes in it.
  *
- * --copy runs in a copy of this checkout in .cache, which has the native packages of Windows and its own build. Every program that uses
- * esbuild, TypeScript or vitest needs it. Only one such run may be active at a time.
+ * --copy runs in a copy of this checkout in .cache, which has the native packages of Windows and its own build. Every
+ * program that uses esbuild, TypeScript or vitest needs it. Only one such run may be active at a time.
  */
+
 import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { ROOT } from '../lib/nokv.mjs';

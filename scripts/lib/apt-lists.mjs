@@ -1,4 +1,5 @@
 /** Reads Debian's package lists, which benchmarks use as real data. */
+
 import { spawn } from 'node:child_process';
 import { createReadStream, existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
@@ -33,8 +34,9 @@ export async function* stanzasOf(path) {
 async function* stanzasIn(input) {
   let stanza = [];
   for await (const line of createInterface({ input, crlfDelay: Infinity })) {
-    if (line !== '') stanza.push(line);
-    else if (stanza.length > 0) {
+    if (line !== '') {
+      stanza.push(line);
+    } else if (stanza.length > 0) {
       yield stanza.join('\n');
       stanza = [];
     }

@@ -1,4 +1,5 @@
 /** Talks to the forked processes of a benchmark, each of which responds to every command with one message. */
+
 import { once } from 'node:events';
 
 /** Sends a process a command, if one is given, and resolves to its next message. */
@@ -14,8 +15,8 @@ export async function ask(child, command) {
 }
 
 /**
- * Lets the named processes take turns at the rounds of a workload, in an order that alternates. Returns the times of each, without those
- * of the first `warmRounds`. @throws Error if their sums over the rows differ
+ * Lets the named processes take turns at the rounds of a workload, in an order that alternates. Returns the times of
+ * each, without those of the first `warmRounds`. @throws Error if their sums over the rows differ
  */
 export async function takeTurns(processes, workload, warmRounds, rounds) {
   const times = new Map(Array.from(processes, ([name]) => [name, []]));
@@ -31,7 +32,10 @@ export async function takeTurns(processes, workload, warmRounds, rounds) {
   return times;
 }
 
-/** Measures a round for `takeTurns`. Returns the CPU time per row, and a sum over the rows on which all engines must agree. */
+/**
+ * Measures a round for `takeTurns`. Returns the CPU time per row, and a sum over the rows on which all engines must
+ * agree.
+ */
 export async function measure({ run, rows, readBack }) {
   const before = process.cpuUsage();
   const sum = await run();

@@ -1,9 +1,12 @@
-/** Turns the options of the launcher (cluster.ts) into ports, proxies, a topology file and the command of each process. */
+/**
+ * Turns the options of the launcher (cluster.ts) into ports, proxies, a topology file and the command of each process.
+ */
+
 import type { ChildProcess } from 'node:child_process';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import type { Topology, TopologyPd } from '../../src/config/topology.js';
 import { newTopology, writeTopology } from '../../src/config/topology-file.js';
+import type { Topology, TopologyPd } from '../../src/config/topology.js';
 import { freePorts as freePortsFrom } from '../../src/env/node-processes.js';
 import { pdStoreId } from '../../src/rpc/pd-region.js';
 import { freePorts } from '../../test/support/port-blocks.js';
@@ -71,9 +74,7 @@ export async function planCluster(home: string, options: ClusterOptions): Promis
   // A topology file must name a store, even if none runs.
   const listedStores = Math.max(1, storeCount);
   const count = 2 * listedStores + pdMembers + gateways;
-  const ports = await (options.port === undefined
-    ? freePorts(count)
-    : freePortsFrom(options.port, count));
+  const ports = await (options.port === undefined ? freePorts(count) : freePortsFrom(options.port, count));
   const config = join(home, 'raft_config.json');
   const keyFlags = options.keyFile === undefined ? [] : ['--encryption-key-file', options.keyFile];
   const placeOf = async (isProxied: boolean) => {
@@ -132,8 +133,7 @@ function topologyOf(
   pds: readonly Node[],
   { regions, splitKeys, regionBytes }: ClusterOptions,
 ): Topology {
-  const advertised = (nodes: readonly Node[]): number[] =>
-    nodes.map((node) => (node.proxy ?? node).port);
+  const advertised = (nodes: readonly Node[]): number[] => nodes.map((node) => (node.proxy ?? node).port);
   const listening = <T>(places: readonly T[], nodes: readonly Node[]): T[] =>
     places.map((place, i) => ({ ...place, listen_addr: addressOf(nodes[i]!) }));
   const { pd, ...topology } = newTopology({
@@ -142,18 +142,13 @@ function topologyOf(
     ports: advertised(stores),
     redisPorts: stores.flatMap(({ redisPort }) => redisPort ?? []),
     workdirTemplate: join(home, 'node-{id}'),
-    pd:
-      pds.length === 0
-        ? undefined
-        : { ports: advertised(pds), workdirTemplate: join(home, '{name}') },
+    pd: pds.length === 0 ? undefined : { ports: advertised(pds), workdirTemplate: join(home, '{name}') },
     regions,
     splitKeys: splitKeys?.map((key) => Buffer.from(key)),
     regionBytes,
   });
   const listeningPd = (own: TopologyPd): TopologyPd =>
-    own.members === undefined
-      ? listening([own], pds)[0]!
-      : { members: listening(own.members, pds) };
+    own.members === undefined ? listening([own], pds)[0]! : { members: listening(own.members, pds) };
   return {
     ...topology,
     stores: listening(topology.stores, stores),

@@ -1,7 +1,8 @@
 /**
- * The cluster launcher of all drivers and benchmarks. Stores, PD members and Redis gateways are child processes on loopback. A driver
- * can kill, freeze, partition and restart them, or run them from another build.
+ * The cluster launcher of all drivers and benchmarks. Stores, PD members and Redis gateways are child processes on
+ * loopback. A driver can kill, freeze, partition and restart them, or run them from another build.
  */
+
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { closeSync, mkdirSync, mkdtempSync, openSync, rmSync, writeSync } from 'node:fs';
@@ -12,9 +13,9 @@ import { setTimeout as pause } from 'node:timers/promises';
 import type { Env } from '../../src/base/env.js';
 import { ClusterAdmin } from '../../src/client/admin/cluster-admin.js';
 import type { Statuses } from '../../src/client/admin/cluster-status.js';
+import { healthProblem } from '../../src/diagnose/readiness.js';
 import { createNodeEnv } from '../../src/env/node-env.js';
 import { isPdStore, PD_REGION } from '../../src/rpc/pd-region.js';
-import { healthProblem } from '../../src/diagnose/readiness.js';
 import { type ClusterOptions, type ClusterPlan, type Node, planCluster } from './cluster-plan.js';
 import { addressOf, HOST } from './proxy.js';
 
@@ -190,13 +191,10 @@ export class Cluster {
 }
 
 /**
- * Runs `use` on a cluster in a temporary folder, and then removes both. Rejects if a process has failed; the folder with the logs is
- * then kept.
+ * Runs `use` on a cluster in a temporary folder, and then removes both. Rejects if a process has failed; the folder
+ * with the logs is then kept.
  */
-export async function withCluster<T>(
-  options: ClusterOptions,
-  use: (cluster: Cluster) => Promise<T>,
-): Promise<T> {
+export async function withCluster<T>(options: ClusterOptions, use: (cluster: Cluster) => Promise<T>): Promise<T> {
   // The default action of SIGTERM would skip the exit handler that kills the nodes.
   if (!process.listeners('SIGTERM').includes(exitAsFailed)) process.once('SIGTERM', exitAsFailed);
   const home = mkdtempSync(join(tmpdir(), 'nokv-cluster-'));

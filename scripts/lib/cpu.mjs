@@ -1,4 +1,5 @@
 /** Reads the CPU time of processes from /proc, so it needs Linux. */
+
 import { readdirSync, readFileSync } from 'node:fs';
 
 const TICKS_PER_SECOND = 100;
@@ -10,7 +11,10 @@ export function cpuOf(pid) {
   return { own: secondsAt(11), children: secondsAt(13) };
 }
 
-/** Returns a function that gives the CPU seconds which the processes have used since this call, in total and in their busiest thread. */
+/**
+ * Returns a function that gives the CPU seconds which the processes have used since this call, in total and in their
+ * busiest thread.
+ */
 export function meterOf(pids) {
   const total = () => pids.reduce((sum, pid) => sum + cpuOf(pid).own, 0);
   const [before, threads] = [total(), threadsOf(pids)];

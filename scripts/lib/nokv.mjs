@@ -1,4 +1,5 @@
 /** The command line of this checkout, for drivers and benchmarks. */
+
 import { execFile } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';

@@ -1,12 +1,13 @@
 /**
- * A TCP proxy in front of a store or PD member. The node advertises the proxy's address, so clients, gateways and the other nodes all
- * connect through it. The proxy reads the caller's store id, which is 0 for a client, from its hello message. It can delay or discard
- * the replies to clients, and hold back the traffic of chosen nodes.
+ * A TCP proxy in front of a store or PD member. The node advertises the proxy's address, so clients, gateways and the
+ * other nodes all connect through it. The proxy reads the caller's store id, which is 0 for a client, from its hello
+ * message. It can delay or discard the replies to clients, and hold back the traffic of chosen nodes.
  */
+
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
-import { FieldReader } from '../../src/rpc/messages/field-reader.js';
 import { FRAME_HEADER_BYTES, MESSAGE_HEADER_BYTES } from '../../src/rpc/format.js';
+import { FieldReader } from '../../src/rpc/messages/field-reader.js';
 import { readHello } from '../../src/rpc/net/handshake.js';
 
 export const HOST = '127.0.0.1';
@@ -54,7 +55,10 @@ export class NodeProxy {
     for (const { near } of this.#peers) near.destroy();
   }
 
-  /** From now on no bytes pass to or from the nodes that `isHeld` selects. Their connections stay open, as in a network partition. */
+  /**
+   * From now on no bytes pass to or from the nodes that `isHeld` selects. Their connections stay open, as in a network
+   * partition.
+   */
   holdPeers(isHeld: (storeId: number) => boolean): void {
     this.#isHeld = isHeld;
     for (const link of this.#peers) this.#pipeUnlessHeld(link);
@@ -71,7 +75,9 @@ export class NodeProxy {
     for (const client of this.#clients) client.destroy();
   }
 
-  /** Ends all faults. A connection that may have lost replies is broken, because TCP never delivers a stream with a gap. */
+  /**
+   * Ends all faults. A connection that may have lost replies is broken, because TCP never delivers a stream with a gap.
+   */
   heal(): void {
     if (this.#state === 'mute') this.refuse();
     this.#state = 'open';

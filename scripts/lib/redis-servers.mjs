@@ -1,4 +1,5 @@
 /** `nokv redis`, redis-server and Kvrocks as child processes, on free ports of this machine. */
+
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { createServer } from 'node:net';
@@ -22,8 +23,8 @@ export async function untilReady(server, pattern) {
 }
 
 /**
- * Calls `use` with the flags that tell `nokv redis` where its data is, and with the cluster. If `regions` is undefined, the data is in
- * `workdir` and there is no cluster.
+ * Calls `use` with the flags that tell `nokv redis` where its data is, and with the cluster. If `regions` is undefined,
+ * the data is in `workdir` and there is no cluster.
  */
 export async function withBackend(workdir, regions, use) {
   if (regions === undefined) return use(['--workdir', workdir], undefined);
@@ -51,7 +52,10 @@ export async function startRedis(directory, ...flags) {
   return { server, port };
 }
 
-/** Starts Kvrocks, which KVROCKS names or which is on PATH. By default it writes its log before each reply, and does not sync it. */
+/**
+ * Starts Kvrocks, which KVROCKS names or which is on PATH. By default it writes its log before each reply, and does not
+ * sync it.
+ */
 export async function startKvrocks(directory) {
   const port = await freePort();
   const args = ['--bind', '127.0.0.1', '--port', port, '--dir', directory, '--log-dir', 'stdout'];

@@ -1,7 +1,9 @@
 /**
- * Lists the releases, and takes them from the git history: their sources, or a build, which is kept in the ignored folder `.cache/builds`.
- * Drivers and tests name a release by its version, and get its commit here. releases.d.mts describes the fields.
+ * Lists the releases, and takes them from the git history: their sources, or a build, which is kept in the ignored
+ * folder `.cache/builds`. Drivers and tests name a release by its version, and get its commit here. releases.d.mts
+ * describes the fields.
  */
+
 import { execFileSync, spawnSync } from 'node:child_process';
 import {
   existsSync,
@@ -27,7 +29,9 @@ export const buildTypes = (root) => mkdirSync(root + '/dist/types', { recursive:
 /** Replaces the step with which a build after 0.7.0 would report the missing declarations. */
 const NO_CHECK_OF_EXPORTS = 'export const checkExports = () => {};';
 
-/** The latest release comes first. A test compares the table of versions in docs/operations/upgrading.md with this list. */
+/**
+ * The latest release comes first. A test compares the table of versions in docs/operations/upgrading.md with this list.
+ */
 export const RELEASES = [
   { version: '0.9.0', commit: '3a45eaf3', reports: '0.9.0', clusterVersion: 3 },
   { version: '0.8.0', commit: '03c01f11', reports: '0.8.0', clusterVersion: 3 },
@@ -58,9 +62,7 @@ export const isInClone = (commit) =>
 
 function requireCommit(commit) {
   if (isInClone(commit)) return;
-  throw new RangeError(
-    `commit ${commit} is not in this clone: fetch the history with "git fetch --unshallow"`,
-  );
+  throw new RangeError(`commit ${commit} is not in this clone: fetch the history with "git fetch --unshallow"`);
 }
 
 /** Writes the files of a commit into an existing folder. Throws a RangeError if the commit is not in this clone. */
@@ -82,19 +84,18 @@ export function buildOf(commit) {
   // The folder gets its final name only when the build is complete.
   const draft = mkdtempSync(`${build}-`);
   try {
-    const run = (program, ...args) =>
-      execFileSync(program, args, { cwd: draft, stdio: ['ignore', 2, 2] });
+    const run = (program, ...args) => execFileSync(program, args, { cwd: draft, stdio: ['ignore', 2, 2] });
     extractSources(commit, draft);
     // The build of 0.6.0 fails if node_modules is a symbolic link.
     if (hasSamePackages(draft)) linkTree(join(ROOT, 'node_modules'), join(draft, 'node_modules'));
     else run('npm', 'ci', '--ignore-scripts', '--loglevel=error');
-    // No user of these builds needs the declarations, which take much of the time. The builds before 0.4 have no such steps.
+    // No user of these builds needs the declarations, which take much of the time. The builds before 0.4 have no such
+    // steps.
     mkdirSync(join(draft, 'scripts/build'), { recursive: true });
     writeFileSync(join(draft, 'scripts/build/types.mjs'), NO_TYPES);
     writeFileSync(join(draft, 'scripts/build/exports.mjs'), NO_CHECK_OF_EXPORTS);
     run(process.execPath, 'scripts/build.mjs');
-    for (const name of ['src', 'test', 'scripts', 'docs'])
-      rmSync(join(draft, name), { recursive: true });
+    for (const name of ['src', 'test', 'scripts', 'docs']) rmSync(join(draft, name), { recursive: true });
     if (!existsSync(build)) renameSync(draft, build);
   } finally {
     rmSync(draft, { recursive: true, force: true });
@@ -115,12 +116,11 @@ function linkTree(from, to) {
 }
 
 /**
- * True if this checkout locks every package of the other one at the same version. An optional package may also be absent, and so may the
- * formatter of the releases, which no build uses.
+ * True if this checkout locks every package of the other one at the same version. An optional package may also be
+ * absent, and so may the formatter of the releases, which no build uses.
  */
 function hasSamePackages(other) {
-  const packagesOf = (root) =>
-    JSON.parse(readFileSync(join(root, 'package-lock.json'), 'utf8')).packages;
+  const packagesOf = (root) => JSON.parse(readFileSync(join(root, 'package-lock.json'), 'utf8')).packages;
   const own = packagesOf(ROOT);
   return Object.entries(packagesOf(other)).every(
     ([path, { version, optional }]) =>

@@ -1,4 +1,8 @@
-/** Runs the contenders of a benchmark in alternating rounds, each run in a process and a directory of its own, and prints medians. */
+/**
+ * Runs the contenders of a benchmark in alternating rounds, each run in a process and a directory of its own, and
+ * prints medians.
+ */
+
 import { execFile } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -24,7 +28,10 @@ export async function outputOf(program, args, options = {}) {
   }
 }
 
-/** Calls `run` with a temporary directory, which is removed afterwards, also after an error or a signal. An error sets the exit status. */
+/**
+ * Calls `run` with a temporary directory, which is removed afterwards, also after an error or a signal. An error sets
+ * the exit status.
+ */
 export async function inTemporaryDirectory(run) {
   const base = mkdtempSync(join(tmpdir(), 'nokv-bench-'));
   for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => interrupted.abort());
@@ -39,8 +46,9 @@ export async function inTemporaryDirectory(run) {
 }
 
 /**
- * Runs each contender once per round, so that a drift in the machine's speed favours none of them. `contenders` maps a name to a
- * function that takes a path for its database and resolves to results by name. Returns the medians in the same shape.
+ * Runs each contender once per round, so that a drift in the machine's speed favours none of them. `contenders` maps a
+ * name to a function that takes a path for its database and resolves to results by name. Returns the medians in the
+ * same shape.
  */
 export async function alternate({ title, rounds, base }, contenders) {
   const runs = Object.fromEntries(Object.keys(contenders).map((name) => [name, []]));
@@ -53,9 +61,7 @@ export async function alternate({ title, rounds, base }, contenders) {
       rmSync(directory, { recursive: true, force: true });
     }
   }
-  return mapValues(runs, (all) =>
-    mapValues(all[0], (_, figure) => median(all.map((figures) => figures[figure]))),
-  );
+  return mapValues(runs, (all) => mapValues(all[0], (_, figure) => median(all.map((figures) => figures[figure]))));
 }
 
 export function mapValues(object, map) {

@@ -1,10 +1,17 @@
-/** Argument handling for all scripts: --help prints the comment at the top of the script, and an unknown flag exits with status 2. */
+/**
+ * Argument handling for all scripts: --help prints the comment at the top of the script, and an unknown flag exits with
+ * status 2.
+ */
+
 import { readFileSync } from 'node:fs';
 import { relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 
-/** Ends the process when --help is among the arguments. `url` is import.meta.url of the script, and `more` follows its comment. */
+/**
+ * Ends the process when --help is among the arguments. `url` is import.meta.url of the script, and `more` follows its
+ * comment.
+ */
 export function answerHelp(url, more) {
   if (!process.argv.includes('--help')) return;
   const [, comment] = /^\/\*\*\n(.*?)\n \*\/\n/s.exec(readFileSync(fileURLToPath(url), 'utf8'));
@@ -39,7 +46,9 @@ export function integerOf(flags, name, min, max) {
   throw new RangeError(`--${name} must be a whole number from ${min} to ${max}`);
 }
 
-/** The names in a comma-separated flag, or all of `known` if the flag is absent. Throws a RangeError for another name. */
+/**
+ * The names in a comma-separated flag, or all of `known` if the flag is absent. Throws a RangeError for another name.
+ */
 export function namesOf(flags, name, known) {
   const names = [...new Set(flags[name]?.split(',') ?? known)];
   if (names.every((one) => known.includes(one))) return names;

@@ -1,4 +1,7 @@
-/** Runs the YCSB workloads in a build of NoKV, or in the Go program for Pebble and Badger (scripts/bench/rivals/ycsb). */
+/**
+ * Runs the YCSB workloads in a build of NoKV, or in the Go program for Pebble and Badger (scripts/bench/rivals/ycsb).
+ */
+
 import { spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { join, resolve } from 'node:path';
@@ -17,13 +20,16 @@ export function mustHaveGo() {
   throw new RangeError('there is no "go" on the PATH: install Go, or give --without-go');
 }
 
-/** Returns the absolute path of the package that --rocksdb-js names, or undefined without that flag. Throws a RangeError. */
+/**
+ * Returns the absolute path of the package that --rocksdb-js names, or undefined without that flag. Throws a
+ * RangeError.
+ */
 export function rocksDbJsOf({ 'rocksdb-js': path }) {
   if (path === undefined) return undefined;
-  if (Number.parseInt(process.versions.node, 10) < 22)
+  if (Number.parseInt(process.versions.node, 10) < 22) {
     throw new RangeError(`--rocksdb-js needs Node 22 or later, and this is ${process.version}`);
-  if (existsSync(join(path, 'package.json')) && existsSync(join(path, 'dist/index.cjs')))
-    return resolve(path);
+  }
+  if (existsSync(join(path, 'package.json')) && existsSync(join(path, 'dist/index.cjs'))) return resolve(path);
   throw new RangeError(
     `${path} is not the package: run "npm install @harperfast/rocksdb-js" in another directory, ` +
       'and give the path of its node_modules/@harperfast/rocksdb-js',
@@ -40,7 +46,10 @@ export async function buildGoProgram(directory) {
   return program;
 }
 
-/** Returns the rows of `nokv bench ycsb`: one for the load, and one for each workload. It also looks for engines from `cwd`. */
+/**
+ * Returns the rows of `nokv bench ycsb`: one for the load, and one for each workload. It also looks for engines from
+ * `cwd`.
+ */
 export async function runNokv(checkout, directory, args, cwd) {
   const command = [join(checkout, 'bin/run.js'), 'bench', 'ycsb', '--json', '--workdir', directory];
   return JSON.parse(await outputOf(process.execPath, [...command, ...args], { cwd })).data.rows;

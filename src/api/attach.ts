@@ -1,32 +1,17 @@
 /** The public type of readers in worker threads. It adds encodings and collections to the engine's reader. */
+
 import type { Env } from '../base/env.js';
-import {
-  BYTE_ROWS,
-  callFormat,
-  collectionFormat,
-  ENCODING_NAMES,
-  plainOptions,
-} from '../encoding/call-options.js';
+import { BYTE_ROWS, callFormat, collectionFormat, ENCODING_NAMES, plainOptions } from '../encoding/call-options.js';
 import type { Given } from '../encoding/encoding.js';
 import type { EncodingOptions } from '../encoding/row-format.js';
-import type {
-  As,
-  Asked,
-  CallEncodings,
-  CollectionEncodings,
-  TypedEncodings,
-} from '../encoding/types.js';
-import type { GetOptions, ReadOptions } from '../engine/requests.js';
-import { checkNames } from '../requests/option-names.js';
-import type { DbHandle } from '../engine/shared/messages.js';
-import {
-  type AttachOptions,
-  attachWith,
-  type Reader as EngineReader,
-} from '../engine/shared/reader.js';
+import type { As, Asked, CallEncodings, CollectionEncodings, TypedEncodings } from '../encoding/types.js';
 import type { Snapshot } from '../engine/read/snapshot.js';
+import type { GetOptions, ReadOptions } from '../engine/requests.js';
+import type { DbHandle } from '../engine/shared/messages.js';
+import { type AttachOptions, attachWith, type Reader as EngineReader } from '../engine/shared/reader.js';
 import { mustBePlain } from '../indexes/format/layout.js';
 import type { Page } from '../paging/types.js';
+import { checkNames } from '../requests/option-names.js';
 import { ReadingView } from '../views/row-view.js';
 import { EMBEDDED_BACKEND } from './embedded-backend.js';
 import type { PageOptions, Scan, ScanOptions } from './types.js';
@@ -49,10 +34,11 @@ export interface ReaderRows<K = Uint8Array, V = Uint8Array> {
 }
 
 /**
- * The reader that `attach` returns. Each read sees every write that was acknowledged before it. Its calls take no encodings of their own.
+ * The reader that `attach` returns. Each read sees every write that was acknowledged before it. Its calls take no
+ * encodings of their own.
  *
- * Close unfinished scans and snapshots, because they pin files and memory. Those of a terminated thread are released within a second on
- * Linux, and elsewhere when the database closes.
+ * Close unfinished scans and snapshots, because they pin files and memory. Those of a terminated thread are released
+ * within a second on Linux, and elsewhere when the database closes.
  * @throws NOKV_CLOSED from every read once the database is closed or, on Linux, its thread has ended.
  */
 export interface Reader<K = Uint8Array, V = Uint8Array>
@@ -86,11 +72,7 @@ class TypedReader extends ReaderView {
 }
 
 /** Implements `attach`, whose overloads give the result its `Reader` type. */
-export function attachReader(
-  env: Env,
-  handle: DbHandle,
-  options: AttachOptions & EncodingOptions,
-): unknown {
+export function attachReader(env: Env, handle: DbHandle, options: AttachOptions & EncodingOptions): unknown {
   const format = callFormat(BYTE_ROWS, options);
   const reader = attachWith(env, handle, plainOptions(options));
   const view = new TypedReader(reader, format, EMBEDDED_BACKEND);

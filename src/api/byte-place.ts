@@ -1,11 +1,15 @@
 /** Lets the commands use defined collections on a database of the engine, which they open without the public API. */
+
 import { BYTE_ROWS } from '../encoding/call-options.js';
 import type { Db as EngineDb } from '../engine/db.js';
 import { OpenCollections } from '../indexes/open-collections.js';
 import { DbView } from './db-view.js';
 import { ByteTransaction } from './transaction.js';
 
-/** Returns the `place` that the functions of indexes/tools/tools.ts take. The database begins the API's transactions from then on. */
+/**
+ * Returns the `place` that the functions of indexes/tools/tools.ts take. The database begins the API's transactions
+ * from then on.
+ */
 export function bytePlaceOf(db: EngineDb & { openCollections?: OpenCollections }): DbView {
   db.openCollections ??= new OpenCollections();
   db.parts.transactionClass = ByteTransaction;

@@ -1,13 +1,14 @@
 /** Implements `clear`. It writes one range tombstone, so its cost does not depend on the number of rows. */
+
+import { storedRange } from '../encoding/call-options.js';
 import type { RowFormat } from '../encoding/row-format.js';
 import type { Db as EngineDb } from '../engine/db.js';
 import { KIND_RANGE_DELETE, NO_EXPIRY } from '../engine/entry.js';
-import { userKeyOf } from '../engine/key.js';
 import { mustBeMeant, rangeToClear } from '../engine/key-range.js';
+import { userKeyOf } from '../engine/key.js';
 import { checkVersion, durabilityOf } from '../requests/checks.js';
 import { checkNames } from '../requests/option-names.js';
 import type { DeleteRangeOptions } from '../requests/types.js';
-import { storedRange } from '../encoding/call-options.js';
 
 /**
  * The options of `clear`.

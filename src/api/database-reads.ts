@@ -1,4 +1,8 @@
-/** The snapshots and scans of the common interface (database.ts), which defined collections use too. This file has only types. */
+/**
+ * The snapshots and scans of the common interface (database.ts), which defined collections use too. This file has only
+ * types.
+ */
+
 import type { Given } from '../encoding/encoding.js';
 import type { Awaitable } from './overloads.js';
 
@@ -23,14 +27,15 @@ export interface DatabaseRow<K = Uint8Array, V = Uint8Array> {
 }
 
 /** The rows of a range, read from one snapshot. Iterate with `for await`, or call `next` or `take` and then `close`. */
-export interface DatabaseScan<K = Uint8Array, V = Uint8Array> extends AsyncIterable<
-  DatabaseRow<K, V>
-> {
+export interface DatabaseScan<K = Uint8Array, V = Uint8Array> extends AsyncIterable<DatabaseRow<K, V>> {
   /** Returns the next row. At the end, closes the scan and returns undefined. */
   next(): Awaitable<DatabaseRow<K, V> | undefined>;
   /** Returns the next `count` rows, or fewer if the scan ends. */
   take(count: number): Awaitable<DatabaseRow<K, V>[]>;
-  /** Continues at the first row at or after `key` in scan direction, within the scan's range. A finished scan stays finished. */
+  /**
+   * Continues at the first row at or after `key` in scan direction, within the scan's range. A finished scan stays
+   * finished.
+   */
   seek(key: Given<K>): void;
   close(): void;
   [Symbol.dispose](): void;

@@ -1,9 +1,10 @@
 /**
- * The interface that the results of `open` and `connect` both satisfy. An application that is written against it runs on an embedded
- * database and on a cluster. docs/reference/open-and-connect.md lists the calls that it leaves out.
+ * The interface that the results of `open` and `connect` both satisfy. An application that is written against it runs
+ * on an embedded database and on a cluster. docs/reference/open-and-connect.md lists the calls that it leaves out.
  *
  * This file has only types. overloads.ts explains the pairs of overloads, and declares most of them.
  */
+
 import type { Change, Watch, WatchOptions } from '../base/rows/change.js';
 import type { Decoded, Encoding, EncodingName, EncodingOf, Given } from '../encoding/encoding.js';
 import type {
@@ -19,13 +20,13 @@ import type {
 } from '../encoding/types.js';
 import type { FamilyName } from '../engine/options.js';
 import type { ScanOptions } from '../engine/requests.js';
-import type { AtomicInput, DeleteOptions, PutOptions, WriteOptions } from '../requests/types.js';
-import type { SchemaInput, SchemaOutput, StandardSchema } from '../indexes/standard-schema.js';
 import type { ModifyOptions } from '../engine/txn/modify.js';
+import type { SchemaInput, SchemaOutput, StandardSchema } from '../indexes/standard-schema.js';
 import type { DefineOptions } from '../indexes/types.js';
 import type { LiveList, LiveOptions } from '../lists/types.js';
 import type { LockCalls } from '../locks/types.js';
 import type { Page, Paged } from '../paging/types.js';
+import type { AtomicInput, DeleteOptions, PutOptions, WriteOptions } from '../requests/types.js';
 import type { DatabaseRow, DatabaseScan, DatabaseSnapshot } from './database-reads.js';
 import type {
   DefinedMethods,
@@ -40,14 +41,7 @@ import type {
   ReadTiming,
   Timed,
 } from './defined.js';
-import type {
-  Awaitable,
-  BufferedModify,
-  BufferedWrites,
-  Finds,
-  KeyReads,
-  RowMethods,
-} from './overloads.js';
+import type { Awaitable, BufferedModify, BufferedWrites, Finds, KeyReads, RowMethods } from './overloads.js';
 import type { HasView, TakesOperations, ViewBox, ViewOf } from './view-types.js';
 
 export type { Awaitable, DatabaseRow, DatabaseScan, DatabaseSnapshot };
@@ -84,10 +78,7 @@ interface BufferedOptions<K> {
 
 /** An operation of a batch that names no collection and no encoding. */
 type PlainOperation<K, V> =
-  | ({ readonly type: 'put'; readonly key: Given<K>; readonly value: Given<V> } & Omit<
-      RowPutOptions<V>,
-      'durability'
-    >)
+  | ({ readonly type: 'put'; readonly key: Given<K>; readonly value: Given<V> } & Omit<RowPutOptions<V>, 'durability'>)
   | ({ readonly type: 'del'; readonly key: Given<K> } & Omit<RowDeleteOptions<V>, 'durability'>)
   | ({ readonly type: 'deleteRange'; readonly start: Given<K>; readonly end: Given<K> } & InFamily)
   | AtomicInput<Given<K>>;
@@ -99,13 +90,19 @@ type EncodedOperation = AnyOperation & { readonly in?: Place<unknown, unknown> }
     | { readonly keyEncoding?: Encoding; readonly valueEncoding: Encoding }
   );
 
-/** An operation of a batch. If it names a collection with `in`, or its own encodings, the types of its key and value are not checked. */
+/**
+ * An operation of a batch. If it names a collection with `in`, or its own encodings, the types of its key and value are
+ * not checked.
+ */
 export type DatabaseOperation<K = Uint8Array, V = Uint8Array> =
   | OwnOperation<K, V>
   | (AnyOperation & { readonly in: Place<unknown, unknown> })
   | EncodedOperation;
 
-/** An operation that is written in the call of `batch`. If it names a collection `P` with `in`, it has that collection's types. */
+/**
+ * An operation that is written in the call of `batch`. If it names a collection `P` with `in`, it has that collection's
+ * types.
+ */
 type OperationIn<P, K, V> =
   | OwnOperation<K, V>
   | EncodedOperation
@@ -115,7 +112,9 @@ type OperationIn<P, K, V> =
           ? PlainOperation<PK, PV>
           : never));
 
-/** Accepts a declared `DatabaseOperation`, but no literal that names a collection. See its namesake in operations.ts. */
+/**
+ * Accepts a declared `DatabaseOperation`, but no literal that names a collection. See its namesake in operations.ts.
+ */
 type OperationThatFitsItsCollection<K, V> =
   | OwnOperation<K, V>
   | EncodedOperation
@@ -141,8 +140,9 @@ interface Pages<K, V, R> {
 
 interface BeginOptions {
   /**
-   * A read-only transaction rejects writes, and no write makes it conflict. On a cluster, a read still fails with `NOKV_CONFLICT` if its
-   * snapshot is too old, or if a row that it has read changes around an outage of PD (docs/reference/guarantees.md). Default: false.
+   * A read-only transaction rejects writes, and no write makes it conflict. On a cluster, a read still fails with
+   * `NOKV_CONFLICT` if its snapshot is too old, or if a row that it has read changes around an outage of PD
+   * (docs/reference/guarantees.md). Default: false.
    */
   readonly readOnly?: boolean;
   /** The isolation level. Default: `serializable`, unless the cluster has another setting. */
@@ -158,8 +158,8 @@ type Body<K, V, T> = (transaction: DatabaseTransaction<K, V>) => T | Promise<T>;
 /**
  * A group of reads and writes that commits atomically. See docs/guides/transactions.md.
  *
- * Every transaction of NoKV has `modify` and `find`. This type declares them as optional, because a program that implements `DatabaseRows`
- * may lack them.
+ * Every transaction of NoKV has `modify` and `find`. This type declares them as optional, because a program that
+ * implements `DatabaseRows` may lack them.
  */
 export interface DatabaseTransaction<K = Uint8Array, V = Uint8Array>
   extends
@@ -170,9 +170,7 @@ export interface DatabaseTransaction<K = Uint8Array, V = Uint8Array>
     Partial<BufferedModify<K, V, 'either'>> {
   readonly isOpen: boolean;
   /** Returns a view of this transaction on a plain collection, a defined collection or an index. */
-  in<CK, CV, B extends ViewBox = [unknown]>(
-    place: Place<CK, CV> | HasView<B>,
-  ): ViewOf<B, DatabaseTransaction<CK, CV>>;
+  in<CK, CV, B extends ViewBox = [unknown]>(place: Place<CK, CV> | HasView<B>): ViewOf<B, DatabaseTransaction<CK, CV>>;
 
   /** Returns an opaque savepoint, to which `rollbackTo` can reset the buffered writes. */
   savepoint(): object;
@@ -190,18 +188,13 @@ export interface DatabaseTransaction<K = Uint8Array, V = Uint8Array>
 }
 
 /**
- * The methods that a database and its collections share, apart from `page`, `find`, `live`, `modify` and `define`. The adapters take this
- * type, so a program may implement it.
+ * The methods that a database and its collections share, apart from `page`, `find`, `live`, `modify` and `define`. The
+ * adapters take this type, so a program may implement it.
  */
 export interface DatabaseRows<K = Uint8Array, V = Uint8Array>
   extends
     Reads<K, V, AtSnapshot>,
-    RowMethods<
-      K,
-      V,
-      Awaitable<{ readonly rows: number; readonly bytes: number }>,
-      RowOptions<K, V>
-    >,
+    RowMethods<K, V, Awaitable<{ readonly rows: number; readonly bytes: number }>, RowOptions<K, V>>,
     LockCalls<DatabaseTransaction<K, V>>,
     Place<K, V> {
   /** Applies all operations atomically and in order. */
@@ -221,26 +214,25 @@ export interface DatabaseRows<K = Uint8Array, V = Uint8Array>
 
   /** Begins a transaction, which the caller must end with `commit` or `rollback`. */
   begin(options?: BeginOptions): DatabaseTransaction<K, V>;
-  /** Runs `fn` in a transaction and commits it. After a conflict, `fn` runs again, so it must have no other side effects. */
-  transaction<T>(
-    fn: Body<K, V, T>,
-    options?: UpdateOptions & { readonly retries?: number },
-  ): Promise<T>;
+  /**
+   * Runs `fn` in a transaction and commits it. After a conflict, `fn` runs again, so it must have no other side
+   * effects.
+   */
+  transaction<T>(fn: Body<K, V, T>, options?: UpdateOptions & { readonly retries?: number }): Promise<T>;
   /** Like `transaction`, but makes only one attempt. */
   update<T>(fn: Body<K, V, T>, options?: UpdateOptions): Promise<T>;
   /** Runs `fn` in a read-only transaction and returns its result. */
   view<T>(fn: Body<K, V, T>, options?: Pick<BeginOptions, 'timeoutMs'>): Awaitable<T>;
 
-  /** Returns a named key space, which inherits the encodings that `options` does not set. See docs/guides/encodings.md. */
+  /**
+   * Returns a named key space, which inherits the encodings that `options` does not set. See docs/guides/encodings.md.
+   */
   collection<KE extends Asked = undefined, VE extends Asked = undefined>(
     name: string,
     options?: CallEncodings<KE, VE>,
   ): DatabaseCollection<As<K, KE>, As<V, VE>>;
   collection<CK extends K, CV extends V>(name: string): DatabaseCollection<CK, CV>;
-  collection<CK, CV>(
-    name: string,
-    options: CollectionEncodings<K, V, CK, CV>,
-  ): DatabaseCollection<CK, CV>;
+  collection<CK, CV>(name: string, options: CollectionEncodings<K, V, CK, CV>): DatabaseCollection<CK, CV>;
   collection<CK, CV>(name: string, options: TypedEncodings<CK, CV>): DatabaseCollection<CK, CV>;
   /** Returns the sorted names of the non-empty collections at this level. */
   collections(): Awaitable<string[]>;
@@ -256,18 +248,15 @@ export interface DatabaseRows<K = Uint8Array, V = Uint8Array> {
     operations: readonly DatabaseOperation<As<K, KE>, As<V, VE>>[],
     options: WriteOptions & SomeEncodings<KE, VE>,
   ): Promise<void>;
-  batch(
-    operations: readonly OperationThatFitsItsCollection<K, V>[],
-    options?: WriteOptions,
-  ): Promise<void>;
+  batch(operations: readonly OperationThatFitsItsCollection<K, V>[], options?: WriteOptions): Promise<void>;
 }
 
 /** The calls that all databases, clients and plain collections declare alike, and that `DatabaseRows` lacks. */
 export interface HandleCalls<K, V, T extends ReadTiming> extends DefineCalls<T> {
   /**
-   * Yields the first page of the rows that match a filter, and then each new state of that page: after a write, a `clear`, an expiry or a
-   * failover. Every state is one snapshot, and a slow consumer gets only the newest. The loop ends when the database or client closes.
-   * See docs/guides/lists.md.
+   * Yields the first page of the rows that match a filter, and then each new state of that page: after a write, a
+   * `clear`, an expiry or a failover. Every state is one snapshot, and a slow consumer gets only the newest. The loop
+   * ends when the database or client closes. See docs/guides/lists.md.
    * @example
    * ```ts
    * await db.put('ticket:1', { status: 'open' });
@@ -283,19 +272,18 @@ export interface HandleCalls<K, V, T extends ReadTiming> extends DefineCalls<T> 
    * @throws the errors of `find`, from the loop. The list itself retries after a timeout or a lost snapshot.
    */
   live<KE extends Asked = undefined, VE extends Asked = undefined>(
-    options: InFamily &
-      Range<As<K, KE>> &
-      LiveOptions<As<K, KE>, As<V, VE>> &
-      SomeEncodings<KE, VE>,
+    options: InFamily & Range<As<K, KE>> & LiveOptions<As<K, KE>, As<V, VE>> & SomeEncodings<KE, VE>,
   ): LiveList<As<K, KE>, As<V, VE>>;
   live(options?: InFamily & Range<K> & LiveOptions<K, V>): LiveList<K, V>;
 
   /**
-   * Replaces the value of a row with the result of `fn` in a transaction, and resolves to the new value. If the row is absent, it resolves
-   * to undefined without calling `fn`. The row keeps its expiry time unless the options set another.
+   * Replaces the value of a row with the result of `fn` in a transaction, and resolves to the new value. If the row is
+   * absent, it resolves to undefined without calling `fn`. The row keeps its expiry time unless the options set
+   * another.
    *
-   * `fn` may be asynchronous. After a conflict it runs again, so it must have no side effects. It sees your earlier writes of the key,
-   * even if you have not awaited them. Inside a transaction, call the `modify` of that transaction. See docs/reference/guarantees.md.
+   * `fn` may be asynchronous. After a conflict it runs again, so it must have no side effects. It sees your earlier
+   * writes of the key, even if you have not awaited them. Inside a transaction, call the `modify` of that transaction.
+   * See docs/reference/guarantees.md.
    * @example
    * ```ts
    * await db.put('ticket:1', { title: 'Crash', status: 'open' });
@@ -304,7 +292,8 @@ export interface HandleCalls<K, V, T extends ReadTiming> extends DefineCalls<T> 
    * console.log(await db.modify('ticket:2', (ticket) => ticket)); // undefined
    * ```
    * @throws NOKV_INVALID if `fn` returns undefined, or a value that cannot be encoded. Nothing was written.
-   * @throws NOKV_INVALID if `fn` changes its object in place and returns a primitive or a field of it. Nothing was written.
+   * @throws NOKV_INVALID if `fn` changes its object in place and returns a primitive or a field of it. Nothing was
+   * written.
    * @throws the errors of `get` and `transaction`
    */
   modify<KE extends Asked = undefined, VE extends Asked = undefined>(
@@ -312,11 +301,7 @@ export interface HandleCalls<K, V, T extends ReadTiming> extends DefineCalls<T> 
     fn: (value: As<V, VE>) => Awaitable<Given<As<V, VE>>>,
     options: ModifyOptions & SomeEncodings<KE, VE>,
   ): Promise<As<V, VE> | undefined>;
-  modify(
-    key: Given<K>,
-    fn: (value: V) => Awaitable<Given<V>>,
-    options?: ModifyOptions,
-  ): Promise<V | undefined>;
+  modify(key: Given<K>, fn: (value: V) => Awaitable<Given<V>>, options?: ModifyOptions): Promise<V | undefined>;
 }
 
 /** A named key space of an embedded database or a cluster. */
@@ -331,8 +316,9 @@ export interface DatabaseCollection<K = Uint8Array, V = Uint8Array>
 }
 
 /**
- * An embedded database or a cluster client, with keys of type `K` and values of type `V`. Both default to bytes. A program that uses this
- * interface and awaits every read runs on both. docs/reference/open-and-connect.md lists the options that it leaves out.
+ * An embedded database or a cluster client, with keys of type `K` and values of type `V`. Both default to bytes. A
+ * program that uses this interface and awaits every read runs on both. docs/reference/open-and-connect.md lists the
+ * options that it leaves out.
  */
 export interface Database<K = Uint8Array, V = Uint8Array>
   extends
@@ -347,23 +333,31 @@ export interface Database<K = Uint8Array, V = Uint8Array>
   [Symbol.asyncDispose](): Promise<void>;
 }
 
-/** The type of the keys for the option `keyEncoding`, or `string` without it. `NonNullable` preserves an explicit `any`. */
+/**
+ * The type of the keys for the option `keyEncoding`, or `string` without it. `NonNullable` preserves an explicit `any`.
+ */
 type DefinedKey<KE> = KE extends EncodingName ? Decoded<KE> : string | NonNullable<KE>;
 
-/** A schema for rows of the type `V`. If `V` is a schema, an earlier overload has failed, and the message must not blame `schema`. */
+/**
+ * A schema for rows of the type `V`. If `V` is a schema, an earlier overload has failed, and the message must not blame
+ * `schema`.
+ */
 type SchemaFor<V> = StandardSchema<unknown, V> | NoInfer<Extract<V, StandardSchema>>;
 
 /**
- * The type of the name of `define`: `string` if the type argument `Given` is a `Wanted`, and otherwise `Refusal`. This selects an overload
- * as a constraint would. A constraint would also reject `typeof db.define<K, V>`, for which the arguments must fit every overload.
- * Unlike a conditional type, the index also admits a type parameter whose constraint is a `Wanted`.
+ * The type of the name of `define`: `string` if the type argument `Given` is a `Wanted`, and otherwise `Refusal`. This
+ * selects an overload as a constraint would. A constraint would also reject `typeof db.define<K, V>`, for which the
+ * arguments must fit every overload. Unlike a conditional type, the index also admits a type parameter whose constraint
+ * is a `Wanted`.
  */
 type NameIf<Given, Wanted, Refusal> = {
   fits: string;
   misfits: Refusal;
 }[Given extends Wanted ? 'fits' : 'misfits'];
 
-/** No name has this type. The compiler shows it for `define<number>(…)`, which lacks the type of the rows or the schema. */
+/**
+ * No name has this type. The compiler shows it for `define<number>(…)`, which lacks the type of the rows or the schema.
+ */
 interface EncodingNameOrGiveBothKeyAndRowType {
   readonly keyEncoding: never;
 }
@@ -376,11 +370,13 @@ interface OnlyForTheTypeOfASchema {
 /** The method `define` of databases, clients and collections. */
 export interface DefineCalls<T extends ReadTiming> {
   /**
-   * Returns a defined collection, which stores its encodings and can have indexes. The first call creates it. Later calls write nothing, so
-   * they also work in a read-only database and with a read-only role. See docs/guides/indexes.md.
+   * Returns a defined collection, which stores its encodings and can have indexes. The first call creates it. Later
+   * calls write nothing, so they also work in a read-only database and with a read-only role. See
+   * docs/guides/indexes.md.
    *
-   * TypeScript infers the type of the rows from `schema`. The keys have the type `string` unless `keyEncoding` is given. For other keys,
-   * name their type: `define<number, typeof User>('users', { schema: User })`, or `define<number, User>('users')` without a schema.
+   * TypeScript infers the type of the rows from `schema`. The keys have the type `string` unless `keyEncoding` is
+   * given. For other keys, name their type: `define<number, typeof User>('users', { schema: User
+   * })`, or `define<number, User>('users')` without a schema.
    * @example
    * ```ts
    * const users = await db.define('users');
@@ -388,11 +384,13 @@ export interface DefineCalls<T extends ReadTiming> {
    * await users.put('u1', { name: 'Ada', email: 'ada@example.com' });
    * console.log((await byEmail.get(['ada@example.com'])).key); // u1
    * ```
-   * @throws NOKV_INVALID if the collection has other encodings, or if a plain collection of this name has rows and `adopt` is not set.
+   * @throws NOKV_INVALID if the collection has other encodings, or if a plain collection of this name has rows and
+   * `adopt` is not set.
    * @throws NOKV_ENCODING if a row to adopt does not have these encodings. Nothing was changed.
    * @throws NOKV_FORMAT if a newer release has defined the collection in a format that this one does not know.
    */
-  // A call may name the first two types. If it does not, they keep their defaults, and the compiler infers the other two.
+  // A call may name the first two types. If it does not, they keep their defaults, and the compiler infers the other
+  // two.
   define<
     Encoding = undefined,
     Schema = StandardSchema,
@@ -406,9 +404,7 @@ export interface DefineCalls<T extends ReadTiming> {
   define<DK, S>(
     name: NameIf<S, StandardSchema, OnlyForTheTypeOfASchema>,
     options: Partial<DefineOptions<Extract<EncodingOf<DK>, string>, S>> & { readonly schema: S },
-  ): Promise<
-    DefinedCollection<DK, SchemaOutput<S & StandardSchema>, T, SchemaInput<S & StandardSchema>>
-  >;
+  ): Promise<DefinedCollection<DK, SchemaOutput<S & StandardSchema>, T, SchemaInput<S & StandardSchema>>>;
   define<DK, DV>(
     name: string,
     options?: Partial<DefineOptions<Extract<EncodingOf<DK>, string>, SchemaFor<DV>>>,
@@ -418,8 +414,9 @@ export interface DefineCalls<T extends ReadTiming> {
 type DefinedScanRange<K> = DefinedRange<K> & Pick<ScanOptions, 'limit'>;
 
 /**
- * A collection with stored encodings and indexes. `define` returns it. Its reads are synchronous in an embedded database (`T` is `sync`).
- * Reads return values of the type `V`, and writes take `I`, which is the input of the schema. It has no `add`, `min` and `max`.
+ * A collection with stored encodings and indexes. `define` returns it. Its reads are synchronous in an embedded
+ * database (`T` is `sync`). Reads return values of the type `V`, and writes take `I`, which is the input of the schema.
+ * It has no `add`, `min` and `max`.
  */
 export interface DefinedCollection<K, V, T extends ReadTiming = ReadTiming, I = V>
   extends
@@ -429,11 +426,14 @@ export interface DefinedCollection<K, V, T extends ReadTiming = ReadTiming, I = 
     HasView<[DefinedTransaction<K, V, T, I>]> {
   /** Opens a scan over a range of keys. Close the scan if you do not read it to the end. */
   scan(options?: DefinedReadOptions & DefinedScanRange<K>): DefinedScan<K, V, T>;
-  /** Takes a snapshot of the whole database. Reads of rows and indexes that name it see the same rows until it is closed. */
+  /**
+   * Takes a snapshot of the whole database. Reads of rows and indexes that name it see the same rows until it is
+   * closed.
+   */
   snapshot(): Timed<DatabaseSnapshot, T>;
   /**
-   * Runs `fn` in a serializable transaction and commits it. `in` reaches other defined and plain collections. After a conflict, `fn` runs
-   * again, so it must have no other side effects.
+   * Runs `fn` in a serializable transaction and commits it. `in` reaches other defined and plain collections. After a
+   * conflict, `fn` runs again, so it must have no other side effects.
    * @throws the errors of `put`, NOKV_CONFLICT if the last retry has conflicted too, and whatever `fn` throws
    */
   transaction<R>(
@@ -470,14 +470,12 @@ export interface DefinedTransaction<K, V, T extends ReadTiming = ReadTiming, I =
     Pick<DatabaseTransaction, 'savepoint' | 'rollbackTo' | 'commit' | typeof Symbol.dispose> {
   /** Opens a scan over a range of keys. The scan ends with the transaction. */
   scan(options?: DefinedScanRange<K>): DefinedScan<K, V, T>;
-  /** Returns a view of this transaction on a defined collection, an index, or a plain collection of the same database. */
-  in<CK, CV, CI = CV>(
-    collection: DefinedCollection<CK, CV, ReadTiming, CI>,
-  ): DefinedTransaction<CK, CV, T, CI>;
+  /**
+   * Returns a view of this transaction on a defined collection, an index, or a plain collection of the same database.
+   */
+  in<CK, CV, CI = CV>(collection: DefinedCollection<CK, CV, ReadTiming, CI>): DefinedTransaction<CK, CV, T, CI>;
   in<CK, CV, F extends readonly unknown[]>(index: Index<CK, CV, F>): IndexReads<CK, CV, F, T>;
   in<CK, CV>(
     collection: Place<CK, CV>,
-  ): DefinedReads<CK, CV, T, InFamily> &
-    BufferedModify<CK, CV, 'either'> &
-    DatabaseTransaction<CK, CV>;
+  ): DefinedReads<CK, CV, T, InFamily> & BufferedModify<CK, CV, 'either'> & DatabaseTransaction<CK, CV>;
 }

@@ -1,23 +1,21 @@
 /**
- * The database class for byte keys and values. It extends the engine (src/engine/db.ts) and its encodings and collections
- * (encoded-db.ts) with backups. Programs see it through the `Db` interface in open.ts. A database opened with encodings
- * (typed-db.ts) has the same methods.
+ * The database class for byte keys and values. It extends the engine (src/engine/db.ts) and its encodings and
+ * collections (encoded-db.ts) with backups. Programs see it through the `Db` interface in open.ts. A database opened
+ * with encodings (typed-db.ts) has the same methods.
  */
+
 import { type BackupOptions, type BackupResult, createBackup } from '../backup/create-backup.js';
-import {
-  type BackupFollower,
-  followBackup,
-  type FollowBackupOptions,
-} from '../backup/log/follow-database.js';
+import { type BackupFollower, followBackup, type FollowBackupOptions } from '../backup/log/follow-database.js';
 import { EncodedDb } from './encoded-db.js';
 
 export class ByteDb extends EncodedDb {
   /**
-   * Adds a backup to `directory`, which is created if needed and may be `s3://bucket/prefix`. The backup has every write that was
-   * acknowledged before the call. Writes continue meanwhile, and a failure does not affect earlier backups. See docs/operations/backups.md.
+   * Adds a backup to `directory`, which is created if needed and may be `s3://bucket/prefix`. The backup has every
+   * write that was acknowledged before the call. Writes continue meanwhile, and a failure does not affect earlier
+   * backups. See docs/operations/backups.md.
    *
-   * On the database's own disk, files are hard-linked unless `link` is false. Such a backup shares their corruption, and is lost with that
-   * disk.
+   * On the database's own disk, files are hard-linked unless `link` is false. Such a backup shares their corruption,
+   * and is lost with that disk.
    * @example
    * ```ts
    * await db.put('user:42', 'Ada');
@@ -30,23 +28,19 @@ export class ByteDb extends EncodedDb {
    * @throws NOKV_IO or NOKV_NO_SPACE if the target cannot be written.
    */
   backup(directory: string, options?: BackupOptions): Promise<BackupResult> {
-    return createBackup(
-      this.parts,
-      () => this.refresh(),
-      directory,
-      options,
-      this.options.readOnly,
-    );
+    return createBackup(this.parts, () => this.refresh(), directory, options, this.options.readOnly);
   }
 
   /**
-   * Writes every change to a log in the backup target, about once a second, so that any time from now on can be restored. It takes a full
-   * backup whenever the log needs one. The promise resolves when the target has accepted the log. Later errors are retried and never fail a
-   * write, so monitor the follower's `stats().lagMs`.
+   * Writes every change to a log in the backup target, about once a second, so that any time from now on can be
+   * restored. It takes a full backup whenever the log needs one. The promise resolves when the target has accepted the
+   * log. Later errors are retried and never fail a write, so monitor the follower's `stats().lagMs`.
    *
-   * - Call it right after `open`. It continues the previous log, but the times at which no follower ran cannot be restored.
+   * - Call it right after `open`. It continues the previous log, but the times at which no follower ran cannot be
+   *   restored.
    * - `db.close()` stops the follower like `BackupFollower.stop`. A follower does not keep the process alive.
-   * - The follower counts as a watcher, so the change history bridges outages. After a longer outage, the log has a gap.
+   * - The follower counts as a watcher, so the change history bridges outages. After a longer outage, the log has a
+   *   gap.
    * - After a gap, the log starts again from a full backup.
    * - A write with a custom `version` ends the log, so use `backup` for such a database.
    * @example

@@ -1,12 +1,12 @@
 /**
- * The methods of defined collections and their indexes, on every kind of database. database.ts completes them to `DefinedCollection` and
- * `DefinedTransaction`. This file has only types.
+ * The methods of defined collections and their indexes, on every kind of database. database.ts completes them to
+ * `DefinedCollection` and `DefinedTransaction`. This file has only types.
  */
+
 import type { Change, Watch, WatchOptions } from '../base/rows/change.js';
 import type { EncodingName, Given } from '../encoding/encoding.js';
 import type { Place, PrefixOf, Range, WithValue } from '../encoding/types.js';
 import type { ScanOptions } from '../engine/requests.js';
-import type { PutOptions, RowEntry, WriteConditions, WriteOptions } from '../requests/types.js';
 import type { ModifyOptions, TxnModifyOptions } from '../engine/txn/modify.js';
 import type {
   ArrayFieldNamedInOptionEach,
@@ -22,16 +22,23 @@ import type {
 } from '../indexes/types.js';
 import type { Filtered, FindOptions, FoundPage, LiveList, LiveOptions } from '../lists/types.js';
 import type { Page, PagePosition } from '../paging/types.js';
+import type { PutOptions, RowEntry, WriteConditions, WriteOptions } from '../requests/types.js';
 import type { DatabaseRow, DatabaseScan, DatabaseSnapshot } from './database-reads.js';
 import type { HasView } from './view-types.js';
 
-/** `sync` for an embedded database, whose reads return their results directly, and `async` for a cluster. Both stand for either. */
+/**
+ * `sync` for an embedded database, whose reads return their results directly, and `async` for a cluster. Both stand for
+ * either.
+ */
 export type ReadTiming = 'sync' | 'async';
 /** The result `R` of a read: `R` itself in an embedded database, and a promise of it on a cluster. */
 export type Timed<R, T extends ReadTiming> = { sync: R; async: Promise<R> }[T];
 
 type OneOrMore<T> = readonly [T, ...T[]];
-/** Admits a name of the type `string`, which only the call can check, as in options that a helper passes on. A literal must be a field. */
+/**
+ * Admits a name of the type `string`, which only the call can check, as in options that a helper passes on. A literal
+ * must be a field.
+ */
 type AnyName<N> = string extends N ? N : never;
 type ExpiryOptions = Pick<PutOptions, 'ttlMs' | 'expiresAt' | 'keepExpiry'>;
 type Conditions<V> = WithValue<WriteConditions, V>;
@@ -53,8 +60,7 @@ type Mixed<V, I> = [V] extends [I] ? never : { [P in keyof I]: I[P] | V[P & keyo
 
 /** An operation of `DefinedCollection.batch`. `I` is the type of a written value. */
 export type DefinedOperation<K, V, I = V> =
-  | ({ readonly type: 'put'; readonly key: Given<K>; readonly value: I } & ExpiryOptions &
-      Conditions<V>)
+  | ({ readonly type: 'put'; readonly key: Given<K>; readonly value: I } & ExpiryOptions & Conditions<V>)
   | ({ readonly type: 'del'; readonly key: Given<K> } & Conditions<V>);
 
 /** A range delete in `DefinedCollection.batch`. Unlike a `DefinedOperation`, it has no `key`. */
@@ -82,12 +88,10 @@ export interface IndexRange<F extends readonly unknown[]> {
 }
 
 /** A range of an index and a filter. `find`, `count` and `live` of that index all accept it. */
-export interface IndexQuery<K, V, F extends readonly unknown[]>
-  extends IndexRange<F>, Filtered<K, V> {}
+export interface IndexQuery<K, V, F extends readonly unknown[]> extends IndexRange<F>, Filtered<K, V> {}
 
 /** The range and the options of `Index.page`. */
-export interface IndexPageOptions<F extends readonly unknown[]>
-  extends IndexRange<F>, PagePosition {
+export interface IndexPageOptions<F extends readonly unknown[]> extends IndexRange<F>, PagePosition {
   /** Returns the rows in descending order. Default: false. */
   readonly reverse?: boolean;
 }
@@ -105,74 +109,74 @@ type SyncIterable<K, V, T extends ReadTiming> = {
   async: unknown;
 }[T];
 
-/** The scan of a defined collection. It is a `DatabaseScan`, which in an embedded database also works with `for...of`. */
-export type DefinedScan<K, V, T extends ReadTiming = ReadTiming> = DatabaseScan<K, V> &
-  SyncIterable<K, V, T>;
+/**
+ * The scan of a defined collection. It is a `DatabaseScan`, which in an embedded database also works with `for...of`.
+ */
+export type DefinedScan<K, V, T extends ReadTiming = ReadTiming> = DatabaseScan<K, V> & SyncIterable<K, V, T>;
 
 /** The scan of an index. It is like a `DefinedScan`, but has no `seek`. */
 export type IndexScan<K, V, T extends ReadTiming = ReadTiming> = Omit<DatabaseScan<K, V>, 'seek'> &
   SyncIterable<K, V, T>;
 
 /** The reads of an index, outside or inside a transaction. `R` is the type of their options. */
-export interface IndexReads<
-  K,
-  V,
-  F extends readonly unknown[],
-  T extends ReadTiming = ReadTiming,
-  R = unknown,
-> {
+export interface IndexReads<K, V, F extends readonly unknown[], T extends ReadTiming = ReadTiming, R = unknown> {
   /**
-   * Returns the row whose indexed fields have these values, or undefined. If several rows match, it returns the one with the first key.
-   * A unique index finds nothing if all values are null.
+   * Returns the row whose indexed fields have these values, or undefined. If several rows match, it returns the one
+   * with the first key. A unique index finds nothing if all values are null.
    * @throws NOKV_CHANGED if the first backfill of the index, or the rebuild of an unhealthy one, has not finished.
    * @throws NOKV_UNHEALTHY if the index needs a rebuild.
    * @throws NOKV_NOT_FOUND if the index has been dropped.
    * @throws NOKV_CORRUPTION if an entry contradicts its row.
    */
-  // A program may pass this method to `map`, whose second argument is a number. With `& R`, a wrapper can still read the options.
+  // A program may pass this method to `map`, whose second argument is a number. With `& R`, a wrapper can still read
+  // the options.
   get(fields: F, options?: R | (number & R)): Timed<Page<K, V>['rows'][number] | undefined, T>;
   /**
-   * Returns one page of rows in the order of their indexed fields, and a cursor for the next page. Each page reads its own snapshot.
+   * Returns one page of rows in the order of their indexed fields, and a cursor for the next page. Each page reads its
+   * own snapshot.
    * @throws NOKV_INVALID if the cursor is malformed, belongs to another index or direction, or is older than a rebuild.
    * @throws the errors of `get`
    */
   page(options?: IndexPageOptions<F> & R): Timed<Page<K, V>, T>;
   /**
-   * Returns one page of the rows that match a filter, in the order of their indexed fields. It takes the options and the cursors of
-   * `page`, and examines the rows of one snapshot until the page is full. The page after a full one may be empty. With `each`, a row
-   * appears once for each element in the range. See docs/guides/lists.md.
+   * Returns one page of the rows that match a filter, in the order of their indexed fields. It takes the options and
+   * the cursors of `page`, and examines the rows of one snapshot until the page is full. The page after a full one may
+   * be empty. With `each`, a row appears once for each element in the range. See docs/guides/lists.md.
    * @throws NOKV_INVALID if the filter returns a promise.
    * @throws the errors of `page`, the reason of `options.signal`, and whatever the filter throws
    */
   find(options?: IndexRange<F> & FindOptions<K, V> & R): Promise<FoundPage<K, V>>;
   /**
-   * Opens a scan over the rows of a range, in the order of their indexed fields. It reads one snapshot, and ignores later writes, even
-   * those of its transaction. With `each`, a row appears once for each element in the range. Close the scan if you do not finish it.
-   * The option `snapshot` must stay open until then.
+   * Opens a scan over the rows of a range, in the order of their indexed fields. It reads one snapshot, and ignores
+   * later writes, even those of its transaction. With `each`, a row appears once for each element in the range. Close
+   * the scan if you do not finish it. The option `snapshot` must stay open until then.
    * @throws the errors of `get`, also while the rows are read
    */
   scan(options?: IndexScanOptions<F> & R): IndexScan<K, V, T>;
   /**
-   * Counts the entries of a range exactly, in one snapshot and without reading rows. With `each`, a row counts once for each element in
-   * the range. With a `filter`, it reads the rows too, and counts the entries whose rows match.
+   * Counts the entries of a range exactly, in one snapshot and without reading rows. With `each`, a row counts once for
+   * each element in the range. With a `filter`, it reads the rows too, and counts the entries whose rows match.
    * @throws the errors of `get`, the reason of `options.signal`, and whatever the filter throws
    */
-  // The second member of the union exists only if a program has chosen an `R` with a `filter` of its own, which release 0.9.0 allows.
+  // The second member of the union exists only if a program has chosen an `R` with a `filter` of its own, which release
+  // 0.9.0 allows.
   count(
     range?: (IndexQuery<K, V, F> & R) | (IndexRange<F> & Extract<R, { filter: unknown }>),
     options?: Abortable,
   ): Promise<number>;
 }
 
-/** An index of a defined collection. `DefinedCollection.index` returns it. `F` is the tuple of the types of its fields. */
+/**
+ * An index of a defined collection. `DefinedCollection.index` returns it. `F` is the tuple of the types of its fields.
+ */
 export interface Index<K, V, F extends readonly unknown[], T extends ReadTiming = ReadTiming>
   extends
     IndexReads<K, V, F, T, DefinedReadOptions>,
     Omit<IndexInfo, 'state' | 'backfilledRows'>,
     HasView<[IndexReads<K, V, F, T>]> {
   /**
-   * Yields the first page that `find` would return, and then each new state of that page. It watches all rows of the collection, and
-   * reads again only after a change that affects the page. See docs/guides/lists.md.
+   * Yields the first page that `find` would return, and then each new state of that page. It watches all rows of the
+   * collection, and reads again only after a change that affects the page. See docs/guides/lists.md.
    * @throws NOKV_READ_ONLY if the database is read-only.
    * @throws NOKV_NOT_FOUND, from the loop, if the index is dropped.
    * @throws the errors of `find`, from the loop. The list itself retries after a timeout or a lost snapshot.
@@ -205,13 +209,17 @@ export interface DefinedWrites<K, V> {
   /** True until the transaction starts to commit, is rolled back, or expires. */
   readonly isOpen: boolean;
   /**
-   * Buffers a write of a row and of its index entries. A duplicate, or a value that cannot be indexed, fails the whole transaction. An
-   * embedded database also throws that error from this call, and a cluster from the next read or the commit.
+   * Buffers a write of a row and of its index entries. A duplicate, or a value that cannot be indexed, fails the whole
+   * transaction. An embedded database also throws that error from this call, and a cluster from the next read or the
+   * commit.
    */
   put(key: Given<K>, value: V, options?: ExpiryOptions): void;
   /** Buffers a delete of a row and of its index entries. The key need not exist. */
   del(key: Given<K>): void;
-  /** Buffers deletes of the rows in [start, end). The commit validates the range. A range that is too large fails the whole transaction. */
+  /**
+   * Buffers deletes of the rows in [start, end). The commit validates the range. A range that is too large fails the
+   * whole transaction.
+   */
   deleteRange(start: Given<K>, end: Given<K>): void;
   /** Registers a callback that is called once if the transaction commits. */
   onCommit(callback: () => void): void;
@@ -224,9 +232,10 @@ export interface DefinedWrites<K, V> {
 /** The method `modify` of a transaction's view on a defined collection. */
 export interface DefinedModify<K, V, I> {
   /**
-   * Like `DefinedCollection.modify`, but buffers the write, so that it commits with the transaction. Await the result. An embedded database
-   * returns it directly if `fn` is synchronous.
-   * @throws NOKV_INVALID if the schema refuses the row, or if the transaction writes the row while `fn` runs. Nothing was buffered.
+   * Like `DefinedCollection.modify`, but buffers the write, so that it commits with the transaction. Await the result.
+   * An embedded database returns it directly if `fn` is synchronous.
+   * @throws NOKV_INVALID if the schema refuses the row, or if the transaction writes the row while `fn` runs. Nothing
+   * was buffered.
    * @throws the errors of `get` and `put`, and whatever `fn` throws
    */
   modify<Row extends V | I | Mixed<V, I>>(
@@ -236,9 +245,10 @@ export interface DefinedModify<K, V, I> {
   ): Timed<V | undefined, ReadTiming>;
 }
 
-/** The methods of a defined collection that involve no transaction of the caller. `R` is the type of the read options. */
-export interface DefinedMethods<K, V, T extends ReadTiming, R, I = V>
-  extends DefinedReads<K, V, T, R>, Place<K, V> {
+/**
+ * The methods of a defined collection that involve no transaction of the caller. `R` is the type of the read options.
+ */
+export interface DefinedMethods<K, V, T extends ReadTiming, R, I = V> extends DefinedReads<K, V, T, R>, Place<K, V> {
   /** The name that was passed to `define`. */
   readonly name: string;
   /** The stored encoding of the keys. */
@@ -247,26 +257,26 @@ export interface DefinedMethods<K, V, T extends ReadTiming, R, I = V>
   readonly valueEncoding: 'json' | 'msgpack';
 
   /**
-   * Sets the value of a key, and updates all stored indexes atomically. Writes that are not awaited take effect in their order, except
-   * that one which fails with the outcome `unknown` may take effect after later writes of other keys.
+   * Sets the value of a key, and updates all stored indexes atomically. Writes that are not awaited take effect in
+   * their order, except that one which fails with the outcome `unknown` may take effect after later writes of other
+   * keys.
    * @throws NOKV_DUPLICATE if another row has the same fields in a unique index. Nothing was written.
    * @throws NOKV_ENCODING if an indexed field holds an object, or an array without `each`. `details.field` names it.
-   * @throws NOKV_INVALID if the schema refuses the value. `details.field` has the path of the field. Nothing was written.
+   * @throws NOKV_INVALID if the schema refuses the value. `details.field` has the path of the field. Nothing was
+   * written.
    * @throws NOKV_INVALID if an index entry would be too large. `details.field` names its longest field.
    * @throws NOKV_CONFLICT if `ifAbsent`, `ifValue` or `ifVersion` does not hold. Nothing was written.
    * @throws the errors of a plain `put`
    */
-  put(
-    key: Given<K>,
-    value: I,
-    options?: WriteOptions & ExpiryOptions & Conditions<V>,
-  ): Promise<void>;
+  put(key: Given<K>, value: I, options?: WriteOptions & ExpiryOptions & Conditions<V>): Promise<void>;
   /**
-   * Replaces a row by the result of `fn` in a transaction, and resolves to the stored value. If the row is absent, it resolves to
-   * undefined without calling `fn`. The row keeps its expiry time unless the options set one. After a conflict, `fn` runs again.
+   * Replaces a row by the result of `fn` in a transaction, and resolves to the stored value. If the row is absent, it
+   * resolves to undefined without calling `fn`. The row keeps its expiry time unless the options set one. After a
+   * conflict, `fn` runs again.
    *
-   * With a schema, give each changed field as the schema's input. Unchanged fields are not transformed again, and stored fields that
-   * the schema does not know are kept. The call fails if it cannot ensure that. See docs/reference/modify-with-schemas.md.
+   * With a schema, give each changed field as the schema's input. Unchanged fields are not transformed again, and
+   * stored fields that the schema does not know are kept. The call fails if it cannot ensure that. See
+   * docs/reference/modify-with-schemas.md.
    * @example
    * ```ts
    * const tickets = await db.define('tickets');
@@ -276,7 +286,8 @@ export interface DefinedMethods<K, V, T extends ReadTiming, R, I = V>
    * ```
    * @throws the errors of `put` and `transaction`, and whatever `fn` throws
    */
-  // `Mixed` appears only in the constraint of `Row`, so it does not affect which collections are assignable to each other.
+  // `Mixed` appears only in the constraint of `Row`, so it does not affect which collections are assignable to each
+  // other.
   modify<Row extends V | I | Mixed<V, I>>(
     key: Given<K>,
     fn: (value: V) => Row | Promise<Row>,
@@ -285,8 +296,8 @@ export interface DefinedMethods<K, V, T extends ReadTiming, R, I = V>
   /** Deletes a row and its index entries. The key need not exist. @throws the errors of `put` */
   del(key: Given<K>, options?: WriteOptions & Conditions<V>): Promise<void>;
   /**
-   * Applies puts and deletes of this collection atomically. Conditions must hold before the batch, and unique indexes after it, so two rows
-   * can exchange their values.
+   * Applies puts and deletes of this collection atomically. Conditions must hold before the batch, and unique indexes
+   * after it, so two rows can exchange their values.
    * @throws the errors of `put`
    */
   batch(
@@ -296,33 +307,43 @@ export interface DefinedMethods<K, V, T extends ReadTiming, R, I = V>
   /**
    * Deletes the rows from `start` up to but excluding `end`, and their index entries, atomically.
    * @throws NOKV_INVALID unless `start` sorts before `end`.
-   * @throws NOKV_TXN_TOO_LARGE if the range exceeds its limit (docs/reference/limits.md). Nothing was deleted, so use `clear`.
+   * @throws NOKV_TXN_TOO_LARGE if the range exceeds its limit (docs/reference/limits.md). Nothing was deleted, so use
+   * `clear`.
    * @throws the errors of `put`
    */
   deleteRange(start: Given<K>, end: Given<K>, options?: WriteOptions): Promise<void>;
   /**
-   * Deletes the rows of a range, or **all rows** if no range is given. It works in atomic steps, and keeps the indexes defined.
-   * @throws the errors of `put`. If a part of the range has been deleted, `error.outcome` is `unknown`, so call `clear` again.
+   * Deletes the rows of a range, or **all rows** if no range is given. It works in atomic steps, and keeps the indexes
+   * defined.
+   * @throws the errors of `put`. If a part of the range has been deleted, `error.outcome` is `unknown`, so call `clear`
+   * again.
    */
   clear(range?: Range<K>, options?: WriteOptions): Promise<void>;
   /**
-   * Deletes **all rows**, and then the indexes and the definition. Afterwards, the name can be defined again with other encodings.
-   * Nested collections stay. If the collection has been dropped already, this call does nothing.
+   * Deletes **all rows**, and then the indexes and the definition. Afterwards, the name can be defined again with other
+   * encodings. Nested collections stay. If the collection has been dropped already, this call does nothing.
    * @throws the errors of `clear`. Call `drop` again to finish.
    */
   drop(): Promise<void>;
-  /** Counts the rows of a range exactly, in one snapshot. With a `filter`, it reads every row, and counts those that match. */
+  /**
+   * Counts the rows of a range exactly, in one snapshot. With a `filter`, it reads every row, and counts those that
+   * match.
+   */
   count(range?: Range<K> & Filtered<K, V> & R, options?: Abortable): Promise<number>;
   /** Yields the first page that `find` would return, and then each new state of that page. See docs/guides/lists.md. */
   live(options?: Range<K> & LiveOptions<K, V>): LiveList<K, V>;
   /** Estimates the number of rows in a range and their size from metadata. The index entries do not count. */
   estimate(range?: Range<K>): Timed<{ readonly rows: number; readonly bytes: number }, T>;
-  /** Streams the changes to the rows of a range. Of concurrent writes to one key, it may report only the last. See docs/guides/watch.md. */
+  /**
+   * Streams the changes to the rows of a range. Of concurrent writes to one key, it may report only the last. See
+   * docs/guides/watch.md.
+   */
   watch(options?: Range<K> & Pick<WatchOptions, 'after' | 'signal'>): Watch<Change<K, V>>;
 
   /**
-   * Returns the index with this name. If it does not exist, this call creates it and indexes the existing rows, while other programs
-   * continue to write. It also resumes a backfill that was interrupted. For a ready index, it writes nothing.
+   * Returns the index with this name. If it does not exist, this call creates it and indexes the existing rows, while
+   * other programs continue to write. It also resumes a backfill that was interrupted. For a ready index, it writes
+   * nothing.
    * @example
    * ```ts
    * const users = await db.define('users', { keyEncoding: 'utf8', valueEncoding: 'json' });
@@ -331,7 +352,8 @@ export interface DefinedMethods<K, V, T extends ReadTiming, R, I = V>
    * const { rows } = await byCity.page({ prefix: ['London'], limit: 50 });
    * console.log(rows[0].key); // u1
    * ```
-   * @throws NOKV_DUPLICATE if two existing rows have the same fields in a unique index. A new index is then dropped again.
+   * @throws NOKV_DUPLICATE if two existing rows have the same fields in a unique index. A new index is then dropped
+   * again.
    * @throws NOKV_ENCODING if an existing row cannot be indexed. A new index is then dropped again.
    * @throws NOKV_INVALID if the index exists with other options, or would exceed a limit (docs/reference/limits.md).
    */
@@ -349,7 +371,10 @@ export interface DefinedMethods<K, V, T extends ReadTiming, R, I = V>
   ): Promise<Index<K, V, [S] extends [true] ? SparseValues<V, F> : FieldValues<V, F>, T>>;
   /** Lists the stored indexes with their states, and the progress of their backfills. */
   indexes(): Promise<IndexInfo[]>;
-  /** Removes an index and deletes its entries, while other programs continue to write. Resolves to false if there was no such index. */
+  /**
+   * Removes an index and deletes its entries, while other programs continue to write. Resolves to false if there was no
+   * such index.
+   */
   dropIndex(name: string): Promise<boolean>;
   /**
    * Compares all rows and index entries at one snapshot, in steps of bounded size. It writes nothing.
@@ -357,8 +382,10 @@ export interface DefinedMethods<K, V, T extends ReadTiming, R, I = V>
    */
   check(options?: StepOptions): Promise<CollectionCheck>;
   /**
-   * Builds the index that the option `index` names again, or all indexes. Writes continue, and so do the reads of a healthy index.
-   * @throws NOKV_DUPLICATE or NOKV_ENCODING if a row cannot be indexed. That index is then unreadable, so fix the row and call this again.
+   * Builds the index that the option `index` names again, or all indexes. Writes continue, and so do the reads of a
+   * healthy index.
+   * @throws NOKV_DUPLICATE or NOKV_ENCODING if a row cannot be indexed. That index is then unreadable, so fix the row
+   * and call this again.
    * @throws NOKV_NOT_FOUND if there is no index with that name.
    */
   rebuild(

@@ -1,4 +1,5 @@
 /** Connects the reads of the views (src/views) to the engine. */
+
 import type { Scan } from '../engine/read/scan.js';
 import { encodeCursor } from '../paging/cursor.js';
 import type { Backend } from '../views/backend.js';

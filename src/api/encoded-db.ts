@@ -1,27 +1,21 @@
 /**
- * Extends the engine's database with collections and per-call encodings. A call without encodings goes straight to the engine.
- * The signatures here use bytes; programs see the generic `Db` interface in open.ts.
+ * Extends the engine's database with collections and per-call encodings. A call without encodings goes straight to the
+ * engine. The signatures here use bytes; programs see the generic `Db` interface in open.ts.
  */
+
+import type { Env } from '../base/env.js';
 import { forwardMethods } from '../base/forward-methods.js';
 import type { Watch, WatchOptions } from '../base/rows/change.js';
+import { BYTE_ROWS, isEncoded, isEncodedBatch } from '../encoding/call-options.js';
+import { overrideEncodedMethods } from '../encoding/encoded-methods.js';
 import type { Core } from '../engine/core.js';
 import { Db as EngineDb } from '../engine/db.js';
 import type { FamilyName, Options } from '../engine/options.js';
-import type { Env } from '../base/env.js';
-import type { GetOptions, ReadOptions, ScanOptions } from '../engine/requests.js';
-import type {
-  BatchInput,
-  DeleteOptions,
-  Key,
-  PutOptions,
-  RowEntry,
-  Value,
-  WriteOptions,
-} from '../requests/types.js';
 import type { Scan } from '../engine/read/scan.js';
+import type { GetOptions, ReadOptions, ScanOptions } from '../engine/requests.js';
+import type { Transaction } from '../engine/txn/transaction.js';
 import { OpenWatches } from '../engine/watch/open-watches.js';
 import { watch } from '../engine/watch/watch.js';
-import type { Transaction } from '../engine/txn/transaction.js';
 import type { IndexHost } from '../indexes/host.js';
 import { OpenCollections } from '../indexes/open-collections.js';
 import { LockElection } from '../locks/election.js';
@@ -29,10 +23,9 @@ import type { LockHost } from '../locks/host.js';
 import { LocalEvents } from '../locks/local-events.js';
 import { acquireLock, tryAcquireLock } from '../locks/lock.js';
 import type { Election, Lock, LockOptions } from '../locks/types.js';
+import type { BatchInput, DeleteOptions, Key, PutOptions, RowEntry, Value, WriteOptions } from '../requests/types.js';
 import { HANDLE_VIEW_CALLS } from '../views/handle-view.js';
 import { DbView } from './db-view.js';
-import { BYTE_ROWS, isEncoded, isEncodedBatch } from '../encoding/call-options.js';
-import { overrideEncodedMethods } from '../encoding/encoded-methods.js';
 import { lockHostOf } from './lock-host.js';
 import { ByteTransaction } from './transaction.js';
 

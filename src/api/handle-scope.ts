@@ -1,19 +1,21 @@
 /**
- * The part of a shared database that one handle owns. The handle and its collections reach the database only through `db`, a stand-in
- * that refuses calls once the scope is closed and records what they leave open. A database that is not shared has no scope.
+ * The part of a shared database that one handle owns. The handle and its collections reach the database only through
+ * `db`, a stand-in that refuses calls once the scope is closed and records what they leave open. A database that is not
+ * shared has no scope.
  */
+
+import type { BackupFollower } from '../backup/log/follow-database.js';
 import { ClosedError } from '../base/errors.js';
 import { runAll } from '../base/run-all.js';
-import type { BackupFollower } from '../backup/log/follow-database.js';
+import { passLostFile } from '../engine/files/lost-file.js';
 import type { DbParts } from '../engine/parts.js';
 import type { Hold } from '../engine/read/read-view.js';
-import { rejectedWith } from '../requests/checks.js';
 import type { Transaction } from '../engine/txn/transaction.js';
 import { OpenWatches } from '../engine/watch/open-watches.js';
 import { watch } from '../engine/watch/watch.js';
-import { passLostFile } from '../engine/files/lost-file.js';
 import { OpenCollections } from '../indexes/open-collections.js';
 import { LocalEvents } from '../locks/local-events.js';
+import { rejectedWith } from '../requests/checks.js';
 import type { ByteDb } from './db.js';
 import type { ViewCall } from './encoded-db.js';
 
@@ -30,18 +32,14 @@ const THROWING = [
 ] as const;
 
 /** The members that a handle implements itself. The compiler checks that the stand-in has all others. */
-type OfHandle =
-  | ViewCall
-  | 'indexHost'
-  | 'lock'
-  | 'tryLock'
-  | 'election'
-  | 'close'
-  | typeof Symbol.asyncDispose;
+type OfHandle = ViewCall | 'indexHost' | 'lock' | 'tryLock' | 'election' | 'close' | typeof Symbol.asyncDispose;
 type Guarded = (typeof REJECTING)[number] | (typeof THROWING)[number];
 type Call = (...args: unknown[]) => unknown;
 
-/** The scope forgets the resources that have ended whenever it has twice as many as after the last time, but at least this many. */
+/**
+ * The scope forgets the resources that have ended whenever it has twice as many as after the last time, but at least
+ * this many.
+ */
 const PRUNE_AT_MIN = 64;
 
 export class HandleScope {
@@ -138,8 +136,7 @@ export class HandleScope {
     const guard = (name: Guarded, refuse: (error: Error) => unknown): void => {
       const call = (recording[name] ?? this.#shared[name].bind(this.#shared)) as Call;
       const shown = name === 'borrow' ? 'get' : name === 'entryReader' ? 'read' : name;
-      methods[name] = (...args) =>
-        this.#isClosed ? refuse(new ClosedError(shown)) : call(...args);
+      methods[name] = (...args) => (this.#isClosed ? refuse(new ClosedError(shown)) : call(...args));
     };
     for (const name of REJECTING) guard(name, rejectedWith);
     for (const name of THROWING) {
@@ -150,7 +147,10 @@ export class HandleScope {
     return methods as Pick<ByteDb, Guarded>;
   }
 
-  /** The methods that open something which `close` must end, and `sync`, which waits for the queued writes of this handle. */
+  /**
+   * The methods that open something which `close` must end, and `sync`, which waits for the queued writes of this
+   * handle.
+   */
   #recordingMethods(): Partial<ByteDb> {
     const db = this.#shared;
     return {

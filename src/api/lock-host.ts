@@ -1,4 +1,5 @@
 /** Connects locks and elections (src/locks) to an embedded database. */
+
 import { writeRenewal } from '../engine/atomic-writes.js';
 import type { Db as EngineDb } from '../engine/db.js';
 import type { Transaction } from '../engine/txn/transaction.js';

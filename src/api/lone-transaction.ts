@@ -1,17 +1,20 @@
 /**
- * A cheap stand-in for the first transaction of a `modify`, in a database that has nothing else to do. It has no snapshot, timer, read set
- * or write set. It only lists the keys that it reads and the writes that it buffers, and commits them as a plain batch.
+ * A cheap stand-in for the first transaction of a `modify`, in a database that has nothing else to do. It has no
+ * snapshot, timer, read set or write set. It only lists the keys that it reads and the writes that it buffers, and
+ * commits them as a plain batch.
  *
- * That is serializable because the write queue is idle at the beginning, and no write enters it before the commit. Every other writer first
- * calls `promote` (engine/db.ts), which begins the real transaction with the same sequence number, time, reads and writes. The stand-in
- * also promotes itself for everything but the common case, and from then on forwards all calls.
+ * That is serializable because the write queue is idle at the beginning, and no write enters it before the commit.
+ * Every other writer first calls `promote` (engine/db.ts), which begins the real transaction with the same sequence
+ * number, time, reads and writes. The stand-in also promotes itself for everything but the common case, and from then
+ * on forwards all calls.
  *
- * The retry loop drives both kinds, and a promotion is synchronous. Every step of a `modify` therefore runs in the same microtask with
- * either kind, and a program cannot tell them apart. test/api/lone-modify.test.ts compares them.
+ * The retry loop drives both kinds, and a promotion is synchronous. Every step of a `modify` therefore runs in the same
+ * microtask with either kind, and a program cannot tell them apart. test/api/lone-modify.test.ts compares them.
  */
+
 import { assert } from '../base/assert.js';
-import { pooledCopy } from '../base/bytes/pooled-bytes.js';
 import { EMPTY_BYTES } from '../base/bytes/bytes.js';
+import { pooledCopy } from '../base/bytes/pooled-bytes.js';
 import { forwardMethods } from '../base/forward-methods.js';
 import { KIB, SEQ_MAX } from '../base/limits.js';
 import type { TransactionLayer } from '../base/rows/transaction-layer.js';
@@ -30,7 +33,10 @@ import { expiryOf, valueBytes } from '../requests/checks.js';
 import type { Key, RowEntry, Value } from '../requests/types.js';
 import { ByteTransaction, DbTransactionView, type Place } from './transaction.js';
 
-/** Larger transactions are promoted, so the stand-in needs neither an index of its writes nor the size limits of a write set. */
+/**
+ * Larger transactions are promoted, so the stand-in needs neither an index of its writes nor the size limits of a write
+ * set.
+ */
 const WRITES_MAX = 32;
 const VALUE_BYTES_MAX = 64 * KIB;
 
@@ -145,18 +151,10 @@ export class LoneTransaction implements StandIn {
   /** The caller must not change the bytes of a key later. The value is copied. */
   put(key: Key, value: Value, expiry: Pick<TxnPutOptions, 'ttlMs' | 'expiresAt'> = {}): void {
     if (!this.#admits(key)) return this.#promoted().put(key, value, expiry);
-    const expiresAt = expiryOf(
-      expiry,
-      expiry.ttlMs === undefined ? 0 : this.#parts.env.clock.nowMs(),
-    );
+    const expiresAt = expiryOf(expiry, expiry.ttlMs === undefined ? 0 : this.#parts.env.clock.nowMs());
     const bytes = valueBytes(value);
     if (bytes.length > VALUE_BYTES_MAX) return this.#promoted().put(key, bytes, { expiresAt });
-    this.#buffer(
-      KIND_PUT,
-      key,
-      bytes === value ? pooledCopy(bytes, 0, bytes.length) : bytes,
-      expiresAt,
-    );
+    this.#buffer(KIND_PUT, key, bytes === value ? pooledCopy(bytes, 0, bytes.length) : bytes, expiresAt);
   }
 
   del(key: Key): void {
@@ -164,7 +162,10 @@ export class LoneTransaction implements StandIn {
     else this.#promoted().del(key);
   }
 
-  /** Returns false if only the real transaction can take a write of the key, as when it replaces another. @throws TypeError, RangeError */
+  /**
+   * Returns false if only the real transaction can take a write of the key, as when it replaces another. @throws
+   * TypeError, RangeError
+   */
   #admits(key: Key): boolean {
     if (!this.#isLone || this.#writes.length === WRITES_MAX) return false;
     const buffer = this.#parts.key;
@@ -232,5 +233,4 @@ export class LoneTransaction implements StandIn {
 }
 
 /** True if every write so far is visible or has failed. */
-const isIdle = (queue: WriteQueue): boolean =>
-  queue.waiting === 0 && queue.endsAt(queue.visibleSeq);
+const isIdle = (queue: WriteQueue): boolean => queue.waiting === 0 && queue.endsAt(queue.visibleSeq);

@@ -1,4 +1,5 @@
 /** Opens a database with byte keys and values, on disk or in memory. Encodings and sharing are built on top of it. */
+
 import type { Env, Fs } from '../base/env.js';
 import { LockedError, refineHint } from '../base/errors.js';
 import type { OpenOptions } from '../engine/options.js';
@@ -22,31 +23,19 @@ const HELD_BY_MEMBERS =
   'Several processes share this database. Pass { multiProcess: true } to open here too, or stop all of them';
 
 /**
- * True if `workdir` asks for a database in memory. Release 880dfc0 took the name for a path, so a directory or link of that name may
- * hold data, and is opened as before.
+ * True if `workdir` asks for a database in memory. Release 880dfc0 took the name for a path, so a directory or link of
+ * that name may hold data, and is opened as before.
  */
 export function isInMemory(fs: Fs, workdir: string): boolean {
   return workdir === MEMORY && fs.lstat(workdir)?.isFile !== false;
 }
 
 /** @throws the errors of `open` */
-export async function openBytes(
-  given: Env,
-  workdir: string,
-  options: OpenOptions,
-): Promise<ByteDb> {
-  const env = isInMemory(given.fs, workdir)
-    ? (await import('./memory-env.js')).inMemory(given, workdir)
-    : given;
+export async function openBytes(given: Env, workdir: string, options: OpenOptions): Promise<ByteDb> {
+  const env = isInMemory(given.fs, workdir) ? (await import('./memory-env.js')).inMemory(given, workdir) : given;
   try {
-    if (options.multiProcess === true)
-      return await (await import('./member-db.js')).openMember(env, workdir, options);
-    const db = await openFor(
-      env,
-      workdir,
-      options,
-      (core) => new ByteDb(env, core.workdir, core.options, core),
-    );
+    if (options.multiProcess === true) return await (await import('./member-db.js')).openMember(env, workdir, options);
+    const db = await openFor(env, workdir, options, (core) => new ByteDb(env, core.workdir, core.options, core));
     await flushEmptySegments(db);
     return db;
   } catch (error) {
@@ -58,8 +47,8 @@ export async function openBytes(
 }
 
 /**
- * Each open adds a WAL segment, and in a database with a change history only a flush removes an empty one. Processes that exit before
- * that flush would pile up segments, each of which takes a memtable at every later open.
+ * Each open adds a WAL segment, and in a database with a change history only a flush removes an empty one. Processes
+ * that exit before that flush would pile up segments, each of which takes a memtable at every later open.
  */
 async function flushEmptySegments({ options, parts }: ByteDb): Promise<void> {
   if (options.readOnly) return;

@@ -1,7 +1,10 @@
 /** Opens a database and defines the public `Db` type. Keys and values are bytes unless the caller chooses encodings. */
+
 import type { Env } from '../base/env.js';
 import { NokvError } from '../base/errors.js';
+import { BYTE_ROWS, isEncoded, plainOptions } from '../encoding/call-options.js';
 import type { EncodingOptions } from '../encoding/row-format.js';
+import type { As, Asked, CallEncodings, TypedEncodings } from '../encoding/types.js';
 import type { BuiltTable } from '../engine/external/built-table.js';
 import type { ExportTablesOptions } from '../engine/external/export-tables.js';
 import type { WithAnyCompression } from '../engine/external/table-writer.js';
@@ -9,17 +12,15 @@ import { type OpenOptions, resolveOptions } from '../engine/options.js';
 import type { ByteDb } from './db.js';
 import { openBytes } from './open-bytes.js';
 import type { RowCalls } from './row-calls.js';
-import { BYTE_ROWS, isEncoded, plainOptions } from '../encoding/call-options.js';
 import { joinShared, openHandle } from './shared-db.js';
 import { TypedDb } from './typed-db.js';
 import type { KeyRange } from './types.js';
-import type { As, Asked, CallEncodings, TypedEncodings } from '../encoding/types.js';
 
 /**
  * An open database with keys of type `K` and values of type `V`. Both default to bytes.
  *
- * Reads are synchronous, and writes return a promise. A write resolves when it is visible and survives a crash of the process. With
- * `durability: 'disk'`, it also survives a power loss. See docs/reference/guarantees.md.
+ * Reads are synchronous, and writes return a promise. A write resolves when it is visible and survives a crash of the
+ * process. With `durability: 'disk'`, it also survives a power loss. See docs/reference/guarantees.md.
  */
 export interface Db<K = Uint8Array, V = Uint8Array>
   extends RowCalls<K, V>, Omit<ByteDb, keyof RowCalls<unknown, unknown> | 'exportTables'> {
@@ -32,11 +33,7 @@ export interface Db<K = Uint8Array, V = Uint8Array>
     directory: string,
     options?: WithAnyCompression<ExportTablesOptions>,
   ): Promise<BuiltTable[]>;
-  exportTables(
-    range: KeyRange<K>,
-    directory: string,
-    options?: ExportTablesOptions,
-  ): Promise<BuiltTable[]>;
+  exportTables(range: KeyRange<K>, directory: string, options?: ExportTablesOptions): Promise<BuiltTable[]>;
 }
 
 export type EncodedOpenOptions<KE, VE> = OpenOptions & CallEncodings<KE, VE>;
@@ -56,11 +53,7 @@ export async function openDb<K, V>(
   options: OpenOptions & TypedEncodings<K, V>,
 ): Promise<Db<K, V>>;
 export async function openDb(env: Env, workdir: string, options?: OpenOptions): Promise<Db>;
-export async function openDb(
-  env: Env,
-  workdir: string,
-  given: OpenOptions & EncodingOptions = {},
-): Promise<unknown> {
+export async function openDb(env: Env, workdir: string, given: OpenOptions & EncodingOptions = {}): Promise<unknown> {
   if (typeof workdir !== 'string' || workdir === '') {
     throw new NokvError('NOKV_INVALID', 'Cannot open: the workdir must be the path of a directory');
   }
@@ -79,7 +72,10 @@ export interface SharedDb {
   readonly close: () => Promise<void>;
 }
 
-/** Opens the database for an adapter, or adds a reference to it, whatever its options are. @throws the errors of `openDb` */
+/**
+ * Opens the database for an adapter, or adds a reference to it, whatever its options are. @throws the errors of
+ * `openDb`
+ */
 export function openShared(env: Env, workdir: string, options?: OpenOptions): Promise<SharedDb>;
 export function openShared(env: Env, workdir: string, options?: OpenOptions): Promise<unknown> {
   return joinShared(env, workdir, options);

@@ -1,27 +1,18 @@
 /** The types of batch operations. One batch may write to several collections. */
+
 import type { Unchecked } from '../base/unchecked.js';
 import type { Encoding, Given } from '../encoding/encoding.js';
 import type { AtomicInput } from '../requests/types.js';
 import type { DeleteOptions, DeleteRangeOptions, Place, PutOptions } from './types.js';
 import type { TakesOperations } from './view-types.js';
 
-type Put<K, V> = { readonly type: 'put'; readonly key: K; readonly value: V } & Omit<
-  PutOptions<V>,
-  'durability'
->;
-type Delete<K, V> = { readonly type: 'del'; readonly key: K } & Omit<
-  DeleteOptions<V>,
-  'durability'
->;
+type Put<K, V> = { readonly type: 'put'; readonly key: K; readonly value: V } & Omit<PutOptions<V>, 'durability'>;
+type Delete<K, V> = { readonly type: 'del'; readonly key: K } & Omit<DeleteOptions<V>, 'durability'>;
 type DeleteRange<K> = { readonly type: 'deleteRange'; readonly start: K; readonly end: K } & Omit<
   DeleteRangeOptions,
   'durability'
 >;
-type Operation<K, V> =
-  | Put<Given<K>, Given<V>>
-  | Delete<Given<K>, V>
-  | DeleteRange<Given<K>>
-  | AtomicInput<Given<K>>;
+type Operation<K, V> = Put<Given<K>, Given<V>> | Delete<Given<K>, V> | DeleteRange<Given<K>> | AtomicInput<Given<K>>;
 type AnyOperation = Operation<unknown, unknown>;
 type UncheckedOperation = Operation<Unchecked, Unchecked>;
 
@@ -38,7 +29,10 @@ type EncodedOperation = UncheckedOperation & { readonly in?: Place<unknown, unkn
     | { readonly keyEncoding?: Encoding; readonly valueEncoding: Encoding }
   );
 
-/** A batch operation for keys `K` and values `V`. If it names a collection `P` with `in`, it has that collection's types. */
+/**
+ * A batch operation for keys `K` and values `V`. If it names a collection `P` with `in`, it has that collection's
+ * types.
+ */
 export type OperationIn<P, K, V> =
   | OwnOperation<K, V>
   | EncodedOperation
@@ -49,8 +43,8 @@ export type OperationIn<P, K, V> =
           : never));
 
 /**
- * An operation of `Db.batch`, which lists the forms. If it names a collection with `in` and is built outside the call, the compiler does
- * not check the types of its key and value.
+ * An operation of `Db.batch`, which lists the forms. If it names a collection with `in` and is built outside the call,
+ * the compiler does not check the types of its key and value.
  */
 export type BatchInput<K = Uint8Array, V = Uint8Array> =
   | OwnOperation<K, V>
@@ -58,9 +52,9 @@ export type BatchInput<K = Uint8Array, V = Uint8Array> =
   | (UncheckedOperation & { readonly in: Place<unknown, unknown> });
 
 /**
- * What the last overload of `batch` takes, which is the overload that `Parameters<Db['batch']>` sees. A declared `BatchInput` fits
- * it. A literal operation that names a collection does not, because a collection has `batch`; so the first overload remains the only
- * one for such an operation, and the compiler checks its key and value.
+ * What the last overload of `batch` takes, which is the overload that `Parameters<Db['batch']>` sees. A declared
+ * `BatchInput` fits it. A literal operation that names a collection does not, because a collection has `batch`; so the
+ * first overload remains the only one for such an operation, and the compiler checks its key and value.
  */
 export type OperationThatFitsItsCollection<K, V> =
   | OwnOperation<K, V>

@@ -1,30 +1,21 @@
 /**
- * The public row methods of the embedded database, its collections and its transactions. overloads.ts explains the pairs of overloads,
- * and declares those that the cluster client has too.
+ * The public row methods of the embedded database, its collections and its transactions. overloads.ts explains the
+ * pairs of overloads, and declares those that the cluster client has too.
  */
+
 import type { Change, Watch, WatchOptions } from '../base/rows/change.js';
 import type { Given } from '../encoding/encoding.js';
-import type {
-  As,
-  Asked,
-  CallEncodings,
-  CollectionEncodings,
-  TypedEncodings,
-} from '../encoding/types.js';
-import type { GetOptions, ReadOptions } from '../engine/requests.js';
-import type { WriteOptions } from '../requests/types.js';
+import type { As, Asked, CallEncodings, CollectionEncodings, TypedEncodings } from '../encoding/types.js';
 import type { RangeEstimate } from '../engine/read/range-estimate.js';
 import type { Snapshot } from '../engine/read/snapshot.js';
+import type { GetOptions, ReadOptions } from '../engine/requests.js';
 import type { BeginOptions } from '../engine/txn/oracle.js';
 import type { TransactionOptions, UpdateOptions } from '../engine/txn/run.js';
-import type {
-  Transaction as EngineTransaction,
-  TxnDeleteOptions,
-  TxnReadOptions,
-} from '../engine/txn/transaction.js';
+import type { Transaction as EngineTransaction, TxnDeleteOptions, TxnReadOptions } from '../engine/txn/transaction.js';
 import type { VersionsOptions } from '../engine/txn/versions.js';
 import type { LockCalls } from '../locks/types.js';
 import type { Page } from '../paging/types.js';
+import type { WriteOptions } from '../requests/types.js';
 import type { ClearOptions } from './clear.js';
 import type { CountOptions } from './count.js';
 import type { HandleCalls } from './database.js';
@@ -66,17 +57,18 @@ interface BufferedOptions<K> {
 type FindScan = Pick<ScanOptions, 'columnFamily' | 'keysOnly' | 'snapshot' | 'version'>;
 type WatchRange<K> = KeyRange<K> & Pick<WatchOptions, 'after' | 'signal'>;
 
-/** The read methods. `R` is the type of the read options, and `Past` names the options that a transaction does not accept. */
+/**
+ * The read methods. `R` is the type of the read options, and `Past` names the options that a transaction does not
+ * accept.
+ */
 interface Reads<K, V, R, Past extends string = never>
-  extends
-    KeyReads<K, V, 'sync', { get: R & Omit<GetOptions, Past>; read: R }>,
-    Finds<K, V, Omit<FindScan, Past>> {
+  extends KeyReads<K, V, 'sync', { get: R & Omit<GetOptions, Past>; read: R }>, Finds<K, V, Omit<FindScan, Past>> {
   /**
-   * Returns the rows of a range in bytewise key order, from one snapshot. All given bounds apply, and a scan without bounds covers the
-   * whole column family.
+   * Returns the rows of a range in bytewise key order, from one snapshot. All given bounds apply, and a scan without
+   * bounds covers the whole column family.
    *
-   * `for...of` blocks the thread. In a server, use `for await` for a long scan, because it yields to the event loop. Leaving either loop
-   * closes the scan. If you read with `next` or `take` and stop before the end, call `Scan.close`.
+   * `for...of` blocks the thread. In a server, use `for await` for a long scan, because it yields to the event loop.
+   * Leaving either loop closes the scan. If you read with `next` or `take` and stop before the end, call `Scan.close`.
    * @example
    * ```ts
    * await db.put('user:1', 'Ada');
@@ -95,8 +87,9 @@ interface Reads<K, V, R, Past extends string = never>
   scan(options?: Omit<ScanOptions<K>, Past>): Scan<K, V>;
 
   /**
-   * Returns one page of the rows that `scan` would return, and a cursor for the next page. The cursor is undefined after the last page.
-   * Pass it with the same range and direction. Each page reads its own snapshot. See docs/guides/paging.md.
+   * Returns one page of the rows that `scan` would return, and a cursor for the next page. The cursor is undefined
+   * after the last page. Pass it with the same range and direction. Each page reads its own snapshot. See
+   * docs/guides/paging.md.
    * @example
    * ```ts
    * for (const name of ['ada', 'alan', 'grace']) await db.put(`user:${name}`, name);
@@ -114,8 +107,8 @@ interface Reads<K, V, R, Past extends string = never>
   page(options?: Omit<PageOptions<K>, Past>): Page<K, V>;
 
   /**
-   * Returns a cursor that moves in both directions over one snapshot of a range. It is not on a row until `first`, `last` or a seek is
-   * called. Close it when you are done.
+   * Returns a cursor that moves in both directions over one snapshot of a range. It is not on a row until `first`,
+   * `last` or a seek is called. Close it when you are done.
    * @example
    * ```ts
    * for (const key of ['a', 'c', 'e']) await db.put(key, 1);
@@ -141,16 +134,17 @@ export interface RowCalls<K, V>
     HandleCalls<K, V, 'sync'>,
     Place<K, V> {
   /**
-   * Applies all operations atomically and in order, so the last write of a key wins. The keys and values are copied before the call
-   * returns.
+   * Applies all operations atomically and in order, so the last write of a key wins. The keys and values are copied
+   * before the call returns.
    *
    * - `{ type: 'put', key, value }` takes the options of `put`.
    * - `{ type: 'del', key }` takes the options of `del`.
    * - `{ type: 'deleteRange', start, end }` takes the options of `deleteRange`.
-   * - `{ type: 'add', key, value }` takes the options of `add`, and `value` is the operand. The types `min` and `max` work alike.
+   * - `{ type: 'add', key, value }` takes the options of `add`, and `value` is the operand. The types `min` and `max`
+   *   work alike.
    *
-   * An operation takes no `durability` of its own. With `in: collection`, it applies to that collection. All conditions must hold in the
-   * state before the batch, and all TTLs count from one instant.
+   * An operation takes no `durability` of its own. With `in: collection`, it applies to that collection. All conditions
+   * must hold in the state before the batch, and all TTLs count from one instant.
    * @example
    * ```ts
    * await db.batch([
@@ -169,8 +163,8 @@ export interface RowCalls<K, V>
   ): Promise<void>;
 
   /**
-   * Streams the committed changes to a range in order, starting now or after the token `after`. The loop ends when the database closes. See
-   * docs/guides/watch.md.
+   * Streams the committed changes to a range in order, starting now or after the token `after`. The loop ends when the
+   * database closes. See docs/guides/watch.md.
    * @example
    * ```ts
    * const watch = db.watch({ prefix: 'user:' });
@@ -200,8 +194,9 @@ export interface RowCalls<K, V>
   watch(options?: WatchRange<K>): Watch<Change<K, V>>;
 
   /**
-   * Yields the stored versions of a key as of this call, newest first, including deletes. Compaction may have dropped old versions, but it
-   * keeps custom versions and those that an open snapshot sees. The generator pins its data until it finishes or `return()` is called.
+   * Yields the stored versions of a key as of this call, newest first, including deletes. Compaction may have dropped
+   * old versions, but it keeps custom versions and those that an open snapshot sees. The generator pins its data until
+   * it finishes or `return()` is called.
    */
   versions<KE extends Asked = undefined, VE extends Asked = undefined>(
     key: Given<As<K, KE>>,
@@ -210,8 +205,9 @@ export interface RowCalls<K, V>
   versions(key: Given<K>, options?: VersionsOptions): Generator<KeyVersion<V>, void, void>;
 
   /**
-   * Takes a snapshot of the whole database. All point reads, `scan`, `iterator`, `count` and `exportTables` accept it as the option
-   * `snapshot`, and then see the state at the time of this call. Close it, because an open snapshot keeps old versions on disk.
+   * Takes a snapshot of the whole database. All point reads, `scan`, `iterator`, `count` and `exportTables` accept it
+   * as the option `snapshot`, and then see the state at the time of this call. Close it, because an open snapshot keeps
+   * old versions on disk.
    * @example
    * ```ts
    * await db.put('price', 10);
@@ -224,8 +220,8 @@ export interface RowCalls<K, V>
   snapshot(): Snapshot;
 
   /**
-   * Begins a transaction, which the caller must end with `commit` or `rollback`. An open transaction keeps old versions on disk. Prefer
-   * `transaction`, which ends it and retries conflicts. See docs/guides/transactions.md.
+   * Begins a transaction, which the caller must end with `commit` or `rollback`. An open transaction keeps old versions
+   * on disk. Prefer `transaction`, which ends it and retries conflicts. See docs/guides/transactions.md.
    * @example
    * ```ts
    * const txn = db.begin();
@@ -242,8 +238,9 @@ export interface RowCalls<K, V>
   begin(options?: BeginOptions): Transaction<K, V>;
 
   /**
-   * Runs `fn` in a transaction, commits it, and resolves to the result of `fn`. After a conflict, `fn` runs again in a new transaction, so
-   * it must have no side effects. If `fn` throws, the transaction is rolled back and the error is rethrown.
+   * Runs `fn` in a transaction, commits it, and resolves to the result of `fn`. After a conflict, `fn` runs again in a
+   * new transaction, so it must have no side effects. If `fn` throws, the transaction is rolled back and the error is
+   * rethrown.
    *
    * `fn` may be asynchronous, and may commit or roll back by itself. See docs/guides/transactions.md.
    * @example
@@ -263,30 +260,25 @@ export interface RowCalls<K, V>
    * @throws NOKV_TXN_DONE if the database was closed while `fn` ran.
    * @throws the errors of `Transaction.commit`, and whatever `fn` throws
    */
-  transaction<T>(
-    fn: (transaction: Transaction<K, V>) => T | Promise<T>,
-    options?: TransactionOptions,
-  ): Promise<T>;
+  transaction<T>(fn: (transaction: Transaction<K, V>) => T | Promise<T>, options?: TransactionOptions): Promise<T>;
 
   /**
    * Like `transaction`, but makes only one attempt.
    * @throws NOKV_CONFLICT after a conflict. Nothing was written.
    * @throws the other errors of `transaction`
    */
-  update<T>(
-    fn: (transaction: Transaction<K, V>) => T | Promise<T>,
-    options?: UpdateOptions,
-  ): Promise<T>;
-
-  /** Runs `fn` in a read-only transaction. The transaction ends when `fn` returns, or when the promise that `fn` returns settles. */
-  view<T>(
-    fn: (transaction: Transaction<K, V>) => T,
-    options?: Omit<BeginOptions, 'readOnly' | 'isolation'>,
-  ): T;
+  update<T>(fn: (transaction: Transaction<K, V>) => T | Promise<T>, options?: UpdateOptions): Promise<T>;
 
   /**
-   * Returns a collection: a named key space with the same calls for rows, transactions, watches and locks. It inherits the encodings that
-   * `options` does not set. A collection is only a key prefix, so it needs no creating or closing. See docs/guides/encodings.md.
+   * Runs `fn` in a read-only transaction. The transaction ends when `fn` returns, or when the promise that `fn` returns
+   * settles.
+   */
+  view<T>(fn: (transaction: Transaction<K, V>) => T, options?: Omit<BeginOptions, 'readOnly' | 'isolation'>): T;
+
+  /**
+   * Returns a collection: a named key space with the same calls for rows, transactions, watches and locks. It inherits
+   * the encodings that `options` does not set. A collection is only a key prefix, so it needs no creating or closing.
+   * See docs/guides/encodings.md.
    * @example
    * ```ts
    * const users = db.collection('users');
@@ -298,7 +290,8 @@ export interface RowCalls<K, V>
    * console.log(emails.get('ada@example.com')); // u1
    * console.log(db.has('u1')); // false
    * ```
-   * @throws NOKV_INVALID if the name does not have 1 to 1,024 bytes, if an encoding is unknown, or if `define` has created the collection.
+   * @throws NOKV_INVALID if the name does not have 1 to 1,024 bytes, if an encoding is unknown, or if `define` has
+   * created the collection.
    */
   collection<KE extends Asked = undefined, VE extends Asked = undefined>(
     name: string,
@@ -312,9 +305,10 @@ export interface RowCalls<K, V>
   collections(): string[];
 }
 
-// The compiler tries the overloads of a later declaration first, so the overload above is its last attempt. TypeScript 7 explains only
-// that attempt, and thus names the wrong field of a row, while `Parameters<Db['batch']>` still sees the last overload here. The overload
-// above is repeated so that it is also the first attempt, which decides the inferred type of a nested generic call such as `rows.map(…)`.
+// The compiler tries the overloads of a later declaration first, so the overload above is its last attempt. TypeScript
+// 7 explains only that attempt, and thus names the wrong field of a row, while `Parameters<Db['batch']>` still sees the
+// last overload here. The overload above is repeated so that it is also the first attempt, which decides the inferred
+// type of a nested generic call such as `rows.map(…)`.
 export interface RowCalls<K, V> {
   batch<const P extends readonly unknown[]>(
     operations: readonly [...{ [I in keyof P]: OperationIn<P[I], K, V> }],
@@ -324,10 +318,7 @@ export interface RowCalls<K, V> {
     operations: readonly OwnOperation<As<K, KE>, As<V, VE>>[],
     options: WriteOptions & CallEncodings<KE, VE>,
   ): Promise<void>;
-  batch(
-    operations: readonly OperationThatFitsItsCollection<K, V>[],
-    options?: WriteOptions,
-  ): Promise<void>;
+  batch(operations: readonly OperationThatFitsItsCollection<K, V>[], options?: WriteOptions): Promise<void>;
 }
 
 /** A named key space within a database. `Db.collection` returns it. */
@@ -338,13 +329,12 @@ export interface Collection<K = Uint8Array, V = Uint8Array> extends RowCalls<K, 
 
 type EngineCalls = Omit<
   EngineTransaction,
-  | keyof Reads<unknown, unknown, unknown>
-  | keyof BufferedWrites<unknown, unknown, BufferedOptions<unknown>>
+  keyof Reads<unknown, unknown, unknown> | keyof BufferedWrites<unknown, unknown, BufferedOptions<unknown>>
 >;
 
 /**
- * A group of reads and writes that commits atomically. Its reads see one snapshot and its own writes, and its writes are buffered until the
- * commit. A scan sees only the writes that were made before it opened.
+ * A group of reads and writes that commits atomically. Its reads see one snapshot and its own writes, and its writes
+ * are buffered until the commit. A scan sees only the writes that were made before it opened.
  *
  * `Db.transaction` and `Db.begin` create a transaction. See docs/guides/transactions.md.
  * @throws NOKV_TXN_DONE or NOKV_TXN_EXPIRED from every read and write after the transaction has ended.
@@ -356,8 +346,9 @@ export interface Transaction<K = Uint8Array, V = Uint8Array>
     BufferedModify<K, V, 'either'>,
     Reads<K, V, TxnReadOptions, 'snapshot' | 'version' | 'reuse'> {
   /**
-   * Returns a view of this transaction that reads and writes the rows of a collection, or of a database that was opened with encodings.
-   * For a defined collection, the view is a `DefinedTransaction`. For an index, it has the calls of `IndexReads`.
+   * Returns a view of this transaction that reads and writes the rows of a collection, or of a database that was opened
+   * with encodings. For a defined collection, the view is a `DefinedTransaction`. For an index, it has the calls of
+   * `IndexReads`.
    * @example
    * ```ts
    * const users = db.collection('users');
@@ -368,11 +359,11 @@ export interface Transaction<K = Uint8Array, V = Uint8Array>
    * console.log(users.get('u1').name); // Ada
    * ```
    */
-  in<CK, CV, B extends ViewBox = [unknown]>(
-    place: Place<CK, CV> | HasView<B>,
-  ): ViewOf<B, Transaction<CK, CV>>;
+  in<CK, CV, B extends ViewBox = [unknown]>(place: Place<CK, CV> | HasView<B>): ViewOf<B, Transaction<CK, CV>>;
 
-  /** Like `deleteRange`, but takes the bounds of a scan. Without a range, deletes all keys. @throws the errors of `put` */
+  /**
+   * Like `deleteRange`, but takes the bounds of a scan. Without a range, deletes all keys. @throws the errors of `put`
+   */
   clear<KE extends Asked = undefined>(
     range: KeyRange<As<K, KE>> & CallEncodings<KE, Asked>,
     options?: Pick<TxnDeleteOptions, 'version'>,

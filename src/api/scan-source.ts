@@ -1,26 +1,25 @@
 /**
- * The rows of a list in an embedded database. They are read one by one, so nothing is read in vain. The source yields to the event loop
- * after a chunk of rows, after a chunk of deleted keys, and whenever the disk or the filter has taken a few milliseconds.
+ * The rows of a list in an embedded database. They are read one by one, so nothing is read in vain. The source yields
+ * to the event loop after a chunk of rows, after a chunk of deleted keys, and whenever the disk or the filter has taken
+ * a few milliseconds.
  *
- * The sources of a database share that budget. One write may make a thousand live lists read, and if each of them resumed with a budget
- * of its own, one turn of the event loop would last a thousand times as long.
+ * The sources of a database share that budget. One write may make a thousand live lists read, and if each of them
+ * resumed with a budget of its own, one turn of the event loop would last a thousand times as long.
  */
+
 import { SCAN_PAUSED } from '../engine/async/async-steps.js';
 import type { Scan } from '../engine/read/scan.js';
-import {
-  CHUNK_ROWS_MAX,
-  type ListedRow,
-  PENDING,
-  type RowSource,
-  type SKIPPED,
-} from '../lists/row-source.js';
+import { CHUNK_ROWS_MAX, type ListedRow, PENDING, type RowSource, type SKIPPED } from '../lists/row-source.js';
 import type { PagePlan } from '../paging/page-plan.js';
 
 const TURN_MS = 4;
 /** The source looks at the clock after this many rows. */
 const CLOCK_ROWS = 16;
 
-/** The sources of one database that have yielded. They resume in the order of their arrival, for as long as a turn has budget left. */
+/**
+ * The sources of one database that have yielded. They resume in the order of their arrival, for as long as a turn has
+ * budget left.
+ */
 class TurnQueue {
   static readonly #ofDatabase = new WeakMap<object, TurnQueue>();
   readonly #pace: Scan['pace'];
@@ -47,8 +46,9 @@ class TurnQueue {
   /** Gives the rest of this turn to the next source. */
   passOn(): void {
     const { clock, count } = this.#pace;
-    if (count.rowsSinceTurn < CHUNK_ROWS_MAX && clock.monotonicMs() < this.#turnEndMs)
+    if (count.rowsSinceTurn < CHUNK_ROWS_MAX && clock.monotonicMs() < this.#turnEndMs) {
       this.#waiters.shift()?.(this.#turnEndMs);
+    }
   }
 
   async #run(): Promise<void> {

@@ -1,7 +1,9 @@
 /**
- * Reads the change history from the files of a workdir that no process has open for writing. It takes no lock and writes nothing. The
- * caller must make sure that no writer has run during `open`, because the end of a live WAL may hold writes that are not acknowledged.
+ * Reads the change history from the files of a workdir that no process has open for writing. It takes no lock and
+ * writes nothing. The caller must make sure that no writer has run during `open`, because the end of a live WAL may
+ * hold writes that are not acknowledged.
  */
+
 import type { Env } from '../base/env.js';
 import { NokvError } from '../base/errors.js';
 import type { EncodedRange } from '../base/key-range.js';
@@ -62,9 +64,10 @@ export class StoredChanges {
   }
 
   /**
-   * Returns the token from which to read the changes since an earlier end. It is undefined if there are none, and the database still keeps
-   * no history. This method may be used beside a writer.
-   * @throws NokvError NOKV_NOT_FOUND if another database has replaced the earlier one, NOKV_HISTORY_GONE if changes are missing
+   * Returns the token from which to read the changes since an earlier end. It is undefined if there are none, and the
+   * database still keeps no history. This method may be used beside a writer.
+   * @throws NokvError NOKV_NOT_FOUND if another database has replaced the earlier one, NOKV_HISTORY_GONE if changes are
+   * missing
    */
   tokenAfter({ identity, seq, token }: StoredEnd): string | undefined {
     const { parts, workdir } = this.#db;
@@ -76,17 +79,17 @@ export class StoredChanges {
       });
     }
     const place = token === undefined ? undefined : placeOf(token);
-    if (place !== undefined && history.covers(place) && endOf(parts, place.log) !== undefined)
-      return token;
+    if (place !== undefined && history.covers(place) && endOf(parts, place.log) !== undefined) return token;
     const log = history.segmentAfter(seq);
-    if (log !== undefined && endOf(parts, log) !== undefined)
-      return tokenOf(new LogReader(parts).enter(log));
+    if (log !== undefined && endOf(parts, log) !== undefined) return tokenOf(new LogReader(parts).enter(log));
     if (seq === lastSeq) return undefined;
     const message = 'Cannot watch: the database has not kept the changes of its last writer';
     throw new NokvError('NOKV_HISTORY_GONE', message, { details: { token: token ?? null } });
   }
 
-  /** Returns a watch that delivers the changes after the token, and then ends. A bad token is reported by its `next`. */
+  /**
+   * Returns a watch that delivers the changes after the token, and then ends. A bad token is reported by its `next`.
+   */
   watch(range: EncodedRange, after: string, signal: AbortSignal): OpenWatch {
     const { parts } = this.#db;
     // Without a history, the watcher refuses every token before it uses this position.

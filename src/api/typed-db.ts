@@ -1,4 +1,8 @@
-/** A database that was opened with encodings. It inherits the row methods from DbView and delegates all others unchanged. */
+/**
+ * A database that was opened with encodings. It inherits the row methods from DbView and delegates all others
+ * unchanged.
+ */
+
 import { forwardMethods } from '../base/forward-methods.js';
 import { hasBounds, storedRange } from '../encoding/call-options.js';
 import type { RowFormat } from '../encoding/row-format.js';
@@ -8,8 +12,8 @@ import type { Ingester } from '../engine/external/ingest.js';
 import type { Options } from '../engine/options.js';
 import type { RecoveryReport } from '../engine/recovery/recovery-report.js';
 import type { DbHandle } from '../engine/shared/messages.js';
-import type { ByteDb } from './db.js';
 import { DbView } from './db-view.js';
+import type { ByteDb } from './db.js';
 
 /** The methods that take and return no keys or values to encode. */
 const UNCHANGED = [
@@ -63,11 +67,7 @@ export class TypedDb extends DbView {
   }
 
   /** Without bounds it exports the collections, too. */
-  async exportTables(
-    range: object,
-    directory: string,
-    options?: ExportTablesOptions,
-  ): Promise<BuiltTable[]> {
+  async exportTables(range: object, directory: string, options?: ExportTablesOptions): Promise<BuiltTable[]> {
     const stored = hasBounds(range) ? storedRange(this.format, range) : range;
     return this.#db.exportTables(stored, directory, options);
   }

@@ -1,7 +1,9 @@
 /** The public row types, generic in the key type `K` and the value type `V`. Both default to bytes. */
+
 import type { Given } from '../encoding/encoding.js';
 import type { Place, Range } from '../encoding/types.js';
 import type { DbIterator as ByteIterator } from '../engine/read/db-iterator.js';
+import type { Scan as ByteScan, ScanIterator } from '../engine/read/scan.js';
 import type {
   /**
    * The range and the options of `scan`.
@@ -9,15 +11,14 @@ import type {
    */
   ScanOptions as ByteScanOptions,
 } from '../engine/requests.js';
+import type { TxnPutOptions } from '../engine/txn/transaction.js';
+import type { KeyVersion as ByteVersion } from '../engine/txn/versions.js';
+import type { Paged } from '../paging/types.js';
 import type {
   DeleteOptions as ByteDeleteOptions,
   DeleteRangeOptions,
   PutOptions as BytePutOptions,
 } from '../requests/types.js';
-import type { TxnPutOptions } from '../engine/txn/transaction.js';
-import type { Scan as ByteScan, ScanIterator } from '../engine/read/scan.js';
-import type { KeyVersion as ByteVersion } from '../engine/txn/versions.js';
-import type { Paged } from '../paging/types.js';
 
 /** A row of a scan. */
 export interface Row<K = Uint8Array, V = Uint8Array> {
@@ -55,7 +56,8 @@ export type IteratorOptions<K> = Omit<ScanOptions<K>, 'limit' | 'reverse' | 'key
  */
 export type PutOptions<V = Uint8Array> = Plain<BytePutOptions> & {
   /**
-   * Writes only if the key has this value. An explicit `undefined` requires an absent key, so the result of `get` can be passed as it is.
+   * Writes only if the key has this value. An explicit `undefined` requires an absent key, so the result of `get` can
+   * be passed as it is.
    */
   readonly ifValue?: Given<V> | undefined;
 };
@@ -65,12 +67,16 @@ export type PutOptions<V = Uint8Array> = Plain<BytePutOptions> & {
  */
 export type DeleteOptions<V = Uint8Array> = Plain<ByteDeleteOptions> & {
   /**
-   * Writes only if the key has this value. An explicit `undefined` requires an absent key, so the result of `get` can be passed as it is.
+   * Writes only if the key has this value. An explicit `undefined` requires an absent key, so the result of `get` can
+   * be passed as it is.
    */
   readonly ifValue?: Given<V> | undefined;
 };
 
-/** The rows of a range, read from one snapshot. Iterate with `for...of` or `for await`, or call `next` or `take` and then `close`. */
+/**
+ * The rows of a range, read from one snapshot. Iterate with `for...of` or `for await`, or call `next` or `take` and
+ * then `close`.
+ */
 export interface Scan<K = Uint8Array, V = Uint8Array>
   extends Iterable<Row<K, V>>, AsyncIterable<Row<K, V>>, Pick<ByteScan, 'close'> {
   /** Returns the next row. At the end, closes the scan and returns undefined. */
@@ -78,8 +84,8 @@ export interface Scan<K = Uint8Array, V = Uint8Array>
   /** Returns the next `count` rows, or fewer if the scan ends. The caller owns them, even with `reuse`. */
   take(count: number): Row<K, V>[];
   /**
-   * Continues at the first row at or after `key`, in the direction of the scan and within its range. It can also move back, but a scan that
-   * has ended stays closed.
+   * Continues at the first row at or after `key`, in the direction of the scan and within its range. It can also move
+   * back, but a scan that has ended stays closed.
    */
   seek(key: Given<K>): void;
   /** Makes the scan usable in `for...of`. Leaving the loop closes the scan. */
@@ -89,8 +95,8 @@ export interface Scan<K = Uint8Array, V = Uint8Array>
 }
 
 /**
- * A cursor that moves in both directions. `Db.iterator` returns it. Each move returns whether the cursor is now on a row, and the
- * properties of the row require that it is.
+ * A cursor that moves in both directions. `Db.iterator` returns it. Each move returns whether the cursor is now on a
+ * row, and the properties of the row require that it is.
  */
 export interface DbIterator<K = Uint8Array, V = Uint8Array> extends Omit<
   ByteIterator,

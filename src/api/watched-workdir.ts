@@ -1,13 +1,14 @@
 /**
- * The changes of a workdir for `nokv watch`, which must never hinder the application. While the database has an owner, they come from
- * that owner (members/member/guest.ts). While no process writes, they come from the files (stored-changes.ts). Neither way
- * takes the lock, and the tokens of one are valid for the other.
+ * The changes of a workdir for `nokv watch`, which must never hinder the application. While the database has an owner,
+ * they come from that owner (members/member/guest.ts). While no process writes, they come from the files
+ * (stored-changes.ts). Neither way takes the lock, and the tokens of one are valid for the other.
  */
+
+import { withKeys, withoutKeys } from '../base/encryption-keys/keys.js';
 import type { Env, MemberSite } from '../base/env.js';
 import { NokvError } from '../base/errors.js';
 import { hasHadMembers } from '../base/files/living-members.js';
 import type { EncodedRange } from '../base/key-range.js';
-import { withKeys, withoutKeys } from '../base/encryption-keys/keys.js';
 import type { Change, Watch, WatchOptions } from '../base/rows/change.js';
 import { sleepUntilAborted } from '../base/time/aborted.js';
 import { openDb } from '../engine/db.js';
@@ -19,13 +20,13 @@ import type { FamilyName, OpenOptions } from '../engine/options.js';
 import { rangeOf } from '../engine/requests.js';
 import { unlockWorkdir } from '../engine/unlock-workdir.js';
 import { placeOf } from '../engine/watch/place.js';
-import { StoredChanges, type StoredEnd } from './stored-changes.js';
 import { type LockSighting, sightLock } from '../env/lock/lock-sighting.js';
 import { createNodeEnv } from '../env/node-env.js';
 import { Guest } from '../members/member/guest.js';
 import { familyOf } from '../requests/families.js';
 import type { Key, RowEntry } from '../requests/types.js';
 import { loadOptions, mustHaveDatabase } from './open-workdir.js';
+import { StoredChanges, type StoredEnd } from './stored-changes.js';
 
 /** The interval at which a watch looks for an owner, and for the writes of a program that has come and gone. */
 const POLL_MS = 100;
@@ -54,12 +55,11 @@ export class WatchedWorkdir {
     this.#place = place;
   }
 
-  /** @throws (rejects) NokvError NOKV_INVALID if the application does not use `multiProcess`; the errors of `open` and `loadOptions` */
-  static async open(
-    given: string,
-    optionsFile: string | undefined,
-    onNote: Place['onNote'],
-  ): Promise<WatchedWorkdir> {
+  /**
+   * @throws (rejects) NokvError NOKV_INVALID if the application does not use `multiProcess`; the errors of `open` and
+   * `loadOptions`
+   */
+  static async open(given: string, optionsFile: string | undefined, onNote: Place['onNote']): Promise<WatchedWorkdir> {
     const options = optionsFile === undefined ? {} : await loadOptions(optionsFile);
     const keyed = withKeys(createNodeEnv(), options);
     const workdir = settledPath(keyed.fs, given);
@@ -69,8 +69,7 @@ export class WatchedWorkdir {
     // With the data key, the watch goes on after the user's key was changed.
     const env = { ...keyed, dataKey: unlockWorkdir(keyed, workdir).encryption?.dataKey };
     const lock = lockOf(env, workdir);
-    if (env.memberSite === undefined || (lock?.state === 'alive' && !lock.isShared))
-      throw notShared();
+    if (env.memberSite === undefined || (lock?.state === 'alive' && !lock.isShared)) throw notShared();
     const opened = await env.memberSite(workdir, env);
     // The sockets of a site do not keep the process alive. The command waits until `close`, whatever its sessions do.
     opened.keepAlive(true);
@@ -105,7 +104,10 @@ class WorkdirWatch implements ChangeStream {
   readonly #range: EncodedRange;
   readonly #stop = new AbortController();
   readonly #loop = this.#run();
-  /** Defined while the watch stands at the end of the files. It then has a position even if the database has no token for it. */
+  /**
+   * Defined while the watch stands at the end of the files. It then has a position even if the database has no token
+   * for it.
+   */
   #end: StoredEnd | undefined = undefined;
   /** The changes of an ingest that were delivered with the current token. A resume repeats them. */
   #repeated = 0;
@@ -167,7 +169,8 @@ class WorkdirWatch implements ChangeStream {
   async #tokenFor(guest: Guest): Promise<string | undefined> {
     if (this.token !== undefined) return this.token;
     if (this.#end === undefined) return guest.tokenOfNow();
-    // The last writer has kept no history, so the position is the start of the owner's history, which only the files show.
+    // The last writer has kept no history, so the position is the start of the owner's history, which only the files
+    // show.
     const stamp = this.#stamp();
     const stored = await StoredChanges.open(this.#place.env, this.#place.workdir);
     try {
@@ -180,7 +183,10 @@ class WorkdirWatch implements ChangeStream {
     }
   }
 
-  /** Rethrows the error of a read of the files, unless a writer has changed them since `stamp` and may thereby have caused it. */
+  /**
+   * Rethrows the error of a read of the files, unless a writer has changed them since `stamp` and may thereby have
+   * caused it.
+   */
   #passIfOutdated(error: unknown, stamp: string): void {
     if (!(error instanceof NokvError) || this.#stamp() === stamp) throw error;
   }
@@ -258,13 +264,9 @@ function mustBeEmbedded({ fs }: Env, workdir: string): void {
 }
 
 function notShared(): NokvError {
-  return new NokvError(
-    'NOKV_INVALID',
-    'Cannot watch the workdir: the application does not open it with multiProcess',
-    {
-      hint:
-        'Give open() the option multiProcess: true (docs/guides/several-processes.md), or call db.watch() in the application. ' +
-        '"nokv scan" and "nokv shell" read the current rows beside any writer',
-    },
-  );
+  return new NokvError('NOKV_INVALID', 'Cannot watch the workdir: the application does not open it with multiProcess', {
+    hint:
+      'Give open() the option multiProcess: true (docs/guides/several-processes.md), or call db.watch() in the application. ' +
+      '"nokv scan" and "nokv shell" read the current rows beside any writer',
+  });
 }

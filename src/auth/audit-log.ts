@@ -1,10 +1,11 @@
 /**
- * The audit log: failed logins, denied requests and administrative actions, as log lines whose events begin with "audit:". No line holds a
- * password, a secret, a key or a value.
+ * The audit log: failed logins, denied requests and administrative actions, as log lines whose events begin with
+ * "audit:". No line holds a password, a secret, a key or a value.
  *
- * Any caller can cause failures and denials, so these lines are limited, and a summary counts the omitted ones. Administrative actions are
- * never omitted.
+ * Any caller can cause failures and denials, so these lines are limited, and a summary counts the omitted ones.
+ * Administrative actions are never omitted.
  */
+
 import type { Clock, Log, LogFields } from '../base/env.js';
 import { hostOf } from './login-throttle.js';
 

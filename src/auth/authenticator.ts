@@ -1,9 +1,11 @@
 /**
- * Checks the logins of one server against the current catalog. It records each failure in the throttle and in the audit log.
+ * Checks the logins of one server against the current catalog. It records each failure in the throttle and in the audit
+ * log.
  *
- * A login yields a Session. A session stores no permissions: it looks them up in the current catalog, so a change reaches open connections
- * with their next request.
+ * A login yields a Session. A session stores no permissions: it looks them up in the current catalog, so a change
+ * reaches open connections with their next request.
  */
+
 import type { Env, SharedSecret } from '../base/env.js';
 import { NokvError } from '../base/errors.js';
 import { Poller } from '../base/time/poll.js';
@@ -11,15 +13,7 @@ import type { Actor, AuditLog } from './audit-log.js';
 import { type Catalog, isDisabled, type Salting, type User, type Verifier } from './catalog.js';
 import { LoginThrottle, sourceOf } from './login-throttle.js';
 import { PEER_PERMISSIONS, type Permissions, permissionsOf } from './permissions.js';
-import {
-  deriveKeys,
-  hashesOf,
-  isClientProof,
-  isSameKey,
-  ITERATIONS,
-  SALT_BYTES,
-  serverProof,
-} from './scram.js';
+import { deriveKeys, hashesOf, isClientProof, isSameKey, ITERATIONS, SALT_BYTES, serverProof } from './scram.js';
 
 /** The names that stand in the audit log for the holder of the cluster secret, and for a name that no user has. */
 export const SECRET_HOLDER = '(secret)';
@@ -31,7 +25,9 @@ const WAITING_MAX = 1_000;
 const CATALOG_POLL_MS = 50;
 
 export interface Session extends Actor {
-  /** Undefined once the user has been removed or disabled, or the password or secret of this login is no longer valid. */
+  /**
+   * Undefined once the user has been removed or disabled, or the password or secret of this login is no longer valid.
+   */
   readonly permissions: Permissions | undefined;
 }
 
@@ -46,22 +42,26 @@ export interface PasswordLogin extends Actor {
 interface Account {
   readonly user: User;
   permissions: Permissions | undefined;
-  /** The verifiers that plain passwords have matched, by a salted hash of the password. They save the expensive hash. */
+  /**
+   * The verifiers that plain passwords have matched, by a salted hash of the password. They save the expensive hash.
+   */
   readonly matched: Map<string, Verifier>;
 }
 
 /** The owner of a catalog. A change of the users replaces the object in `catalog`. */
 export interface CatalogSource {
   readonly catalog: Catalog;
-  /** True until the owner has learned whether there are users. `catalog` is empty meanwhile. It never becomes true again. */
+  /**
+   * True until the owner has learned whether there are users. `catalog` is empty meanwhile. It never becomes true
+   * again.
+   */
   readonly isUnknown?: boolean;
 }
 
 type AuthEnv = Pick<Env, 'clock' | 'hashes'>;
 
 /** Returns the secrets that are valid now. A caller uses the first. */
-export const keysOf = (secret: SharedSecret): readonly SharedSecret[] =>
-  secret.keys?.() ?? [secret];
+export const keysOf = (secret: SharedSecret): readonly SharedSecret[] => secret.keys?.() ?? [secret];
 
 export class Authenticator {
   readonly audit: AuditLog;
@@ -95,7 +95,10 @@ export class Authenticator {
     return this.#source.isUnknown === true;
   }
 
-  /** Waits at most `timeoutMs` for the catalog, which a new node normally learns within a second. Resolves to true if it is known. */
+  /**
+   * Waits at most `timeoutMs` for the catalog, which a new node normally learns within a second. Resolves to true if it
+   * is known.
+   */
   async awaitCatalog(timeoutMs: number): Promise<boolean> {
     const poller = new Poller(this.#env.clock, { timeoutMs, delayMs: CATALOG_POLL_MS });
     while (this.isUnknown && !poller.isOver) await poller.sleep();
@@ -111,8 +114,8 @@ export class Authenticator {
   }
 
   /**
-   * Checks a SCRAM proof. Returns the session and the server's own proof, or undefined. The caller must first wait for the throttle, under
-   * the source of the actor's address and user.
+   * Checks a SCRAM proof. Returns the session and the server's own proof, or undefined. The caller must first wait for
+   * the throttle, under the source of the actor's address and user.
    */
   loginByProof(
     actor: Actor,
@@ -133,8 +136,7 @@ export class Authenticator {
 
   /** `actor.user` is the name in a client certificate that TLS has verified. */
   loginByCertificate(actor: Actor): Session | undefined {
-    if (this.#enabledAccountOf(actor.user) !== undefined)
-      return new UserSession(this, actor, undefined);
+    if (this.#enabledAccountOf(actor.user) !== undefined) return new UserSession(this, actor, undefined);
     this.audit.loginFailed(this.#shown(actor), 'certificate');
     return undefined;
   }
@@ -152,14 +154,18 @@ export class Authenticator {
     return undefined;
   }
 
-  /** Waits for the throttle, and checks a plain password. Resolves to undefined if it is wrong. @throws (rejects) NokvError NOKV_BUSY */
+  /**
+   * Waits for the throttle, and checks a plain password. Resolves to undefined if it is wrong. @throws (rejects)
+   * NokvError NOKV_BUSY
+   */
   async loginByPassword(login: PasswordLogin): Promise<Session | undefined> {
     const { clock } = this.#env;
-    // The secret is accepted with any name, so the failures of a host count together. Changing the name would otherwise evade the throttle.
+    // The secret is accepted with any name, so the failures of a host count together. Changing the name would otherwise
+    // evade the throttle.
     const source = sourceOf(login.address, login.secret ? '(any)' : login.user.slice(0, 64));
     const endMs = clock.monotonicMs() + WAIT_MS_MAX;
-    // Nothing is awaited between this loop and the check, and `#hashing` settles only after a failure has been recorded. Concurrent
-    // logins therefore cannot all pass the throttle before the first of them has failed.
+    // Nothing is awaited between this loop and the check, and `#hashing` settles only after a failure has been
+    // recorded. Concurrent logins therefore cannot all pass the throttle before the first of them has failed.
     while (this.#hashing !== undefined || this.throttle.waitMs(source) > 0) {
       if (this.#waiting >= WAITING_MAX || clock.monotonicMs() > endMs) throw tooManyLogins();
       this.#waiting++;
@@ -209,7 +215,10 @@ export class Authenticator {
     return Buffer.from(hashesOf(this.#env).hmac(salt, password)).toString('hex');
   }
 
-  /** Returns a user's current permissions, or undefined if the user is gone or disabled, or the password with this verifier is gone. */
+  /**
+   * Returns a user's current permissions, or undefined if the user is gone or disabled, or the password with this
+   * verifier is gone.
+   */
   permissionsOf(name: string, verifier: Verifier | undefined): Permissions | undefined {
     const account = this.#enabledAccountOf(name);
     if (account === undefined) return undefined;

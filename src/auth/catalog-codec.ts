@@ -1,4 +1,8 @@
-/** The encoding of the access catalog, which is the same in rows and on the wire (docs/internals/formats/cluster-rows.md). */
+/**
+ * The encoding of the access catalog, which is the same in rows and on the wire
+ * (docs/internals/formats/cluster-rows.md).
+ */
+
 import { ByteReader } from '../base/bytes/byte-reader.js';
 import { ByteWriter } from '../base/bytes/byte-writer.js';
 import { compareArrays, EMPTY_BYTES } from '../base/bytes/bytes.js';
@@ -19,7 +23,10 @@ import { isSalting, KEY_BYTES } from './scram.js';
 const FORMAT = 1;
 const utf8 = new TextEncoder();
 
-/** Unlike the types of the wire protocol, these two reject nothing: invalid UTF-8 is replaced, and any byte other than 1 is false. */
+/**
+ * Unlike the types of the wire protocol, these two reject nothing: invalid UTF-8 is replaced, and any byte other than 1
+ * is false.
+ */
 const TEXT: Codec<string> = {
   write: (writer, value) => writer.sized(utf8.encode(value)),
   read: (reader) => Buffer.from(reader.sized()).toString(),
@@ -77,8 +84,8 @@ export function peekCatalog(encoded: Uint8Array): EncodedCatalog {
 }
 
 /**
- * True if `other` replaces `own`. Two catalogs can share a revision only after a recovery has lost committed writes. Their bytes then
- * decide, so that all nodes still agree. By the same rule, NO_USERS replaces NO_CATALOG.
+ * True if `other` replaces `own`. Two catalogs can share a revision only after a recovery has lost committed writes.
+ * Their bytes then decide, so that all nodes still agree. By the same rule, NO_USERS replaces NO_CATALOG.
  */
 export function isNewerCatalog(other: EncodedCatalog, own: EncodedCatalog): boolean {
   if (other === own) return false;
@@ -101,10 +108,7 @@ export function decodeCatalog(encoded: Uint8Array): Catalog {
   const reader = new ByteReader(encoded, 0, encoded.length);
   const format = reader.u8();
   if (format > FORMAT) {
-    throw new NokvError(
-      'NOKV_FORMAT',
-      `Cannot read the users and roles: they have format ${format}`,
-    );
+    throw new NokvError('NOKV_FORMAT', `Cannot read the users and roles: they have format ${format}`);
   }
   const catalog = CATALOG.read(reader);
   if (reader.isDone && format === FORMAT && encoded.length <= CATALOG_BYTES_MAX) return catalog;

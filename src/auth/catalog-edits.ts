@@ -1,7 +1,8 @@
 /**
- * The changes of users and roles. Each function returns a new catalog with the next revision, and leaves its input alone.
- * All throw NokvError NOKV_NOT_FOUND for an unknown user or role, and NOKV_INVALID for any other mistake.
+ * The changes of users and roles. Each function returns a new catalog with the next revision, and leaves its input
+ * alone. All throw NokvError NOKV_NOT_FOUND for an unknown user or role, and NOKV_INVALID for any other mistake.
  */
+
 import { compareArrays } from '../base/bytes/bytes.js';
 import type { Env } from '../base/env.js';
 import { NokvError } from '../base/errors.js';
@@ -41,8 +42,7 @@ export async function addUser(env: EditEnv, catalog: Catalog, wanted: NewUser): 
   const salting = newSalting(env.random, wanted.iterations);
   const passwords = password === undefined ? [] : [await verifierOf(env, password, salting)];
   const users = [...catalog.users, { name, roles, ...salting, passwords, redisRules: '' }];
-  const decoyKey =
-    catalog.decoyKey.length > 0 ? catalog.decoyKey : randomBytes(env.random, DECOY_KEY_BYTES);
+  const decoyKey = catalog.decoyKey.length > 0 ? catalog.decoyKey : randomBytes(env.random, DECOY_KEY_BYTES);
   const ofRoles = roles.length === 0 ? '' : ` with roles ${roles.join(', ')}`;
   return changed(catalog, `add user ${name}${ofRoles}`, { users, decoyKey });
 }
@@ -66,7 +66,10 @@ export async function replacePassword(
   return withUser(catalog, `replace the password of ${name}`, { ...user, ...salting, passwords });
 }
 
-/** Begins a rotation: `password` becomes valid beside the present one. A third password is refused, because it would lock clients out. */
+/**
+ * Begins a rotation: `password` becomes valid beside the present one. A third password is refused, because it would
+ * lock clients out.
+ */
 export async function addPassword(
   env: EditEnv,
   catalog: Catalog,
@@ -78,7 +81,8 @@ export async function addPassword(
   const others = user.passwords.filter(({ storedKey }) => !isSameKey(storedKey, added.storedKey));
   if (others.length > 1) {
     throw new NokvError('NOKV_INVALID', `Cannot add a password: user "${name}" already has two`, {
-      // After an interrupted command, no client may know the newer password. Dropping the older one would then lock all of them out.
+      // After an interrupted command, no client may know the newer password. Dropping the older one would then lock all
+      // of them out.
       hint:
         `If the clients have the newer one, run "nokv user passwd ${name} --drop-old". Otherwise first repeat this command with ` +
         'the password that they have in --new-password-file, which makes it the newer one',
@@ -126,32 +130,22 @@ export function removeRole(catalog: Catalog, name: string): Catalog {
 }
 
 /** Replaces an earlier grant of the same prefix. The prefixes in `more` get the same access, in the same revision. */
-export function grantPrefix(
-  catalog: Catalog,
-  name: string,
-  grant: Grant,
-  ...more: Uint8Array[]
-): Catalog {
+export function grantPrefix(catalog: Catalog, name: string, grant: Grant, ...more: Uint8Array[]): Catalog {
   const role = roleOf(catalog, name);
   const prefixes = [grant.prefix, ...more];
   for (const prefix of prefixes) checkPrefix(prefix);
-  const grants = [
-    ...grantsExcept(role, prefixes),
-    ...prefixes.map((prefix) => ({ ...grant, prefix })),
-  ];
+  const grants = [...grantsExcept(role, prefixes), ...prefixes.map((prefix) => ({ ...grant, prefix }))];
   grants.sort((a, b) => compareArrays(a.prefix, b.prefix));
   const access = grant.isWritable ? 'read-write' : 'read';
   const change = `grant ${access} access to ${keysText(grant.prefix)} to role ${name}`;
   return withRole(catalog, change, { name, grants });
 }
 
-/** Also revokes the prefixes in `more`, in the same revision. The role must have a grant of at least one of the prefixes. */
-export function revokePrefix(
-  catalog: Catalog,
-  name: string,
-  prefix: Uint8Array,
-  ...more: Uint8Array[]
-): Catalog {
+/**
+ * Also revokes the prefixes in `more`, in the same revision. The role must have a grant of at least one of the
+ * prefixes.
+ */
+export function revokePrefix(catalog: Catalog, name: string, prefix: Uint8Array, ...more: Uint8Array[]): Catalog {
   const role = roleOf(catalog, name);
   const grants = grantsExcept(role, [prefix, ...more]);
   if (grants.length === role.grants.length) {
@@ -162,7 +156,10 @@ export function revokePrefix(
   return withRole(catalog, change, { name, grants });
 }
 
-/** Takes over the users and roles of an export. The cluster must have none, so that an old export cannot undo its revocations. */
+/**
+ * Takes over the users and roles of an export. The cluster must have none, so that an old export cannot undo its
+ * revocations.
+ */
 export function importCatalog(catalog: Catalog, { users, roles, decoyKey }: Catalog): Catalog {
   if (catalog.users.length + catalog.roles.length > 0) {
     throw new NokvError('NOKV_INVALID', 'Cannot import: the cluster already has users or roles', {
@@ -187,11 +184,7 @@ function changed(catalog: Catalog, change: string, fields: Partial<Catalog>): Ca
   return { ...catalog, ...fields, revision: catalog.revision + 1, change };
 }
 
-async function verifierOf(
-  env: EditEnv,
-  password: string | Uint8Array,
-  salting: Salting,
-): Promise<Verifier> {
+async function verifierOf(env: EditEnv, password: string | Uint8Array, salting: Salting): Promise<Verifier> {
   if (password.length === 0) throw new NokvError('NOKV_INVALID', 'Cannot use an empty password');
   const hashes = hashesOf(env);
   const { storedKey, serverKey } = await deriveKeys(hashes, hashes.sha256(password), salting);

@@ -1,7 +1,8 @@
 /**
- * The access catalog: all users and roles, as one immutable value with a revision. It holds password verifiers, and never a password.
- * See docs/internals/access-control.md.
+ * The access catalog: all users and roles, as one immutable value with a revision. It holds password verifiers, and
+ * never a password. See docs/internals/access-control.md.
  */
+
 import { KIB, MIB } from '../base/limits.js';
 
 /** The built-in role that may do everything except act as a node. */
@@ -16,7 +17,10 @@ export const PREFIX_BYTES_MAX = 4 * KIB;
 /** The most passwords that one user can have at a time. A login tries each of them. */
 export const PASSWORDS_MAX = 16;
 
-/** The parameters of the password hash. All passwords of one user share them, so that a login needs one challenge and one hash. */
+/**
+ * The parameters of the password hash. All passwords of one user share them, so that a login needs one challenge and
+ * one hash.
+ */
 export interface Salting {
   readonly salt: Uint8Array;
   readonly iterations: number;
@@ -37,7 +41,10 @@ export interface User extends Salting {
   readonly redisRules: string;
 }
 
-/** Access to all keys that begin with `prefix`. The empty prefix also covers the rows in which Redis keeps its collections. */
+/**
+ * Access to all keys that begin with `prefix`. The empty prefix also covers the rows in which Redis keeps its
+ * collections.
+ */
 export interface Grant {
   readonly prefix: Uint8Array;
   readonly isWritable: boolean;
@@ -53,7 +60,10 @@ export interface Catalog {
   readonly revision: number;
   /** Describes the change that led to this revision, for the audit log. It contains no key and no password. */
   readonly change: string;
-  /** A random key, from which the salts of unknown users are derived. A challenge then does not reveal whether a user exists. */
+  /**
+   * A random key, from which the salts of unknown users are derived. A challenge then does not reveal whether a user
+   * exists.
+   */
   readonly decoyKey: Uint8Array;
   readonly users: readonly User[];
   readonly roles: readonly Role[];
@@ -70,5 +80,7 @@ export const EMPTY_CATALOG: Catalog = {
 /** True after `ACL SETUSER name off`. Such a user cannot log in by any protocol. */
 export const isDisabled = ({ redisRules }: User): boolean => /^off(\n|$)/.test(redisRules);
 
-/** True for a valid name of a user or a role. It has no colon, because HTTP basic authentication could not carry one. */
+/**
+ * True for a valid name of a user or a role. It has no colon, because HTTP basic authentication could not carry one.
+ */
 export const isName = (name: string): boolean => /^\w[\w.@-]{0,63}$/.test(name);

@@ -1,10 +1,12 @@
 /**
- * Slows down the guessing of passwords. After a few failures, each further one makes all logins from the same source wait, up to a second.
+ * Slows down the guessing of passwords. After a few failures, each further one makes all logins from the same source
+ * wait, up to a second.
  *
- * The wait comes before the check, and also applies to a correct password. A guesser could otherwise take a late answer for a failure, or
- * guess on many connections at once. A success neither adds to the wait nor resets it. Nothing is ever locked out, because any caller
- * could then lock out a user.
+ * The wait comes before the check, and also applies to a correct password. A guesser could otherwise take a late answer
+ * for a failure, or guess on many connections at once. A success neither adds to the wait nor resets it. Nothing is
+ * ever locked out, because any caller could then lock out a user.
  */
+
 import type { Clock } from '../base/env.js';
 import { backoffMs } from '../base/time/backoff.js';
 
@@ -16,8 +18,7 @@ const KEPT_MS = 60_000;
 const SOURCES_MAX = 10_000;
 
 /** Names the source of a login: the host of the caller's address, and the identity that the caller claims. */
-export const sourceOf = (address: string, claimed: string): string =>
-  `${hostOf(address)} ${claimed}`;
+export const sourceOf = (address: string, claimed: string): string => `${hostOf(address)} ${claimed}`;
 
 export const hostOf = (address: string): string => address.replace(/:\d+$/, '');
 
@@ -30,7 +31,10 @@ export class LoginThrottle {
     this.#clock = clock;
   }
 
-  /** Returns how many milliseconds a login must wait. The caller asks again afterwards, because another login may have failed meanwhile. */
+  /**
+   * Returns how many milliseconds a login must wait. The caller asks again afterwards, because another login may have
+   * failed meanwhile.
+   */
   waitMs(source: string): number {
     const known = this.#sources.get(source);
     if (known === undefined || known.failures < FREE_FAILURES) return 0;

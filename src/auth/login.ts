@@ -1,4 +1,8 @@
-/** The name and password with which a client logs in. All its connections share one Login, so that the password is hashed once. */
+/**
+ * The name and password with which a client logs in. All its connections share one Login, so that the password is
+ * hashed once.
+ */
+
 import type { Hashes } from '../base/hashes.js';
 import type { Salting } from './catalog.js';
 import { deriveKeys, type PasswordKeys } from './scram.js';
@@ -9,7 +13,10 @@ export class Login {
   /** The last derivation, under a name that covers all its inputs. */
   #derived: { readonly name: string; readonly keys: Promise<PasswordKeys> } | undefined;
 
-  /** `password` is called for each connection, and must not throw. Without it, the client certificate must name the user. */
+  /**
+   * `password` is called for each connection, and must not throw. Without it, the client certificate must name the
+   * user.
+   */
   constructor(user: string, password?: () => string | Uint8Array) {
     this.user = user;
     this.#password = password;

@@ -1,4 +1,7 @@
-/** What one identity may do, compiled from its roles. The checks of keys run for every request, and allocate nothing. */
+/**
+ * What one identity may do, compiled from its roles. The checks of keys run for every request, and allocate nothing.
+ */
+
 import { compareArrays } from '../base/bytes/bytes.js';
 import { FIRST_KEY, prefixEnd } from '../base/key-range.js';
 import { ADMIN_ROLE, type Catalog, MONITOR_ROLE, type User } from './catalog.js';
@@ -32,7 +35,8 @@ export class KeySet {
 
   /**
    * True if the set has every key from `start` up to but excluding `end`. An undefined bound is open.
-   * An inverted range passes only if one span has both bounds, so that the answer does not depend on how a store reads such a range.
+   * An inverted range passes only if one span has both bounds, so that the answer does not depend on how a store reads
+   * such a range.
    */
   covers(start: Uint8Array = FIRST_KEY, end?: Uint8Array): boolean {
     const span = this.#lastSpanFrom(start);

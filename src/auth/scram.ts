@@ -6,9 +6,10 @@
  *   ServerKey      = HMAC(SaltedPassword, "Server Key")
  *   ClientProof    = ClientKey XOR HMAC(StoredKey, transcript)      ServerProof = HMAC(ServerKey, transcript)
  *
- * The inner SHA-256 takes the place of the RFC's text normalization. It lets a Redis ACL rule that gives only the SHA-256 of a password
- * produce the same verifier as the password itself.
+ * The inner SHA-256 takes the place of the RFC's text normalization. It lets a Redis ACL rule that gives only the
+ * SHA-256 of a password produce the same verifier as the password itself.
  */
+
 import type { Env, Random } from '../base/env.js';
 import { NokvError } from '../base/errors.js';
 import type { Hashes } from '../base/hashes.js';
@@ -75,11 +76,7 @@ export function isClientProof(
   return isSameKey(hashes.sha256(clientKey), storedKey);
 }
 
-export function serverProof(
-  hashes: Hashes,
-  { serverKey }: Verifier,
-  transcript: Uint8Array,
-): Uint8Array {
+export function serverProof(hashes: Hashes, { serverKey }: Verifier, transcript: Uint8Array): Uint8Array {
   return hashes.hmac(serverKey, transcript);
 }
 

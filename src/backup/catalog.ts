@@ -1,11 +1,11 @@
-/** The records of a backup target, of both versions, and the objects that they need. A record that cannot be read is an entry too. */
+/**
+ * The records of a backup target, of both versions, and the objects that they need. A record that cannot be read is an
+ * entry too.
+ */
+
 import { CorruptionError, FormatError, IoError, type NokvError } from '../base/errors.js';
 import type { ObjectStore, StoredObject } from '../base/object-store.js';
-import {
-  type ClusterBackupRecord,
-  decodeClusterRecord,
-  isClusterRecord,
-} from './cluster-backup.js';
+import { type ClusterBackupRecord, decodeClusterRecord, isClusterRecord } from './cluster-backup.js';
 import { type BackupRecord, decodeRecord, FILES_FOLDER, recordName } from './format.js';
 import { readAhead } from './target/read-ahead.js';
 import { backupIds, locationOf } from './target/target.js';
@@ -33,10 +33,14 @@ export function decodeEntry(id: number, bytes: Uint8Array, file: string): Catalo
   }
 }
 
-/** Returns the entry for an error that concerns only this record. Rethrows any other error, such as an unreachable server. */
+/**
+ * Returns the entry for an error that concerns only this record. Rethrows any other error, such as an unreachable
+ * server.
+ */
 export function unreadableEntry(id: number, error: unknown): CatalogEntry {
-  if (error instanceof CorruptionError || error instanceof FormatError || error instanceof IoError)
+  if (error instanceof CorruptionError || error instanceof FormatError || error instanceof IoError) {
     return { kind: 'unreadable', id, error };
+  }
   throw error;
 }
 
@@ -56,13 +60,11 @@ export async function readEntry(
 }
 
 /** Yields the entries, oldest first, so that the caller need not hold all records in memory. */
-export async function* readEntries(
-  store: ObjectStore,
-  signal?: AbortSignal,
-): AsyncGenerator<CatalogEntry, void, void> {
+export async function* readEntries(store: ObjectStore, signal?: AbortSignal): AsyncGenerator<CatalogEntry, void, void> {
   const read = (id: number): Promise<CatalogEntry | undefined> => readEntry(store, id, signal);
-  for await (const [, entry] of readAhead(await backupIds(store, signal), read, () => 0))
+  for await (const [, entry] of readAhead(await backupIds(store, signal), read, () => 0)) {
     if (entry !== undefined) yield entry;
+  }
 }
 
 export async function readCatalog(store: ObjectStore, signal?: AbortSignal): Promise<Catalog> {
@@ -85,7 +87,10 @@ export function neededObjects(entry: CatalogEntry): readonly NeededObject[] {
   }));
 }
 
-/** Returns the names of all objects that the backups need, or undefined if a record is unreadable, because it may need any object. */
+/**
+ * Returns the names of all objects that the backups need, or undefined if a record is unreadable, because it may need
+ * any object.
+ */
 export function neededNames(catalog: Catalog): Set<string> | undefined {
   if (catalog.some(({ kind }) => kind === 'unreadable')) return undefined;
   return new Set(catalog.flatMap(neededObjects).map(({ name }) => name));

@@ -1,13 +1,15 @@
 /**
- * The record of a cluster's backup, which is version 2 of a backup record. See docs/internals/formats/cluster-backup.md.
+ * The record of a cluster's backup, which is version 2 of a backup record. See
+ * docs/internals/formats/cluster-backup.md.
  *
  *   line 1       JSON: the version, the id, the snapshot, the cluster, the ranges and the totals
  *   one a table  JSON: the table's name, keys, size, checksum and totals
  *   last line    CRC-32 of the lines above, as in version 1
  *
- * The first and the last line have the form of version 1, so that older releases report a newer format instead of corruption.
- * Keys are in base64.
+ * The first and the last line have the form of version 1, so that older releases report a newer format instead of
+ * corruption. Keys are in base64.
  */
+
 import { TextDecoder } from 'node:util';
 import { compareArrays } from '../base/bytes/bytes.js';
 import { crc32Of } from '../base/bytes/crc32.js';
@@ -22,7 +24,10 @@ import { ROW_FAMILIES } from '../engine/key.js';
 import { checkedLines, objectOf, TABLES_FOLDER, withChecksum } from './format.js';
 
 const CLUSTER_RECORD_VERSION = 2;
-/** The column families of a backup, in the order of its tables. Of FAMILY_REPLICATED_SYSTEM, a backup holds only the empty Redis key. */
+/**
+ * The column families of a backup, in the order of its tables. Of FAMILY_REPLICATED_SYSTEM, a backup holds only the
+ * empty Redis key.
+ */
 export const BACKUP_FAMILIES: readonly number[] = ROW_FAMILIES;
 
 /** An external table with the visible rows of one column family in one key range. It has at least one row. */
@@ -50,9 +55,14 @@ export interface ClusterBackupRecord extends BackupTotals {
   readonly clusterId: string;
   /** The identity in the cluster record. */
   readonly identity: number;
-  /** The random value by which a change log proves that the backup has its history (log/bases.ts). Earlier releases record none. */
+  /**
+   * The random value by which a change log proves that the backup has its history (log/bases.ts). Earlier releases
+   * record none.
+   */
   readonly nonce?: string | undefined;
-  /** The ranges that were read, in key order. They cover all keys without gaps, and follow the borders of the regions. */
+  /**
+   * The ranges that were read, in key order. They cover all keys without gaps, and follow the borders of the regions.
+   */
   readonly ranges: readonly UserRange[];
   /** Sorted by family and then by key. The tables of one family do not overlap. */
   readonly tables: readonly BackupTable[];
@@ -75,11 +85,7 @@ export const tableBytesOf = ({ tables }: ClusterBackupRecord): number =>
 
 const textOf = (key: Uint8Array): string => Buffer.from(key).toString('base64');
 
-export function encodeClusterRecord({
-  ranges,
-  tables,
-  ...fields
-}: ClusterBackupRecord): Uint8Array {
+export function encodeClusterRecord({ ranges, tables, ...fields }: ClusterBackupRecord): Uint8Array {
   const head = {
     version: CLUSTER_RECORD_VERSION,
     ...fields,
@@ -180,11 +186,7 @@ function flawOf({ ranges, tables, rows, digest }: ClusterBackupRecord): string |
  * Returns the content of a table.
  * @throws (rejects) CorruptionError if it is missing or differs from the record; the errors of the store
  */
-export async function readTable(
-  store: ObjectStore,
-  table: BackupTable,
-  signal?: AbortSignal,
-): Promise<Uint8Array> {
+export async function readTable(store: ObjectStore, table: BackupTable, signal?: AbortSignal): Promise<Uint8Array> {
   const bytes = await store.get(table.name, signal);
   const stored = store.sealing?.storedName(table.name) ?? table.name;
   const place = { file: `${store.location}/${stored}`, offset: 0 };

@@ -1,32 +1,28 @@
 /**
- * Puts the files of a pinned state into a backup target. Files that are already there are verified and shared, and the others are
- * linked, copied or uploaded.
+ * Puts the files of a pinned state into a backup target. Files that are already there are verified and shared, and the
+ * others are linked, copied or uploaded.
  *
- * The active value-log segment grows from one backup to the next. The pieces that earlier backups have are compared with it, and
- * only the new tail is copied. Once the segment is sealed, it is stored as a whole.
+ * The active value-log segment grows from one backup to the next. The pieces that earlier backups have are compared
+ * with it, and only the new tail is copied. Once the segment is sealed, it is stored as a whole.
  *
- * A whole file is shared without a comparison, so every copy of the database must have the same bytes under its number, identity and
- * length. That does not hold for a torn segment: a copy of a running database may lack blocks that the original has. Such a segment
- * is therefore stored as one piece.
+ * A whole file is shared without a comparison, so every copy of the database must have the same bytes under its number,
+ * identity and length. That does not hold for a torn segment: a copy of a running database may lack blocks that the
+ * original has. Such a segment is therefore stored as one piece.
  */
+
 import type { Env, FileAccess, Fs, FsFile, OpenMode } from '../base/env.js';
 import { ClosedError, CorruptionError } from '../base/errors.js';
 import { isForbidden } from '../base/files/file-access.js';
+import type { JobSteps } from '../base/files/job-steps.js';
 import { MIB } from '../base/limits.js';
 import { RateLimiter } from '../base/time/rate-limiter.js';
-import type { JobSteps } from '../base/files/job-steps.js';
-import type { DbParts } from '../engine/parts.js';
-import type { TableMeta } from '../engine/table-meta.js';
-import type { Destination, Transfer } from './target/destination.js';
-import {
-  type BackupFileJob,
-  type BackupFileResult,
-  type CopyFs,
-  backupFileSteps,
-} from '../engine/copy/file-copy.js';
-import { type StoredFile, storedName } from './format.js';
+import { type BackupFileJob, type BackupFileResult, type CopyFs, backupFileSteps } from '../engine/copy/file-copy.js';
 import type { PinnedState } from '../engine/copy/pinned-state.js';
 import { checkValuesBehind } from '../engine/copy/value-check.js';
+import type { DbParts } from '../engine/parts.js';
+import type { TableMeta } from '../engine/table-meta.js';
+import { type StoredFile, storedName } from './format.js';
+import type { Destination, Transfer } from './target/destination.js';
 
 /** A table or segment that a backup needs. `part`: it is still written to. */
 export interface Source extends Pick<StoredFile, 'kind' | 'fileNumber' | 'identity' | 'bytes'> {
@@ -61,7 +57,10 @@ export class FileTaker {
   readonly #mayLink: boolean;
   readonly #isQuick: boolean;
   readonly #cancel: Int32Array<SharedArrayBuffer>;
-  /** The files of earlier backups, including interrupted ones. A key has several if a replacement got a different checksum. */
+  /**
+   * The files of earlier backups, including interrupted ones. A key has several if a replacement got a different
+   * checksum.
+   */
   readonly #known = new Map<string, StoredFile[]>();
   readonly #pieces: StoredFile[] = [];
   readonly #transfer: Transfer;
@@ -183,11 +182,7 @@ export class FileTaker {
   async #takePieces(source: Source): Promise<void> {
     const shared: StoredFile[] = [];
     let end = 0;
-    for (
-      let next = this.#pieceAt(source, 0);
-      next !== undefined;
-      next = this.#pieceAt(source, end)
-    ) {
+    for (let next = this.#pieceAt(source, 0); next !== undefined; next = this.#pieceAt(source, end)) {
       const { crc32 } = await this.#run(
         { ...this.#jobOf(source, end), to: undefined, bytes: next.bytes },
         source.fileNumber,
@@ -199,11 +194,7 @@ export class FileTaker {
     }
     if (shared.length >= PIECES_MAX) [shared.length, end] = [0, 0];
     for (const piece of shared) {
-      await this.#shareOrStore(
-        [piece],
-        { ...source, bytes: piece.start + piece.bytes },
-        piece.start,
-      );
+      await this.#shareOrStore([piece], { ...source, bytes: piece.start + piece.bytes }, piece.start);
     }
     if (end < source.bytes) await this.#store(source, end);
   }
@@ -212,10 +203,8 @@ export class FileTaker {
   #pieceAt({ fileNumber, identity, bytes }: Source, start: number): StoredFile | undefined {
     let longest: StoredFile | undefined;
     for (const piece of this.#pieces) {
-      if (piece.fileNumber !== fileNumber || piece.identity !== identity || piece.start !== start)
-        continue;
-      if (piece.bytes > 0 && start + piece.bytes <= bytes && piece.bytes > (longest?.bytes ?? 0))
-        longest = piece;
+      if (piece.fileNumber !== fileNumber || piece.identity !== identity || piece.start !== start) continue;
+      if (piece.bytes > 0 && start + piece.bytes <= bytes && piece.bytes > (longest?.bytes ?? 0)) longest = piece;
     }
     return longest;
   }
@@ -228,11 +217,7 @@ export class FileTaker {
   async #store(source: Source, start: number, isNew = true): Promise<void> {
     const { kind, fileNumber, identity } = source;
     const job = { ...this.#jobOf(source, start), ...(isNew ? {} : { mayLink: false }) };
-    const { crc32, isLinked, soundBytes } = await this.#backups.prepare(
-      job,
-      fileNumber,
-      this.#transfer,
-    );
+    const { crc32, isLinked, soundBytes } = await this.#backups.prepare(job, fileNumber, this.#transfer);
     const isTorn = job.segment !== undefined && soundBytes < job.bytes;
     if (isTorn) {
       const { tables } = this.#pinned;
@@ -270,8 +255,8 @@ export class FileTaker {
   }
 
   /**
-   * Runs a job in a worker or, for a read-only database or one that has lost its workdir, in this thread, which has the files open.
-   * Without `fileNumber`, the job reads a file of the backup directory.
+   * Runs a job in a worker or, for a read-only database or one that has lost its workdir, in this thread, which has the
+   * files open. Without `fileNumber`, the job reads a file of the backup directory.
    */
   async #run(job: BackupFileJob, fileNumber?: number): Promise<BackupFileResult> {
     this.#pinned.mustBeHeld();
@@ -281,10 +266,7 @@ export class FileTaker {
       if (!options.readOnly && tree.loss === undefined) {
         return (await tree.runJob(() => executor.run(BACKUP_LANE, job))) as BackupFileResult;
       }
-      const open =
-        fileNumber === undefined
-          ? fs
-          : withOpenFile(fs, job, () => this.#pinned.fileOf(fileNumber));
+      const open = fileNumber === undefined ? fs : withOpenFile(fs, job, () => this.#pinned.fileOf(fileNumber));
       return await this.inSteps(backupFileSteps(job, open));
     } catch (error) {
       // The linked path may name a different file by now. Retry by copying, which reads the open file.
@@ -293,7 +275,10 @@ export class FileTaker {
     }
   }
 
-  /** Runs the steps in this thread. It awaits their syncs, and yields to the event loop. @throws ClosedError if the backup is cancelled */
+  /**
+   * Runs the steps in this thread. It awaits their syncs, and yields to the event loop. @throws ClosedError if the
+   * backup is cancelled
+   */
   async inSteps<T>(steps: JobSteps<T>): Promise<T> {
     let step = steps.next();
     while (step.done !== true) {
@@ -313,19 +298,22 @@ export class FileTaker {
   removeUnused(sources: readonly Source[]): Promise<void> {
     const wanted = new Set(sources.map((source) => `${source.fileNumber} ${source.identity}`));
     return this.#backups.removeUnused((stored) => {
-      return (
-        this.files.has(storedName(stored)) || wanted.has(`${stored.fileNumber} ${stored.identity}`)
-      );
+      return this.files.has(storedName(stored)) || wanted.has(`${stored.fileNumber} ${stored.identity}`);
     });
   }
 }
 
-/** Returns the key that identifies a file. Its number is unique within a database, and its random identity across databases. */
+/**
+ * Returns the key that identifies a file. Its number is unique within a database, and its random identity across
+ * databases.
+ */
 function keyOf({ kind, fileNumber, identity }: FileId): string {
   return `${fileNumber}-${identity}.${kind}`;
 }
 
-/** Wraps `fs` so that opening the job's source returns the already open file, whose path the writer may have deleted. */
+/**
+ * Wraps `fs` so that opening the job's source returns the already open file, whose path the writer may have deleted.
+ */
 function withOpenFile(fs: Fs, { from, to }: BackupFileJob, fileOf: () => FsFile): CopyFs {
   const open = (path: string, mode: OpenMode, limit?: FileAccess): FsFile => {
     if (path !== from || from === to) return fs.open(path, mode, limit);

@@ -1,4 +1,7 @@
-/** Derives a table identity from a memtable's contents, so that the backups of an idle database share the same table. */
+/**
+ * Derives a table identity from a memtable's contents, so that the backups of an idle database share the same table.
+ */
+
 import { CHECKSUM_XXH64, checksum } from '../base/bytes/checksum.js';
 import { CHECKSUM_CRC32 } from '../base/bytes/crc32.js';
 import type { JobSteps } from '../base/files/job-steps.js';

@@ -3,16 +3,19 @@
  *
  *   <backup id>-<expiry in wall ms>-<hash of the destination>.pin
  *
- * A pin outlives a killed restore, which the operator may run again, and expires after some days. A running restore stores a new
- * pin every day. A restore needs no write access to the target, so it goes on without a pin if it cannot store one.
+ * A pin outlives a killed restore, which the operator may run again, and expires after some days. A running restore
+ * stores a new pin every day. A restore needs no write access to the target, so it goes on without a pin if it cannot
+ * store one.
  *
- * The expiry proves nothing, and no safety rests on it. A pin only postpones a deletion that `keep` has ordered. A restore checks each
- * object that it has planned to read, so without its pin it fails, and leaves no database that could be opened or served.
+ * The expiry proves nothing, and no safety rests on it. A pin only postpones a deletion that `keep` has ordered. A
+ * restore checks each object that it has planned to read, so without its pin it fails, and leaves no database that
+ * could be opened or served.
  */
+
+import { xxh64 } from '../base/bytes/xxh64.js';
 import type { Env } from '../base/env.js';
 import { NokvError } from '../base/errors.js';
 import type { ObjectStore } from '../base/object-store.js';
-import { xxh64 } from '../base/bytes/xxh64.js';
 import { hex32 } from '../base/text/hex.js';
 
 const RENEWAL_MS = 86_400_000;
@@ -42,7 +45,8 @@ export class RestorePin {
   }
 
   /**
-   * Pins a backup, and with it the change log from that backup on, and renews the pin while `work` runs. The pin stays afterwards.
+   * Pins a backup, and with it the change log from that backup on, and renews the pin while `work` runs. The pin stays
+   * afterwards.
    * @throws (rejects) the reason of the signal; the errors of `work`
    */
   async holdDuring<T>(id: number, work: () => Promise<T>): Promise<T> {
@@ -71,12 +75,15 @@ export class RestorePin {
     });
   }
 
-  /** Removes the pins of this destination. An aborted restore leaves them to expire, because the target may be what it waited for. */
+  /**
+   * Removes the pins of this destination. An aborted restore leaves them to expire, because the target may be what it
+   * waited for.
+   */
   async remove(): Promise<void> {
     await this.#attempt(async () => {
-      for (const { name } of await this.#store.listDirect('', this.#signal))
-        if (PIN_NAME.test(name) && name.endsWith(this.#suffix))
-          await this.#store.remove(name, this.#signal);
+      for (const { name } of await this.#store.listDirect('', this.#signal)) {
+        if (PIN_NAME.test(name) && name.endsWith(this.#suffix)) await this.#store.remove(name, this.#signal);
+      }
     });
   }
 
@@ -86,14 +93,18 @@ export class RestorePin {
     } catch (error) {
       if (this.#signal?.aborted === true) return;
       if (!(error instanceof NokvError)) throw error;
-      // A target that is read-only is normal. One that accepts a pin and then refuses a change has a policy that its owner should know.
+      // A target that is read-only is normal. One that accepts a pin and then refuses a change has a policy that its
+      // owner should know.
       const level = this.#wasStored && error.code === 'NOKV_REFUSED' ? 'warn' : 'debug';
       this.#env.log.write(level, 'pin of a restore not changed', { message: error.message });
     }
   }
 }
 
-/** Returns the ids of the pinned backups, and removes the pins that have expired. The caller holds the lock of the target. */
+/**
+ * Returns the ids of the pinned backups, and removes the pins that have expired. The caller holds the lock of the
+ * target.
+ */
 export async function pinnedIds(
   store: ObjectStore,
   nowMs: number,

@@ -1,10 +1,12 @@
 /**
- * Retention by age: which full backups a restore to any time of a period needs, apart from the bases that only the change log can name.
+ * Retention by age: which full backups a restore to any time of a period needs, apart from the bases that only the
+ * change log can name.
  *
- * The period ends at the clock or at the newest intact backup, whichever is earlier. A prune that goes on after the backups have stopped
- * therefore removes nothing more. Neither does a clock that is ahead, unless it has dated the newest backup too. Each database has a period
- * of its own, as it has its own count.
+ * The period ends at the clock or at the newest intact backup, whichever is earlier. A prune that goes on after the
+ * backups have stopped therefore removes nothing more. Neither does a clock that is ahead, unless it has dated the
+ * newest backup too. Each database has a period of its own, as it has its own count.
  */
+
 import type { Catalog } from './catalog.js';
 import { idsBySource } from './lineage.js';
 
@@ -28,8 +30,7 @@ export interface PeriodRule {
 
 export function periodsOf(catalog: Catalog, rule: PeriodRule): RetentionPeriod[] {
   const times = new Map<number, number>();
-  for (const entry of catalog)
-    if (entry.kind !== 'unreadable') times.set(entry.id, entry.record.createdMs);
+  for (const entry of catalog) if (entry.kind !== 'unreadable') times.set(entry.id, entry.record.createdMs);
   const timeOf = (id: number): number => times.get(id) as number;
   const groups = rule.isAcrossSources ? [[...times.keys()]] : idsBySource(catalog);
   return groups.map((ids) => {
@@ -44,8 +45,9 @@ export function periodsOf(catalog: Catalog, rule: PeriodRule): RetentionPeriod[]
 }
 
 /**
- * Returns the highest id up to which all readable backups precede the latest period, or 0. A corrupt record has no time, but ids follow
- * the order of the backups, so a record with a lower id is older than a backup that precedes the period.
+ * Returns the highest id up to which all readable backups precede the latest period, or 0. A corrupt record has no
+ * time, but ids follow the order of the backups, so a record with a lower id is older than a backup that precedes the
+ * period.
  */
 export function lastIdBefore(catalog: Catalog, periods: readonly RetentionPeriod[]): number {
   const fromMs = periods.reduce((latest, one) => Math.max(latest, one.fromMs), -Infinity);

@@ -1,11 +1,13 @@
 /**
- * Two notes in a workdir tell the doctor how far its backups reach: the time of the last full backup, and that of the newest state which
- * the change log can restore. Each has a file of its own, because different processes may write them.
- * Page: docs/internals/formats/change-log.md.
+ * Two notes in a workdir tell the doctor how far its backups reach: the time of the last full backup, and that of the
+ * newest state which the change log can restore. Each has a file of its own, because different processes may write
+ * them. Page: docs/internals/formats/change-log.md.
  *
- * No backup or restore depends on a note, so a failure to write one is only logged. A note names the identity and the path of its
- * database, as a series of backups does (lineage.ts). A copy of the workdir therefore does not claim the backups of its original.
+ * No backup or restore depends on a note, so a failure to write one is only logged. A note names the identity and the
+ * path of its database, as a series of backups does (lineage.ts). A copy of the workdir therefore does not claim the
+ * backups of its original.
  */
+
 import type { Env, Fs } from '../base/env.js';
 import { IoError, NokvError } from '../base/errors.js';
 import { OWNER_ONLY } from '../base/files/file-access.js';
@@ -31,7 +33,9 @@ export interface NotedDatabase {
 /** A follower notes its checkpoint at most this often. */
 const CHECKPOINT_EVERY_MS = 5_000;
 
-/** Returns the wall time in a note, or undefined if the note is absent, unreadable, or about another database or path. */
+/**
+ * Returns the wall time in a note, or undefined if the note is absent, unreadable, or about another database or path.
+ */
 export function readTimeNote(
   fs: Pick<Fs, 'stat' | 'readFile' | 'join'>,
   { workdir, database }: NotedDatabase,
@@ -76,8 +80,9 @@ function* writeSteps(fs: Fs, of: NotedDatabase, name: NoteName, timeMs: number):
 }
 
 /**
- * The owner of the database could not keep its change history in a directory that the backup job of another user has created. The
- * directory gets the group and the mode of the workdir, because the umask of that job could lock out the other readers of the database.
+ * The owner of the database could not keep its change history in a directory that the backup job of another user has
+ * created. The directory gets the group and the mode of the workdir, because the umask of that job could lock out the
+ * other readers of the database.
  */
 function makeOwnersDirectory(fs: Fs, workdir: string, directory: string, current: string): void {
   fs.makeDirectory(directory);

@@ -2,6 +2,7 @@
  * Assertions for broken assumptions (bugs), as opposed to operating errors (errors.ts).
  * An assertion stays on in production; costly ones sit behind `if (INVARIANTS)`.
  */
+
 import { parseBoolean } from './text/boolean-text.js';
 
 /** Thrown when an assumption of the program itself is broken; never caught, never part of the API. */
@@ -27,6 +28,9 @@ export function unreachable(message: string, value?: never): never {
 export const INVARIANTS: boolean =
   typeof process !== 'undefined' && parseBoolean(process.env['NOKV_INVARIANTS']) === true;
 
-/** True if the costly checks run for a component with this Env. They also run in the simulator, which needs no variable for them. */
+/**
+ * True if the costly checks run for a component with this Env. They also run in the simulator, which needs no variable
+ * for them.
+ */
 export const checksInvariants = (env: { readonly simulation?: unknown }): boolean =>
   INVARIANTS || env.simulation !== undefined;

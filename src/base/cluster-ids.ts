@@ -5,7 +5,9 @@ export const WHOLE_REGION = 1;
 
 const PEER_ID_LIMIT = 2 ** 52;
 
-/** Draws the peer id of a new replica. Ids are random, so that none is ever reused, not even after the loss of a disk. */
+/**
+ * Draws the peer id of a new replica. Ids are random, so that none is ever reused, not even after the loss of a disk.
+ */
 export function drawPeerId(random: { u32(): number }): number {
   return 1 + ((random.u32() * 2 ** 20 + (random.u32() >>> 12)) % (PEER_ID_LIMIT - 1));
 }

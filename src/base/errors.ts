@@ -5,14 +5,15 @@
  * Broken assumptions are not here: those are assertions (assert.ts). A caller's wrong argument is a
  * TypeError or RangeError with the code NOKV_INVALID; see `typeError`. Absence is `undefined`.
  */
+
 import { AssertionError } from './assert.js';
 import { isError, matchAcrossCopies } from './realms.js';
 
 /**
  * The `code` of a `NokvError`. docs/reference/errors.md says what each one means, and what to do.
  *
- * Only a defined collection can also throw NOKV_DUPLICATE, as a `DuplicateError`. That code is not in this union, so that an exhaustive
- * `switch` of a program without indexes needs no further case.
+ * Only a defined collection can also throw NOKV_DUPLICATE, as a `DuplicateError`. That code is not in this union, so
+ * that an exhaustive `switch` of a program without indexes needs no further case.
  */
 export type NokvErrorCode =
   | 'NOKV_IO'
@@ -60,7 +61,9 @@ export interface NokvErrorInit {
 }
 
 // A message reads "Cannot do X: reason", in sentence case, without a final period and without the values of `details`.
-/** The base class of every operational error. Branch on its `code`, never on its message. See docs/reference/errors.md. */
+/**
+ * The base class of every operational error. Branch on its `code`, never on its message. See docs/reference/errors.md.
+ */
 export class NokvError extends Error {
   override readonly name: string = 'NokvError';
   /** Identifies the kind of failure. */
@@ -99,8 +102,7 @@ const DEFAULT_HINTS: Readonly<Record<NokvErrorCode | 'NOKV_DUPLICATE', string>> 
   NOKV_DUPLICATE: 'Use another value, or first change or delete the row that has it',
   NOKV_LOCK_LOST: 'Stop the work that the lock protects, and acquire the lock again',
   NOKV_TXN_DONE: 'Begin another transaction',
-  NOKV_TXN_EXPIRED:
-    'Begin another transaction; make it shorter, or give it a longer timeoutMs (transactionTimeoutMs)',
+  NOKV_TXN_EXPIRED: 'Begin another transaction; make it shorter, or give it a longer timeoutMs (transactionTimeoutMs)',
   NOKV_TXN_TOO_LARGE: 'Commit or roll back what there is; split the work into several transactions',
   NOKV_READ_ONLY: 'Open the workdir without readOnly, or reopen it after the named failure',
   NOKV_CHANGED: 'The workdir is in use and changed while it was read; run the command again',
@@ -128,7 +130,10 @@ export function rangeError(message: string, options?: ErrorOptions): RangeError 
   return asInvalid(new RangeError(message, options));
 }
 
-/** The fields are not enumerable, so that a program's tests still find the error equal to a plain one with the same message. */
+/**
+ * The fields are not enumerable, so that a program's tests still find the error equal to a plain one with the same
+ * message.
+ */
 function asInvalid<E extends Error>(error: E): E {
   const [code, hint] = ['NOKV_INVALID', DEFAULT_HINTS.NOKV_INVALID];
   const fields = { code, hint, outcome: 'none', retryable: false, details: {} };
@@ -144,8 +149,8 @@ export function hasDefaultHint(error: NokvError): boolean {
 }
 
 /**
- * Gives an error with this code a hint that suits the caller's operation, unless the error has a specific hint already. The default
- * hints assume a workdir. Returns the same object, so that its class and stack are kept.
+ * Gives an error with this code a hint that suits the caller's operation, unless the error has a specific hint already.
+ * The default hints assume a workdir. Returns the same object, so that its class and stack are kept.
  */
 export function refineHint(error: unknown, code: NokvErrorCode, hint: string): unknown {
   const isGeneral = error instanceof NokvError && error.code === code && hasDefaultHint(error);
@@ -153,7 +158,10 @@ export function refineHint(error: unknown, code: NokvErrorCode, hint: string): u
 }
 
 export interface IoErrorDetails {
-  /** The call: open, read, write, sync, truncate, rename, link, remove, list, mkdir, syncdir, lock, stat; verify for a new table. */
+  /**
+   * The call: open, read, write, sync, truncate, rename, link, remove, list, mkdir, syncdir, lock, stat; verify for a
+   * new table.
+   */
   readonly op: string;
   readonly path: string;
   /** POSIX name: ENOSPC, EIO, EACCES, ... */
@@ -163,7 +171,9 @@ export interface IoErrorDetails {
 
 type IoErrorInit = Omit<NokvErrorInit, 'details'> & { readonly reason?: string | undefined };
 
-/** A system call failed. The code is NOKV_NO_SPACE for ENOSPC and EDQUOT, which are retryable, and otherwise NOKV_IO. */
+/**
+ * A system call failed. The code is NOKV_NO_SPACE for ENOSPC and EDQUOT, which are retryable, and otherwise NOKV_IO.
+ */
 export class IoError extends NokvError {
   override readonly name = 'IoError';
   /** The operation that failed, such as `write`. */
@@ -189,7 +199,9 @@ export class IoError extends NokvError {
   }
 }
 
-/** Returns a specific hint for an errno that the default hint (check the disk and the permissions) would not explain. */
+/**
+ * Returns a specific hint for an errno that the default hint (check the disk and the permissions) would not explain.
+ */
 function hintOfErrno(errno: string): { readonly hint?: string } {
   switch (errno) {
     case 'EMFILE':
@@ -221,7 +233,9 @@ export interface CorruptionDetails {
   readonly actual?: string | number;
 }
 
-/** NOKV_CORRUPTION: stored bytes differ from what was written. `hasCode` also finds this error as the cause of another. */
+/**
+ * NOKV_CORRUPTION: stored bytes differ from what was written. `hasCode` also finds this error as the cause of another.
+ */
 export class CorruptionError extends NokvError {
   override readonly name = 'CorruptionError';
   /** The corrupt file. */
@@ -262,9 +276,10 @@ export class ModeError extends NokvError {
 }
 
 /**
- * NOKV_LOCKED: another process holds the workdir lock, or may hold it. `details.holder` identifies that process as far as possible.
- * `details.retryMs` means that the holder may be dead and that a retry after this delay will tell. `open` retries by itself.
- * `details.isThisProcess` is set if the holder is the calling process, and `details.multiProcess` if it shares the database with others.
+ * NOKV_LOCKED: another process holds the workdir lock, or may hold it. `details.holder` identifies that process as far
+ * as possible. `details.retryMs` means that the holder may be dead and that a retry after this delay will tell. `open`
+ * retries by itself. `details.isThisProcess` is set if the holder is the calling process, and `details.multiProcess` if
+ * it shares the database with others.
  */
 export class LockedError extends NokvError {
   override readonly name = 'LockedError';
@@ -300,10 +315,7 @@ export class ClosedError extends NokvError {
 export class BusyError extends NokvError {
   override readonly name = 'BusyError';
   /** `details.key` is set if the limit applies to a single key. */
-  constructor(
-    message: string,
-    details: { queue: string; limit: number; backoffMs: number; key?: string },
-  ) {
+  constructor(message: string, details: { queue: string; limit: number; backoffMs: number; key?: string }) {
     super('NOKV_BUSY', message, { details, retryable: true });
   }
 }
@@ -319,8 +331,8 @@ export class TimeoutError extends NokvError {
 }
 
 /**
- * NOKV_READ_ONLY: a write to a database or transaction that is read-only. If a failure has made the database read-only, `cause` is that
- * failure.
+ * NOKV_READ_ONLY: a write to a database or transaction that is read-only. If a failure has made the database read-only,
+ * `cause` is that failure.
  */
 export class ReadOnlyError extends NokvError {
   override readonly name = 'ReadOnlyError';
@@ -329,7 +341,9 @@ export class ReadOnlyError extends NokvError {
   }
 }
 
-/** The cause of a conflict. 'write', 'read' and 'range' mean that another write committed after the transaction began. */
+/**
+ * The cause of a conflict. 'write', 'read' and 'range' mean that another write committed after the transaction began.
+ */
 export type ConflictReason =
   | 'condition' // the key does not satisfy the ifValue or ifAbsent option of a write
   | 'write' // the other write touched a key or range that the transaction also writes
@@ -341,13 +355,18 @@ export type ConflictReason =
 /** The details of a ConflictError. This is a type alias because an interface would not be assignable to Details. */
 export type ConflictDetails = {
   readonly reason: ConflictReason;
-  /** The stored key: as text if it is printable ASCII, otherwise in hexadecimal after `0x`. Null if the key is not known. */
+  /**
+   * The stored key: as text if it is printable ASCII, otherwise in hexadecimal after `0x`. Null if the key is not
+   * known.
+   */
   readonly key: string | null;
   /** The sequence number at which the transaction read, or its readVersion. 0 if the reason is `condition`. */
   readonly startTs: number;
   /** The sequence number or version of the conflicting write. 0 if the reason is `condition`. */
   readonly conflictTs: number;
-  /** The whole key in hexadecimal, if a write has failed because another call has reserved or locked that key. @internal */
+  /**
+   * The whole key in hexadecimal, if a write has failed because another call has reserved or locked that key. @internal
+   */
   readonly reservedKey?: string;
 };
 
@@ -358,17 +377,24 @@ export interface ConflictKey {
   readonly collection: string | undefined;
 }
 
-/** NOKV_CONFLICT: a write or transaction conflicted with another write, or its condition did not hold. Nothing was written. */
+/**
+ * NOKV_CONFLICT: a write or transaction conflicted with another write, or its condition did not hold. Nothing was
+ * written.
+ */
 export class ConflictError extends NokvError {
   override readonly name = 'ConflictError';
   /**
-   * The conflicting key as the program wrote it: without the prefix of its collection, and decoded if it has an encoding. Bytes are text
-   * if they are printable UTF-8, and otherwise hexadecimal after `0x`. Undefined if the key is not known.
+   * The conflicting key as the program wrote it: without the prefix of its collection, and decoded if it has an
+   * encoding. Bytes are text if they are printable UTF-8, and otherwise hexadecimal after `0x`. Undefined if the key is
+   * not known.
    */
   readonly userKey: string | undefined;
   /** The name of the key's collection, if it is in one. The names of nested collections are joined with `/`. */
   readonly collection: string | undefined;
-  /** The bytes of the conflicting key, including the prefix of its collection, for the layer that can decode them. @internal */
+  /**
+   * The bytes of the conflicting key, including the prefix of its collection, for the layer that can decode
+   * them. @internal
+   */
   declare readonly storedKey: Uint8Array | undefined;
 
   constructor(details: ConflictDetails, key?: ConflictKey) {
@@ -387,25 +413,33 @@ export class ConflictError extends NokvError {
   }
 }
 
-/** Returns the conflict of a transaction whose read has failed, because its snapshot is unavailable. `message` describes that read. */
+/**
+ * Returns the conflict of a transaction whose read has failed, because its snapshot is unavailable. `message` describes
+ * that read.
+ */
 export function conflictOfRead(startTs: number, message: string): ConflictError {
   const error = new ConflictError({ reason: 'history', key: null, startTs, conflictTs: 0 });
   const stack = error.stack?.replace(error.message, () => message);
   return Object.assign(error, { message, stack });
 }
 
-/** Replaces the key that an error names, in place, because the retry loop of a transaction recognizes the error by its identity. */
+/**
+ * Replaces the key that an error names, in place, because the retry loop of a transaction recognizes the error by its
+ * identity.
+ */
 export function renameConflictKey(error: ConflictError, userKey: string): void {
   if (userKey === error.userKey) return;
   const { userKey: old, collection } = error;
-  const reason =
-    old === undefined ? error.message : error.message.slice(0, -keySuffix(old, collection).length);
+  const reason = old === undefined ? error.message : error.message.slice(0, -keySuffix(old, collection).length);
   const message = reason + keySuffix(userKey, collection);
   const stack = error.stack?.replace(error.message, () => message);
   Object.assign(error, { userKey, message, stack });
 }
 
-/** Makes the error of a failed condition say that its key exists. The message keeps the words that programs may search for. */
+/**
+ * Makes the error of a failed condition say that its key exists. The message keeps the words that programs may search
+ * for.
+ */
 export function noteExistingKey(error: ConflictError): void {
   const suffix = error.userKey === undefined ? '' : keySuffix(error.userKey, error.collection);
   const message = `${CONFLICT_MESSAGES.condition}, because it already exists${suffix}`;
@@ -416,13 +450,13 @@ export function noteExistingKey(error: ConflictError): void {
 }
 
 /**
- * Gives a duplicate or a conflict the current stack, and returns the error. These errors arise in a shared commit or in another process,
- * far from the application. In a promise reaction, V8 adds the async functions that await the result, as long as each promise on the way
- * has only one reaction. So call this function on the failure path of a single call, and a write that succeeds captures no stack.
+ * Gives a duplicate or a conflict the current stack, and returns the error. These errors arise in a shared commit or in
+ * another process, far from the application. In a promise reaction, V8 adds the async functions that await the result,
+ * as long as each promise on the way has only one reaction. So call this function on the failure path of a single call,
+ * and a write that succeeds captures no stack.
  */
 export function atCaller<E>(error: E): E {
-  if (error instanceof ConflictError || error instanceof DuplicateError)
-    Error.captureStackTrace(error, atCaller);
+  if (error instanceof ConflictError || error instanceof DuplicateError) Error.captureStackTrace(error, atCaller);
   return error;
 }
 
@@ -471,8 +505,8 @@ const END_MESSAGES: Readonly<Record<TransactionEnd | 'committing', string>> = {
 };
 
 /**
- * NOKV_TXN_TOO_LARGE: a transaction would exceed its memory limit, or has read too much for conflict detection. The failed call did not
- * change it.
+ * NOKV_TXN_TOO_LARGE: a transaction would exceed its memory limit, or has read too much for conflict detection. The
+ * failed call did not change it.
  */
 export class TransactionTooLargeError extends NokvError {
   override readonly name = 'TransactionTooLargeError';
@@ -495,8 +529,8 @@ export class ChangedError extends NokvError {
 }
 
 /**
- * Why the Raft core rejected a call. After `failed`, the replica is unusable and must be rebuilt from its storage. After any
- * other reason, its state is unchanged.
+ * Why the Raft core rejected a call. After `failed`, the replica is unusable and must be rebuilt from its storage.
+ * After any other reason, its state is unchanged.
  */
 export type RaftErrorReason =
   | 'invalid' // a message, an option or a change that cannot be right
@@ -519,7 +553,10 @@ export class RaftError extends NokvError {
   }
 }
 
-/** Raft dropped a proposal: there is no leader, a leadership transfer is in progress, or too much of the log is uncommitted. */
+/**
+ * Raft dropped a proposal: there is no leader, a leadership transfer is in progress, or too much of the log is
+ * uncommitted.
+ */
 export class ProposalDroppedError extends NokvError {
   override readonly name = 'ProposalDroppedError';
   constructor() {
@@ -581,7 +618,8 @@ matchAcrossCopies({
 });
 
 /**
- * Returns true if the error or one of its causes has this code. The error may come from any copy or version of the library.
+ * Returns true if the error or one of its causes has this code. The error may come from any copy or version of the
+ * library.
  * @example
  * ```ts
  * import { hasCode } from 'nokv';
@@ -624,9 +662,7 @@ export function errorToPlain(thrown: unknown, depth = 0): PlainError {
   if (!isError(thrown)) return { name: 'Error', message: String(thrown), stack: '' };
   const common = { name: thrown.name, message: thrown.message, stack: thrown.stack ?? '' };
   const cause =
-    thrown.cause === undefined || depth === CAUSE_DEPTH_MAX
-      ? {}
-      : { cause: errorToPlain(thrown.cause, depth + 1) };
+    thrown.cause === undefined || depth === CAUSE_DEPTH_MAX ? {} : { cause: errorToPlain(thrown.cause, depth + 1) };
   if (!hasNokvFields(thrown)) return { ...common, ...cause };
   const { code, hint, outcome, retryable, details } = thrown;
   return { ...common, nokv: { code, hint, outcome, retryable, details }, ...cause };
@@ -701,7 +737,10 @@ function rebuild(plain: PlainError): Error {
   }
 }
 
-/** True if a call found no file descriptor. A worker thread that finds none at its start stops without naming the reason. */
+/**
+ * True if a call found no file descriptor. A worker thread that finds none at its start stops without naming the
+ * reason.
+ */
 export function lacksDescriptors({ code, details }: Pick<NokvError, 'code' | 'details'>): boolean {
   const { errno, op } = details;
   return code === 'NOKV_IO' && (errno === 'EMFILE' || errno === 'ENFILE' || op === 'job');

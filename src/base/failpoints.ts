@@ -1,6 +1,7 @@
 /**
- * Named places at which a test can kill, freeze or delay a real process, like the failpoints of etcd and TiKV. The simulator aims
- * its faults at the same places. An ordinary Env has no failpoints, so every call site reads `env.failpoints?.hit(…)`.
+ * Named places at which a test can kill, freeze or delay a real process, like the failpoints of etcd and TiKV. The
+ * simulator aims its faults at the same places. An ordinary Env has no failpoints, so every call site reads
+ * `env.failpoints?.hit(…)`.
  */
 
 export const FAILPOINTS = [
@@ -40,6 +41,8 @@ export const FAILPOINTS = [
 export type Failpoint = (typeof FAILPOINTS)[number];
 
 export interface Failpoints {
-  /** Announces that the process has reached a failpoint. `key` is the primary key, at the points of a two-phase commit. */
+  /**
+   * Announces that the process has reached a failpoint. `key` is the primary key, at the points of a two-phase commit.
+   */
   hit(point: Failpoint, key?: Uint8Array): void;
 }

@@ -1,6 +1,6 @@
 /**
- * Limits the cost of an optional attempt that keeps failing. After a run of failures, only a sample of the attempts is made, until one of
- * them succeeds. The decisions depend only on the results, so they are deterministic.
+ * Limits the cost of an optional attempt that keeps failing. After a run of failures, only a sample of the attempts is
+ * made, until one of them succeeds. The decisions depend only on the results, so they are deterministic.
  */
 export class FailureBackoff {
   readonly #failuresMax: number;

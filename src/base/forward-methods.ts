@@ -3,8 +3,9 @@
 type Method = (...args: unknown[]) => unknown;
 
 /**
- * Gives a class the methods `names`, each of which calls the method of that name on `targetOf(this)`. They can be overridden and spied on
- * like any method. They share their code, which adds about 20 ns to a call, so a class writes out its hottest methods.
+ * Gives a class the methods `names`, each of which calls the method of that name on `targetOf(this)`. They can be
+ * overridden and spied on like any method. They share their code, which adds about 20 ns to a call, so a class writes
+ * out its hottest methods.
  */
 export function forwardMethods<T extends object, N extends string>(
   { prototype }: { readonly prototype: T },

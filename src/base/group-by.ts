@@ -1,6 +1,9 @@
 /** A substitute for `Map.groupBy`, which Node 20 lacks. */
 
-/** Groups the items by key. The groups are in the order of their first items, and each group keeps the order of its items. */
+/**
+ * Groups the items by key. The groups are in the order of their first items, and each group keeps the order of its
+ * items.
+ */
 export function groupBy<T, K>(items: Iterable<T>, keyOf: (item: T) => K): Map<K, [T, ...T[]]> {
   const groups = new Map<K, [T, ...T[]]>();
   for (const item of items) {

@@ -1,7 +1,8 @@
 /**
- * Reads a JSON object field by field. The caller requests each field by name and type. A format that forbids unknown fields also
- * calls `end`.
+ * Reads a JSON object field by field. The caller requests each field by name and type. A format that forbids unknown
+ * fields also calls `end`.
  */
+
 import { isJsonObject } from './files/json-file.js';
 
 /** A JSON value has the wrong shape. The caller adds the file and the offset. */
@@ -91,14 +92,11 @@ export class Fields {
 
   list<Item>(name: string, decode: (json: unknown) => Item): Item[] {
     const value = this.any(name);
-    return Array.isArray(value)
-      ? value.map((item) => decode(item))
-      : fail(`"${name}" is not a list`, name);
+    return Array.isArray(value) ? value.map((item) => decode(item)) : fail(`"${name}" is not a list`, name);
   }
 
   /** @throws ShapeError when a field was not asked for. */
   end(): void {
-    for (const name of this.#values.keys())
-      fail(`${this.#what} has an unknown field "${name.slice(0, 40)}"`);
+    for (const name of this.#values.keys()) fail(`${this.#what} has an unknown field "${name.slice(0, 40)}"`);
   }
 }

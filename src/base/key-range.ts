@@ -1,8 +1,11 @@
 /**
- * Half-open key ranges. The functions here take ranges of user keys; engine/encoded-ranges.ts has those for encoded keys.
+ * Half-open key ranges. The functions here take ranges of user keys; engine/encoded-ranges.ts has those for encoded
+ * keys.
  *
- * No function copies a bound. A bound in a result is the same array as in the argument, so callers may compare bounds by identity.
+ * No function copies a bound. A bound in a result is the same array as in the argument, so callers may compare bounds
+ * by identity.
  */
+
 import { compareArrays, detach, EMPTY_BYTES } from './bytes/bytes.js';
 
 /** The user keys from `start` up to but excluding `end`. An undefined bound is open. */
@@ -25,7 +28,9 @@ export interface EncodedRange {
 /** The empty key, which sorts before all others. It stands for an open start where a key is needed. */
 export const FIRST_KEY = EMPTY_BYTES;
 
-/** Returns the least key above `key`, which is `key` with a zero byte appended. It may exceed the length limit of keys. */
+/**
+ * Returns the least key above `key`, which is `key` with a zero byte appended. It may exceed the length limit of keys.
+ */
 export function successorOf(key: Uint8Array): Uint8Array {
   const next = new Uint8Array(key.length + 1);
   next.set(key);
@@ -62,13 +67,8 @@ export function containsRange(outer: UserRange, inner: UserRange): boolean {
   return start === inner.start && end === inner.end;
 }
 
-export function containsRead(
-  region: UserRange,
-  read: UserRange | { readonly keys: readonly Uint8Array[] },
-): boolean {
-  return 'keys' in read
-    ? read.keys.every((key) => containsKey(region, key))
-    : containsRange(region, read);
+export function containsRead(region: UserRange, read: UserRange | { readonly keys: readonly Uint8Array[] }): boolean {
+  return 'keys' in read ? read.keys.every((key) => containsKey(region, key)) : containsRange(region, read);
 }
 
 /** True if each range starts before the other one ends. Ranges that are not empty then have a key in common. */
@@ -79,7 +79,10 @@ export function overlaps(a: UserRange, b: UserRange): boolean {
 const startsBeforeEnd = ({ start }: UserRange, { end }: UserRange): boolean =>
   start === undefined || end === undefined || isLess(start, end);
 
-/** Returns the part of `range` within `limit`, which may be empty. Where two bounds are equal, the result has the one of `range`. */
+/**
+ * Returns the part of `range` within `limit`, which may be empty. Where two bounds are equal, the result has the one of
+ * `range`.
+ */
 export function intersectRanges(range: UserRange, limit: UserRange | undefined): UserRange {
   const { start, end } = range;
   if (limit === undefined) return { start, end };
@@ -88,7 +91,10 @@ export function intersectRanges(range: UserRange, limit: UserRange | undefined):
   return { start: isBefore ? limit.start : start, end: isBehind ? limit.end : end };
 }
 
-/** Returns the parts of the key space that none of the ranges covers, in key order. The ranges may overlap, and come in any order. */
+/**
+ * Returns the parts of the key space that none of the ranges covers, in key order. The ranges may overlap, and come in
+ * any order.
+ */
 export function gapsBetween(ranges: readonly UserRange[]): UserRange[] {
   const finder = new GapFinder();
   for (const range of [...ranges].sort(byStart)) finder.visit(range);

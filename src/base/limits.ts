@@ -1,6 +1,7 @@
 /**
  * Every upper bound of the product, with its unit. Relations between bounds are asserted at load.
  */
+
 import { assert } from './assert.js';
 
 export const KIB = 1024;
@@ -31,7 +32,10 @@ export const SCHEMA_ISSUES_MAX = 100;
 export const MODIFY_DEPTH_MAX = 256;
 /** How often `modify` may run a schema to find out whether it knows the fields that a row loses. */
 export const MODIFY_PROBES_MAX = 256;
-/** How long `settle` and `close` wait for the loop of a watch to handle one change, and for all watches to deliver their changes. */
+/**
+ * How long `settle` and `close` wait for the loop of a watch to handle one change, and for all watches to deliver their
+ * changes.
+ */
 export const WATCH_BODY_MS = 1000;
 export const WATCH_DELIVERY_MS = 5000;
 /** The maximum number of indexes of one defined collection. */
@@ -81,12 +85,12 @@ export const LEVEL_COUNT = 7;
 export const FILE_NUMBER_MAX = 0xffff_ffff;
 
 assert(ENCODED_KEY_BYTES_MAX < 1 << 18, 'limits: encoded key length fits the 24-bit length field');
-assert(
-  BATCH_BYTES_MAX + 64 * MIB < BUFFER_BYTES_LIMIT,
-  'limits: a batch and its record fit one buffer',
-);
+assert(BATCH_BYTES_MAX + 64 * MIB < BUFFER_BYTES_LIMIT, 'limits: a batch and its record fit one buffer');
 assert(VALUE_BYTES_MAX < BATCH_BYTES_MAX, 'limits: a value fits a batch');
 
-/** The rows that the range deletes of one call may remove from a defined collection, and their size. The call reads all of them. */
+/**
+ * The rows that the range deletes of one call may remove from a defined collection, and their size. The call reads all
+ * of them.
+ */
 export const DEFINED_RANGE_ROWS_MAX = 100_000;
 export const DEFINED_RANGE_BYTES_MAX = 256 * MIB;

@@ -1,10 +1,12 @@
-/** Binary search. A search that runs for each row or key is written inline instead, because a predicate costs a closure. */
+/**
+ * Binary search. A search that runs for each row or key is written inline instead, because a predicate costs a closure.
+ */
 
-/** Returns the index of the first item for which `isBefore` is false, or the length. The items for which it is true must come first. */
-export function lowerBound<T>(
-  items: readonly T[],
-  isBefore: (item: T, index: number) => boolean,
-): number {
+/**
+ * Returns the index of the first item for which `isBefore` is false, or the length. The items for which it is true must
+ * come first.
+ */
+export function lowerBound<T>(items: readonly T[], isBefore: (item: T, index: number) => boolean): number {
   let low = 0;
   let high = items.length;
   while (low < high) {

@@ -1,7 +1,8 @@
 /**
- * The part of Env for a database that several processes share (src/members): the sockets and the head file in its workdir, and the thread
- * of its owner. See docs/internals/members.md.
+ * The part of Env for a database that several processes share (src/members): the sockets and the head file in its
+ * workdir, and the thread of its owner. See docs/internals/members.md.
  */
+
 import type { PlainError } from './errors.js';
 
 /** The names of the files that members keep in a workdir. */
@@ -12,11 +13,7 @@ export const JOIN_KEY_PREFIX = 'LOCK.join-';
 const PREFIXES = ['LOCK.member-', OWNER_KEY_PREFIX, JOIN_KEY_PREFIX];
 
 export function isMemberFileName(name: string): boolean {
-  return (
-    name === OWNER_SOCKET_NAME ||
-    name === HEAD_NAME ||
-    PREFIXES.some((prefix) => name.startsWith(prefix))
-  );
+  return name === OWNER_SOCKET_NAME || name === HEAD_NAME || PREFIXES.some((prefix) => name.startsWith(prefix));
 }
 
 /** What a member passes to the thread that competes for the workdir. It is plain data. */

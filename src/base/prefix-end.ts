@@ -1,7 +1,9 @@
 /**
- * The bound that `endOf` returns. It holds a prefix as the application gave it. A `RowFormat` encodes that prefix, and the byte-level
- * range functions turn it into a key. A symbol from the global registry marks the bound, so every copy of the library recognizes it.
+ * The bound that `endOf` returns. It holds a prefix as the application gave it. A `RowFormat` encodes that prefix, and
+ * the byte-level range functions turn it into a key. A symbol from the global registry marks the bound, so every copy
+ * of the library recognizes it.
  */
+
 import { typeError } from './errors.js';
 
 const PREFIX = Symbol.for('nokv.endOf');
@@ -18,8 +20,8 @@ export interface PrefixEnd {
 type TupleIndex = `${'' | 1}${0 | 1 | 2 | 3 | 4 | 5 | 6 | 7 | 8 | 9}`;
 
 /**
- * The result of `endOf` for the leading elements `P` of a tuple. The compiler accepts it for every tuple type of up to 20 elements that
- * begins with `P`.
+ * The result of `endOf` for the leading elements `P` of a tuple. The compiler accepts it for every tuple type of up to
+ * 20 elements that begins with `P`.
  */
 export type TupleEnd<P extends readonly unknown[]> = [...P, ...never[]] &
   Record<Exclude<TupleIndex, keyof P> | 'length', never> &
@@ -55,11 +57,12 @@ class Bound implements PrefixEnd {
   }
 }
 
-// The result has the type of a key, because a wider type for bounds would break the programs that read `gte` or `lt` from their options.
+// The result has the type of a key, because a wider type for bounds would break the programs that read `gte` or `lt`
+// from their options.
 /**
- * Returns a bound that sorts after all keys with this prefix, and before all other greater keys. As `lte` or `lt`, it includes the keys
- * with the prefix. As `gt` or `gte`, it skips them. The prefix has the same meaning as the option `prefix`, so the key encoding must not
- * be `json` or `msgpack`. See docs/guides/scans.md.
+ * Returns a bound that sorts after all keys with this prefix, and before all other greater keys. As `lte` or `lt`, it
+ * includes the keys with the prefix. As `gt` or `gte`, it skips them. The prefix has the same meaning as the option
+ * `prefix`, so the key encoding must not be `json` or `msgpack`. See docs/guides/scans.md.
  * @example
  * ```ts
  * import { endOf } from 'nokv';

@@ -1,7 +1,8 @@
 /**
- * Type checks that work across realms. jsdom, Jest and node:vm give each script its own built-in classes, so `instanceof` rejects
- * byte arrays and errors that were created in another realm.
+ * Type checks that work across realms. jsdom, Jest and node:vm give each script its own built-in classes, so
+ * `instanceof` rejects byte arrays and errors that were created in another realm.
  */
+
 import { isNativeError, isSharedArrayBuffer, isUint8Array } from 'node:util/types';
 
 export function isBytes(value: unknown): value is Uint8Array {
@@ -22,10 +23,12 @@ export function isPromiseLike(value: unknown): value is PromiseLike<unknown> {
 }
 
 /**
- * Makes `instanceof` accept, for each of these classes, the instances of its counterpart in another copy of the library. A process has
- * several copies if a bundler includes the library in several bundles, or if a development server evaluates it again.
+ * Makes `instanceof` accept, for each of these classes, the instances of its counterpart in another copy of the
+ * library. A process has several copies if a bundler includes the library in several bundles, or if a development
+ * server evaluates it again.
  *
- * Each prototype gets a symbol from the global registry. The symbol is named by the key in `classes`, because a minifier renames classes.
+ * Each prototype gets a symbol from the global registry. The symbol is named by the key in `classes`, because a
+ * minifier renames classes.
  */
 export function matchAcrossCopies(classes: Record<string, { readonly prototype: object }>): void {
   for (const [name, type] of Object.entries(classes)) {

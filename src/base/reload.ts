@@ -1,7 +1,8 @@
 /**
- * The list of things that this process reads again on SIGHUP, such as certificates. The command line installs the signal handler, so a
- * program that uses the library never gets one.
+ * The list of things that this process reads again on SIGHUP, such as certificates. The command line installs the
+ * signal handler, so a program that uses the library never gets one.
  */
+
 import type { Log } from './env.js';
 import { NokvError } from './errors.js';
 
@@ -14,8 +15,9 @@ interface Reloadable {
 const reloadables = new Set<Reloadable>();
 
 /**
- * Registers `reload` for every SIGHUP, and returns the function that removes it. `reload` returns whether anything has changed. If the
- * new input is bad, it must throw and keep the old state. `what` names it in the log, so it must not contain a secret.
+ * Registers `reload` for every SIGHUP, and returns the function that removes it. `reload` returns whether anything has
+ * changed. If the new input is bad, it must throw and keep the old state. `what` names it in the log, so it must not
+ * contain a secret.
  */
 export function onReload(what: string, reload: () => boolean): () => void {
   const reloadable = { what, reload };

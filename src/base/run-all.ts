@@ -1,6 +1,6 @@
 /**
- * Runs all steps in order, even if some fail, as cleanup code needs. Afterwards it rethrows a single error as it is, and several
- * errors as an AggregateError with `message`, which has the code of the first error as its `code`.
+ * Runs all steps in order, even if some fail, as cleanup code needs. Afterwards it rethrows a single error as it is,
+ * and several errors as an AggregateError with `message`, which has the code of the first error as its `code`.
  */
 export async function runAll(
   message: string,

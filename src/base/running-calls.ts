@@ -1,6 +1,9 @@
 /** Lets a caller wait for the calls that are running now, however many begin later. */
 
-/** Counts unsettled calls. A Set of their promises would keep their results alive, and a wait for those would handle their rejections. */
+/**
+ * Counts unsettled calls. A Set of their promises would keep their results alive, and a wait for those would handle
+ * their rejections.
+ */
 export class CallCount {
   count = 0;
   onSettled: (() => void) | undefined = undefined;

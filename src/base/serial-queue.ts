@@ -1,4 +1,7 @@
-/** Runs asynchronous tasks one at a time, in the order of their submission. A task that fails does not stop the later ones. */
+/**
+ * Runs asynchronous tasks one at a time, in the order of their submission. A task that fails does not stop the later
+ * ones.
+ */
 
 export class SerialQueue {
   /** Resolves when the last task has ended. It never rejects. */

@@ -1,4 +1,8 @@
-/** Limits the log lines about failed connections. A misconfigured caller reconnects constantly, and would otherwise flood the log. */
+/**
+ * Limits the log lines about failed connections. A misconfigured caller reconnects constantly, and would otherwise
+ * flood the log.
+ */
+
 import type { Clock, Log, LogFields, LogLevel } from './env.js';
 
 const WINDOW_MS = 60_000;
@@ -19,7 +23,10 @@ export class ThrottledLog {
     this.#linesMax = linesMax;
   }
 
-  /** Writes a line, unless one with the same key was written in this minute or the limit is reached. Returns true if it wrote. */
+  /**
+   * Writes a line, unless one with the same key was written in this minute or the limit is reached. Returns true if it
+   * wrote.
+   */
   write(key: string, level: LogLevel, event: string, fields: LogFields): boolean {
     const nowMs = this.#clock.monotonicMs();
     if (nowMs - this.#windowStartMs >= WINDOW_MS) {

@@ -1,10 +1,10 @@
 /**
  * A map that lives long while its entries live briefly, such as the requests in flight.
  *
- * A plain Map replaces its hash table after a few deletions, and allocates the new table in the generation of the previous one. After
- * one full collection, all its tables are therefore in V8's old generation. A discarded table there still refers to its entries, so
- * minor collections promote nearly every request, and its network buffer is freed only by the next full collection. This class
- * moves its entries to a new, young Map from time to time.
+ * A plain Map replaces its hash table after a few deletions, and allocates the new table in the generation of the
+ * previous one. After one full collection, all its tables are therefore in V8's old generation. A discarded table there
+ * still refers to its entries, so minor collections promote nearly every request, and its network buffer is freed only
+ * by the next full collection. This class moves its entries to a new, young Map from time to time.
  */
 
 /** The entries move after this many deletions, or after DELETIONS_PER_ENTRY for each entry if that is more. */

@@ -1,17 +1,18 @@
 /**
- * Accounts in a database, or in a cluster, and money that moves between them. Every account begins with START. What has been acknowledged
- * is kept here, too: so in the end not only the sum is known, but what each account has.
+ * Accounts in a database, or in a cluster, and money that moves between them. Every account begins with START. What has
+ * been acknowledged is kept here, too: so in the end not only the sum is known, but what each account has.
  *
  *   key    start of its region, PREFIX, run, account        value    the balance as text, blanks up to the size
  */
+
 import { asBuffer, compareArrays } from '../base/bytes/bytes.js';
 import { NokvError } from '../base/errors.js';
 import { FIRST_KEY, type UserRange } from '../base/key-range.js';
 import { type AttemptCounts, runCounted, type Transactional } from './counted-transaction.js';
 
 /**
- * A key prefix that applications do not use. Its leading 0 byte keeps each account in the region whose start key precedes the
- * prefix.
+ * A key prefix that applications do not use. Its leading 0 byte keeps each account in the region whose start key
+ * precedes the prefix.
  */
 const PREFIX = '\0nokv bench transfer ';
 const START = 1000;
@@ -67,9 +68,7 @@ export class Accounts {
     );
     this.#db = db;
     this.regions = usable.length;
-    this.keys = Array.from({ length: accounts }, (_, i) =>
-      keyIn(usable[i % usable.length] as UserRange, i),
-    );
+    this.keys = Array.from({ length: accounts }, (_, i) => keyIn(usable[i % usable.length] as UserRange, i));
     this.#valueBytes = valueBytes;
     this.#balances = new Float64Array(accounts).fill(START);
   }
@@ -113,7 +112,10 @@ export class Accounts {
     this.#balances[to] = (this.#balances[to] as number) + amount;
   }
 
-  /** Checks the total of all accounts in one snapshot. @throws (rejects) NokvError NOKV_UNHEALTHY if the total has changed */
+  /**
+   * Checks the total of all accounts in one snapshot. @throws (rejects) NokvError NOKV_UNHEALTHY if the total has
+   * changed
+   */
   async checkSum(): Promise<void> {
     const balances = await this.#readAll();
     const sum = balances.reduce((total, balance) => total + balance, 0);
@@ -123,8 +125,8 @@ export class Accounts {
   }
 
   /**
-   * Checks every balance; no transfer may be in flight. @throws (rejects) NokvError NOKV_UNHEALTHY if one differs from the
-   * expected value
+   * Checks every balance; no transfer may be in flight. @throws (rejects) NokvError NOKV_UNHEALTHY if one differs from
+   * the expected value
    */
   async checkAll(): Promise<void> {
     const balances = await this.#readAll();

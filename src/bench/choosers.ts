@@ -9,6 +9,7 @@
  * - hotspot: a share of the operations falls on the first part of the records, uniform in both.
  * - sequential: record after record, from 0 again after the last.
  */
+
 import { assert } from '../base/assert.js';
 import type { Prng } from '../base/prng.js';
 import { RecordHash } from './keys.js';
@@ -35,11 +36,7 @@ export interface Chooser {
 }
 
 /** `records` is at least 1. */
-export function makeChooser(
-  distribution: Distribution,
-  records: number,
-  options: ChooserOptions,
-): Chooser {
+export function makeChooser(distribution: Distribution, records: number, options: ChooserOptions): Chooser {
   assert(records >= 1, 'chooser: no records');
   switch (distribution) {
     case 'zipfian':
@@ -57,7 +54,10 @@ export function makeChooser(
   }
 }
 
-/** Ranks 0, 1, ... with frequency 1 / (rank + 1)^theta (Gray et al., "Quickly generating billion-record synthetic databases"). */
+/**
+ * Ranks 0, 1, ... with frequency 1 / (rank + 1)^theta (Gray et al., "Quickly generating billion-record synthetic
+ * databases").
+ */
 export class Zipfian implements Chooser {
   readonly #items: number;
   readonly #zeta: number;

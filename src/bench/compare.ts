@@ -1,7 +1,8 @@
 /**
- * Compares a run with a baseline: the output of `nokv bench ycsb --json`, or any document with such rows. Rows are matched by
- * engine and workload. Unmatched rows are reported, and fail the comparison only if no row matches.
+ * Compares a run with a baseline: the output of `nokv bench ycsb --json`, or any document with such rows. Rows are
+ * matched by engine and workload. Unmatched rows are reported, and fail the comparison only if no row matches.
  */
+
 import { NokvError } from '../base/errors.js';
 import { parseObject } from '../base/files/json-file.js';
 import type { BenchRow } from './rows.js';
@@ -53,11 +54,7 @@ export function parseBase(text: string): BaseRow[] {
     const engine = field(row, 'engine');
     const workload = field(row, 'workload');
     const opsPerSec = field(row, 'ops_per_sec');
-    if (
-      typeof engine !== 'string' ||
-      typeof workload !== 'string' ||
-      typeof opsPerSec !== 'number'
-    ) {
+    if (typeof engine !== 'string' || typeof workload !== 'string' || typeof opsPerSec !== 'number') {
       throw notResults();
     }
     return { engine, workload, opsPerSec };
@@ -65,8 +62,8 @@ export function parseBase(text: string): BaseRow[] {
 }
 
 /**
- * Describes each relevant setting that differs from the baseline, as in "records: 1000, in the base 2000". `settings` has the
- * form that --json prints. A baseline without settings has no differences.
+ * Describes each relevant setting that differs from the baseline, as in "records: 1000, in the base 2000". `settings`
+ * has the form that --json prints. A baseline without settings has no differences.
  */
 export function differentSettings(text: string, settings: unknown): string[] {
   const document = documentOf(text);
@@ -81,11 +78,7 @@ export function differentSettings(text: string, settings: unknown): string[] {
     .map((name) => `${name}: ${shown(here.get(name))}, in the base ${shown(there.get(name))}`);
 }
 
-export function compareRows(
-  rows: readonly BenchRow[],
-  base: readonly BaseRow[],
-  limit: number,
-): Comparison {
+export function compareRows(rows: readonly BenchRow[], base: readonly BaseRow[], limit: number): Comparison {
   const label = (row: BaseRow): string => `${row.engine} ${row.workload}`;
   const baseByLabel = new Map(base.map((row) => [label(row), row]));
   const compared: ComparedRow[] = [];
@@ -112,9 +105,7 @@ export function comparisonFailure(comparison: Comparison): NokvError | undefined
   }
   const slower = comparison.rows.filter((row) => row.isSlower);
   if (slower.length === 0) return undefined;
-  const list = slower
-    .map((row) => `${row.engine} ${row.workload} ${formatChange(row.ratio)}`)
-    .join(', ');
+  const list = slower.map((row) => `${row.engine} ${row.workload} ${formatChange(row.ratio)}`).join(', ');
   return new NokvError('NOKV_UNHEALTHY', `Slower than the base by more than the limit: ${list}`, {
     hint: 'Repeat the run with more --rounds on a quiet machine before you believe it',
     details: { limit: comparison.limit, slower: slower.length },
@@ -157,9 +148,7 @@ function documentOf(text: string): unknown {
 }
 
 function field(value: unknown, name: string): unknown {
-  return typeof value === 'object' && value !== null
-    ? (value as Readonly<Record<string, unknown>>)[name]
-    : undefined;
+  return typeof value === 'object' && value !== null ? (value as Readonly<Record<string, unknown>>)[name] : undefined;
 }
 
 function notResults(): NokvError {

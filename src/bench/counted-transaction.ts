@@ -1,4 +1,5 @@
 /** Runs a transaction on a database or a cluster, retries it after conflicts, and counts the retries. */
+
 import { RETRIES_MAX } from '../engine/txn/attempts.js';
 
 /** Counters that each finished transaction adds to. */
@@ -11,10 +12,7 @@ export interface AttemptCounts {
 
 /** What a database and the client of a cluster have in common. */
 export interface Transactional<X> {
-  transaction<T>(
-    fn: (transaction: X) => T | Promise<T>,
-    options: { readonly retries: number },
-  ): Promise<T>;
+  transaction<T>(fn: (transaction: X) => T | Promise<T>, options: { readonly retries: number }): Promise<T>;
 }
 
 /** @throws (rejects) as `db.transaction` */

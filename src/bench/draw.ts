@@ -1,19 +1,12 @@
 /**
- * Generates one operation stream per client, in typed arrays, before timing starts. Values that depend on the order of execution,
- * such as the number of an inserted record or the newest record, are left to the runner.
+ * Generates one operation stream per client, in typed arrays, before timing starts. Values that depend on the order of
+ * execution, such as the number of an inserted record or the newest record, are left to the runner.
  */
+
 import { assert } from '../base/assert.js';
 import { Prng } from '../base/prng.js';
 import { type ChooserOptions, makeChooser } from './choosers.js';
-import {
-  INSERT,
-  READ,
-  READ_MODIFY_WRITE,
-  SCAN,
-  UPDATE,
-  type Operation,
-  type Workload,
-} from './workloads.js';
+import { INSERT, READ, READ_MODIFY_WRITE, SCAN, UPDATE, type Operation, type Workload } from './workloads.js';
 
 export interface OperationStream {
   readonly count: number;

@@ -6,6 +6,7 @@
  * Fairness rules every adapter keeps: a read returns a value the caller may keep, unless `reads` says otherwise;
  * a write resolves when it is acknowledged at the asked durability and visible; a scan touches every value.
  */
+
 import type { OpenOptions } from '../engine/options.js';
 import type { AttemptCounts } from './counted-transaction.js';
 
@@ -60,17 +61,22 @@ export interface BenchEngine {
   /** Overwrites a key. */
   update(key: string, value: Uint8Array): PromiseLike<unknown> | undefined;
   read(key: string): Uint8Array | undefined | PromiseLike<Uint8Array | undefined>;
-  /** Reads a key and overwrites it, in one transaction; resolves with what it has read. Absent where an engine has no transactions. */
-  modify?(
-    key: string,
-    value: Uint8Array,
-    counts: AttemptCounts,
-  ): PromiseLike<Uint8Array | undefined>;
+  /**
+   * Reads a key and overwrites it, in one transaction; resolves with what it has read. Absent where an engine has no
+   * transactions.
+   */
+  modify?(key: string, value: Uint8Array, counts: AttemptCounts): PromiseLike<Uint8Array | undefined>;
   /** Reads at most `count` rows from `start` on, touches each value, returns how many there were. */
   scan(start: string, count: number): number | PromiseLike<number>;
-  /** Resolves when no write would be slowed down or stopped by work left over: the end of a load. Absent if none ever is. */
+  /**
+   * Resolves when no write would be slowed down or stopped by work left over: the end of a load. Absent if none ever
+   * is.
+   */
   unthrottled?(): Promise<void>;
-  /** Resolves when no background work is left, as far as the engine tells: before the next workload. Absent if it has none. */
+  /**
+   * Resolves when no background work is left, as far as the engine tells: before the next workload. Absent if it has
+   * none.
+   */
   idle?(): Promise<void>;
   /** Absent if the engine does not count cache hits. */
   cacheCounters?(): CacheCounters;

@@ -1,7 +1,8 @@
 /**
- * Creates engines by name. All are loaded on demand, even NoKV, so that tests of the harness need no database. A rival is a
- * third-party engine that NoKV is compared with.
+ * Creates engines by name. All are loaded on demand, even NoKV, so that tests of the harness need no database. A rival
+ * is a third-party engine that NoKV is compared with.
  */
+
 import { closestName } from '../base/text/closest-name.js';
 import type { ClusterClient } from '../client/cluster-client.js';
 import type { BenchEngine } from './engine.js';
@@ -40,10 +41,7 @@ export function parseEngines(text: string): EngineName[] {
     if (!isEngineName(name)) {
       const closest = closestName(name, ENGINE_NAMES);
       const suggestion = closest === undefined ? '' : `; did you mean "${closest}"?`;
-      throw invalid(
-        `unknown engine "${name}"${suggestion}`,
-        `Known are ${ENGINE_NAMES.join(', ')}`,
-      );
+      throw invalid(`unknown engine "${name}"${suggestion}`, `Known are ${ENGINE_NAMES.join(', ')}`);
     }
     if (!chosen.includes(name)) chosen.push(name);
   }
@@ -57,8 +55,8 @@ export function isNokv(name: EngineName): boolean {
 }
 
 /**
- * True for a third-party engine, which keeps its data in a directory next to the workdir. The null engine is none: it writes
- * nothing.
+ * True for a third-party engine, which keeps its data in a directory next to the workdir. The null engine is none: it
+ * writes nothing.
  */
 export function isRival(name: EngineName): boolean {
   return RIVALS.includes(name);
@@ -82,10 +80,7 @@ export function withoutReaders(names: readonly EngineName[]): EngineName[] {
 }
 
 /** Checks before the run that all requested rivals are installed. @throws NokvError NOKV_IO naming a missing one */
-export async function checkInstalled(
-  names: readonly EngineName[],
-  moduleDirectory: string,
-): Promise<void> {
+export async function checkInstalled(names: readonly EngineName[], moduleDirectory: string): Promise<void> {
   for (const name of names) {
     if (isRival(name)) await loadModule(name, moduleDirectory);
   }

@@ -6,6 +6,7 @@
  * Bucket of v: below 256 the value itself; above, with e = floor(log2 v) and shift = e - 7, bucket
  * (shift << 7) + floor(v / 2^shift), whose second term is in [128, 256). Buckets are in value order.
  */
+
 import { assert } from '../base/assert.js';
 
 const LINEAR_BITS = 7;

@@ -2,6 +2,7 @@
  * The results as one HTML file: throughput bars and latency curves as inline SVG, the table, the
  * settings, and the data as JSON. No network, no script, no fonts: it opens from a file.
  */
+
 import {
   type JsonReport,
   type TextTable,
@@ -40,14 +41,11 @@ export function htmlReport(
 ): string {
   const engines = unique(medians.map((row) => row.engine));
   const workloads = unique(medians.map((row) => row.workload));
-  const byWorkload = (workload: string): BenchRow[] =>
-    medians.filter((row) => row.workload === workload);
+  const byWorkload = (workload: string): BenchRow[] => medians.filter((row) => row.workload === workload);
   // One scale for all, so that workloads can be compared, too.
   const largest = Math.max(1, ...medians.map((row) => row.opsPerSec));
   const captionOf = (name: string): string => workloadTitle(name, byWorkload(name)[0]);
-  const bars = workloads.map((name) =>
-    figure(captionOf(name), barChart(byWorkload(name), engines, largest)),
-  );
+  const bars = workloads.map((name) => figure(captionOf(name), barChart(byWorkload(name), engines, largest)));
   const curves = workloads.flatMap((name) =>
     OPERATIONS.flatMap((kind) => {
       const rows = byWorkload(name).flatMap(({ engine, kinds }) =>
@@ -84,7 +82,10 @@ ${tableHtml(machineTable(medians))}
 `;
 }
 
-/** When and where: "Measured 2026-12-22 14:05 UTC: Node v20.20.2, linux x64, 2 x Xeon, 16 GiB". What is not known is left out. */
+/**
+ * When and where: "Measured 2026-12-22 14:05 UTC: Node v20.20.2, linux x64, 2 x Xeon, 16 GiB". What is not known is
+ * left out.
+ */
 function placeText(machine: JsonReport['machine']): string {
   const { measured_at: time, node, platform, cpus, cpu, memory_bytes: memory } = machine;
   const parts = [
@@ -120,10 +121,7 @@ function figure(title: string, svg: string): string {
 
 function legend(engines: readonly string[]): string {
   return engines
-    .map(
-      (name) =>
-        `<span class="key" style="background:${colorOf(name, engines)}"></span>${escapeHtml(name)}`,
-    )
+    .map((name) => `<span class="key" style="background:${colorOf(name, engines)}"></span>${escapeHtml(name)}`)
     .join('');
 }
 
@@ -147,10 +145,7 @@ function barChart(rows: readonly BenchRow[], engines: readonly string[], largest
 const PLOT = { left: 56, top: 8, width: 330, height: 190 } as const;
 
 /** Latency over percentiles; x is spaced by "nines", y is logarithmic. */
-function curveChart(
-  rows: readonly Pick<BenchRow, 'engine' | 'curveNs'>[],
-  engines: readonly string[],
-): string {
+function curveChart(rows: readonly Pick<BenchRow, 'engine' | 'curveNs'>[], engines: readonly string[]): string {
   const all = rows.flatMap((row) => row.curveNs).filter((ns) => ns > 0);
   const low = Math.floor(Math.log10(Math.max(1, Math.min(...all, 1e9))));
   const high = Math.max(low + 1, Math.ceil(Math.log10(Math.max(10, ...all))));
@@ -167,8 +162,7 @@ function curveChart(
     );
   }
   const ticks = [0, 50, 90, 99, 99.9, 99.99, 100].map(
-    (percent) =>
-      `<text x="${xOf(percent)}" y="${PLOT.top + PLOT.height + 16}" text-anchor="middle">${percent}</text>`,
+    (percent) => `<text x="${xOf(percent)}" y="${PLOT.top + PLOT.height + 16}" text-anchor="middle">${percent}</text>`,
   );
   const lines = rows.map((row) => {
     const points = CURVE_PERCENTS.map((percent, i) => `${xOf(percent)},${y(row.curveNs[i] ?? 0)}`);
@@ -193,9 +187,7 @@ function tableHtml(table: TextTable): string {
     return `<${tag}${attribute}>${escapeHtml(text)}</${tag}>`;
   };
   const head = table.columns.map((column, i) => cell('th', column.name, i)).join('');
-  const body = table.rows
-    .map((row) => `<tr>${row.map((text, i) => cell('td', text, i)).join('')}</tr>`)
-    .join('');
+  const body = table.rows.map((row) => `<tr>${row.map((text, i) => cell('td', text, i)).join('')}</tr>`).join('');
   return `<div class="scroll"><table><thead><tr>${head}</tr></thead><tbody>${body}</tbody></table></div>`;
 }
 
@@ -212,11 +204,7 @@ function fixed(value: number): string {
 }
 
 function escapeHtml(text: string): string {
-  return text
-    .replaceAll('&', '&amp;')
-    .replaceAll('<', '&lt;')
-    .replaceAll('>', '&gt;')
-    .replaceAll('"', '&quot;');
+  return text.replaceAll('&', '&amp;').replaceAll('<', '&lt;').replaceAll('>', '&gt;').replaceAll('"', '&quot;');
 }
 
 /** JSON inside a script element: nothing may look like its end or like a comment. */

@@ -4,6 +4,7 @@
  * (ordered). All keys of a run are made before anything is timed, in the form the engine likes best.
  * 64-bit arithmetic is done on two u32 halves.
  */
+
 import { assert } from '../base/assert.js';
 
 export type InsertOrder = 'hashed' | 'ordered';
@@ -72,7 +73,9 @@ const u64 = (value: bigint): bigint => BigInt.asUintN(64, value);
 
 /** Finds the record of a key. It reverses the last six steps of the hash, and looks up the first two. */
 export class RecordFinder {
-  /** The state of the hash after each value of the two low octets, by the bits that the third octet leaves unchanged. */
+  /**
+   * The state of the hash after each value of the two low octets, by the bits that the third octet leaves unchanged.
+   */
   readonly #states = new Map<bigint, { readonly low: number; readonly state: bigint }>();
 
   constructor() {
@@ -98,8 +101,7 @@ export class RecordFinder {
     for (let fourth = 0; fourth * 2 ** 24 < KEYS_MAX; fourth++) {
       const withThird = u64((mixed ^ BigInt(fourth)) * PRIME_INVERSE);
       const found = this.#states.get(withThird >> 8n);
-      if (found !== undefined)
-        return fourth * 2 ** 24 + Number(withThird ^ found.state) * 2 ** 16 + found.low;
+      if (found !== undefined) return fourth * 2 ** 24 + Number(withThird ^ found.state) * 2 ** 16 + found.low;
     }
     return undefined;
   }

@@ -46,10 +46,7 @@ export const SILENT_PROGRESS: Progress = {
 const ACCOUNTED_SHARE = 0.01;
 
 /** Returns the bytes written between two readings, or null if the platform does not count them. */
-export function writtenBetween(
-  before: WrittenBytes | null,
-  after: WrittenBytes | null,
-): number | null {
+export function writtenBetween(before: WrittenBytes | null, after: WrittenBytes | null): number | null {
   if (before === null || after === null) return null;
   const dirtied = after.dirtied - before.dirtied;
   const called = after.called - before.called;

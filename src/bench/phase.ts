@@ -1,29 +1,26 @@
 /**
- * Runs one timed phase: N clients execute their operation streams against an engine, each with one operation in flight. All
- * clients share one thread and yield to the event loop regularly, so that a synchronous engine starves neither its background
- * messages nor other clients.
+ * Runs one timed phase: N clients execute their operation streams against an engine, each with one operation in flight.
+ * All clients share one thread and yield to the event loop regularly, so that a synchronous engine starves neither its
+ * background messages nor other clients.
  *
- * In a closed loop, latency is measured from the end of the client's previous operation, which takes one clock reading per
- * operation. At a fixed rate it is measured from the time the operation was due, so a stall is charged to every operation that it
- * delays (no coordinated omission).
+ * In a closed loop, latency is measured from the end of the client's previous operation, which takes one clock reading
+ * per operation. At a fixed rate it is measured from the time the operation was due, so a stall is charged to every
+ * operation that it delays (no coordinated omission).
  *
  * Reads go only to acknowledged records. A record counts as acknowledged once its insert and all earlier ones are.
  *
- * With `operations`, the work comes from a shared queue, one write or a few reads at a time, and `readers` share the reads.
+ * With `operations`, the work comes from a shared queue, one write or a few reads at a time, and `readers` share the
+ * reads.
  */
+
 import { assert } from '../base/assert.js';
-import { Histogram } from './histogram.js';
 import type { AttemptCounts } from './counted-transaction.js';
 import type { OperationStream } from './draw.js';
 import { type BenchEngine, touch } from './engine.js';
+import { Histogram } from './histogram.js';
 import { KEY_BYTES } from './keys.js';
 import { type BenchMachine, type Progress, SILENT_PROGRESS } from './machine.js';
-import {
-  type ReaderThreads,
-  type ReadTally,
-  SharedOperations,
-  type SharedPhase,
-} from './shared-operations.js';
+import { type ReaderThreads, type ReadTally, SharedOperations, type SharedPhase } from './shared-operations.js';
 import { ValueRing, isValueOf } from './values.js';
 import { INSERT, OPERATIONS, READ, READ_MODIFY_WRITE, SCAN, UPDATE } from './workloads.js';
 
@@ -298,11 +295,7 @@ class Client {
     const shared = this.#shared;
     let startMs = this.#machine.nowMs();
     let left = this.#firstRun();
-    for (
-      let first = operations.next();
-      first < count && shared.failure === undefined;
-      first = operations.next()
-    ) {
+    for (let first = operations.next(); first < count && shared.failure === undefined; first = operations.next()) {
       // A reader thread learns from the writer thread which records are acknowledged.
       shared.acknowledged = operations.acknowledged;
       const end = operations.endOf(first);
@@ -351,8 +344,7 @@ class Client {
       const nowMs = this.#machine.nowMs();
       this.#shared.pause(nowMs);
       if (nowMs >= dueMs || this.#shared.failure !== undefined) return;
-      if (dueMs - nowMs > SLEEP_ABOVE_MS)
-        await this.#machine.sleep(dueMs - nowMs - SLEEP_ABOVE_MS + 1);
+      if (dueMs - nowMs > SLEEP_ABOVE_MS) await this.#machine.sleep(dueMs - nowMs - SLEEP_ABOVE_MS + 1);
       else await this.#machine.nextTurn();
     }
   }
@@ -444,8 +436,7 @@ class Client {
     } else if (kind === SCAN) {
       this.#sawRows(result as number);
     } else {
-      if (kind === READ_MODIFY_WRITE && this.#isTransactional)
-        this.#sawValue(result as Uint8Array | undefined);
+      if (kind === READ_MODIFY_WRITE && this.#isTransactional) this.#sawValue(result as Uint8Array | undefined);
       this.#wrote(kind);
     }
   }

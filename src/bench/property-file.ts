@@ -2,17 +2,11 @@
  * YCSB core property files ("workloada" and friends): Java properties, of which the ones that mean
  * something to a single-table key-value run are taken. Everything else is reported, never guessed.
  */
+
 import type { NokvError } from '../base/errors.js';
 import { CHOOSER_DEFAULTS, type ChooserOptions } from './choosers.js';
 import type { InsertOrder } from './keys.js';
-import {
-  DISTRIBUTIONS,
-  type Distribution,
-  type Operation,
-  type Workload,
-  invalid,
-  normalizeMix,
-} from './workloads.js';
+import { DISTRIBUTIONS, type Distribution, type Operation, type Workload, invalid, normalizeMix } from './workloads.js';
 
 export interface PropertyFile {
   readonly workload: Workload;
@@ -85,9 +79,7 @@ export function parsePropertyFile(text: string, name: string): PropertyFile {
   };
   const mix = normalizeMix(shares);
   const workload: Workload =
-    scanLengthMax === undefined
-      ? { name, mix, distribution }
-      : { name, mix, distribution, scanLengthMax };
+    scanLengthMax === undefined ? { name, mix, distribution } : { name, mix, distribution, scanLengthMax };
   const ignored = [...properties.keys()].filter((key) => !SILENT.has(key));
   // Running with nothing but defaults is not what the user asked for.
   if (given > 0 && ignored.length === given) {

@@ -1,4 +1,8 @@
-/** Publishes the results of a benchmark: tables, files and the comparison with a baseline. The command supplies the outputs. */
+/**
+ * Publishes the results of a benchmark: tables, files and the comparison with a baseline. The command supplies the
+ * outputs.
+ */
+
 import type { NokvError } from '../base/errors.js';
 import {
   type BaseRow,
@@ -76,8 +80,9 @@ export function publish(
   const comparison = base === undefined ? null : compareRows(medians, base.rows, limit);
   const report = jsonReport(rows, { ...about, comparison });
   print(medians, rows, comparison, sink);
-  for (const difference of differentSettings(base?.text ?? '{}', report.settings))
+  for (const difference of differentSettings(base?.text ?? '{}', report.settings)) {
     sink.note(`other settings: ${difference}`);
+  }
   const failures = [
     csv === undefined ? undefined : sink.write(csv, csvText(rows)),
     html === undefined ? undefined : sink.write(html, htmlReport(title, report, medians, rows)),
@@ -93,9 +98,7 @@ function print(
   comparison: Comparison | null,
   sink: ReportSink,
 ): void {
-  const tables = sink.isTerminal
-    ? terminalTables(medians, rows)
-    : [summaryTable(medians, rows), machineTable(medians)];
+  const tables = sink.isTerminal ? terminalTables(medians, rows) : [summaryTable(medians, rows), machineTable(medians)];
   if (comparison !== null) tables.push(comparisonTable(comparison));
   sink.log(tables.map((table) => tableText(table)).join('\n\n'));
   if (sink.isTerminal) {

@@ -1,19 +1,17 @@
 /**
- * The reader threads of a benchmark run, which execute this module. Import it only with `import()`, so that the build gives it
- * its own file.
+ * The reader threads of a benchmark run, which execute this module. Import it only with `import()`, so that the build
+ * gives it its own file.
  */
+
+import { ProcessMeter } from '../env/process-meter.js';
 import { ModuleThread } from '../env/workers/module-thread.js';
 import { serveCalls } from '../env/workers/serve-calls.js';
-import { ProcessMeter } from '../env/process-meter.js';
 import { NokvEngine } from './engines/nokv.js';
 import { makeKeys } from './keys.js';
 import { runReads } from './phase.js';
 import type { ReaderThreads, ReadTally, SharedDatabase, SharedPhase } from './shared-operations.js';
 
-type Request =
-  | { readonly open: SharedDatabase }
-  | { readonly run: SharedPhase }
-  | { readonly close: true };
+type Request = { readonly open: SharedDatabase } | { readonly run: SharedPhase } | { readonly close: true };
 
 export class NokvReaderThreads implements ReaderThreads {
   readonly count: number;

@@ -1,7 +1,8 @@
 /**
- * Formats results as text, CSV and JSON. The table has the columns of the reference implementation; CSV and JSON have more. With
- * several rounds the values are medians, shown beside each round's throughput.
+ * Formats results as text, CSV and JSON. The table has the columns of the reference implementation; CSV and JSON have
+ * more. With several rounds the values are medians, shown beside each round's throughput.
  */
+
 import { harmless } from '../base/text/harmless-text.js';
 import { formatBytes } from '../base/text/units.js';
 import type { Comparison } from './compare.js';
@@ -86,7 +87,10 @@ const PERCENTILES: readonly TableCell<KindRow>[] = [
   ['P99.9', (one) => formatNs(one.p999Ns)],
 ];
 
-/** The first table on a terminal. With the longest engine name it still fits in a line. The rate is that of the whole workload. */
+/**
+ * The first table on a terminal. With the longest engine name it still fits in a line. The rate is that of the whole
+ * workload.
+ */
 const RATES_TABLE: readonly TableCell<KindRow>[] = [
   ...KIND_NAMES,
   ['OPS/S', ({ row, kind }) => (kind === row.kinds[0]?.kind ? formatInteger(row.opsPerSec) : '')],
@@ -135,11 +139,10 @@ export function summaryTable(medians: readonly BenchRow[], rounds: readonly Benc
   };
 }
 
-/** Returns the short report for a terminal: rates and latencies, costs, and if the run has them, conflicts and rounds. */
-export function terminalTables(
-  medians: readonly BenchRow[],
-  rounds: readonly BenchRow[],
-): TextTable[] {
+/**
+ * Returns the short report for a terminal: rates and latencies, costs, and if the run has them, conflicts and rounds.
+ */
+export function terminalTables(medians: readonly BenchRow[], rounds: readonly BenchRow[]): TextTable[] {
   const roundsCell: TableCell = ['ROUNDS (OPS/S)', (row) => roundsText(row, rounds)];
   const more = [
     ...(medians.some(hasTransactions) ? TRANSACTION_TABLE : []),
@@ -187,8 +190,8 @@ export function comparisonTable(comparison: Comparison): TextTable {
 }
 
 /**
- * Renders a table with two spaces between columns and no trailing blanks. Columns that exceed `width` continue in further tables
- * below, each of which repeats the columns that identify the row.
+ * Renders a table with two spaces between columns and no trailing blanks. Columns that exceed `width` continue in
+ * further tables below, each of which repeats the columns that identify the row.
  */
 export function tableText(table: TextTable, width = LINE_WIDTH): string {
   const widths = table.columns.map((column, i) =>
@@ -218,10 +221,7 @@ function columnGroups(table: TextTable, widths: readonly number[], width: number
     const needed = GAP.length + (widths[i] ?? 0);
     if (groups.length === 0 || needed > room) {
       groups.push([...names]);
-      room = names.reduce(
-        (left, name) => left - GAP.length - (widths[name] ?? 0),
-        width + GAP.length,
-      );
+      room = names.reduce((left, name) => left - GAP.length - (widths[name] ?? 0), width + GAP.length);
     }
     groups.at(-1)?.push(i);
     room -= needed;
@@ -316,7 +316,8 @@ function roundsText(median: BenchRow, rounds: readonly BenchRow[]): string {
 
 function csvCell(value: string | number | null): string {
   if (value === null) return '';
-  // A spreadsheet evaluates a cell that begins like a formula, even a quoted one. A leading apostrophe marks it as text.
+  // A spreadsheet evaluates a cell that begins like a formula, even a quoted one. A leading apostrophe marks it as
+  // text.
   const isFormula = typeof value === 'string' && /^\s*[=+\-@]/.test(value);
   const text = `${isFormula ? "'" : ''}${harmless(String(value))}`;
   return /[",\n\r]/.test(text) ? `"${text.replaceAll('"', '""')}"` : text;

@@ -3,13 +3,12 @@
  * columns drives CSV and JSON, so that both have the same names: first those of the reference, in its
  * order, then ours.
  */
+
 import type { Histogram } from './histogram.js';
 import { type Operation, OPERATIONS } from './workloads.js';
 
 /** Percentiles kept for the latency curve. */
-export const CURVE_PERCENTS = [
-  0, 10, 25, 50, 75, 90, 95, 97.5, 99, 99.5, 99.9, 99.95, 99.99, 100,
-] as const;
+export const CURVE_PERCENTS = [0, 10, 25, 50, 75, 90, 95, 97.5, 99, 99.5, 99.9, 99.95, 99.99, 100] as const;
 
 /** A summary of latencies in nanoseconds. */
 export interface Latencies {
@@ -30,7 +29,10 @@ export interface KindLatencies extends Latencies {
   readonly ops: number;
 }
 
-/** The inherited latencies are those of all operations together. They hide a slow kind beside a fast one, so reports prefer `kinds`. */
+/**
+ * The inherited latencies are those of all operations together. They hide a slow kind beside a fast one, so reports
+ * prefer `kinds`.
+ */
 export interface BenchRow extends Latencies {
   /** "YCSB-A", "YCSB-LOAD". */
   readonly name: string;
@@ -74,7 +76,9 @@ export interface BenchRow extends Latencies {
   readonly rssBaseBytes: number;
   /** The size of the database after the phase. */
   readonly diskBytes: number;
-  /** The bytes written to disk per byte of keys and values. Null if nothing was written or the platform does not count. */
+  /**
+   * The bytes written to disk per byte of keys and values. Null if nothing was written or the platform does not count.
+   */
   readonly writeAmplification: number | null;
   readonly cacheHitRate: number | null;
 }
@@ -144,7 +148,10 @@ export function hasTransactions(row: BenchRow): boolean {
   return row.conflicts !== null;
 }
 
-/** A row as it stands in JSON output. `curve` pairs percentiles with nanoseconds, and `latencies` has a member for each kind. */
+/**
+ * A row as it stands in JSON output. `curve` pairs percentiles with nanoseconds, and `latencies` has a member for each
+ * kind.
+ */
 export type JsonRow = Readonly<Record<string, string | number | null | object>>;
 
 export function toJsonRow(row: BenchRow): JsonRow {
@@ -189,8 +196,8 @@ export function latencyMetrics(latency: Histogram): Latencies {
 }
 
 /**
- * Returns one row per engine and workload, in order of first appearance. Each measurement is its own median over the rounds (the
- * mean of the middle two for an even count).
+ * Returns one row per engine and workload, in order of first appearance. Each measurement is its own median over the
+ * rounds (the mean of the middle two for an even count).
  */
 export function medianRows(rows: readonly BenchRow[]): BenchRow[] {
   const groups = new Map<string, BenchRow[]>();
@@ -217,9 +224,7 @@ function medianOfEach<T extends Latencies>(rows: readonly T[]): T {
   const first = rows[0] as T;
   const curveNs = first.curveNs.map((_, i) => median(rows.map((row) => row.curveNs[i] as number)));
   const medians = (Object.keys(first) as (keyof T)[]).flatMap((name) => {
-    const known = rows
-      .map((row): unknown => row[name])
-      .filter((value) => typeof value === 'number');
+    const known = rows.map((row): unknown => row[name]).filter((value) => typeof value === 'number');
     return known.length === 0 ? [] : [[name, median(known)] as const];
   });
   return { ...first, ...Object.fromEntries(medians), curveNs };

@@ -7,13 +7,14 @@
  * operation to its last acknowledgement. What background work is left is waited for after either, and
  * reported, but not counted. With `settles: false`, it runs on during the next workload.
  */
-import { unlessAborted } from '../base/time/aborted.js';
+
 import { NokvError } from '../base/errors.js';
-import { Histogram } from './histogram.js';
 import { Prng } from '../base/prng.js';
+import { unlessAborted } from '../base/time/aborted.js';
 import type { ChooserOptions } from './choosers.js';
 import { type OperationStream, countInserts, drawStreams } from './draw.js';
 import { type BenchEngine, type EngineOptions, hitRateBetween } from './engine.js';
+import { Histogram } from './histogram.js';
 import { type InsertOrder, KEYS_MAX, makeKeys } from './keys.js';
 import { type BenchMachine, type Progress, writtenBetween } from './machine.js';
 import { type PhaseResult, type PhaseTally, runPhase } from './phase.js';
@@ -42,7 +43,10 @@ export interface RunSettings {
   readonly compressibility: number;
   /** Absent for random values. */
   readonly valueData?: 'json';
-  /** False if a workload starts without waiting for the flushes and compactions that the previous phase left. Default true. */
+  /**
+   * False if a workload starts without waiting for the flushes and compactions that the previous phase left.
+   * Default true.
+   */
   readonly settles?: boolean;
   /** Rows of the longest scan. */
   readonly scanLengthMax: number;
@@ -73,11 +77,7 @@ export interface RunPlace {
 }
 
 /** Rows of the load (or loads) and of every workload, in the order they ran. The engine is closed at the end. */
-export async function runEngine(
-  engine: BenchEngine,
-  settings: RunSettings,
-  place: RunPlace,
-): Promise<BenchRow[]> {
+export async function runEngine(engine: BenchEngine, settings: RunSettings, place: RunPlace): Promise<BenchRow[]> {
   const run = new EngineRun(engine, settings, place);
   try {
     return await run.runAll();
@@ -220,12 +220,7 @@ class EngineRun {
     return this.#phase(workload, streams, records, isWarmup ? ' warm-up' : '');
   }
 
-  #draw(
-    workload: Workload,
-    records: number,
-    operations: number,
-    isWarmup: boolean,
-  ): OperationStream[] {
+  #draw(workload: Workload, records: number, operations: number, isWarmup: boolean): OperationStream[] {
     const { clients, scanLengthMax, chooser, seed } = this.#settings;
     return drawStreams(workload, {
       ...chooser,
@@ -302,9 +297,9 @@ class EngineRun {
       ops: tally.operations,
       opsPerSec: durationMs > 0 ? (tally.operations / durationMs) * 1000 : 0,
       ...latencyMetrics(tally.latency),
-      kinds: OPERATIONS.map((kind, i) =>
-        kindLatencies(kind, tally.latencies[i] as Histogram),
-      ).filter(({ ops }) => ops > 0),
+      kinds: OPERATIONS.map((kind, i) => kindLatencies(kind, tally.latencies[i] as Histogram)).filter(
+        ({ ops }) => ops > 0,
+      ),
       durationNs: durationMs * 1e6,
       settleNs: settleMs * 1e6,
       dataBytes: tally.bytesRead + tally.bytesWritten + tally.scanItems * this.#sizes.mean,
@@ -320,8 +315,7 @@ class EngineRun {
       rssPeakBytes: Math.max(result.residentBytesPeak, machine.residentBytes()),
       rssBaseBytes: this.#rssBase,
       diskBytes: machine.diskBytes(directory),
-      writeAmplification:
-        written === null || tally.bytesWritten === 0 ? null : written / tally.bytesWritten,
+      writeAmplification: written === null || tally.bytesWritten === 0 ? null : written / tally.bytesWritten,
       cacheHitRate,
     };
   }
@@ -355,7 +349,10 @@ function operationCounts(
   };
 }
 
-/** Fails the run if reads returned wrong results. With concurrent inserts, a miss may be legitimate because of snapshots. */
+/**
+ * Fails the run if reads returned wrong results. With concurrent inserts, a miss may be legitimate because of
+ * snapshots.
+ */
 function checkResult(engine: string, workload: Workload, result: PhaseResult): void {
   const { misses, mismatches } = result.tally;
   const isMissing = misses > 0 && workload.mix.insert === 0;

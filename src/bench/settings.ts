@@ -1,7 +1,8 @@
 /**
- * Resolves the settings of a run. Flags take precedence over a property file, and that over the defaults, which are those of the
- * published benchmarks.
+ * Resolves the settings of a run. Flags take precedence over a property file, and that over the defaults, which are
+ * those of the published benchmarks.
  */
+
 import { MIB } from '../base/limits.js';
 import type { OpenOptions } from '../engine/options.js';
 import { CHOOSER_DEFAULTS, type ChooserOptions } from './choosers.js';
@@ -95,25 +96,13 @@ export interface ResolvedSettings {
 /** @throws NokvError NOKV_INVALID naming what is wrong. */
 export function resolveSettings(given: GivenSettings): ResolvedSettings {
   const file =
-    given.propertyFile === undefined
-      ? undefined
-      : parsePropertyFile(given.propertyFile.text, given.propertyFile.name);
+    given.propertyFile === undefined ? undefined : parsePropertyFile(given.propertyFile.text, given.propertyFile.name);
   const settings: RunSettings = {
     workloads: workloadsOf(given, file),
     records: between('records', given.records ?? file?.records ?? DEFAULTS.records, 1, KEYS_MAX),
-    operations: between(
-      'operations',
-      given.operations ?? file?.operations ?? DEFAULTS.operations,
-      1,
-      OPERATIONS_MAX,
-    ),
+    operations: between('operations', given.operations ?? file?.operations ?? DEFAULTS.operations, 1, OPERATIONS_MAX),
     warmup: between('warmup', given.warmup ?? DEFAULTS.warmup, 0, OPERATIONS_MAX),
-    clients: between(
-      'concurrency',
-      given.concurrency ?? file?.concurrency ?? DEFAULTS.concurrency,
-      1,
-      CLIENTS_MAX,
-    ),
+    clients: between('concurrency', given.concurrency ?? file?.concurrency ?? DEFAULTS.concurrency, 1, CLIENTS_MAX),
     rate: between('rate', given.rate ?? file?.rate ?? DEFAULTS.rate, 0, 1e9),
     seed: given.seed ?? DEFAULTS.seed,
     insertOrder: given.insertOrder ?? file?.insertOrder ?? 'hashed',
@@ -126,18 +115,8 @@ export function resolveSettings(given: GivenSettings): ResolvedSettings {
       deviation: given.valueDeviation,
       percentiles: given.valuePercentiles,
     }),
-    compressibility: between(
-      'value-compressibility',
-      given.compressibility ?? DEFAULTS.compressibility,
-      0,
-      1,
-    ),
-    scanLengthMax: between(
-      'scan-length',
-      given.scanLength ?? DEFAULTS.scanLength,
-      1,
-      OPERATIONS_MAX,
-    ),
+    compressibility: between('value-compressibility', given.compressibility ?? DEFAULTS.compressibility, 0, 1),
+    scanLengthMax: between('scan-length', given.scanLength ?? DEFAULTS.scanLength, 1, OPERATIONS_MAX),
     fresh: given.fresh ?? false,
     ...(given.transactions === true ? { transactions: true } : {}),
     ...(given.settle === false ? { settles: false } : {}),
@@ -146,10 +125,7 @@ export function resolveSettings(given: GivenSettings): ResolvedSettings {
     engine: engineOptionsOf(given),
   };
   if (settings.transactions === true && settings.workloads.every(({ mix }) => mix.rmw === 0)) {
-    throw invalid(
-      'transactions without a read-modify-write',
-      'Add workload F, or rmw to the weights of --mix',
-    );
+    throw invalid('transactions without a read-modify-write', 'Add workload F, or rmw to the weights of --mix');
   }
   if (settings.readers !== undefined && settings.rate > 0) {
     throw invalid('threads that read go at no fixed rate', 'Leave out --rate or --readers');
@@ -158,16 +134,10 @@ export function resolveSettings(given: GivenSettings): ResolvedSettings {
 }
 
 /** Omits the setting for random values, so that the run still matches older baselines. */
-function valueDataOf({
-  valueData,
-  compressibility,
-}: GivenSettings): Pick<RunSettings, 'valueData'> {
+function valueDataOf({ valueData, compressibility }: GivenSettings): Pick<RunSettings, 'valueData'> {
   if (valueData !== 'json') return {};
   if (compressibility === undefined) return { valueData };
-  throw invalid(
-    '--value-compressibility applies only to random values',
-    'Leave it out, or leave out --value-data',
-  );
+  throw invalid('--value-compressibility applies only to random values', 'Leave it out, or leave out --value-data');
 }
 
 /** Omits the setting if there are no readers, so that the run still matches older baselines. */
@@ -179,8 +149,7 @@ function readersOf(given: GivenSettings): { readonly readers?: number } {
 /** Builds the engine options. All engines get the same durability, cache size and write buffer size. */
 function engineOptionsOf(given: GivenSettings): EngineOptions {
   const options = given.options ?? {};
-  const bytesOf = (mib: number | undefined): number | undefined =>
-    mib === undefined ? undefined : mib * MIB;
+  const bytesOf = (mib: number | undefined): number | undefined => (mib === undefined ? undefined : mib * MIB);
   return {
     durability: given.durability ?? options.durability ?? 'os',
     memtable: given.memtable ?? options.memtable ?? 'art',
@@ -237,8 +206,7 @@ function distributionOf(text: string | undefined): Distribution {
 function chooserOf(given: GivenSettings, file: PropertyFile | undefined): ChooserOptions {
   const base = file?.chooser ?? CHOOSER_DEFAULTS;
   const theta = given.theta ?? base.theta;
-  if (!(theta > 0 && theta < 1))
-    throw invalid('theta out of range', 'Give a number between 0 and 1');
+  if (!(theta > 0 && theta < 1)) throw invalid('theta out of range', 'Give a number between 0 and 1');
   return {
     theta,
     hotRecords: between('hot-records', given.hotRecords ?? base.hotRecords, 0, 1),

@@ -1,12 +1,14 @@
 /**
- * The operations of a phase in which several threads take part, in memory that they share: first all that only read, then the
- * writes. Every thread takes the next few reads by one atomic addition; writes are for the thread that has the database open.
+ * The operations of a phase in which several threads take part, in memory that they share: first all that only read,
+ * then the writes. Every thread takes the next few reads by one atomic addition; writes are for the thread that has the
+ * database open.
  *
  * Words of `control`: reads taken so far, which may pass their number; records acknowledged, all below included.
  */
-import type { HistogramData } from './histogram.js';
+
 import type { OperationStream } from './draw.js';
 import type { ReadMode } from './engine.js';
+import type { HistogramData } from './histogram.js';
 import type { InsertOrder } from './keys.js';
 import { READ, SCAN } from './workloads.js';
 
@@ -37,7 +39,10 @@ export class SharedOperations {
     this.#writes = isWriter ? work.stream.count - work.reads : 0;
   }
 
-  /** Claims the next operations and returns the first index; `endOf` gives their end. Returns the stream's length if none is left. */
+  /**
+   * Claims the next operations and returns the first index; `endOf` gives their end. Returns the stream's length if
+   * none is left.
+   */
   next(): number {
     const { control, reads, stream } = this.work;
     const taken = Math.min(Atomics.load(control, TAKEN), reads);
@@ -76,10 +81,7 @@ export class SharedOperations {
 }
 
 /** The operations of the clients' streams, each once. `records` are there at the start. */
-export function shareOperations(
-  streams: readonly OperationStream[],
-  records: number,
-): SharedOperations {
+export function shareOperations(streams: readonly OperationStream[], records: number): SharedOperations {
   const count = streams.reduce((sum, stream) => sum + stream.count, 0);
   const hasScans = streams.some(({ scanLengths }) => scanLengths.length > 0);
   const stream: OperationStream = {

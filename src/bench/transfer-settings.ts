@@ -1,4 +1,5 @@
 /** Resolves the flags of `nokv bench transfer` into its settings. */
+
 import type { BenchDurability } from './engine.js';
 import { between } from './settings.js';
 import { invalid } from './workloads.js';
@@ -16,7 +17,9 @@ export interface TransferSettings {
   readonly clients: number;
   /** The duration of each phase. */
   readonly durationMs: number;
-  /** The percentages of cross-region transfers, one per phase. Default: 0, and also 100 if there are several regions. */
+  /**
+   * The percentages of cross-region transfers, one per phase. Default: 0, and also 100 if there are several regions.
+   */
   readonly cross: readonly number[] | undefined;
   readonly valueBytes: number;
   readonly seed: number;
@@ -51,20 +54,10 @@ export function transferSettings(given: GivenTransfers): TransferSettings {
   }
   return {
     accounts: between('accounts', given.accounts ?? TRANSFER_DEFAULTS.accounts, 2, ACCOUNTS_MAX),
-    clients: between(
-      'concurrency',
-      given.concurrency ?? TRANSFER_DEFAULTS.concurrency,
-      1,
-      CLIENTS_MAX,
-    ),
+    clients: between('concurrency', given.concurrency ?? TRANSFER_DEFAULTS.concurrency, 1, CLIENTS_MAX),
     durationMs,
     cross: cross === undefined ? undefined : percentsIn(cross),
-    valueBytes: between(
-      'value-size',
-      given.valueSize ?? TRANSFER_DEFAULTS.valueSize,
-      VALUE_BYTES_MIN,
-      VALUE_BYTES_MAX,
-    ),
+    valueBytes: between('value-size', given.valueSize ?? TRANSFER_DEFAULTS.valueSize, VALUE_BYTES_MIN, VALUE_BYTES_MAX),
     seed: given.seed ?? TRANSFER_DEFAULTS.seed,
     durability,
   };
@@ -76,8 +69,5 @@ function percentsIn(text: string): readonly number[] {
   if (percents.every((percent) => Number.isInteger(percent) && percent >= 0 && percent <= 100)) {
     return [...new Set(percents)];
   }
-  throw invalid(
-    `"${text}" is no percentage`,
-    'Give a whole number from 0 to 100, or several: 0,50,100',
-  );
+  throw invalid(`"${text}" is no percentage`, 'Give a whole number from 0 to 100, or several: 0,50,100');
 }

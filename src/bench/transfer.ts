@@ -1,13 +1,14 @@
 /**
- * Implements `nokv bench transfer`. Each round runs one phase per percentage of cross-region transfers, on a dedicated database
- * or on a cluster, whose other rows are left alone. Results use the YCSB row format: a transfer counts as a read-modify-write,
- * and a sum of all accounts as a scan.
+ * Implements `nokv bench transfer`. Each round runs one phase per percentage of cross-region transfers, on a dedicated
+ * database or on a cluster, whose other rows are left alone. Results use the YCSB row format: a transfer counts as a
+ * read-modify-write, and a sum of all accounts as a scan.
  */
+
 import type { UserRange } from '../base/key-range.js';
 import type { ClusterClient } from '../client/cluster-client.js';
 import type { OpenOptions } from '../engine/options.js';
-import { claimDirectory } from '../env/claimed-directory.js';
 import { breakable } from '../env/breakable.js';
+import { claimDirectory } from '../env/claimed-directory.js';
 import { createNodeEnv } from '../env/node-env.js';
 import { ProcessMeter } from '../env/process-meter.js';
 import { open } from '../index.js';
@@ -62,10 +63,7 @@ export async function runTransfers(
   const place = await openPlace(request);
   try {
     const run = createNodeEnv().random.u32().toString(36);
-    const accounts = breakable(
-      () => new Accounts(place.db, place.regions, { ...settings, run }),
-      signal,
-    );
+    const accounts = breakable(() => new Accounts(place.db, place.regions, { ...settings, run }), signal);
     const cross = crossOf(settings, accounts.regions);
     const rows: BenchRow[] = [];
     try {
@@ -107,10 +105,7 @@ async function runPhase(
   const isEmbedded = place.engine === 'nokv';
   const cpuBefore = machine.cpuMs();
   const writtenBefore = machine.bytesWritten();
-  progress.start(
-    `${place.engine} ${workload}, round ${round}, seconds`,
-    settings.durationMs / 1000,
-  );
+  progress.start(`${place.engine} ${workload}, round ${round}, seconds`, settings.durationMs / 1000);
   let tally: TransferTally;
   try {
     const seed = settings.seed + round;

@@ -1,11 +1,12 @@
 /**
- * Runs one timed phase of transfers. N clients each run one transfer at a time, while a reader repeatedly sums all accounts in a
- * snapshot. The first error or wrong total stops all of them.
+ * Runs one timed phase of transfers. N clients each run one transfer at a time, while a reader repeatedly sums all
+ * accounts in a snapshot. The first error or wrong total stops all of them.
  */
-import { Histogram } from './histogram.js';
+
 import { Prng } from '../base/prng.js';
 import type { Accounts } from './accounts.js';
 import type { AttemptCounts } from './counted-transaction.js';
+import { Histogram } from './histogram.js';
 import type { BenchMachine, Progress } from './machine.js';
 
 /** Transfers of one client between two turns of the event loop, which an embedded database does not need. */
@@ -43,7 +44,10 @@ export class TransferTally implements AttemptCounts {
   residentBytesPeak = 0;
 }
 
-/** @throws (rejects) NokvError NOKV_UNHEALTHY when money is not conserved; what a transaction throws; the reason of `signal` */
+/**
+ * @throws (rejects) NokvError NOKV_UNHEALTHY when money is not conserved; what a transaction throws; the reason of
+ * `signal`
+ */
 export async function runTransferPhase(phase: TransferPhase): Promise<TransferTally> {
   const run = new TransferRun(phase);
   await run.run();
@@ -69,9 +73,7 @@ class TransferRun {
   async run(): Promise<void> {
     const { machine, clients } = this.#phase;
     const checking = this.#guarded(() => this.#check());
-    await Promise.all(
-      Array.from({ length: clients }, (_, i) => this.#guarded(() => this.#transfer(i))),
-    );
+    await Promise.all(Array.from({ length: clients }, (_, i) => this.#guarded(() => this.#transfer(i))));
     this.tally.durationMs = machine.nowMs() - this.#startMs;
     await checking;
     if (this.#failure !== undefined) throw this.#failure.error;

@@ -9,6 +9,7 @@
  * Ownership: a ring belongs to one client, and a client has one write under way, so a value is
  * never changed while an engine may still read it.
  */
+
 import { assert } from '../base/assert.js';
 import { MIB, VALUE_BYTES_MAX } from '../base/limits.js';
 import type { Prng } from '../base/prng.js';
@@ -201,20 +202,15 @@ export class ValueRing {
 export function isValueOf(value: Uint8Array, record: number): boolean {
   if (value.length < STAMP_BYTES) return true;
   const found =
-    (value[0] as number) |
-    ((value[1] as number) << 8) |
-    ((value[2] as number) << 16) |
-    ((value[3] as number) << 24);
+    (value[0] as number) | ((value[1] as number) << 8) | ((value[2] as number) << 16) | ((value[3] as number) << 24);
   return found === (record | 0);
 }
 
-/** Returns one ring per client. A numeric `filling` selects random bytes, and is the share of every value that repeats one byte. */
-export function makeRings(
-  clients: number,
-  sizes: ValueSizes,
-  filling: number | 'json',
-  prng: Prng,
-): ValueRing[] {
+/**
+ * Returns one ring per client. A numeric `filling` selects random bytes, and is the share of every value that repeats
+ * one byte.
+ */
+export function makeRings(clients: number, sizes: ValueSizes, filling: number | 'json', prng: Prng): ValueRing[] {
   const nextValue = valueMaker(filling, prng);
   const perRing = ringLength(clients, sizes);
   const rings: ValueRing[] = [];
@@ -259,8 +255,8 @@ function randomValue(size: number, compressibility: number, prng: Prng): Buffer 
 }
 
 /**
- * The compressible data set: JSON-like text with fixed field names, words from a small vocabulary, numbers and hashes. Like real JSON,
- * it has many short repetitions, and LZ4 and Snappy shrink it to about half.
+ * The compressible data set: JSON-like text with fixed field names, words from a small vocabulary, numbers and hashes.
+ * Like real JSON, it has many short repetitions, and LZ4 and Snappy shrink it to about half.
  *
  * scripts/bench/rivals/ycsb/values.go produces the same bytes from the same seed. Change both files together.
  */

@@ -2,8 +2,9 @@
  * The workloads: which operations, in which shares, on which records. A to F are YCSB's, G is pure
  * insertion; users may give their own mix or a YCSB core property file (property-file.ts). Pure.
  */
-import { closestName } from '../base/text/closest-name.js';
+
 import { NokvError } from '../base/errors.js';
+import { closestName } from '../base/text/closest-name.js';
 
 /** Operation kinds as they stand in the drawn streams. */
 export const READ = 0;
@@ -58,10 +59,7 @@ export function parseWorkloads(text: string): Workload[] {
   for (const letter of text.toUpperCase().replaceAll(/[\s,]+/g, '')) {
     const workload = WORKLOADS.find((candidate) => candidate.name === letter);
     if (workload === undefined) {
-      throw invalid(
-        `unknown workload "${letter}"`,
-        'Give letters from A to G, such as "AC" or "A,C"',
-      );
+      throw invalid(`unknown workload "${letter}"`, 'Give letters from A to G, such as "AC" or "A,C"');
     }
     if (!chosen.includes(workload)) chosen.push(workload);
   }
@@ -87,7 +85,9 @@ export function parseMix(text: string): Mix {
   return normalizeMix(weights);
 }
 
-/** Scales weights so that they sum to 1. @throws NokvError NOKV_INVALID when all are zero, or their sum is no number. */
+/**
+ * Scales weights so that they sum to 1. @throws NokvError NOKV_INVALID when all are zero, or their sum is no number.
+ */
 export function normalizeMix(weights: Mix): Mix {
   const sum = OPERATIONS.reduce((total, name) => total + weights[name], 0);
   if (sum <= 0) throw invalid('the mix has no operations', 'Give at least one weight above zero');

@@ -1,14 +1,15 @@
 /**
- * Implements `nokv bench ycsb`: each round runs every workload on every engine. The engines alternate within a round, so that a
- * drift in the machine's speed favours none of them.
+ * Implements `nokv bench ycsb`: each round runs every workload on every engine. The engines alternate within a round,
+ * so that a drift in the machine's speed favours none of them.
  *
- * NoKV uses the workdir, which keeps the database of its last run. The other engines use a directory next to it, which is locked
- * for the whole run and removed at the end.
+ * NoKV uses the workdir, which keeps the database of its last run. The other engines use a directory next to it, which
+ * is locked for the whole run and removed at the end.
  */
-import { claimDirectory, emptyDirectory, ClaimedDirectory } from '../env/claimed-directory.js';
-import { breakable } from '../env/breakable.js';
-import { ProcessMeter } from '../env/process-meter.js';
+
 import type { ClusterClient } from '../client/cluster-client.js';
+import { breakable } from '../env/breakable.js';
+import { claimDirectory, emptyDirectory, ClaimedDirectory } from '../env/claimed-directory.js';
+import { ProcessMeter } from '../env/process-meter.js';
 import { claimCluster } from './claimed-cluster.js';
 import type { BenchEngine } from './engine.js';
 import { type EngineName, isNokv, isRival, makeEngine } from './engines.js';
@@ -24,7 +25,10 @@ export interface YcsbRequest {
   readonly workdir: string;
   /** Connects the engine `cluster`. */
   readonly connect?: (() => Promise<ClusterClient>) | undefined;
-  /** If true, the directories may hold other files, which are destroyed, and a cluster may have other keys "user...", which stay. */
+  /**
+   * If true, the directories may hold other files, which are destroyed, and a cluster may have other keys "user...",
+   * which stay.
+   */
   readonly isOverwriting?: boolean;
   /** The directory from which rival packages are resolved, in addition to NoKV's own location. */
   readonly moduleDirectory: string;
@@ -52,9 +56,7 @@ export async function runYcsb(
   const { engines, workdir, isOverwriting = false, connect } = request;
   const beside = besideWorkdir(workdir);
   const rows: BenchRow[] = [];
-  const held = engines.some(isRival)
-    ? await ClaimedDirectory.claim(beside, isOverwriting)
-    : undefined;
+  const held = engines.some(isRival) ? await ClaimedDirectory.claim(beside, isOverwriting) : undefined;
   try {
     if (engines.some(isNokv)) await claimDirectory(workdir, isOverwriting);
     if (connect !== undefined) {
@@ -77,11 +79,7 @@ export async function runYcsb(
 }
 
 /** Runs one engine once in this process. `signal` stops it within a turn of the loop. */
-export async function runHere(
-  run: YcsbRun,
-  progress: Progress,
-  signal: AbortSignal,
-): Promise<BenchRow[]> {
+export async function runHere(run: YcsbRun, progress: Progress, signal: AbortSignal): Promise<BenchRow[]> {
   const machine: BenchMachine = new ProcessMeter();
   const { moduleDirectory, settings, connect } = run;
   const valueBytes = settings.values.kind === 'fixed' ? settings.values.bytes : 1;

@@ -1,39 +1,40 @@
 /**
- * The upper layer of routing and retries, through which the client, the Redis gateway and the tools run all their calls. It tracks the
- * running calls for `close`, and passes each to the file that divides it among the regions:
+ * The upper layer of routing and retries, through which the client, the Redis gateway and the tools run all their
+ * calls. It tracks the running calls for `close`, and passes each to the file that divides it among the regions:
  *
  *   routing/cluster-reads.ts  gets and scans
  *   write/write-order.ts      the plain writes of an application, which then go on to cluster-writes.ts
  *   write/cluster-writes.ts   writes, commits and ingests
  *   routing/region-calls.ts   the requests to one region, with the retries after locks, splits and merges
  */
+
 import type { Env } from '../base/env.js';
 import { ClosedError, hasCode } from '../base/errors.js';
-import { RunningCalls } from '../base/running-calls.js';
 import type { UserRange } from '../base/key-range.js';
+import { RunningCalls } from '../base/running-calls.js';
 import type { ContentDigestCall } from '../rpc/messages/admin.js';
 import type { Call, Result } from '../rpc/messages/calls.js';
-import type { RestoreState } from '../rpc/messages/restore-state.js';
 import type { ExecuteCall } from '../rpc/messages/execute.js';
 import type { BulkCall } from '../rpc/messages/ingest.js';
 import type { ReadSnapshot, Unchanged, WriteCall } from '../rpc/messages/kv.js';
+import type { RestoreState } from '../rpc/messages/restore-state.js';
 import { isKeepAlive } from '../rpc/request-cost.js';
-import type { SnapshotScopes } from './routing/snapshot-scopes.js';
-import { ClusterWrites } from './write/cluster-writes.js';
-import type { Contention } from './write/contention.js';
-import type { LargeWrite } from './write/large-commit.js';
-import type { LockInfo } from './routing/lock-resolver.js';
-import { type Reserved, type ReserveRequest, reserveRows } from './write/reserve-rows.js';
 import type { CallContext, Priority } from './routing/call-context.js';
 import type { CallQueue } from './routing/call-queue.js';
 import { ClusterReads } from './routing/cluster-reads.js';
+import type { LockInfo } from './routing/lock-resolver.js';
 import type { Nodes } from './routing/nodes.js';
 import { RegionCalls } from './routing/region-calls.js';
 import { resultOf, type ResultOf, throwReadError } from './routing/results.js';
 import { noRoute } from './routing/routes.js';
+import type { SnapshotScopes } from './routing/snapshot-scopes.js';
 import type { Timestamps } from './routing/timestamps.js';
 import { validateAtNewSnapshot } from './txn/validate-reads.js';
+import { ClusterWrites } from './write/cluster-writes.js';
+import type { Contention } from './write/contention.js';
+import type { LargeWrite } from './write/large-commit.js';
 import type { SendWrite } from './write/ordered-write.js';
+import { type Reserved, type ReserveRequest, reserveRows } from './write/reserve-rows.js';
 import { TurnSlots } from './write/turn-slots.js';
 import { WriteOrder } from './write/write-order.js';
 
@@ -134,14 +135,11 @@ export class ClusterCalls {
   }
 
   /**
-   * Returns a snapshot of the present that is valid for all keys. Returns undefined if the cluster has a single region, whose
-   * response to the first read then names the snapshot. See `PdSnapshots.take` for `range`.
+   * Returns a snapshot of the present that is valid for all keys. Returns undefined if the cluster has a single region,
+   * whose response to the first read then names the snapshot. See `PdSnapshots.take` for `range`.
    * @throws (rejects) TimeoutError if PD does not respond within `timeoutMs`
    */
-  async snapshot(
-    timeoutMs = this.#queue.timeoutMs,
-    range?: UserRange,
-  ): Promise<ReadSnapshot | undefined> {
+  async snapshot(timeoutMs = this.#queue.timeoutMs, range?: UserRange): Promise<ReadSnapshot | undefined> {
     // There are no routes if the client connected before any region had started.
     if (this.#nodes.routes.list.length === 0) await this.#regions.reloadRoutes();
     if (!this.isSplit) return undefined;
@@ -149,10 +147,7 @@ export class ClusterCalls {
   }
 
   /** See `validateAtNewSnapshot`. */
-  validateReads(
-    context: CallContext,
-    reads: readonly Unchanged[],
-  ): Promise<ReadSnapshot | undefined> {
+  validateReads(context: CallContext, reads: readonly Unchanged[]): Promise<ReadSnapshot | undefined> {
     return validateAtNewSnapshot(this.#regions, context, reads);
   }
 
@@ -167,8 +162,9 @@ export class ClusterCalls {
   }
 
   /**
-   * Routes and runs a call. `name` is the operation's name in error messages, and `bytes` is the size of its payload. A caller that runs
-   * again after a conflict passes its `contention` with each call, so that it has one age and one reservation in the leaders' queues.
+   * Routes and runs a call. `name` is the operation's name in error messages, and `bytes` is the size of its payload. A
+   * caller that runs again after a conflict passes its `contention` with each call, so that it has one age and one
+   * reservation in the leaders' queues.
    * @throws (rejects) the store's error, TimeoutError, BusyError or ClosedError
    */
   run(name: string, call: Call, bytes: number, contention?: Contention): Promise<Result> {
@@ -177,9 +173,9 @@ export class ClusterCalls {
   }
 
   /**
-   * Like `run`, for a plain write of the application, which takes effect after this client's earlier writes of the same keys
-   * (write-order.ts). A write that is waiting for those still runs after `close`. The values of its puts may be the caller's buffers,
-   * which are copied before this method returns.
+   * Like `run`, for a plain write of the application, which takes effect after this client's earlier writes of the same
+   * keys (write-order.ts). A write that is waiting for those still runs after `close`. The values of its puts may be
+   * the caller's buffers, which are copied before this method returns.
    */
   writeInOrder(
     name: string,
@@ -193,7 +189,10 @@ export class ClusterCalls {
     return this.#watch(this.#order.run(context, call, bytes));
   }
 
-  /** Like `writeInOrder`, for a write whose `steps` are calls of their own. `call` only names the ranges that they delete. */
+  /**
+   * Like `writeInOrder`, for a write whose `steps` are calls of their own. `call` only names the ranges that they
+   * delete.
+   */
   runInOrder(name: string, call: WriteCall, steps: SendWrite): Promise<Result> {
     return this.track(this.#order.run(this.begin(name), call, 0, steps));
   }
@@ -203,12 +202,7 @@ export class ClusterCalls {
     return this.#order.untilFinished(family, key);
   }
 
-  #start(
-    context: CallContext,
-    call: Call,
-    bytes: number,
-    contention?: Contention,
-  ): Promise<Result> {
+  #start(context: CallContext, call: Call, bytes: number, contention?: Contention): Promise<Result> {
     const { kind } = call;
     if (kind === 'get' || kind === 'scan') {
       const reading = this.#reads.read(context, call, bytes, contention?.holder);
@@ -225,8 +219,8 @@ export class ClusterCalls {
   #watch(running: Promise<Result>): Promise<Result> {
     const end = this.#running.begin();
     running.then(end, (error: unknown) => {
-      // The store may have rejected a time in the future, because a realignment has set the cluster's wall time back. The client
-      // forgets its estimate and learns the time again from the next read.
+      // The store may have rejected a time in the future, because a realignment has set the cluster's wall time back.
+      // The client forgets its estimate and learns the time again from the next read.
       if (hasCode(error, 'NOKV_INVALID')) this.#regions.forgetTime();
       end();
     });
@@ -239,10 +233,7 @@ export class ClusterCalls {
   }
 
   /** Sends a read to the region that contains the start of its range. */
-  #readRegion(
-    context: CallContext,
-    call: Call & { readonly start: Uint8Array | undefined },
-  ): Promise<Result> {
+  #readRegion(context: CallContext, call: Call & { readonly start: Uint8Array | undefined }): Promise<Result> {
     const regions = this.#regions;
     const attempt = async (): Promise<Result> =>
       regions.send(context, call, 0, await regions.routeOf(context, call.start));
@@ -264,8 +255,8 @@ export class ClusterCalls {
   }
 
   /**
-   * Commits a write of any number of rows in several log entries (write/large-commit.ts). Returns the `unmet` of a write's result. Requires
-   * cluster version 2.
+   * Commits a write of any number of rows in several log entries (write/large-commit.ts). Returns the `unmet` of a
+   * write's result. Requires cluster version 2.
    * @throws (rejects) the errors of `run`
    */
   async writeLarge(write: LargeWrite): Promise<number> {
@@ -274,8 +265,9 @@ export class ClusterCalls {
   }
 
   /**
-   * Sends a table, or a step of a large value, to the region that contains its keys. Resolves to undefined if no single region does. An
-   * attempt in doubt may still have written the rows then. A caller that repeats the call passes the same context, whose timeout restarts.
+   * Sends a table, or a step of a large value, to the region that contains its keys. Resolves to undefined if no single
+   * region does. An attempt in doubt may still have written the rows then. A caller that repeats the call passes the
+   * same context, whose timeout restarts.
    */
   writeBulk(context: CallContext, call: BulkCall, bytes: number): Promise<Result | undefined> {
     return this.#writes.writeBulk(context, call, bytes);
@@ -291,7 +283,9 @@ export class ClusterCalls {
     return resultOf('digest', await this.#readRegion(this.begin('compute a digest'), call));
   }
 
-  /** Returns the end of the region that contains the key, according to the cached routes. Undefined stands for no end. */
+  /**
+   * Returns the end of the region that contains the key, according to the cached routes. Undefined stands for no end.
+   */
   async regionEndOf(key: Uint8Array): Promise<Uint8Array | undefined> {
     return (await this.#regions.routeOf(this.begin('ingest'), key))?.end;
   }

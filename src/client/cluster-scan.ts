@@ -1,24 +1,26 @@
 /**
  * A range scan over a cluster, fetched page by page.
  *
- * The first response names an MVCC snapshot, and all later pages read that snapshot. Each request names the remaining key range,
- * so the stores keep no state for a scan, and it survives failovers and splits. routing/page-walk.ts assembles a page that
- * spans regions. The first page is small. Once the caller has read past it, pages are large and the next one is prefetched.
+ * The first response names an MVCC snapshot, and all later pages read that snapshot. Each request names the remaining
+ * key range, so the stores keep no state for a scan, and it survives failovers and splits. routing/page-walk.ts
+ * assembles a page that spans regions. The first page is small. Once the caller has read past it, pages are large and
+ * the next one is prefetched.
  *
- * A scan does not hold back the safe point. If it runs for longer than the stores keep old versions, it fails; it never skips
- * rows.
+ * A scan does not hold back the safe point. If it runs for longer than the stores keep old versions, it fails; it never
+ * skips rows.
  */
-import { rangeError } from '../base/errors.js';
+
 import { checkNumeric } from '../base/arguments.js';
 import { compareArrays, detach } from '../base/bytes/bytes.js';
+import { rangeError } from '../base/errors.js';
 import { intersectRanges, isEmptyRange, type RowRange, type UserRange } from '../base/key-range.js';
 import { MIB } from '../base/limits.js';
 import type { SimulationHooks } from '../base/simulation.js';
-import type { Result } from '../rpc/messages/calls.js';
-import type { FoundRow, ReadSnapshot, ScanCall } from '../rpc/messages/kv.js';
 import { keyAfter, keyRangeOf } from '../engine/key-range.js';
 import { boundOf } from '../engine/requests.js';
 import type { Key } from '../requests/types.js';
+import type { Result } from '../rpc/messages/calls.js';
+import type { FoundRow, ReadSnapshot, ScanCall } from '../rpc/messages/kv.js';
 
 /** A row of a scan. The caller owns both arrays. */
 export interface Row {
@@ -46,8 +48,8 @@ const COPIED_BYTES_MAX = 64 * 1024;
 type ScanResult = Extract<Result, { readonly kind: 'scan' }>;
 
 /**
- * An open scan. Iterate over it with `for await`, or call `next` or `take` and then `close`. It reads one snapshot, and can
- * reject with NOKV_CHANGED when that snapshot is older than the cluster's history window.
+ * An open scan. Iterate over it with `for await`, or call `next` or `take` and then `close`. It reads one snapshot, and
+ * can reject with NOKV_CHANGED when that snapshot is older than the cluster's history window.
  */
 export class ClusterScan implements AsyncIterable<Row> {
   readonly #run: (call: ScanCall) => Promise<Result>;
@@ -113,7 +115,8 @@ export class ClusterScan implements AsyncIterable<Row> {
   }
 
   /**
-   * Returns up to `countMax` rows of the current page, and fetches a page if none is left. The result is empty only at the end.
+   * Returns up to `countMax` rows of the current page, and fetches a page if none is left. The result is empty only at
+   * the end.
    * @throws (rejects) the errors of `ClusterClient.get`
    */
   async page(countMax = PAGE_ROWS_MAX): Promise<Row[]> {
@@ -126,16 +129,17 @@ export class ClusterScan implements AsyncIterable<Row> {
   }
 
   /**
-   * Continues at the first row at or after `key` in scan direction, within the scan's range and at the same snapshot. The target may
-   * lie before the current position, and rows already returned still count towards the limit. A scan that is exhausted, has reached
-   * its limit or is closed stays finished. @throws TypeError, RangeError
+   * Continues at the first row at or after `key` in scan direction, within the scan's range and at the same snapshot.
+   * The target may lie before the current position, and rows already returned still count towards the limit. A scan
+   * that is exhausted, has reached its limit or is closed stays finished. @throws TypeError, RangeError
    */
   seek(key: Key): void {
     const range = rangeFrom(this.#plan, key);
     if (this.#isClosed) return;
     const isPassed = (row: FoundRow | undefined): boolean =>
       row !== undefined && precedes(row.key, range, this.#plan.isReverse);
-    // A short move forward stays within the current page. Rows that were returned are not used again, because the caller owns them.
+    // A short move forward stays within the current page. Rows that were returned are not used again, because the
+    // caller owns them.
     if (isPassed(this.#rows[this.#at - 1])) {
       while (isPassed(this.#rows[this.#at])) this.#at++;
       if (this.#at < this.#rows.length) return;
@@ -147,12 +151,18 @@ export class ClusterScan implements AsyncIterable<Row> {
     this.#isFirstPage = true;
   }
 
-  /** Requests the first page before the first read. If that request fails earlier than the read, the read repeats it. @internal */
+  /**
+   * Requests the first page before the first read. If that request fails earlier than the read, the read repeats
+   * it. @internal
+   */
   readAhead(): void {
     this.#turnPage().catch(() => undefined);
   }
 
-  /** Sets the size of the next pages, and turns off prefetching. It is for a caller that knows how many rows it needs. @internal */
+  /**
+   * Sets the size of the next pages, and turns off prefetching. It is for a caller that knows how many rows it
+   * needs. @internal
+   */
   setPageRows(count: number): void {
     this.#askedRows = count;
   }
@@ -192,17 +202,18 @@ export class ClusterScan implements AsyncIterable<Row> {
     return this.#turning;
   }
 
-  /** Replaces the current page, which has been read to its end, with the next one. It closes the scan if there is none. */
+  /**
+   * Replaces the current page, which has been read to its end, with the next one. It closes the scan if there is none.
+   */
   async #receivePage(): Promise<void> {
     const rest = this.#rest;
     if (rest === undefined || this.#left === 0) return this.close();
-    // A snapshot that a region names may be valid only for the range of that request. A later seek can move to any key of the plan, so
-    // the request that takes the snapshot names the whole range, even after a seek.
+    // A snapshot that a region names may be valid only for the range of that request. A later seek can move to any key
+    // of the plan, so the request that takes the snapshot names the whole range, even after a seek.
     const isProbe = !this.#hasSnapshot && rest !== this.#plan;
-    const page = await (isProbe
-      ? this.#fetch(this.#plan, 1)
-      : (this.#next ?? this.#fetchPage(rest)));
-    // A snapshot given as a wall time has no version yet. The first response resolves it, and later pages use that version.
+    const page = await (isProbe ? this.#fetch(this.#plan, 1) : (this.#next ?? this.#fetchPage(rest)));
+    // A snapshot given as a wall time has no version yet. The first response resolves it, and later pages use that
+    // version.
     if (this.#snapshot === undefined || this.#snapshot.version === 0) this.#snapshot = page.at;
     this.#hasSnapshot = true;
     // A seek has moved the scan meanwhile if `#rest` is another object.
@@ -219,7 +230,8 @@ export class ClusterScan implements AsyncIterable<Row> {
   #prefetch(range: UserRange): void {
     const next = this.#fetchPage(range);
     this.#next = next;
-    // A failed prefetch is dropped, so that the next read requests the page again. Only a read that is waiting gets the error.
+    // A failed prefetch is dropped, so that the next read requests the page again. Only a read that is waiting gets the
+    // error.
     next.catch(() => {
       if (this.#next === next) this.#next = undefined;
     });
@@ -250,7 +262,10 @@ export class ClusterScan implements AsyncIterable<Row> {
   }
 }
 
-/** Returns the part of a plan's range that a scan covers after a seek to `key`. @throws TypeError, RangeError for an invalid key */
+/**
+ * Returns the part of a plan's range that a scan covers after a seek to `key`. @throws TypeError, RangeError for an
+ * invalid key
+ */
 export function rangeFrom(plan: ScanPlan, key: Key): UserRange {
   boundOf(plan.family, key);
   return intersectRanges(plan, keyRangeOf(plan.isReverse ? { lte: key } : { gte: key }));

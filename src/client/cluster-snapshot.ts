@@ -1,12 +1,16 @@
-/** The snapshots that applications take with `snapshot()`. Each one holds back the cluster's safe point (history-hold.ts). */
+/**
+ * The snapshots that applications take with `snapshot()`. Each one holds back the cluster's safe point
+ * (history-hold.ts).
+ */
+
 import { ClosedError, NokvError, rangeError, typeError } from '../base/errors.js';
 import type { ReadSnapshot } from '../rpc/messages/kv.js';
-import { type HistoryHold, isHistoryGone } from './history-hold.js';
 import type { ClusterCalls } from './cluster-calls.js';
+import { type HistoryHold, isHistoryGone } from './history-hold.js';
 
 /**
- * A consistent state of all keys of a cluster. Pass it as the `snapshot` option of a read. Close it, because the stores keep all
- * later versions while it is open.
+ * A consistent state of all keys of a cluster. Pass it as the `snapshot` option of a read. Close it, because the stores
+ * keep all later versions while it is open.
  */
 export class ClusterSnapshot {
   /** The wall time of the snapshot in milliseconds. Reads with this snapshot evaluate expiry at that time. */
@@ -58,7 +62,9 @@ export class ClusterSnapshot {
     return this.#hold.at;
   }
 
-  /** Awaits a read at this snapshot. @throws (rejects) NokvError NOKV_HISTORY_GONE if a region cannot serve it @internal */
+  /**
+   * Awaits a read at this snapshot. @throws (rejects) NokvError NOKV_HISTORY_GONE if a region cannot serve it @internal
+   */
   async awaitRead<T>(reading: Promise<T>): Promise<T> {
     const result = await reading.catch((cause: unknown) => {
       if (!isHistoryGone(cause)) throw cause;

@@ -1,14 +1,18 @@
-/** Turns the connection flags of a command into addresses, credentials and a client. Secrets and certificates are read from files. */
+/**
+ * Turns the connection flags of a command into addresses, credentials and a client. Secrets and certificates are read
+ * from files.
+ */
+
 import type { ClientTls, Env } from '../base/env.js';
 import { NokvError } from '../base/errors.js';
 import { ClusterClient } from '../client/cluster-client.js';
-import { reachCluster, type ReachedCluster } from './reach-cluster.js';
-import { createNodeEnv } from '../env/node-env.js';
-import type { RecordHolder } from '../rpc/messages/cluster-record.js';
 import { readPasswordFile, readSecretFile } from '../config/secret-file.js';
 import { clientTlsOf } from '../config/tls-files.js';
+import { createNodeEnv } from '../env/node-env.js';
 import { splitAddresses } from '../rpc/address.js';
+import type { RecordHolder } from '../rpc/messages/cluster-record.js';
 import type { Credentials } from './credentials.js';
+import { reachCluster, type ReachedCluster } from './reach-cluster.js';
 
 /** The flags that name a cluster and the credentials for it. */
 export interface ClusterFlags {
@@ -35,7 +39,8 @@ export async function connectTo(place: ClusterFlags): Promise<ClusterClient> {
 }
 
 /**
- * Like `connectTo`. `version` returns the cluster version, as the nodes have last reported it. `calls` is the client's routing layer.
+ * Like `connectTo`. `version` returns the cluster version, as the nodes have last reported it. `calls` is the client's
+ * routing layer.
  */
 export async function connectWithVersion(
   place: ClusterFlags,
@@ -79,7 +84,10 @@ export function clusterOf(place: ClusterFlags): Credentials & { readonly address
   return { addresses: seedAddressesOf(place), ...credentialsOf(place) };
 }
 
-/** Reads the files of the credentials. @throws IoError for an unreadable file; NokvError NOKV_INVALID for incomplete TLS flags */
+/**
+ * Reads the files of the credentials. @throws IoError for an unreadable file; NokvError NOKV_INVALID for incomplete TLS
+ * flags
+ */
 export function credentialsOf(place: Omit<ClusterFlags, 'cluster'>): Credentials {
   const { user, password, secret } = place;
   const { 'password-file': passwordFile, 'secret-file': secretFile } = place;
@@ -94,7 +102,10 @@ export function credentialsOf(place: Omit<ClusterFlags, 'cluster'>): Credentials
   return { user, ...ofUser, ...ofSecret, tls: place.tls ?? clientTlsOf(place) };
 }
 
-/** Returns the path of a regular file, which later connections and other threads can read again, and undefined for a pipe. */
+/**
+ * Returns the path of a regular file, which later connections and other threads can read again, and undefined for a
+ * pipe.
+ */
 function ifRereadable(path: string): string | undefined {
   return createNodeEnv().fs.stat(path)?.isFile === true ? path : undefined;
 }

@@ -1,8 +1,9 @@
 /**
- * The public API of `nokv/client`: the client of a cluster. Start with `connect`, which returns a `ClusterClient`. It has the calls of the
- * embedded database, with the differences that docs/reference/open-and-connect.md lists.
+ * The public API of `nokv/client`: the client of a cluster. Start with `connect`, which returns a `ClusterClient`. It
+ * has the calls of the embedded database, with the differences that docs/reference/open-and-connect.md lists.
  * @module
  */
+
 import type { Env } from '../base/env.js';
 import { BYTE_ROWS, callFormat, isEncoded, plainOptions } from '../encoding/call-options.js';
 import type { EncodingOptions } from '../encoding/row-format.js';
@@ -17,10 +18,11 @@ import type { TypedClient } from './typed/typed-client.js';
 type Addresses = string | readonly string[];
 
 /**
- * Connects to a cluster and resolves to a client. `addresses` is the address of any node, or several addresses as an array or a
- * comma-separated list. The client discovers the other nodes.
+ * Connects to a cluster and resolves to a client. `addresses` is the address of any node, or several addresses as an
+ * array or a comma-separated list. The client discovers the other nodes.
  *
- * Keys and values are bytes unless `keyEncoding` or `valueEncoding` is given, in which case the result is a `TypedClient`.
+ * Keys and values are bytes unless `keyEncoding` or `valueEncoding` is given, in which case the result is a
+ * `TypedClient`.
  * @example
  * ```ts
  * import { connect } from 'nokv/client';
@@ -47,7 +49,8 @@ export function connect<K, V>(
 export function connect(addresses: Addresses, options?: ConnectOptions): Promise<ClusterClient>;
 export function connect(addresses: Addresses, options: ConnectOptions = {}): Promise<unknown> {
   const env = createNodeEnv();
-  // This module imports the network code, because a process that has run out of file descriptors could not load it on first use.
+  // This module imports the network code, because a process that has run out of file descriptors could not load it on
+  // first use.
   return connectWithEnv({ ...env, net: new NodeNet(env.log) }, addresses, options);
 }
 
@@ -62,11 +65,7 @@ export function connectWithEnv<K, V>(
   addresses: Addresses,
   options: ConnectOptions & TypedEncodings<K, V>,
 ): Promise<TypedClient<K, V>>;
-export function connectWithEnv(
-  env: Env,
-  addresses: Addresses,
-  options?: ConnectOptions,
-): Promise<ClusterClient>;
+export function connectWithEnv(env: Env, addresses: Addresses, options?: ConnectOptions): Promise<ClusterClient>;
 export async function connectWithEnv(
   env: Env,
   addresses: Addresses,
@@ -153,34 +152,16 @@ export type {
 } from './options.js';
 export type { RangeEstimate } from '../rpc/messages/kv.js';
 export type { ClusterSavepoint } from './txn/write-buffer.js';
-export type {
-  ClusterBeginOptions,
-  ClusterIsolation,
-  TransactionPutOptions,
-} from './txn/transaction.js';
+export type { ClusterBeginOptions, ClusterIsolation, TransactionPutOptions } from './txn/transaction.js';
 export type { TransactionScan } from './txn/transaction-scan.js';
 export type { ClusterWatch, ClusterWatchOptions } from './watch/cluster-watch.js';
 export type { Change, DeleteChange, PutChange } from '../base/rows/change.js';
 export type { ClusterScan, Row } from './cluster-scan.js';
-export type {
-  Election,
-  GuardedTransactionOptions,
-  Leader,
-  Leadership,
-  Lock,
-  LockOptions,
-} from '../locks/types.js';
+export type { Election, GuardedTransactionOptions, Leader, Leadership, Lock, LockOptions } from '../locks/types.js';
 export type { ModifyOptions, TxnModifyOptions } from '../engine/txn/modify.js';
 export type { ClientTls } from '../base/env.js';
 export type { Member, NodeStatus, RegionStatus, StoreAddress } from '../rpc/messages/status.js';
-export type {
-  AtomicOptions,
-  Key,
-  RowEntry,
-  TxnAtomicOptions,
-  Value,
-  WriteConditions,
-} from '../requests/types.js';
+export type { AtomicOptions, Key, RowEntry, TxnAtomicOptions, Value, WriteConditions } from '../requests/types.js';
 export {
   BusyError,
   ClosedError,

@@ -1,28 +1,30 @@
-/** The options of the cluster client. They are those of the embedded database, without the features that a cluster lacks. */
+/**
+ * The options of the cluster client. They are those of the embedded database, without the features that a cluster
+ * lacks.
+ */
+
 import { typeError } from '../base/errors.js';
 import type { Unchecked } from '../base/unchecked.js';
 import type { RangeOptions } from '../engine/key-range.js';
 import type { GetOptions, ReadOptions, ScanOptions } from '../engine/requests.js';
-import { checkNames } from '../requests/option-names.js';
-import type {
-  BatchInput,
-  DeleteOptions,
-  DeleteRangeOptions,
-  Key,
-  PutOptions,
-} from '../requests/types.js';
 import type { Paged } from '../paging/types.js';
+import { checkNames } from '../requests/option-names.js';
+import type { BatchInput, DeleteOptions, DeleteRangeOptions, Key, PutOptions } from '../requests/types.js';
 
 /** Options for reading a past state. At most one of them may be set. */
 export interface AsOf {
-  // Only the call checks the value, because programs pass these options to an embedded database too, whose snapshots have another type.
+  // Only the call checks the value, because programs pass these options to an embedded database too, whose snapshots
+  // have another type.
   /** Reads from a `ClusterSnapshot` of the same client. Default: the current state. */
   readonly snapshot?: Unchecked;
-  /** Reads the state at this wall time, in milliseconds since 1970. It must lie in the cluster's history window. Default: the present. */
+  /**
+   * Reads the state at this wall time, in milliseconds since 1970. It must lie in the cluster's history window.
+   * Default: the present.
+   */
   readonly asOf?: number;
   /**
-   * Allows a stale read: any replica may respond, with the state of this many milliseconds ago (100 to 600,000). By default, the
-   * region leader responds with the latest state.
+   * Allows a stale read: any replica may respond, with the state of this many milliseconds ago (100 to 600,000). By
+   * default, the region leader responds with the latest state.
    */
   readonly staleMs?: number;
 }

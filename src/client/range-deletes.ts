@@ -1,7 +1,9 @@
 /**
- * Range deletes of batches and transactions. They travel as the `clears` of a write, which each region's leader turns into one delete
- * per row. Watches, backups and conflict checks therefore see ordinary deletes. write/range-write.ts prepares such a write.
+ * Range deletes of batches and transactions. They travel as the `clears` of a write, which each region's leader turns
+ * into one delete per row. Watches, backups and conflict checks therefore see ordinary deletes. write/range-write.ts
+ * prepares such a write.
  */
+
 import { NokvError } from '../base/errors.js';
 import type { RowRange } from '../base/key-range.js';
 import { keyRangeOf } from '../engine/key-range.js';
@@ -17,8 +19,8 @@ export function deletedRange(family: number, start: Key, end: Key): RowRange {
 }
 
 /**
- * Separates the range deletes of a batch from its other steps. A store deletes the ranges first, so an operation that precedes a range
- * delete of its key becomes a delete.
+ * Separates the range deletes of a batch from its other steps. A store deletes the ranges first, so an operation that
+ * precedes a range delete of its key becomes a delete.
  * @throws NokvError NOKV_INVALID if there are too many ranges
  */
 export function separateRanges(steps: readonly (RowOperation | RowRange)[]): {

@@ -1,11 +1,12 @@
 /**
- * The range operations `clear`, `count` and `estimate`. Each holds at most two pages of keys in memory, however large the range
- * is.
+ * The range operations `clear`, `count` and `estimate`. Each holds at most two pages of keys in memory, however large
+ * the range is.
  */
-import { isEmptyRange, type RowRange } from '../base/key-range.js';
-import { unlessAborted } from '../base/time/aborted.js';
+
 import { NokvError, TimeoutError } from '../base/errors.js';
+import { isEmptyRange, type RowRange } from '../base/key-range.js';
 import { MIB } from '../base/limits.js';
+import { unlessAborted } from '../base/time/aborted.js';
 import { keyAfter, keyRangeOf, type RangeOptions, rangeToClear } from '../engine/key-range.js';
 import { durabilityOf } from '../requests/checks.js';
 import { familyOf } from '../requests/families.js';
@@ -41,9 +42,9 @@ export function clearedRange(range: RangeOptions, options: WriteOptions): RowRan
 }
 
 /**
- * Repeatedly reads a page of keys and deletes them in one batch, until the range ends. With `mayDeleteRange`, a range that fits one
- * page is deleted with a range delete, which also covers the rows that are inserted meanwhile. Implements `ClusterClient.clear`.
- * The rows for which `isSpared` is true stay.
+ * Repeatedly reads a page of keys and deletes them in one batch, until the range ends. With `mayDeleteRange`, a range
+ * that fits one page is deleted with a range delete, which also covers the rows that are inserted meanwhile. Implements
+ * `ClusterClient.clear`. The rows for which `isSpared` is true stay.
  */
 export async function clearRange(
   calls: Calls,
@@ -54,13 +55,13 @@ export async function clearRange(
   let start = await clearStep(calls, whole, mayDeleteRange && isSpared === undefined, isSpared);
   if (start === undefined) return;
   try {
-    // The loop stops at the key that is last now. Otherwise a writer that keeps appending could keep it running forever.
+    // The loop stops at the key that is last now. Otherwise a writer that keeps appending could keep it running
+    // forever.
     const call = { ...STEP, ...whole, start, isReverse: true, rowsMax: 1 };
     const [last] = resultOf('scan', await calls.run('clear', call, 0)).rows;
     if (last === undefined) return;
     const end = keyAfter(last.key);
-    while (start !== undefined)
-      start = await clearStep(calls, { ...whole, start, end }, false, isSpared);
+    while (start !== undefined) start = await clearStep(calls, { ...whole, start, end }, false, isSpared);
   } catch (error) {
     throw error instanceof NokvError ? partlyCleared(error) : error;
   }
@@ -78,12 +79,9 @@ async function clearStep(
   if (last === undefined) return undefined;
   if (isEnd && mayDeleteRange && (await tryRangeDelete(calls, range, last.key))) return undefined;
   const deleted = isSpared === undefined ? rows : rows.filter(({ key }) => !isSpared(key));
-  const operations = deleted.map(
-    ({ key }) => ({ type: 'del', family: range.family, key }) as const,
-  );
+  const operations = deleted.map(({ key }) => ({ type: 'del', family: range.family, key }) as const);
   const bytes = deleted.reduce((sum, { key }) => sum + key.length, 0);
-  if (deleted.length > 0)
-    await calls.run('clear', { kind: 'write', conditions: [], operations }, bytes);
+  if (deleted.length > 0) await calls.run('clear', { kind: 'write', conditions: [], operations }, bytes);
   return isEnd ? undefined : keyAfter(last.key);
 }
 
@@ -111,9 +109,7 @@ function partlyCleared(cause: NokvError): NokvError {
   const { code, message, retryable, details } = cause;
   const hint = 'Part of the range has been deleted; call clear again for the rest';
   const init = { outcome: 'unknown', hint, retryable, details, cause } as const;
-  return cause instanceof TimeoutError
-    ? new TimeoutError(message, init)
-    : new NokvError(code, message, init);
+  return cause instanceof TimeoutError ? new TimeoutError(message, init) : new NokvError(code, message, init);
 }
 
 /** Counts the rows of a scan and closes it. @throws (rejects) the errors of the scan; the reason of the signal */

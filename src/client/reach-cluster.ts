@@ -1,26 +1,36 @@
-/** Connects to a cluster and sets up the routing layers. Both `ClusterClient` and the Redis gateway are built on the result. */
+/**
+ * Connects to a cluster and sets up the routing layers. Both `ClusterClient` and the Redis gateway are built on the
+ * result.
+ */
+
 import type { Env } from '../base/env.js';
 import { NokvError, TimeoutError, typeError } from '../base/errors.js';
 import { checkNames } from '../requests/option-names.js';
 import { addressOf, splitAddresses } from '../rpc/address.js';
-import type { CallerIdentity } from '../rpc/net/caller.js';
 import type { RecordHolder } from '../rpc/messages/cluster-record.js';
+import type { CallerIdentity } from '../rpc/net/caller.js';
+import { ClusterCalls } from './cluster-calls.js';
 import { type Credentials, proofsOf } from './credentials.js';
 import { CallQueue, RUNNING_MAX } from './routing/call-queue.js';
-import { ClusterCalls } from './cluster-calls.js';
 import { Nodes } from './routing/nodes.js';
 
 /** The options of `connect`. */
 export interface ConnectOptions extends Credentials {
-  /** The deadline for connecting and for each call, including retries and queueing, in milliseconds. Default: 10,000. */
+  /**
+   * The deadline for connecting and for each call, including retries and queueing, in milliseconds. Default: 10,000.
+   */
   readonly timeoutMs?: number;
   /**
-   * Makes a write keep its deadline while it waits for earlier writes of its keys, so that a put ends within twice `timeoutMs`. Only a
-   * `clear`, a range delete or a batch across regions then gives the writes behind it more time. By default, the timeout of a waiting
-   * write starts again while the writes ahead of it succeed. See docs/guides/overload.md. Default: false.
+   * Makes a write keep its deadline while it waits for earlier writes of its keys, so that a put ends within twice
+   * `timeoutMs`. Only a `clear`, a range delete or a batch across regions then gives the writes behind it more time. By
+   * default, the timeout of a waiting write starts again while the writes ahead of it succeed. See
+   * docs/guides/overload.md. Default: false.
    */
   readonly strictTimeout?: boolean;
-  /** Refuses nodes whose cluster has another name. By default, the client adopts the name from the first node that responds. */
+  /**
+   * Refuses nodes whose cluster has another name. By default, the client adopts the name from the first node that
+   * responds.
+   */
   readonly clusterId?: string;
 }
 
@@ -30,7 +40,10 @@ export interface ReachedCluster {
   readonly nodes: Nodes;
 }
 
-/** Receives the error of the first connection in place of the caller. The client is then returned anyway, and its calls dial again. */
+/**
+ * Receives the error of the first connection in place of the caller. The client is then returned anyway, and its calls
+ * dial again.
+ */
 type OnUnreached = (error: unknown) => void;
 
 const NAMES = new Set([
@@ -47,7 +60,8 @@ const NAMES = new Set([
 const TIMEOUT_MS_MAX = 2 ** 31 - 1;
 
 /**
- * Validates the options and connects. A client that runs inside a node passes `records`, which binds it to that node's cluster.
+ * Validates the options and connects. A client that runs inside a node passes `records`, which binds it to that node's
+ * cluster.
  * @throws (rejects) the errors of `connect`
  */
 export async function reachCluster(
@@ -63,8 +77,7 @@ export async function reachCluster(
     const message = `Cannot connect: timeoutMs must be an integer from 1 to ${TIMEOUT_MS_MAX}`;
     throw new NokvError('NOKV_INVALID', message);
   }
-  if (typeof strictTimeout !== 'boolean')
-    throw typeError('Cannot connect: strictTimeout must be true or false');
+  if (typeof strictTimeout !== 'boolean') throw typeError('Cannot connect: strictTimeout must be true or false');
   if (typeof clusterId !== 'string') throw typeError('Cannot connect: clusterId must be a string');
   const list = listOf(addresses);
   if (list.length === 0) throw new NokvError('NOKV_INVALID', 'Cannot connect: give an address');
@@ -73,7 +86,10 @@ export async function reachCluster(
   return reachAs(env, list, identity, timeoutMs, onUnreached, strictTimeout);
 }
 
-/** Connects with the given identity. The addresses must be valid for `addressOf`. @throws (rejects) the errors of `connect` */
+/**
+ * Connects with the given identity. The addresses must be valid for `addressOf`. @throws (rejects) the errors of
+ * `connect`
+ */
 export async function reachAs(
   env: Env,
   list: readonly string[],
@@ -97,7 +113,9 @@ export async function reachAs(
   return { calls: new ClusterCalls(env, queue, nodes, isTimeoutStrict), nodes };
 }
 
-/** Waits for the first connection. It needs a timeout, because a frozen or firewalled node neither accepts nor refuses. */
+/**
+ * Waits for the first connection. It needs a timeout, because a frozen or firewalled node neither accepts nor refuses.
+ */
 async function reachWithin(env: Env, nodes: Nodes, timeoutMs: number): Promise<void> {
   await new Promise<void>((resolve, reject) => {
     const timer = env.clock.setTimer(timeoutMs, () => {

@@ -1,7 +1,8 @@
 /**
- * Turns the plain writes of a `ClusterClient` into calls. It validates their operations, and copies the caller's buffers. Only the
- * values of puts are copied later, once the write is admitted (write/write-order.ts).
+ * Turns the plain writes of a `ClusterClient` into calls. It validates their operations, and copies the caller's
+ * buffers. Only the values of puts are copied later, once the write is admitted (write/write-order.ts).
  */
+
 import { detach } from '../base/bytes/bytes.js';
 import type { Clock } from '../base/env.js';
 import { atCaller, NokvError } from '../base/errors.js';
@@ -9,31 +10,20 @@ import type { RowRange } from '../base/key-range.js';
 import { type AtomicOperator, KEEP_EXPIRY } from '../base/rows/row-update.js';
 import { encodeKey } from '../engine/key.js';
 import { checkOperations } from '../engine/requests.js';
-import {
-  conditionOf,
-  durabilityOf,
-  isAtomic,
-  keepsExpiry,
-  valueBytes,
-} from '../requests/checks.js';
+import { shownKey, unmetCondition } from '../engine/shown-key.js';
+import { conditionOf, durabilityOf, isAtomic, keepsExpiry, valueBytes } from '../requests/checks.js';
 import { familyOf } from '../requests/families.js';
 import { NAMES } from '../requests/option-names.js';
 import type { AtomicOptions, BatchInput, Key } from '../requests/types.js';
-import { shownKey, unmetCondition } from '../engine/shown-key.js';
 import type { Result } from '../rpc/messages/calls.js';
-import {
-  type Condition,
-  type RowOperation,
-  WRITE_BYTES_MAX,
-  WRITE_OPERATIONS_MAX,
-} from '../rpc/messages/kv.js';
+import { type Condition, type RowOperation, WRITE_BYTES_MAX, WRITE_OPERATIONS_MAX } from '../rpc/messages/kv.js';
 import { type ClusterCalls, resultOf } from './cluster-calls.js';
 import { checkOptions, type KeyBytes, noVersions } from './options.js';
 import { deletedRange, separateRanges } from './range-deletes.js';
 import { clearRange } from './ranges.js';
 import type { Priority } from './routing/call-context.js';
-import { withRanges } from './write/range-write.js';
 import { atomicPutOf, resultNumber } from './updates.js';
+import { withRanges } from './write/range-write.js';
 
 export class ClusterRowWriter {
   readonly #clock: Pick<Clock, 'nowMs'>;
@@ -47,12 +37,7 @@ export class ClusterRowWriter {
   }
 
   /** Implements `add`, `min` and `max`, and resolves to the new number. */
-  async atomic(
-    type: AtomicOperator,
-    key: Key,
-    value: number,
-    options: AtomicOptions = {},
-  ): Promise<number> {
+  async atomic(type: AtomicOperator, key: Key, value: number, options: AtomicOptions = {}): Promise<number> {
     checkOptions(options, NAMES.atomic);
     durabilityOf(options, 'disk');
     const own = this.#keyBytes(familyOf(options), key);
@@ -88,10 +73,7 @@ export class ClusterRowWriter {
       throw tooLarge(`more than ${WRITE_OPERATIONS_MAX} operations`);
     }
     const call = { kind: 'write', conditions, operations, ...withRanges(deleted.list) } as const;
-    const { unmet } = resultOf(
-      'write',
-      await this.#calls.writeInOrder(name, call, bytes, priority),
-    );
+    const { unmet } = resultOf('write', await this.#calls.writeInOrder(name, call, bytes, priority));
     const condition = conditions[unmet];
     if (condition !== undefined) throw atCaller(unmetCondition(condition.key, condition));
   }
@@ -99,8 +81,7 @@ export class ClusterRowWriter {
   /** Converts an operation to its wire form. If it has a condition, the condition is appended to `conditions`. */
   #operation(given: BatchInput, conditions: Condition[]): RowOperation | RowRange {
     const family = familyOf(given);
-    if (isAtomic(given))
-      return atomicPutOf(given, this.#keyBytes(family, given.key), this.#clock.nowMs());
+    if (isAtomic(given)) return atomicPutOf(given, this.#keyBytes(family, given.key), this.#clock.nowMs());
     if (given.version !== undefined) throw noVersions('version');
     if (given.type === 'deleteRange') return deletedRange(family, given.start, given.end);
     const key = this.#keyBytes(family, given.key);

@@ -1,4 +1,8 @@
-/** The client's side of atomic operations and `keepExpiry` (base/rows/row-update.ts), which the leader of a region resolves. */
+/**
+ * The client's side of atomic operations and `keepExpiry` (base/rows/row-update.ts), which the leader of a region
+ * resolves.
+ */
+
 import { TimeoutError } from '../base/errors.js';
 import type { NumberUpdate } from '../base/rows/row-update.js';
 import { decodeNumber } from '../base/rows/stored-number.js';
@@ -15,7 +19,9 @@ export function entryOf(found: FoundValue | undefined): RowEntry | undefined {
   return { value: ownValue(found.value), version: found.version ?? 0, expiresAt: found.expiresAt };
 }
 
-/** Converts an atomic operation to its wire form. `key` is a validated copy of its key. @throws TypeError, RangeError */
+/**
+ * Converts an atomic operation to its wire form. `key` is a validated copy of its key. @throws TypeError, RangeError
+ */
 export function atomicPutOf(given: AtomicInput, key: Uint8Array, nowMs: number): PutOperation {
   const { family, value, update } = atomicOperation(given.type, key, given.value, given, nowMs);
   const { ttlMs = 0, expiresAt = 0 } = given;
@@ -26,18 +32,11 @@ export function atomicPutOf(given: AtomicInput, key: Uint8Array, nowMs: number):
  * Returns the number that an atomic operation has stored. `value` comes from the response.
  * @throws TimeoutError if the response to a repeated request lacks it
  */
-export function resultNumber(
-  name: string,
-  { update }: PutOperation,
-  value: Uint8Array | undefined,
-): number {
+export function resultNumber(name: string, { update }: PutOperation, value: Uint8Array | undefined): number {
   const number = value && decodeNumber(value, (update as NumberUpdate).format);
   if (number !== undefined) return number;
-  throw new TimeoutError(
-    `Cannot return the result of ${name}: it was applied, but its response was lost`,
-    {
-      outcome: 'unknown',
-      hint: 'Read the key, and do not repeat the call',
-    },
-  );
+  throw new TimeoutError(`Cannot return the result of ${name}: it was applied, but its response was lost`, {
+    outcome: 'unknown',
+    hint: 'Read the key, and do not repeat the call',
+  });
 }

@@ -1,22 +1,11 @@
 /**
- * Takes a full backup of a cluster at one timestamp, while clients go on. docs/internals/backups.md explains the design.
+ * Takes a full backup of a cluster at one timestamp, while clients go on. docs/internals/backups.md explains the
+ * design.
  *
- * The tables go to a folder of their own, and the record is written last. A backup without its record does not exist, so a run
- * that is killed harms nothing, and the next run deletes its tables.
+ * The tables go to a folder of their own, and the record is written last. A backup without its record does not exist,
+ * so a run that is killed harms nothing, and the next run deletes its tables.
  */
-import { unlessAborted } from '../base/time/aborted.js';
-import { detach } from '../base/bytes/bytes.js';
-import type { Env } from '../base/env.js';
-import { hasCode, NokvError } from '../base/errors.js';
-import type { ObjectStore } from '../base/object-store.js';
-import { RateLimiter } from '../base/time/rate-limiter.js';
-import type { AdminCredentials } from '../client/admin/admin-session.js';
-import { ClusterAdmin } from '../client/admin/cluster-admin.js';
-import { type HistoryHold, holdHistory, isHistoryGone } from '../client/history-hold.js';
-import { resultOf } from '../client/cluster-calls.js';
-import type { Credentials } from '../client/credentials.js';
-import type { Nodes } from '../client/routing/nodes.js';
-import { reachCluster, type ReachedCluster } from '../client/reach-cluster.js';
+
 import { neededNames, readCatalog } from '../backup/catalog.js';
 import {
   type BackupTable,
@@ -30,6 +19,19 @@ import { recordName, TABLES_FOLDER } from '../backup/format.js';
 import { hasLog } from '../backup/log/coverage.js';
 import { isOwnName } from '../backup/target/own-names.js';
 import { claimTarget, locationOf, type TargetClaim } from '../backup/target/target.js';
+import { detach } from '../base/bytes/bytes.js';
+import type { Env } from '../base/env.js';
+import { hasCode, NokvError } from '../base/errors.js';
+import type { ObjectStore } from '../base/object-store.js';
+import { unlessAborted } from '../base/time/aborted.js';
+import { RateLimiter } from '../base/time/rate-limiter.js';
+import type { AdminCredentials } from '../client/admin/admin-session.js';
+import { ClusterAdmin } from '../client/admin/cluster-admin.js';
+import { resultOf } from '../client/cluster-calls.js';
+import type { Credentials } from '../client/credentials.js';
+import { type HistoryHold, holdHistory, isHistoryGone } from '../client/history-hold.js';
+import { reachCluster, type ReachedCluster } from '../client/reach-cluster.js';
+import type { Nodes } from '../client/routing/nodes.js';
 import { sumOfTotals } from '../engine/digest/backup-digest.js';
 import { newIdentity } from '../engine/files/unique-identity.js';
 import {
@@ -40,26 +42,27 @@ import {
 } from '../rpc/messages/cluster-record.js';
 import { type Nonce, noncePut } from './follow/log-marker.js';
 import { PlainTargetGuard } from './plain-target-guard.js';
-import {
-  patiently,
-  readSnapshotTables,
-  type SnapshotTablesOptions,
-  type TableSink,
-} from './snapshot-tables.js';
+import { patiently, readSnapshotTables, type SnapshotTablesOptions, type TableSink } from './snapshot-tables.js';
 import { SnapshotWitness } from './snapshot-witness.js';
 
 export interface ClusterBackupOptions extends SnapshotTablesOptions {
-  /** Receives the size of the tables that are stored so far. It starts at 0 again if the backup has to take a new snapshot. */
+  /**
+   * Receives the size of the tables that are stored so far. It starts at 0 again if the backup has to take a new
+   * snapshot.
+   */
   readonly onProgress?: ((bytes: number) => void) | undefined;
   readonly bytesPerSecond?: number | undefined;
   /**
-   * Receives the snapshot before the first row is read, and again if the backup has to take a new one. The backup releases the hold
-   * when it ends, so a caller that needs the history afterwards takes a hold of its own here.
+   * Receives the snapshot before the first row is read, and again if the backup has to take a new one. The backup
+   * releases the hold when it ends, so a caller that needs the history afterwards takes a hold of its own here.
    */
   readonly onSnapshot?: ((hold: HistoryHold) => void | Promise<void>) | undefined;
 }
 
-/** The backup starts again if a region wrote without PD at about its time, if its hold has lapsed, or if stores may have gone back. */
+/**
+ * The backup starts again if a region wrote without PD at about its time, if its hold has lapsed, or if stores may have
+ * gone back.
+ */
 const SNAPSHOTS_MAX = 3;
 /** One call may carry a value of 512 MiB over a slow network. */
 const TIMEOUT_MS = 60_000;
@@ -104,8 +107,9 @@ export async function connectAndBackUp(
 
 /**
  * Adds a backup to a target, and returns its record. The caller closes the cluster's client and the store.
- * @throws (rejects) NokvError NOKV_REFUSED below cluster version 2 or during a restore, NOKV_HISTORY_GONE if no snapshot stayed
- * readable; TimeoutError; CorruptionError; the errors of `PlainTargetGuard`, `claimTarget` and the store; the reason of the signal
+ * @throws (rejects) NokvError NOKV_REFUSED below cluster version 2 or during a restore, NOKV_HISTORY_GONE if no
+ * snapshot stayed readable; TimeoutError; CorruptionError; the errors of `PlainTargetGuard`, `claimTarget` and the
+ * store; the reason of the signal
  */
 export async function backupCluster(
   env: Env,
@@ -196,11 +200,13 @@ async function takeBackup(run: Run): Promise<ClusterBackupRecord> {
 }
 
 /**
- * Writes a random nonce to the cluster, after the last read. Only a cluster that has the history of the backup can have that row, so the
- * follower that reads it proves the backup to be a base of its log. The row has the marks of the stores, because its region may keep it
- * while another region loses writes of the backup. A target without a log needs no write.
+ * Writes a random nonce to the cluster, after the last read. Only a cluster that has the history of the backup can have
+ * that row, so the follower that reads it proves the backup to be a base of its log. The row has the marks of the
+ * stores, because its region may keep it while another region loses writes of the backup. A target without a log needs
+ * no write.
  *
- * A backup must work on a cluster that takes no writes. The record then names the nonce all the same, so that no log starts from it.
+ * A backup must work on a cluster that takes no writes. The record then names the nonce all the same, so that no log
+ * starts from it.
  */
 async function writeNonce(
   { env, cluster, store, options }: Run,
@@ -221,7 +227,8 @@ async function writeNonce(
   } catch (error) {
     signal?.throwIfAborted();
     if (!(error instanceof NokvError) || isHistoryGone(error)) throw error;
-    // Stores of 0.5.0 refuse the row to a user who may only read. The log of such a user needs a base too, which stays unproven.
+    // Stores of 0.5.0 refuse the row to a user who may only read. The log of such a user needs a base too, which stays
+    // unproven.
     if (hasCode(error, 'NOKV_DENIED')) return {};
     env.log.write('warn', 'the change log may not start from this backup', {
       reason: error.message,
@@ -258,7 +265,10 @@ function sinkOf({ env, store, options }: Run, folder: string, tables: BackupTabl
   };
 }
 
-/** Deletes the tables of runs that were killed. Nothing is deleted while a record is unreadable, because it may need any table. */
+/**
+ * Deletes the tables of runs that were killed. Nothing is deleted while a record is unreadable, because it may need any
+ * table.
+ */
 async function removeUnusedTables(
   store: ObjectStore,
   claim: TargetClaim,
@@ -282,10 +292,7 @@ async function removeFolder(env: Env, store: ObjectStore, folder: string): Promi
 }
 
 /** `restoreRevision` is the revision of `restore` before the snapshot was taken. @throws NokvError NOKV_REFUSED */
-function checkCluster(
-  { version, restore }: ClusterRecord,
-  restoreRevision = restore.revision,
-): void {
+function checkCluster({ version, restore }: ClusterRecord, restoreRevision = restore.revision): void {
   if (version < CLUSTER_VERSION_OF_PROTOCOL_4) {
     const message = `Cannot back up a cluster of version ${version}: backups need cluster version ${CLUSTER_VERSION_OF_PROTOCOL_4}`;
     throw new NokvError('NOKV_REFUSED', message, {

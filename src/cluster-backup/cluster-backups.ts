@@ -1,9 +1,13 @@
-/** Backs up and restores a cluster on the real machine, for the command line. Each function closes the target and its connections. */
+/**
+ * Backs up and restores a cluster on the real machine, for the command line. Each function closes the target and its
+ * connections.
+ */
+
 import type { ClusterBackupRecord } from '../backup/cluster-backup.js';
-import { type ClusterFlags, clusterOf, credentialsOf } from '../client/connect-to.js';
 import type { RestoredBackup } from '../backup/restore/restore-result.js';
 import { type TargetOptions, withTarget } from '../backup/target/target.js';
 import { withKeys } from '../base/encryption-keys/keys.js';
+import { type ClusterFlags, clusterOf, credentialsOf } from '../client/connect-to.js';
 import { createNodeEnv } from '../env/node-env.js';
 import { type ClusterBackupOptions, connectAndBackUp } from './backup-cluster.js';
 import { nodeKeyWarning } from './node-key-warning.js';
@@ -37,9 +41,7 @@ export function restoreClusterAt(
   options: ClusterRestoreOptions & TargetOptions,
 ): Promise<RestoredBackup> {
   const env = createNodeEnv();
-  return withTarget(env, target, options, (store) =>
-    restoreIntoCluster(env, clusterOf(flags), store, options),
-  );
+  return withTarget(env, target, options, (store) => restoreIntoCluster(env, clusterOf(flags), store, options));
 }
 
 /** @throws (rejects) the errors of `abandonRestore` */

@@ -1,4 +1,5 @@
 /** Ingests several table files into a cluster, after checking all of them. */
+
 import type { Env } from '../base/env.js';
 import { RateLimiter } from '../base/time/rate-limiter.js';
 import type { ClusterCalls } from '../client/cluster-calls.js';
@@ -20,7 +21,10 @@ export interface IngestFilesOptions {
 /** The check yields to the event loop after this many rows, so that it can be aborted. */
 const YIELD_ROWS = 10_000;
 
-/** The files are ingested in the given order, so the later of two rows with the same key wins. @throws (rejects) as `ingestIntoCluster` */
+/**
+ * The files are ingested in the given order, so the later of two rows with the same key wins. @throws (rejects) as
+ * `ingestIntoCluster`
+ */
 export async function ingestFilesIntoCluster(
   env: Pick<Env, 'fs' | 'clock' | 'random'>,
   calls: ClusterCalls,
@@ -48,7 +52,6 @@ export async function ingestFilesIntoCluster(
     doneBytes += bytes;
     onProgress?.(doneBytes);
   };
-  for (const path of paths)
-    await ingestIntoCluster(env, calls, path, { signal, limiter, onProgress: onPart });
+  for (const path of paths) await ingestIntoCluster(env, calls, path, { signal, limiter, onProgress: onPart });
   return tables;
 }

@@ -1,9 +1,11 @@
 /**
  * Ingests an external table into a cluster through Raft (docs/internals/replication-safety.md).
  *
- * A table that lies within one region and fits one Raft entry is sent as it is. Any other table is cut into parts, at the borders of the
- * regions and by size, and a value that is too large for a part is sent in pieces. Each part and each large value is written atomically.
+ * A table that lies within one region and fits one Raft entry is sent as it is. Any other table is cut into parts, at
+ * the borders of the regions and by size, and a value that is too large for a part is sent in pieces. Each part and
+ * each large value is written atomically.
  */
+
 import { compareBytes } from '../base/bytes/bytes.js';
 import type { Env } from '../base/env.js';
 import { BusyError, TimeoutError } from '../base/errors.js';
@@ -17,12 +19,7 @@ import { newIdentity } from '../engine/files/unique-identity.js';
 import type { EntryCursor } from '../engine/iterators/entry-cursor.js';
 import { encodeKey, userKeyOf } from '../engine/key.js';
 import type { Result } from '../rpc/messages/calls.js';
-import {
-  type BulkCall,
-  INGEST_BYTES_MAX,
-  INGEST_ROW_BYTES_MAX,
-  INGEST_ROWS_MAX,
-} from '../rpc/messages/ingest.js';
+import { type BulkCall, INGEST_BYTES_MAX, INGEST_ROW_BYTES_MAX, INGEST_ROWS_MAX } from '../rpc/messages/ingest.js';
 
 export interface ClusterIngestOptions {
   readonly signal?: AbortSignal | undefined;
@@ -39,7 +36,10 @@ export interface ClusterIngestResult {
 
 type IngestEnv = Pick<Env, 'fs' | 'clock' | 'random'>;
 
-/** The size at which a part ends. The replicas would rewrite much smaller tables to merge them (engine/compaction/small-tables.ts). */
+/**
+ * The size at which a part ends. The replicas would rewrite much smaller tables to merge them
+ * (engine/compaction/small-tables.ts).
+ */
 const PART_BYTES = 8 * MIB;
 /** A longer value is sent in pieces of this size. A part with one more row therefore always fits a call. */
 const PIECE_BYTES = 4 * MIB;
@@ -50,10 +50,11 @@ const PATIENCE_MS = 60_000;
 const RETRY_MS = 200;
 
 /**
- * Ingests a plain table (engine/external/plain-table.ts), given as bytes or as a path. Its expiry times are wall times. Several ingests may
- * run at once. After a failure some parts may be written, and the same call writes all of them again.
- * @throws (rejects) NokvError NOKV_INVALID for a table that is not plain, NOKV_REFUSED if the cluster is not upgraded, and NOKV_NO_SPACE;
- * CorruptionError, IoError, TimeoutError, ClosedError; the reason of `signal`
+ * Ingests a plain table (engine/external/plain-table.ts), given as bytes or as a path. Its expiry times are wall times.
+ * Several ingests may run at once. After a failure some parts may be written, and the same call writes all of them
+ * again.
+ * @throws (rejects) NokvError NOKV_INVALID for a table that is not plain, NOKV_REFUSED if the cluster is not upgraded,
+ * and NOKV_NO_SPACE; CorruptionError, IoError, TimeoutError, ClosedError; the reason of `signal`
  */
 export async function ingestIntoCluster(
   env: IngestEnv,
@@ -87,12 +88,7 @@ class TableLoader {
   readonly #options: ClusterIngestOptions;
   readonly #onRows: (count: number) => void;
 
-  constructor(
-    env: IngestEnv,
-    calls: ClusterCalls,
-    options: ClusterIngestOptions,
-    onRows: (count: number) => void,
-  ) {
+  constructor(env: IngestEnv, calls: ClusterCalls, options: ClusterIngestOptions, onRows: (count: number) => void) {
     this.#env = env;
     this.#calls = calls;
     this.#options = options;
@@ -102,10 +98,7 @@ class TableLoader {
   /** Sends a table in one call if that is possible, and otherwise in parts. `bytes` is its content. */
   async send(table: PlainTable, bytes: Uint8Array): Promise<void> {
     const { entries, rawBytes } = table.meta;
-    const isSmall =
-      bytes.length <= INGEST_BYTES_MAX &&
-      rawBytes <= INGEST_ROW_BYTES_MAX &&
-      entries <= INGEST_ROWS_MAX;
+    const isSmall = bytes.length <= INGEST_BYTES_MAX && rawBytes <= INGEST_ROW_BYTES_MAX && entries <= INGEST_ROWS_MAX;
     const call = { kind: 'ingest', ...table.span, table: bytes } as const;
     if (isSmall && (await this.#run(call, bytes.length)) !== undefined) this.#onRows(entries);
     else await this.sendInParts(table);
@@ -137,7 +130,9 @@ class TableLoader {
     }
   }
 
-  /** Builds a part from the rows that begin at `first` and lie below the encoded key `end`. Also returns the next row. */
+  /**
+   * Builds a part from the rows that begin at `first` and lie below the encoded key `end`. Also returns the next row.
+   */
   #buildPart(
     table: PlainTable,
     first: EntryCursor,
@@ -202,13 +197,11 @@ class TableLoader {
       try {
         return await this.#calls.writeBulk(context, call, bytes);
       } catch (error) {
-        // A timeout that is not the client's own says that the store has forgotten the request id. The rows are then written again.
-        if (
-          error instanceof TimeoutError &&
-          error.cause === undefined &&
-          error.details['call'] === undefined
-        )
+        // A timeout that is not the client's own says that the store has forgotten the request id. The rows are then
+        // written again.
+        if (error instanceof TimeoutError && error.cause === undefined && error.details['call'] === undefined) {
           context = this.#calls.begin('ingest');
+        }
         throw error;
       }
     };
@@ -233,8 +226,5 @@ function keyOf({ keyBytes, keyStart, keyLength }: EntryCursor): Uint8Array {
 
 function belongsToPart(row: EntryCursor, end: Uint8Array | undefined): boolean {
   if (row.valueLength > PIECE_BYTES) return false;
-  return (
-    end === undefined ||
-    compareBytes(row.keyBytes, row.keyStart, row.keyLength, end, 0, end.length) < 0
-  );
+  return end === undefined || compareBytes(row.keyBytes, row.keyStart, row.keyLength, end, 0, end.length) < 0;
 }

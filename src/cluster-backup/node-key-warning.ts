@@ -1,12 +1,15 @@
-/** The warning for the backups of a cluster that use the key of a node, which is usually discarded together with that node. */
+/**
+ * The warning for the backups of a cluster that use the key of a node, which is usually discarded together with that
+ * node.
+ */
+
 import type { Env } from '../base/env.js';
 import type { ObjectStore } from '../base/object-store.js';
 
-/** Call this after the target has been used. Returns undefined if the target is plain, or was given a key of its own. */
-export function nodeKeyWarning(
-  { keys }: Env,
-  { location, sealing }: ObjectStore,
-): string | undefined {
+/**
+ * Call this after the target has been used. Returns undefined if the target is plain, or was given a key of its own.
+ */
+export function nodeKeyWarning({ keys }: Env, { location, sealing }: ObjectStore): string | undefined {
   const keyId = sealing?.lastKeyId();
   if (keyId === undefined || keys?.backupKey !== undefined) return undefined;
   return (

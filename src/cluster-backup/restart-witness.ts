@@ -1,7 +1,8 @@
 /**
- * Proves that a cluster has not been put back to an older copy since the witness was created, without writing to it. Such a rollback
- * restarts every store, so it is enough that some store has kept running from each check to the next.
+ * Proves that a cluster has not been put back to an older copy since the witness was created, without writing to it.
+ * Such a rollback restarts every store, so it is enough that some store has kept running from each check to the next.
  */
+
 import type { Clock } from '../base/env.js';
 import { TimeoutError } from '../base/errors.js';
 import type { Nodes } from '../client/routing/nodes.js';

@@ -1,18 +1,20 @@
 /**
- * Reads all rows of a cluster at a held snapshot, as tables. The work is divided by key range, and each call names the rest of its
- * range, so splits, merges, elections and restarts cause only retries. The borders of the regions serve only to divide the work.
+ * Reads all rows of a cluster at a held snapshot, as tables. The work is divided by key range, and each call names the
+ * rest of its range, so splits, merges, elections and restarts cause only retries. The borders of the regions serve
+ * only to divide the work.
  *
  * A few ranges are read at a time. Each has one table in transfer and one with the caller, which bounds the memory.
  */
-import type { RowRange, UserRange } from '../base/key-range.js';
-import { unlessAborted } from '../base/time/aborted.js';
+
 import { compareArrays, detach } from '../base/bytes/bytes.js';
 import type { Env } from '../base/env.js';
 import { NokvError } from '../base/errors.js';
+import type { RowRange, UserRange } from '../base/key-range.js';
 import { MIB } from '../base/limits.js';
+import { unlessAborted } from '../base/time/aborted.js';
 import { Poller } from '../base/time/poll.js';
-import { type HistoryHold, isHistoryGone } from '../client/history-hold.js';
 import { type ClusterCalls, resultOf } from '../client/cluster-calls.js';
+import { type HistoryHold, isHistoryGone } from '../client/history-hold.js';
 import type { TableContent } from '../engine/copy/table-in-memory.js';
 import { REDIS_EMPTY_KEY } from '../engine/digest/empty-key.js';
 import { keyAfter } from '../engine/key-range.js';
@@ -36,7 +38,10 @@ export interface SnapshotTablesOptions extends PatienceOptions {
 export type TableSink = (family: number, table: TableContent, signal: AbortSignal) => Promise<void>;
 
 const TABLE_BYTES = 8 * MIB;
-/** The ranges share one link. With more of them, a slow link would cause call timeouts, idle timeouts and late renewals of the hold. */
+/**
+ * The ranges share one link. With more of them, a slow link would cause call timeouts, idle timeouts and late renewals
+ * of the hold.
+ */
 const RANGES_AT_ONCE = 4;
 const PATIENCE_MS = 600_000;
 const PAUSE_MS = 250;
@@ -64,17 +69,20 @@ export function patiently<T>(
   );
 }
 
-/** True for the errors that a restart, an election or a repair can end. NOKV_CLOSED comes from a store that is shutting down. */
+/**
+ * True for the errors that a restart, an election or a repair can end. NOKV_CLOSED comes from a store that is shutting
+ * down.
+ */
 function isPassing(error: unknown): error is NokvError {
   if (!(error instanceof NokvError) || isHistoryGone(error)) return false;
   return error.retryable || ['NOKV_TIMEOUT', 'NOKV_BUSY', 'NOKV_CLOSED'].includes(error.code);
 }
 
 /**
- * Passes every table of the snapshot to `sink`, and returns the ranges that it has read. No call of `sink` is still running when the
- * promise settles.
- * @throws (rejects) an error that satisfies `isHistoryGone` if a region cannot serve the snapshot; CorruptionError; TimeoutError;
- * the errors of `sink`; the reason of the signal
+ * Passes every table of the snapshot to `sink`, and returns the ranges that it has read. No call of `sink` is still
+ * running when the promise settles.
+ * @throws (rejects) an error that satisfies `isHistoryGone` if a region cannot serve the snapshot; CorruptionError;
+ * TimeoutError; the errors of `sink`; the reason of the signal
  */
 export async function readSnapshotTables(
   env: Pick<Env, 'clock'>,
@@ -144,7 +152,10 @@ async function* rangesToRead(
   } while (start !== undefined);
 }
 
-/** Returns a copy of `next`, which does not keep its response in memory. @throws NokvError NOKV_REFUSED unless it lies after `start` */
+/**
+ * Returns a copy of `next`, which does not keep its response in memory. @throws NokvError NOKV_REFUSED unless it lies
+ * after `start`
+ */
 function following(start: Uint8Array | undefined, next: Uint8Array): Uint8Array {
   if (start === undefined || compareArrays(next, start) > 0) return detach(next, 0, next.length);
   throw new NokvError('NOKV_REFUSED', 'Cannot understand the node: its response makes no progress');

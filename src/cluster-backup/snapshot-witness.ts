@@ -1,7 +1,9 @@
 /**
- * Proves that a full backup reads one history. A cluster whose stores were put back to an older copy serves other rows at the same
- * timestamp, so the backup must then take a new snapshot. The restart witness covers the stores that report no runs.
+ * Proves that a full backup reads one history. A cluster whose stores were put back to an older copy serves other rows
+ * at the same timestamp, so the backup must then take a new snapshot. The restart witness covers the stores that report
+ * no runs.
  */
+
 import type { Env } from '../base/env.js';
 import { hasCode, NokvError } from '../base/errors.js';
 import { AdminSession } from '../client/admin/admin-session.js';
@@ -30,7 +32,10 @@ export class SnapshotWitness {
     this.#restarts = new RestartWitness(env.clock, nodes);
   }
 
-  /** Marks the stores before the first read, when the leaders have applied all writes of the snapshot. @throws (rejects) as `check` */
+  /**
+   * Marks the stores before the first read, when the leaders have applied all writes of the snapshot. @throws (rejects)
+   * as `check`
+   */
   async begin(timestamp: number): Promise<void> {
     this.#timestamp = timestamp;
     await this.#survey(timestamp).then((ranges) => (this.#ranges = ranges), ignoreTimeout);
@@ -42,7 +47,8 @@ export class SnapshotWitness {
     if (this.#restarts.ageMs < CHECK_EVERY_MS) return;
     await this.#checkRestarts();
     if (!this.#hasMarks || this.#isSurveying) return;
-    // The backup does not wait, because a survey is slow while PD is down. The witness keeps a failure for the next check.
+    // The backup does not wait, because a survey is slow while PD is down. The witness keeps a failure for the next
+    // check.
     this.#isSurveying = true;
     const onEnd = (): void => void (this.#isSurveying = false);
     this.#survey(0).then(onEnd, onEnd);
@@ -54,7 +60,10 @@ export class SnapshotWitness {
     if (this.#hasMarks) await this.#survey(0).catch(ignoreTimeout);
   }
 
-  /** Returns the marks of the stores, once a quorum of each region has the writes of the snapshot. @throws (rejects) as `resolveTs` */
+  /**
+   * Returns the marks of the stores, once a quorum of each region has the writes of the snapshot. @throws (rejects) as
+   * `resolveTs`
+   */
   async marks(): Promise<string> {
     if (this.#hasMarks) await this.#survey(this.#timestamp, this.#ranges);
     return this.#stores.text;
@@ -69,10 +78,7 @@ export class SnapshotWitness {
     return this.#stores.text !== '';
   }
 
-  async #survey(
-    timestamp: number,
-    read?: readonly ResolvedRange[],
-  ): Promise<readonly ResolvedRange[]> {
+  async #survey(timestamp: number, read?: readonly ResolvedRange[]): Promise<readonly ResolvedRange[]> {
     const { signal } = this.#closing;
     return (await this.#resolver.resolveTs(timestamp, this.#stores, signal, read)).ranges;
   }
@@ -83,7 +89,10 @@ export class SnapshotWitness {
   }
 }
 
-/** A backup must also work while PD is down, when some regions are never resolved. The stores that answer are checked all the same. */
+/**
+ * A backup must also work while PD is down, when some regions are never resolved. The stores that answer are checked
+ * all the same.
+ */
 function ignoreTimeout(error: unknown): void {
   if (!hasCode(error, 'NOKV_TIMEOUT')) throw error;
 }

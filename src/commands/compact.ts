@@ -1,13 +1,16 @@
 import { integer, string } from '@oclif/core/flags';
+import { openWorkdir } from '../api/open-workdir.js';
 import { ModeError, NokvError } from '../base/errors.js';
 import { intersectRanges, isEmptyRange, prefixEnd, type UserRange } from '../base/key-range.js';
+import { formatBytes, formatCount, formatCountOf, formatDuration } from '../base/text/units.js';
 import { unlessAborted } from '../base/time/aborted.js';
 import { BaseCommand } from '../cli/command/base-command.js';
 import { keyFormatFlag, optionsFlag, targetFlags } from '../cli/flags/common-flags.js';
-import { formatBytes, formatCount, formatCountOf, formatDuration } from '../base/text/units.js';
 import { toggle } from '../cli/flags/flag-builders.js';
-import { Progress, startProgress } from '../cli/io/progress.js';
+import { foldOnTerminal } from '../cli/format/fold.js';
 import { parseBound, parseKey } from '../cli/format/key-format.js';
+import { type Column, right, tableLines } from '../cli/format/table.js';
+import { Progress, startProgress } from '../cli/io/progress.js';
 import {
   type ClusterCompactSummary,
   clusterSummaryOf,
@@ -15,15 +18,12 @@ import {
   storeLines,
   totalLines,
 } from '../cli/reports/cluster-compaction.js';
-import { type Column, right, tableLines } from '../cli/format/table.js';
-import { foldOnTerminal } from '../cli/format/fold.js';
 import { watchedGarbageText } from '../cli/reports/segment-table.js';
 import { rewriteFiles } from '../engine/background/rewrite-files.js';
 import type { Db } from '../engine/db.js';
 import { CLUSTER } from '../engine/files/mode-file.js';
 import type { Stats } from '../engine/stats.js';
 import type { RequestWriter } from '../members/member/request-writer.js';
-import { openWorkdir } from '../api/open-workdir.js';
 
 /** The interval between progress updates. */
 const POLL_MS = 200;
@@ -102,8 +102,7 @@ export default class Compact extends BaseCommand<typeof Compact> {
 
   override async run(): Promise<CompactSummary | ClusterCompactSummary> {
     const { workdir } = this.flags;
-    const [target, foreign] =
-      workdir === undefined ? ['cluster', WORKDIR_ONLY] : ['workdir', CLUSTER_ONLY];
+    const [target, foreign] = workdir === undefined ? ['cluster', WORKDIR_ONLY] : ['workdir', CLUSTER_ONLY];
     const flag = foreign.find((name) => this.isGiven(name));
     if (flag !== undefined) {
       throw new NokvError('NOKV_INVALID', `Cannot use --${flag} with --${target}`, {
@@ -207,10 +206,7 @@ export default class Compact extends BaseCommand<typeof Compact> {
       format: (bytes) => `${formatBytes(bytes)} read`,
       isQuiet: this.flags.quiet,
     });
-    const poll = setInterval(
-      () => progress.update(workSince(start, db.stats(), 'bytes_read')),
-      POLL_MS,
-    );
+    const poll = setInterval(() => progress.update(workSince(start, db.stats(), 'bytes_read')), POLL_MS);
     try {
       await unlessAborted(this.flags.rewrite ? rewriteFiles(db) : db.compact(), signal);
     } finally {
@@ -233,11 +229,7 @@ export default class Compact extends BaseCommand<typeof Compact> {
       ['entries', formatCount(before.entries), formatCount(after.entries)],
       ['tombstones', formatCount(before.tombstones), formatCount(after.tombstones)],
       ['value log', formatBytes(before.value_log_bytes), formatBytes(after.value_log_bytes)],
-      [
-        'garbage in it',
-        formatBytes(before.value_log_garbage_bytes),
-        formatBytes(after.value_log_garbage_bytes),
-      ],
+      ['garbage in it', formatBytes(before.value_log_garbage_bytes), formatBytes(after.value_log_garbage_bytes)],
     ];
     for await (const line of tableLines(COLUMNS, rows)) this.log(line);
     const count = Object.values(dropped).reduce((sum, entries) => sum + entries, 0);
@@ -248,7 +240,9 @@ export default class Compact extends BaseCommand<typeof Compact> {
   }
 }
 
-/** The error of an open suggests serving the workdir of a node, which does not help an operator who wants to compact it. */
+/**
+ * The error of an open suggests serving the workdir of a node, which does not help an operator who wants to compact it.
+ */
 function withClusterHint(error: unknown, workdir: string): unknown {
   if (!(error instanceof ModeError) || error.details['found'] !== CLUSTER) return error;
   return new NokvError('NOKV_MODE', `Cannot open ${workdir}: it is in mode "${CLUSTER}"`, {

@@ -1,8 +1,8 @@
+import { formatCountOf } from '../base/text/units.js';
 import { BaseCommand } from '../cli/command/base-command.js';
 import { formatFor, viewFlags } from '../cli/flags/app-flags.js';
 import { targetFlags } from '../cli/flags/common-flags.js';
 import { filterFlags } from '../cli/flags/filter-flags.js';
-import { formatCountOf } from '../base/text/units.js';
 import { rangeOfFlags, rangeFlags } from '../cli/flags/range-flags.js';
 import { readTimeFlag } from '../cli/flags/time-flag.js';
 import { collectionNotes, hideCollections } from '../transfer/app-data/collection-notes.js';
@@ -47,26 +47,21 @@ export default class Count extends BaseCommand<typeof Count> {
       const matches = viewFilter(flags);
       const isForReading = process.stdout.isTTY && !this.jsonEnabled();
       const hidden = isForReading ? await hideCollections(store, flags, range) : undefined;
-      await this.withProgress(
-        { label: matches ? 'Searching' : 'Counting', format },
-        async (update) => {
-          const onPage = (read: number): Promise<void> => {
-            update((rowsSearched += read));
-            return this.checkInterrupt();
-          };
-          const keys = { ...range, ...hidden?.bound, keysOnly: true };
-          for await (const page of searchView(view, store, keys, matches && { matches, onPage })) {
-            rows += page.length;
-            // A search reports its pages itself, also those without a match.
-            if (matches === undefined) await onPage(page.length);
-          }
-        },
-      );
-      if (isForReading && rows === 0)
-        for (const note of noMatchNotes(flags, rowsSearched)) this.note(note);
+      await this.withProgress({ label: matches ? 'Searching' : 'Counting', format }, async (update) => {
+        const onPage = (read: number): Promise<void> => {
+          update((rowsSearched += read));
+          return this.checkInterrupt();
+        };
+        const keys = { ...range, ...hidden?.bound, keysOnly: true };
+        for await (const page of searchView(view, store, keys, matches && { matches, onPage })) {
+          rows += page.length;
+          // A search reports its pages itself, also those without a match.
+          if (matches === undefined) await onPage(page.length);
+        }
+      });
+      if (isForReading && rows === 0) for (const note of noMatchNotes(flags, rowsSearched)) this.note(note);
       if (hidden !== undefined) this.note(hidden.note);
-      for (const note of await collectionNotes(store, flags, range, rows + rowsSearched > 0))
-        this.note(note);
+      for (const note of await collectionNotes(store, flags, range, rows + rowsSearched > 0)) this.note(note);
     } finally {
       await store.close();
     }

@@ -1,11 +1,10 @@
 import { string } from '@oclif/core/args';
 import { string as stringFlag } from '@oclif/core/flags';
-import { unlessAborted } from '../base/time/aborted.js';
 import { NokvError } from '../base/errors.js';
+import { formatCountOf } from '../base/text/units.js';
+import { unlessAborted } from '../base/time/aborted.js';
 import { BaseCommand } from '../cli/command/base-command.js';
 import { encodingFlags, formatFor, redisDatabaseFlag } from '../cli/flags/app-flags.js';
-import { toggle } from '../cli/flags/flag-builders.js';
-import { confirm } from '../cli/io/confirm.js';
 import {
   columnFamilyFlag,
   durabilityFlag,
@@ -14,21 +13,17 @@ import {
   optionsFlag,
   targetFlags,
 } from '../cli/flags/common-flags.js';
-import { formatCountOf } from '../base/text/units.js';
+import { toggle } from '../cli/flags/flag-builders.js';
 import { formatKey, parseBound, parseKey } from '../cli/format/key-format.js';
+import { confirm } from '../cli/io/confirm.js';
 import type { ViewFlags } from '../transfer/app-data/app-view.js';
 import { formatPath } from '../transfer/app-data/collections.js';
-import {
-  definedWriterOf,
-  definitionChanged,
-  warnIfDenied,
-  withDefinition,
-} from '../transfer/app-data/definitions.js';
+import { definedWriterOf, definitionChanged, warnIfDenied, withDefinition } from '../transfer/app-data/definitions.js';
 import { EncodingGuard } from '../transfer/app-data/encoding-guard.js';
 import { openKeyCodec } from '../transfer/app-data/open-view.js';
 import { type KeyOwner, ownerOfRawKey, refuseRawWrites } from '../transfer/app-data/raw-writes.js';
-import { openRowsToRead, openRowsToWrite } from '../transfer/rows/open-rows.js';
 import { deletePrefix } from '../transfer/delete-prefix.js';
+import { openRowsToRead, openRowsToWrite } from '../transfer/rows/open-rows.js';
 import type { RowStore } from '../transfer/rows/row-store.js';
 
 /** The result, as --json prints it. */
@@ -127,23 +122,20 @@ export default class Del extends BaseCommand<typeof Del> {
       this.note('there are no such rows');
       return { prefix, rows };
     }
-    const start = selection.isKeyJson
-      ? formatKey(prefix, 'json', true)
-      : `"${formatKey(prefix, 'auto', true)}"`;
-    const place =
-      flags.collection === undefined ? '' : ` of the collection ${flags.collection.join(' > ')}`;
+    const start = selection.isKeyJson ? formatKey(prefix, 'json', true) : `"${formatKey(prefix, 'auto', true)}"`;
+    const place = flags.collection === undefined ? '' : ` of the collection ${flags.collection.join(' > ')}`;
     const database = flags['redis-db'] ? ` of Redis database ${flags['redis-db']}` : '';
     const what = `${formatCountOf(rows, 'row')}${place}${database} whose keys begin with ${start}`;
-    for (const { path } of dropped)
-      this.caution(
-        `the prefix covers the defined collection ${formatPath(path)}, with its definition and indexes`,
-      );
+    for (const { path } of dropped) {
+      this.caution(`the prefix covers the defined collection ${formatPath(path)}, with its definition and indexes`);
+    }
     if (!flags.yes) await confirm(`Delete ${what}`, this.signal);
     const { signal } = this;
     await this.#write(async (store) => {
       // A program may have adopted the collection while the command waited for the confirmation.
-      if ((await withDefinition(store, flags)).isDefined === true && flags.isDefined !== true)
+      if ((await withDefinition(store, flags)).isDefined === true && flags.isDefined !== true) {
         throw definitionChanged(flags);
+      }
       const writer = await definedWriterOf(store, flags);
       await this.checkInterrupt();
       if (writer !== undefined) return unlessAborted(writer.deletePrefix(stored), signal);
@@ -174,8 +166,7 @@ export default class Del extends BaseCommand<typeof Del> {
             const owner = ownerOfRawKey(flags, key);
             if (owner === undefined) continue;
             // A longer prefix selects only a part of one collection, so its first key stands for all of them.
-            if (isFirst && prefix.length > owner.internalBytes)
-              await refuseRawWrites(store, flags, 'delete', [key]);
+            if (isFirst && prefix.length > owner.internalBytes) await refuseRawWrites(store, flags, 'delete', [key]);
             if (Buffer.compare(key, owner.definitionKey) === 0) dropped.push(owner);
           }
         }

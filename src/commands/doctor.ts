@@ -2,21 +2,21 @@ import { resolve } from 'node:path';
 import { string } from '@oclif/core/flags';
 import { NokvError } from '../base/errors.js';
 import { shellWord } from '../base/text/shell-word.js';
-import { Bundle } from '../cli/doctor/bundle.js';
-import { toggle } from '../cli/flags/flag-builders.js';
-import { diagnoseCluster } from '../diagnose/checks/cluster-checks.js';
-import { backupLines, diagnosisLines, forPipe } from '../cli/doctor/diagnosis-text.js';
-import { type Diagnosis, errorOf } from '../diagnose/checks/diagnosis.js';
-import { diagnoseProcess } from '../diagnose/checks/process-checks.js';
-import { alarmTexts } from '../rpc/messages/alarm-text.js';
-import { diagnoseWorkdir } from '../diagnose/checks/workdir-checks.js';
-import { fetchExpvar, fetchHealthProblem } from '../cli/io/expvar.js';
-import { expvarFlag, targetFlags } from '../cli/flags/common-flags.js';
 import { formatCountOf } from '../base/text/units.js';
 import { InspectingCommand } from '../cli/command/inspecting-command.js';
+import { Bundle } from '../cli/doctor/bundle.js';
+import { backupLines, diagnosisLines, forPipe } from '../cli/doctor/diagnosis-text.js';
+import { expvarFlag, targetFlags } from '../cli/flags/common-flags.js';
+import { toggle } from '../cli/flags/flag-builders.js';
+import { fetchExpvar, fetchHealthProblem } from '../cli/io/expvar.js';
 import { mustBeWritable } from '../cli/io/report-file.js';
 import { lazyLogin } from '../config/secret-file.js';
 import { lazyClientTls } from '../config/tls-files.js';
+import { diagnoseCluster } from '../diagnose/checks/cluster-checks.js';
+import { type Diagnosis, errorOf } from '../diagnose/checks/diagnosis.js';
+import { diagnoseProcess } from '../diagnose/checks/process-checks.js';
+import { diagnoseWorkdir } from '../diagnose/checks/workdir-checks.js';
+import { alarmTexts } from '../rpc/messages/alarm-text.js';
 
 export default class Doctor extends InspectingCommand<typeof Doctor> {
   static override summary = 'Diagnose a workdir, a running process or a cluster.';
@@ -49,16 +49,13 @@ export default class Doctor extends InspectingCommand<typeof Doctor> {
 
   override async run(): Promise<Diagnosis> {
     const { bundle } = this.flags;
-    const diagnosis = await this.keepAlive(
-      bundle === undefined ? this.#diagnose() : this.#diagnoseInto(bundle),
-    );
+    const diagnosis = await this.keepAlive(bundle === undefined ? this.#diagnose() : this.#diagnoseInto(bundle));
     const mayColor = !this.flags['no-color'] && !process.env['NO_COLOR'];
     const backups = this.jsonEnabled() ? [] : backupLines(diagnosis, mayColor && this.isTerminal);
-    // Scripts read the piped output, and cron mails whatever is on standard error. Both therefore stay as they were released.
-    const [printed, leftOut] =
-      this.isTerminal || this.jsonEnabled() ? [diagnosis, []] : forPipe(diagnosis);
-    if (!this.isTerminal && process.stderr.isTTY)
-      for (const line of [...backups, ...leftOut]) this.note(line);
+    // Scripts read the piped output, and cron mails whatever is on standard error. Both therefore stay as they were
+    // released.
+    const [printed, leftOut] = this.isTerminal || this.jsonEnabled() ? [diagnosis, []] : forPipe(diagnosis);
+    if (!this.isTerminal && process.stderr.isTTY) for (const line of [...backups, ...leftOut]) this.note(line);
     const shown = this.isTerminal ? backups : [];
     const lines = this.jsonEnabled() ? [] : diagnosisLines(printed, mayColor, shown);
     for (const line of lines) await this.output.exactLine(line);
@@ -90,9 +87,7 @@ export default class Doctor extends InspectingCommand<typeof Doctor> {
   #diagnose(bundle?: Bundle): Promise<Diagnosis> {
     const { workdir, expvar } = this.flags;
     if (workdir !== undefined) return this.#diagnoseWorkdir(workdir, bundle);
-    return expvar === undefined
-      ? this.#diagnoseCluster(bundle)
-      : this.#diagnoseProcess(expvar, bundle);
+    return expvar === undefined ? this.#diagnoseCluster(bundle) : this.#diagnoseProcess(expvar, bundle);
   }
 
   async #diagnoseProcess(address: string, bundle?: Bundle): Promise<Diagnosis> {
@@ -105,10 +100,7 @@ export default class Doctor extends InspectingCommand<typeof Doctor> {
       const file = flags[name];
       return file === undefined ? [] : [`--${name}`, shellWord(file)];
     });
-    return diagnoseProcess(
-      { address, tlsFlags, stats, healthProblem, nowMs: Date.now() },
-      alarmTexts,
-    );
+    return diagnoseProcess({ address, tlsFlags, stats, healthProblem, nowMs: Date.now() }, alarmTexts);
   }
 
   async #diagnoseCluster(bundle?: Bundle): Promise<Diagnosis> {

@@ -1,38 +1,33 @@
 import { string } from '@oclif/core/flags';
 import { NokvError } from '../base/errors.js';
+import { shellWord } from '../base/text/shell-word.js';
+import { formatBytes, formatCountOf } from '../base/text/units.js';
 import { unlessAborted } from '../base/time/aborted.js';
 import { BaseCommand } from '../cli/command/base-command.js';
 import { formatFor, jsonEncodingsOf, viewFlags } from '../cli/flags/app-flags.js';
 import { keepDoubtfulFlag, targetFlags } from '../cli/flags/common-flags.js';
-import { formatBytes, formatCountOf } from '../base/text/units.js';
-import { shellWord } from '../base/text/shell-word.js';
 import { toggle } from '../cli/flags/flag-builders.js';
 import { type FlagRange, rangeOfFlags, rangeFlags } from '../cli/flags/range-flags.js';
-import { damagedCollectionLines, salvageError, salvageLines } from '../cli/reports/salvage-text.js';
-import { readTimeFlag } from '../cli/flags/time-flag.js';
 import { rateLimitFlag } from '../cli/flags/rate-flag.js';
+import { readTimeFlag } from '../cli/flags/time-flag.js';
 import { commitExport } from '../cli/io/export-checksum.js';
+import { damagedCollectionLines, salvageError, salvageLines } from '../cli/reports/salvage-text.js';
 import { gapFields, gapLines } from '../cli/reports/store-gaps.js';
-import { createExportFile } from '../transfer/export-file.js';
-import { CSV_NAME } from '../transfer/import-format.js';
 import { type AppView, shownPages, type ViewFlags } from '../transfer/app-data/app-view.js';
 import { collectionNotes, exportOmissions } from '../transfer/app-data/collection-notes.js';
 import type { ScanSource } from '../transfer/app-data/collections.js';
 import { withDefinition } from '../transfer/app-data/definitions.js';
-import {
-  isRedisView,
-  openAppView,
-  openRowCodec,
-  PLAIN_VIEW,
-} from '../transfer/app-data/open-view.js';
-import { rateLimiterOf, workdirOf } from '../transfer/rows/open-rows.js';
+import { isRedisView, openAppView, openRowCodec, PLAIN_VIEW } from '../transfer/app-data/open-view.js';
 import { type DamagedCollection, DamagedCollections } from '../transfer/damaged-collections.js';
 import { isWholeFamily, withCollections } from '../transfer/export-collections.js';
-import { type ExportSource, openSnapshot } from '../transfer/open-snapshot.js';
-import { salvageRows, type SalvageReport } from '../transfer/salvage.js';
-import { exportedPages } from '../transfer/redis-empty-key.js';
+import { createExportFile } from '../transfer/export-file.js';
+import { CSV_NAME } from '../transfer/import-format.js';
 import { encodeRow } from '../transfer/lines/row-line.js';
+import { type ExportSource, openSnapshot } from '../transfer/open-snapshot.js';
+import { exportedPages } from '../transfer/redis-empty-key.js';
+import { rateLimiterOf, workdirOf } from '../transfer/rows/open-rows.js';
 import type { RowPages, RowRange, StoredRow } from '../transfer/rows/row-store.js';
+import { salvageRows, type SalvageReport } from '../transfer/salvage.js';
 
 /** The result with --out, as --json prints it. */
 interface ExportSummary extends Partial<SalvageReport> {
@@ -108,13 +103,10 @@ export default class Export extends BaseCommand<typeof Export> {
     try {
       const { range, stored } = await this.#select(await withDefinition(source, this.flags));
       const view = this.#view;
-      if (source.isHeld === false)
-        this.note(
-          'the cluster does not hold the snapshot, so the export must end within the history window',
-        );
-      const pages = view.isPlain
-        ? this.#completed(exportedPages(source, range), source)
-        : view.scan(source, range);
+      if (source.isHeld === false) {
+        this.note('the cluster does not hold the snapshot, so the export must end within the history window');
+      }
+      const pages = view.isPlain ? this.#completed(exportedPages(source, range), source) : view.scan(source, range);
       return await this.#export(pages, out, async (rows) => ({
         ...this.#reportGaps(source, stored),
         ...(await this.#reportOmissions(source, range, rows)),
@@ -161,8 +153,9 @@ export default class Export extends BaseCommand<typeof Export> {
   /** Warns of the collections that the flags leave out, and returns them as fields for --json. */
   async #reportOmissions(source: ScanSource, range: FlagRange, rows: number): Promise<object> {
     const flags = this.#known;
-    if (flags.collection !== undefined)
+    if (flags.collection !== undefined) {
       for (const note of await collectionNotes(source, flags, range, rows > 0)) this.caution(note);
+    }
     const { warnings, fields } = await exportOmissions(source, flags, range);
     for (const warning of warnings) this.caution(warning);
     return fields;
@@ -208,13 +201,10 @@ export default class Export extends BaseCommand<typeof Export> {
       const pages = codec.isPlain
         ? damaged.filter(this.#completed(salvaged.pages, salvaged), isKeeping)
         : shownPages(codec, salvaged.pages);
-      const summary = await this.#export(pages, out, (rows) =>
-        this.#reportSalvageOmissions(range, rows),
-      );
+      const summary = await this.#export(pages, out, (rows) => this.#reportSalvageOmissions(range, rows));
       const report = salvaged.report();
       for (const line of salvageLines(report, isKeeping, flags['key-format'])) this.note(line);
-      for (const line of damagedCollectionLines(damaged.found, isKeeping, flags['key-format']))
-        this.note(line);
+      for (const line of damagedCollectionLines(damaged.found, isKeeping, flags['key-format'])) this.note(line);
       const error = salvageError(report);
       if (error !== undefined) this.failWith(error);
       const more = damaged.found.length === 0 ? {} : { damaged_collections: damaged.found };
@@ -224,7 +214,9 @@ export default class Export extends BaseCommand<typeof Export> {
     }
   }
 
-  /** Returns the summary if the rows went to a file, and undefined for standard output. `report` adds fields at the end. */
+  /**
+   * Returns the summary if the rows went to a file, and undefined for standard output. `report` adds fields at the end.
+   */
   async #export(
     pages: RowPages,
     out: string | undefined,

@@ -1,15 +1,10 @@
 import { string } from '@oclif/core/args';
 import { integer, option } from '@oclif/core/flags';
 import { NokvError } from '../base/errors.js';
-import { keyFormatFlag, workdirFlag } from '../cli/flags/common-flags.js';
 import { InspectingCommand } from '../cli/command/inspecting-command.js';
+import { keyFormatFlag, workdirFlag } from '../cli/flags/common-flags.js';
 import { formatKey, parseKey } from '../cli/format/key-format.js';
-import {
-  clusterLines,
-  familyLine,
-  VERSION_COLUMNS,
-  versionCells,
-} from '../cli/reports/found-key-text.js';
+import { clusterLines, familyLine, VERSION_COLUMNS, versionCells } from '../cli/reports/found-key-text.js';
 import type { FoundKey } from '../diagnose/inspect/find-key.js';
 
 export default class Find extends InspectingCommand<typeof Find> {
@@ -69,9 +64,7 @@ export default class Find extends InspectingCommand<typeof Find> {
     await this.showFindings(findings, format);
     if (!hasAnyTrace(found) && findings.every(({ kind }) => HARMLESS.includes(kind))) {
       const details = { key: shown };
-      this.failWith(
-        new NokvError('NOKV_NOT_FOUND', 'No version of the key is stored', { details }),
-      );
+      this.failWith(new NokvError('NOKV_NOT_FOUND', 'No version of the key is stored', { details }));
     }
     return found;
   }

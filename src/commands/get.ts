@@ -5,24 +5,18 @@ import { MIB } from '../base/limits.js';
 import { formatTime } from '../base/text/time-text.js';
 import { formatDuration } from '../base/text/units.js';
 import { BaseCommand } from '../cli/command/base-command.js';
-import { columnFamilyFlag, keyFormatFlag, targetFlags } from '../cli/flags/common-flags.js';
 import { formatFor, viewFlags } from '../cli/flags/app-flags.js';
+import { columnFamilyFlag, keyFormatFlag, targetFlags } from '../cli/flags/common-flags.js';
+import { readTimeFlag } from '../cli/flags/time-flag.js';
 import { JSON_SCHEMA } from '../cli/format/envelope.js';
 import { checkJsonBytes } from '../cli/format/json-limit.js';
-import {
-  formatKey,
-  formatPieces,
-  KEY_FORMATS,
-  parseKey,
-  type TextFormat,
-} from '../cli/format/key-format.js';
-import { readTimeFlag } from '../cli/flags/time-flag.js';
+import { formatKey, formatPieces, KEY_FORMATS, parseKey, type TextFormat } from '../cli/format/key-format.js';
 import type { AppView, ShownRow } from '../transfer/app-data/app-view.js';
 import { collectionNotes } from '../transfer/app-data/collection-notes.js';
 import { withDefinition } from '../transfer/app-data/definitions.js';
 import { openAppView } from '../transfer/app-data/open-view.js';
-import { openRowsToRead } from '../transfer/rows/open-rows.js';
 import { keyField, valueFields } from '../transfer/lines/row-line.js';
+import { openRowsToRead } from '../transfer/rows/open-rows.js';
 
 /** The size of each write of a raw value to standard output. */
 const PIECE_BYTES = MIB;
@@ -115,11 +109,9 @@ export default class Get extends BaseCommand<typeof Get> {
       });
     }
     if (!process.stdout.isTTY) return;
-    throw new NokvError(
-      'NOKV_INVALID',
-      'Cannot print raw bytes to a terminal: they may contain control codes',
-      { hint: 'Redirect the output to a file or a pipe, or choose another --value-format' },
-    );
+    throw new NokvError('NOKV_INVALID', 'Cannot print raw bytes to a terminal: they may contain control codes', {
+      hint: 'Redirect the output to a file or a pipe, or choose another --value-format',
+    });
   }
 
   /** Prints the JSON envelope from the text of the row, because parsing that text could round its numbers. */
@@ -133,12 +125,12 @@ export default class Get extends BaseCommand<typeof Get> {
     const { output } = this;
     const format = chosen ?? (process.stdout.isTTY ? 'auto' : 'raw');
     if (format === 'raw') {
-      for (let at = 0; at < value.length; at += PIECE_BYTES)
+      for (let at = 0; at < value.length; at += PIECE_BYTES) {
         if (!(await output.write(value.subarray(at, at + PIECE_BYTES)))) return;
+      }
       return;
     }
-    for (const piece of formatPieces(value, format, process.stdout.isTTY))
-      if (!(await output.write(piece))) return;
+    for (const piece of formatPieces(value, format, process.stdout.isTTY)) if (!(await output.write(piece))) return;
     await output.line('');
   }
 }

@@ -1,8 +1,8 @@
 import { string } from '@oclif/core/args';
 import { NokvError } from '../base/errors.js';
+import { formatBytes, formatCount, formatCountOf, formatDuration } from '../base/text/units.js';
 import { BaseCommand } from '../cli/command/base-command.js';
 import { encodingFlags, jsonEncodingsOf } from '../cli/flags/app-flags.js';
-import { csvFlags, FORMAT_HEAD_BYTES, importFormatOf, needsHead } from '../cli/flags/csv-flags.js';
 import {
   amongFilesFlag,
   columnFamilyFlag,
@@ -11,30 +11,26 @@ import {
   optionsFlag,
   targetFlags,
 } from '../cli/flags/common-flags.js';
-import { formatBytes, formatCount, formatCountOf, formatDuration } from '../base/text/units.js';
+import { csvFlags, FORMAT_HEAD_BYTES, importFormatOf, needsHead } from '../cli/flags/csv-flags.js';
 import { toggle } from '../cli/flags/flag-builders.js';
+import { checkExport } from '../cli/io/export-checksum.js';
 import { startProgress, type Progress } from '../cli/io/progress.js';
 import { openSource, peeked, type Source } from '../cli/io/source.js';
-import { checkExport } from '../cli/io/export-checksum.js';
 import { markReporter } from '../cli/reports/marked-indexes.js';
-import type { DefinedImport } from '../transfer/defined/stored-key-import.js';
 import type { ViewFlags } from '../transfer/app-data/app-view.js';
-import {
-  flagsOfImport,
-  openCollectionImport,
-  openRowsToPreview,
-} from '../transfer/app-data/collection-import.js';
+import { flagsOfImport, openCollectionImport, openRowsToPreview } from '../transfer/app-data/collection-import.js';
 import { plainCheckOf } from '../transfer/app-data/definitions.js';
 import { EncodingGuard } from '../transfer/app-data/encoding-guard.js';
-import { openRowCodec } from '../transfer/app-data/open-view.js';
 import { type ImportInput, openImportInput } from '../transfer/app-data/import-input.js';
-import { checkRedisRows } from '../transfer/check-redis-rows.js';
 import type { ImportMerge } from '../transfer/app-data/import-merge.js';
 import type { ImportPreview } from '../transfer/app-data/import-preview.js';
-import { canonicalLines } from '../transfer/lines/canonical-lines.js';
-import { openRowsToWrite } from '../transfer/rows/open-rows.js';
+import { openRowCodec } from '../transfer/app-data/open-view.js';
+import { checkRedisRows } from '../transfer/check-redis-rows.js';
+import type { DefinedImport } from '../transfer/defined/stored-key-import.js';
 import { START, type ImportPosition } from '../transfer/import-position.js';
 import { importLines, type ImportResult } from '../transfer/import.js';
+import { canonicalLines } from '../transfer/lines/canonical-lines.js';
+import { openRowsToWrite } from '../transfer/rows/open-rows.js';
 import type { RowStore, RowWrite } from '../transfer/rows/row-store.js';
 
 /** The maximum number of invalid lines to report. The rest are counted. */
@@ -116,8 +112,7 @@ export default class Import extends BaseCommand<typeof Import> {
       env: 'NOKV_SKIP_BAD',
     }),
     merge: toggle({
-      description:
-        'with --collection, keep the expiry time of a stored row, and its fields that the file lacks',
+      description: 'with --collection, keep the expiry time of a stored row, and its fields that the file lacks',
       env: 'NOKV_IMPORT_MERGE',
     }),
     deep: toggle({
@@ -179,40 +174,32 @@ export default class Import extends BaseCommand<typeof Import> {
     }
   }
 
-  /** Checks what can be checked before a database is created: the flags, and the checksum of an export or the header of a CSV file. */
+  /**
+   * Checks what can be checked before a database is created: the flags, and the checksum of an export or the header of
+   * a CSV file.
+   */
   async #openInput(source: Source, head: Buffer, flags: ImportFlags): Promise<ImportInput> {
     const codec = await openRowCodec(flags);
     const format = await importFormatOf(flags, source, head);
     if (format === undefined && !flags['ignore-checksum']) {
       const encodings = jsonEncodingsOf(flags, codec);
-      await checkExport(
-        source,
-        (text, onLine) => canonicalLines(text, onLine, codec),
-        flags.quiet,
-        encodings,
-      );
+      await checkExport(source, (text, onLine) => canonicalLines(text, onLine, codec), flags.quiet, encodings);
     }
     return openImportInput(source, flags, codec, format, (text) => this.caution(text));
   }
 
-  async #import(
-    store: RowStore,
-    source: Source,
-    input: ImportInput,
-    flags: ImportFlags,
-  ): Promise<ImportResult> {
+  async #import(store: RowStore, source: Source, input: ImportInput, flags: ImportFlags): Promise<ImportResult> {
     const meter = new ImportMeter(source, input.sourceBytes, flags);
     const guard = new EncodingGuard(store, flags);
     const mustStayPlain = plainCheckOf(store, flags);
-    // Only the first rows of the collection are checked, so that a refusal leaves it unchanged. A resumed import is past those rows.
+    // Only the first rows of the collection are checked, so that a refusal leaves it unchanged. A resumed import is
+    // past those rows.
     let isChecked = false;
     // A role that may not read the definition has a narrow grant, and a denied sample would go to the audit log.
     let needsComparison = flags.collection !== undefined && flags.isDefinitionDenied !== true;
     this.#defined = await this.#openDefined(store, source.name);
     try {
-      const { options, preview, merge } = await openCollectionImport(store, flags, input, (text) =>
-        this.caution(text),
-      );
+      const { options, preview, merge } = await openCollectionImport(store, flags, input, (text) => this.caution(text));
       [this.#preview, this.#merge] = [preview, merge];
       return await importLines(store, input.lines, {
         ...input.options,
@@ -237,8 +224,7 @@ export default class Import extends BaseCommand<typeof Import> {
         onStart: async (from) => {
           if (from.offset > 0) {
             isChecked = from.rows > 0;
-            const byte =
-              input.sourceBytes === undefined ? `, byte ${formatCount(from.offset)}` : '';
+            const byte = input.sourceBytes === undefined ? `, byte ${formatCount(from.offset)}` : '';
             this.note(`resuming after line ${formatCount(from.line)}${byte}`);
           }
           await meter.start(from);
@@ -255,12 +241,7 @@ export default class Import extends BaseCommand<typeof Import> {
     }
   }
 
-  async #compare(
-    store: RowStore,
-    flags: ImportFlags,
-    input: ImportInput,
-    writes: readonly RowWrite[],
-  ): Promise<void> {
+  async #compare(store: RowStore, flags: ImportFlags, input: ImportInput, writes: readonly RowWrite[]): Promise<void> {
     const { compareImport } = await import('../transfer/app-data/import-comparison.js');
     const { warnings, sample } = await compareImport(store, flags, input, writes);
     for (const text of warnings) this.caution(text);
@@ -314,8 +295,7 @@ export default class Import extends BaseCommand<typeof Import> {
       `${formatBytes(bytes / seconds)}/s`,
       ...leftOutParts(summary),
     ];
-    if (continued_from !== null)
-      parts.push(`${formatCountOf(total.rows, 'row')} with what was there`);
+    if (continued_from !== null) parts.push(`${formatCountOf(total.rows, 'row')} with what was there`);
     this.log(parts.join(', '));
   }
 }

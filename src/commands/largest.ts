@@ -1,9 +1,9 @@
 import { integer } from '@oclif/core/flags';
+import { formatBytes, formatCount, formatCountOf, formatPercent } from '../base/text/units.js';
 import { InspectingCommand } from '../cli/command/inspecting-command.js';
 import { workdirFlag } from '../cli/flags/common-flags.js';
-import { formatBytes, formatCount, formatCountOf, formatPercent } from '../base/text/units.js';
-import { formatKey } from '../cli/format/key-format.js';
 import { rangeOfFlags, rangeFlags } from '../cli/flags/range-flags.js';
+import { formatKey } from '../cli/format/key-format.js';
 import { right, shortened } from '../cli/format/table.js';
 import { type Db, openDb } from '../engine/db.js';
 import { createNodeEnv } from '../index.js';

@@ -4,11 +4,11 @@ import { BaseCommand } from '../cli/command/base-command.js';
 import { scopeFlag } from '../cli/flags/cluster-flags.js';
 import { durationFlag, optionalWorkdirFlag } from '../cli/flags/common-flags.js';
 import { inGroup, toggle } from '../cli/flags/flag-builders.js';
-import { accessFlags, logFlags, tickFlag, withPeers } from '../cli/flags/serve-flags.js';
 import { integrityFlags, integrityOptionsOf } from '../cli/flags/integrity-flags.js';
+import { accessFlags, logFlags, tickFlag, withPeers } from '../cli/flags/serve-flags.js';
+import { nodeSecretOf } from '../config/secret-file.js';
 import type { PdConfig } from '../node/pd/pd-config.js';
 import type { ServePdOptions } from '../node/pd/serve-pd.js';
-import { nodeSecretOf } from '../config/secret-file.js';
 
 const FILE = 'TOPOLOGY FILE';
 
@@ -44,8 +44,7 @@ export default class Pd extends BaseCommand<typeof Pd> {
       env: 'NOKV_INIT',
     }),
     join: toggle({
-      description:
-        'initialize an empty workdir for an existing PD, whose other members send it a snapshot',
+      description: 'initialize an empty workdir for an existing PD, whose other members send it a snapshot',
       env: 'NOKV_JOIN',
       exclusive: ['init'],
     }),
@@ -57,8 +56,7 @@ export default class Pd extends BaseCommand<typeof Pd> {
     workdir: optionalWorkdirFlag,
     ...inGroup('MANUAL TOPOLOGY', {
       addr: string({
-        description:
-          'address to listen on, which other nodes also connect to (default 127.0.0.1:20270)',
+        description: 'address to listen on, which other nodes also connect to (default 127.0.0.1:20270)',
         env: 'NOKV_LISTEN_ADDR',
         helpValue: 'HOST:PORT',
       }),
@@ -70,8 +68,7 @@ export default class Pd extends BaseCommand<typeof Pd> {
         delimiter: ',',
       }),
       'cluster-id': string({
-        description:
-          'cluster id, the same as on the stores (default: the id in the workdir, or nokv for a new one)',
+        description: 'cluster id, the same as on the stores (default: the id in the workdir, or nokv for a new one)',
         env: 'NOKV_CLUSTER_ID',
       }),
     }),
@@ -84,8 +81,7 @@ export default class Pd extends BaseCommand<typeof Pd> {
     }),
     ...inGroup('SCHEDULING', {
       replicas: integer({
-        description:
-          'replicas per region; all members need the same --replicas, --dead-after and --balance',
+        description: 'replicas per region; all members need the same --replicas, --dead-after and --balance',
         env: 'NOKV_REGION_REPLICAS',
         default: 3,
         min: 1,
@@ -113,8 +109,7 @@ export default class Pd extends BaseCommand<typeof Pd> {
     this.reloadOnHangup();
     const { flags } = this;
     const { servePd } = await import('../node/pd/serve-pd.js');
-    const place =
-      flags.config === undefined ? this.#fromFlags() : await this.#fromTopology(flags.config);
+    const place = flags.config === undefined ? this.#fromFlags() : await this.#fromTopology(flags.config);
     const { id } = flags;
     const http = flags['metrics-addr'] ?? place.http;
     const member = await servePd({

@@ -71,8 +71,7 @@ export default class Put extends BaseCommand<typeof Put> {
       env: 'NOKV_PUT_DEEP',
     }),
     ttl: durationFlag({
-      description:
-        'time to live (default: the key never expires, or with --merge keeps its expiry time)',
+      description: 'time to live (default: the key never expires, or with --merge keeps its expiry time)',
       env: 'NOKV_TTL',
     }),
     durability: durabilityFlag(),
@@ -91,18 +90,15 @@ export default class Put extends BaseCommand<typeof Put> {
     // Bad input is reported before a database is created.
     const plain = await this.#row(flags);
     const ttlMs = flags.ttl === undefined ? undefined : checkedTtl(flags.ttl);
-    if (flags.deep && !flags.merge)
+    if (flags.deep && !flags.merge) {
       throw new NokvError('NOKV_INVALID', 'Cannot use --deep: it applies only to a merge', {
         hint: 'Give --merge too',
       });
+    }
     if (flags.merge && flags['column-family'] !== 'default') {
-      throw new NokvError(
-        'NOKV_INVALID',
-        'Cannot use --merge: it applies only to the default column family',
-        {
-          hint: 'Omit --column-family',
-        },
-      );
+      throw new NokvError('NOKV_INVALID', 'Cannot use --merge: it applies only to the default column family', {
+        hint: 'Omit --column-family',
+      });
     }
     const rows = await openRowsToWrite(flags, flags.options, {
       createIfMissing: flags.create,
@@ -142,12 +138,7 @@ export default class Put extends BaseCommand<typeof Put> {
   }
 
   /** Only a user at a terminal gets the notes, so a script pays for no extra read. */
-  async #notes(
-    rows: RowStore,
-    flags: ViewFlags,
-    key: Uint8Array,
-    value: Uint8Array,
-  ): Promise<string[]> {
+  async #notes(rows: RowStore, flags: ViewFlags, key: Uint8Array, value: Uint8Array): Promise<string[]> {
     if (!process.stdout.isTTY || this.jsonEnabled() || this.flags.quiet) return [];
     const { putNotes } = await import('../transfer/app-data/put-notes.js');
     return putNotes(rows, flags, key, value);
@@ -161,7 +152,10 @@ export default class Put extends BaseCommand<typeof Put> {
     return { key, storedKey, value: codec.storedValue(given, key) };
   }
 
-  /** Returns the value from the argument or from --value-file. @throws NokvError NOKV_INVALID; a system error for the file */
+  /**
+   * Returns the value from the argument or from --value-file. @throws NokvError NOKV_INVALID; a system error for the
+   * file
+   */
   async #value(format: TextFormat): Promise<Uint8Array> {
     const { args, flags } = this;
     const file = flags['value-file'];

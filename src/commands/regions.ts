@@ -1,19 +1,22 @@
 import { integer, option, string } from '@oclif/core/flags';
 import { ModeError, NokvError } from '../base/errors.js';
 import { compareStarts, containsKey, type UserRange } from '../base/key-range.js';
-import { keyFormatFlag, targetFlags } from '../cli/flags/common-flags.js';
 import { formatBytes } from '../base/text/units.js';
 import { CopyingCommand } from '../cli/command/copying-command.js';
+import { keyFormatFlag, targetFlags } from '../cli/flags/common-flags.js';
 import { type KeyFormat, parseKey } from '../cli/format/key-format.js';
 import { regionBound } from '../cli/format/region-bound.js';
 import type { Row } from '../cli/format/table.js';
-import { REGION_MEASURES, TOP_REGIONS } from '../diagnose/choose-regions.js';
 import { REGION_PROBLEMS } from '../client/admin/replica-health.js';
-import { STANDALONE } from '../engine/files/mode-file.js';
-import type { ReportedRegion } from '../diagnose/region-report.js';
+import { REGION_MEASURES, TOP_REGIONS } from '../diagnose/choose-regions.js';
 import type { StoredRegion } from '../diagnose/inspect/stored-regions.js';
+import type { ReportedRegion } from '../diagnose/region-report.js';
+import { STANDALONE } from '../engine/files/mode-file.js';
 
-/** The state numbers in JSON: 0 is a replica that waits for its first start or to be added, 1 is running, and 3 is removed. */
+/**
+ * The state numbers in JSON: 0 is a replica that waits for its first start or to be added, 1 is running, and 3 is
+ * removed.
+ */
 const STATES = { empty: 0, waiting: 0, live: 1, gone: 3 } as const;
 
 export default class Regions extends CopyingCommand<typeof Regions> {
@@ -43,8 +46,7 @@ export default class Regions extends CopyingCommand<typeof Regions> {
     }),
     'key-format': keyFormatFlag(),
     problem: option({
-      description:
-        'only regions that have no leader, a replica that is down, or a replica that lags (default all)',
+      description: 'only regions that have no leader, a replica that is down, or a replica that lags (default all)',
       env: 'NOKV_PROBLEM',
       options: REGION_PROBLEMS,
       multiple: true,
@@ -125,9 +127,7 @@ export default class Regions extends CopyingCommand<typeof Regions> {
       const names = silent.map(([address]) => address).join(', ');
       const hint =
         'Start them. If a store is gone for good, run "nokv stores remove", or without PD "nokv regions remove-peer"';
-      this.failWith(
-        new NokvError('NOKV_UNHEALTHY', `Some nodes do not answer: ${names}`, { hint }),
-      );
+      this.failWith(new NokvError('NOKV_UNHEALTHY', `Some nodes do not answer: ${names}`, { hint }));
     }
     return {
       regions: regions.map(clusterJsonOf),
@@ -165,7 +165,9 @@ export default class Regions extends CopyingCommand<typeof Regions> {
     await this.#showReplicas(first);
   }
 
-  /** A terminal has no room for a column of problems, so they follow the table, and the leader is named by its store id. */
+  /**
+   * A terminal has no room for a column of problems, so they follow the table, and the leader is named by its store id.
+   */
   async #showRanges(regions: readonly ReportedRegion[]): Promise<void> {
     const { isTTY } = process.stdout;
     const rows = regions.map((region) => rowOf(region, this.flags['key-format'], isTTY));
@@ -174,9 +176,7 @@ export default class Regions extends CopyingCommand<typeof Regions> {
       REGION_COLUMNS.slice(0, -1),
       rows.map((row) => row.slice(0, -1)),
     );
-    const problems = rows.flatMap((row) =>
-      row.at(-1) === '-' ? [] : [[row[0] ?? '', row.at(-1) ?? '']],
-    );
+    const problems = rows.flatMap((row) => (row.at(-1) === '-' ? [] : [[row[0] ?? '', row.at(-1) ?? '']]));
     // The table of a single region's replicas has its problems.
     if (problems.length === 0 || rows.length === 1) return;
     await this.text('');
@@ -211,8 +211,9 @@ export default class Regions extends CopyingCommand<typeof Regions> {
         ]),
     );
     if (spares.length > 0) await this.text('');
-    for (const { store_id: id, node } of spares)
+    for (const { store_id: id, node } of spares) {
       await this.paragraph(`Store ${id} at ${node} waits for its first replica.`, 0);
+    }
   }
 }
 
@@ -268,8 +269,7 @@ function isRemoved({ state, confVersion }: StoredRegion['meta']): boolean {
   return state === 'gone' || (state === 'waiting' && confVersion > 0);
 }
 
-const keyJson = (bytes: Uint8Array | undefined): string =>
-  Buffer.from(bytes ?? []).toString('base64');
+const keyJson = (bytes: Uint8Array | undefined): string => Buffer.from(bytes ?? []).toString('base64');
 
 function clusterJsonOf(region: ReportedRegion): object {
   const { id, start, end, rangeVersion, memberVersion, leader, members, replicas } = region;

@@ -1,15 +1,15 @@
 import { isAbsolute, relative, resolve } from 'node:path';
 import { string } from '@oclif/core/flags';
 import { NokvError } from '../base/errors.js';
+import { formatCountOf } from '../base/text/units.js';
 import { BaseCommand } from '../cli/command/base-command.js';
 import { keepDoubtfulFlag, keyFormatFlag, workdirFlag } from '../cli/flags/common-flags.js';
-import { formatCountOf } from '../base/text/units.js';
 import { foldOnTerminal } from '../cli/format/fold.js';
 import { FINDING_INDENT } from '../cli/reports/findings-text.js';
 import { markReporter } from '../cli/reports/marked-indexes.js';
 import { salvageError, salvageLines } from '../cli/reports/salvage-text.js';
-import { type RepairReport, repairWorkdir } from '../transfer/salvage.js';
 import { hasNewLayout } from '../redis/backend/embedded/new-layouts.js';
+import { type RepairReport, repairWorkdir } from '../transfer/salvage.js';
 
 export default class Repair extends BaseCommand<typeof Repair> {
   static override summary = 'Copy the readable rows of a corrupt database to a new one.';
@@ -67,10 +67,7 @@ export default class Repair extends BaseCommand<typeof Repair> {
 
 /** @throws NokvError NOKV_INVALID if one directory is inside the other */
 function mustBeApart(workdir: string, out: string): void {
-  const between = [
-    relative(resolve(workdir), resolve(out)),
-    relative(resolve(out), resolve(workdir)),
-  ];
+  const between = [relative(resolve(workdir), resolve(out)), relative(resolve(out), resolve(workdir))];
   // On Windows, the path from one drive to another is absolute.
   if (between.every((path) => path.startsWith('..') || isAbsolute(path))) return;
   throw new NokvError('NOKV_INVALID', 'Cannot repair into the workdir itself', {

@@ -11,8 +11,8 @@ import { openAppView } from '../transfer/app-data/open-view.js';
 import { searchView } from '../transfer/app-data/row-search.js';
 import { rowFilter } from '../transfer/filter/row-filter.js';
 import { noMatchNotes, viewFilter } from '../transfer/filter/view-filter.js';
-import { openRowsToRead } from '../transfer/rows/open-rows.js';
 import { encodeListedRow } from '../transfer/lines/row-line.js';
+import { openRowsToRead } from '../transfer/rows/open-rows.js';
 
 export default class Scan extends ListingCommand<typeof Scan> {
   static override summary = 'Print keys and values in key order.';
@@ -64,25 +64,24 @@ export default class Scan extends ListingCommand<typeof Scan> {
       if (rows === undefined) return;
       if (this.jsonEnabled()) await this.jsonLine({ end: true, rows });
       await this.output.flush();
-      if (isForReading && rows === 0)
-        for (const note of noMatchNotes(flags, this.rowsSearched)) this.note(note);
+      if (isForReading && rows === 0) for (const note of noMatchNotes(flags, this.rowsSearched)) this.note(note);
       if (hidden !== undefined) this.note(hidden.note);
       const rowsSeen = rows + this.rowsSearched;
       for (const note of await collectionNotes(store, flags, range, rowsSeen > 0)) this.note(note);
       if (this.#needsSample(rowsSeen)) {
-        for (const note of await new EncodingGuard(store, flags).notes(!range.keysOnly))
-          this.note(note);
+        for (const note of await new EncodingGuard(store, flags).notes(!range.keysOnly)) this.note(note);
       }
     } finally {
       await store.close();
     }
   }
 
-  /** A range outside collections that has rows may be all that the role can read, and a denied sample would go to the audit log. */
+  /**
+   * A range outside collections that has rows may be all that the role can read, and a denied sample would go to the
+   * audit log.
+   */
   #needsSample(rows: number): boolean {
     const { collection, prefix, from, to, quiet } = this.flags;
-    return (
-      !quiet && (collection !== undefined || rows === 0 || (prefix ?? from ?? to) === undefined)
-    );
+    return !quiet && (collection !== undefined || rows === 0 || (prefix ?? from ?? to) === undefined);
   }
 }

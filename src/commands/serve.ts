@@ -5,14 +5,14 @@ import { shellWord } from '../base/text/shell-word.js';
 import { BaseCommand } from '../cli/command/base-command.js';
 import { keepRequestsYoung, leaveRoomForBuffers } from '../cli/command/v8-tuning.js';
 import { cacheFlags } from '../cli/flags/cache-flags.js';
-import { optionalWorkdirFlag, keyspaceEventsFlag, optionsFlag } from '../cli/flags/common-flags.js';
 import { regionSizeFlag, scopeFlag, snapshotRateFlag } from '../cli/flags/cluster-flags.js';
+import { optionalWorkdirFlag, keyspaceEventsFlag, optionsFlag } from '../cli/flags/common-flags.js';
 import { inGroup, toggle } from '../cli/flags/flag-builders.js';
-import { accessFlags, logFlags, tickFlag, withPeers } from '../cli/flags/serve-flags.js';
-import { announceFlag, sentinelNameFlag } from '../cli/flags/sentinel-flags.js';
 import { integrityFlags, integrityOptionsOf } from '../cli/flags/integrity-flags.js';
-import type { ServeOptions } from '../node/store/serve.js';
+import { announceFlag, sentinelNameFlag } from '../cli/flags/sentinel-flags.js';
+import { accessFlags, logFlags, tickFlag, withPeers } from '../cli/flags/serve-flags.js';
 import { nodeSecretOf } from '../config/secret-file.js';
+import type { ServeOptions } from '../node/store/serve.js';
 
 const FILE = 'TOPOLOGY FILE';
 const MANUAL = 'MANUAL TOPOLOGY';
@@ -58,8 +58,7 @@ export default class Serve extends BaseCommand<typeof Serve> {
     workdir: optionalWorkdirFlag,
     ...inGroup(MANUAL, {
       addr: string({
-        description:
-          'address to listen on, which other nodes also connect to (default 127.0.0.1:20160)',
+        description: 'address to listen on, which other nodes also connect to (default 127.0.0.1:20160)',
         env: 'NOKV_LISTEN_ADDR',
         helpValue: 'HOST:PORT',
       }),
@@ -83,14 +82,12 @@ export default class Serve extends BaseCommand<typeof Serve> {
       helpValue: 'NAME',
     }),
     'metrics-addr': string({
-      description:
-        'serve /metrics, /debug/vars, /health, /livez and /readyz on this address (default none)',
+      description: 'serve /metrics, /debug/vars, /health, /livez and /readyz on this address (default none)',
       env: 'NOKV_METRICS_ADDR',
       helpValue: 'HOST:PORT',
     }),
     'redis-addr': string({
-      description:
-        'also serve Redis clients on this address, like `nokv redis --cluster` (default none)',
+      description: 'also serve Redis clients on this address, like `nokv redis --cluster` (default none)',
       env: 'NOKV_SERVE_REDIS_ADDR',
       helpValue: 'HOST:PORT',
     }),
@@ -105,8 +102,7 @@ export default class Serve extends BaseCommand<typeof Serve> {
       allowNo: true,
     }),
     requirepass: string({
-      description:
-        'password for Redis clients; prefer the variable (default none, which admits only local clients)',
+      description: 'password for Redis clients; prefer the variable (default none, which admits only local clients)',
       env: 'NOKV_REDIS_PASSWORD',
       helpValue: 'PASSWORD',
       noCacheDefault: true,
@@ -141,10 +137,7 @@ export default class Serve extends BaseCommand<typeof Serve> {
 
   override async run(): Promise<void> {
     this.reloadOnHangup();
-    const [{ serve }, options] = await Promise.all([
-      import('../node/store/serve.js'),
-      this.#options(),
-    ]);
+    const [{ serve }, options] = await Promise.all([import('../node/store/serve.js'), this.#options()]);
     const node = await serve(options);
     keepRequestsYoung();
     leaveRoomForBuffers();
@@ -223,7 +216,10 @@ export default class Serve extends BaseCommand<typeof Serve> {
     });
   }
 
-  /** Completes the user's command for a new single node. Returns undefined if the flags or the workdir suggest another intent. */
+  /**
+   * Completes the user's command for a new single node. Returns undefined if the flags or the workdir suggest another
+   * intent.
+   */
   async #singleNodeHint(): Promise<string | undefined> {
     const { isNewWorkdir } = await import('../node/store/store-config.js');
     const { config, peer, pd, join, init, store, workdir } = this.flags;

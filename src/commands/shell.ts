@@ -91,8 +91,7 @@ export default class Shell extends BaseCommand<typeof Shell> {
     const store = await this.connecting(opening);
     try {
       const { refusal } = store;
-      if (refusal !== undefined && !flags['read-only'])
-        this.note(`only reading: ${refusal.reason}`);
+      if (refusal !== undefined && !flags['read-only']) this.note(`only reading: ${refusal.reason}`);
       for (const note of await store.notes()) this.note(note);
       if (isScript) await this.#runScript(store);
       else await this.#prompt(store);
@@ -105,8 +104,9 @@ export default class Shell extends BaseCommand<typeof Shell> {
     const { exec } = this.flags;
     const shell = this.#interpreter(store, false);
     const { signal } = this;
-    if (exec !== undefined) await runScript(shell, exec, '--exec', signal, this.output);
-    else {
+    if (exec !== undefined) {
+      await runScript(shell, exec, '--exec', signal, this.output);
+    } else {
       process.stdin.on('data', () => this.#inputs++);
       const lines = createInterface({ input: process.stdin, crlfDelay: Infinity });
       await unlessAborted(runScript(shell, lines, 'line', signal, this.output), signal);
@@ -116,16 +116,14 @@ export default class Shell extends BaseCommand<typeof Shell> {
 
   async #prompt(store: ShellRowStore): Promise<void> {
     const shell = this.#interpreter(store, true);
-    const format = (): TextFormat =>
-      shell.store.view.isKeyJson === true ? 'utf8' : this.flags['key-format'];
+    const format = (): TextFormat => (shell.store.view.isKeyJson === true ? 'utf8' : this.flags['key-format']);
     this.note(`${store.place}: .help lists the commands, Ctrl-D ends the shell`);
     await promptForCommands(
       {
         execute: (line, signal) => this.#execute(shell, line, signal),
         onIdle: () => store.release().catch((error: unknown) => this.#report(error)),
         obstacleToSuspend: () => (store.isHolding ? HOLDING : undefined),
-        complete: (line) =>
-          completeLine(line, format(), (prefix) => shell.store.candidates(prefix), shell.store),
+        complete: (line) => completeLine(line, format(), (prefix) => shell.store.candidates(prefix), shell.store),
         prompt: () => shell.prompt,
         history: new ShellHistory(this.flags.history),
         input: process.stdin,
@@ -139,7 +137,8 @@ export default class Shell extends BaseCommand<typeof Shell> {
   /** Runs one interactive line and prints its error, if any. Resolves to false if the shell should exit. */
   async #execute(shell: Interpreter, line: string, signal: AbortSignal): Promise<boolean> {
     try {
-      // On Ctrl-C, return to the prompt without waiting for a command that is blocked. It keeps running in the background.
+      // On Ctrl-C, return to the prompt without waiting for a command that is blocked. It keeps running in the
+      // background.
       return await unlessAborted(shell.execute(line, signal), signal);
     } catch (error) {
       if (error instanceof CommandStopped) this.note('stopped; a write may still have happened');

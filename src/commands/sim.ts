@@ -1,8 +1,8 @@
 import { availableParallelism } from 'node:os';
 import { custom, integer, string } from '@oclif/core/flags';
 import { NokvError } from '../base/errors.js';
-import { BaseCommand } from '../cli/command/base-command.js';
 import { formatCount, formatCountOf } from '../base/text/units.js';
+import { BaseCommand } from '../cli/command/base-command.js';
 import { toggle } from '../cli/flags/flag-builders.js';
 import { foldOnTerminal } from '../cli/format/fold.js';
 import { startProgress } from '../cli/io/progress.js';
@@ -112,9 +112,7 @@ export default class Sim extends BaseCommand<typeof Sim> {
         signal,
       };
       const isSingleProcess = jobs === 1 || seeds === 1 || steps;
-      report = isSingleProcess
-        ? await runSeeds(settings)
-        : await runSeedsInParallel(settings, jobs);
+      report = isSingleProcess ? await runSeeds(settings) : await runSeedsInParallel(settings, jobs);
     } finally {
       progress.stop();
     }
@@ -132,9 +130,7 @@ export default class Sim extends BaseCommand<typeof Sim> {
     const perMinute = perMinuteOf(cpuSeconds);
     const { operations, unknown, failed, elections, copies, faults } = counts;
     const ran = process.stdout.isTTY ? formatCountOf(seeds, 'seed') : `${formatCount(seeds)} seeds`;
-    await this.#text(
-      `${ran}, ${formatCount(counts.simulatedSeconds)} s simulated in ${cpuSeconds} s of CPU`,
-    );
+    await this.#text(`${ran}, ${formatCount(counts.simulatedSeconds)} s simulated in ${cpuSeconds} s of CPU`);
     const pace = `${formatCount(perMinute(operations))} per CPU minute`;
     await this.#text(
       `${formatCount(operations)} operations (${pace}), ${unknown} of unknown outcome, ${failed} refused`,
@@ -150,14 +146,10 @@ export default class Sim extends BaseCommand<typeof Sim> {
     if (failure !== undefined) {
       for (const line of failure.lines) await this.#text(`  ${line}`);
       const message = `Seed ${failure.seed} breaks "${failure.promise}": ${failure.message}`;
-      this.failWith(
-        new NokvError('NOKV_UNHEALTHY', message, { hint: `Repeat it: ${failure.replay}` }),
-      );
+      this.failWith(new NokvError('NOKV_UNHEALTHY', message, { hint: `Repeat it: ${failure.replay}` }));
     } else if (quiet.length > 0) {
       const message = `Too little happened: ${quiet.join('; ')}`;
-      this.failWith(
-        new NokvError('NOKV_UNHEALTHY', message, { hint: 'Run more seeds, or longer' }),
-      );
+      this.failWith(new NokvError('NOKV_UNHEALTHY', message, { hint: 'Run more seeds, or longer' }));
     }
   }
 }

@@ -1,6 +1,6 @@
-import { workdirFlag } from '../cli/flags/common-flags.js';
 import { formatBytes, formatDuration, formatPercent } from '../base/text/units.js';
 import { InspectingCommand } from '../cli/command/inspecting-command.js';
+import { workdirFlag } from '../cli/flags/common-flags.js';
 import { right } from '../cli/format/table.js';
 import { watchedGarbageText } from '../cli/reports/segment-table.js';
 import { keptHistoryOf } from '../diagnose/inspect/kept-history.js';
@@ -26,8 +26,7 @@ export default class Space extends InspectingCommand<typeof Space> {
     );
     const { total_bytes: total, free_bytes: free } = report;
     await this.text(
-      `TOTAL ON DISK  ${formatBytes(total)} (${total} bytes), ` +
-        `free ${free === null ? '-' : formatBytes(free)}`,
+      `TOTAL ON DISK  ${formatBytes(total)} (${total} bytes), ` + `free ${free === null ? '-' : formatBytes(free)}`,
     );
     if (kept !== undefined) {
       const { history_bytes: bytes = 0 } = report;

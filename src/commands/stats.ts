@@ -1,9 +1,9 @@
 import { string } from '@oclif/core/flags';
 import { NokvError } from '../base/errors.js';
+import { InspectingCommand } from '../cli/command/inspecting-command.js';
+import { clusterFlags, optionalWorkdirFlag } from '../cli/flags/common-flags.js';
 import { toggle } from '../cli/flags/flag-builders.js';
 import { fetchExpvar } from '../cli/io/expvar.js';
-import { clusterFlags, optionalWorkdirFlag } from '../cli/flags/common-flags.js';
-import { InspectingCommand } from '../cli/command/inspecting-command.js';
 import type { ClusterReport } from '../cli/reports/cluster-stats-text.js';
 import { lacksManifest } from '../cli/reports/findings-text.js';
 import { UNCOUNTED_GARBAGE } from '../cli/reports/segment-table.js';
@@ -60,7 +60,9 @@ export default class Stats extends InspectingCommand<typeof Stats> {
         overviewLines(await readOverview(workdir), stats.disk.free_bytes),
         ...(lacksManifest(findings) ? [] : statsSections(stats)),
       ]);
-    } else await this.sections([...levelTables(stats), statsLines(stats)]);
+    } else {
+      await this.sections([...levelTables(stats), statsLines(stats)]);
+    }
     await this.#explainGarbage(stats);
     await this.showFindings(findings);
     return this.#selected(stats);
@@ -68,9 +70,7 @@ export default class Stats extends InspectingCommand<typeof Stats> {
 
   async #ofProcess(address: string): Promise<ShownStats> {
     const stats = await fetchExpvar(address, lazyClientTls(this.flags), lazyLogin(this.flags));
-    await this.sections(
-      this.isTerminal ? statsSections(stats) : [...levelTables(stats), statsLines(stats)],
-    );
+    await this.sections(this.isTerminal ? statsSections(stats) : [...levelTables(stats), statsLines(stats)]);
     await this.#explainGarbage(stats);
     return this.#selected(stats);
   }

@@ -1,5 +1,5 @@
-import { clusterFlags } from '../cli/flags/common-flags.js';
 import { InspectingCommand } from '../cli/command/inspecting-command.js';
+import { clusterFlags } from '../cli/flags/common-flags.js';
 import { STORE_COLUMNS, storeCells, storeJson } from '../cli/reports/store-report.js';
 
 export default class Stores extends InspectingCommand<typeof Stores> {
@@ -7,10 +7,7 @@ export default class Stores extends InspectingCommand<typeof Stores> {
   static override description =
     'The states are those that PD reports: up, silent (no report for some seconds), dead (its replicas are being replaced), ' +
     'draining or drained. --cluster takes the address of any store or PD member. See docs/operations/balancing.md.';
-  static override examples = [
-    '<%= config.bin %> stores --cluster 127.0.0.1:20170',
-    '<%= config.bin %> stores --json',
-  ];
+  static override examples = ['<%= config.bin %> stores --cluster 127.0.0.1:20170', '<%= config.bin %> stores --json'];
   static override flags = clusterFlags;
 
   override async run(): Promise<{ stores: readonly object[] }> {

@@ -1,10 +1,10 @@
 import { integer } from '@oclif/core/flags';
 import { NokvError } from '../base/errors.js';
 import { harmless } from '../base/text/harmless-text.js';
-import { BaseCommand } from '../cli/command/base-command.js';
-import { fetchExpvar } from '../cli/io/expvar.js';
-import { clusterFlags, durationFlag, expvarFlag } from '../cli/flags/common-flags.js';
 import { formatDuration } from '../base/text/units.js';
+import { BaseCommand } from '../cli/command/base-command.js';
+import { clusterFlags, durationFlag, expvarFlag } from '../cli/flags/common-flags.js';
+import { fetchExpvar } from '../cli/io/expvar.js';
 import { clusterView } from '../cli/top/cluster-view.js';
 import { processView } from '../cli/top/process-view.js';
 import { type Reading, readings } from '../cli/top/readings.js';
@@ -66,13 +66,9 @@ export default class Top extends BaseCommand<typeof Top> {
   override async run(): Promise<void> {
     const { expvar, interval } = this.flags;
     if (interval < INTERVAL_MS_MIN || interval > INTERVAL_MS_MAX) {
-      throw new NokvError(
-        'NOKV_INVALID',
-        `Cannot take a sample every ${formatDuration(interval)}`,
-        {
-          hint: 'Give an --interval from 100ms to 1d',
-        },
-      );
+      throw new NokvError('NOKV_INVALID', `Cannot take a sample every ${formatDuration(interval)}`, {
+        hint: 'Give an --interval from 100ms to 1d',
+      });
     }
     this.reloadTlsOnHangup();
     if (expvar !== undefined) {
@@ -99,9 +95,7 @@ export default class Top extends BaseCommand<typeof Top> {
       if (this.jsonEnabled()) {
         await this.jsonLine({
           time,
-          ...(error === undefined
-            ? sample
-            : { error: { code: error.code, message: error.message } }),
+          ...(error === undefined ? sample : { error: { code: error.code, message: error.message } }),
         });
       } else {
         if (samples === 0) await this.output.line(headLine(view));
@@ -141,8 +135,5 @@ function clockOf(time: Date): string {
 }
 
 function stateOf({ sample, error }: Reading<Sample>): string {
-  return harmless(error === undefined ? sample.state : `DOWN ${error.message}`).replaceAll(
-    '\n',
-    ' ',
-  );
+  return harmless(error === undefined ? sample.state : `DOWN ${error.message}`).replaceAll('\n', ' ');
 }

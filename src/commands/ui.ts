@@ -42,8 +42,7 @@ export default class Ui extends BaseCommand<typeof Ui> {
     const { link, port, target } = browser;
     const edits = flags.write ? (target.refusal()?.message ?? 'on') : 'off; --write allows them';
     const lines = [`Open ${link}`, `${target.kind}  ${target.name}`, `edits    ${edits}`];
-    if (target.startProblem !== undefined)
-      lines.push('rows     unreadable; the page shows the cause and the tree');
+    if (target.startProblem !== undefined) lines.push('rows     unreadable; the page shows the cause and the tree');
     if (!flags['no-open'] && !this.jsonEnabled() && process.stdout.isTTY) browser.launch();
     this.reloadTlsOnHangup();
     const served = { failed: new Promise<never>(() => undefined), stop: () => browser.stop() };

@@ -1,21 +1,21 @@
 import { integer, string } from '@oclif/core/flags';
+import { hasCode, NokvError } from '../base/errors.js';
 import { splitCollectionKey } from '../base/rows/collection-key.js';
 import { formatTime } from '../base/text/time-text.js';
-import { toggle } from '../cli/flags/flag-builders.js';
-import type { LeftKey, UndoCounts, UndoOptions, UndoResult } from '../cluster-backup/undo/undo.js';
-import { hasCode, NokvError } from '../base/errors.js';
+import { formatCount, formatCountOf } from '../base/text/units.js';
 import { InspectingCommand } from '../cli/command/inspecting-command.js';
 import { encodingFlags, formatFor, redisDatabaseFlag } from '../cli/flags/app-flags.js';
 import { backupTargetFlags, targetOptionsOf } from '../cli/flags/backup-target-flags.js';
 import { clusterFlags, columnFamilyFlag, keyFormatFlag } from '../cli/flags/common-flags.js';
+import { toggle } from '../cli/flags/flag-builders.js';
 import { rateLimitFlag } from '../cli/flags/rate-flag.js';
 import { timeFlag } from '../cli/flags/time-flag.js';
 import { formatKey, parseText } from '../cli/format/key-format.js';
-import { formatCount, formatCountOf } from '../base/text/units.js';
-import { markReporter } from '../cli/reports/marked-indexes.js';
-import type { Encodings } from '../indexes/format/definition.js';
 import { confirm } from '../cli/io/confirm.js';
 import { type Progress, startProgress } from '../cli/io/progress.js';
+import { markReporter } from '../cli/reports/marked-indexes.js';
+import type { LeftKey, UndoCounts, UndoOptions, UndoResult } from '../cluster-backup/undo/undo.js';
+import type { Encodings } from '../indexes/format/definition.js';
 import type { RowCodec, ShownRange } from '../transfer/app-data/app-view.js';
 import { EncodingGuard } from '../transfer/app-data/encoding-guard.js';
 import { checkRedisView, isRedisView, openRowCodec } from '../transfer/app-data/open-view.js';
@@ -84,8 +84,7 @@ export default class Undo extends InspectingCommand<typeof Undo> {
       default: '.',
     }),
     until: timeFlag({
-      description:
-        'the end of the mistake; keys that were written later are left alone (default: now)',
+      description: 'the end of the mistake; keys that were written later are left alone (default: now)',
       env: 'NOKV_UNDO_UNTIL',
     }),
     database: integer({
@@ -130,15 +129,12 @@ export default class Undo extends InspectingCommand<typeof Undo> {
   override async run(): Promise<undefined> {
     const codec = await openRowCodec(this.flags);
     const options = this.#options(codec);
-    if (!codec.isPlain && this.flags.prefix === '' && options.database === undefined)
-      this.#noteOmissions();
+    if (!codec.isPlain && this.flags.prefix === '' && options.database === undefined) this.#noteOmissions();
     await this.#checkEncoding(options);
     const { undoRange } = await import('../cluster-backup/undo/undo.js');
     const { withClusterAt } = await import('../client/connect-to.js');
     const result = await withClusterAt(this.flags, async (env, cluster) => {
-      await this.#startProgress(
-        options.isDryRun === true || options.confirm !== undefined ? 'Comparing' : 'Undoing',
-      );
+      await this.#startProgress(options.isDryRun === true || options.confirm !== undefined ? 'Comparing' : 'Undoing');
       return undoRange(env, cluster, options).finally(() => {
         this.#progress?.stop();
         return env.executor.close();
@@ -148,7 +144,10 @@ export default class Undo extends InspectingCommand<typeof Undo> {
     return undefined;
   }
 
-  /** An undo writes stored bytes, so it needs no encodings, except for a prefix: as text, that would select the wrong keys. */
+  /**
+   * An undo writes stored bytes, so it needs no encodings, except for a prefix: as text, that would select the wrong
+   * keys.
+   */
   async #checkEncoding({ prefix, database, isDryRun }: UndoOptions): Promise<void> {
     const { flags } = this;
     if (flags.prefix === '' || flags['key-encoding'] !== undefined) return;
@@ -161,7 +160,10 @@ export default class Undo extends InspectingCommand<typeof Undo> {
     }
   }
 
-  /** Unlike an export, an undo cannot list the collections that it leaves out, because they may exist only in the old state. */
+  /**
+   * Unlike an export, an undo cannot list the collections that it leaves out, because they may exist only in the old
+   * state.
+   */
   #noteOmissions(): void {
     this.note(
       this.flags.collection === undefined
@@ -176,25 +178,21 @@ export default class Undo extends InspectingCommand<typeof Undo> {
     const columnFamily = flags['column-family'];
     const database = flags.database ?? (isRedisView(flags) ? (flags['redis-db'] ?? 0) : undefined);
     if (database !== undefined && columnFamily !== 'default') {
-      throw new NokvError(
-        'NOKV_INVALID',
-        'Cannot undo: Redis keys are in the default column family',
-        {
-          hint: 'Leave out --database or --column-family',
-        },
-      );
+      throw new NokvError('NOKV_INVALID', 'Cannot undo: Redis keys are in the default column family', {
+        hint: 'Leave out --database or --column-family',
+      });
     }
-    if (database !== undefined && (flags.collection !== undefined || codec.isKeyJson === true))
-      checkRedisView(flags);
+    if (database !== undefined && (flags.collection !== undefined || codec.isKeyJson === true)) checkRedisView(flags);
     const format = formatFor('key', flags['key-format'], codec.isKeyJson);
-    const range: ShownRange =
-      flags.prefix === '' ? {} : { prefix: parseText(flags.prefix, format) };
-    const { prefix = new Uint8Array(0), lt: end } =
-      database === undefined ? codec.storedRange(range) : range;
+    const range: ShownRange = flags.prefix === '' ? {} : { prefix: parseText(flags.prefix, format) };
+    const { prefix = new Uint8Array(0), lt: end } = database === undefined ? codec.storedRange(range) : range;
     return { prefix, end, database, columnFamily };
   }
 
-  /** Encodes the prefix with the stored encoding of a defined collection. @throws NokvError NOKV_INVALID if a flag contradicts it */
+  /**
+   * Encodes the prefix with the stored encoding of a defined collection. @throws NokvError NOKV_INVALID if a flag
+   * contradicts it
+   */
   async #definedPrefix({ keyEncoding, valueEncoding }: Encodings): Promise<Uint8Array | undefined> {
     const { flags } = this;
     const stored = { 'key-encoding': keyEncoding, 'value-encoding': valueEncoding };
@@ -233,10 +231,9 @@ export default class Undo extends InspectingCommand<typeof Undo> {
       onChosen: (id, isOfCluster) => {
         const text = `unpacking backup ${id} in ${flags['staging-dir']}`;
         if (this.#isNew(text)) this.note(text);
-        if (!isOfCluster)
-          this.caution(
-            `backup ${id} is of an embedded database; make sure that this cluster was migrated from it`,
-          );
+        if (!isOfCluster) {
+          this.caution(`backup ${id} is of an embedded database; make sure that this cluster was migrated from it`);
+        }
       },
       onWarning: (warning) => this.caution(warning),
     };
@@ -302,8 +299,7 @@ export default class Undo extends InspectingCommand<typeof Undo> {
 
   #list({ key: stored, database, reason, problem }: LeftKey, codec: RowCodec): Promise<unknown> {
     const { key, isKeyJson = false } = this.#shownKey(stored, codec);
-    if (this.jsonEnabled())
-      return this.jsonLine({ key, database, reason, ...(problem && { problem }) });
+    if (this.jsonEnabled()) return this.jsonLine({ key, database, reason, ...(problem && { problem }) });
     const why = REASONS[reason];
     const where = database === 0 ? '' : ` in database ${database}`;
     return this.text(

@@ -14,13 +14,7 @@ import {
   targetFlags,
   valueFormatFlag,
 } from '../cli/flags/common-flags.js';
-import {
-  formatKey,
-  formatPieces,
-  OPEN_END,
-  parseText,
-  type TextFormat,
-} from '../cli/format/key-format.js';
+import { formatKey, formatPieces, OPEN_END, parseText, type TextFormat } from '../cli/format/key-format.js';
 import { connectTo, seedAddressesOf } from '../client/connect-to.js';
 import type { RowCodec, ShownRange, ShownRow } from '../transfer/app-data/app-view.js';
 import { withDefinition } from '../transfer/app-data/definitions.js';
@@ -43,8 +37,7 @@ interface Display {
 }
 
 export default class Watch extends BaseCommand<typeof Watch> {
-  static override summary =
-    'Stream the changes of a cluster, or of a database that several processes share.';
+  static override summary = 'Stream the changes of a cluster, or of a database that several processes share.';
   static override description =
     'Each line is "put", key and value, or "del" and key, separated by tabs. With --json, each line is an object with a token that ' +
     '--after can resume from, and the last line is {"end":true}. On Ctrl-C the command prints the current token and exits with ' +
@@ -132,11 +125,11 @@ export default class Watch extends BaseCommand<typeof Watch> {
   async #print(stored: Change, display: Display): Promise<boolean> {
     const { change, row } = decodedChange(stored, display.codec);
     let isOpen: boolean;
-    if (!this.jsonEnabled())
+    if (!this.jsonEnabled()) {
       isOpen = await this.output.linePieces(this.#textPieces(change, display));
-    else if (row === undefined || !display.codec.isDecoding)
+    } else if (row === undefined || !display.codec.isDecoding) {
       isOpen = await this.jsonLine(shownChange(change));
-    else {
+    } else {
       const fields = encodeListedRow(row, change.type !== 'put').slice(1, -1);
       isOpen = await this.jsonText(
         `{"type":"${change.type}",${fields},"token":${JSON.stringify(change.token)},"whole":${change.isWhole}}`,
@@ -149,8 +142,7 @@ export default class Watch extends BaseCommand<typeof Watch> {
   *#textPieces(change: Change, { keyFormat, valueFormat }: Display): Generator<string, void, void> {
     const isTerminal = process.stdout.isTTY;
     if (change.type === 'deleteRange') {
-      const bound = (key: Uint8Array): string =>
-        formatKey(key, this.flags['key-format'], isTerminal);
+      const bound = (key: Uint8Array): string => formatKey(key, this.flags['key-format'], isTerminal);
       yield `${change.type}\t${bound(change.start)}\t${change.end === undefined ? OPEN_END : bound(change.end)}`;
       return;
     }
@@ -168,7 +160,10 @@ async function displayOf(flags: Watch['flags']): Promise<Display> {
   return { codec, keyFormat: key, valueFormat: value };
 }
 
-/** Decodes the key and value of a change. The bounds of a range delete stay as they are stored, because they need not be keys. */
+/**
+ * Decodes the key and value of a change. The bounds of a range delete stay as they are stored, because they need not be
+ * keys.
+ */
 function decodedChange(change: Change, codec: RowCodec): { change: Change; row?: ShownRow } {
   if (change.type === 'deleteRange') return { change };
   if (change.type === 'del') {

@@ -1,4 +1,5 @@
 /** The work of `nokv cert`: keeps a CA in a directory, and writes the certificates of nodes and clients beside it. */
+
 import { NokvError } from '../base/errors.js';
 import { readPemFile } from '../env/input-file.js';
 import { createNodeEnv } from '../env/node-env.js';
@@ -44,14 +45,18 @@ export async function writeCa(options: CertificateOptions): Promise<WrittenCerti
   return write(options, 'ca', await createCa(periodOf(options)));
 }
 
-/** Writes node-NAME.pem and node-NAME.key. The default name is the first host. @throws NokvError NOKV_INVALID; as `writeSigned` */
+/**
+ * Writes node-NAME.pem and node-NAME.key. The default name is the first host. @throws NokvError NOKV_INVALID; as
+ * `writeSigned`
+ */
 export function writeNodeCertificate(
   options: CertificateOptions,
   given: readonly string[],
   name?: string,
 ): Promise<WrittenCertificate> {
-  if (given.length === 0 || given.length > HOSTS_MAX)
+  if (given.length === 0 || given.length > HOSTS_MAX) {
     throw invalid(`a node needs from 1 to ${HOSTS_MAX} hosts`, 'Give its names and IP addresses');
+  }
   const hosts = [...new Set([...given.map(hostOf), ...LOOPBACK])];
   const own = name ?? hosts[0] ?? '';
   checkName(own, name === undefined ? Infinity : NAME_LENGTH_MAX - NODE_PREFIX.length);
@@ -59,17 +64,18 @@ export function writeNodeCertificate(
 }
 
 /** Writes client-USER.pem and client-USER.key. @throws NokvError NOKV_INVALID; as `writeSigned` */
-export function writeClientCertificate(
-  options: CertificateOptions,
-  user: string,
-): Promise<WrittenCertificate> {
+export function writeClientCertificate(options: CertificateOptions, user: string): Promise<WrittenCertificate> {
   checkName(user, NAME_LENGTH_MAX);
-  if (user.startsWith(NODE_PREFIX))
+  if (user.startsWith(NODE_PREFIX)) {
     throw invalid(`only a node's name begins with "${NODE_PREFIX}"`, 'Choose another user name');
+  }
   return writeSigned(options, `client-${user}`, user, []);
 }
 
-/** @throws NokvError NOKV_INVALID if a file exists, NOKV_NOT_FOUND without a CA; the errors of `issueCertificate`; IoError */
+/**
+ * @throws NokvError NOKV_INVALID if a file exists, NOKV_NOT_FOUND without a CA; the errors of `issueCertificate`;
+ * IoError
+ */
 async function writeSigned(
   options: CertificateOptions,
   name: string,
@@ -137,8 +143,7 @@ function periodOf({ days }: CertificateOptions): Period {
 function hostOf(text: string): string {
   if (IPV4.test(text) || DNS_NAME.test(text)) return text.toLowerCase();
   const url = `http://[${text.replace(/^\[(.*)\]$/, '$1')}]`;
-  if (/^\[?[\da-f:.]+\]?$/i.test(text) && URL.canParse(url))
-    return new URL(url).hostname.slice(1, -1);
+  if (/^\[?[\da-f:.]+\]?$/i.test(text) && URL.canParse(url)) return new URL(url).hostname.slice(1, -1);
   throw invalid(
     `"${text}" is neither a DNS name nor an IP address`,
     'Give each host as an argument of its own, without a port, such as 10.0.0.1 or db1.example.com',

@@ -1,8 +1,9 @@
 /** Reads and writes the files in which users keep their encryption keys. Such a file has one key on each line. */
+
 import { newKey, parseKeys } from '../base/crypto/secret-key.js';
-import { IoError, NokvError } from '../base/errors.js';
 import { containsKeyText } from '../base/encryption-keys/key-names.js';
 import type { Keys } from '../base/encryption-keys/key-types.js';
+import { IoError, NokvError } from '../base/errors.js';
 import { createPrivateFile } from '../env/private-files.js';
 import { readText } from './secret-file.js';
 
@@ -12,18 +13,16 @@ export { parseKeys };
 export function readKeyFile(path: string, source: string): Keys {
   // The error for a missing file would quote its name.
   if (containsKeyText(path)) {
-    throw new NokvError(
-      'NOKV_INVALID',
-      `Cannot use ${source}: it takes the name of a file, not a key`,
-      {
-        hint: 'Write the key into a file. Other users of the machine can see the arguments of a command',
-      },
-    );
+    throw new NokvError('NOKV_INVALID', `Cannot use ${source}: it takes the name of a file, not a key`, {
+      hint: 'Write the key into a file. Other users of the machine can see the arguments of a command',
+    });
   }
   return parseKeys(path === '' ? path : readText(path, source), source);
 }
 
-/** Returns a new key as hexadecimal text, and its id. With `path`, it also writes a new private file. @throws IoError */
+/**
+ * Returns a new key as hexadecimal text, and its id. With `path`, it also writes a new private file. @throws IoError
+ */
 export function createKey(path: string | undefined): {
   readonly text: string;
   readonly id: string;

@@ -1,11 +1,15 @@
 /** Reads the files of the cluster secret and of passwords. Nodes and clients decode them in the same way. */
+
 import { NokvError } from '../base/errors.js';
 import { readInputFile } from '../env/input-file.js';
 import { createNodeEnv } from '../env/node-env.js';
 
 const FILE_BYTES_MAX = 1024 * 1024;
 
-/** During a rotation, this line separates two secrets. A plain line break cannot, because one secret may have several lines. */
+/**
+ * During a rotation, this line separates two secrets. A plain line break cannot, because one secret may have several
+ * lines.
+ */
 const SEPARATOR = /^[ \t]*--- also accept ---[ \t]*\r?$/m;
 
 /**
@@ -16,14 +20,10 @@ export function readSecrets(path: string): readonly [string, ...string[]] {
   const text = readText(path, '--secret-file (or NOKV_SECRET_FILE)');
   const [first = '', ...others] = text.split(SEPARATOR).map((part) => part.trim());
   if (text === '') {
-    throw new NokvError(
-      'NOKV_INVALID',
-      'Cannot use --secret-file: the file of the secret is empty',
-      {
-        hint: 'Write the secret of the cluster into the file',
-        details: { path },
-      },
-    );
+    throw new NokvError('NOKV_INVALID', 'Cannot use --secret-file: the file of the secret is empty', {
+      hint: 'Write the secret of the cluster into the file',
+      details: { path },
+    });
   }
   if (first !== '' && others.length <= 1 && others[0] !== '') return [first, ...others];
   throw new NokvError('NOKV_INVALID', 'Cannot use --secret-file: it must hold one secret or two', {
@@ -45,7 +45,10 @@ export function readPasswordFile(path: string, source = '--password-file'): stri
   });
 }
 
-/** Returns a function that reads the login of a command's flags as "user:password", or undefined if one of the two is missing. */
+/**
+ * Returns a function that reads the login of a command's flags as "user:password", or undefined if one of the two is
+ * missing.
+ */
 export function lazyLogin(flags: {
   readonly user: string | undefined;
   readonly password: string | undefined;

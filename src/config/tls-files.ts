@@ -1,11 +1,14 @@
 /**
- * Loads a TLS certificate, private key and certificate authority from the files that flags name, and reloads them on SIGHUP.
+ * Loads a TLS certificate, private key and certificate authority from the files that flags name, and reloads them on
+ * SIGHUP.
  *
- * A reload replaces the fields of the loaded object in one step. Listeners and callers keep that object, and read its fields for each
- * new connection, so nothing else has to learn of the reload. The object is plain data, which can be sent to a worker thread.
+ * A reload replaces the fields of the loaded object in one step. Listeners and callers keep that object, and read its
+ * fields for each new connection, so nothing else has to learn of the reload. The object is plain data, which can be
+ * sent to a worker thread.
  */
-import type { ClientTls, Env, TlsMaterial } from '../base/env.js';
+
 import { compareArrays } from '../base/bytes/bytes.js';
+import type { ClientTls, Env, TlsMaterial } from '../base/env.js';
 import { NokvError } from '../base/errors.js';
 import { onReload } from '../base/reload.js';
 import { readPemFile } from '../env/input-file.js';
@@ -24,13 +27,12 @@ export interface TlsFiles {
 export type NodeTls = TlsMaterial & { readonly ca: Uint8Array };
 
 /** The paths of a client's files. */
-export type ClientTlsFlags = Readonly<
-  Record<'tls-ca' | 'tls-cert' | 'tls-key', string | undefined>
->;
+export type ClientTlsFlags = Readonly<Record<'tls-ca' | 'tls-cert' | 'tls-key', string | undefined>>;
 
 /**
- * Calls `read` now and at every reload. A reload is refused if the texts are unusable or outside their dates, or if `problemsOf` finds
- * a problem that the old texts do not have. The first texts are not checked, because their first use reports its own errors.
+ * Calls `read` now and at every reload. A reload is refused if the texts are unusable or outside their dates, or if
+ * `problemsOf` finds a problem that the old texts do not have. The first texts are not checked, because their first use
+ * reports its own errors.
  * @throws the errors of `read`
  */
 export function loadTls<T extends TlsTexts>(
@@ -69,8 +71,8 @@ const isSame = (a: Uint8Array | undefined, b: Uint8Array | undefined): boolean =
   a === undefined || b === undefined ? a === b : compareArrays(a, b) === 0;
 
 /**
- * Returns a node's TLS settings for serving and for calling other nodes, or neither if no file is given. `address` is the one that the
- * node advertises. @throws NokvError NOKV_INVALID if only some of the files are given; IoError
+ * Returns a node's TLS settings for serving and for calling other nodes, or neither if no file is given. `address` is
+ * the one that the node advertises. @throws NokvError NOKV_INVALID if only some of the files are given; IoError
  */
 export function tlsOf(
   env: Pick<Env, 'fs' | 'clock'>,
@@ -80,13 +82,9 @@ export function tlsOf(
   const { certFile, keyFile, caFile } = files;
   if (certFile === undefined && keyFile === undefined && caFile === undefined) return {};
   if (certFile === undefined || keyFile === undefined || caFile === undefined) {
-    throw new NokvError(
-      'NOKV_INVALID',
-      'Cannot use TLS: the certificate, the key or the CA is missing',
-      {
-        hint: 'Give --tls-cert, --tls-key and --tls-ca together: stores call each other, and need all three',
-      },
-    );
+    throw new NokvError('NOKV_INVALID', 'Cannot use TLS: the certificate, the key or the CA is missing', {
+      hint: 'Give --tls-cert, --tls-key and --tls-ca together: stores call each other, and need all three',
+    });
   }
   const read = (path: string): Uint8Array => readPemFile(env.fs, path);
   // Open connections would hide a certificate that the other nodes refuse, until the next restart cuts this node off.
@@ -99,7 +97,10 @@ export function tlsOf(
   return { tls, peerTls: tls };
 }
 
-/** Returns a client's TLS settings, or undefined if no file is given. @throws NokvError NOKV_INVALID for incomplete flags; IoError */
+/**
+ * Returns a client's TLS settings, or undefined if no file is given. @throws NokvError NOKV_INVALID for incomplete
+ * flags; IoError
+ */
 export function clientTlsOf(flags: ClientTlsFlags): ClientTls | undefined {
   const { 'tls-ca': caFile, 'tls-cert': certFile, 'tls-key': keyFile } = flags;
   if (caFile === undefined && certFile === undefined && keyFile === undefined) return undefined;
@@ -116,7 +117,10 @@ export function clientTlsOf(flags: ClientTlsFlags): ClientTls | undefined {
   });
 }
 
-/** Like `clientTlsOf`, for a command that may turn out not to need TLS. The returned function reads the files at its first call. */
+/**
+ * Like `clientTlsOf`, for a command that may turn out not to need TLS. The returned function reads the files at its
+ * first call.
+ */
 export function lazyClientTls(flags: ClientTlsFlags): () => ClientTls | undefined {
   let tls: ClientTls | undefined;
   return () => (tls ??= clientTlsOf(flags));

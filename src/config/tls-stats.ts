@@ -1,4 +1,8 @@
-/** The object `tls` of the stats (docs/reference/stats.md): when the certificates in use expire, and whether the last reload failed. */
+/**
+ * The object `tls` of the stats (docs/reference/stats.md): when the certificates in use expire, and whether the last
+ * reload failed.
+ */
+
 import { certificateTime, type TlsTexts, validitiesOf } from '../env/x509/inspect.js';
 
 /** The field that a reload adds to the texts in use. */
@@ -27,7 +31,10 @@ export interface TlsStats {
   readonly is_reload_failed: boolean;
 }
 
-/** A certificate is due for renewal in the last quarter of its life, but at most this long. Short-lived ones would be due all the time. */
+/**
+ * A certificate is due for renewal in the last quarter of its life, but at most this long. Short-lived ones would be
+ * due all the time.
+ */
 const RENEWAL_MS_MAX = 30 * 86_400_000;
 
 /** `byRole` has the texts that the process uses. Returns undefined if it uses none. */
@@ -58,8 +65,7 @@ export function tlsStats(
   };
 }
 
-const kindOf = ({ role }: CertificateStats): string =>
-  role.endsWith('-ca') ? 'CA' : 'certificate';
+const kindOf = ({ role }: CertificateStats): string => (role.endsWith('-ca') ? 'CA' : 'certificate');
 
 function certificatesOf(role: string, texts: TlsTexts): CertificateStats[] {
   const { own, ca } = validitiesOf(texts);

@@ -1,14 +1,18 @@
-/** Checks that the fields of a topology are consistent: ids and addresses are unique, and each key belongs to exactly one region. */
+/**
+ * Checks that the fields of a topology are consistent: ids and addresses are unique, and each key belongs to exactly
+ * one region.
+ */
+
 import { compareArrays } from '../base/bytes/bytes.js';
 import { WHOLE_REGION } from '../base/cluster-ids.js';
 import { byStart, compareStarts, type UserRange } from '../base/key-range.js';
-import { readableKey, unescapeText } from '../base/text/escaped-text.js';
 import { KEY_BYTES_MAX } from '../base/limits.js';
+import { readableKey, unescapeText } from '../base/text/escaped-text.js';
 import { hostOf, isWildcard } from '../rpc/address.js';
 import { isLoopback } from '../rpc/net/server.js';
 import { PD_REGION } from '../rpc/pd-region.js';
-import { pdMembersOf, type Topology, type TopologyRegion } from './topology.js';
 import { InvalidField } from './topology-text.js';
+import { pdMembersOf, type Topology, type TopologyRegion } from './topology.js';
 
 /** The maximum number of stores in a topology. */
 export const STORES_MAX = 99;
@@ -19,14 +23,10 @@ export const REGIONS_MAX = 10_000;
 export function checkTopology(topology: Topology): void {
   const { cluster_id: clusterId, stores, regions = [] } = topology;
   if (!/^[\x21-\x7e]{1,64}$/.test(clusterId)) {
-    throw new InvalidField(
-      'cluster_id',
-      'it must be 1 to 64 printable ASCII characters without spaces',
-    );
+    throw new InvalidField('cluster_id', 'it must be 1 to 64 printable ASCII characters without spaces');
   }
   if (stores.length === 0) throw new InvalidField('stores', 'it is empty');
-  if (stores.length > STORES_MAX)
-    throw new InvalidField('stores', `it has more than ${STORES_MAX}`);
+  if (stores.length > STORES_MAX) throw new InvalidField('stores', `it has more than ${STORES_MAX}`);
   checkIds(stores.map(({ store_id: id }, i) => [`stores[${i}].store_id`, id]));
   checkPd(topology);
   checkAddresses(topology);
@@ -73,8 +73,8 @@ function checkPd({ pd }: Topology): void {
 }
 
 /**
- * An advertised address must be unique in the cluster. A wildcard or loopback address on which a node only listens must be unique on
- * its machine, which is the host of the node's `addr`.
+ * An advertised address must be unique in the cluster. A wildcard or loopback address on which a node only listens must
+ * be unique on its machine, which is the host of the node's `addr`.
  */
 function checkAddresses({ stores, pd }: Topology): void {
   const before: { at: string; address: string; machine: string | undefined }[] = [];
@@ -86,8 +86,7 @@ function checkAddresses({ stores, pd }: Topology): void {
     const [at, machine] = [`${node}.${name}`, isLocal ? own : undefined];
     const other = before.find(
       (one) =>
-        one.address === address &&
-        (machine === undefined || one.machine === undefined || one.machine === machine),
+        one.address === address && (machine === undefined || one.machine === undefined || one.machine === machine),
     );
     if (other !== undefined) throw new InvalidField(at, `${address} is also used by ${other.at}`);
     before.push({ at, address, machine });
@@ -125,8 +124,7 @@ function checkPeers(
 }
 
 function checkWhole({ id, start_key: start = '', end_key: end = '' }: TopologyRegion) {
-  if (id !== WHOLE_REGION)
-    throw new InvalidField('regions[0].id', 'a single region must have the id 1');
+  if (id !== WHOLE_REGION) throw new InvalidField('regions[0].id', 'a single region must have the id 1');
   if (start === '' && end === '') return;
   const reason = 'a single region must cover all keys: leave out start_key and end_key';
   throw new InvalidField('regions[0]', reason);
@@ -155,8 +153,7 @@ function checkRanges(regions: readonly TopologyRegion[]): void {
     const order = isAfter ? compareStarts(before?.end, range.start) : 1;
     if (order < 0) throw gap(`${range.at}.start_key`, before?.end, range.start);
     if (order > 0) {
-      const from =
-        range.start === undefined ? 'the first keys' : `the keys from ${named(range.start)} on`;
+      const from = range.start === undefined ? 'the first keys' : `the keys from ${named(range.start)} on`;
       throw new InvalidField(range.at, `it overlaps ${before?.at ?? ''} in ${from}`);
     }
     before = range;

@@ -1,23 +1,18 @@
 /** Reads, generates and writes topology files. topology.ts describes their content. */
+
 import { compareArrays } from '../base/bytes/bytes.js';
 import { NokvError } from '../base/errors.js';
 import { createFileSteps, writeDraftSteps } from '../base/files/replace-file.js';
-import { readableKey } from '../base/text/escaped-text.js';
-import { MIB } from '../base/limits.js';
 import { runBlocking } from '../base/files/sync-steps.js';
+import { MIB } from '../base/limits.js';
+import { readableKey } from '../base/text/escaped-text.js';
 import { readInputFile } from '../env/input-file.js';
 import { createNodeEnv } from '../env/node-env.js';
 import { memorySize } from '../env/node-host.js';
 import { newClusterId } from './cluster-id.js';
-import type {
-  Topology,
-  TopologyPd,
-  TopologyPdMember,
-  TopologyRegion,
-  TopologyStore,
-} from './topology.js';
 import { parseTopology, TopologySource } from './topology-parse.js';
 import { TopologyText } from './topology-text.js';
+import type { Topology, TopologyPd, TopologyPdMember, TopologyRegion, TopologyStore } from './topology.js';
 
 export const TOPOLOGY_NAME = 'raft_config.json';
 
@@ -31,7 +26,9 @@ const HEAP_PER_FILE_BYTE = 32;
 
 /** Split keys are base-36 numbers, whose digits (0 to 9, a to z) sort in the same order as their bytes. */
 const LETTERS = 36;
-/** The keys get enough digits for at least this many values per region, so that rounding leaves the shares nearly equal. */
+/**
+ * The keys get enough digits for at least this many values per region, so that rounding leaves the shares nearly equal.
+ */
 const PLACES_MIN = 4;
 
 /** `flag` is the flag that names the file. @throws NokvError NOKV_NOT_FOUND, NOKV_INVALID; IoError */
@@ -42,10 +39,7 @@ export function readTopology(path: string, flag = '--config'): Topology {
 /** Like `readTopology`, for a caller that reports notes or makes further checks. @internal */
 export function readTopologySource(path: string, flag = '--config'): TopologySource {
   const { fs } = createNodeEnv();
-  const bytesMax = Math.min(
-    FILE_BYTES_MAX,
-    MIB * Math.floor(memorySize().heapBytes / HEAP_PER_FILE_BYTE / MIB),
-  );
+  const bytesMax = Math.min(FILE_BYTES_MAX, MIB * Math.floor(memorySize().heapBytes / HEAP_PER_FILE_BYTE / MIB));
   const stat = fs.stat(path);
   if (stat === undefined) {
     throw new NokvError('NOKV_NOT_FOUND', `Cannot read the topology: there is no ${path}`, {
@@ -132,10 +126,12 @@ function newPd({ ports, httpPorts, workdirTemplate }: NewPd, host: string): Topo
 }
 
 /** Formats a size so that `parseBytes` reads it back exactly. */
-const sizeText = (bytes: number): string =>
-  bytes % MIB === 0 ? `${bytes / MIB}MiB` : String(bytes);
+const sizeText = (bytes: number): string => (bytes % MIB === 0 ? `${bytes / MIB}MiB` : String(bytes));
 
-/** Returns the regions in key order, with ids from 1. Replicas are placed round-robin: each region starts one store further. */
+/**
+ * Returns the regions in key order, with ids from 1. Replicas are placed round-robin: each region starts one store
+ * further.
+ */
 function newRegions(
   splitKeys: readonly Uint8Array[],
   stores: readonly TopologyStore[],
@@ -190,9 +186,9 @@ function textOf({ regions = [], ...rest }: Topology): string {
 }
 
 /**
- * Chooses the initial split keys of a cluster whose data is not known yet. Each region gets an equal share of the text keys that
- * begin with 0 to 9 or a to z. All other keys fall into whichever region covers their position in the key order.
- * Returns the start keys of all regions except the first, in ascending order.
+ * Chooses the initial split keys of a cluster whose data is not known yet. Each region gets an equal share of the text
+ * keys that begin with 0 to 9 or a to z. All other keys fall into whichever region covers their position in the key
+ * order. Returns the start keys of all regions except the first, in ascending order.
  */
 export function evenSplitKeys(regions: number): readonly Uint8Array[] {
   let [length, places] = [1, LETTERS];

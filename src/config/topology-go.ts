@@ -1,9 +1,11 @@
 /**
- * Translates the topology files of the Go system that NoKV succeeds. Those files have no `cluster_id`. Early ones have no control plane, or
- * a timestamp service `tso`. Later ones have `pd`, which needs no translation, or `coordinator` with a comma-separated list of addresses.
+ * Translates the topology files of the Go system that NoKV succeeds. Those files have no `cluster_id`. Early ones have
+ * no control plane, or a timestamp service `tso`. Later ones have `pd`, which needs no translation, or `coordinator`
+ * with a comma-separated list of addresses.
  */
-import type { Topology, TopologyPd, TopologyPdMember } from './topology.js';
+
 import { InvalidField } from './topology-text.js';
+import type { Topology, TopologyPd, TopologyPdMember } from './topology.js';
 
 /** The id that `nokv serve --init` also uses without a file. */
 const DEFAULT_CLUSTER_ID = 'nokv';
@@ -45,20 +47,11 @@ export function unusedFields(written: WrittenTopology): readonly string[] {
 
 /** @throws InvalidField */
 export function fromWritten(written: WrittenTopology): Topology {
-  const {
-    coordinator,
-    tso: _tso,
-    meta_root: _root,
-    fsmeta_region_bootstrap: _fs,
-    ...own
-  } = written;
+  const { coordinator, tso: _tso, meta_root: _root, fsmeta_region_bootstrap: _fs, ...own } = written;
   const topology = { ...own, cluster_id: own.cluster_id ?? DEFAULT_CLUSTER_ID };
   if (coordinator === undefined) return topology;
   if (own.pd !== undefined) {
-    throw new InvalidField(
-      'coordinator',
-      'it is another name for "pd", so the file may have only one of them',
-    );
+    throw new InvalidField('coordinator', 'it is another name for "pd", so the file may have only one of them');
   }
   return { ...topology, pd: pdOf(coordinator) };
 }
@@ -68,10 +61,7 @@ function pdOf(coordinator: Coordinator): TopologyPd {
   const listOf = (text?: string): string[] => text?.split(',').map((one) => one.trim()) ?? [];
   const [addresses, dockerAddresses] = [listOf(coordinator.addr), listOf(coordinator.docker_addr)];
   if (addresses.length !== 1 && addresses.length !== 3) {
-    throw new InvalidField(
-      'coordinator.addr',
-      `it has ${addresses.length} addresses, not one or three`,
-    );
+    throw new InvalidField('coordinator.addr', `it has ${addresses.length} addresses, not one or three`);
   }
   const placeOf = (addr: string, i: number): Omit<TopologyPdMember, 'id'> => {
     const own = (directory: string): string =>

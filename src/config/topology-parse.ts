@@ -1,16 +1,17 @@
 /**
- * Parses a topology file and checks the type of every field. An error names the path of the field, and suggests the closest known
- * name for an unknown one. topology-checks.ts checks that the fields are consistent with each other.
+ * Parses a topology file and checks the type of every field. An error names the path of the field, and suggests the
+ * closest known name for an unknown one. topology-checks.ts checks that the fields are consistent with each other.
  */
+
+import type { NokvError } from '../base/errors.js';
+import { REGION_BYTES_MIN } from '../base/limits.js';
 import { parseBytes } from '../base/text/byte-size.js';
 import { closestName } from '../base/text/closest-name.js';
-import { REGION_BYTES_MIN } from '../base/limits.js';
-import type { NokvError } from '../base/errors.js';
 import { isAddress } from '../rpc/address.js';
-import type { Topology } from './topology.js';
 import { checkTopology } from './topology-checks.js';
 import { fromWritten, isUnset, unusedFields, type WrittenTopology } from './topology-go.js';
 import { type FieldProblem, InvalidField, TopologyText } from './topology-text.js';
+import type { Topology } from './topology.js';
 
 type Kind =
   | 'text'
@@ -96,9 +97,7 @@ export class TopologySource {
       const written = checkTypes(text.value);
       this.#unused = unusedFields(written);
       this.mayBeGenerated =
-        'cluster_id' in written &&
-        !('coordinator' in written || 'tso' in written) &&
-        text.isStrictJson;
+        'cluster_id' in written && !('coordinator' in written || 'tso' in written) && text.isStrictJson;
       this.topology = fromWritten(written);
       this.#hasCoordinator = written.coordinator !== undefined;
       checkTopology(this.topology);
@@ -152,12 +151,7 @@ function checkTypes(value: unknown): WrittenTopology {
   return value as WrittenTopology;
 }
 
-function checkObject(
-  value: unknown,
-  at: string,
-  fields: Fields,
-  required: readonly string[],
-): Record<string, unknown> {
+function checkObject(value: unknown, at: string, fields: Fields, required: readonly string[]): Record<string, unknown> {
   if (typeof value !== 'object' || value === null || Array.isArray(value)) {
     throw new InvalidField(at, 'it must be an object');
   }

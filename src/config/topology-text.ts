@@ -1,8 +1,9 @@
 /**
- * The text of a topology file: JSON with comments and trailing commas. This file parses it, and finds the line and column of a field from
- * its path, such as `stores[0].addr`. Positions are searched only when a message needs them, so that a large file costs no more memory
- * than its value. As in JSON.parse, the last of two equal keys counts.
+ * The text of a topology file: JSON with comments and trailing commas. This file parses it, and finds the line and
+ * column of a field from its path, such as `stores[0].addr`. Positions are searched only when a message needs them, so
+ * that a large file costs no more memory than its value. As in JSON.parse, the last of two equal keys counts.
  */
+
 import { printParseErrorCode, visit } from 'jsonc-parser';
 import { NokvError } from '../base/errors.js';
 import { decodeLoosely, decodeText } from '../base/text/text.js';
@@ -69,7 +70,10 @@ export class TopologyText {
   readonly #text: string;
   readonly #hasLines: boolean;
 
-  /** `hasLines` is false for a text that the user has never seen. @throws NokvError NOKV_INVALID if it is not text, or malformed */
+  /**
+   * `hasLines` is false for a text that the user has never seen. @throws NokvError NOKV_INVALID if it is not text, or
+   * malformed
+   */
   constructor(bytes: Uint8Array, file: string, hasLines = true) {
     this.file = file;
     this.#hasLines = hasLines;
@@ -151,7 +155,10 @@ export class TopologyText {
     return root[0];
   }
 
-  /** Finds the key of each field, or the start of a list item. A field that the file leaves out gets the position of its parent. */
+  /**
+   * Finds the key of each field, or the start of a list item. A field that the file leaves out gets the position of its
+   * parent.
+   */
   #locate(paths: readonly string[]): ReadonlyMap<string, Position | undefined> {
     if (paths.length === 0) return new Map();
     const wanted = new Set(paths.flatMap(withParents));
@@ -200,11 +207,7 @@ function pathText(path: readonly Segment[]): string {
 }
 
 /** Returns a path, its parent and the whole file. The checks name no field that lacks more than its last part. */
-const withParents = (at: string): string[] => [
-  at,
-  at.slice(0, Math.max(at.lastIndexOf('.'), 0)),
-  '',
-];
+const withParents = (at: string): string[] => [at, at.slice(0, Math.max(at.lastIndexOf('.'), 0)), ''];
 
 const suffixOf = ({ line, column }: Position): string => ` (line ${line}, column ${column})`;
 

@@ -1,7 +1,9 @@
 /**
- * Finds what `nokv serve` or `nokv pd` would refuse in a valid topology, in the scope `host`. These are not errors of the file, because
- * flags can supply what is missing. `nokv config validate` prints them as warnings, and `nokv cluster up` refuses those that it cannot fix.
+ * Finds what `nokv serve` or `nokv pd` would refuse in a valid topology, in the scope `host`. These are not errors of
+ * the file, because flags can supply what is missing. `nokv config validate` prints them as warnings, and
+ * `nokv cluster up` refuses those that it cannot fix.
  */
+
 import { NokvError } from '../base/errors.js';
 import { isStrayName } from '../base/files/stray-names.js';
 import { hasMode, MEMBER_MODES, MODE_TEMP_NAME, readMode } from '../engine/files/mode-file.js';
@@ -11,10 +13,10 @@ import { isInside } from '../env/node-processes.js';
 import { hostOf, isWildcard } from '../rpc/address.js';
 import { isLoopback } from '../rpc/net/server.js';
 import { isPdStore, pdMemberOf, pdStoreId } from '../rpc/pd-region.js';
-import { resolvePd, resolveStore, type Topology } from './topology.js';
 import type { Report } from './topology-parse.js';
 import type { FieldProblem } from './topology-text.js';
 import { expandWorkdir } from './topology-workdir.js';
+import { resolvePd, resolveStore, type Topology } from './topology.js';
 
 /** The limit of `nokv pd --id`. */
 const PD_ID_MAX = 999;
@@ -40,10 +42,7 @@ export interface TopologyNode {
 export function topologyNodes(topology: Topology): readonly TopologyNode[] {
   const endpoint = (at: string, address?: string): Endpoint | undefined =>
     address === undefined ? undefined : { at, address };
-  const common = (
-    at: string,
-    node: { address: string; listen: string; workdir: string | undefined },
-  ) => {
+  const common = (at: string, node: { address: string; listen: string; workdir: string | undefined }) => {
     const { address, listen, workdir } = node;
     const rpc = { at: `${at}.${listen === address ? 'addr' : 'listen_addr'}`, address: listen };
     return { at, address, workdir: workdir === '' ? undefined : workdir, rpc };
@@ -66,8 +65,7 @@ export function topologyNodes(topology: Topology): readonly TopologyNode[] {
 export const endpointsOf = ({ rpc, http, redis }: TopologyNode): readonly Endpoint[] =>
   [rpc, http, redis].filter((one) => one !== undefined);
 
-export const portOf = (address: string): number =>
-  Number(address.slice(address.lastIndexOf(':') + 1));
+export const portOf = (address: string): number => Number(address.slice(address.lastIndexOf(':') + 1));
 
 /** Returns the host of a node, or '' for this machine. */
 function machineOf({ address }: TopologyNode): string {
@@ -98,17 +96,13 @@ export function serveProblems(topology: Topology, report: Report): readonly Fiel
     if (found[0] !== undefined) problems.push({ at: found[0].at, reason: reason + more });
   };
   const noPd = missingPd(topology);
-  if (noPd)
-    once([noPd], `${noPd.reason}; "nokv cluster up --config" adds it, and "nokv serve" needs --pd`);
+  if (noPd) once([noPd], `${noPd.reason}; "nokv cluster up --config" adds it, and "nokv serve" needs --pd`);
   once(
     written.filter(({ workdir }) => workdir === undefined),
     'it has no workdir, so the node needs --workdir unless "nokv cluster up --config" starts it',
   );
   const isOpen = ({ address }: Endpoint): boolean => !isLoopback(hostOf(address));
-  once(
-    nodes.map(({ rpc }) => rpc).filter(isOpen),
-    'it is not a loopback address, so the node needs a secret or TLS',
-  );
+  once(nodes.map(({ rpc }) => rpc).filter(isOpen), 'it is not a loopback address, so the node needs a secret or TLS');
   once(
     nodes.flatMap(({ http }) => http ?? []).filter(isOpen),
     'it is not a loopback address, so the node needs TLS or --let-everybody-in',
@@ -121,10 +115,7 @@ export function serveProblems(topology: Topology, report: Report): readonly Fiel
 }
 
 /** Returns the problems that `nokv cluster up` cannot fix. The workdirs of `nodes` must be expanded. */
-export function startProblems(
-  nodes: readonly TopologyNode[],
-  clusterId: string,
-): readonly FieldProblem[] {
+export function startProblems(nodes: readonly TopologyNode[], clusterId: string): readonly FieldProblem[] {
   const largeIds = nodes.filter(({ storeId }) => storeId > pdStoreId(PD_ID_MAX));
   const local = nodes.filter((node) => machineOf(node) === '');
   return [
@@ -147,9 +138,7 @@ function sharedPorts(nodes: readonly TopologyNode[]): readonly FieldProblem[] {
     })),
   );
   return all.flatMap(({ at, place, host }, i) => {
-    const other = all.find(
-      (one, j) => j < i && one.place === place && (one.host === host || !one.host || !host),
-    );
+    const other = all.find((one, j) => j < i && one.place === place && (one.host === host || !one.host || !host));
     return other === undefined ? [] : { at, reason: `its port is also used by ${other.at}` };
   });
 }
@@ -157,9 +146,7 @@ function sharedPorts(nodes: readonly TopologyNode[]): readonly FieldProblem[] {
 function sharedWorkdirs(nodes: readonly TopologyNode[]): readonly FieldProblem[] {
   const { fs } = createNodeEnv();
   const all = nodes.flatMap((node) =>
-    node.workdir === undefined
-      ? []
-      : { at: node.at, machine: machineOf(node), path: settledPath(fs, node.workdir) },
+    node.workdir === undefined ? [] : { at: node.at, machine: machineOf(node), path: settledPath(fs, node.workdir) },
   );
   return all.flatMap(({ at, machine, path }, i) => {
     const same = all.find((one, j) => j < i && one.machine === machine && one.path === path);
@@ -174,16 +161,10 @@ export function isEmptyWorkdir(workdir: string): boolean {
   const { fs } = createNodeEnv();
   const found = fs.stat(workdir);
   if (found === undefined) return true;
-  return (
-    found.isDirectory &&
-    fs.list(workdir).every((name) => name === MODE_TEMP_NAME || isStrayName(name))
-  );
+  return found.isDirectory && fs.list(workdir).every((name) => name === MODE_TEMP_NAME || isStrayName(name));
 }
 
-function foreignWorkdir(
-  { at, workdir, storeId }: TopologyNode,
-  clusterId: string,
-): FieldProblem | undefined {
+function foreignWorkdir({ at, workdir, storeId }: TopologyNode, clusterId: string): FieldProblem | undefined {
   const { fs } = createNodeEnv();
   const problem = (what: string): FieldProblem => ({
     at,

@@ -1,7 +1,8 @@
 /**
- * The topology of a cluster as stored in raft_config.json: its stores, PD members and initial regions. The functions here resolve
- * defaults and templates. topology-parse.ts reads the file, and docs/operations/cluster.md documents it.
+ * The topology of a cluster as stored in raft_config.json: its stores, PD members and initial regions. The functions
+ * here resolve defaults and templates. topology-parse.ts reads the file, and docs/operations/cluster.md documents it.
  */
+
 import { byStart } from '../base/key-range.js';
 import { unescapeText } from '../base/text/escaped-text.js';
 import { type InitialRegion, wholeRegion } from '../raftstore/region/initial-regions.js';
@@ -54,7 +55,10 @@ export interface TopologyPd extends Partial<Omit<TopologyPdMember, 'id'>> {
 }
 
 export interface Topology {
-  /** Distinguishes the workdirs of one cluster from those of another. `nokv config init` draws a random id. Default in a file: `nokv`. */
+  /**
+   * Distinguishes the workdirs of one cluster from those of another. `nokv config init` draws a random id. Default in a
+   * file: `nokv`.
+   */
   readonly cluster_id: string;
   readonly max_retries?: number;
   /** The size above which stores split a region, such as 96MiB. */
@@ -81,17 +85,12 @@ export interface ResolvedStore extends ResolvedPlace {
   readonly redis: string | undefined;
 }
 
-export function resolveStore(
-  topology: Topology,
-  store: TopologyStore,
-  scope: Scope,
-): ResolvedStore {
+export function resolveStore(topology: Topology, store: TopologyStore, scope: Scope): ResolvedStore {
   const { store_id: storeId, host, metrics_addr: metrics, redis_addr: redis } = store;
   const inTemplate = (template: string | undefined): string | undefined =>
     template?.replaceAll('{id}', String(storeId));
   const workdir = store.work_dir ?? inTemplate(topology.store_work_dir_template);
-  const dockerWorkdir =
-    store.docker_work_dir ?? inTemplate(topology.store_docker_work_dir_template);
+  const dockerWorkdir = store.docker_work_dir ?? inTemplate(topology.store_docker_work_dir_template);
   const place = resolvePlace(store, scope, workdir, dockerWorkdir);
   return { storeId, host, ...place, metrics, redis };
 }

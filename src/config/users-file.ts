@@ -1,6 +1,7 @@
 /** The file of `nokv user export` and `nokv user import`: JSON that holds an encoded catalog and its checksum. */
-import type { Catalog } from '../auth/catalog.js';
+
 import { decodeCatalog, encodeCatalog } from '../auth/catalog-codec.js';
+import type { Catalog } from '../auth/catalog.js';
 import { NokvError } from '../base/errors.js';
 import { jsonLine, parseObject } from '../base/files/json-file.js';
 import { decodeLoosely } from '../base/text/text.js';
@@ -9,8 +10,7 @@ import { createNodeEnv } from '../env/node-env.js';
 import { NODE_HASHES } from '../env/node-hashes.js';
 import { replaceFiles } from '../env/private-files.js';
 
-const checksumOf = (bytes: Uint8Array): string =>
-  Buffer.from(NODE_HASHES.sha256(bytes)).toString('hex');
+const checksumOf = (bytes: Uint8Array): string => Buffer.from(NODE_HASHES.sha256(bytes)).toString('hex');
 
 /** Replaces the file in one step, and lets only its owner read it. @throws IoError */
 export function writeUsersFile(path: string, catalog: Catalog): void {
@@ -19,7 +19,10 @@ export function writeUsersFile(path: string, catalog: Catalog): void {
   replaceFiles([{ path, text: jsonLine(document), isPrivate: true }]);
 }
 
-/** @throws NokvError NOKV_INVALID for any other file or a corrupt one; NOKV_FORMAT for the file of a newer release; IoError */
+/**
+ * @throws NokvError NOKV_INVALID for any other file or a corrupt one; NOKV_FORMAT for the file of a newer release;
+ * IoError
+ */
 export function readUsersFile(path: string): Catalog {
   const text = decodeLoosely(readInputFile(createNodeEnv().fs, path), path);
   // A parse error is dropped, because it quotes the input, which may be a secret that was named by mistake.

@@ -1,7 +1,10 @@
-/** Collects the data of a cluster or a workdir for `nokv doctor --bundle`. The caller still has to redact it (redacted-copy.ts). */
+/**
+ * Collects the data of a cluster or a workdir for `nokv doctor --bundle`. The caller still has to redact it
+ * (redacted-copy.ts).
+ */
+
 import { compareArrays, indexAbove } from '../base/bytes/bytes.js';
 import { NokvError } from '../base/errors.js';
-import type { ClusterSurvey, WorkdirSurvey } from './survey.js';
 import type { ClusterAdmin } from '../client/admin/cluster-admin.js';
 import { LIST_STORES } from '../client/admin/stores.js';
 import type { NodeStatus } from '../rpc/messages/status.js';
@@ -9,15 +12,12 @@ import { NODE_STATS_VIEW, NODE_VIEW } from '../rpc/node-views.js';
 import { isPdStore, PD_REGION } from '../rpc/pd-region.js';
 import { readManifestState, readStats } from './inspect/workdir.js';
 import { nodesOf } from './node-summaries.js';
+import type { ClusterSurvey, WorkdirSurvey } from './survey.js';
 
 /** Receives the name of each part that could not be collected, and its error code. */
 export type OnMissing = (part: string, code: string) => void;
 
-async function attempt<T>(
-  part: string,
-  onMissing: OnMissing,
-  collect: () => T | Promise<T>,
-): Promise<T | undefined> {
+async function attempt<T>(part: string, onMissing: OnMissing, collect: () => T | Promise<T>): Promise<T | undefined> {
   try {
     return await collect();
   } catch (error) {
@@ -37,11 +37,7 @@ export async function workdirParts(survey: WorkdirSurvey, onMissing: OnMissing):
   };
 }
 
-export async function clusterParts(
-  admin: ClusterAdmin,
-  survey: ClusterSurvey,
-  onMissing: OnMissing,
-): Promise<object> {
+export async function clusterParts(admin: ClusterAdmin, survey: ClusterSurvey, onMissing: OnMissing): Promise<object> {
   const nodes = await Promise.all(
     nodesOf(survey).map(async ({ storeId, address }) => {
       const part = <T>(name: string, collect: () => Promise<T>): Promise<T | undefined> =>
@@ -67,7 +63,9 @@ export async function clusterParts(
   };
 }
 
-/** Returns a function that numbers the bounds of regions in key order, which shows gaps and overlaps without any key. */
+/**
+ * Returns a function that numbers the bounds of regions in key order, which shows gaps and overlaps without any key.
+ */
 function rankedBounds(statuses: readonly NodeStatus[]): (status: NodeStatus) => object {
   const bounds = statuses
     .flatMap(({ regions }) => regions.flatMap(({ start, end }) => [start, end]))

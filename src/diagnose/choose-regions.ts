@@ -1,4 +1,5 @@
 /** Filters the regions for `nokv regions`, and finds the key ranges that no known region covers. Pure. */
+
 import { containsKey, gapsBetween, type UserRange } from '../base/key-range.js';
 import type { RegionProblem } from '../client/admin/replica-health.js';
 import type { ReportedRegion } from './region-report.js';
@@ -41,7 +42,10 @@ export function chooseRegions(
   return found.sort((a, b) => measure(b) - measure(a)).slice(0, TOP_REGIONS);
 }
 
-/** Returns the key ranges whose region is unknown, because all its stores are unreachable. `regions` must be the complete list. */
+/**
+ * Returns the key ranges whose region is unknown, because all its stores are unreachable. `regions` must be the
+ * complete list.
+ */
 export function gapsIn(regions: readonly ReportedRegion[]): readonly UserRange[] {
   const known = regions.filter(({ members }) => members.length > 0);
   return known.length === 0 ? [] : gapsBetween(known);

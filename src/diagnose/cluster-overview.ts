@@ -1,12 +1,13 @@
 /**
- * The parts of the cluster page that PD's leader does not know: the versions, latencies and certificates of all nodes, the backups,
- * and the doctor's findings. The member that serves the page collects them, only while the page is open, and all viewers share the result.
+ * The parts of the cluster page that PD's leader does not know: the versions, latencies and certificates of all nodes,
+ * the backups, and the doctor's findings. The member that serves the page collects them, only while the page is open,
+ * and all viewers share the result.
  */
+
 import type { Clock } from '../base/env.js';
 import { NokvError } from '../base/errors.js';
-import { percentileMs } from '../metrics/stats-fields.js';
-import type { ClusterSurvey } from './survey.js';
 import { ClusterAdmin } from '../client/admin/cluster-admin.js';
+import { percentileMs } from '../metrics/stats-fields.js';
 import type { OverviewHost } from '../node/pd/serve-pd.js';
 import type { FindingView, LatencyView, NodeRow, NodesView } from '../pd/dashboard/view-types.js';
 import { type Call, labelOf, READ_CALLS, WRITE_CALLS } from '../rpc/messages/calls.js';
@@ -15,12 +16,16 @@ import type { NodeSummary } from '../rpc/node-views.js';
 import { isPdStore, pdMemberOf } from '../rpc/pd-region.js';
 import { ClusterSurveyor } from './cluster-surveyor.js';
 import { backupsIn, fetchSummary, isOfOlderRelease } from './node-summaries.js';
+import type { ClusterSurvey } from './survey.js';
 
 const NODES_FRESH_MS = 4_000;
 const FINDINGS_FRESH_MS = 15_000;
 /** Latencies cover at least this time, once the page has been open for so long. */
 const WINDOW_MS = 60_000;
-/** A survey decodes the status of every replica on the thread that also serves timestamps, so a larger cluster is not surveyed. */
+/**
+ * A survey decodes the status of every replica on the thread that also serves timestamps, so a larger cluster is not
+ * surveyed.
+ */
 const SURVEYED_REGIONS_MAX = 2_000;
 
 const READS = READ_CALLS.map(labelOf);
@@ -122,7 +127,10 @@ function rowOf(node: StoreAddress, now: NodeSummary, earlier: NodeSummary | unde
   };
 }
 
-/** Returns the percentiles of the calls between two readings, as upper bounds of buckets, or undefined if there was no call. */
+/**
+ * Returns the percentiles of the calls between two readings, as upper bounds of buckets, or undefined if there was no
+ * call.
+ */
 export function latencyOf(
   kinds: readonly string[],
   now: NodeSummary['latency'],
@@ -134,8 +142,9 @@ export function latencyOf(
 }
 
 async function findingsOf(host: OverviewHost, diagnose: Diagnose): Promise<readonly FindingView[]> {
-  if (host.regionCount() > SURVEYED_REGIONS_MAX)
+  if (host.regionCount() > SURVEYED_REGIONS_MAX) {
     return [notChecked(`the cluster has more than ${SURVEYED_REGIONS_MAX} regions`)];
+  }
   const cluster = host.members.map(({ address }) => address).join(',');
   try {
     const survey = await ClusterSurveyor.asNode(cluster, host.credentials).survey();

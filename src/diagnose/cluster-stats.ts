@@ -1,4 +1,5 @@
 /** Collects the stats of every store of a cluster, for `nokv stats --cluster`. */
+
 import { NokvError } from '../base/errors.js';
 import type { ShownStats } from '../metrics/stats-fields.js';
 import { NODE_STATS_VIEW } from '../rpc/node-views.js';
@@ -7,7 +8,10 @@ import type { ClusterSurvey } from './survey.js';
 
 export interface ClusterStats {
   readonly survey: ClusterSurvey;
-  /** The stats objects by store id, without keys. A store that is down, or whose release does not report them, is absent. */
+  /**
+   * The stats objects by store id, without keys. A store that is down, or whose release does not report them, is
+   * absent.
+   */
   readonly byStore: ReadonlyMap<number, ShownStats>;
 }
 

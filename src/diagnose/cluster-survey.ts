@@ -1,52 +1,32 @@
 /** Builds the summary of a cluster for `nokv doctor` and `nokv top`, from the node statuses and PD's report. Pure. */
-import { oneStatement } from '../base/text/one-statement.js';
+
 import { groupBy } from '../base/group-by.js';
 import { readableKey } from '../base/text/escaped-text.js';
-import { LEAD_MS_MAX } from '../raftstore/time/node-clocks.js';
-import type { Alarm, AlarmKind } from '../rpc/messages/alarms.js';
-import type {
-  ClockSurvey,
-  ClusterSurvey,
-  RegionSurvey,
-  RegionTrouble,
-  StalledRepair,
-  StoreSurvey,
-} from './survey.js';
-import { reserveFor } from '../engine/write/reserve.js';
-import { WAITS_TO_BE_ADDED } from '../raftstore/region/bootstrap-agreement.js';
+import { oneStatement } from '../base/text/one-statement.js';
 import { wallMsOf } from '../base/time/timestamp.js';
+import { answeredNodes, type ObservedRegion, observedRegions, type Statuses } from '../client/admin/cluster-status.js';
+import { addressesOf, answeringStores, replicaHealthOf, problemsOf } from '../client/admin/replica-health.js';
+import { reserveFor } from '../engine/write/reserve.js';
+import { REGION_BYTES } from '../raftstore/admin/split.js';
+import { WAITS_TO_BE_ADDED } from '../raftstore/region/bootstrap-agreement.js';
+import { LEAD_MS_MAX } from '../raftstore/time/node-clocks.js';
+import { alarmTexts, nodeNameOf } from '../rpc/messages/alarm-text.js';
+import type { Alarm, AlarmKind } from '../rpc/messages/alarms.js';
 import type { ControlPlaneMember, ReportedOperator, StoresReport } from '../rpc/messages/pd.js';
 import type { NodeStatus, RegionStatus } from '../rpc/messages/status.js';
-import { REGION_BYTES } from '../raftstore/admin/split.js';
-import { cutOffVoters, REPLICAS_WANTED } from './explain-replicas.js';
-import { explainRegion, OLD_LOCK_MS } from './explain-region.js';
-import {
-  addressesOf,
-  answeringStores,
-  replicaHealthOf,
-  problemsOf,
-} from '../client/admin/replica-health.js';
-import { leads } from './readiness.js';
-import {
-  answeredNodes,
-  type ObservedRegion,
-  observedRegions,
-  type Statuses,
-} from '../client/admin/cluster-status.js';
-import { alarmTexts, nodeNameOf } from '../rpc/messages/alarm-text.js';
 import { pdStoreId } from '../rpc/pd-region.js';
+import { explainRegion, OLD_LOCK_MS } from './explain-region.js';
+import { cutOffVoters, REPLICAS_WANTED } from './explain-replicas.js';
 import { gapsOf } from './key-gaps.js';
 import { missingVotes } from './pd-votes.js';
 import type { ProbeResult } from './probe-cluster.js';
+import { leads } from './readiness.js';
+import type { ClockSurvey, ClusterSurvey, RegionSurvey, RegionTrouble, StalledRepair, StoreSurvey } from './survey.js';
 
 /** A repair copies one region, which takes seconds. */
 const STALLED_MS = 600_000;
 /** The alarms that the cluster clears by itself, by replacing a replica. */
-const REPAIRED_KINDS: readonly string[] = [
-  'corrupt-replica',
-  'lost-replica',
-  'replica-mismatch',
-] satisfies AlarmKind[];
+const REPAIRED_KINDS: readonly string[] = ['corrupt-replica', 'lost-replica', 'replica-mismatch'] satisfies AlarmKind[];
 const REPAIRING_OPERATORS: readonly ReportedOperator['kind'][] = ['add', 'move', 'remove'];
 /** The statuses of a survey may be this much older than PD's report, because the survey waits so long for a store. */
 const STATUS_AGE_MS_MAX = 3_000;
@@ -74,18 +54,14 @@ export function clusterSurvey(
   const nowMs = wallMs + timeOffsetOf(statuses);
   const report = answer instanceof Error ? undefined : answer;
   const operators = report?.operators ?? [];
-  const regions = observedRegions(statuses).filter(({ replicas }) =>
-    replicas.some(({ status }) => isInUse(status)),
-  );
+  const regions = observedRegions(statuses).filter(({ replicas }) => replicas.some(({ status }) => isInUse(status)));
   const stores = storeSurveys(statuses, regions, report);
   const controlPlane = report === undefined ? 'down' : 'up';
   const surveyed = regionSurveys(statuses, regions, nowMs, examination?.isRecovered === true);
-  const nodes = [...statuses.values(), ...(examination?.members ?? [])].filter(
-    (node) => node !== undefined,
-  );
-  // When all stores answer, a gap may be a split that happened between their answers. An examination has ruled that out.
-  const areGapsReal =
-    examination !== undefined || regions.length === 0 || [...statuses.values()].includes(undefined);
+  const nodes = [...statuses.values(), ...(examination?.members ?? [])].filter((node) => node !== undefined);
+  // When all stores answer, a gap may be a split that happened between their answers. An examination has ruled that
+  // out.
+  const areGapsReal = examination !== undefined || regions.length === 0 || [...statuses.values()].includes(undefined);
   return {
     stores,
     regions: surveyed,
@@ -98,8 +74,7 @@ export function clusterSurvey(
       regionId,
       reason,
     })).sort((a, b) => a.regionId - b.regionId),
-    unchecked:
-      examination === undefined ? [] : uncheckedOf(nodes, examination, controlPlaneMembers),
+    unchecked: examination === undefined ? [] : uncheckedOf(nodes, examination, controlPlaneMembers),
     controlPlane: answer === undefined ? 'none' : controlPlane,
     controlPlaneError: answer instanceof Error ? oneStatement(answer.message) : '',
     controlPlaneMembers,
@@ -127,29 +102,21 @@ function uncheckedOf(
   { notWritten, members }: Examination,
   listed: readonly ControlPlaneMember[],
 ): string[] {
-  const older = nodes
-    .filter(({ alarms }) => alarms === undefined)
-    .map(({ storeId }) => nodeNameOf(storeId));
-  const unreached = listed.filter(
-    ({ id, isUp }) => isUp && members.every(({ storeId }) => storeId !== pdStoreId(id)),
-  );
+  const older = nodes.filter(({ alarms }) => alarms === undefined).map(({ storeId }) => nodeNameOf(storeId));
+  const unreached = listed.filter(({ id, isUp }) => isUp && members.every(({ storeId }) => storeId !== pdStoreId(id)));
   return [
     ...(notWritten.length === 0
       ? []
       : [`writes to ${notWritten.length} of the regions, whose leaders have no contact with PD`]),
-    ...(older.length === 0
-      ? []
-      : [`the alarms of nodes that run an older release: ${older.join(', ')}`]),
+    ...(older.length === 0 ? [] : [`the alarms of nodes that run an older release: ${older.join(', ')}`]),
     ...unreached.map(
-      ({ id, address }) =>
-        `the alarms of PD member ${id}, which cannot be reached from here at ${address}`,
+      ({ id, address }) => `the alarms of PD member ${id}, which cannot be reached from here at ${address}`,
     ),
   ];
 }
 
 /** False for a replica that was removed, and for an uninitialized peer that waits for a split or to be added. */
-const isInUse = ({ role, problem }: RegionStatus): boolean =>
-  role !== 'removed' && problem !== WAITS_TO_BE_ADDED;
+const isInUse = ({ role, problem }: RegionStatus): boolean => role !== 'removed' && problem !== WAITS_TO_BE_ADDED;
 
 function storeSurveys(
   statuses: Statuses,
@@ -159,9 +126,7 @@ function storeSurveys(
   const reported = new Map(report?.stores.map((store) => [store.storeId, store]));
   const addresses = new Map(addressesOf(statuses));
   for (const [id, { address }] of reported) if (!addresses.has(id)) addresses.set(id, address);
-  const members = new Set(
-    regions.flatMap(({ best }) => best.status.members.map(({ storeId }) => storeId)),
-  );
+  const members = new Set(regions.flatMap(({ best }) => best.status.members.map(({ storeId }) => storeId)));
   const stores: StoreSurvey[] = [];
   for (const [id, address] of addresses) {
     const answer = statuses.get(address);
@@ -209,10 +174,8 @@ function regionSurveys(
     if (isLed && voters < Math.min(REPLICAS_WANTED, members.length)) troubles.push('few-voters');
     // A recovery leaves too few stores, but no store that is down. PD does not report how many replicas it wants.
     if (isLed && isRecovered && members.length < REPLICAS_WANTED) troubles.push('not-redundant');
-    else if (isLed && members.length < Math.min(REPLICAS_WANTED, answering.size))
-      troubles.push('few-replicas');
-    if (isLed && oldestLock !== 0 && nowMs - wallMsOf(oldestLock) >= OLD_LOCK_MS)
-      troubles.push('old-lock');
+    else if (isLed && members.length < Math.min(REPLICAS_WANTED, answering.size)) troubles.push('few-replicas');
+    if (isLed && oldestLock !== 0 && nowMs - wallMsOf(oldestLock) >= OLD_LOCK_MS) troubles.push('old-lock');
     return {
       id: region.regionId,
       start: start === undefined ? '' : readableKey(start),
@@ -226,8 +189,8 @@ function regionSurveys(
 }
 
 /**
- * An operator that adds, moves or removes a replica has one learner, which is no sign of a fault. With fewer than three voters, such a
- * learner looks like the replacement of a lost replica, so it is left out of the count.
+ * An operator that adds, moves or removes a replica has one learner, which is no sign of a fault. With fewer than three
+ * voters, such a learner looks like the replacement of a lost replica, so it is left out of the count.
  */
 function degradedRegions(
   regions: readonly ObservedRegion[],
@@ -284,10 +247,7 @@ function stalledRepairs(
   const isDegraded = ({ troubles }: RegionSurvey): boolean =>
     troubles.some((trouble) => trouble !== 'old-lock' && trouble !== 'lagging');
   const degraded = new Set(regions.filter(isDegraded).map(({ id }) => id));
-  return [
-    ...oldAlarms(statuses),
-    ...stuckOperators(operators.filter(({ regionId }) => degraded.has(regionId))),
-  ];
+  return [...oldAlarms(statuses), ...stuckOperators(operators.filter(({ regionId }) => degraded.has(regionId)))];
 }
 
 /** Returns the ids of the regions of which every voter has the alarm `corrupt-replica`. */
@@ -317,19 +277,18 @@ function alarmsOf(statuses: Statuses): (Alarm & { readonly storeId: number })[] 
   );
 }
 
-/** PD lists finished operators newest first. A region is stuck if its operator runs for too long, or if its last two have failed. */
+/**
+ * PD lists finished operators newest first. A region is stuck if its operator runs for too long, or if its last two
+ * have failed.
+ */
 function stuckOperators(operators: readonly ReportedOperator[]): StalledRepair[] {
   const repairing = operators.filter(({ kind }) => REPAIRING_OPERATORS.includes(kind));
   const byRegion = groupBy(repairing, ({ regionId }) => regionId);
   return [...byRegion].flatMap(([regionId, own]) => {
     const slow = own.find(({ state, tookMs }) => state === 'running' && tookMs >= STALLED_MS);
-    if (slow !== undefined)
-      return [{ regionId, reason: `PD's operator has been running for ${minutes(slow.tookMs)}` }];
+    if (slow !== undefined) return [{ regionId, reason: `PD's operator has been running for ${minutes(slow.tookMs)}` }];
     const [last, before] = own.filter(({ state }) => state === 'done' || state === 'failed');
-    const isFailing =
-      last?.state === 'failed' && before?.state === 'failed' && last.agoMs < STALLED_MS;
-    return isFailing
-      ? [{ regionId, reason: `PD's operators fail repeatedly: ${last.problem}` }]
-      : [];
+    const isFailing = last?.state === 'failed' && before?.state === 'failed' && last.agoMs < STALLED_MS;
+    return isFailing ? [{ regionId, reason: `PD's operators fail repeatedly: ${last.problem}` }] : [];
   });
 }

@@ -1,27 +1,28 @@
 /**
- * Surveys a cluster repeatedly. It remembers the nodes that it has discovered, so it keeps working when the given addresses are
- * down.
+ * Surveys a cluster repeatedly. It remembers the nodes that it has discovered, so it keeps working when the given
+ * addresses are down.
  */
+
 import type { Env } from '../base/env.js';
 import { hasCode, NokvError } from '../base/errors.js';
 import { Poller } from '../base/time/poll.js';
 import { PublishedAddresses } from '../client/admin/admin-session.js';
-import type { ClusterSurvey } from './survey.js';
-import { createNodeEnv } from '../env/node-env.js';
-import { type ClusterFlags, credentialsOf, seedAddressesOf } from '../client/connect-to.js';
 import { type AdminOptions, ClusterAdmin } from '../client/admin/cluster-admin.js';
-import { LIST_STORES } from '../client/admin/stores.js';
 import { answeredNodes, type Statuses } from '../client/admin/cluster-status.js';
+import { LIST_STORES } from '../client/admin/stores.js';
+import { type ClusterFlags, credentialsOf, seedAddressesOf } from '../client/connect-to.js';
+import { createNodeEnv } from '../env/node-env.js';
 import type { ClusterRecord } from '../rpc/messages/cluster-record.js';
 import type { ControlPlaneMember, ReportedStore } from '../rpc/messages/pd.js';
 import { laterRestore, NO_RESTORE, restoreText } from '../rpc/messages/restore-state.js';
 import type { NodeStatus } from '../rpc/messages/status.js';
 import { PD_REGION } from '../rpc/pd-region.js';
 import { awaitHealth, NO_ANSWER } from './cluster-health.js';
+import { clusterSurvey, type ControlPlaneAnswer } from './cluster-survey.js';
 import { withSummaries } from './node-summaries.js';
 import { withVotes } from './pd-votes.js';
 import { probeCluster } from './probe-cluster.js';
-import { clusterSurvey, type ControlPlaneAnswer } from './cluster-survey.js';
+import type { ClusterSurvey } from './survey.js';
 
 /** PD is queried through this many nodes, because one of them may be cut off from PD. */
 const RELAYS = 2;
@@ -44,11 +45,7 @@ export class ClusterSurveyor {
   #addresses: readonly string[];
 
   /** @throws as nodesOf and credentialsOf */
-  constructor(
-    place: ClusterFlags,
-    env: Env = createNodeEnv(),
-    credentials: AdminOptions = credentialsOf(place),
-  ) {
+  constructor(place: ClusterFlags, env: Env = createNodeEnv(), credentials: AdminOptions = credentialsOf(place)) {
     this.#env = env;
     this.#addresses = seedAddressesOf(place);
     this.#options = { env, published: new PublishedAddresses(), ...credentials };
@@ -62,11 +59,7 @@ export class ClusterSurveyor {
       'tls-cert': undefined,
       'tls-key': undefined,
     };
-    return new ClusterSurveyor(
-      { cluster, secret: undefined, ...files },
-      credentials.env,
-      credentials,
-    );
+    return new ClusterSurveyor({ cluster, secret: undefined, ...files }, credentials.env, credentials);
   }
 
   /** Makes further calls to the nodes that the last survey has found. */
@@ -84,8 +77,8 @@ export class ClusterSurveyor {
   }
 
   /**
-   * Waits at most `waitMs` until `problemOf` finds nothing in a survey, for which the PD members are asked too. Returns the last problem,
-   * or ''. @throws as `awaitHealth`
+   * Waits at most `waitMs` until `problemOf` finds nothing in a survey, for which the PD members are asked too. Returns
+   * the last problem, or ''. @throws as `awaitHealth`
    */
   untilHealthy(waitMs: number, problemOf: (survey: ClusterSurvey) => string): Promise<string> {
     const { clock } = this.#env;
@@ -97,7 +90,9 @@ export class ClusterSurveyor {
     return awaitHealth(findProblem, clock, waitMs);
   }
 
-  /** Like `survey`, but also probes every region and PD, and asks the PD members for their alarms. @throws as `survey` */
+  /**
+   * Like `survey`, but also probes every region and PD, and asks the PD members for their alarms. @throws as `survey`
+   */
   async examine(): Promise<ClusterSurvey> {
     const { clock } = this.#env;
     const { admin, statuses: first, answer: report, members } = await this.#collect();
@@ -118,22 +113,19 @@ export class ClusterSurveyor {
     };
     const { statuses, ...probes } = await probeCluster(host, first);
     const records = await recordsOf(admin, statuses);
-    const survey = clusterSurvey(
-      statuses,
-      answer,
-      clock.nowMs(),
-      withVotes(members, memberStatuses),
-      {
-        ...probes,
-        members: memberStatuses,
-        isRecovered: records.some(({ bannedStores }) => bannedStores.length > 0),
-      },
-    );
+    const survey = clusterSurvey(statuses, answer, clock.nowMs(), withVotes(members, memberStatuses), {
+      ...probes,
+      members: memberStatuses,
+      isRecovered: records.some(({ bannedStores }) => bannedStores.length > 0),
+    });
     const restore = records.map((record) => record.restore).reduce(laterRestore, NO_RESTORE);
     return { ...survey, restore: restore.value === 0 ? undefined : restoreText(restore) };
   }
 
-  /** Runs `examine`, and adds the nodes' exposed files and the state of the backups, which the doctor reports too. @throws as `survey` */
+  /**
+   * Runs `examine`, and adds the nodes' exposed files and the state of the backups, which the doctor reports
+   * too. @throws as `survey`
+   */
   async examineFully(): Promise<ClusterSurvey> {
     const survey = await this.examine();
     return withSummaries(this.admin, survey, this.#env.clock);
@@ -153,7 +145,10 @@ export class ClusterSurveyor {
     return { admin, statuses, answer, members: [] };
   }
 
-  /** PD lists the stores from memory, but it needs a quorum and a working disk for a timestamp. Returns the error if it issues none. */
+  /**
+   * PD lists the stores from memory, but it needs a quorum and a working disk for a timestamp. Returns the error if it
+   * issues none.
+   */
   async #probePd(admin: ClusterAdmin, answer: ControlPlaneAnswer): Promise<ControlPlaneAnswer> {
     if (answer === undefined || answer instanceof Error) return answer;
     const relays = this.#addresses.slice(0, RELAYS);
@@ -170,7 +165,10 @@ export class ClusterSurveyor {
     }
   }
 
-  /** Returns the error if no relay can reach PD's leader at the moment, and an empty list if there is no PD that lists its members. */
+  /**
+   * Returns the error if no relay can reach PD's leader at the moment, and an empty list if there is no PD that lists
+   * its members.
+   */
   #pdMembers(admin: ClusterAdmin): Promise<readonly ControlPlaneMember[] | Error> {
     const answers = this.#addresses.slice(0, RELAYS).map((relay) => admin.pdMembers(relay));
     return Promise.any(answers).catch((all: unknown) => {
@@ -182,9 +180,7 @@ export class ClusterSurveyor {
   async #pdReport(): Promise<ControlPlaneAnswer> {
     const relays = this.#addresses.slice(0, RELAYS);
     try {
-      return await Promise.any(
-        relays.map((relay) => new ClusterAdmin([relay], this.#options).stores(LIST_STORES, 0)),
-      );
+      return await Promise.any(relays.map((relay) => new ClusterAdmin([relay], this.#options).stores(LIST_STORES, 0)));
     } catch (all) {
       const errors: unknown[] = (all as AggregateError).errors;
       const error = errors.find((one) => hasCode(one, 'NOKV_DENIED')) ?? errors[0];
@@ -202,11 +198,7 @@ const storesIn = (answer: ControlPlaneAnswer): readonly ReportedStore[] =>
   answer instanceof Error ? [] : (answer?.stores ?? []);
 
 /** Adds the stores that share no region with the others, and that only PD knows. */
-async function withReportedStores(
-  admin: ClusterAdmin,
-  found: Statuses,
-  answer: ControlPlaneAnswer,
-): Promise<Statuses> {
+async function withReportedStores(admin: ClusterAdmin, found: Statuses, answer: ControlPlaneAnswer): Promise<Statuses> {
   const statuses = new Map(found);
   const others = storesIn(answer).filter(({ address }) => !statuses.has(address));
   await Promise.all(
@@ -225,14 +217,9 @@ async function recordsOf(admin: ClusterAdmin, statuses: Statuses): Promise<Clust
   return (await Promise.all(answers)).flatMap((answer) => answer?.record ?? []);
 }
 
-async function statusesOfMembers(
-  admin: ClusterAdmin,
-  members: readonly ControlPlaneMember[],
-): Promise<NodeStatus[]> {
+async function statusesOfMembers(admin: ClusterAdmin, members: readonly ControlPlaneMember[]): Promise<NodeStatus[]> {
   const answers = members
     .filter(({ isUp }) => isUp)
-    .map(({ address }) =>
-      admin.nodeStatus(address, { regionId: PD_REGION }).catch(() => undefined),
-    );
+    .map(({ address }) => admin.nodeStatus(address, { regionId: PD_REGION }).catch(() => undefined));
   return (await Promise.all(answers)).filter((status) => status !== undefined);
 }

@@ -1,17 +1,15 @@
 /** `nokv regions explain`: fetches the node statuses and PD's operators, and passes them to `explainRegion`. */
+
 import { NokvError } from '../base/errors.js';
-import { createNodeEnv } from '../env/node-env.js';
-import { type ClusterFlags, credentialsOf, seedAddressesOf } from '../client/connect-to.js';
-import { REGION_BYTES } from '../raftstore/admin/split.js';
 import { ClusterAdmin } from '../client/admin/cluster-admin.js';
 import { LIST_STORES } from '../client/admin/stores.js';
+import { type ClusterFlags, credentialsOf, seedAddressesOf } from '../client/connect-to.js';
+import { createNodeEnv } from '../env/node-env.js';
+import { REGION_BYTES } from '../raftstore/admin/split.js';
 import { type Explanation, explainRegion } from './explain-region.js';
 
 /** @throws (rejects) NokvError NOKV_NOT_FOUND; the last connection failure if no node answers */
-export async function explainLiveRegion(
-  place: ClusterFlags,
-  regionId: number,
-): Promise<Explanation> {
+export async function explainLiveRegion(place: ClusterFlags, regionId: number): Promise<Explanation> {
   const env = createNodeEnv();
   const nodes = seedAddressesOf(place);
   const admin = new ClusterAdmin(nodes, { env, ...credentialsOf(place) });

@@ -1,21 +1,16 @@
 /** Explains the state of one region in sentences, and suggests commands that fix its problems. Pure. */
-import { readableKey } from '../base/text/escaped-text.js';
+
 import { MIB } from '../base/limits.js';
+import { readableKey } from '../base/text/escaped-text.js';
+import { wallMsOf } from '../base/time/timestamp.js';
+import { answeredNodes, observedRegions, type Statuses } from '../client/admin/cluster-status.js';
+import { addressesOf, answeringStores, replicaHealthOf } from '../client/admin/replica-health.js';
 import { WAITS_TO_BE_ADDED } from '../raftstore/region/bootstrap-agreement.js';
 import { OVERLOAD_MAX } from '../raftstore/region/split-key.js';
-import { wallMsOf } from '../base/time/timestamp.js';
 import { alarmTexts } from '../rpc/messages/alarm-text.js';
 import type { OperatorState, ReportedOperator } from '../rpc/messages/pd.js';
 import { explainLeader, explainReplicas } from './explain-replicas.js';
-import { addressesOf, answeringStores, replicaHealthOf } from '../client/admin/replica-health.js';
-import {
-  type ExplainRequest,
-  type Finding,
-  note,
-  type RegionCase,
-  trouble,
-} from './region-case.js';
-import { answeredNodes, observedRegions, type Statuses } from '../client/admin/cluster-status.js';
+import { type ExplainRequest, type Finding, note, type RegionCase, trouble } from './region-case.js';
 
 export interface Explanation {
   readonly region: number;
@@ -46,10 +41,7 @@ const WHO: Readonly<Record<OperatorState, string>> = {
 };
 
 /** Returns undefined if no node that answers has the region. */
-export function explainRegion(
-  statuses: Statuses,
-  request: ExplainRequest,
-): Explanation | undefined {
+export function explainRegion(statuses: Statuses, request: ExplainRequest): Explanation | undefined {
   const region = observedRegions(statuses).find(({ regionId }) => regionId === request.regionId);
   if (region === undefined) return undefined;
   const addresses = addressesOf(statuses);
@@ -76,9 +68,7 @@ export function explainRegion(
 /** Lists the alarms about this region, and those that concern a whole store with one of its replicas. */
 function explainAlarms(statuses: Statuses, { region }: RegionCase): readonly Finding[] {
   return region.replicas.flatMap(({ node, storeId }) => {
-    const alarms = statuses
-      .get(node)
-      ?.alarms?.filter(({ regionId }) => regionId === 0 || regionId === region.regionId);
+    const alarms = statuses.get(node)?.alarms?.filter(({ regionId }) => regionId === 0 || regionId === region.regionId);
     return alarmTexts(storeId, alarms).map(({ kind, text }) => trouble(`Alarm ${kind}: ${text}.`));
   });
 }
@@ -107,11 +97,9 @@ function summaryOf({ region }: RegionCase): string {
   return `${place}; ${leader}; ${sizeOf(bytesOf(region))}; ${rates}`;
 }
 
-const bytesOf = ({ replicas }: RegionCase['region']): number =>
-  Math.max(...replicas.map(({ status }) => status.bytes));
+const bytesOf = ({ replicas }: RegionCase['region']): number => Math.max(...replicas.map(({ status }) => status.bytes));
 
-const sizeOf = (bytes: number): string =>
-  bytes < MIB ? 'less than 1 MiB' : `${Math.round(bytes / MIB)} MiB`;
+const sizeOf = (bytes: number): string => (bytes < MIB ? 'less than 1 MiB' : `${Math.round(bytes / MIB)} MiB`);
 
 function shown(key: Uint8Array): string {
   const text = readableKey(key);

@@ -1,4 +1,5 @@
 /** Explains why a region has no leader, and what is wrong with its replicas and their placement. Pure. */
+
 import type { ReplicaHealth } from '../client/admin/replica-health.js';
 import type { RegionStatus } from '../rpc/messages/status.js';
 import { leads } from './readiness.js';
@@ -12,8 +13,7 @@ const storeText = ({ storeId, address }: ReplicaHealth): string =>
 const majorityOf = (voters: readonly ReplicaHealth[]): number => Math.floor(voters.length / 2) + 1;
 
 /** True if the replica can take part in an election. */
-const canVote = ({ condition }: ReplicaHealth): boolean =>
-  condition === 'well' || condition === 'behind';
+const canVote = ({ condition }: ReplicaHealth): boolean => condition === 'well' || condition === 'behind';
 
 export function explainLeader(found: RegionCase): readonly Finding[] {
   const { region, members, request } = found;
@@ -24,28 +24,21 @@ export function explainLeader(found: RegionCase): readonly Finding[] {
     const heard = progress.filter(({ isActive }) => isActive).length;
     if (2 * heard > progress.length) return [];
     const text = `The leader on store ${region.best.storeId} reaches only ${heard} of ${progress.length} replicas.`;
-    return [
-      trouble(
-        `${text} Writes cannot commit. Start the other stores, or fix the network between them.`,
-      ),
-    ];
+    return [trouble(`${text} Writes cannot commit. Start the other stores, or fix the network between them.`)];
   }
   const away = voters.filter((voter) => !canVote(voter));
   if (voters.length - away.length >= needed) {
     const text =
       'The region has no leader, but enough voters to elect one, which takes a second or two. ' +
       `If this persists, these stores cannot reach each other: ${voters.map(storeText).join(', ')}.`;
-    return [
-      trouble(text, `nokv regions --region ${request.regionId} --cluster ${request.cluster}`),
-    ];
+    return [trouble(text, `nokv regions --region ${request.regionId} --cluster ${request.cluster}`)];
   }
   const reasons = away.map((voter) => `${storeText(voter)} ${CONDITION_TEXTS[voter.condition]}`);
   const text =
     `The region has no leader, because ${away.length} of its ${voters.length} voters are unavailable and an election needs ${needed}: ` +
     `${reasons.join(', ')}. Its keys cannot be read or written until it has a leader.`;
   const silent = away.filter(({ condition }) => condition === 'silent');
-  const advice =
-    silent.length === 0 ? '' : ' Restart the stopped stores with their existing workdirs.';
+  const advice = silent.length === 0 ? '' : ' Restart the stopped stores with their existing workdirs.';
   const lost = away
     .filter(({ condition }) => condition === 'silent' || condition === 'absent')
     .map(({ storeId }) => storeId)
@@ -85,20 +78,13 @@ function explainCutOff({ region, members }: RegionCase): readonly Finding[] {
 }
 
 /** Returns the voters that report no problem themselves, but do not answer the leader whose status is given. */
-export function cutOffVoters(
-  { progress }: RegionStatus,
-  members: readonly ReplicaHealth[],
-): readonly ReplicaHealth[] {
+export function cutOffVoters({ progress }: RegionStatus, members: readonly ReplicaHealth[]): readonly ReplicaHealth[] {
   const isInactive = ({ storeId }: ReplicaHealth): boolean =>
     progress.some((one) => one.storeId === storeId && !one.isActive);
   return members.filter((member) => member.isVoter && canVote(member) && isInactive(member));
 }
 
-function explainMember(
-  found: RegionCase,
-  member: ReplicaHealth,
-  isLed: boolean,
-): readonly Finding[] {
+function explainMember(found: RegionCase, member: ReplicaHealth, isLed: boolean): readonly Finding[] {
   const { regionId, cluster } = found.request;
   const { storeId, behind, problem } = member;
   const name = storeText(member).replace('store', 'Store');
@@ -125,11 +111,7 @@ function explainMember(
       return [trouble(`${name} has a failed replica: ${problem}.`)];
     case 'copying': {
       const why = problem === '' ? '' : ` The last attempt reported: ${problem}.`;
-      return [
-        note(
-          `${name} is receiving a Raft snapshot, and becomes a voter once it has caught up.${why}`,
-        ),
-      ];
+      return [note(`${name} is receiving a Raft snapshot, and becomes a voter once it has caught up.${why}`)];
     }
     case 'behind':
       return [note(`${name} is ${behind} entries behind. ${howItCatchesUp(found, storeId)}`)];

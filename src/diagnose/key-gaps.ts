@@ -1,4 +1,5 @@
 /** Finds the key ranges that no region covers. Pure. */
+
 import { describeRange, gapsBetween } from '../base/key-range.js';
 import { readableKey } from '../base/text/escaped-text.js';
 import type { ObservedRegion } from '../client/admin/cluster-status.js';

@@ -1,19 +1,16 @@
 /** Fetches the summaries that stores and PD members answer themselves (rpc/node-views.ts). */
+
 import type { Clock } from '../base/env.js';
 import { NokvError, type NokvErrorCode } from '../base/errors.js';
-import type { BackupSurvey, ClusterSurvey } from './survey.js';
 import type { ClusterAdmin } from '../client/admin/cluster-admin.js';
 import { nodeNameOf } from '../rpc/messages/alarm-text.js';
 import type { StoreAddress } from '../rpc/messages/status.js';
 import { NODE_VIEW, type NodeSummary } from '../rpc/node-views.js';
 import { pdStoreId } from '../rpc/pd-region.js';
+import type { BackupSurvey, ClusterSurvey } from './survey.js';
 
 /** A node of an older release passes the request on to PD, which fails with one of these codes. */
-const OF_OLDER_RELEASE: readonly NokvErrorCode[] = [
-  'NOKV_NOT_FOUND',
-  'NOKV_INVALID',
-  'NOKV_NOT_LEADER',
-];
+const OF_OLDER_RELEASE: readonly NokvErrorCode[] = ['NOKV_NOT_FOUND', 'NOKV_INVALID', 'NOKV_NOT_LEADER'];
 
 /** The summary, or the reason why the node has not returned it. */
 type SummaryAnswer =
@@ -45,7 +42,10 @@ export function nodesOf(survey: ClusterSurvey): (StoreAddress & { readonly isUp:
   ];
 }
 
-/** Completes a survey with what only the nodes' summaries have: their exposed files, their plain folders, and the state of the backups. */
+/**
+ * Completes a survey with what only the nodes' summaries have: their exposed files, their plain folders, and the state
+ * of the backups.
+ */
 export async function withSummaries(
   admin: ClusterAdmin,
   survey: ClusterSurvey,
@@ -62,9 +62,7 @@ export async function withSummaries(
   const encrypted = new Set(survey.stores.filter((one) => one.isEncrypted).map(({ id }) => id));
   const plainFolders = answers
     .filter(({ storeId }) => encrypted.has(storeId))
-    .flatMap(({ storeId, view }) =>
-      (view?.plainFolders ?? []).map((path) => `${nodeNameOf(storeId)}: ${path}`),
-    );
+    .flatMap(({ storeId, view }) => (view?.plainFolders ?? []).map((path) => `${nodeNameOf(storeId)}: ${path}`));
   const summaries = answers.flatMap(({ view }) => view ?? []);
   return { ...survey, exposedFiles, plainFolders, backups: backupsIn(summaries, clock.nowMs()) };
 }
@@ -80,7 +78,10 @@ export function backupsIn(summaries: readonly NodeSummary[], nowMs: number): Bac
   };
 }
 
-/** Returns the address of the cluster page of the first PD member that serves one. A member of an older release does not report it. */
+/**
+ * Returns the address of the cluster page of the first PD member that serves one. A member of an older release does not
+ * report it.
+ */
 export async function clusterPageOf(
   admin: ClusterAdmin,
   { controlPlaneMembers: members }: ClusterSurvey,
@@ -88,8 +89,7 @@ export async function clusterPageOf(
   for (const { address } of members.filter(({ isUp }) => isUp)) {
     const url = (await fetchSummary(admin, address)).view?.pageUrl;
     const host = address.replace(/:\d+$/, '');
-    if (url !== undefined)
-      return `${url.replace(/\/\/(?:0\.0\.0\.0|\[::\]):/, () => `//${host}:`)}/`;
+    if (url !== undefined) return `${url.replace(/\/\/(?:0\.0\.0\.0|\[::\]):/, () => `//${host}:`)}/`;
   }
   return undefined;
 }

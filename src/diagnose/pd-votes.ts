@@ -1,9 +1,10 @@
 /**
  * Decides which members of PD can vote, from their own statuses. Pure.
  *
- * The view of PD's leader is not enough. It lists a member that has restarted with an empty disk as a voter until it notices the loss, and
- * leaders of releases up to 0.9.0 report no votes at all.
+ * The view of PD's leader is not enough. It lists a member that has restarted with an empty disk as a voter until it
+ * notices the loss, and leaders of releases up to 0.9.0 report no votes at all.
  */
+
 import type { ControlPlaneMember } from '../rpc/messages/pd.js';
 import type { NodeStatus, RegionStatus } from '../rpc/messages/status.js';
 import { PD_REGION, pdStoreId } from '../rpc/pd-region.js';
@@ -13,8 +14,8 @@ const replicaOf = ({ regions }: NodeStatus): RegionStatus | undefined =>
   regions.find(({ regionId, members }) => regionId === PD_REGION && members.length > 0);
 
 /**
- * True if the member has PD's state, and all `answering` members that have it too count this member as a voter. One that has yet to apply
- * the promotion would not ask for the new vote in an election.
+ * True if the member has PD's state, and all `answering` members that have it too count this member as a voter. One
+ * that has yet to apply the promotion would not ask for the new vote in an election.
  */
 export function canVote(member: NodeStatus, answering: readonly NodeStatus[]): boolean {
   const own = replicaOf(member);
@@ -36,8 +37,8 @@ export function withVotes(
 }
 
 /**
- * Returns the reasons why PD has too few voters, apart from members that are down. PD has two members only in the middle of its growth or
- * of a replacement, and then stops if either of them does.
+ * Returns the reasons why PD has too few voters, apart from members that are down. PD has two members only in the
+ * middle of its growth or of a replacement, and then stops if either of them does.
  */
 export function missingVotes(members: readonly ControlPlaneMember[]): string[] {
   const waiting = members.filter((member) => member.isUp && member.canVote === false);

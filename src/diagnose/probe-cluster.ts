@@ -1,14 +1,15 @@
 /**
- * Probes all regions of a cluster for `nokv doctor`, and repeats the probes that a split, a merge or a leader transfer may have
- * disturbed.
+ * Probes all regions of a cluster for `nokv doctor`, and repeats the probes that a split, a merge or a leader transfer
+ * may have disturbed.
  */
+
 import type { Clock } from '../base/env.js';
 import { Poller } from '../base/time/poll.js';
 import type { ClusterAdmin } from '../client/admin/cluster-admin.js';
 import { observedRegions, type Statuses } from '../client/admin/cluster-status.js';
 import type { RegionStatus } from '../rpc/messages/status.js';
-import { leads } from './readiness.js';
 import { gapsOf } from './key-gaps.js';
+import { leads } from './readiness.js';
 
 /** A failed probe or a gap between the regions is reported if it is still there this long after the first round. */
 const RETRY_MS = 3_000;
@@ -20,8 +21,8 @@ export interface ProbeHost {
   /** Fetches the statuses of all stores again. */
   statuses(): Promise<Statuses>;
   /**
-   * False for a store that has no contact with PD. A write would make its region leave PD's timestamp order, which aborts running
-   * transactions, so such a store gets only the read probe.
+   * False for a store that has no contact with PD. A write would make its region leave PD's timestamp order, which
+   * aborts running transactions, so such a store gets only the read probe.
    */
   mayWriteAt(storeId: number): boolean;
 }

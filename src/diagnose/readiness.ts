@@ -1,21 +1,17 @@
 /**
- * The readiness check of a playground. It is ready when every region, including PD's own, has a leader that all its replicas
- * know, and every member of PD can vote. Pure.
+ * The readiness check of a playground. It is ready when every region, including PD's own, has a leader that all its
+ * replicas know, and every member of PD can vote. Pure.
  */
-import { isPdStore } from '../rpc/pd-region.js';
+
+import { answeredNodes, type ObservedRegion, observedRegions, type Statuses } from '../client/admin/cluster-status.js';
 import { WAITS_TO_BE_ADDED } from '../raftstore/region/bootstrap-agreement.js';
 import type { RegionStatus } from '../rpc/messages/status.js';
-import {
-  answeredNodes,
-  type ObservedRegion,
-  observedRegions,
-  type Statuses,
-} from '../client/admin/cluster-status.js';
+import { isPdStore } from '../rpc/pd-region.js';
 import { canVote } from './pd-votes.js';
 
 /**
- * Returns the first problem, or '' if the playground is ready. `statuses` are keyed by node name. With `only`, just that node is
- * checked, and it is ready without a leader if too few replicas run to elect one.
+ * Returns the first problem, or '' if the playground is ready. `statuses` are keyed by node name. With `only`, just
+ * that node is checked, and it is ready without a leader if too few replicas run to elect one.
  */
 export function healthProblem(statuses: Statuses, only?: string): string {
   for (const [name, status] of statuses) {
@@ -26,9 +22,7 @@ export function healthProblem(statuses: Statuses, only?: string): string {
   const isSingleRegion = regions.filter((region) => !isOfPd(region)).length < 2;
   for (const region of regions) {
     // Such a region holds no keys: its peers were created for a split that was interrupted.
-    const isUninitialized = region.replicas.every(
-      ({ status }) => status.problem === WAITS_TO_BE_ADDED,
-    );
+    const isUninitialized = region.replicas.every(({ status }) => status.problem === WAITS_TO_BE_ADDED);
     if (isUninitialized && !isSingleRegion) continue;
     const problem = regionProblem(region, only);
     if (problem === '') continue;
@@ -48,8 +42,7 @@ function missingVote(statuses: Statuses): string {
 
 const NO_LEADER = 'there is no leader';
 
-const isOfPd = ({ replicas }: ObservedRegion): boolean =>
-  replicas.some(({ storeId }) => isPdStore(storeId));
+const isOfPd = ({ replicas }: ObservedRegion): boolean => replicas.some(({ storeId }) => isPdStore(storeId));
 
 function regionProblem({ best, replicas }: ObservedRegion, only: string | undefined): string {
   // Peers that wait to be added are ignored. Their stores run, and can do nothing more by themselves.
@@ -66,7 +59,10 @@ function regionProblem({ best, replicas }: ObservedRegion, only: string | undefi
   return only !== undefined && !isEnough ? '' : NO_LEADER;
 }
 
-/** True if the replica leads and has heard from a majority recently. Followers may lag, so this also holds under write load. */
+/**
+ * True if the replica leads and has heard from a majority recently. Followers may lag, so this also holds under write
+ * load.
+ */
 export function leads({ role, progress }: RegionStatus): boolean {
   return role === 'leader' && 2 * progress.filter((one) => one.isActive).length > progress.length;
 }

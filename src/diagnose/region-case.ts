@@ -1,7 +1,8 @@
 /** The input and the findings that the explain-*.ts files share. */
-import type { ReportedOperator } from '../rpc/messages/pd.js';
-import type { ReplicaHealth } from '../client/admin/replica-health.js';
+
 import type { ObservedRegion } from '../client/admin/cluster-status.js';
+import type { ReplicaHealth } from '../client/admin/replica-health.js';
+import type { ReportedOperator } from '../rpc/messages/pd.js';
 
 export interface ExplainRequest {
   readonly regionId: number;
@@ -28,7 +29,10 @@ export interface RegionCase {
   readonly hosts: ReadonlyMap<number, string>;
 }
 
-/** A `trouble` affects clients, or means that one more failure may lose data. A `note` describes a normal or transient state. */
+/**
+ * A `trouble` affects clients, or means that one more failure may lose data. A `note` describes a normal or transient
+ * state.
+ */
 export interface Finding {
   readonly kind: 'trouble' | 'note';
   readonly text: string;

@@ -1,7 +1,7 @@
 /** Builds the output of `nokv regions --cluster`: each region, with the state of each of its replicas. Pure. */
+
 import type { UserRange } from '../base/key-range.js';
-import { WAITS_TO_BE_ADDED } from '../raftstore/region/bootstrap-agreement.js';
-import type { RegionStatus, Traffic } from '../rpc/messages/status.js';
+import { type ObservedRegion, observedRegions, type Statuses } from '../client/admin/cluster-status.js';
 import {
   addressesOf,
   answeringStores,
@@ -9,11 +9,8 @@ import {
   problemsOf,
   type RegionProblem,
 } from '../client/admin/replica-health.js';
-import {
-  type ObservedRegion,
-  observedRegions,
-  type Statuses,
-} from '../client/admin/cluster-status.js';
+import { WAITS_TO_BE_ADDED } from '../raftstore/region/bootstrap-agreement.js';
+import type { RegionStatus, Traffic } from '../rpc/messages/status.js';
 
 export interface ReportedReplica {
   readonly region: number;
@@ -83,9 +80,7 @@ interface SilentNode {
 
 function silentNodes(statuses: Statuses, seen: readonly ObservedRegion[]): readonly SilentNode[] {
   const stores = [...statuses.values()].flatMap((status) => status?.stores ?? []);
-  const members = new Set(
-    seen.flatMap(({ best }) => best.status.members.map((one) => one.storeId)),
-  );
+  const members = new Set(seen.flatMap(({ best }) => best.status.members.map((one) => one.storeId)));
   return [...statuses].flatMap(([node, status]) => {
     if (status !== undefined) return [];
     const storeId = stores.find(({ address }) => address === node)?.storeId ?? 0;
@@ -116,8 +111,8 @@ function answering({ regionId: region, replicas }: ObservedRegion): readonly Rep
 }
 
 /**
- * Fills in each replica's lag. A replica needs a Raft snapshot if all replicas ahead of it have truncated the entries that it
- * lacks.
+ * Fills in each replica's lag. A replica needs a Raft snapshot if all replicas ahead of it have truncated the entries
+ * that it lacks.
  */
 function withLag(rows: readonly ReportedReplica[]): readonly ReportedReplica[] {
   const applied = Math.max(...rows.map((row) => row.applied));
@@ -126,17 +121,18 @@ function withLag(rows: readonly ReportedReplica[]): readonly ReportedReplica[] {
     if (behind === 0) return row;
     const ahead = rows.filter((one) => one.applied > row.applied);
     const isLost = ahead.every((one) => one.first_index > row.last_index + 1);
-    const problem =
-      isLost && row.problem === '' ? 'behind the truncated Raft log: needs a snapshot' : '';
+    const problem = isLost && row.problem === '' ? 'behind the truncated Raft log: needs a snapshot' : '';
     return { ...row, behind, problem: row.problem || problem };
   });
 }
 
-/** Returns the placeholders that stores without any replica report for this region. They are not members, and have no fault. */
+/**
+ * Returns the placeholders that stores without any replica report for this region. They are not members, and have no
+ * fault.
+ */
 export function sparesOf({ replicas, members }: ReportedRegion): ReportedReplica[] {
   if (members.length === 0) return [];
   return replicas.filter(
-    ({ problem, store_id: id }) =>
-      problem === WAITS_TO_BE_ADDED && !members.some(({ storeId }) => storeId === id),
+    ({ problem, store_id: id }) => problem === WAITS_TO_BE_ADDED && !members.some(({ storeId }) => storeId === id),
   );
 }

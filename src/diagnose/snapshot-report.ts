@@ -1,4 +1,5 @@
 /** Builds the progress of Raft snapshots for `nokv regions` and `nokv pd operators`. Pure. */
+
 import { observedRegions, snapshotsOf, type Statuses } from '../client/admin/cluster-status.js';
 import { leftMsOf, snapshotText, unreportedText } from '../rpc/messages/snapshot-text.js';
 import type { SnapshotStatus } from '../rpc/messages/status.js';
@@ -22,8 +23,7 @@ export function reportCopies(statuses: Statuses): readonly ReportedCopy[] {
   const unreported = observedRegions(statuses).flatMap(({ regionId, best }) => {
     if (statuses.get(best.node)?.snapshots !== undefined) return [];
     const { members, progress, bytes } = best.status;
-    const isEmpty = (id: number): boolean =>
-      progress.some((one) => one.storeId === id && one.match === 0);
+    const isEmpty = (id: number): boolean => progress.some((one) => one.storeId === id && one.match === 0);
     return members
       .filter(({ role, storeId }) => role === 'learner' && isEmpty(storeId))
       .map(({ storeId: toStore }) => {

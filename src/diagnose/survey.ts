@@ -1,4 +1,7 @@
-/** The input of `nokv doctor` and `nokv top`, as plain data. Collecting these facts is separate from evaluating them. */
+/**
+ * The input of `nokv doctor` and `nokv top`, as plain data. Collecting these facts is separate from evaluating them.
+ */
+
 import type { Finding } from '../engine/inspect/findings.js';
 import type { AlarmText } from '../rpc/messages/alarm-text.js';
 import type { ControlPlaneMember } from '../rpc/messages/pd.js';
@@ -26,17 +29,10 @@ export interface WorkdirSurvey extends DiskSurvey {
   /** An unused path next to the workdir. */
   readonly sparePath: string;
   /**
-   * `copied`: the LOCK file was copied from another directory. `locked`: the holder is a process that is not visible from here.
-   * `unreadable`: the manifest cannot be read.
+   * `copied`: the LOCK file was copied from another directory. `locked`: the holder is a process that is not visible
+   * from here. `unreadable`: the manifest cannot be read.
    */
-  readonly state:
-    | 'stopped'
-    | 'running'
-    | 'crashed'
-    | 'copied'
-    | 'locked'
-    | 'restoring'
-    | 'unreadable';
+  readonly state: 'stopped' | 'running' | 'crashed' | 'copied' | 'locked' | 'restoring' | 'unreadable';
   /** The process that the LOCK file names; '' for none. */
   readonly holder: string;
   readonly role: 'standalone' | 'migrating' | 'node';
@@ -45,7 +41,9 @@ export interface WorkdirSurvey extends DiskSurvey {
   /** The files of the database that Git tracks. Git is asked only if a process may have the workdir open. */
   readonly trackedFiles: readonly string[];
   readonly problems: readonly Finding[];
-  /** The step that repairs the corruption of a node or of a migration, and the regions that each corrupt file affects. */
+  /**
+   * The step that repairs the corruption of a node or of a migration, and the regions that each corrupt file affects.
+   */
   readonly repair?: {
     readonly hint: string;
     readonly regions: ReadonlyMap<string, readonly number[]>;
@@ -79,8 +77,8 @@ export interface StoreSurvey extends DiskSurvey, Load {
 }
 
 /**
- * `cut-off-peer`: a voter runs, but does not answer its leader. `few-voters`: a voter is missing, and the learner that replaces it has
- * not caught up yet.
+ * `cut-off-peer`: a voter runs, but does not answer its leader. `few-voters`: a voter is missing, and the learner that
+ * replaces it has not caught up yet.
  */
 export type RegionTrouble =
   | 'no-leader'
@@ -105,7 +103,10 @@ export interface RegionSurvey extends Load {
 export interface ClusterSurvey {
   readonly stores: readonly StoreSurvey[];
   readonly regions: readonly RegionSurvey[];
-  /** The ids of the regions that have a replica down, or that lack a voter until the replacement of a lost replica has caught up. */
+  /**
+   * The ids of the regions that have a replica down, or that lack a voter until the replacement of a lost replica has
+   * caught up.
+   */
   readonly degradedRegions: readonly number[];
   /** The key ranges that no responding store covers, in printable form. */
   readonly gaps: readonly string[];
@@ -126,7 +127,9 @@ export interface ClusterSurvey {
   readonly corruptRegions: readonly number[];
   /** The regions that have a leader and still failed their probe, with the reason. */
   readonly failedProbes: readonly { readonly regionId: number; readonly reason: string }[];
-  /** Describes the restore that keeps clients out of the cluster. Absent if there is none, or if the survey did not ask. */
+  /**
+   * Describes the restore that keeps clients out of the cluster. Absent if there is none, or if the survey did not ask.
+   */
   readonly restore?: string | undefined;
   /** The private files of nodes that all users of their machines may read. Absent if the survey did not ask. */
   readonly exposedFiles?: readonly string[] | undefined;

@@ -1,4 +1,8 @@
-/** Converts the options of a call with encodings into options of the byte-level API. The database and the cluster client share it. */
+/**
+ * Converts the options of a call with encodings into options of the byte-level API. The database and the cluster client
+ * share it.
+ */
+
 import { isAtomicOperator } from '../base/rows/row-update.js';
 import { NUMBER_FORMAT } from '../base/rows/stored-number.js';
 import { collectionPrefix } from './collection-prefix.js';
@@ -14,7 +18,10 @@ export const BYTE_ROWS = new RowFormat(new Uint8Array(0), BYTES, BYTES);
 
 const BOUNDS: readonly string[] = ['prefix', 'gte', 'gt', 'lte', 'lt'];
 
-/** Returns true if the options or the batch operation specify an encoding. A non-object is left for the byte-level API to reject. */
+/**
+ * Returns true if the options or the batch operation specify an encoding. A non-object is left for the byte-level API
+ * to reject.
+ */
 export function isEncoded(options: unknown): boolean {
   if (typeof options !== 'object' || options === null) return false;
   return 'keyEncoding' in options || 'valueEncoding' in options;
@@ -43,26 +50,23 @@ export function plainOptions(options: CallOptions | undefined): object | undefin
 }
 
 /** Returns the byte-level options of a write, with `ifValue` encoded. */
-export function writeOptions(
-  format: RowFormat,
-  key: unknown,
-  options: CallOptions | undefined,
-): object | undefined {
+export function writeOptions(format: RowFormat, key: unknown, options: CallOptions | undefined): object | undefined {
   const plain = plainOptions(options);
   const { ifValue } = (plain ?? {}) as { readonly ifValue?: unknown };
   return ifValue === undefined ? plain : { ...plain, ifValue: format.valueOf(ifValue, key) };
 }
 
-/** Returns the byte-level options of `add`, `min` or `max`. @throws TypeError if the value encoding does not support them */
+/**
+ * Returns the byte-level options of `add`, `min` or `max`. @throws TypeError if the value encoding does not support
+ * them
+ */
 export function atomicOptions(format: RowFormat, options: CallOptions = {}): object {
   if (typeof options !== 'object' || (options as unknown) === null) return options;
   return { [NUMBER_FORMAT]: format.numbers, ...plainOptions(options) };
 }
 
 export function hasBounds(range: object | undefined): boolean {
-  return Object.entries(range ?? {}).some(
-    ([name, bound]) => BOUNDS.includes(name) && bound !== undefined,
-  );
+  return Object.entries(range ?? {}).some(([name, bound]) => BOUNDS.includes(name) && bound !== undefined);
 }
 
 /** Returns the range with its bounds encoded as stored keys. @throws TypeError, RangeError */
@@ -92,8 +96,8 @@ interface Operation extends EncodingOptions {
 }
 
 /**
- * Encodes the operations of a batch, and adds their formats to `used`. `formatIn` returns the format of the collection in an
- * operation's `in` field, or throws.
+ * Encodes the operations of a batch, and adds their formats to `used`. `formatIn` returns the format of the collection
+ * in an operation's `in` field, or throws.
  */
 export function storedOperations(
   operations: readonly unknown[],
@@ -128,11 +132,7 @@ export function storedOperations(
 }
 
 /** The format of a collection in `parent`. @throws TypeError, RangeError for a bad name or encoding */
-export function collectionFormat(
-  parent: RowFormat,
-  name: string,
-  options: EncodingOptions,
-): RowFormat {
+export function collectionFormat(parent: RowFormat, name: string, options: EncodingOptions): RowFormat {
   return parent.with(options, collectionPrefix(parent.prefix, name));
 }
 

@@ -1,16 +1,18 @@
 /**
- * Collections are named parts of a database: all keys of one begin with a prefix made of its name. Stored keys have this layout:
+ * Collections are named parts of a database: all keys of one begin with a prefix made of its name. Stored keys have
+ * this layout:
  * docs/internals/formats/collections.md.
  *
  *   MARK | name | INNER | name | ... | OWN | key
  *
- * Names are UTF-8, which has neither INNER nor OWN. So the rows of a collection, and those of the collections in it, have a range
- * each, and no name and no key leads into that of another one.
+ * Names are UTF-8, which has neither INNER nor OWN. So the rows of a collection, and those of the collections in it,
+ * have a range each, and no name and no key leads into that of another one.
  */
+
 import { isUtf8 } from 'node:buffer';
 import { rangeError, typeError } from '../base/errors.js';
-import { COLLECTIONS_MARK, INNER, OWN } from '../base/rows/collection-key.js';
 import { COLLECTION_NAME_BYTES_MAX } from '../base/limits.js';
+import { COLLECTIONS_MARK, INNER, OWN } from '../base/rows/collection-key.js';
 import { isUtf8Text } from '../base/text/utf8.js';
 
 export { COLLECTIONS_MARK };
@@ -30,9 +32,7 @@ export function collectionPrefix(parent: Uint8Array, name: string): Uint8Array {
   }
   const bytes = Buffer.from(name);
   if (bytes.length === 0 || bytes.length > COLLECTION_NAME_BYTES_MAX) {
-    throw rangeError(
-      `Cannot use collection: its name must have 1 to ${COLLECTION_NAME_BYTES_MAX} bytes`,
-    );
+    throw rangeError(`Cannot use collection: its name must have 1 to ${COLLECTION_NAME_BYTES_MAX} bytes`);
   }
   const inner = innerPrefix(parent);
   const prefix = new Uint8Array(inner.length + bytes.length + 1);

@@ -1,13 +1,17 @@
 /**
- * Decodes the key that a ConflictError names. The engine and the cluster client know only its bytes, so the layer that applies the
- * encodings records which formats a write or a transaction has used, and replaces `userKey` before the caller sees the error.
+ * Decodes the key that a ConflictError names. The engine and the cluster client know only its bytes, so the layer that
+ * applies the encodings records which formats a write or a transaction has used, and replaces `userKey` before the
+ * caller sees the error.
  */
+
 import { ConflictError, renameConflictKey } from '../base/errors.js';
 import type { RowFormat } from './row-format.js';
 
 /** The formats with a key encoding that a write or a transaction has used. */
 export class UsedFormats {
-  /** Formats are indexed by the identity of their prefix, because each call with its own encodings creates a new format. */
+  /**
+   * Formats are indexed by the identity of their prefix, because each call with its own encodings creates a new format.
+   */
   readonly #formats = new Map<Uint8Array, RowFormat>();
 
   add(format: RowFormat): this {

@@ -1,10 +1,12 @@
 /**
- * Refuses a JSON or MessagePack value that cannot fit into the heap, because V8 ends a process whose heap is full. One byte of input can
- * become an object of 56 bytes, so the length of a value says little.
+ * Refuses a JSON or MessagePack value that cannot fit into the heap, because V8 ends a process whose heap is full. One
+ * byte of input can become an object of 56 bytes, so the length of a value says little.
  *
- * A scan adds up the sizes of the objects that the decoder must create, as 64-bit V8 lays them out. The sum is a lower bound, and it is
- * compared with the limit of the whole heap, so a value that the process can decode is never refused. Short values are not scanned.
+ * A scan adds up the sizes of the objects that the decoder must create, as 64-bit V8 lays them out. The sum is a lower
+ * bound, and it is compared with the limit of the whole heap, so a value that the process can decode is never refused.
+ * Short values are not scanned.
  */
+
 import { KIB, MIB } from '../base/limits.js';
 import { FIRST_SIZED, LAYOUTS } from './msgpack-lengths.js';
 
@@ -61,29 +63,34 @@ class Tally {
     this.#bytes += bytes;
     if (this.#bytes <= this.#heapBytes) return;
     const limit = `${Math.floor(this.#heapBytes / MIB)} MiB`;
-    throw new RangeError(
-      `it needs more than the heap of ${limit}; raise --max-old-space-size, or read it as bytes`,
-    );
+    throw new RangeError(`it needs more than the heap of ${limit}; raise --max-old-space-size, or read it as bytes`);
   }
 
   addArray(length: number): void {
-    if (length > ELEMENTS_MAX)
+    if (length > ELEMENTS_MAX) {
       throw new RangeError(`it has an array of ${length} elements, which is too long for Node`);
+    }
     this.add(length === 0 ? ARRAY : ARRAY + HEADER + SLOT * length);
   }
 
-  /** Counts the string in this part of the input, which has `chars` characters. V8 shares the strings of one character. */
+  /**
+   * Counts the string in this part of the input, which has `chars` characters. V8 shares the strings of one character.
+   */
   addString(start: number, end: number, chars: number): void {
     if (chars <= 1) return;
     let width = 1;
     if (chars < end - start) {
-      for (let at = start; at < end && width === 1; at++)
+      for (let at = start; at < end && width === 1; at++) {
         if ((this.#input[at] as number) >= FIRST_BEYOND_LATIN_1) width = 2;
+      }
     }
     this.add(HEADER + 8 * Math.ceil((width * chars) / 8));
   }
 
-  /** Counts the property name in this part of the input. A name that begins with a digit may be an array index, which needs no string. */
+  /**
+   * Counts the property name in this part of the input. A name that begins with a digit may be an array index, which
+   * needs no string.
+   */
   addName(start: number, end: number, chars: number): void {
     const first = this.#input[start] ?? 0;
     if ((first >= 0x30 && first <= 0x39) || !this.isNew(start, end)) return;
@@ -94,8 +101,9 @@ class Tally {
   /** True only for the first occurrence of the text in this part of the input. */
   isNew(start: number, end: number): boolean {
     let hash = 0;
-    for (let at = start; at < end; at++)
+    for (let at = start; at < end; at++) {
       hash = Math.imul(hash ^ (hash >>> 15) ^ (this.#input[at] as number), 0x9e37_79b1);
+    }
     const at = (hash >>> 3) % this.#seen.length;
     const before = this.#seen[at] as number;
     this.#seen[at] = before | (1 << (hash & 7));
@@ -108,7 +116,9 @@ const startsCharacter = (byte: number): boolean => (byte & 0xc0) !== 0x80;
 const [QUOTE, COMMA, COLON, BACKSLASH, LETTER_U] = [0x22, 0x2c, 0x3a, 0x5c, 0x75];
 const [OPEN_ARRAY, CLOSE_ARRAY, OPEN_OBJECT, CLOSE_OBJECT] = [0x5b, 0x5d, 0x7b, 0x7d];
 
-/** Invalid input is left for the decoder to refuse. @throws RangeError if the decoded value needs more than `heapBytes` */
+/**
+ * Invalid input is left for the decoder to refuse. @throws RangeError if the decoded value needs more than `heapBytes`
+ */
 export function checkJsonSize(bytes: Uint8Array, heapBytes: number): void {
   const tally = new Tally(bytes, heapBytes);
   /** The number of commas in the innermost open array or object, and in those around it. */
@@ -117,10 +127,13 @@ export function checkJsonSize(bytes: Uint8Array, heapBytes: number): void {
   let previous = 0;
   for (let at = 0; at < bytes.length; at++) {
     const byte = bytes[at] as number;
-    if (byte === QUOTE) at = addJsonString(tally, bytes, at + 1);
-    else if (byte === COMMA) commas++;
-    else if (byte === COLON) tally.add(SLOT);
-    else if (byte === OPEN_ARRAY || byte === OPEN_OBJECT) {
+    if (byte === QUOTE) {
+      at = addJsonString(tally, bytes, at + 1);
+    } else if (byte === COMMA) {
+      commas++;
+    } else if (byte === COLON) {
+      tally.add(SLOT);
+    } else if (byte === OPEN_ARRAY || byte === OPEN_OBJECT) {
       // Part of the size is counted now, so that deep nesting is refused before the scan itself fills the heap.
       tally.add(ARRAY);
       outerCommas.push(commas);
@@ -156,10 +169,15 @@ const COLLECTION_TYPES: readonly number[] = [0x4d, 0x65, 0x73];
 const PREFIX_TYPES: readonly number[] = [...COLLECTION_TYPES, 0x72, 0x78];
 const [TYPED_ARRAY_TYPE, DATE_TYPE] = [0x74, 0xff];
 
-/** Invalid input is left for the decoder to refuse. @throws RangeError if the decoded value needs more than `heapBytes` */
+/**
+ * Invalid input is left for the decoder to refuse. @throws RangeError if the decoded value needs more than `heapBytes`
+ */
 export function checkMsgpackSize(bytes: Uint8Array, heapBytes: number): void {
   const tally = new Tally(bytes, heapBytes);
-  /** The items that the innermost open container still lacks: positive in an array, and negative in a map, where keys count too. */
+  /**
+   * The items that the innermost open container still lacks: positive in an array, and negative in a map, where keys
+   * count too.
+   */
   let left = 0;
   const outerLeft: number[] = [];
   for (let at = 0; at < bytes.length;) {

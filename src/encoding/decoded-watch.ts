@@ -1,4 +1,5 @@
 /** Wraps a byte-level watch and decodes each change. The database and the cluster client share it. */
+
 import { compareArrays } from '../base/bytes/bytes.js';
 import { containsKey } from '../base/key-range.js';
 import type { Change, DeleteRangeChange, Watch } from '../base/rows/change.js';
@@ -8,7 +9,10 @@ type AnyChange = Change<unknown, unknown>;
 
 const DONE = { done: true, value: undefined } as const;
 
-/** A change that cannot be decoded ends the watch. The token stays before that change, so that resuming does not skip it. */
+/**
+ * A change that cannot be decoded ends the watch. The token stays before that change, so that resuming does not skip
+ * it.
+ */
 export class DecodedWatch implements Watch<AnyChange> {
   readonly #watch: Watch;
   readonly #format: RowFormat;
@@ -65,11 +69,8 @@ function decodeRange(change: DeleteRangeChange, format: RowFormat): AnyChange {
   const { start, end } = change;
   const { prefix } = format;
   const ownPart = (bound: Uint8Array): Uint8Array | undefined =>
-    compareArrays(bound.subarray(0, prefix.length), prefix) === 0
-      ? bound.slice(prefix.length)
-      : undefined;
-  const includes = (key: unknown): boolean =>
-    containsKey({ start, end }, Buffer.from(format.keyOf(key)));
+    compareArrays(bound.subarray(0, prefix.length), prefix) === 0 ? bound.slice(prefix.length) : undefined;
+  const includes = (key: unknown): boolean => containsKey({ start, end }, Buffer.from(format.keyOf(key)));
   const own = {
     ...change,
     start: ownPart(start) ?? new Uint8Array(0),

@@ -1,8 +1,9 @@
 /**
- * Adds per-call encodings to a byte-level database, client or transaction. A call whose options name an encoding goes to a view, which
- * encodes the arguments and repeats the call without encodings. So does a count with a filter. Any other call goes straight to the base
- * class.
+ * Adds per-call encodings to a byte-level database, client or transaction. A call whose options name an encoding goes
+ * to a view, which encodes the arguments and repeats the call without encodings. So does a count with a filter. Any
+ * other call goes straight to the base class.
  */
+
 import { hasFilter, isEncoded } from './call-options.js';
 
 /** The methods that accept encodings, each with the position of the argument that holds them. */
@@ -18,8 +19,8 @@ type Method = (first: unknown, second: unknown, third: unknown) => unknown;
 type Methods = Record<MethodName, Method>;
 
 /**
- * Overrides each of these methods that `subclass` inherits and does not define itself. The overrides share their code, which the JIT
- * compiler therefore cannot specialize. A class defines its hottest methods itself.
+ * Overrides each of these methods that `subclass` inherits and does not define itself. The overrides share their code,
+ * which the JIT compiler therefore cannot specialize. A class defines its hottest methods itself.
  */
 export function overrideEncodedMethods<T extends object>(
   subclass: { readonly prototype: T },

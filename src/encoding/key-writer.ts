@@ -1,4 +1,5 @@
 /** A growable buffer for encoding an ordered key. It throws as soon as the key exceeds the maximum key length. */
+
 import { KEY_BYTES_MAX } from '../base/limits.js';
 
 const BYTES_FIRST = 64;

@@ -1,12 +1,13 @@
 /**
- * Finds content that `json` or `msgpack` accepts but does not store. Both store an unknown object as its own enumerable fields, so an
- * object that keeps its content elsewhere, such as a File, becomes `{}`.
+ * Finds content that `json` or `msgpack` accepts but does not store. Both store an unknown object as its own enumerable
+ * fields, so an object that keeps its content elsewhere, such as a File, becomes `{}`.
  *
- * A change of form is no loss. So these pass: a date or any other object with `toJSON`, a typed array, an instance with public fields, an
- * empty Map or Set, and the `undefined` and the functions that JSON omits. Private fields cannot be seen, so an instance that only has
- * those and ordinary methods passes too. Under `msgpack` every error passes, because a program that records a failure must not fail
- * again. Its name, message, cause and code are stored.
+ * A change of form is no loss. So these pass: a date or any other object with `toJSON`, a typed array, an instance with
+ * public fields, an empty Map or Set, and the `undefined` and the functions that JSON omits. Private fields cannot be
+ * seen, so an instance that only has those and ordinary methods passes too. Under `msgpack` every error passes, because
+ * a program that records a failure must not fail again. Its name, message, cause and code are stored.
  */
+
 import { isBoxedPrimitive, isDate, isMap, isSet } from 'node:util/types';
 import { isError } from '../base/realms.js';
 
@@ -18,13 +19,14 @@ export interface LostContent {
   readonly hint: string;
 }
 
-const USE_MSGPACK =
-  "Convert it to plain JSON in the schema, or use a collection with valueEncoding 'msgpack'";
+const USE_MSGPACK = "Convert it to plain JSON in the schema, or use a collection with valueEncoding 'msgpack'";
 const READ_BYTES =
   'Store its bytes instead, as from Buffer.from(await file.arrayBuffer()), and its name and type in fields of their own';
 const COPY_FIELDS = 'Copy the fields of the error into a plain object';
 const CONVERT = 'Convert it to plain data in the schema, or give its class a toJSON method';
-/** The tags of the built-in objects, other than containers, dates, errors and views, for which MessagePack has a type. */
+/**
+ * The tags of the built-in objects, other than containers, dates, errors and views, for which MessagePack has a type.
+ */
 const MSGPACK_TAGS: readonly string[] = ['ArrayBuffer', 'SharedArrayBuffer', 'RegExp'];
 /** A class that defines one of these, or a getter, presents content. */
 const READERS: readonly PropertyKey[] = [Symbol.iterator, Symbol.toStringTag, 'toString'];
@@ -40,15 +42,14 @@ interface Place {
 type Visit = (step: unknown, value: unknown) => void;
 
 /**
- * Returns a loss, or undefined if it finds none. The encoding must have accepted the value, which proves that it has no cycle. The search
- * does not recurse, because `JSON.stringify` accepts deeper values than the call stack would.
+ * Returns a loss, or undefined if it finds none. The encoding must have accepted the value, which proves that it has no
+ * cycle. The search does not recurse, because `JSON.stringify` accepts deeper values than the call stack would.
  */
 export function lostContent(value: unknown, isJson: boolean): LostContent | undefined {
   const pending: Place[] = [{ value, step: '', parent: undefined }];
   let place: Place | undefined;
   const visit: Visit = (step, part) => {
-    if (typeof part !== 'string' && !Number.isFinite(part))
-      pending.push({ value: part, step, parent: place });
+    if (typeof part !== 'string' && !Number.isFinite(part)) pending.push({ value: part, step, parent: place });
   };
   while ((place = pending.pop()) !== undefined) {
     const found = lostIn(place.value, place.step, isJson, visit);
@@ -61,18 +62,12 @@ export function lostContent(value: unknown, isJson: boolean): LostContent | unde
 }
 
 /** Judges the value itself, and passes its parts to `visit`. */
-function lostIn(
-  value: unknown,
-  step: unknown,
-  isJson: boolean,
-  visit: Visit,
-): LostContent | undefined {
+function lostIn(value: unknown, step: unknown, isJson: boolean, visit: Visit): LostContent | undefined {
   if (typeof value !== 'object' || value === null) return lostInPrimitive(value, isJson);
   const { toJSON } = value as { toJSON?: unknown };
   const isPlain = Array.isArray(value) || Object.getPrototypeOf(value) === Object.prototype;
   if (isPlain && toJSON === undefined) return visitFields(value, visit);
-  if (isDate(value))
-    return Number.isNaN(value.getTime()) ? lost('an invalid date', 'Correct the date') : undefined;
+  if (isDate(value)) return Number.isNaN(value.getTime()) ? lost('an invalid date', 'Correct the date') : undefined;
   if (ArrayBuffer.isView(value) && !(isJson && tagOf(value) === 'DataView')) return undefined;
   if (!isJson) {
     if (Array.isArray(value)) return visitFields(value, visit);
@@ -89,8 +84,7 @@ function lostIn(
 
 function lostInPrimitive(value: unknown, isJson: boolean): LostContent | undefined {
   if (typeof value === 'symbol') return lost('a symbol', 'Store a string instead');
-  if (isJson && typeof value === 'number' && !Number.isFinite(value))
-    return lost(`the number ${value}`, USE_MSGPACK);
+  if (isJson && typeof value === 'number' && !Number.isFinite(value)) return lost(`the number ${value}`, USE_MSGPACK);
   return undefined;
 }
 
@@ -114,8 +108,7 @@ function lostInInstance(value: object, isJson: boolean, visit: Visit): LostConte
   if (Symbol.asyncIterator in value) return content('Read the stream, and store its bytes');
   const names = Object.keys(value);
   if (isError(value)) {
-    if (hidesErrors(value, names))
-      return { ...lost('this field of an error', COPY_FIELDS), path: ['errors'] };
+    if (hidesErrors(value, names)) return { ...lost('this field of an error', COPY_FIELDS), path: ['errors'] };
     if (value.message !== '' && !names.includes('message')) return content(USE_MSGPACK);
   }
   if (names.length > 0 || !presentsContent(value)) return visitFields(value, visit);
@@ -126,11 +119,7 @@ function lostInInstance(value: object, isJson: boolean, visit: Visit): LostConte
 function presentsContent(value: object): boolean {
   const parentOf = (child: object): object | null => Object.getPrototypeOf(child) as object | null;
   // The last prototype is the Object.prototype of some realm.
-  for (
-    let type = parentOf(value);
-    type !== null && parentOf(type) !== null;
-    type = parentOf(type)
-  ) {
+  for (let type = parentOf(value); type !== null && parentOf(type) !== null; type = parentOf(type)) {
     for (const name of Reflect.ownKeys(type)) {
       const isGetter = Object.getOwnPropertyDescriptor(type, name)?.get !== undefined;
       if (isGetter || READERS.includes(name)) return true;
@@ -139,19 +128,16 @@ function presentsContent(value: object): boolean {
   return false;
 }
 
-/** Visits the parts from last to first, so that the search takes the first one next. The container itself loses nothing. */
+/**
+ * Visits the parts from last to first, so that the search takes the first one next. The container itself loses nothing.
+ */
 function visitFields(value: object, visit: Visit): undefined {
   if (Array.isArray(value)) for (let i = value.length - 1; i >= 0; i--) visit(i, value[i]);
-  else
-    for (const name of Object.keys(value).reverse())
-      visit(name, (value as Record<string, unknown>)[name]);
+  else for (const name of Object.keys(value).reverse()) visit(name, (value as Record<string, unknown>)[name]);
 }
 
 /** Only MessagePack stores these entries. */
-function visitEntries(
-  value: ReadonlyMap<unknown, unknown> | ReadonlySet<unknown>,
-  visit: Visit,
-): undefined {
+function visitEntries(value: ReadonlyMap<unknown, unknown> | ReadonlySet<unknown>, visit: Visit): undefined {
   if (!isMap(value)) return visitFields([...value], visit);
   for (const [key, item] of [...value].reverse()) {
     visit(key, item);

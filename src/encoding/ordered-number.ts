@@ -1,11 +1,12 @@
 /**
- * Numbers and bigints inside ordered keys (ordered.ts): bytes that sort by value, exactly, whatever the size. Of two that are
- * equal the number comes first. docs/internals/formats/ordered-key.md has the layout.
+ * Numbers and bigints inside ordered keys (ordered.ts): bytes that sort by value, exactly, whatever the size. Of two
+ * that are equal the number comes first. docs/internals/formats/ordered-key.md has the layout.
  *
  *   head | exponent, when it is not in the head | binary digits behind the first one, six to a byte
  *
  * All bytes but the head are 2 to 193. Those of a negative number are complemented.
  */
+
 import type { KeyReader } from './key-reader.js';
 import type { KeyWriter } from './key-writer.js';
 
@@ -23,7 +24,9 @@ const POSITIVE_LAST = 0x95;
 const POSITIVE_HUGE = 0x96;
 const INFINITY = 0x97;
 
-/** The marker that each digit byte carries besides its six bits: the number ends, or more bytes follow. Frozen on disk. */
+/**
+ * The marker that each digit byte carries besides its six bits: the number ends, or more bytes follow. Frozen on disk.
+ */
 const END_NUMBER = 0;
 const END_BIGINT = 1;
 const MORE = 2;
@@ -43,14 +46,19 @@ const EXPONENT_IN_HEAD_MAX = 63;
 /** The number of groups needed for the 52 fraction bits of a double. */
 const NUMBER_GROUPS = 9;
 const EXPONENT_BIAS = 1023;
-/** Smaller (subnormal) numbers are scaled up first, so that their bits have the same layout as those of normal numbers. */
+/**
+ * Smaller (subnormal) numbers are scaled up first, so that their bits have the same layout as those of normal numbers.
+ */
 const NORMAL_MIN = 2 ** -1022;
 const SUBNORMAL_SHIFT = 54;
 
 /** Converts between a number and its bits. Creating a view costs more than encoding a whole key. */
 const BITS = new DataView(new ArrayBuffer(8));
 
-/** An absolute value: the exponent of its leading bit, and the remaining bits in groups of six, with the last group zero-padded. */
+/**
+ * An absolute value: the exponent of its leading bit, and the remaining bits in groups of six, with the last group
+ * zero-padded.
+ */
 interface Magnitude {
   readonly exponent: number;
   readonly groups: readonly number[];
@@ -90,12 +98,7 @@ export function writeBigint(writer: KeyWriter, value: bigint): void {
   for (let at = 0; at < end; at += DIGITS) {
     groups.push(parseInt(digits.slice(at, at + DIGITS).padEnd(DIGITS, '0'), 2));
   }
-  writeMagnitude(
-    writer,
-    { exponent: digits.length, groups, count: groups.length },
-    isNegative,
-    END_BIGINT,
-  );
+  writeMagnitude(writer, { exponent: digits.length, groups, count: groups.length }, isNegative, END_BIGINT);
 }
 
 /** Decomposes a finite positive number. */
@@ -134,16 +137,21 @@ function writeMagnitude(
   }
 }
 
-/** Encodes one group. More digits mean a larger magnitude, so MORE sorts last in a positive number and first in a negative one. */
+/**
+ * Encodes one group. More digits mean a larger magnitude, so MORE sorts last in a positive number and first in a
+ * negative one.
+ */
 function groupByte(group: number, mark: number, isNegative: boolean): number {
   if (!isNegative) return LOWEST + MARKS * group + mark;
   return LOWEST + MARKS * (GROUP_MAX - group) + (mark === MORE ? 0 : mark + 1);
 }
 
 function writeExponent(writer: KeyWriter, exponent: number, isNegative: boolean): void {
-  if (exponent >= 0 && exponent <= EXPONENT_IN_HEAD_MAX)
+  if (exponent >= 0 && exponent <= EXPONENT_IN_HEAD_MAX) {
     writer.byte(isNegative ? NEGATIVE_LAST - exponent : POSITIVE_FIRST + exponent);
-  else writeLongExponent(writer, exponent, isNegative);
+  } else {
+    writeLongExponent(writer, exponent, isNegative);
+  }
 }
 
 function writeLongExponent(writer: KeyWriter, exponent: number, isNegative: boolean): void {
@@ -183,10 +191,7 @@ export function readNumber(reader: KeyReader, head: number): number | bigint | u
     if (mark === MORE) continue;
     // Trailing zero groups are invalid, so that each number has exactly one encoding.
     if (group === (isNegative ? GROUP_MAX : 0) && groups.length > 1) throw reader.corruption();
-    const size =
-      mark === END_BIGINT
-        ? bigintOf(reader, { exponent, groups })
-        : numberOf(reader, { exponent, groups });
+    const size = mark === END_BIGINT ? bigintOf(reader, { exponent, groups }) : numberOf(reader, { exponent, groups });
     return isNegative ? -size : size;
   }
 }

@@ -1,7 +1,7 @@
 /**
- * Ordered keys: null, booleans, numbers, bigints, dates, texts, bytes, and tuples of all of these, as bytes that sort as the
- * values do. Stored keys have this layout: docs/internals/formats/ordered-key.md. Bytes 0 and 1, which take two bytes in a stored key,
- * occur nowhere, nor does 255 at the beginning.
+ * Ordered keys: null, booleans, numbers, bigints, dates, texts, bytes, and tuples of all of these, as bytes that sort
+ * as the values do. Stored keys have this layout: docs/internals/formats/ordered-key.md. Bytes 0 and 1, which take two
+ * bytes in a stored key, occur nowhere, nor does 255 at the beginning.
  *
  *   null, false, true   head
  *   number, bigint      ordered-number.ts
@@ -9,9 +9,10 @@
  *   text, bytes         head, the bytes with 0 to 3 escaped, END
  *   tuple               head, its elements, END
  *
- * At the end of a key the END of the outermost value is left out. So the key of a tuple is what the keys of all longer tuples
- * that begin with it begin with, and the same holds for texts.
+ * At the end of a key the END of the outermost value is left out. So the key of a tuple is what the keys of all longer
+ * tuples that begin with it begin with, and the same holds for texts.
  */
+
 import { isDate } from 'node:util/types';
 import { KEY_TUPLES_DEPTH_MAX } from '../base/limits.js';
 import { END_IS_NO_KEY, isPrefixEnd } from '../base/prefix-end.js';
@@ -23,15 +24,7 @@ import { readNumber, writeBigint, writeNumber } from './ordered-number.js';
 import { decodeUtf8 } from './utf8.js';
 
 /** A key of the encoding `ordered`. Numbers and dates sort by value, and arrays element by element. */
-export type OrderedKey =
-  | null
-  | boolean
-  | number
-  | bigint
-  | Date
-  | string
-  | Uint8Array
-  | readonly OrderedKey[];
+export type OrderedKey = null | boolean | number | bigint | Date | string | Uint8Array | readonly OrderedKey[];
 
 /** Head bytes, frozen on disk. The unused values are reserved for future types. */
 const END = 0x02;
@@ -69,12 +62,7 @@ export function appendElement(writer: KeyWriter, value: unknown): void {
 }
 
 /** Like `appendElement` for bytes[start, end). @throws RangeError */
-export function appendBytes(
-  writer: KeyWriter,
-  bytes: Uint8Array,
-  start: number,
-  end: number,
-): void {
+export function appendBytes(writer: KeyWriter, bytes: Uint8Array, start: number, end: number): void {
   writeBytes(writer, bytes, BYTES, start, end);
   writer.byte(END);
 }
@@ -93,9 +81,7 @@ function write(writer: KeyWriter, value: unknown, depth: number): void {
     case 'object':
       return writeObject(writer, value, depth);
     default:
-      throw new TypeError(
-        `it has ${value === undefined ? 'undefined' : `a ${typeof value}`} in it`,
-      );
+      throw new TypeError(`it has ${value === undefined ? 'undefined' : `a ${typeof value}`} in it`);
   }
 }
 
@@ -134,21 +120,14 @@ function writeText(writer: KeyWriter, text: string): void {
     const code = text.charCodeAt(i);
     target[at++] = code;
     if (code > ESCAPE && code < ASCII_END) continue;
-    if (!isUtf8Text(text))
-      throw new TypeError('it has half of a surrogate pair, which has no UTF-8');
+    if (!isUtf8Text(text)) throw new TypeError('it has half of a surrogate pair, which has no UTF-8');
     return writeBytes(writer, Buffer.from(text), TEXT);
   }
   writer.endAt(at);
 }
 
 /** Writes bytes[start, end) with escapes, but without the END byte. */
-function writeBytes(
-  writer: KeyWriter,
-  bytes: Uint8Array,
-  head: number,
-  start = 0,
-  end = bytes.length,
-): void {
+function writeBytes(writer: KeyWriter, bytes: Uint8Array, head: number, start = 0, end = bytes.length): void {
   let target = writer.reserve(1 + end - start);
   let at = writer.length;
   target[at++] = head;
@@ -165,7 +144,10 @@ function writeBytes(
   writer.endAt(at);
 }
 
-/** The result does not refer to `bytes`. @throws Error with the reason if `encodeOrdered` cannot have produced these bytes */
+/**
+ * The result does not refer to `bytes`. @throws Error with the reason if `encodeOrdered` cannot have produced these
+ * bytes
+ */
 export function decodeOrdered(bytes: Uint8Array): OrderedKey {
   const reader = new KeyReader(bytes);
   const value = read(reader, 0);
@@ -212,7 +194,10 @@ function readTuple(reader: KeyReader, depth: number): OrderedKey[] {
   return elements;
 }
 
-/** Returns true at the end of a value. The outermost value ends with the key; a nested one ends with END, which is consumed. */
+/**
+ * Returns true at the end of a value. The outermost value ends with the key; a nested one ends with END, which is
+ * consumed.
+ */
 function isOver(reader: KeyReader, depth: number): boolean {
   if (depth === 0) return reader.isAtEnd;
   if (reader.bytes[reader.at] !== END) return false;

@@ -1,4 +1,5 @@
 /** Types of calls with encodings. The database and the cluster client share them. */
+
 import type { Decoded, Encoding, EncodingOf, Given } from './encoding.js';
 
 /** The encodings of one call. Each defaults to that of the database or collection. */
@@ -36,7 +37,9 @@ export interface Range<K = Uint8Array> {
   readonly prefix?: Given<K> | PrefixOf<K>;
 }
 
-/** The options `O` with bounds of type `K`. The condition keeps the members of a union apart, which `Omit` would merge. */
+/**
+ * The options `O` with bounds of type `K`. The condition keeps the members of a union apart, which `Omit` would merge.
+ */
 export type WithKeys<O, K> = O extends unknown ? Omit<O, keyof Range> & Range<K> : never;
 /** The options `O` with an `ifValue` of type `V`. The condition has the same purpose as in `WithKeys`. */
 export type WithValue<O, V> = O extends unknown
@@ -53,8 +56,8 @@ export interface TypedEncodings<K, V> {
 }
 
 /**
- * Encodings for a collection with the types `CK` and `CV`, inside rows with the types `K` and `V`. The collection may inherit an encoding
- * only if its type is the same or narrower, so that inherited bytes never pass for another type.
+ * Encodings for a collection with the types `CK` and `CV`, inside rows with the types `K` and `V`. The collection may
+ * inherit an encoding only if its type is the same or narrower, so that inherited bytes never pass for another type.
  */
 export type CollectionEncodings<K, V, CK, CV> = Partial<TypedEncodings<CK, CV>> &
   ([CK] extends [K] ? unknown : Pick<TypedEncodings<CK, CV>, 'keyEncoding'>) &

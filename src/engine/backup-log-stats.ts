@@ -2,7 +2,10 @@
 
 /** The result of `BackupFollower.stats`. */
 export interface FollowerStats {
-  /** The age of the newest state that the target can restore. Until there is one, it is the time since the follower started. */
+  /**
+   * The age of the newest state that the target can restore. Until there is one, it is the time since the follower
+   * started.
+   */
   readonly lagMs: number;
   /** The wall time of that state. */
   readonly checkpointMs: number | undefined;

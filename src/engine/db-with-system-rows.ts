@@ -1,17 +1,22 @@
 /**
- * A copy in memory of the system rows of a store. No other store has these rows, and nearly every flushed table holds some of them.
- * Before a corrupt table is salvaged, the store writes all of them again, so that the table's own versions are no longer needed.
+ * A copy in memory of the system rows of a store. No other store has these rows, and nearly every flushed table holds
+ * some of them. Before a corrupt table is salvaged, the store writes all of them again, so that the table's own
+ * versions are no longer needed.
  */
+
+import { SYSTEM_FAMILY } from '../requests/families.js';
 import type { BatchOperation } from './batch.js';
 import { Db } from './db.js';
 import { KIND_PUT } from './entry.js';
 import { FAMILY_SYSTEM } from './key.js';
 import type { Durability } from './options.js';
-import { SYSTEM_FAMILY } from '../requests/families.js';
 
 const ROWS_PER_BATCH = 1_000;
 
-/** A database that keeps the copy. After `loadSystemRows`, system rows may change only through `commit` and `trackSystemRows`. */
+/**
+ * A database that keeps the copy. After `loadSystemRows`, system rows may change only through `commit` and
+ * `trackSystemRows`.
+ */
 export class DbWithSystemRows extends Db {
   /** The last successful put or delete of each row, by key. Undefined until the rows are loaded. */
   #rows: Map<string, BatchOperation> | undefined;
@@ -26,7 +31,8 @@ export class DbWithSystemRows extends Db {
   /** No write may be in flight. @throws CorruptionError, IoError */
   loadSystemRows(): void {
     const rows = new Map<string, BatchOperation>();
-    // No system row has an empty key. A seek to the very start of the family would also read the block before it, which may be corrupt.
+    // No system row has an empty key. A seek to the very start of the family would also read the block before it, which
+    // may be corrupt.
     const iterator = this.iterator({ columnFamily: SYSTEM_FAMILY, gte: Uint8Array.of(0) });
     try {
       for (let isThere = iterator.first(); isThere; isThere = iterator.next()) {
@@ -62,8 +68,9 @@ export class DbWithSystemRows extends Db {
   }
 
   /**
-   * Writes all system rows again, durably. The writes are queued at a moment when no other write is in flight. Otherwise an old apply
-   * state could land on top of the batch that has replaced it. @throws (rejects) the errors of `commit`
+   * Writes all system rows again, durably. The writes are queued at a moment when no other write is in flight.
+   * Otherwise an old apply state could land on top of the batch that has replaced it. @throws (rejects) the errors of
+   * `commit`
    */
   rewriteSystemRows(): Promise<void> {
     return new Promise((resolve, reject) => {

@@ -1,9 +1,10 @@
 /**
- * Half-open ranges of encoded keys, and sets of them, such as the ranges that a transaction has read or that a compaction covers.
- * A merged set is sorted and disjoint, so one binary search finds whether it contains a key.
+ * Half-open ranges of encoded keys, and sets of them, such as the ranges that a transaction has read or that a
+ * compaction covers. A merged set is sorted and disjoint, so one binary search finds whether it contains a key.
  *
  * Bounds are not copied, so callers must not modify them.
  */
+
 import { compareArrays, compareBytes } from '../base/bytes/bytes.js';
 import type { EncodedRange } from '../base/key-range.js';
 import { lowerBound } from '../base/lower-bound.js';

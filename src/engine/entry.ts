@@ -1,7 +1,7 @@
 /**
- * The layout of one entry, which is the same in the write-ahead log and in the memtable's data arena. A value is therefore copied
- * only once, from the caller into the arena, and the log is written from there. See docs/internals/formats/batch.md and
- * docs/internals/formats/wal.md.
+ * The layout of one entry, which is the same in the write-ahead log and in the memtable's data arena. A value is
+ * therefore copied only once, from the caller into the arena, and the log is written from there. See
+ * docs/internals/formats/batch.md and docs/internals/formats/wal.md.
  *
  *   offset size field       (little-endian)
  *        0    4 next        zero on disk; in memory the arena offset of the next older entry of the key
@@ -16,6 +16,7 @@
  *
  * Arena offset 0 is never an entry, so that 0 means "none".
  */
+
 import { getU64, putU64 } from '../base/bytes/codec.js';
 import { ENCODED_KEY_BYTES_MIN } from '../base/limits.js';
 import { NO_EXPIRY } from '../base/rows/no-expiry.js';
@@ -64,9 +65,7 @@ export function entrySeq(view: DataView, at: number): number {
 }
 
 export function entryVersion(view: DataView, at: number): number {
-  return (view.getUint8(at + 7) & FLAG_VERSION) === 0
-    ? getU64(view, at + 12)
-    : getU64(view, at + 20);
+  return (view.getUint8(at + 7) & FLAG_VERSION) === 0 ? getU64(view, at + 12) : getU64(view, at + 20);
 }
 
 /** Wall milliseconds, or NO_EXPIRY. */
@@ -78,12 +77,7 @@ export function entryExpiresAt(view: DataView, at: number): number {
 
 export function entryKeyStart(view: DataView, at: number): number {
   const flags = view.getUint8(at + 7);
-  return (
-    at +
-    ENTRY_HEADER_BYTES +
-    ((flags & FLAG_VERSION) === 0 ? 0 : 8) +
-    ((flags & FLAG_EXPIRY) === 0 ? 0 : 8)
-  );
+  return at + ENTRY_HEADER_BYTES + ((flags & FLAG_VERSION) === 0 ? 0 : 8) + ((flags & FLAG_EXPIRY) === 0 ? 0 : 8);
 }
 
 export function entryValueStart(view: DataView, at: number): number {
@@ -96,12 +90,7 @@ export function entryBytes(view: DataView, at: number): number {
 }
 
 /** Bytes an entry will take. */
-export function entrySize(
-  keyLength: number,
-  valueLength: number,
-  hasVersion: boolean,
-  hasExpiry: boolean,
-): number {
+export function entrySize(keyLength: number, valueLength: number, hasVersion: boolean, hasExpiry: boolean): number {
   return ENTRY_HEADER_BYTES + (hasVersion ? 8 : 0) + (hasExpiry ? 8 : 0) + keyLength + valueLength;
 }
 
@@ -131,15 +120,16 @@ export function putEntryHeader(
   return next;
 }
 
-/** Validates the entry at `at` for recovery. Returns the reason why it is malformed or extends past `end`, or undefined. */
+/**
+ * Validates the entry at `at` for recovery. Returns the reason why it is malformed or extends past `end`, or undefined.
+ */
 export function entryFault(view: DataView, at: number, end: number): string | undefined {
   if (at + ENTRY_HEADER_BYTES > end) return 'entry header runs past the record';
   const kindByte = view.getUint8(at + 7);
   const kind = kindByte & KIND_MASK;
   if (kind === 0 || kind > KIND_MAX) return 'unknown entry kind';
   if ((kindByte & ~KIND_MASK & ~FLAGS_KNOWN) !== 0) return 'unknown entry flag';
-  const flagged =
-    at + ENTRY_HEADER_BYTES + (kindByte & FLAG_VERSION ? 8 : 0) + (kindByte & FLAG_EXPIRY ? 8 : 0);
+  const flagged = at + ENTRY_HEADER_BYTES + (kindByte & FLAG_VERSION ? 8 : 0) + (kindByte & FLAG_EXPIRY ? 8 : 0);
   const keyLength = entryKeyLength(view, at);
   if (keyLength < ENCODED_KEY_BYTES_MIN || flagged + keyLength + entryValueLength(view, at) > end) {
     return 'entry runs past the record';

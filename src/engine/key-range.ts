@@ -1,26 +1,18 @@
 /** Converts between scan bounds and key ranges. Scan bounds mean the same in the client as in the embedded database. */
-import { rangeError, typeError } from '../base/errors.js';
+
 import { compareArrays, detach } from '../base/bytes/bytes.js';
-import {
-  type EncodedRange,
-  FIRST_KEY,
-  prefixEnd,
-  successorOf,
-  type UserRange,
-} from '../base/key-range.js';
+import { rangeError, typeError } from '../base/errors.js';
+import { type EncodedRange, FIRST_KEY, prefixEnd, successorOf, type UserRange } from '../base/key-range.js';
 import { KEY_BYTES_MAX } from '../base/limits.js';
 import { isPrefixEnd } from '../base/prefix-end.js';
-import { boundOf, keyBehind, type ScanOptions } from './requests.js';
 import { familyOf } from '../requests/families.js';
 import { NAMES } from '../requests/option-names.js';
 import type { Key } from '../requests/types.js';
 import { encodeKey } from './key.js';
+import { boundOf, keyBehind, type ScanOptions } from './requests.js';
 
 /** A range in one column family. All given bounds apply together. Without bounds, the range covers the whole family. */
-export type RangeOptions = Pick<
-  ScanOptions,
-  'columnFamily' | 'gte' | 'gt' | 'lte' | 'lt' | 'prefix'
->;
+export type RangeOptions = Pick<ScanOptions, 'columnFamily' | 'gte' | 'gt' | 'lte' | 'lt' | 'prefix'>;
 
 /** Returns the smallest valid key greater than `key`, or undefined if there is none. */
 export function keyAfter(key: Uint8Array): Uint8Array | undefined {
@@ -53,8 +45,7 @@ export function keyRangeOf(options: Omit<ScanOptions, 'snapshot' | 'version'>): 
   return { start, end };
 }
 
-const firstKeyFrom = (bound: Key): Uint8Array | undefined =>
-  isPrefixEnd(bound) ? keyBehind(bound) : bytesOf(bound);
+const firstKeyFrom = (bound: Key): Uint8Array | undefined => (isPrefixEnd(bound) ? keyBehind(bound) : bytesOf(bound));
 const firstKeyAfter = (bound: Key): Uint8Array | undefined =>
   isPrefixEnd(bound) ? keyBehind(bound) : keyAfter(bytesOf(bound));
 
@@ -72,8 +63,8 @@ function bytesOf(key: Key): Uint8Array {
 }
 
 /**
- * Guards against clearing all keys by mistake. Rejects a bound that is present but undefined, and any range that is not a plain
- * object, such as a promise that was not awaited.
+ * Guards against clearing all keys by mistake. Rejects a bound that is present but undefined, and any range that is not
+ * a plain object, such as a promise that was not awaited.
  * @throws TypeError
  */
 export function mustBeMeant(range: object): void {

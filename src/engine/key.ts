@@ -10,6 +10,7 @@
  *
  * Internal order: (encoded key ascending, version descending, sequence descending).
  */
+
 import { TextEncoder } from 'node:util';
 import { copyThroughViews } from '../base/bytes/bytes.js';
 import { viewOf } from '../base/bytes/codec.js';
@@ -67,7 +68,9 @@ const ESCAPE = 0x01; // on disk, frozen
 
 const utf8 = new TextEncoder();
 
-/** Constants of the FNV-1a key hash (Bloom filters, buckets). Filters are stored on disk, so the hash must not change. */
+/**
+ * Constants of the FNV-1a key hash (Bloom filters, buckets). Filters are stored on disk, so the hash must not change.
+ */
 const HASH_SEED = 0x811c9dc5;
 const HASH_PRIME = 0x01000193;
 
@@ -86,7 +89,10 @@ export function hashEncodedKey(bytes: Uint8Array, start: number, length: number)
   return mixHash(hash);
 }
 
-/** Computes `hashEncodedKey` for a sequence of keys. It resumes after the prefix that a key shares with the previous one. */
+/**
+ * Computes `hashEncodedKey` for a sequence of keys. It resumes after the prefix that a key shares with the previous
+ * one.
+ */
 export class KeySequenceHasher {
   /** The element `i` is the state of the hash after `i` bytes of the current key. */
   #states: Int32Array = Int32Array.of(HASH_SEED);
@@ -100,8 +106,9 @@ export class KeySequenceHasher {
     }
     const states = this.#states;
     let hash = states[shared] as number;
-    for (let i = shared; i < length; i++)
+    for (let i = shared; i < length; i++) {
       states[i + 1] = hash = Math.imul(hash ^ (bytes[start + i] as number), HASH_PRIME);
+    }
   }
 
   /** Returns the hash of the first `length` bytes of the current key. */
@@ -111,13 +118,16 @@ export class KeySequenceHasher {
 }
 
 /**
- * A reusable buffer for one encoded key. It encodes and hashes in one pass without allocating. `bytes[0, length)` is the encoded
- * key, and is valid until the next call of `encode`.
+ * A reusable buffer for one encoded key. It encodes and hashes in one pass without allocating. `bytes[0, length)` is
+ * the encoded key, and is valid until the next call of `encode`.
  */
 export class KeyBuffer {
   bytes: Uint8Array = new Uint8Array(256);
   length = 0;
-  /** Unsigned 32-bit hash of the encoded key. The memtable's filter and the row cache rely on it to match `bytes` in every write. */
+  /**
+   * Unsigned 32-bit hash of the encoded key. The memtable's filter and the row cache rely on it to match `bytes` in
+   * every write.
+   */
   hash = 0;
   /** A view of the array `#viewed`. `copyTo` creates a new view whenever `bytes` has been replaced. */
   #view: DataView | undefined = undefined;
@@ -125,7 +135,8 @@ export class KeyBuffer {
 
   /**
    * Encodes a user key. A string is encoded as UTF-8.
-   * @throws TypeError if the key is neither bytes nor a well-formed string; RangeError if it is longer than 65,535 bytes
+   * @throws TypeError if the key is neither bytes nor a well-formed string; RangeError if it is longer than 65,535
+   * bytes
    */
   encode(family: number, key: Uint8Array | string): void {
     if (typeof key === 'string') {
@@ -227,9 +238,7 @@ export class KeyBuffer {
   }
 
   #grow(needed: number): void {
-    this.bytes = new Uint8Array(
-      Math.min(ENCODED_KEY_BYTES_MAX, Math.max(needed, 2 * this.bytes.length)),
-    );
+    this.bytes = new Uint8Array(Math.min(ENCODED_KEY_BYTES_MAX, Math.max(needed, 2 * this.bytes.length)));
   }
 }
 
@@ -281,13 +290,11 @@ export function decodeUserKey(
   return at;
 }
 
-/** Fast path of `decodeUserKey` for keys without escapes. Returns false if it finds an escape, and `target` is then incomplete. */
-export function copyUserKey(
-  bytes: Uint8Array,
-  start: number,
-  length: number,
-  target: Uint8Array,
-): boolean {
+/**
+ * Fast path of `decodeUserKey` for keys without escapes. Returns false if it finds an escape, and `target` is then
+ * incomplete.
+ */
+export function copyUserKey(bytes: Uint8Array, start: number, length: number, target: Uint8Array): boolean {
   const count = length - 2;
   for (let i = 0; i < count; i++) {
     const byte = bytes[start + 1 + i] as number;

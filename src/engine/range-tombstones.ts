@@ -1,21 +1,24 @@
 /**
- * An index of range tombstones. A range tombstone says "everything in [lower, upper) older than (version, seq) is deleted". The
- * bounds of all tombstones cut the key space into *pieces*, and each tombstone covers a piece either entirely or not at all. A
- * segment tree is built over the pieces, and each tombstone is stored at the few nodes that make up its range. So n tombstones
- * take O(n log n) space however they overlap. The tombstones of a piece are those on the path from its leaf to the root.
+ * An index of range tombstones. A range tombstone says "everything in [lower, upper) older than (version, seq) is
+ * deleted". The bounds of all tombstones cut the key space into *pieces*, and each tombstone covers a piece either
+ * entirely or not at all. A segment tree is built over the pieces, and each tombstone is stored at the few nodes that
+ * make up its range. So n tombstones take O(n log n) space however they overlap. The tombstones of a piece are those on
+ * the path from its leaf to the root.
  *
  *     a---------m  @9              pieces    a    f    m    z
  *          f---------z  @5                   |----|----|----|
  *                                             [9] [9,5]  [5]
  *
- * The index is either built at once from a list (a table, the inputs of a compaction) or grown with `add` (the active memtable).
- * Added tombstones wait in a short unsorted tail that every lookup scans. The index is rebuilt when the tail reaches a quarter of
- * its size, or when lookups have spent as much work on the tail as a rebuild costs. That keeps both adds and lookups cheap.
+ * The index is either built at once from a list (a table, the inputs of a compaction) or grown with `add` (the active
+ * memtable). Added tombstones wait in a short unsorted tail that every lookup scans. The index is rebuilt when the tail
+ * reaches a quarter of its size, or when lookups have spent as much work on the tail as a rebuild costs. That keeps
+ * both adds and lookups cheap.
  *
- * Bounds passed to the constructor or to `add` are not copied, so the caller must not modify them. Lookups do not allocate. The
- * class is single-threaded: a lookup remembers its piece, so a cursor that moves in either direction needs one or two comparisons
- * instead of a search.
+ * Bounds passed to the constructor or to `add` are not copied, so the caller must not modify them. Lookups do not
+ * allocate. The class is single-threaded: a lookup remembers its piece, so a cursor that moves in either direction
+ * needs one or two comparisons instead of a search.
  */
+
 import { compareArrays, compareBytes, indexAbove } from '../base/bytes/bytes.js';
 import type { EncodedRange } from '../base/key-range.js';
 import { SEQ_MAX } from '../base/limits.js';
@@ -57,16 +60,17 @@ export interface TombstoneSet {
     seqMax: number,
     versionMax: number,
   ): RangeTombstone | undefined;
-  /** True if any tombstone, whatever its version, overlaps [lower, upper). Unlike `clip`, it rebuilds no index. @throws CorruptionError */
+  /**
+   * True if any tombstone, whatever its version, overlaps [lower, upper). Unlike `clip`, it rebuilds no index. @throws
+   * CorruptionError
+   */
   overlaps(lower: Uint8Array, upper: Uint8Array): boolean;
   /**
-   * Yields the fragments that overlap [lower, upper) in key order, clipped to that range. An undefined bound is unbounded.
-   * Fragments are built lazily, because the lists of many overlapping tombstones could exhaust memory. @throws CorruptionError
+   * Yields the fragments that overlap [lower, upper) in key order, clipped to that range. An undefined bound is
+   * unbounded. Fragments are built lazily, because the lists of many overlapping tombstones could exhaust
+   * memory. @throws CorruptionError
    */
-  clip(
-    lower: Uint8Array | undefined,
-    upper: Uint8Array | undefined,
-  ): Generator<RangeFragment, void, void>;
+  clip(lower: Uint8Array | undefined, upper: Uint8Array | undefined): Generator<RangeFragment, void, void>;
 }
 
 /** The tail may always hold this many tombstones before its size forces a rebuild. */
@@ -75,13 +79,21 @@ const TAIL_MIN = 16;
 const TAIL_WORK = 16;
 
 export class RangeTombstones implements TombstoneSet {
-  /** The indexed tombstones (all except the tail), in insertion order. The arrays below refer to them by their index here. */
+  /**
+   * The indexed tombstones (all except the tail), in insertion order. The arrays below refer to them by their index
+   * here.
+   */
   readonly #all: RangeTombstone[] = [];
-  /** Indexes sorted by lower bound, by upper bound, and newest first. They are kept because a nearly sorted array sorts quickly. */
+  /**
+   * Indexes sorted by lower bound, by upper bound, and newest first. They are kept because a nearly sorted array sorts
+   * quickly.
+   */
   readonly #byLower: number[] = [];
   readonly #byUpper: number[] = [];
   readonly #byAge: number[] = [];
-  /** True if every tombstone has version = seq, as ordinary writes do. The order by age is then also the order by seq. */
+  /**
+   * True if every tombstone has version = seq, as ordinary writes do. The order by age is then also the order by seq.
+   */
   #isOrdinary = true;
   /** The tombstones added since the last rebuild. */
   #tail: RangeTombstone[] = [];
@@ -97,9 +109,9 @@ export class RangeTombstones implements TombstoneSet {
   #firsts = new Uint32Array(0);
   #ends = new Uint32Array(0);
   /**
-   * The versions and sequence numbers of the tombstones, newest first. An index into these arrays is a *rank*. In the segment
-   * tree, the leaf of piece i is node #pieces + i, and the parent of node n is n >> 1. Node n holds the ranks #ranks[#starts[n]]
-   * to #ranks[#starts[n + 1] - 1], in ascending order.
+   * The versions and sequence numbers of the tombstones, newest first. An index into these arrays is a *rank*. In the
+   * segment tree, the leaf of piece i is node #pieces + i, and the parent of node n is n >> 1. Node n holds the ranks
+   * #ranks[#starts[n]] to #ranks[#starts[n + 1] - 1], in ascending order.
    */
   #versions = new Float64Array(0);
   #seqs = new Float64Array(0);
@@ -116,7 +128,9 @@ export class RangeTombstones implements TombstoneSet {
     this.#settle();
   }
 
-  /** Returns the union of several sets. This is cheaper than building from a list, because each set is already sorted. */
+  /**
+   * Returns the union of several sets. This is cheaper than building from a list, because each set is already sorted.
+   */
   static ofAll(sets: readonly RangeTombstones[]): RangeTombstones {
     const all = new RangeTombstones();
     for (const set of sets) {
@@ -147,8 +161,8 @@ export class RangeTombstones implements TombstoneSet {
   }
 
   /**
-   * The number of tombstones per piece, summed over all pieces and excluding the tail. This is the cost of iterating over all
-   * fragments, and it can be quadratic in the number of tombstones.
+   * The number of tombstones per piece, summed over all pieces and excluding the tail. This is the cost of iterating
+   * over all fragments, and it can be quadratic in the number of tombstones.
    */
   get listed(): number {
     return this.#listed;
@@ -163,8 +177,8 @@ export class RangeTombstones implements TombstoneSet {
   }
 
   /**
-   * See TombstoneSet. With `areOrdinarySeen`, `versionMax` does not hide ordinary tombstones (those with version = seq), just as
-   * it does not for a reader of an ordinary entry.
+   * See TombstoneSet. With `areOrdinarySeen`, `versionMax` does not hide ordinary tombstones (those with version =
+   * seq), just as it does not for a reader of an ordinary entry.
    */
   covers(
     keyBytes: Uint8Array,
@@ -177,16 +191,8 @@ export class RangeTombstones implements TombstoneSet {
     areOrdinarySeen = false,
   ): boolean {
     return (
-      this.findCover(
-        keyBytes,
-        keyStart,
-        keyLength,
-        entryVersion,
-        entrySeq,
-        seqMax,
-        versionMax,
-        areOrdinarySeen,
-      ) !== undefined
+      this.findCover(keyBytes, keyStart, keyLength, entryVersion, entrySeq, seqMax, versionMax, areOrdinarySeen) !==
+      undefined
     );
   }
 
@@ -229,8 +235,7 @@ export class RangeTombstones implements TombstoneSet {
         const version = this.#versions[rank] as number;
         const seq = this.#seqs[rank] as number;
         if (version < entryVersion || (version === entryVersion && seq <= entrySeq)) break;
-        if (seq <= seqMax && (version <= versionMax || version === seq))
-          return this.#all[this.#byAge[rank] as number];
+        if (seq <= seqMax && (version <= versionMax || version === seq)) return this.#all[this.#byAge[rank] as number];
       }
     }
     return undefined;
@@ -244,15 +249,10 @@ export class RangeTombstones implements TombstoneSet {
     // The piece after a gap is always covered.
     let piece = Math.max(0, indexAbove(bounds, lower, 0, lower.length) - 1);
     if (this.#depths[piece] === 0) piece++;
-    return (
-      piece < this.#pieces && meets(bounds[piece] as Uint8Array, bounds[piece + 1] as Uint8Array)
-    );
+    return piece < this.#pieces && meets(bounds[piece] as Uint8Array, bounds[piece + 1] as Uint8Array);
   }
 
-  *clip(
-    lower: Uint8Array | undefined,
-    upper: Uint8Array | undefined,
-  ): Generator<RangeFragment, void, void> {
+  *clip(lower: Uint8Array | undefined, upper: Uint8Array | undefined): Generator<RangeFragment, void, void> {
     const walk = this.walk();
     const first = lower === undefined ? 0 : indexAbove(this.#bounds, lower, 0, lower.length) - 1;
     for (let piece = Math.max(0, first); piece < walk.pieces; piece++) {
@@ -422,8 +422,9 @@ export class RangeTombstones implements TombstoneSet {
     }
     let depth = 0;
     for (let i = 0; i < pieces; i++) depths[i] = depth += changes[i] as number;
-    for (let node = 0; node < 2 * pieces; node++)
+    for (let node = 0; node < 2 * pieces; node++) {
       starts[node + 1] = (starts[node + 1] as number) + (starts[node] as number);
+    }
     const ranks = new Uint32Array(starts[2 * pieces] as number);
     const filled = starts.slice();
     this.#byAge.forEach((index, rank) => {
@@ -454,8 +455,8 @@ interface WalkedTombstones {
 }
 
 /**
- * A cursor over the pieces. It lists the tombstones of the current piece, newest first, and the same (version, seq) may appear
- * more than once. A step to the next piece touches only the tombstones that begin or end there.
+ * A cursor over the pieces. It lists the tombstones of the current piece, newest first, and the same (version, seq) may
+ * appear more than once. A step to the next piece touches only the tombstones that begin or end there.
  */
 export class PieceWalk {
   /** True if every tombstone has version = seq. */
@@ -467,7 +468,10 @@ export class PieceWalk {
   /** Their ranks, ascending. */
   readonly #ranks: Uint32Array;
   #piece = -1;
-  /** How many entries of byLower have begun, and how many of byUpper have ended, at or before the start of the current piece. */
+  /**
+   * How many entries of byLower have begun, and how many of byUpper have ended, at or before the start of the current
+   * piece.
+   */
   #opened = 0;
   #closed = 0;
 

@@ -1,7 +1,8 @@
 /**
- * What a database without a write queue needs instead: it follows the process that writes to the workdir, and it interprets the
- * transaction locks in the workdir of a cluster store.
+ * What a database without a write queue needs instead: it follows the process that writes to the workdir, and it
+ * interprets the transaction locks in the workdir of a cluster store.
  */
+
 import { ClosedError, NokvError } from '../base/errors.js';
 import { SYSTEM_FAMILY } from '../requests/families.js';
 import type { DbParts } from './parts.js';
@@ -55,8 +56,9 @@ export class ReadOnlySide {
   }
 
   /**
-   * Makes the rows of a cluster store readable like those of an embedded database. A reader would miss the rows that the store has
-   * lost, or see older versions, and it would see only a part of a transaction that still has locks. @throws CorruptionError
+   * Makes the rows of a cluster store readable like those of an embedded database. A reader would miss the rows that
+   * the store has lost, or see older versions, and it would see only a part of a transaction that still has
+   * locks. @throws CorruptionError
    */
   completeStore(): void {
     const db = this.#db;

@@ -1,7 +1,8 @@
 /**
- * The parts of a request that depend on the engine: the options of reads, which may name a snapshot, and the conversion of batches and
- * ranges to entry kinds and encoded keys. The other types and checks of requests are in src/requests.
+ * The parts of a request that depend on the engine: the options of reads, which may name a snapshot, and the conversion
+ * of batches and ranges to entry kinds and encoded keys. The other types and checks of requests are in src/requests.
  */
+
 import { compareArrays, EMPTY_BYTES } from '../base/bytes/bytes.js';
 import { rangeError, typeError } from '../base/errors.js';
 import { prefixEnd } from '../base/key-range.js';
@@ -22,13 +23,7 @@ import {
 } from '../requests/checks.js';
 import { familyOf } from '../requests/families.js';
 import { checkNames, operationNames } from '../requests/option-names.js';
-import type {
-  FamilyName,
-  WriteConditions,
-  TxnAtomicOptions,
-  BatchInput,
-  Key,
-} from '../requests/types.js';
+import type { FamilyName, WriteConditions, TxnAtomicOptions, BatchInput, Key } from '../requests/types.js';
 import type { BatchOperation } from './batch.js';
 import { KIND_DELETE, KIND_PUT, KIND_RANGE_DELETE } from './entry.js';
 import { encodeKey, encodeKeyPrefix, keySuccessor, prefixSuccessor } from './key.js';
@@ -47,9 +42,9 @@ export interface ReadOptions {
 /** The options of `get`. */
 export interface GetOptions extends ReadOptions {
   /**
-   * Returns bytes in reused memory, which is faster. You may modify them or pass them to a write. The next `get` with this option
-   * overwrites them, so copy what you keep, also across an `await`. The encodings `utf8` and `json` do not need it, and it has no effect on
-   * a cluster. Default: false.
+   * Returns bytes in reused memory, which is faster. You may modify them or pass them to a write. The next `get` with
+   * this option overwrites them, so copy what you keep, also across an `await`. The encodings `utf8` and `json` do not
+   * need it, and it has no effect on a cluster. Default: false.
    */
   readonly reuse?: boolean;
 }
@@ -72,8 +67,8 @@ export interface ScanOptions extends ReadOptions {
   /** Skips the values. Each row then has an empty value, or undefined if values have an encoding. Default: false. */
   readonly keysOnly?: boolean;
   /**
-   * Returns the bytes of values in reused memory, which is faster. Later rows overwrite them, so copy what you keep. Keys, decoded values
-   * and the rows of `take` stay valid. It has no effect on a cluster. Default: false.
+   * Returns the bytes of values in reused memory, which is faster. Later rows overwrite them, so copy what you keep.
+   * Keys, decoded values and the rows of `take` stay valid. It has no effect on a cluster. Default: false.
    */
   readonly reuse?: boolean;
 }
@@ -81,7 +76,10 @@ export interface ScanOptions extends ReadOptions {
 /** The lower bound of each family byte. Ranges share these arrays, so they must not be modified. */
 const FAMILY_BOUNDS = Array.from({ length: 256 }, (_, family) => Uint8Array.of(family));
 
-/** Validates an atomic operation, apart from its key and the names of its options, and converts it. @throws TypeError, RangeError */
+/**
+ * Validates an atomic operation, apart from its key and the names of its options, and converts it. @throws TypeError,
+ * RangeError
+ */
 export function atomicOperation(
   type: AtomicOperator,
   key: Key,
@@ -108,10 +106,7 @@ export function atomicOperation(
  * Validates and converts the operations of a batch. `nowMs` serves to validate the TTLs.
  * @throws TypeError, RangeError for the first bad operation
  */
-export function checkOperations(
-  operations: readonly BatchInput[],
-  nowMs: number,
-): BatchOperation[] {
+export function checkOperations(operations: readonly BatchInput[], nowMs: number): BatchOperation[] {
   if (!Array.isArray(operations)) {
     throw typeError('Cannot write batch: the operations must be an array');
   }
@@ -125,8 +120,7 @@ export function checkOperations(
 
 function checkOperation(operation: BatchInput, nowMs: number): BatchOperation {
   checkNames(operation, operationNames(operation));
-  if (isAtomic(operation))
-    return atomicOperation(operation.type, operation.key, operation.value, operation, nowMs);
+  if (isAtomic(operation)) return atomicOperation(operation.type, operation.key, operation.value, operation, nowMs);
   const family = familyOf(operation);
   const version = checkVersion(operation.version) ?? 0;
   switch (operation.type) {
@@ -164,11 +158,7 @@ function checkOperation(operation: BatchInput, nowMs: number): BatchOperation {
 }
 
 /** The encoded bounds of [start, end). @throws RangeError unless start < end */
-export function rangeToDelete(
-  family: number,
-  start: Key,
-  end: Key,
-): { lower: Uint8Array; upper: Uint8Array } {
+export function rangeToDelete(family: number, start: Key, end: Key): { lower: Uint8Array; upper: Uint8Array } {
   const upper = encodeKey(family, end);
   const lower = encodeKey(family, start);
   if (Buffer.compare(lower, upper) >= 0) {
@@ -178,10 +168,7 @@ export function rangeToDelete(
 }
 
 /** Converts the bounds of a scan to a half-open range of encoded keys. */
-export function rangeOf(
-  family: number,
-  options: ScanOptions,
-): { lower: Uint8Array; upper: Uint8Array } {
+export function rangeOf(family: number, options: ScanOptions): { lower: Uint8Array; upper: Uint8Array } {
   let lower = FAMILY_BOUNDS[family] as Uint8Array;
   let upper = FAMILY_BOUNDS[family + 1] as Uint8Array;
   const raise = (bound: Uint8Array): void => {
@@ -200,12 +187,16 @@ export function rangeOf(
   if (options.gt !== undefined) raise(edgeOf(family, options.gt, true));
   if (options.lt !== undefined) cut(edgeOf(family, options.lt, false));
   if (options.lte !== undefined) cut(edgeOf(family, options.lte, true));
-  // No key follows the lower bound. Callers take the family from `lower`, so the empty range must lie within this family.
+  // No key follows the lower bound. Callers take the family from `lower`, so the empty range must lie within this
+  // family.
   if (lower === FAMILY_BOUNDS[family + 1]) return rangeOf(family, { lt: EMPTY_BYTES });
   return { lower, upper };
 }
 
-/** Returns the encoded position before a bound, or after it. The two are the same for a bound from `endOf`, which is no key. */
+/**
+ * Returns the encoded position before a bound, or after it. The two are the same for a bound from `endOf`, which is no
+ * key.
+ */
 function edgeOf(family: number, bound: Key, isAfter: boolean): Uint8Array {
   if (isPrefixEnd(bound)) {
     const key = keyBehind(bound);

@@ -1,8 +1,9 @@
 /** Formats keys for error messages. */
-import { isInternalName, splitCollectionKey } from '../base/rows/collection-key.js';
+
 import { type ConflictDetails, ConflictError, noteExistingKey } from '../base/errors.js';
-import { asciiOrHex, hexOf, printableText } from '../base/text/escaped-text.js';
 import { SHOWN_KEY_LENGTH_MAX } from '../base/limits.js';
+import { isInternalName, splitCollectionKey } from '../base/rows/collection-key.js';
+import { asciiOrHex, hexOf, printableText } from '../base/text/escaped-text.js';
 import { userKeyOf } from './key.js';
 
 interface Condition {
@@ -15,7 +16,10 @@ export interface ConditionalWrite {
   readonly condition?: Condition | undefined;
 }
 
-/** Formats an internal key for an error: as text if it is printable ASCII, otherwise in hexadecimal after `0x`. A long key is cut. */
+/**
+ * Formats an internal key for an error: as text if it is printable ASCII, otherwise in hexadecimal after `0x`. A long
+ * key is cut.
+ */
 export function shownKey(encoded: Uint8Array): string {
   return asciiOrHex(userKeyOf(encoded));
 }
@@ -44,14 +48,15 @@ export function unmetCondition(key: Uint8Array | string, condition: Condition): 
   return error;
 }
 
-/** The owner of a shared database reports only the key of a failed condition. A member finds the condition among the writes of its call. */
+/**
+ * The owner of a shared database reports only the key of a failed condition. A member finds the condition among the
+ * writes of its call.
+ */
 export function explainCondition(error: unknown, writes: readonly ConditionalWrite[]): void {
   if (!(error instanceof ConflictError) || error.details['reason'] !== 'condition') return;
   const { storedKey } = error;
   const conditions = writes.flatMap(({ key, condition }) =>
-    condition !== undefined && storedKey !== undefined && Buffer.from(key).equals(storedKey)
-      ? [condition]
-      : [],
+    condition !== undefined && storedKey !== undefined && Buffer.from(key).equals(storedKey) ? [condition] : [],
   );
   if (conditions.length > 0 && conditions.every(requiresAbsence)) noteExistingKey(error);
 }
@@ -60,7 +65,10 @@ function requiresAbsence({ value, version }: Condition): boolean {
   return value === undefined && version === undefined;
 }
 
-/** A region's refusal of a write that needs a reserved key and must not wait for it. Its client rolls back, and then joins the queue. */
+/**
+ * A region's refusal of a write that needs a reserved key and must not wait for it. Its client rolls back, and then
+ * joins the queue.
+ */
 export function reservedConflict(key: Uint8Array, startTs: number): ConflictError {
   const reservedKey = Buffer.from(key).toString('hex');
   return conflictOn(key, { reservedKey, reason: 'write', startTs, conflictTs: 0 });

@@ -1,22 +1,23 @@
 /**
- * Builds the object that `Db.stats()` returns. docs/reference/stats.md describes its fields and the origin of their names. When a
- * closed workdir is inspected, the metrics that only a running process has are null.
+ * Builds the object that `Db.stats()` returns. docs/reference/stats.md describes its fields and the origin of their
+ * names. When a closed workdir is inspected, the metrics that only a running process has are null.
  */
-import { type Background, SLOWDOWN_BYTES_PER_MS } from './background/background.js';
-import { backupLogStats } from './backup-log-stats.js';
-import type { CompactionRunner } from './background/compaction-runner.js';
-import { DurationHistogram } from '../base/time/duration-histogram.js';
+
 import { KIB } from '../base/limits.js';
 import { isError } from '../base/realms.js';
+import { DurationHistogram } from '../base/time/duration-histogram.js';
+import { type Background, SLOWDOWN_BYTES_PER_MS } from './background/background.js';
+import type { CompactionRunner } from './background/compaction-runner.js';
+import type { LevelFlow } from './background/level-traffic.js';
+import { backupLogStats } from './backup-log-stats.js';
 import type { TreeShape } from './compaction/score.js';
 import type { Core } from './core.js';
-import { diskStats } from './write/disk-room.js';
-import type { LevelFlow } from './background/level-traffic.js';
 import type { ReadState } from './read/read-view.js';
 import type { PruningCounters } from './read/scan-pruning.js';
 import { type TableMeta, valueLogBytes } from './table-meta.js';
-import type { SegmentReport } from './vlog/gc-picker.js';
 import type { Oracle } from './txn/oracle.js';
+import type { SegmentReport } from './vlog/gc-picker.js';
+import { diskStats } from './write/disk-room.js';
 import type { WriteQueue } from './write/write-queue.js';
 
 export interface StatsInput {
@@ -92,14 +93,10 @@ export interface LevelSource {
 }
 
 /** Computes the metrics of each level from table metadata, without reading any table. */
-export function levelStats(
-  levels: readonly (readonly TableMeta[])[],
-  source: LevelSource | undefined,
-): LevelStats[] {
+export function levelStats(levels: readonly (readonly TableMeta[])[], source: LevelSource | undefined): LevelStats[] {
   const flushed = source?.bytesWritten?.[0] ?? 0;
   return levels.map((tables, level) => {
-    const sum = (pick: (meta: TableMeta) => number): number =>
-      tables.reduce((total, meta) => total + pick(meta), 0);
+    const sum = (pick: (meta: TableMeta) => number): number => tables.reduce((total, meta) => total + pick(meta), 0);
     const sizeBytes = sum((meta) => meta.bytes);
     const flow = source?.flow?.(level);
     const valueBytes = sum(valueLogBytes);
@@ -291,10 +288,7 @@ function compactionStats({ background, compaction }: StatsInput) {
   };
 }
 
-function valueLogStats(
-  segments: readonly SegmentReport[],
-  { core, compaction, background }: StatsInput,
-) {
+function valueLogStats(segments: readonly SegmentReport[], { core, compaction, background }: StatsInput) {
   return {
     segments: segments.length,
     bytes: segments.reduce((sum, segment) => sum + segment.bytes, 0),
@@ -389,8 +383,7 @@ function writeStats({ core, queue, background }: StatsInput) {
 function cacheStats({ core }: StatsInput) {
   const cache = core.blockCache.stats();
   const rows = core.blockCache.rows.stats();
-  const rate = (hits: number, misses: number): number =>
-    hits + misses === 0 ? 0 : hits / (hits + misses);
+  const rate = (hits: number, misses: number): number => (hits + misses === 0 ? 0 : hits / (hits + misses));
   return {
     block_l0_hit_rate: rate(cache.hitsL0, cache.missesL0),
     block_l1_hit_rate: rate(cache.hitsOther, cache.missesOther),

@@ -1,6 +1,6 @@
 /**
- * The metadata of a table as the manifest stores it. It is plain data, shared by the table builder, the version set and the
- * compaction picker, and written as JSON in manifest edits (docs/internals/formats/manifest.md).
+ * The metadata of a table as the manifest stores it. It is plain data, shared by the table builder, the version set and
+ * the compaction picker, and written as JSON in manifest edits (docs/internals/formats/manifest.md).
  */
 
 import type { GarbageForecast } from './background/garbage-forecast.js';
@@ -33,23 +33,28 @@ export interface TableMeta {
   readonly maxVersion: number;
   /** Key and value bytes before prefix compression, value-log records not counted. */
   readonly rawBytes: number;
-  /** The size of the entries that were kept only for snapshots, with their value-log records. Tables of 0.8.0 omit those records. */
+  /**
+   * The size of the entries that were kept only for snapshots, with their value-log records. Tables of 0.8.0 omit those
+   * records.
+   */
   readonly staleBytes: number;
   /** Earliest expiry of an entry in wall milliseconds, 0 when none expires. */
   readonly earliestExpiry: number;
   readonly valueLog: readonly ValueLogReference[];
-  /** The bytes that compression saved in those records. It is absent if it is 0, and therefore in every format before 5. */
+  /**
+   * The bytes that compression saved in those records. It is absent if it is 0, and therefore in every format before 5.
+   */
   readonly valueLogSavedBytes?: number;
   /** Wall milliseconds. */
   readonly createdMs: number;
   /**
-   * Set only for an ingested table: the offset that is added to its stored sequence numbers. It may be 0. minSeq, maxSeq and
-   * maxVersion above already include it.
+   * Set only for an ingested table: the offset that is added to its stored sequence numbers. It may be 0. minSeq,
+   * maxSeq and maxVersion above already include it.
    */
   readonly seqBase?: number;
   /**
-   * Predicts when data in the table becomes garbage. Up to 0.7.0, only cluster stores wrote it. It is stored in the table's
-   * properties, because older builds would reject it in the manifest. Tree.readForecasts loads it.
+   * Predicts when data in the table becomes garbage. Up to 0.7.0, only cluster stores wrote it. It is stored in the
+   * table's properties, because older builds would reject it in the manifest. Tree.readForecasts loads it.
    */
   readonly forecast?: GarbageForecast;
 }
@@ -71,8 +76,8 @@ export function sumOfBytes(items: readonly { readonly bytes: number }[]): number
 }
 
 /**
- * Approximates the size of a table's data blocks. The file size overstates it for a small table, and `rawBytes` for a compressed
- * one.
+ * Approximates the size of a table's data blocks. The file size overstates it for a small table, and `rawBytes` for a
+ * compressed one.
  */
 export function dataBytes(meta: TableMeta): number {
   return Math.min(meta.rawBytes, meta.bytes);

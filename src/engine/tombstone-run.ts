@@ -1,17 +1,13 @@
 /**
- * Looks up range tombstones in a sorted run, that is, a level of tables with disjoint ranges. Each table indexes its own
- * tombstones when a read first reaches its range, and keeps that index. So installing a new tree version costs nothing here,
- * however many tombstones exist. The few tables of L0 are combined and treated as one table.
+ * Looks up range tombstones in a sorted run, that is, a level of tables with disjoint ranges. Each table indexes its
+ * own tombstones when a read first reaches its range, and keeps that index. So installing a new tree version costs
+ * nothing here, however many tombstones exist. The few tables of L0 are combined and treated as one table.
  *
  * The tables must stay open while the run is in use. Lookups do not allocate. The class is single-threaded.
  */
+
 import { compareArrays, compareBytes, indexAbove } from '../base/bytes/bytes.js';
-import {
-  type RangeFragment,
-  type RangeTombstone,
-  RangeTombstones,
-  type TombstoneSet,
-} from './range-tombstones.js';
+import { type RangeFragment, type RangeTombstone, RangeTombstones, type TombstoneSet } from './range-tombstones.js';
 import type { TableMeta } from './table-meta.js';
 
 interface Table {
@@ -46,10 +42,7 @@ export class TombstoneRun implements TombstoneSet {
     seqMax: number,
     versionMax: number,
   ): boolean {
-    return (
-      this.findCover(keyBytes, keyStart, keyLength, entryVersion, entrySeq, seqMax, versionMax) !==
-      undefined
-    );
+    return this.findCover(keyBytes, keyStart, keyLength, entryVersion, entrySeq, seqMax, versionMax) !== undefined;
   }
 
   findCover(
@@ -62,28 +55,15 @@ export class TombstoneRun implements TombstoneSet {
     versionMax: number,
   ): RangeTombstone | undefined {
     const newest = this.#maxVersion;
-    if (newest < entryVersion || (newest === entryVersion && this.#maxSeq <= entrySeq))
-      return undefined;
+    if (newest < entryVersion || (newest === entryVersion && this.#maxSeq <= entrySeq)) return undefined;
     const at = this.#find(keyBytes, keyStart, keyLength);
     if (at < 0) return undefined;
     const tombstones = (this.#tables[at] as Table).tombstones();
-    return tombstones.findCover(
-      keyBytes,
-      keyStart,
-      keyLength,
-      entryVersion,
-      entrySeq,
-      seqMax,
-      versionMax,
-    );
+    return tombstones.findCover(keyBytes, keyStart, keyLength, entryVersion, entrySeq, seqMax, versionMax);
   }
 
   overlaps(lower: Uint8Array, upper: Uint8Array): boolean {
-    for (
-      let at = indexAbove(this.#uppers, lower, 0, lower.length);
-      at < this.#tables.length;
-      at++
-    ) {
+    for (let at = indexAbove(this.#uppers, lower, 0, lower.length); at < this.#tables.length; at++) {
       const table = this.#tables[at] as Table;
       if (compareArrays(table.meta.lower, upper) >= 0) break;
       if (table.tombstones().overlaps(lower, upper)) return true;
@@ -91,10 +71,7 @@ export class TombstoneRun implements TombstoneSet {
     return false;
   }
 
-  *clip(
-    lower: Uint8Array | undefined,
-    upper: Uint8Array | undefined,
-  ): Generator<RangeFragment, void, void> {
+  *clip(lower: Uint8Array | undefined, upper: Uint8Array | undefined): Generator<RangeFragment, void, void> {
     const first = lower === undefined ? 0 : indexAbove(this.#uppers, lower, 0, lower.length);
     for (let at = first; at < this.#tables.length; at++) {
       const table = this.#tables[at] as Table;
@@ -121,7 +98,10 @@ export class TombstoneRun implements TombstoneSet {
   }
 }
 
-/** Presents one or more overlapping tables as a single table, so that a lookup searches one index instead of one per table. */
+/**
+ * Presents one or more overlapping tables as a single table, so that a lookup searches one index instead of one per
+ * table.
+ */
 export class OverlappingTables implements Table {
   readonly meta: Table['meta'];
   readonly tables: readonly Table[];

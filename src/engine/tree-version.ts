@@ -1,7 +1,8 @@
 /**
- * One immutable version of the LSM tree with its open tables. Reads and cursors hold a reference to it. A table stays open, and
- * its file stays on disk, until the last version that contains it is released.
+ * One immutable version of the LSM tree with its open tables. Reads and cursors hold a reference to it. A table stays
+ * open, and its file stays on disk, until the last version that contains it is released.
  */
+
 import { assert } from '../base/assert.js';
 import { compareArrays, indexAbove } from '../base/bytes/bytes.js';
 import { CorruptionError } from '../base/errors.js';
@@ -15,7 +16,10 @@ import type { TableReader } from './sst/table-reader.js';
 import { dataBytes, type TableMeta, valueLogBytes } from './table-meta.js';
 import { OverlappingTables, TombstoneRun } from './tombstone-run.js';
 
-/** The listener is called after this many seeks, or after an eighth of the total if that is more, because a pick takes time. */
+/**
+ * The listener is called after this many seeks, or after an eighth of the total if that is more, because a pick takes
+ * time.
+ */
 const REPORT_SEEKS_MIN = 1024;
 
 /** A table in use. `references` counts the tree versions that name it. */
@@ -25,7 +29,10 @@ export class OpenTable {
   references = 0;
   /** False while the file may have a forecast that `meta` lacks. */
   isForecastRead: boolean;
-  /** The totals of `sizeSamples`. The first estimate that needs them sets them, because one may examine thousands of ranges. */
+  /**
+   * The totals of `sizeSamples`. The first estimate that needs them sets them, because one may examine thousands of
+   * ranges.
+   */
   sampleTotals: SampleTotals | undefined = undefined;
   #tombstones: RangeTombstones | undefined = undefined;
   #sizeSamples: readonly SizeSample[] | undefined = undefined;
@@ -43,7 +50,10 @@ export class OpenTable {
     return this.#tombstones;
   }
 
-  /** Returns the table's size samples, which are read on first use. They are undefined if they are absent or corrupt. @throws IoError */
+  /**
+   * Returns the table's size samples, which are read on first use. They are undefined if they are absent or
+   * corrupt. @throws IoError
+   */
   sizeSamples(): readonly SizeSample[] | undefined {
     if (this.#areSizeSamplesRead) return this.#sizeSamples;
     try {
@@ -102,8 +112,8 @@ export class TreeVersion {
   /** Levels below L0 that hold tables, upper ones first. */
   readonly levels: readonly Level[];
   /**
-   * The inputs of a scan: each table of L0, newest first, and then `levels`. If no two tables of L0 overlap, which is typical when keys
-   * grow with time, they form a single run.
+   * The inputs of a scan: each table of L0, newest first, and then `levels`. If no two tables of L0 overlap, which is
+   * typical when keys grow with time, they form a single run.
    */
   readonly sortedRuns: readonly Level[];
   /** The highest version in any table. A read that found a newer entry in a memtable can skip the tree. */
@@ -120,14 +130,16 @@ export class TreeVersion {
   readonly deadKeyCosts: DeadKeyCosts;
   /** The range tombstones of the tables, grouped by sorted run. Runs without tombstones are omitted. */
   readonly tombstones: readonly TombstoneRun[];
-  /** The combined range tombstones of L0. The next version reuses them if the L0 tables with tombstones are the same. */
+  /**
+   * The combined range tombstones of L0. The next version reuses them if the L0 tables with tombstones are the same.
+   */
   readonly #overlapping: OverlappingTables | undefined;
   #references: number;
   readonly #onRelease: (version: TreeVersion) => void;
 
   /**
-   * The creator holds one reference. `tables` maps file numbers to open tables, and `previous` is the version that this one
-   * replaces.
+   * The creator holds one reference. `tables` maps file numbers to open tables, and `previous` is the version that this
+   * one replaces.
    */
   constructor(
     version: Version,
@@ -159,10 +171,7 @@ export class TreeVersion {
       ...(this.#overlapping === undefined ? [] : [new TombstoneRun([this.#overlapping])]),
       ...tombstoneRuns(this.levels),
     ];
-    this.diskBytes = this.tables().reduce(
-      (sum, { meta }) => sum + meta.bytes + valueLogBytes(meta),
-      0,
-    );
+    this.diskBytes = this.tables().reduce((sum, { meta }) => sum + meta.bytes + valueLogBytes(meta), 0);
     this.pruning = pruning;
     this.l0Seeks = previous?.l0Seeks ?? new L0Seeks();
     this.deadKeyCosts = previous?.deadKeyCosts ?? new DeadKeyCosts();
@@ -197,14 +206,10 @@ function tombstoneRuns(levels: readonly Level[]): TombstoneRun[] {
 }
 
 /** Combines the L0 tables that have range tombstones, if any. Returns `known` if it consists of the same tables. */
-function overlapping(
-  runs: readonly OpenTable[],
-  known: OverlappingTables | undefined,
-): OverlappingTables | undefined {
+function overlapping(runs: readonly OpenTable[], known: OverlappingTables | undefined): OverlappingTables | undefined {
   const tables = runs.filter((table) => table.meta.rangeTombstones > 0);
   if (tables.length === 0) return undefined;
-  const isKnown =
-    known?.tables.length === tables.length && tables.every((table, i) => table === known.tables[i]);
+  const isKnown = known?.tables.length === tables.length && tables.every((table, i) => table === known.tables[i]);
   return isKnown ? known : new OverlappingTables(tables);
 }
 
@@ -223,17 +228,22 @@ function sortedRunsOf(runs: readonly OpenTable[]): Level[] {
 }
 
 /**
- * Counts the seeks into L0 that scans would not have needed if L0 had been compacted. The picker compacts L0 once these seeks have
- * cost as much as the compaction would (compaction/picker.ts). All versions of a tree share one instance.
+ * Counts the seeks into L0 that scans would not have needed if L0 had been compacted. The picker compacts L0 once these
+ * seeks have cost as much as the compaction would (compaction/picker.ts). All versions of a tree share one instance.
  */
 class L0Seeks {
   /** The seeks since a compaction last took tables out of L0. */
   total = 0;
-  /** Receives the number of seeks since its last call. It runs in the middle of a read, so it must not change the tree. */
+  /**
+   * Receives the number of seeks since its last call. It runs in the middle of a read, so it must not change the tree.
+   */
   listener: ((seeks: number) => void) | undefined = undefined;
   #unreported = 0;
 
-  /** Counts one seek of a cursor that merges the sorted runs with these level numbers. One run would remain after any compaction. */
+  /**
+   * Counts one seek of a cursor that merges the sorted runs with these level numbers. One run would remain after any
+   * compaction.
+   */
   count(runs: readonly { readonly number: number }[]): void {
     let l0Runs = 0;
     for (const { number } of runs) if (number === 0) l0Runs++;

@@ -1,7 +1,8 @@
 /**
- * The parts that only a writable database has: the write queue, the background work that drains its memtables, and the checks
- * of its files. This file connects them to each other. A read-only database and a member have none of them.
+ * The parts that only a writable database has: the write queue, the background work that drains its memtables, and the
+ * checks of its files. This file connects them to each other. A read-only database and a member have none of them.
  */
+
 import type { Fs } from '../base/env.js';
 import { Background } from './background/background.js';
 import { CompactionRunner } from './background/compaction-runner.js';
@@ -27,8 +28,8 @@ export class WriteSide {
   readonly keyFiles: KeyFileWatch | undefined;
 
   /**
-   * Starts the background work. `fs` is the file system that the program has given. `onSealed` must make reads use `next` as the
-   * active memtable, and `onFlushed` must remove a memtable from them.
+   * Starts the background work. `fs` is the file system that the program has given. `onSealed` must make reads use
+   * `next` as the active memtable, and `onFlushed` must remove a memtable from them.
    */
   constructor(
     parts: DbParts,
@@ -46,30 +47,15 @@ export class WriteSide {
       minSeqInMemory: () => parts.state()?.minSeqInMemory() ?? 0,
     });
     const flush = new FlushRunner(env, core, retention);
-    const background = (this.background = new Background(
-      env,
-      options,
-      core,
-      flush,
-      this.compaction,
-      {
-        onFlushed,
-        onPressureChanged: () => this.queue.resume(),
-        onStuck: (error) => this.queue.rejectWaiting(error),
-        writer: () => this.queue,
-      },
-    ));
+    const background = (this.background = new Background(env, options, core, flush, this.compaction, {
+      onFlushed,
+      onPressureChanged: () => this.queue.resume(),
+      onStuck: (error) => this.queue.rejectWaiting(error),
+      writer: () => this.queue,
+    }));
     const { valueLog, active, lastSeq, blockCache, hotKeys } = core;
     const host = this.#queueHost(parts, placement, onSealed);
-    this.queue = new WriteQueue(
-      env,
-      host,
-      valueLog,
-      active,
-      lastSeq,
-      blockCache.rows,
-      hotKeys.writes,
-    );
+    this.queue = new WriteQueue(env, host, valueLog, active, lastSeq, blockCache.rows, hotKeys.writes);
     this.guard = WorkdirGuard.of(fs, core, this.queue, () => parts.flush());
     this.keyFiles = this.guard && env.encryption && new KeyFileWatch(env, env.encryption);
     for (const memtable of core.sealed) background.addSealed(memtable);
@@ -99,8 +85,7 @@ export class WriteSide {
       },
       isSeparated: (family, key, length) => placement.isSeparated(family, key, length),
       beforeWrite: () => this.guard?.beforeWrite(),
-      onFailure: (error) =>
-        parts.env.log.write('error', 'writes stopped after a failure', { message: String(error) }),
+      onFailure: (error) => parts.env.log.write('error', 'writes stopped after a failure', { message: String(error) }),
       logs: core,
       history: core.history,
       names: core.tree.names,

@@ -1,31 +1,23 @@
 /**
- * Claims directories for benchmarks. A benchmark destroys the contents, so it accepts only a directory that is empty, that an
- * earlier benchmark marked, or that the user said to overwrite and that holds no other database and no backups. It empties a directory
- * under the database lock, so it never destroys an open database.
+ * Claims directories for benchmarks. A benchmark destroys the contents, so it accepts only a directory that is empty,
+ * that an earlier benchmark marked, or that the user said to overwrite and that holds no other database and no backups.
+ * It empties a directory under the database lock, so it never destroys an open database.
  *
  *   DIR/BENCH.json  the marker: written before the first row, and kept as long as the directory belongs to benchmarks
  */
-import {
-  mkdirSync,
-  readdirSync,
-  readFileSync,
-  rmdirSync,
-  rmSync,
-  statSync,
-  unlinkSync,
-  writeFileSync,
-} from 'node:fs';
+
+import { mkdirSync, readdirSync, readFileSync, rmdirSync, rmSync, statSync, unlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type DirectoryLock, SILENT_LOG } from '../base/env.js';
 import { NokvError } from '../base/errors.js';
 import { mustHaveNoMembers } from '../base/files/living-members.js';
-import { lockPatiently } from '../base/files/patient-lock.js';
-import { runOffThread } from '../base/files/sync-steps.js';
 import { BACKUPS_NAME, CURRENT_NAME } from '../base/files/marker-names.js';
+import { lockPatiently } from '../base/files/patient-lock.js';
+import { isStrayName } from '../base/files/stray-names.js';
+import { runOffThread } from '../base/files/sync-steps.js';
 import { takeDirectoryLockSteps } from './lock/directory-lock.js';
 import { createNodeEnv } from './node-env.js';
 import { realPathOf } from './real-path.js';
-import { isStrayName } from '../base/files/stray-names.js';
 
 const MARKER = 'BENCH.json';
 const MARK = '{"madeBy":"nokv bench ycsb"}\n';
@@ -34,8 +26,8 @@ const LOCK_PATTERN = /^LOCK(?:\.|$)/;
 const ATTEMPTS_MAX = 3;
 
 /**
- * Claims a directory, leaving it empty except for the marker. @throws LockedError if it is open elsewhere; NokvError NOKV_INVALID
- * if it holds other data
+ * Claims a directory, leaving it empty except for the marker. @throws LockedError if it is open elsewhere; NokvError
+ * NOKV_INVALID if it holds other data
  */
 export async function claimDirectory(directory: string, isOverwriting: boolean): Promise<void> {
   (await takeDirectory(directory, isOverwriting)).release();
@@ -107,11 +99,7 @@ async function takeDirectory(directory: string, isOverwriting: boolean): Promise
 
 async function lockOf(path: string): Promise<DirectoryLock> {
   const env = createNodeEnv();
-  const lock = await lockPatiently(
-    () => runOffThread(takeDirectoryLockSteps(path, env.host)),
-    env.clock,
-    SILENT_LOG,
-  );
+  const lock = await lockPatiently(() => runOffThread(takeDirectoryLockSteps(path, env.host)), env.clock, SILENT_LOG);
   try {
     await mustHaveNoMembers(env, path);
     return lock;
@@ -129,9 +117,7 @@ function isMarked(directory: string): boolean {
 }
 
 function checkFree(directory: string): void {
-  const isFree = readdirSync(directory).every(
-    (name) => LOCK_PATTERN.test(name) || isStrayName(name),
-  );
+  const isFree = readdirSync(directory).every((name) => LOCK_PATTERN.test(name) || isStrayName(name));
   if (isFree || isMarked(directory)) return;
   throw new NokvError('NOKV_INVALID', `Cannot use ${directory}: it holds data of something else`, {
     hint: 'Name another --workdir, or give --overwrite to destroy its files, unless they are a database',
@@ -139,21 +125,18 @@ function checkFree(directory: string): void {
   });
 }
 
-/** Refuses a directory that holds, at any depth, a database or backups that no benchmark has created. It follows no symbolic link. */
+/**
+ * Refuses a directory that holds, at any depth, a database or backups that no benchmark has created. It follows no
+ * symbolic link.
+ */
 function checkNoRows(directory: string): void {
   if (isMarked(directory)) return;
-  const entries = readdirSync(directory, { withFileTypes: true }).filter(
-    ({ name }) => !isStrayName(name),
-  );
+  const entries = readdirSync(directory, { withFileTypes: true }).filter(({ name }) => !isStrayName(name));
   if (entries.some(({ name }) => name === CURRENT_NAME || name === BACKUPS_NAME)) {
-    throw new NokvError(
-      'NOKV_INVALID',
-      `Cannot use ${directory}: it holds data of something else`,
-      {
-        hint: 'Name another --workdir. Even with --overwrite, a benchmark deletes no database that it has not created, and no backups',
-        details: { workdir: directory },
-      },
-    );
+    throw new NokvError('NOKV_INVALID', `Cannot use ${directory}: it holds data of something else`, {
+      hint: 'Name another --workdir. Even with --overwrite, a benchmark deletes no database that it has not created, and no backups',
+      details: { workdir: directory },
+    });
   }
   for (const entry of entries) if (entry.isDirectory()) checkNoRows(join(directory, entry.name));
 }

@@ -1,15 +1,17 @@
 /**
- * Gives what root creates to the user who could not use it otherwise. For any other user, these functions do nothing extra. They throw
- * system errors.
+ * Gives what root creates to the user who could not use it otherwise. For any other user, these functions do nothing
+ * extra. They throw system errors.
  *
- *  - A private copy goes to the owner and group of its source, but only in a directory of that owner, who could replace it anyway.
- *    Elsewhere, root may have chosen the place to keep the copy out of that user's reach.
- *  - An entry of a workdir goes to the owner and group of its directory (workdir-owner.ts). It is created as a draft and gets its name
- *    only afterwards, so a kill never leaves a file of the database that its user cannot open.
+ *  - A private copy goes to the owner and group of its source, but only in a directory of that owner, who could replace
+ *    it anyway. Elsewhere, root may have chosen the place to keep the copy out of that user's reach.
+ *  - An entry of a workdir goes to the owner and group of its directory (workdir-owner.ts). It is created as a draft
+ *    and gets its name only afterwards, so a kill never leaves a file of the database that its user cannot open.
  *
- * That user may control the directories on the way, and could redirect a path with a link at any moment. The owner is therefore changed
- * through a descriptor, and the place of the opened file decides. For copies, callers pass paths without symbolic links.
+ * That user may control the directories on the way, and could redirect a path with a link at any moment. The owner is
+ * therefore changed through a descriptor, and the place of the opened file decides. For copies, callers pass paths
+ * without symbolic links.
  */
+
 import { randomUUID } from 'node:crypto';
 import {
   chmodSync,
@@ -33,13 +35,15 @@ import { dirname, join, resolve } from 'node:path';
 import type { FileAccess } from '../base/env.js';
 import { DRAFT_PREFIX } from '../base/files/marker-names.js';
 import { applyAccess, withEntry } from './node-access.js';
+import { HAS_DESCRIPTOR_PATHS } from './platform/files.js';
 import { errnoOf } from './system-error.js';
 import { foreignWorkdirOf, inheritedAccess } from './workdir-owner.js';
-import { HAS_DESCRIPTOR_PATHS } from './platform/files.js';
 
-/** The errors of a path that is a link or has vanished, and of a file system that keeps no owners or does not trust root. */
-const IMPOSSIBLE =
-  /^(ELOOP|EMLINK|ENOENT|ENOTDIR|ENXIO|EPERM|EACCES|EINVAL|ENOTSUP|EOPNOTSUPP|ENOSYS)$/;
+/**
+ * The errors of a path that is a link or has vanished, and of a file system that keeps no owners or does not trust
+ * root.
+ */
+const IMPOSSIBLE = /^(ELOOP|EMLINK|ENOENT|ENOTDIR|ENXIO|EPERM|EACCES|EINVAL|ENOTSUP|EOPNOTSUPP|ENOSYS)$/;
 
 /** The flag with which Linux opens an entry of any type without using it. Node has no constant for it. */
 const O_PATH = 0o10000000;
@@ -56,8 +60,7 @@ const isWanted = (limit: FileAccess | undefined): limit is FileAccess =>
 export function handOverNew(descriptor: number, path: string, limit: FileAccess | undefined): void {
   if (!isWanted(limit)) return;
   ifPossible(() => {
-    if (lstatSync(dirname(placeOf(descriptor, path))).uid === limit.uid)
-      fchownSync(descriptor, limit.uid, limit.gid);
+    if (lstatSync(dirname(placeOf(descriptor, path))).uid === limit.uid) fchownSync(descriptor, limit.uid, limit.gid);
   });
 }
 
@@ -65,18 +68,22 @@ export function handOverNew(descriptor: number, path: string, limit: FileAccess 
 export function handOver(path: string, limit: FileAccess | undefined): void {
   if (!isWanted(limit)) return;
   withEntryOfRoot(path, constants.O_RDONLY, (descriptor, found) => {
-    if ((found.isDirectory() || found.isFile()) && placeOf(descriptor, path) === resolve(path))
+    if ((found.isDirectory() || found.isFile()) && placeOf(descriptor, path) === resolve(path)) {
       fchownSync(descriptor, limit.uid, limit.gid);
+    }
   });
 }
 
-/** Creates a file and returns its descriptor. `flags` must include O_EXCL. The file is a private copy if it has a limit. */
+/**
+ * Creates a file and returns its descriptor. `flags` must include O_EXCL. The file is a private copy if it has a limit.
+ */
 export function createFile(path: string, flags: number, mode: number, limit?: FileAccess): number {
   const draft = limit === undefined ? draftFor(path) : undefined;
   const descriptor = openSync(draft ?? path, flags, mode);
   try {
-    if (draft === undefined) handOverNew(descriptor, path, limit);
-    else {
+    if (draft === undefined) {
+      handOverNew(descriptor, path, limit);
+    } else {
       handOverToDirectory(descriptor, draft);
       renameSync(draft, path);
     }
@@ -99,8 +106,9 @@ export function createDirectory(path: string, mode: number, limit?: FileAccess):
   try {
     withEntryOfRoot(draft, constants.O_RDONLY | constants.O_DIRECTORY, (descriptor) => {
       // A directory with content is another one of root, which was renamed to the draft.
-      if (readdirSync(HAS_DESCRIPTOR_PATHS ? linkTo(descriptor) : draft).length === 0)
+      if (readdirSync(HAS_DESCRIPTOR_PATHS ? linkTo(descriptor) : draft).length === 0) {
         handOverToDirectory(descriptor, draft);
+      }
     });
     renameSync(draft, path);
   } catch (error) {
@@ -109,7 +117,10 @@ export function createDirectory(path: string, mode: number, limit?: FileAccess):
   }
 }
 
-/** Gives an entry that the caller has just created to the owner and group of its directory. The lock uses it for its own drafts. */
+/**
+ * Gives an entry that the caller has just created to the owner and group of its directory. The lock uses it for its own
+ * drafts.
+ */
 export function handOverToDirectory(descriptor: number, path: string): void {
   if (!isRoot()) return;
   ifPossible(() => {
@@ -119,7 +130,10 @@ export function handOverToDirectory(descriptor: number, path: string): void {
   });
 }
 
-/** Like `handOverToDirectory`, for a socket that the caller has just bound. It works only on Linux, which can open a socket. */
+/**
+ * Like `handOverToDirectory`, for a socket that the caller has just bound. It works only on Linux, which can open a
+ * socket.
+ */
 export function handOverSocket(path: string): void {
   if (!HAS_DESCRIPTOR_PATHS || !isRoot()) return;
   withEntryOfRoot(path, O_PATH, (descriptor, found) => {
@@ -132,8 +146,9 @@ export function handOverSocket(path: string): void {
 }
 
 /**
- * True if a hard link would bring a file with the wrong owner or mode into another user's workdir. Root cannot hand such a file over
- * without giving away the source too, so the caller must copy it. `source` describes the file at `from`.
+ * True if a hard link would bring a file with the wrong owner or mode into another user's workdir. Root cannot hand
+ * such a file over without giving away the source too, so the caller must copy it. `source` describes the file at
+ * `from`.
  */
 export function isForeignLink(from: string, source: Stats, to: string): boolean {
   const workdir = workdirToHandOver(to);
@@ -148,10 +163,11 @@ function workdirToHandOver(path: string): string | undefined {
 }
 
 /**
- * Returns a temporary name for a new entry that must be handed over. If the entry exists, there is none, so that the creation fails as
- * usual. Only the holder of a workdir's lock creates entries, so the name is still free when the draft is renamed. The exception is a
- * directory that is nested in a workdir without belonging to it, such as another workdir. If another process creates that directory first,
- * the rename replaces the directory if it is still empty, and otherwise fails with ENOTEMPTY.
+ * Returns a temporary name for a new entry that must be handed over. If the entry exists, there is none, so that the
+ * creation fails as usual. Only the holder of a workdir's lock creates entries, so the name is still free when the
+ * draft is renamed. The exception is a directory that is nested in a workdir without belonging to it, such as another
+ * workdir. If another process creates that directory first, the rename replaces the directory if it is still empty, and
+ * otherwise fails with ENOTEMPTY.
  */
 function draftFor(path: string): string | undefined {
   if (workdirToHandOver(path) === undefined) return undefined;
@@ -160,11 +176,7 @@ function draftFor(path: string): string | undefined {
 }
 
 /** Calls `work` with the opened entry, if it belongs to root and is neither kind of link. */
-function withEntryOfRoot(
-  path: string,
-  flags: number,
-  work: (descriptor: number, found: Stats) => void,
-): void {
+function withEntryOfRoot(path: string, flags: number, work: (descriptor: number, found: Stats) => void): void {
   ifPossible(() => {
     withEntry(path, flags, (descriptor, found) => {
       // A file with a second name may be a hard link to any file of root.

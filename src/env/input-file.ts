@@ -2,6 +2,7 @@
  * Reads a file that the user names, such as options, a topology, a secret or a certificate. Such a file may be a pipe
  * (`<(command)`, `/dev/stdin`), which reports size 0 and can be read only once.
  */
+
 import { closeSync, openSync, readSync, statSync } from 'node:fs';
 import type { Fs } from '../base/env.js';
 import { IoError, NokvError } from '../base/errors.js';
@@ -13,7 +14,9 @@ const CHUNK_BYTES = 64 * 1024;
 const RETRY_MS = 5;
 const WRONG_PATH_ERRNOS = new Set(['ENOENT', 'ENOTDIR', 'EISDIR']);
 
-/** The contents of the pipes that were read, by device and inode. Several parts of one command may need the same file. */
+/**
+ * The contents of the pipes that were read, by device and inode. Several parts of one command may need the same file.
+ */
 const drained = new Map<string, Uint8Array>();
 
 /**
@@ -37,16 +40,15 @@ export function readInputFile(
   }
 }
 
-/** Returns a PEM file as UTF-8. OpenSSL cannot read UTF-16, which the `>` of Windows PowerShell writes. @throws as `readInputFile` */
+/**
+ * Returns a PEM file as UTF-8. OpenSSL cannot read UTF-16, which the `>` of Windows PowerShell writes. @throws as
+ * `readInputFile`
+ */
 export function readPemFile(fs: Pick<Fs, 'stat' | 'readFile'>, path: string): Uint8Array {
   return new TextEncoder().encode(decodeText(readInputFile(fs, path), path, true));
 }
 
-function readFileOrPipe(
-  fs: Pick<Fs, 'stat' | 'readFile'>,
-  path: string,
-  bytesMax: number,
-): Uint8Array {
+function readFileOrPipe(fs: Pick<Fs, 'stat' | 'readFile'>, path: string, bytesMax: number): Uint8Array {
   const found = fs.stat(path);
   if (found !== undefined && found.bytes > bytesMax) throw tooLarge(path, bytesMax);
   // A directory has the size 0 on some file systems, and would be read as an empty file.

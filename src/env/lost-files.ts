@@ -1,17 +1,19 @@
 /**
- * Proves that a file of a locked workdir was deleted or replaced. The system lets a process go on writing to such a file without an error.
+ * Proves that a file of a locked workdir was deleted or replaced. The system lets a process go on writing to such a
+ * file without an error.
  *
- * A path that no longer leads to its file is no proof by itself, because the workdir may have been renamed with all its files. A second
- * fact must agree: either the file or the workdir has no link left, or the workdir is still in its place. A failed call proves nothing.
+ * A path that no longer leads to its file is no proof by itself, because the workdir may have been renamed with all its
+ * files. A second fact must agree: either the file or the workdir has no link left, or the workdir is still in its
+ * place. A failed call proves nothing.
  */
+
 import { type BigIntStats, fstatSync, statSync } from 'node:fs';
 import { join, sep } from 'node:path';
 import type { NodeFile } from './node-file.js';
 import { isFileAt, OPEN_FILES_HOLD_NAMES } from './platform/files.js';
 import { errnoOf } from './system-error.js';
 
-const statAt = (path: string): BigIntStats | undefined =>
-  statSync(path, { bigint: true, throwIfNoEntry: false });
+const statAt = (path: string): BigIntStats | undefined => statSync(path, { bigint: true, throwIfNoEntry: false });
 
 export class LostFiles {
   readonly #directory: string;
@@ -25,8 +27,8 @@ export class LostFiles {
   readonly #files = new Map<NodeFile, number>();
 
   /**
-   * `descriptor` is that of the open directory, if it could be opened. `isLocal` is true if the disk is known to be local. Any other disk
-   * may change the inode number of a file, and may report a stale size.
+   * `descriptor` is that of the open directory, if it could be opened. `isLocal` is true if the disk is known to be
+   * local. Any other disk may change the inode number of a file, and may report a stale size.
    */
   constructor(directory: string, descriptor: number | undefined, isLocal: boolean) {
     this.#directory = directory;
@@ -53,8 +55,7 @@ export class LostFiles {
       // The directory may be moved away and back during the lookup, so its place is checked both before and after.
       const wasInPlace = this.#isInPlace();
       const named = statAt(path);
-      if (named !== undefined && named.ino === open?.ino)
-        return this.#isLocal && open.size < bytesMin;
+      if (named !== undefined && named.ino === open?.ino) return this.#isLocal && open.size < bytesMin;
       if (isUnlinked) return true;
       const isGone = named === undefined || (open !== undefined && this.#isLocal);
       return isGone && wasInPlace && this.#isInPlace();
@@ -62,8 +63,9 @@ export class LostFiles {
   }
 
   #statOpen(path: string): BigIntStats | undefined {
-    for (const [file, descriptor] of this.#files)
+    for (const [file, descriptor] of this.#files) {
       if (file.path === path && !file.isClosed) return fstatSync(descriptor, { bigint: true });
+    }
     return undefined;
   }
 

@@ -1,4 +1,5 @@
 /** Provides the Lua 5.1 interpreter as WebAssembly. The build replaces this module with the embedded bytes. */
+
 import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 

@@ -1,20 +1,15 @@
-/** The owners and permission bits of real files. Windows has none, so there every function does nothing. They throw system errors. */
-import {
-  closeSync,
-  constants,
-  fchmodSync,
-  fchownSync,
-  fstatSync,
-  openSync,
-  type Stats,
-  statSync,
-} from 'node:fs';
+/**
+ * The owners and permission bits of real files. Windows has none, so there every function does nothing. They throw
+ * system errors.
+ */
+
+import { closeSync, constants, fchmodSync, fchownSync, fstatSync, openSync, type Stats, statSync } from 'node:fs';
 import { dirname } from 'node:path';
 import type { FileAccess } from '../base/env.js';
 import { IoError } from '../base/errors.js';
 import { limitedMode, SET_GROUP_ID } from '../base/files/file-access.js';
-import { errnoOf } from './system-error.js';
 import { ALWAYS_INHERITS_GROUP, HAS_MODES } from './platform/files.js';
+import { errnoOf } from './system-error.js';
 
 /** The errors of a file system without owners or permissions, such as FAT and many FUSE mounts. */
 const UNSUPPORTED = new Set(['ENOTSUP', 'EOPNOTSUPP', 'ENOSYS']);
@@ -40,25 +35,25 @@ export function creationMode(path: string, mode: number, limit: FileAccess | und
 }
 
 /**
- * Implements `Fs.setAccess`. The owner of the directory can replace the file with a link at any moment, so this function works through
- * a descriptor. @throws IoError if root would give away a hard link
+ * Implements `Fs.setAccess`. The owner of the directory can replace the file with a link at any moment, so this
+ * function works through a descriptor. @throws IoError if root would give away a hard link
  */
 export function setAccess(path: string, access: FileAccess): void {
   if (accessOf(path) === undefined) return;
   withEntry(path, constants.O_RDONLY, (descriptor, found) => {
     // A file with a second name may be a hard link to any file of root.
-    if (process.geteuid?.() === 0 && found.uid !== access.uid && found.isFile() && found.nlink > 1)
+    if (process.geteuid?.() === 0 && found.uid !== access.uid && found.isFile() && found.nlink > 1) {
       throw new IoError({ op: 'chown', path, errno: 'EMLINK' });
+    }
     applyAccess(descriptor, found, access);
   });
 }
 
-/** Opens an entry for the duration of `work`. It follows no symbolic link in the last component, and does not wait for a pipe. */
-export function withEntry(
-  path: string,
-  flags: number,
-  work: (descriptor: number, found: Stats) => void,
-): void {
+/**
+ * Opens an entry for the duration of `work`. It follows no symbolic link in the last component, and does not wait for a
+ * pipe.
+ */
+export function withEntry(path: string, flags: number, work: (descriptor: number, found: Stats) => void): void {
   const descriptor = openSync(path, flags | constants.O_NOFOLLOW | constants.O_NONBLOCK);
   try {
     work(descriptor, fstatSync(descriptor));
@@ -79,11 +74,11 @@ export function applyAccess(descriptor: number, found: Stats, access: FileAccess
   }
 }
 
-/** Uses `chown` to give a file an owner and a group, as far as this process may. Returns true if the file now has that group. */
-export function giveTo(
-  { uid, gid }: FileAccess,
-  chown: (uid: number, gid: number) => void,
-): boolean {
+/**
+ * Uses `chown` to give a file an owner and a group, as far as this process may. Returns true if the file now has that
+ * group.
+ */
+export function giveTo({ uid, gid }: FileAccess, chown: (uid: number, gid: number) => void): boolean {
   // Only root may give a file away, but its owner may choose among its own groups.
   return [uid, -1].some((user) => {
     try {

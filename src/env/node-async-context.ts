@@ -1,4 +1,5 @@
 /** The AsyncContext of a real process. */
+
 import { AsyncLocalStorage } from 'node:async_hooks';
 import type { AsyncContext } from '../base/env.js';
 
@@ -11,7 +12,8 @@ export class NodeAsyncContext implements AsyncContext {
 
   async run<T>(tag: object, fn: () => T | Promise<T>): Promise<T> {
     const storage = (this.#storage ??= new AsyncLocalStorage());
-    // Work that a function leaves behind keeps its context. Without the filter, a chain of such work would collect ever more tags.
+    // Work that a function leaves behind keeps its context. Without the filter, a chain of such work would collect ever
+    // more tags.
     const tags = [...this.tags().filter((one) => this.#running.has(one)), tag];
     this.#running.add(tag);
     try {

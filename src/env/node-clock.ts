@@ -1,4 +1,5 @@
 /** Real time. Timers do not keep the process alive, sleeps do. */
+
 import { performance } from 'node:perf_hooks';
 import type { Clock, Timer } from '../base/env.js';
 import * as realTimers from './real-timers.js';

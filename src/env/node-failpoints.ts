@@ -3,10 +3,11 @@
  *
  *   NOKV_FAILPOINTS='before-commit=kill@3,before-split=sleep(500)'
  */
-import { closestName } from '../base/text/closest-name.js';
+
 import type { Log } from '../base/env.js';
 import { NokvError } from '../base/errors.js';
 import { type Failpoint, FAILPOINTS, type Failpoints } from '../base/failpoints.js';
+import { closestName } from '../base/text/closest-name.js';
 import { NodeLog } from './node-log.js';
 
 const VARIABLE = 'NOKV_FAILPOINTS';
@@ -30,8 +31,7 @@ export class NodeFailpoints implements Failpoints {
     this.#log = log;
     for (const part of text.split(',')) {
       const [point, rule] = parseRule(part.trim());
-      if (this.#rules.has(point))
-        throw invalid(`it names ${point} twice`, 'Give each failpoint one rule');
+      if (this.#rules.has(point)) throw invalid(`it names ${point} twice`, 'Give each failpoint one rule');
       this.#rules.set(point, rule);
     }
   }
@@ -63,17 +63,13 @@ export function processFailpoints(): Failpoints | undefined {
 function parseRule(text: string): readonly [Failpoint, Rule] {
   const [, name = '', action, sleepMs = '0', onlyHit = '0'] = RULE.exec(text) ?? [];
   if (action === undefined) {
-    const hint =
-      'Write NAME=ACTION or NAME=ACTION@N, where ACTION is kill, stop, log or sleep(MILLISECONDS)';
+    const hint = 'Write NAME=ACTION or NAME=ACTION@N, where ACTION is kill, stop, log or sleep(MILLISECONDS)';
     throw invalid(`"${text}" is not a rule`, hint);
   }
   const point = FAILPOINTS.find((known) => known === name);
   if (point === undefined) {
     const closest = closestName(name, FAILPOINTS);
-    const hint =
-      closest === undefined
-        ? `The failpoints are ${FAILPOINTS.join(', ')}`
-        : `Did you mean ${closest}?`;
+    const hint = closest === undefined ? `The failpoints are ${FAILPOINTS.join(', ')}` : `Did you mean ${closest}?`;
     throw invalid(`there is no failpoint "${name}"`, hint);
   }
   return [point, { action, sleepMs: Number(sleepMs), onlyHit: Number(onlyHit), hits: 0 }];

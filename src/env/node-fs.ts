@@ -2,6 +2,7 @@
  * The real disk over the synchronous calls of node:fs. Every failed system call becomes an
  * IoError(op, path, errno); the meaning of each method is in base/env.ts.
  */
+
 import {
   closeSync,
   constants,
@@ -14,19 +15,11 @@ import {
   statSync,
 } from 'node:fs';
 import { dirname, join, sep } from 'node:path';
-import type {
-  DirectoryLock,
-  DirectoryThreads,
-  FileAccess,
-  FileStat,
-  Fs,
-  FsFile,
-  Host,
-  OpenMode,
-} from '../base/env.js';
+import type { DirectoryLock, DirectoryThreads, FileAccess, FileStat, Fs, FsFile, Host, OpenMode } from '../base/env.js';
 import { IoError } from '../base/errors.js';
 import { runBlocking, runOffThread, type SyncSteps } from '../base/files/sync-steps.js';
 import { SerialQueue } from '../base/serial-queue.js';
+import { syncDirectory, syncDirectoryBlocking } from './directory-sync.js';
 import { createDirectory, createFile, handOver, isForeignLink } from './hand-over.js';
 import { type DirectoryLockOptions, takeDirectoryLockSteps } from './lock/directory-lock.js';
 import { LeasedFile, type LockLease } from './lock/lock-lease.js';
@@ -35,13 +28,12 @@ import { sortNames } from './names.js';
 import { accessOf, creationMode, setAccess } from './node-access.js';
 import { FILE_MODE, NodeFile } from './node-file.js';
 import { createNodeHost } from './node-host.js';
+import { deleteDirectory, deleteFile, listUndeleted } from './platform/deletion.js';
+import { isFileAt, OPEN_FILES_HOLD_NAMES, retryWhileInUse } from './platform/files.js';
+import { IS_DISK_KNOWN } from './platform/locks.js';
 import { closeLater } from './pooled-calls.js';
 import { realPathOf } from './real-path.js';
 import { errnoOf, toIoError } from './system-error.js';
-import { syncDirectory, syncDirectoryBlocking } from './directory-sync.js';
-import { isFileAt, OPEN_FILES_HOLD_NAMES, retryWhileInUse } from './platform/files.js';
-import { deleteDirectory, deleteFile, listUndeleted } from './platform/deletion.js';
-import { IS_DISK_KNOWN } from './platform/locks.js';
 
 export interface NodeFsOptions {
   /** Leave the access times of files that are opened for reading alone, where the system can. Default false. */
@@ -57,8 +49,9 @@ export interface NodeFsOptions {
 const DIRECTORY_MODE = 0o777;
 
 /**
- * Creates a directory and its parents. Another process may create any of them at the same time. Node's recursive mkdirSync loops forever
- * if a file system such as /proc reports ENOENT although the parent exists, so this function tries each directory at most twice.
+ * Creates a directory and its parents. Another process may create any of them at the same time. Node's recursive
+ * mkdirSync loops forever if a file system such as /proc reports ENOENT although the parent exists, so this function
+ * tries each directory at most twice.
  */
 function mkdirWithParents(directory: string, limit?: FileAccess, isParent = false): void {
   const create = (): void => {
@@ -68,8 +61,7 @@ function mkdirWithParents(directory: string, limit?: FileAccess, isParent = fals
     } catch (error) {
       const errno = errnoOf(error);
       // ENOTEMPTY comes from the rename of root's draft (hand-over.ts). Windows reports EPERM for the root of a drive.
-      const exists =
-        errno === 'EEXIST' || errno === 'ENOTEMPTY' || (errno === 'EPERM' && existsSync(directory));
+      const exists = errno === 'EEXIST' || errno === 'ENOTEMPTY' || (errno === 'EPERM' && existsSync(directory));
       if (!exists || !statSync(directory).isDirectory()) throw error;
     }
   };
@@ -121,10 +113,7 @@ export class NodeFs implements Fs {
         mode === 'create'
           ? createFile(path, OPEN_FLAGS.create, creationMode(path, FILE_MODE, limit), limit)
           : openSync(path, OPEN_FLAGS[mode]);
-      const file =
-        lease === undefined
-          ? new NodeFile(path, descriptor)
-          : new LeasedFile(path, descriptor, lease);
+      const file = lease === undefined ? new NodeFile(path, descriptor) : new LeasedFile(path, descriptor, lease);
       if (mode !== 'read') for (const losses of this.#losses) losses.track(file, descriptor);
       return file;
     } catch (error) {
@@ -146,7 +135,10 @@ export class NodeFs implements Fs {
     for (const place of this.#places) place.mustLeadTo(path, op);
   }
 
-  /** Checks and returns the lease that covers `path`, if any. Call it before each change. @throws IoError if the lease is lost */
+  /**
+   * Checks and returns the lease that covers `path`, if any. Call it before each change. @throws IoError if the lease
+   * is lost
+   */
   #mustHold(path: string): LockLease | undefined {
     if (this.#leases.size === 0) return undefined;
     for (const lease of this.#leases) {
@@ -227,8 +219,7 @@ export class NodeFs implements Fs {
       const source = lstatSync(from);
       // On Linux the second name would be one of the symlink, and end with the file that it points to.
       if (source.isSymbolicLink()) throw new IoError({ op: 'link', path: from, errno: 'ENOTSUP' });
-      if (isForeignLink(from, source, to))
-        throw new IoError({ op: 'link', path: from, errno: 'EPERM' });
+      if (isForeignLink(from, source, to)) throw new IoError({ op: 'link', path: from, errno: 'EPERM' });
       linkSync(from, to);
     } catch (error) {
       throw toIoError('link', from, error);
@@ -251,8 +242,8 @@ export class NodeFs implements Fs {
   }
 
   /**
-   * Unlinks the file in this thread, because the path could lead to another directory by the time the thread pool runs. The slow
-   * part, freeing the blocks, happens in the asynchronous close.
+   * Unlinks the file in this thread, because the path could lead to another directory by the time the thread pool runs.
+   * The slow part, freeing the blocks, happens in the asynchronous close.
    */
   async #removeOpen(path: string): Promise<void> {
     let descriptor: number;
@@ -387,15 +378,18 @@ export class NodeFs implements Fs {
 }
 
 /**
- * Detects that an open workdir was moved. The engine finds its files by path, so if the directory were replaced, for example by a
- * restored backup, further file operations would corrupt both. Each lookup under the workdir therefore first checks that the path
- * still leads to the directory that was opened. Operations resume if the directory is moved back.
+ * Detects that an open workdir was moved. The engine finds its files by path, so if the directory were replaced, for
+ * example by a restored backup, further file operations would corrupt both. Each lookup under the workdir therefore
+ * first checks that the path still leads to the directory that was opened. Operations resume if the directory is moved
+ * back.
  */
 class HeldPlace {
   readonly #directory: string;
   /** The prefix of every path in the directory. */
   readonly #prefix: string;
-  /** The open descriptor keeps the inode number from being reused, or from changing on file systems that synthesize it. */
+  /**
+   * The open descriptor keeps the inode number from being reused, or from changing on file systems that synthesize it.
+   */
   readonly descriptor: number;
 
   private constructor(directory: string, descriptor: number) {
@@ -404,7 +398,10 @@ class HeldPlace {
     this.descriptor = descriptor;
   }
 
-  /** Returns undefined if the directory cannot be opened, and on Windows, which does not move a directory with open files. */
+  /**
+   * Returns undefined if the directory cannot be opened, and on Windows, which does not move a directory with open
+   * files.
+   */
   static of(directory: string): HeldPlace | undefined {
     if (OPEN_FILES_HOLD_NAMES) return undefined;
     try {
@@ -414,7 +411,10 @@ class HeldPlace {
     }
   }
 
-  /** Call this before looking up `path`. @throws IoError ESTALE if `path` is in the directory and the directory has moved */
+  /**
+   * Call this before looking up `path`. @throws IoError ESTALE if `path` is in the directory and the directory has
+   * moved
+   */
   mustLeadTo(path: string, op: string): void {
     if (!path.startsWith(this.#prefix) || isFileAt(this.#directory, this.descriptor)) return;
     throw new IoError({ op, path, errno: 'ESTALE' });

@@ -1,7 +1,11 @@
-/** The keys that belong to the whole process: those of a command, and the variables that show that the user expects encryption. */
-import type { Env } from '../base/env.js';
-import type { UserKeys } from '../base/encryption-keys/key-types.js';
+/**
+ * The keys that belong to the whole process: those of a command, and the variables that show that the user expects
+ * encryption.
+ */
+
 import { KEY_VARIABLES, NO_KEY } from '../base/encryption-keys/key-names.js';
+import type { UserKeys } from '../base/encryption-keys/key-types.js';
+import type { Env } from '../base/env.js';
 
 let commandKeys: UserKeys | undefined;
 
@@ -14,7 +18,10 @@ export function keysOfCommand(): UserKeys | undefined {
   return commandKeys;
 }
 
-/** Returns the names of the key variables that are set. An empty variable counts, because a script has probably failed to fill it. */
+/**
+ * Returns the names of the key variables that are set. An empty variable counts, because a script has probably failed
+ * to fill it.
+ */
 export function keyVariables(): Env['keyVariables'] {
   const setOf = (variable: string): string | undefined =>
     [variable, `${variable}_FILE`].find((name) => (process.env[name] ?? NO_KEY) !== NO_KEY);

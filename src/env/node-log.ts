@@ -1,7 +1,9 @@
 /**
- * The log of a process, on standard error. It uses a blocking write, so that the lines before a crash are not lost. A line that
- * cannot be written, because the pipe is closed or full, is dropped and counted: logging never fails its caller.
+ * The log of a process, on standard error. It uses a blocking write, so that the lines before a crash are not lost. A
+ * line that cannot be written, because the pipe is closed or full, is dropped and counted: logging never fails its
+ * caller.
  */
+
 import { writeSync } from 'node:fs';
 import type { Log, LogFields, LogLevel } from '../base/env.js';
 import { isLogged, logLine } from '../base/text/log-line.js';

@@ -1,7 +1,8 @@
 /**
- * Prefaults memory in libuv's thread pool by reading zeros into it. Node has no other way to touch an ArrayBuffer from another
- * thread. Without a zero device, pages are faulted in on first use.
+ * Prefaults memory in libuv's thread pool by reading zeros into it. Node has no other way to touch an ArrayBuffer from
+ * another thread. Without a zero device, pages are faulted in on first use.
  */
+
 import { closeSync, openSync, read } from 'node:fs';
 import type { Memory } from '../base/env.js';
 import { setImmediate } from './real-timers.js';

@@ -1,25 +1,36 @@
-/** Processes that run this program again: nodes of a playground, which outlive the one that starts them, and helpers, which do not. */
+/**
+ * Processes that run this program again: nodes of a playground, which outlive the one that starts them, and helpers,
+ * which do not.
+ */
+
 import { spawn } from 'node:child_process';
 import { closeSync, openSync, readdirSync, rmdirSync, rmSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { resolve as resolvePath, sep } from 'node:path';
+import { linkOpener } from './platform/desktop.js';
 import { inspectProcess, PS_PREFIX } from './platform/processes.js';
 import { STOP_FILE_VARIABLE } from './stop-file.js';
 import { errnoOf, toIoError } from './system-error.js';
-import { linkOpener } from './platform/desktop.js';
 
 export interface KnownProcess {
   readonly pid: number;
-  /** The process's start time as the system reports it, or ''. It tells the process from a later one with the same pid. */
+  /**
+   * The process's start time as the system reports it, or ''. It tells the process from a later one with the same pid.
+   */
   readonly start: string;
 }
 
 const PID_MAX = 2 ** 31 - 1;
 
-/** The start times of this process's children, by pid. The system cannot reuse the pid of a child before its exit event. */
+/**
+ * The start times of this process's children, by pid. The system cannot reuse the pid of a child before its exit event.
+ */
 const children = new Map<number, string>();
 
-/** Starts this program as a detached process with other arguments. It appends its output to `logPath`, and stops once `stopFile` exists. */
+/**
+ * Starts this program as a detached process with other arguments. It appends its output to `logPath`, and stops once
+ * `stopFile` exists.
+ */
 export function startDetached(
   args: readonly string[],
   logPath: string,
@@ -47,8 +58,8 @@ export function startDetached(
 }
 
 /**
- * Runs this program again with other arguments. Resolves with what it prints. `signal` ends it. The child gets no NOKV_* variable but those
- * in `variables`. @throws the reason of the signal; IoError
+ * Runs this program again with other arguments. Resolves with what it prints. `signal` ends it. The child gets no
+ * NOKV_* variable but those in `variables`. @throws the reason of the signal; IoError
  */
 export function runAgain(
   args: readonly string[],
@@ -75,8 +86,8 @@ export function runAgain(
 }
 
 /**
- * Opens a link if there is a desktop, and only then calls `link`. A failure is not reported, because the caller also prints a link. The
- * browser outlives this process, so it gets none of the NOKV_* variables, which may hold secrets.
+ * Opens a link if there is a desktop, and only then calls `link`. A failure is not reported, because the caller also
+ * prints a link. The browser outlives this process, so it gets none of the NOKV_* variables, which may hold secrets.
  */
 export function openOnDesktop(link: () => string): void {
   const opener = linkOpener();
@@ -87,14 +98,17 @@ export function openOnDesktop(link: () => string): void {
   child.once('error', () => undefined).unref();
 }
 
-/** Removes the NOKV_* variables, because they set flags of the parent command and must not reach the child. Windows ignores their case. */
+/**
+ * Removes the NOKV_* variables, because they set flags of the parent command and must not reach the child. Windows
+ * ignores their case.
+ */
 function withoutFlags(env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
   return Object.fromEntries(Object.entries(env).filter(([name]) => !/^NOKV_/i.test(name)));
 }
 
 /**
- * `unverified` means that a process has the pid, but its start time cannot be compared with the recorded one. It may be an
- * unrelated process, so the caller needs other evidence before it sends a signal.
+ * `unverified` means that a process has the pid, but its start time cannot be compared with the recorded one. It may be
+ * an unrelated process, so the caller needs other evidence before it sends a signal.
  */
 export type ProcessState = 'running' | 'ended' | 'unverified';
 
@@ -113,7 +127,9 @@ export function processState({ pid, start }: KnownProcess): ProcessState {
   return found.start === start ? 'running' : 'ended';
 }
 
-/** Sends the signal unless the process is known to have ended. The caller must have confirmed an `unverified` process. */
+/**
+ * Sends the signal unless the process is known to have ended. The caller must have confirmed an `unverified` process.
+ */
 export function signalProcess(known: KnownProcess, signal: 'SIGTERM' | 'SIGKILL'): void {
   if (processState(known) === 'ended') return;
   try {
@@ -147,12 +163,18 @@ export function listenErrno(host: string, port: number): Promise<string | undefi
   });
 }
 
-/** Removes a folder with everything in it. It retries, because Windows closes the files of a process shortly after its exit. */
+/**
+ * Removes a folder with everything in it. It retries, because Windows closes the files of a process shortly after its
+ * exit.
+ */
 export function removeTree(path: string): void {
   rmSync(path, { recursive: true, force: true, maxRetries: 5 });
 }
 
-/** Returns false if the folder stays, because it has entries or is in use. On Windows, the current directory of any process is in use. */
+/**
+ * Returns false if the folder stays, because it has entries or is in use. On Windows, the current directory of any
+ * process is in use.
+ */
 export function removeIfEmpty(path: string): boolean {
   try {
     // `rmdir` would report a missing permission even for a folder that has to stay.

@@ -1,4 +1,5 @@
 /** The source of random numbers of a real process. */
+
 import { randomFillSync } from 'node:crypto';
 import type { Random } from '../base/env.js';
 

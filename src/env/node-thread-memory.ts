@@ -1,4 +1,5 @@
 /** The ThreadMemory that all environments of this thread share. */
+
 import { AMPLE_MEMORY } from '../base/memory-size.js';
 import { type Held, ThreadMemory } from '../base/thread-memory.js';
 import { availableMemory } from './node-host.js';
@@ -6,9 +7,9 @@ import { availableMemory } from './node-host.js';
 let memory: ThreadMemory | undefined;
 
 /**
- * V8 does not count shared buffers when it schedules a garbage collection, so abandoned ones would pile up without bound. Each of them
- * therefore gets an ordinary buffer of twice its resident size, which V8 does count, and which lives exactly as long. V8 starts a
- * collection after about 64 MiB of those.
+ * V8 does not count shared buffers when it schedules a garbage collection, so abandoned ones would pile up without
+ * bound. Each of them therefore gets an ordinary buffer of twice its resident size, which V8 does count, and which
+ * lives exactly as long. V8 starts a collection after about 64 MiB of those.
  */
 const ballast = new WeakMap<SharedArrayBuffer, ArrayBuffer>();
 
@@ -37,10 +38,7 @@ function addBallast(buffer: SharedArrayBuffer, residentBytes: number): void {
   const bytes = 2 * residentBytes;
   // V8 maps a resizable buffer directly from the operating system, so the ballast takes no resident memory.
   // Node 20 has this constructor, but its type is declared only from ES2024 on.
-  const Resizable = ArrayBuffer as new (
-    bytes: number,
-    options: { readonly maxByteLength: number },
-  ) => ArrayBuffer;
+  const Resizable = ArrayBuffer as new (bytes: number, options: { readonly maxByteLength: number }) => ArrayBuffer;
   try {
     ballast.set(buffer, new Resizable(bytes, { maxByteLength: bytes }));
   } catch (error) {

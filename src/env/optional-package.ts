@@ -1,6 +1,6 @@
 /**
- * Loads optional packages. They are resolved relative to this module and to the main program, because a bundler may inline this
- * module and report the path where it was built.
+ * Loads optional packages. They are resolved relative to this module and to the main program, because a bundler may
+ * inline this module and report the path where it was built.
  */
 
 let inheritedPlaces: readonly (string | undefined)[] | undefined;
@@ -15,7 +15,9 @@ export function inheritPackagePlaces(places: readonly (string | undefined)[]): v
   inheritedPlaces = places;
 }
 
-/** The exports of the package; undefined when it is not installed or does not load, as without a build for this machine. */
+/**
+ * The exports of the package; undefined when it is not installed or does not load, as without a build for this machine.
+ */
 export function loadOptional(name: string): unknown {
   // A static import would make webpack warn in every application.
   const { createRequire } = process.getBuiltinModule('node:module');

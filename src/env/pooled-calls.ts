@@ -1,10 +1,13 @@
 /**
- * The calls of node:fs that run in libuv's thread pool. All threads of a process share that pool, and the database needs it for its
- * syncs. A thread whose disk may hang therefore makes these calls itself. Their callbacks are asynchronous in either case.
+ * The calls of node:fs that run in libuv's thread pool. All threads of a process share that pool, and the database
+ * needs it for its syncs. A thread whose disk may hang therefore makes these calls itself. Their callbacks are
+ * asynchronous in either case.
  *
  * The calls for which a database waits bypass a saturated pool (pool-bypass.ts). `writeAt` serves only backups.
- * A server has no application beside it, so it probes the pool only while its own calls could fill it, as reads of a slow disk do.
+ * A server has no application beside it, so it probes the pool only while its own calls could fill it, as reads of a
+ * slow disk do.
  */
+
 import { closeSync, fdatasyncSync, fsyncSync, read, readFileSync, write, writeSync } from 'node:fs';
 import { poolThreads } from './node-host.js';
 import { callInPool, PoolBypass } from './pool-bypass.js';
@@ -29,8 +32,8 @@ export function avoidThreadPool(): void {
 }
 
 /**
- * Declares that only NoKV uses the thread pool of this process. Half of the threads are left for name lookups and password hashes, which
- * do not pass through this module.
+ * Declares that only NoKV uses the thread pool of this process. Half of the threads are left for name lookups and
+ * password hashes, which do not pass through this module.
  */
 export function claimThreadPool(): void {
   unprobedMax = (poolThreads() ?? 4) >> 1;
@@ -48,8 +51,8 @@ export function syncAll(descriptor: number, callback: Callback<void>): void {
 }
 
 /**
- * A worker's descriptor always waits for the pool. Node closes a worker's remaining descriptors when the worker ends, and would not know
- * that a spare thread has closed this one, whose number may by then belong to another file.
+ * A worker's descriptor always waits for the pool. Node closes a worker's remaining descriptors when the worker ends,
+ * and would not know that a spare thread has closed this one, whose number may by then belong to another file.
  */
 export function closeLater(descriptor: number, callback: () => void): void {
   if (isPoolAvoided) block(() => closeSync(descriptor), callback);
@@ -69,12 +72,7 @@ export function readAt(
   read(descriptor, target, start, length, position, counted(callback));
 }
 
-export function writeAt(
-  descriptor: number,
-  bytes: Uint8Array,
-  position: number,
-  callback: Callback<number>,
-): void {
+export function writeAt(descriptor: number, bytes: Uint8Array, position: number, callback: Callback<number>): void {
   if (isPoolAvoided) block(() => writeSync(descriptor, bytes, 0, bytes.length, position), callback);
   else write(descriptor, bytes, 0, bytes.length, position, counted(callback));
 }
@@ -84,12 +82,7 @@ export function readText(path: string, callback: Callback<string>): void {
   else submit('readFile', [path, 'utf8'], callback);
 }
 
-function submit<T>(
-  name: FsCall['name'],
-  args: FsCall['args'],
-  callback: Callback<T>,
-  isRapid = false,
-): void {
+function submit<T>(name: FsCall['name'], args: FsCall['args'], callback: Callback<T>, isRapid = false): void {
   const mayBeFull = unfinished >= unprobedMax;
   const call = { name, args, callback: counted(callback) as FsCall['callback'] };
   if (CAN_BYPASS && mayBeFull) (bypass ??= new PoolBypass()).run(call, isRapid);

@@ -1,5 +1,6 @@
 /** Information about this process, for the metrics server and the Redis gateway's INFO command. */
-// The library uses only a part of this file. With named imports, rollup would warn every application about the unused ones.
+// The library uses only a part of this file. With named imports, rollup would warn every application about the unused
+// ones.
 import * as os from 'node:os';
 import { findSecrets, type FoundSecret, hideSecrets } from '../base/text/secrets.js';
 import { availableMemory } from './node-host.js';
@@ -73,5 +74,4 @@ export function platformFacts(): PlatformFacts {
 }
 
 /** Such as "node v20.19.0 linux x64". */
-export const runtimeText = (): string =>
-  `node ${process.version} ${process.platform} ${process.arch}`;
+export const runtimeText = (): string => `node ${process.version} ${process.platform} ${process.arch}`;

@@ -1,4 +1,5 @@
 /** Measures this process's time, memory, CPU use and written bytes, for the benchmark harness. */
+
 import { type Dirent, readFileSync, readdirSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { allocatedBytesOf } from './platform/processes.js';
@@ -33,8 +34,8 @@ export class ProcessMeter {
   }
 
   /**
-   * Returns Linux's counts of the bytes dirtied in the page cache (by writes and memory maps) and of the bytes passed to write
-   * calls, or null elsewhere. Only their growth shows which of them reflects disk writes.
+   * Returns Linux's counts of the bytes dirtied in the page cache (by writes and memory maps) and of the bytes passed
+   * to write calls, or null elsewhere. Only their growth shows which of them reflects disk writes.
    */
   bytesWritten(): { readonly dirtied: number; readonly called: number } | null {
     let text: string;

@@ -1,4 +1,5 @@
 /** Resolves a path to its current absolute form without symlinks. */
+
 import { basename, dirname, join, resolve } from 'node:path';
 import { existingRealPath } from './platform/files.js';
 import { errnoOf } from './system-error.js';

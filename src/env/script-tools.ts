@@ -1,4 +1,5 @@
 /** What the Lua scripts of the Redis gateway need from Node and from packages. */
+
 import { createHash } from 'node:crypto';
 import { luaBinary } from './lua-binary.js';
 

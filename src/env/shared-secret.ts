@@ -1,9 +1,13 @@
 /** Proves knowledge of a shared secret, using Node's crypto module. */
+
 import { createHash, createHmac, randomBytes, timingSafeEqual } from 'node:crypto';
 import type { SharedSecret } from '../base/env.js';
 import { NokvError, typeError } from '../base/errors.js';
 
-/** Every cluster secret and user password that this process uses, by digest. The HTTP endpoint must know them to guard heap snapshots. */
+/**
+ * Every cluster secret and user password that this process uses, by digest. The HTTP endpoint must know them to guard
+ * heap snapshots.
+ */
 const used = new Map<string, string | Uint8Array>();
 
 const digestOf = (text: string | Uint8Array): Buffer => createHash('sha256').update(text).digest();
@@ -41,7 +45,9 @@ export function matchesSecret(given: Uint8Array, secret: string | Uint8Array): b
   return timingSafeEqual(digestOf(given), digestOf(secret));
 }
 
-/** `text` is what both sides were given: long, and random. @throws NokvError NOKV_INVALID when it is empty, TypeError */
+/**
+ * `text` is what both sides were given: long, and random. @throws NokvError NOKV_INVALID when it is empty, TypeError
+ */
 export function sharedSecretOf(text: string | Uint8Array): SharedSecret {
   if (typeof text !== 'string' && !(text instanceof Uint8Array)) {
     throw typeError('Cannot use the secret: it is neither a string nor a Uint8Array');

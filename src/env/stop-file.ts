@@ -1,4 +1,8 @@
-/** A file whose appearance asks a detached process to stop. It replaces SIGTERM where that signal is missing or unsafe to send. */
+/**
+ * A file whose appearance asks a detached process to stop. It replaces SIGTERM where that signal is missing or unsafe
+ * to send.
+ */
+
 import { existsSync } from 'node:fs';
 
 /** The variable in which the parent process names the file. */

@@ -1,4 +1,5 @@
 /** Converts the errors of node:fs to IoError. */
+
 import { IoError } from '../base/errors.js';
 import { isError } from '../base/realms.js';
 

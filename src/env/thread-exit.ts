@@ -5,7 +5,10 @@ function runAll(): void {
   for (const hook of hooks) hook();
 }
 
-/** Calls `hook` before the exit handlers that the application has now, which may throw. Returns a function that cancels the call. */
+/**
+ * Calls `hook` before the exit handlers that the application has now, which may throw. Returns a function that cancels
+ * the call.
+ */
 export function onThreadExit(hook: () => void): () => void {
   if (hooks.add(hook).size === 1) process.prependListener('exit', runAll);
   return () => {

@@ -1,10 +1,12 @@
 /**
- * Decides who gets the files that root creates in another user's workdir. hand-over.ts carries the decision out. The functions throw
- * system errors.
+ * Decides who gets the files that root creates in another user's workdir. hand-over.ts carries the decision out. The
+ * functions throw system errors.
  *
- * A workdir is recognized by its files, so all threads and processes agree without sharing state. A new entry goes to the owner and group
- * of the directory in which it really lies. A user who redirects the entry with a link therefore gets no file in another's directory.
+ * A workdir is recognized by its files, so all threads and processes agree without sharing state. A new entry goes to
+ * the owner and group of the directory in which it really lies. A user who redirects the entry with a link therefore
+ * gets no file in another's directory.
  */
+
 import { existsSync, lstatSync, type Stats, statSync } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
 import type { FileAccess } from '../base/env.js';
@@ -16,7 +18,10 @@ const GROUP_WRITE = 0o020;
 
 const isOfRoot = ({ uid, gid }: Stats): boolean => uid === 0 && gid === 0;
 
-/** Returns the workdir that contains `path`. Returns undefined if there is none, or if the directory of `path` belongs to root alone. */
+/**
+ * Returns the workdir that contains `path`. Returns undefined if there is none, or if the directory of `path` belongs
+ * to root alone.
+ */
 export function foreignWorkdirOf(path: string): string | undefined {
   let directory = dirname(resolve(path));
   if (isOfRoot(statSync(directory)) || basename(path).startsWith(BACKUPS_NAME)) return undefined;
@@ -30,7 +35,10 @@ export function foreignWorkdirOf(path: string): string | undefined {
   return undefined;
 }
 
-/** Returns the access that an entry needs in `directory`, which is a real path. Returns undefined if the entry has that access. */
+/**
+ * Returns the access that an entry needs in `directory`, which is a real path. Returns undefined if the entry has that
+ * access.
+ */
 export function inheritedAccess(entry: Stats, directory: string): FileAccess | undefined {
   const parent = lstatSync(directory);
   if (!parent.isDirectory() || isOfRoot(parent)) return undefined;
@@ -41,7 +49,10 @@ export function inheritedAccess(entry: Stats, directory: string): FileAccess | u
   return uid === entry.uid && gid === entry.gid && mode === own ? undefined : { mode, uid, gid };
 }
 
-/** True if the group may write to the directory, unless the directory's owner runs the database and keeps the group from writing it. */
+/**
+ * True if the group may write to the directory, unless the directory's owner runs the database and keeps the group from
+ * writing it.
+ */
 function isWrittenByGroup(directory: string, { mode, uid }: Stats): boolean {
   if ((mode & GROUP_WRITE) === 0) return false;
   const current = lstatSync(join(directory, CURRENT_NAME), { throwIfNoEntry: false });

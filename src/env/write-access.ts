@@ -1,10 +1,11 @@
 /** Checks whether this process may change a directory's contents, without writing anything. */
+
 import { accessSync, constants, readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { IoError } from '../base/errors.js';
-import { errnoOf } from './system-error.js';
 import { DRAFT_PREFIX } from '../base/files/marker-names.js';
 import { isStrayName } from '../base/files/stray-names.js';
+import { errnoOf } from './system-error.js';
 
 /** The user id that a directory belongs to, when it is not the one that this process gives to new files. */
 export function foreignOwner(directory: string): number | undefined {
@@ -20,8 +21,7 @@ export function writeObstacle(directory: string): IoError | undefined {
     accessSync(path, constants.W_OK | constants.X_OK);
     for (const entry of readdirSync(directory, { withFileTypes: true })) {
       // A draft that a killed process has left is only ever deleted, which needs no access to the draft itself.
-      const isDraft =
-        entry.name.startsWith(DRAFT_PREFIX) || (entry.isFile() && entry.name.endsWith('.tmp'));
+      const isDraft = entry.name.startsWith(DRAFT_PREFIX) || (entry.isFile() && entry.name.endsWith('.tmp'));
       if (isDraft || isStrayName(entry.name)) continue;
       path = join(directory, entry.name);
       if (entry.isFile()) accessSync(path, constants.W_OK);

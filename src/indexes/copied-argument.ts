@@ -1,10 +1,17 @@
-/** A read on a cluster may encode its arguments only after an earlier round trip. It works on a copy, so the caller may reuse them. */
+/**
+ * A read on a cluster may encode its arguments only after an earlier round trip. It works on a copy, so the caller may
+ * reuse them.
+ */
+
 import { isDate } from 'node:util/types';
 import { KEY_TUPLES_DEPTH_MAX } from '../base/limits.js';
 import { endOf, isPrefixEnd, prefixIn } from '../base/prefix-end.js';
 import { isBytes } from '../base/realms.js';
 
-/** A key lies inside a list of arguments, an object with options and a bound. Deeper values are not copied, which also ends a cycle. */
+/**
+ * A key lies inside a list of arguments, an object with options and a bound. Deeper values are not copied, which also
+ * ends a cycle.
+ */
 const DEPTH_MAX = KEY_TUPLES_DEPTH_MAX + 3;
 
 /** Returns a deep copy of keys, bounds and options. Instances of other classes stay as they are. */
@@ -21,7 +28,5 @@ function copyOf(value: unknown, depth: number): unknown {
   if (isDate(value)) return new Date(value);
   if (isPrefixEnd(value)) return endOf(copyOf(prefixIn(value), depth + 1));
   if (Object.getPrototypeOf(value) !== Object.prototype) return value;
-  return Object.fromEntries(
-    Object.entries(value).map(([name, member]) => [name, copyOf(member, depth + 1)]),
-  );
+  return Object.fromEntries(Object.entries(value).map(([name, member]) => [name, copyOf(member, depth + 1)]));
 }

@@ -1,6 +1,12 @@
-/** The part of Standard Schema, version 1 (https://standardschema.dev), that defined collections use. This file has only types. */
+/**
+ * The part of Standard Schema, version 1 (https://standardschema.dev), that defined collections use. This file has only
+ * types.
+ */
 
-/** A schema of a library such as zod, Valibot or ArkType. It accepts values of the type `Input`, and turns them into `Output`. */
+/**
+ * A schema of a library such as zod, Valibot or ArkType. It accepts values of the type `Input`, and turns them into
+ * `Output`.
+ */
 export interface StandardSchema<Input = unknown, Output = Input> {
   /** The property through which all such libraries offer their schemas. */
   readonly '~standard': {

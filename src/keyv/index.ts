@@ -1,7 +1,9 @@
 /**
- * The public API of `nokv/keyv`: a storage adapter for keyv. `KeyvNokv` is also the default export. See docs/guides/level.md.
+ * The public API of `nokv/keyv`: a storage adapter for keyv. `KeyvNokv` is also the default export. See
+ * docs/guides/level.md.
  * @module
  */
+
 import { KeyvNokv } from './keyv-nokv.js';
 
 export { KeyvNokv };

@@ -1,8 +1,9 @@
 /** The calls that the keyv adapter makes, on an embedded database and on a cluster. */
+
 import type { Awaitable, DatabaseOperation, DatabaseRows, DatabaseScan } from '../api/database.js';
 import type { Db } from '../api/open.js';
-import type { Key } from '../requests/types.js';
 import { WriteGate } from '../level/write-gate.js';
+import type { Key } from '../requests/types.js';
 
 export interface KeyStore {
   get(key: Key): Awaitable<Uint8Array | undefined>;
@@ -14,7 +15,10 @@ export interface KeyStore {
   scan(prefix: string): DatabaseScan;
 }
 
-/** Reads are asynchronous only while the disk is slow, because a blocking read from the page cache is several times cheaper. */
+/**
+ * Reads are asynchronous only while the disk is slow, because a blocking read from the page cache is several times
+ * cheaper.
+ */
 export function embeddedStore(db: Db): KeyStore {
   const rows: DatabaseRows = db;
   const isSlow = (): boolean => db.parts.asyncReader.isDiskSlow;
@@ -43,8 +47,7 @@ export function clusterStore(rows: DatabaseRows): KeyStore {
   return {
     get: (key) => rows.get(key),
     getMany: (keys) => rows.getMany(keys),
-    hasMany: (keys, isBeforeWrite = false) =>
-      isBeforeWrite ? gate.hold(hasMany(keys)) : hasMany(keys),
+    hasMany: (keys, isBeforeWrite = false) => (isBeforeWrite ? gate.hold(hasMany(keys)) : hasMany(keys)),
     batch: (operations) => gate.pass(() => rows.batch(operations)),
     clear: (prefix) => gate.hold(gate.pass(() => rows.clear({ prefix }))),
     scan: (prefix) => rows.scan({ prefix }),

@@ -1,7 +1,8 @@
 /**
- * The classes of abstract-level. The build bundles them, but a compatible version that the application has installed takes
- * precedence, so that `instanceof` works.
+ * The classes of abstract-level. The build bundles them, but a compatible version that the application has installed
+ * takes precedence, so that `instanceof` works.
  */
+
 import * as own from 'abstract-level';
 import { loadOptional } from '../env/optional-package.js';
 

@@ -1,4 +1,5 @@
 /** Batches of a `Level`. They copy keys and values at once: callers of classic-level may use their buffers again. */
+
 import { EMPTY_BYTES } from '../base/bytes/bytes.js';
 import type { BatchOperation } from '../engine/batch.js';
 import { KIND_DELETE, KIND_PUT, NO_EXPIRY } from '../engine/entry.js';

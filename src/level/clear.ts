@@ -1,4 +1,5 @@
 /** `clear()` of a `Level` or a `ClusterLevel`. */
+
 import type { DatabaseRows, DatabaseSnapshot } from '../api/database.js';
 import { isEmptyRange } from '../base/key-range.js';
 import { keyRangeOf } from '../engine/key-range.js';
@@ -7,7 +8,10 @@ import type { Range } from './rows.js';
 /** The maximum batch size when keys are deleted individually. */
 const KEYS_MAX = 10_000;
 
-/** Deletes the rows of a range with `db.clear`. With a limit or a snapshot only some rows qualify, so they are deleted key by key. */
+/**
+ * Deletes the rows of a range with `db.clear`. With a limit or a snapshot only some rows qualify, so they are deleted
+ * key by key.
+ */
 export async function clearRange(
   db: DatabaseRows,
   range: Range,

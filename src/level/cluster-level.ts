@@ -1,44 +1,32 @@
 /**
- * An abstract-level database on a cluster. It stores the same rows as `Level`, so it reads a migrated database. The methods with an
- * underscore implement abstract-level's private API, and receive validated, encoded arguments. See docs/guides/level.md.
+ * An abstract-level database on a cluster. It stores the same rows as `Level`, so it reads a migrated database. The
+ * methods with an underscore implement abstract-level's private API, and receive validated, encoded arguments. See
+ * docs/guides/level.md.
  */
-import type {
-  AbstractDatabaseOptions,
-  AbstractSnapshot as AbstractSnapshotClass,
-} from 'abstract-level';
+
+import type { AbstractDatabaseOptions, AbstractSnapshot as AbstractSnapshotClass } from 'abstract-level';
+import type { DatabaseOperation, DatabaseRows, DatabaseScan, DatabaseSnapshot } from '../api/database.js';
 import { typeError } from '../base/errors.js';
-import type {
-  DatabaseOperation,
-  DatabaseRows,
-  DatabaseScan,
-  DatabaseSnapshot,
-} from '../api/database.js';
 import type { ConnectOptions } from '../client/reach-cluster.js';
 import { AbstractLevel, AbstractSnapshot } from './abstract.js';
 import { ChainedBatch, copyOf, type Operation, type WriteOptions } from './batch.js';
 import { clearRange } from './clear.js';
-import {
-  type ClusterPlace,
-  isClusterRows,
-  type ReachedPlace,
-  reachPlace,
-  refuseUnusableKey,
-} from './cluster-place.js';
+import { type ClusterPlace, isClusterRows, type ReachedPlace, reachPlace, refuseUnusableKey } from './cluster-place.js';
 import { LevelError, rethrow } from './errors.js';
 import { type Data, decodeTo } from './format.js';
-import {
-  EntryIterator,
-  type IterateOptions,
-  KeyIterator,
-  type Source,
-  ValueIterator,
-} from './iterators.js';
+import { EntryIterator, type IterateOptions, KeyIterator, type Source, ValueIterator } from './iterators.js';
 import { aborted, type ItemOptions, type Items, type Range, rangeFrom, rangeOf } from './rows.js';
 import { WriteGate } from './write-gate.js';
 
-/** The options of abstract-level, such as `keyEncoding` and `valueEncoding`, and `cluster` with the options of `connect`. */
+/**
+ * The options of abstract-level, such as `keyEncoding` and `valueEncoding`, and `cluster` with the options of
+ * `connect`.
+ */
 export type ClusterLevelOptions<K, V> = AbstractDatabaseOptions<K, V> & {
-  /** The options of `connect`, such as `user`, `password` and `timeoutMs`. They apply only if the place is a list of addresses. */
+  /**
+   * The options of `connect`, such as `user`, `password` and `timeoutMs`. They apply only if the place is a list of
+   * addresses.
+   */
   readonly cluster?: ConnectOptions | undefined;
 };
 
@@ -81,9 +69,9 @@ class LevelSnapshot extends AbstractSnapshot {
 }
 
 /**
- * An abstract-level database on a cluster. It stores the same rows as `Level`, so it reads a migrated database. It inherits the calls of
- * [abstract-level](https://github.com/Level/abstract-level), except `getSync`. **`clear()` without a range empties the cluster**, so pass a
- * collection if other applications share it.
+ * An abstract-level database on a cluster. It stores the same rows as `Level`, so it reads a migrated database. It
+ * inherits the calls of [abstract-level](https://github.com/Level/abstract-level), except `getSync`. **`clear()`
+ * without a range empties the cluster**, so pass a collection if other applications share it.
  */
 export class ClusterLevel<K = string, V = string> extends AbstractLevel<Data, K, V> {
   readonly #place: ClusterPlace;
@@ -91,8 +79,8 @@ export class ClusterLevel<K = string, V = string> extends AbstractLevel<Data, K,
   #reached: ReachedPlace | undefined;
 
   /**
-   * Creates a database on a cluster. `place` is the address of a node, or several addresses. It may also be a client or a collection
-   * without encodings, which this database never closes.
+   * Creates a database on a cluster. `place` is the address of a node, or several addresses. It may also be a client or
+   * a collection without encodings, which this database never closes.
    * @example
    * ```ts
    * import { ClusterLevel } from 'nokv/level';
@@ -106,9 +94,7 @@ export class ClusterLevel<K = string, V = string> extends AbstractLevel<Data, K,
    */
   constructor(place: ClusterPlace, options?: ClusterLevelOptions<K, V>) {
     if (typeof place !== 'string' && !Array.isArray(place) && !isClusterRows(place)) {
-      throw typeError(
-        'Cannot open: give the addresses of a cluster, or a client or collection without encodings',
-      );
+      throw typeError('Cannot open: give the addresses of a cluster, or a client or collection without encodings');
     }
     refuseUnusableKey(options);
     super(MANIFEST, options);
@@ -226,11 +212,7 @@ export class ClusterLevel<K = string, V = string> extends AbstractLevel<Data, K,
   #sourceOf(options: IterateOptions & AtSnapshot): Source {
     const given = takenBy(options);
     const [rows, range, isOwnSnapshot] = [this.nokv, rangeOf(options), given === undefined];
-    return (items) =>
-      new ClusterRows(
-        { rows, range, isOwnSnapshot, snapshot: given ?? this.#takeSnapshot() },
-        items,
-      );
+    return (items) => new ClusterRows({ rows, range, isOwnSnapshot, snapshot: given ?? this.#takeSnapshot() }, items);
   }
 }
 
@@ -241,7 +223,10 @@ function takenBy({ snapshot }: AtSnapshot): Promise<DatabaseSnapshot> | undefine
   throw typeError('Cannot read from this snapshot: it belongs to another database');
 }
 
-/** Converts an operation for the client. It copies the key and the value, because the write may have to wait at the gate. */
+/**
+ * Converts an operation for the client. It copies the key and the value, because the write may have to wait at the
+ * gate.
+ */
 function ownOperation({ type, key, value, ttlMs, expiresAt }: Operation): DatabaseOperation {
   if (type === 'del') return { type, key: copyOf(key) };
   return {
@@ -253,7 +238,9 @@ function ownOperation({ type, key, value, ttlMs, expiresAt }: Operation): Databa
   };
 }
 
-/** The row source of a `ClusterLevel`'s three iterators. It reads one snapshot, and opens a new scan after each seek. */
+/**
+ * The row source of a `ClusterLevel`'s three iterators. It reads one snapshot, and opens a new scan after each seek.
+ */
 class ClusterRows<T> implements Items<T> {
   readonly #source: ClusterSource;
   readonly #options: ItemOptions<T>;

@@ -1,4 +1,8 @@
-/** How the Level and keyv adapters get their rows on a cluster: they connect by themselves, or use a client of the application. */
+/**
+ * How the Level and keyv adapters get their rows on a cluster: they connect by themselves, or use a client of the
+ * application.
+ */
+
 import type { DatabaseRows } from '../api/database.js';
 import { typeError } from '../base/errors.js';
 import type { ConnectOptions } from '../client/reach-cluster.js';
@@ -18,7 +22,10 @@ export function isClusterRows(place: unknown): place is DatabaseRows {
   return (place as { readonly hasByteRows?: unknown } | null | undefined)?.hasByteRows === true;
 }
 
-/** An adapter that opens no workdir cannot apply a key, and ignoring one would leave the rows plain unnoticed. @throws TypeError */
+/**
+ * An adapter that opens no workdir cannot apply a key, and ignoring one would leave the rows plain unnoticed. @throws
+ * TypeError
+ */
 export function refuseUnusableKey(options: object | null | undefined): void {
   const given = (options ?? {}) as { readonly encryptionKey?: unknown };
   if (!('encryptionKey' in given) || given.encryptionKey === false) return;
@@ -28,14 +35,10 @@ export function refuseUnusableKey(options: object | null | undefined): void {
 }
 
 /** @throws (rejects) the errors of `connect`; TypeError if the options name an encoding */
-export async function reachPlace(
-  place: ClusterPlace,
-  options: ConnectOptions | undefined,
-): Promise<ReachedPlace> {
+export async function reachPlace(place: ClusterPlace, options: ConnectOptions | undefined): Promise<ReachedPlace> {
   if (isClusterRows(place)) return { rows: place, close: () => Promise.resolve() };
   // The adapters encode their rows by themselves, so a client with encodings would store them encoded twice.
-  if (isEncoded(options))
-    throw typeError('Cannot connect: an adapter takes no encodings in the options of connect');
+  if (isEncoded(options)) throw typeError('Cannot connect: an adapter takes no encodings in the options of connect');
   // Programs that use only directories do not load the client.
   const { connect } = await import('../client/index.js');
   const client = await connect(place, options);

@@ -1,4 +1,5 @@
 /** Maps errors to the codes that classic-level uses. The NoKV error becomes the `cause`. */
+
 import { NokvError, type NokvErrorCode } from '../base/errors.js';
 
 const CODES: Partial<Readonly<Record<NokvErrorCode, string>>> = {

@@ -1,7 +1,8 @@
 /**
- * Converts keys and values between the engine and abstract-level's three formats: string, Buffer and Uint8Array. The engine
- * returns arrays that the caller owns, so a Buffer can be a view without a copy.
+ * Converts keys and values between the engine and abstract-level's three formats: string, Buffer and Uint8Array. The
+ * engine returns arrays that the caller owns, so a Buffer can be a view without a copy.
  */
+
 import { TextDecoder } from 'node:util';
 
 export type Format = 'utf8' | 'buffer' | 'view';

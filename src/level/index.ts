@@ -1,8 +1,9 @@
 /**
- * The public API of `nokv/level`: abstract-level databases, for programs that use classic-level or a package that builds on it. See
- * docs/guides/level.md.
+ * The public API of `nokv/level`: abstract-level databases, for programs that use classic-level or a package that
+ * builds on it. See docs/guides/level.md.
  * @module
  */
+
 import { ClusterLevel } from './cluster-level.js';
 import { Level } from './level.js';
 

@@ -1,4 +1,8 @@
-/** `iterator()`, `keys()` and `values()` of a `Level` or a `ClusterLevel`: abstract-level's classes over a source of items. */
+/**
+ * `iterator()`, `keys()` and `values()` of a `Level` or a `ClusterLevel`: abstract-level's classes over a source of
+ * items.
+ */
+
 import type { AbstractLevel as AbstractLevelClass } from 'abstract-level';
 import type { DatabaseRow } from '../api/database.js';
 import { AbstractIterator, AbstractKeyIterator, AbstractValueIterator } from './abstract.js';

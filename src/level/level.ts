@@ -1,30 +1,25 @@
 /**
- * An abstract-level database on the engine, compatible with classic-level. A `Level` holds one `Db` from `open` to `close`. The
- * methods with an underscore implement abstract-level's private API, and receive validated, encoded arguments. See
- * docs/guides/level.md.
+ * An abstract-level database on the engine, compatible with classic-level. A `Level` holds one `Db` from `open` to
+ * `close`. The methods with an underscore implement abstract-level's private API, and receive validated, encoded
+ * arguments. See docs/guides/level.md.
  */
+
 import type { AbstractSnapshot as AbstractSnapshotClass } from 'abstract-level';
-import { typeError } from '../base/errors.js';
 import type { Db } from '../api/open.js';
 import type { Env } from '../base/env.js';
+import { typeError } from '../base/errors.js';
 import { MIB } from '../base/limits.js';
-import type { PutOptions } from '../requests/types.js';
 import type { Snapshot } from '../engine/read/snapshot.js';
 import { createNodeEnv } from '../env/node-env.js';
+import type { PutOptions } from '../requests/types.js';
 import { AbstractLevel, AbstractSnapshot } from './abstract.js';
 import { batchOperation, ChainedBatch, type Operation, type WriteOptions } from './batch.js';
 import { clearRange } from './clear.js';
 import { LevelError, levelError, rethrow } from './errors.js';
 import { type Data, decodeTo, valueOf } from './format.js';
-import {
-  EntryIterator,
-  type IterateOptions,
-  KeyIterator,
-  type Source,
-  ValueIterator,
-} from './iterators.js';
-import type { LevelOpenOptions, LevelOptions } from './options.js';
+import { EntryIterator, type IterateOptions, KeyIterator, type Source, ValueIterator } from './iterators.js';
 import { destroyAt, type OpenLocation, openAt, repairAt } from './location.js';
+import type { LevelOpenOptions, LevelOptions } from './options.js';
 import { type Range, rangeOf, Rows } from './rows.js';
 
 interface ReadOptions {
@@ -33,7 +28,10 @@ interface ReadOptions {
   readonly snapshot?: AbstractSnapshotClass;
 }
 
-/** A read returns a promise only while the disk is slow, because a blocking read from the page cache is several times cheaper. */
+/**
+ * A read returns a promise only while the disk is slow, because a blocking read from the page cache is several times
+ * cheaper.
+ */
 type Awaitable<T> = T | Promise<T>;
 
 /** The supported features, as a level-supports manifest. */
@@ -67,16 +65,17 @@ class LevelSnapshot extends AbstractSnapshot {
 }
 
 /**
- * An abstract-level database in a local directory, which can replace classic-level. It inherits `get`, `put`, `del`, `batch`, `iterator`,
- * `sublevel` and the other calls of [abstract-level](https://github.com/Level/abstract-level). Errors have the codes of classic-level, with
- * the error of NoKV as their `cause`.
+ * An abstract-level database in a local directory, which can replace classic-level. It inherits `get`, `put`, `del`,
+ * `batch`, `iterator`, `sublevel` and the other calls of [abstract-level](https://github.com/Level/abstract-level).
+ * Errors have the codes of classic-level, with the error of NoKV as their `cause`.
  */
 export class Level<K = string, V = string> extends AbstractLevel<Data, K, V> {
   readonly #location: string;
   #open: OpenLocation | undefined;
 
   /**
-   * Creates a database in the directory `location`, which is created if needed. It opens in the background, and calls wait for that.
+   * Creates a database in the directory `location`, which is created if needed. It opens in the background, and calls
+   * wait for that.
    * @example
    * ```ts
    * import { Level } from 'nokv/level';
@@ -105,7 +104,8 @@ export class Level<K = string, V = string> extends AbstractLevel<Data, K, V> {
   }
 
   /**
-   * The underlying `Db` of docs/reference/api/nokv.md, for backups, transactions and watches. Its keys include their sublevel prefix.
+   * The underlying `Db` of docs/reference/api/nokv.md, for backups, transactions and watches. Its keys include their
+   * sublevel prefix.
    * @throws `LEVEL_DATABASE_NOT_OPEN` unless the database is open.
    */
   get nokv(): Db {
@@ -129,8 +129,7 @@ export class Level<K = string, V = string> extends AbstractLevel<Data, K, V> {
       return this.deferAsync(() => this.approximateSize(start, end, options));
     }
     const keys = this.keyEncoding(options?.keyEncoding as 'utf8');
-    return this.nokv.estimate({ gte: keys.encode(start as string), lt: keys.encode(end as string) })
-      .bytes;
+    return this.nokv.estimate({ gte: keys.encode(start as string), lt: keys.encode(end as string) }).bytes;
   }
 
   /** Compacts the whole database to reclaim space. The range arguments are required but do not limit the compaction. */
@@ -150,8 +149,8 @@ export class Level<K = string, V = string> extends AbstractLevel<Data, K, V> {
   }
 
   /**
-   * Returns the LevelDB property `leveldb.stats`, `leveldb.sstables` or `leveldb.num-files-at-levelN`. Any other name gives an empty
-   * string.
+   * Returns the LevelDB property `leveldb.stats`, `leveldb.sstables` or `leveldb.num-files-at-levelN`. Any other name
+   * gives an empty string.
    */
   getProperty(property: string): string {
     if (typeof property !== 'string') {
@@ -204,16 +203,11 @@ export class Level<K = string, V = string> extends AbstractLevel<Data, K, V> {
     const { db } = this.#open as OpenLocation;
     if (!db.parts.asyncReader.isDiskSlow) return this._getSync(key, options);
     const decode = decodeTo(options.valueEncoding);
-    return db
-      .getAsync(key, pinnedBy(options.snapshot))
-      .then((value) => value && decode(value), rethrow);
+    return db.getAsync(key, pinnedBy(options.snapshot)).then((value) => value && decode(value), rethrow);
   }
 
   /** @internal */
-  _getMany(
-    keys: Data[],
-    { valueEncoding, snapshot }: ReadOptions,
-  ): Awaitable<(Data | undefined)[]> {
+  _getMany(keys: Data[], { valueEncoding, snapshot }: ReadOptions): Awaitable<(Data | undefined)[]> {
     const decode = decodeTo(valueEncoding);
     const decodeAll = (values: (Uint8Array | undefined)[]): (Data | undefined)[] =>
       values.map((value) => value && decode(value));
@@ -229,9 +223,7 @@ export class Level<K = string, V = string> extends AbstractLevel<Data, K, V> {
   /** @internal */
   _has(key: Data, options: ReadOptions): Awaitable<boolean> {
     const found = this._hasMany([key], options);
-    return found instanceof Promise
-      ? found.then((all) => all.includes(true))
-      : found.includes(true);
+    return found instanceof Promise ? found.then((all) => all.includes(true)) : found.includes(true);
   }
 
   /** @internal */
@@ -240,8 +232,7 @@ export class Level<K = string, V = string> extends AbstractLevel<Data, K, V> {
       const [db, pinned] = [this.nokv, pinnedBy(options.snapshot)];
       const { asyncReader } = db.parts;
       // With multiProcess, separate calls of `has` could see a part of another process's batch.
-      if (!asyncReader.isDiskSlow && db.options.multiProcess !== true)
-        return keys.map((key) => db.has(key, pinned));
+      if (!asyncReader.isDiskSlow && db.options.multiProcess !== true) return keys.map((key) => db.has(key, pinned));
       return Promise.resolve(asyncReader.hasMany(keys, pinned)).catch(rethrow);
     } catch (error) {
       throw levelError(error);
@@ -305,9 +296,7 @@ export class Level<K = string, V = string> extends AbstractLevel<Data, K, V> {
 }
 
 /** @throws TypeError when it is of another kind of database */
-function pinnedBy(
-  snapshot: AbstractSnapshotClass | null | undefined,
-): { readonly snapshot: Snapshot } | undefined {
+function pinnedBy(snapshot: AbstractSnapshotClass | null | undefined): { readonly snapshot: Snapshot } | undefined {
   if (snapshot === undefined || snapshot === null) return undefined;
   if (snapshot instanceof LevelSnapshot) return { snapshot: snapshot.pinned };
   throw typeError('Cannot read from this snapshot: it belongs to another database');
@@ -333,9 +322,7 @@ function propertyOf(db: Db, name: string): string {
   const lines = levels
     .filter(({ tables }) => tables > 0)
     .map(({ level, tables, size_bytes }) =>
-      [level, tables, (size_bytes / MIB).toFixed(1)]
-        .map((cell) => String(cell).padStart(8))
-        .join(''),
+      [level, tables, (size_bytes / MIB).toFixed(1)].map((cell) => String(cell).padStart(8)).join(''),
     );
   return ['   Level   Files Size(MB)', ...lines, ''].join('\n');
 }

@@ -1,7 +1,9 @@
 /**
- * The row source of a `Level`'s three iterators. It reads ahead from a snapshot taken at its creation, and yields to the event
- * loop between batches, so that a long loop over `next()` does not starve other work. While the disk is slow, it does not block on it.
+ * The row source of a `Level`'s three iterators. It reads ahead from a snapshot taken at its creation, and yields to
+ * the event loop between batches, so that a long loop over `next()` does not starve other work. While the disk is slow,
+ * it does not block on it.
  */
+
 import type { Awaitable, DatabaseRow } from '../api/database.js';
 import type { Db } from '../api/open.js';
 import { compareArrays } from '../base/bytes/bytes.js';
@@ -143,9 +145,7 @@ export class Rows<T> implements Items<T> {
   #readAhead(): T | undefined | Promise<T | undefined> {
     const items = this.#read(this.#ahead, this.#options.bytesMax ?? AHEAD_BYTES);
     this.#ahead = Math.min(AHEAD_GROWTH * this.#ahead, AHEAD_MAX);
-    return items instanceof Promise
-      ? items.then((all) => this.#firstOf(all))
-      : this.#firstOf(items);
+    return items instanceof Promise ? items.then((all) => this.#firstOf(all)) : this.#firstOf(items);
   }
 
   /** Keeps the other items for the following calls. */
@@ -170,8 +170,7 @@ export class Rows<T> implements Items<T> {
         if (batch.bytes >= bytesMax && batch.bytes > 0) break;
         const scan = (this.#scan ??= this.#open(this.#range));
         const next = asyncReader.isDiskSlow ? scan.nextAsync() : scan.next();
-        if (next instanceof Promise)
-          return next.then((row) => this.#fill(this.#add(batch, row)), rethrow);
+        if (next instanceof Promise) return next.then((row) => this.#fill(this.#add(batch, row)), rethrow);
         this.#add(batch, next);
       }
     } catch (error) {
@@ -216,9 +215,7 @@ export function rangeOf({ gte, gt, lte, lt, reverse, limit }: Range): Range {
 /** Returns what remains of a range after a seek, or undefined if the target lies outside it. */
 export function rangeFrom(range: Range, target: Data): Range | undefined {
   if (!isWithin(range, target)) return undefined;
-  return range.reverse
-    ? without(range, 'lt', { lte: target })
-    : without(range, 'gt', { gte: target });
+  return range.reverse ? without(range, 'lt', { lte: target }) : without(range, 'gt', { gte: target });
 }
 
 /** Returns the range with one bound replaced. */

@@ -1,6 +1,7 @@
 /**
- * Delays an adapter's writes until its earlier reads have reached the cluster. The interfaces of abstract-level and keyv assume that a
- * snapshot or a lookup takes effect at its call, but on a cluster that takes round trips, during which a later write could overtake it.
+ * Delays an adapter's writes until its earlier reads have reached the cluster. The interfaces of abstract-level and
+ * keyv assume that a snapshot or a lookup takes effect at its call, but on a cluster that takes round trips, during
+ * which a later write could overtake it.
  */
 export class WriteGate {
   #passed: Promise<unknown> = Promise.resolve();

@@ -1,17 +1,12 @@
 /**
- * The rows of a list on a cluster. The first chunk has the size of the page, so a list without a filter sends the same requests as `page`.
- * Each further chunk is twice as large, which bounds both the round trips and the rows that are fetched in vain. Large rows
- * make the chunks smaller, because a whole chunk is in memory at once.
+ * The rows of a list on a cluster. The first chunk has the size of the page, so a list without a filter sends the same
+ * requests as `page`. Each further chunk is twice as large, which bounds both the round trips and the rows that are
+ * fetched in vain. Large rows make the chunks smaller, because a whole chunk is in memory at once.
  */
+
 import { MIB } from '../base/limits.js';
 import type { PagePlan } from '../paging/page-plan.js';
-import {
-  CHUNK_ROWS_MAX,
-  type ListedRow,
-  PENDING,
-  type RowSource,
-  type SKIPPED,
-} from './row-source.js';
+import { CHUNK_ROWS_MAX, type ListedRow, PENDING, type RowSource, type SKIPPED } from './row-source.js';
 
 export interface StoredRow {
   readonly key: Uint8Array;

@@ -1,9 +1,11 @@
 /**
- * The watches of the live lists of one database or client. Lists with the same range share a watch, and each change is decoded once for
- * all of them. A list never joins the watch of a wider range, because that watch may lose a grant that the list does not need.
+ * The watches of the live lists of one database or client. Lists with the same range share a watch, and each change is
+ * decoded once for all of them. A list never joins the watch of a wider range, because that watch may lose a grant that
+ * the list does not need.
  *
  * A feed never resumes. If its watch loses its position, it starts a new one and lets every list read again.
  */
+
 import type { Clock, Random } from '../base/env.js';
 import { hasCode } from '../base/errors.js';
 import type { UserRange } from '../base/key-range.js';
@@ -41,7 +43,10 @@ export interface Subscriber {
 /** The bounds of the delay before a watch or a read is tried again. */
 export const RETRY_MS_MIN = 10;
 export const RETRY_MS_MAX = 1000;
-/** A feed yields to the event loop after this many calls of its lists, because a large batch reaches each of them once for every row. */
+/**
+ * A feed yields to the event loop after this many calls of its lists, because a large batch reaches each of them once
+ * for every row.
+ */
 const TURN_CALLS = 10_000;
 
 /** Returns bytes as a string, for use as the key of a map. */
@@ -76,7 +81,10 @@ export class SharedChange {
   }
 }
 
-/** Calls `subscriber` for every write to the range from now on. Returns a function that unsubscribes it. @throws the errors of `watch` */
+/**
+ * Calls `subscriber` for every write to the range from now on. Returns a function that unsubscribes it. @throws the
+ * errors of `watch`
+ */
 export function subscribe(host: LiveHost, range: WatchedRange, subscriber: Subscriber): () => void {
   const { start, end, columnFamily = 'default' } = range;
   const name = JSON.stringify([columnFamily, start && textOf(start), end && textOf(end)]);

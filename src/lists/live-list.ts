@@ -1,13 +1,15 @@
 /**
  * A live list: the first page of a search, which is read again whenever a change may have altered it.
  *
- * The list subscribes to its range before its first read, so every write is either in a snapshot or arrives as a change. A change matters
- * if its key is shown, or if its new value matches and sorts within the page. A change lacks the old value, so only the shown keys reveal
- * that a row has left. Changes that arrive during a read are judged against the result of that read.
+ * The list subscribes to its range before its first read, so every write is either in a snapshot or arrives as a
+ * change. A change matters if its key is shown, or if its new value matches and sorts within the page. A change lacks
+ * the old value, so only the shown keys reveal that a row has left. Changes that arrive during a read are judged
+ * against the result of that read.
  *
- * A change only marks the list as stale. The list reads when its consumer waits, so a slow consumer causes neither reads nor a queue. The
- * reads are sequential and linearizable, so no state is older than the previous one.
+ * A change only marks the list as stale. The list reads when its consumer waits, so a slow consumer causes neither
+ * reads nor a queue. The reads are sequential and linearizable, so no state is older than the previous one.
  */
+
 import { compareArrays } from '../base/bytes/bytes.js';
 import type { Timer } from '../base/env.js';
 import { ClosedError, hasCode, NokvError } from '../base/errors.js';
@@ -72,7 +74,10 @@ type Page = LivePage<unknown, unknown>;
 type Step = IteratorResult<Page, undefined>;
 
 const DONE = { done: true, value: undefined } as const;
-/** The limit on the changes that a list keeps during a read, and the cost of one beside its value. Beyond it, the list reads again. */
+/**
+ * The limit on the changes that a list keeps during a read, and the cost of one beside its value. Beyond it, the list
+ * reads again.
+ */
 const KEPT_BYTES_MAX = 4 * MIB;
 const CHANGE_BYTES = 512;
 /** The expiry timer looks at the clock at least this often, because the wall time may jump. */
@@ -111,8 +116,9 @@ export class LivePages implements LiveList<unknown, unknown> {
     try {
       const onChange = (change: SharedChange): void => this.#onChange(change);
       this.#releases.push(subscribe(host, subject.rows, { onChange, onGap, onEnd }));
-      if (subject.definition !== undefined)
+      if (subject.definition !== undefined) {
         this.#releases.push(subscribe(host, subject.definition, { onChange: onGap, onGap, onEnd }));
+      }
     } catch (error) {
       this.#end();
       throw error;
@@ -233,12 +239,9 @@ export class LivePages implements LiveList<unknown, unknown> {
     this.#state = state;
     this.#awaitExpiry(state.expiresAt);
     // A rebuild of the index keeps the rows, but invalidates the cursor that the consumer holds.
-    if (
-      previous === undefined ||
-      previous.cursor !== state.cursor ||
-      !haveSameRows(previous, state)
-    )
+    if (previous === undefined || previous.cursor !== state.cursor || !haveSameRows(previous, state)) {
       this.#waiters.shift()?.resolve({ done: false, value: page });
+    }
     if (kept.some((change) => this.#matters(change, state))) this.#isStale = true;
     return true;
   }
@@ -292,7 +295,8 @@ async function readPage(
   let { start, end } = keyRangeOf(plan.scan);
   if (last !== undefined && plan.isReverse) start = last;
   else if (last !== undefined) end = successorOf(last);
-  // A row may later be added behind a full page without a new state, so a full page has a cursor even at the end of the range.
+  // A row may later be added behind a full page without a new state, so a full page has a cursor even at the end of the
+  // range.
   const cursor = last && encodeCursor(plan, last);
   return {
     page: { rows: shown.map(({ key, value }) => ({ key, value })), cursor },
@@ -312,14 +316,15 @@ function haveSameRows({ rows: before }: State, { rows: after }: State): boolean 
     before.length === after.length &&
     before.every(({ storedKey, bytes }, i) => {
       const other = after[i] as ShownRow;
-      return (
-        compareArrays(storedKey, other.storedKey) === 0 && Buffer.compare(bytes, other.bytes) === 0
-      );
+      return compareArrays(storedKey, other.storedKey) === 0 && Buffer.compare(bytes, other.bytes) === 0;
     })
   );
 }
 
-/** True for the failures of a read during a failover or an overload, after a lost snapshot, or while an index is being built. */
+/**
+ * True for the failures of a read during a failover or an overload, after a lost snapshot, or while an index is being
+ * built.
+ */
 function isPassing(error: unknown): boolean {
   if (!(error instanceof NokvError)) return false;
   return error.retryable || hasCode(error, 'NOKV_TIMEOUT') || hasCode(error, 'NOKV_CHANGED');

@@ -1,4 +1,8 @@
-/** The rows that `find`, `live` and a filtered count examine. api/scan-source.ts and chunk-source.ts implement this interface. */
+/**
+ * The rows that `find`, `live` and a filtered count examine. api/scan-source.ts and chunk-source.ts implement this
+ * interface.
+ */
+
 import type { PagePlan } from '../paging/page-plan.js';
 
 export interface ListedRow {
@@ -23,8 +27,8 @@ export interface RowSource<R extends ListedRow = ListedRow> {
   next(): R | undefined | typeof SKIPPED | typeof PENDING;
   wait(): Promise<void>;
   /**
-   * Returns the stored key of the row or index entry that `next` has just passed, or undefined if the range is known to end with it.
-   * Only `close` may follow this call.
+   * Returns the stored key of the row or index entry that `next` has just passed, or undefined if the range is known to
+   * end with it. Only `close` may follow this call.
    */
   position(): Uint8Array | undefined;
   close(): void;

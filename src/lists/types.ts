@@ -1,10 +1,11 @@
 /** The public types of `find`, `live` and filtered counts, which the embedded database and the cluster client share. */
+
 import type { Range } from '../encoding/types.js';
 import type { Page, PagePosition } from '../paging/types.js';
 
 /**
- * Returns true for the rows that belong to a list. It must be synchronous, and must not change its arguments. The filter of a live list
- * may run several times for one row, and must depend only on that row.
+ * Returns true for the rows that belong to a list. It must be synchronous, and must not change its arguments. The
+ * filter of a live list may run several times for one row, and must depend only on that row.
  */
 export type Filter<K, V> = (value: V, key: K) => boolean | null | undefined;
 
@@ -22,8 +23,8 @@ export interface FindOptions<K = Uint8Array, V = Uint8Array> extends Filtered<K,
   /** Returns the rows in descending order. Default: false. */
   readonly reverse?: boolean;
   /**
-   * The maximum number of rows to examine. If the call reaches it, the page may be short and still have a cursor. That cursor names the
-   * last examined row, even if the filter has rejected it. Default: no limit.
+   * The maximum number of rows to examine. If the call reaches it, the page may be short and still have a cursor. That
+   * cursor names the last examined row, even if the filter has rejected it. Default: no limit.
    */
   readonly maxRead?: number | undefined;
   /** Aborts the call. The promise then rejects with the signal's reason. */
@@ -34,7 +35,10 @@ export interface FindOptions<K = Uint8Array, V = Uint8Array> extends Filtered<K,
 export interface FoundPage<K = Uint8Array, V = Uint8Array> {
   /** The matching rows in scan order. Without `maxRead`, only the last page has fewer than `limit`. */
   readonly rows: Page<K, V>['rows'];
-  /** An opaque, URL-safe string that asks for the next page, which may be empty. It is undefined at the end of the range. */
+  /**
+   * An opaque, URL-safe string that asks for the next page, which may be empty. It is undefined at the end of the
+   * range.
+   */
   readonly cursor: string | undefined;
   /** The number of rows that the call has examined, whether they matched or not. */
   readonly examined: number;
@@ -54,15 +58,21 @@ export interface LiveOptions<K = Uint8Array, V = Uint8Array> extends Filtered<K,
 export interface LivePage<K = Uint8Array, V = Uint8Array> {
   /** The first matching rows in scan order. */
   readonly rows: Page<K, V>['rows'];
-  /** Pass it to `find` for the rows that follow, of which there may be none. It is undefined unless the page is full. */
+  /**
+   * Pass it to `find` for the rows that follow, of which there may be none. It is undefined unless the page is full.
+   */
   readonly cursor: string | undefined;
 }
 
-/** The states of a list, for use in `for await (const { rows } of list)`. Leaving the loop or calling `return()` ends the list. */
-export interface LiveList<K = Uint8Array, V = Uint8Array> extends AsyncIterableIterator<
-  LivePage<K, V>
-> {
-  /** Returns the current page at the first call. Each later call waits until the page differs from the one that it has last returned. */
+/**
+ * The states of a list, for use in `for await (const { rows } of list)`. Leaving the loop or calling `return()` ends
+ * the list.
+ */
+export interface LiveList<K = Uint8Array, V = Uint8Array> extends AsyncIterableIterator<LivePage<K, V>> {
+  /**
+   * Returns the current page at the first call. Each later call waits until the page differs from the one that it has
+   * last returned.
+   */
   next(): Promise<IteratorResult<LivePage<K, V>, undefined>>;
   /** Ends the list, and with it any `for await` loop over it. */
   return(): Promise<IteratorResult<LivePage<K, V>, undefined>>;

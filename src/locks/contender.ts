@@ -1,7 +1,8 @@
 /**
- * The steps of one acquisition on the rows of a lock. A contender takes a free lock if the queue is empty. Otherwise it draws the next
- * ticket and waits, as in Lamport's bakery algorithm. lock-line.ts decides when each step runs.
+ * The steps of one acquisition on the rows of a lock. A contender takes a free lock if the queue is empty. Otherwise it
+ * draws the next ticket and waits, as in Lamport's bakery algorithm. lock-line.ts decides when each step runs.
  */
+
 import { firstTicketOf, type Holder, type LockRows, type QueuePlace } from './lock-rows.js';
 
 /** A dead waiter delays the queue for at most this long, whatever lease it has asked for. */
@@ -43,8 +44,8 @@ export class Contender {
   }
 
   /**
-   * Takes the lock if it is free and this contender is next. A failover can use up most of a new lease before its write is acknowledged,
-   * and the contender then takes a fresh lease. @throws (rejects) the errors of the store
+   * Takes the lock if it is free and this contender is next. A failover can use up most of a new lease before its write
+   * is acknowledged, and the contender then takes a fresh lease. @throws (rejects) the errors of the store
    */
   async attempt(terms: LockTerms): Promise<Grant | Refusal> {
     const result = await this.#takeIfNext(terms);
@@ -59,8 +60,7 @@ export class Contender {
     // The contender finds its own lease after a write whose outcome was unknown, or whose grant was not used.
     if (isFree || holder.owner !== this.#owner) {
       // Other waiters cannot see a place below the first ticket, so the contender queues again. Its old row expires.
-      if (this.#place !== undefined && this.#place.ticket < firstTicketOf(holder))
-        this.#place = undefined;
+      if (this.#place !== undefined && this.#place.ticket < firstTicketOf(holder)) this.#place = undefined;
       const ahead = await this.#rows.waiterBefore(this.#place, holder);
       if (!isFree || ahead !== undefined) return { holder, ahead };
     }
@@ -77,14 +77,16 @@ export class Contender {
   }
 
   /**
-   * The stored token alone guarantees that tokens increase. The wall time in microseconds keeps them increasing when the holder row is
-   * set back or lost, as after a restore, or an export and import.
+   * The stored token alone guarantees that tokens increase. The wall time in microseconds keeps them increasing when
+   * the holder row is set back or lost, as after a restore, or an export and import.
    */
   #tokenAfter({ token }: Holder): number {
     return Math.max(token + 1, Math.min(this.#rows.host.env.clock.nowMs() * 1000, CLOCK_TOKEN_MAX));
   }
 
-  /** Joins the queue, or renews the queue row if that is due. A waiter whose row has expired gets its old place back. */
+  /**
+   * Joins the queue, or renews the queue row if that is due. A waiter whose row has expired gets its old place back.
+   */
   async keepPlace({ holder, ahead }: Refusal, terms: LockTerms): Promise<void> {
     if (this.#place === undefined) {
       const ticket = Math.max(holder.ticket, ahead?.ticket ?? 0) + 1;
@@ -99,11 +101,12 @@ export class Contender {
   }
 
   /**
-   * Removes the queue row and the lease of this contender, so that other waiters need not wait for their expiry. Never rejects, because a
-   * row that cannot be removed expires.
+   * Removes the queue row and the lease of this contender, so that other waiters need not wait for their expiry. Never
+   * rejects, because a row that cannot be removed expires.
    *
-   * All writes start synchronously, so `close` can call this method just before the store rejects new writes. The store orders them after
-   * an acquisition that is still in flight. The release of a claim that has not succeeded has no effect.
+   * All writes start synchronously, so `close` can call this method just before the store rejects new writes. The store
+   * orders them after an acquisition that is still in flight. The release of a claim that has not succeeded has no
+   * effect.
    */
   async withdraw(): Promise<void> {
     const writes = Array.from(this.#claims, (claim) => this.#rows.release(claim));

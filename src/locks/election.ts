@@ -1,7 +1,11 @@
-/** Leader election. The leader is the holder of the lock with the election's name, and its value is stored in the holder row. */
-import { unlessAborted } from '../base/time/aborted.js';
+/**
+ * Leader election. The leader is the holder of the lock with the election's name, and its value is stored in the holder
+ * row.
+ */
+
 import { rangeError, typeError } from '../base/errors.js';
 import { KIB } from '../base/limits.js';
+import { unlessAborted } from '../base/time/aborted.js';
 import { checkNames } from '../requests/option-names.js';
 import { HeldLock } from './held-lock.js';
 import type { LockHost } from './host.js';
@@ -42,9 +46,7 @@ export class LockElection<Txn> implements Election<Txn> {
     return lease === undefined ? undefined : { value: holder.value ?? '', token: holder.token };
   }
 
-  observe(
-    options: Pick<LockOptions, 'signal'> = {},
-  ): AsyncGenerator<Leader | undefined, void, void> {
+  observe(options: Pick<LockOptions, 'signal'> = {}): AsyncGenerator<Leader | undefined, void, void> {
     checkNames(options, OBSERVE_NAMES);
     return this.#observe(signalOf(options));
   }
@@ -58,21 +60,17 @@ export class LockElection<Txn> implements Election<Txn> {
   }
 
   /**
-   * Waits for a state other than `last`, and resolves to undefined if the database closes first. Token 0 stands for no leader. The watch
-   * lasts only for this wait, so an observer that the program has abandoned does not keep the process alive.
+   * Waits for a state other than `last`, and resolves to undefined if the database closes first. Token 0 stands for no
+   * leader. The watch lasts only for this wait, so an observer that the program has abandoned does not keep the process
+   * alive.
    */
-  async #nextState(
-    last: Leader | undefined,
-    signal: AbortSignal | undefined,
-  ): Promise<Leader | undefined> {
-    const abortable = <T>(work: Promise<T>): Promise<T> =>
-      signal === undefined ? work : unlessAborted(work, signal);
+  async #nextState(last: Leader | undefined, signal: AbortSignal | undefined): Promise<Leader | undefined> {
+    const abortable = <T>(work: Promise<T>): Promise<T> => (signal === undefined ? work : unlessAborted(work, signal));
     const wakeup = new Wakeup(this.#rows);
     try {
       while (!this.#rows.events.isClosing) {
         const state = await abortable(this.#poll());
-        if (state !== undefined && (state.token !== last?.token || state.value !== last.value))
-          return state;
+        if (state !== undefined && (state.token !== last?.token || state.value !== last.value)) return state;
         if (!wakeup.watch(this.#rows.holderKey)) await abortable(wakeup.wait(POLL_MS_MAX));
       }
       return undefined;
@@ -94,8 +92,7 @@ export class LockElection<Txn> implements Election<Txn> {
 
 /** @throws TypeError, RangeError */
 function checkValue(value: string): string {
-  if (typeof value !== 'string')
-    throw typeError("Cannot use a leader's value: it must be a string");
+  if (typeof value !== 'string') throw typeError("Cannot use a leader's value: it must be a string");
   if (Buffer.byteLength(value) <= VALUE_BYTES_MAX) return value;
   throw rangeError(`Cannot use a leader's value: it has more than ${VALUE_BYTES_MAX} bytes`);
 }

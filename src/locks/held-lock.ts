@@ -1,14 +1,15 @@
 /**
  * A lock from its acquisition to its end. It renews the lease, and aborts its signal when the lease may have expired.
  *
- * The signal depends on clocks, so it is only a warning: a paused process can act after its lease has ended. The guarded transaction does
- * not depend on clocks. It reads the holder row, which every acquisition overwrites, so it conflicts if the lock changes hands before
- * the commit.
+ * The signal depends on clocks, so it is only a warning: a paused process can act after its lease has ended. The
+ * guarded transaction does not depend on clocks. It reads the holder row, which every acquisition overwrites, so it
+ * conflicts if the lock changes hands before the commit.
  */
+
 import type { Timer } from '../base/env.js';
 import { ConflictError, NokvError } from '../base/errors.js';
-import { checkNames } from '../requests/option-names.js';
 import { checkBody } from '../engine/txn/attempts.js';
+import { checkNames } from '../requests/option-names.js';
 import type { Grant } from './contender.js';
 import type { LockReads } from './host.js';
 import { CLOSING } from './local-events.js';
@@ -17,7 +18,10 @@ import type { GuardedTransactionOptions, Lock } from './types.js';
 
 /** The lease is renewed after this share of its length. */
 const RENEW_SHARE = 1 / 3;
-/** The holder gives the lock up after this share. The rest is a margin for clock drift, and for the holder to stop its work. */
+/**
+ * The holder gives the lock up after this share. The rest is a margin for clock drift, and for the holder to stop its
+ * work.
+ */
 const TRUSTED_SHARE = 0.9;
 /** A failed renewal is repeated after a tenth of the lease, but no later than this. */
 const RETRY_MS_MAX = 1000;
@@ -64,10 +68,7 @@ export class HeldLock<Txn> implements Lock<Txn> {
     return !this.signal.aborted;
   }
 
-  async transaction<T>(
-    fn: (transaction: Txn) => T | Promise<T>,
-    options: GuardedTransactionOptions = {},
-  ): Promise<T> {
+  async transaction<T>(fn: (transaction: Txn) => T | Promise<T>, options: GuardedTransactionOptions = {}): Promise<T> {
     checkBody(fn);
     checkNames(options, TRANSACTION_NAMES);
     this.#mustBeHeld();
@@ -100,7 +101,8 @@ export class HeldLock<Txn> implements Lock<Txn> {
     try {
       await this.#rows.release(this.#holder);
     } catch (error) {
-      // The lease may outlast a lock that has ended, so the release is worth trying. Its error would only hide the reason for the end.
+      // The lease may outlast a lock that has ended, so the release is worth trying. Its error would only hide the
+      // reason for the end.
       if (wasHeld) throw error;
     }
   }

@@ -1,6 +1,7 @@
 /** The operations that locks need from an embedded database or a cluster client. All keys and values are bytes. */
-import type { Watch } from '../base/rows/change.js';
+
 import type { Env } from '../base/env.js';
+import type { Watch } from '../base/rows/change.js';
 import type { BatchInput, WriteOptions } from '../requests/types.js';
 import type { LocalEvents } from './local-events.js';
 import type { GuardedTransactionOptions } from './types.js';
@@ -36,7 +37,10 @@ export interface LockHost<Txn = unknown> {
   /** All collections of a database or client share this object, and its `close` closes it. */
   readonly events: LocalEvents;
   readonly store: LockStore;
-  /** Like `store.batch`, but passes the writes that wait for a transaction, or on a cluster for earlier writes of their keys. */
+  /**
+   * Like `store.batch`, but passes the writes that wait for a transaction, or on a cluster for earlier writes of their
+   * keys.
+   */
   readonly writeRenewal?: LockStore['batch'];
   /** The key prefix of the collection that contains the locks. It is empty for the database itself. */
   readonly prefix: Uint8Array;
@@ -44,7 +48,10 @@ export interface LockHost<Txn = unknown> {
   readonly watch?: ((options: KeyBounds) => Watch) | undefined;
   /** It is absent for an embedded database. */
   readonly cluster?: {
-    /** True if the nodes refuse this client's login, or belong to another cluster. Calls then time out, but waiting does not help. */
+    /**
+     * True if the nodes refuse this client's login, or belong to another cluster. Calls then time out, but waiting does
+     * not help.
+     */
     isRefused(): boolean;
   };
   /** Runs a transaction. `fn` gets it twice: for reads of bytes, and with the encodings that the application uses. */

@@ -1,6 +1,7 @@
 /**
- * Events within one process, for the locks of one database or client: a write to the rows of a lock, and the start of `close`. An embedded
- * database without `multiProcess` has no other writers, so its waiters need no watch. Live lists also listen here for `close` and signals.
+ * Events within one process, for the locks of one database or client: a write to the rows of a lock, and the start of
+ * `close`. An embedded database without `multiProcess` has no other writers, so its waiters need no watch. Live lists
+ * also listen here for `close` and signals.
  */
 
 /** The topic of the start of `close`. Every other topic is the id of a lock, or the signal of a waiting call. */
@@ -17,7 +18,9 @@ export class LocalEvents {
   readonly #listeners = new Map<Topic, Set<() => void>>();
   readonly #changes: LocalEvents;
 
-  /** A shared handle passes the events of its database, so that a release through any handle wakes the waiters of all. */
+  /**
+   * A shared handle passes the events of its database, so that a release through any handle wakes the waiters of all.
+   */
   constructor(changes?: LocalEvents) {
     this.#changes = changes ?? this;
   }
@@ -41,8 +44,8 @@ export class LocalEvents {
   }
 
   /**
-   * Calls `listener` when a signal aborts later, and returns a function that removes it. All these listeners share one event listener,
-   * because Node warns of a leak when a signal has more than ten.
+   * Calls `listener` when a signal aborts later, and returns a function that removes it. All these listeners share one
+   * event listener, because Node warns of a leak when a signal has more than ten.
    */
   onAbort(signal: AbortSignal, listener: () => void): () => void {
     signal.addEventListener('abort', this.#emitAbort);
@@ -56,8 +59,9 @@ export class LocalEvents {
   readonly #emitAbort = ({ target }: Event): void => this.emit(target as AbortSignal);
 
   /**
-   * Aborts the signals of the held locks, and starts the writes that withdraw the unfinished acquisitions. A database or client calls this
-   * method before it rejects new writes. Held locks are not released, because their work may still be running.
+   * Aborts the signals of the held locks, and starts the writes that withdraw the unfinished acquisitions. A database
+   * or client calls this method before it rejects new writes. Held locks are not released, because their work may still
+   * be running.
    */
   close(): void {
     if (this.isClosing) return;

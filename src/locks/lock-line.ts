@@ -1,17 +1,23 @@
 /**
- * The calls of one database or client that wait for the same lock. They wait in memory, in the order of the calls, and share one
- * contender, which has one place in the stored queue. So the polls, renewals and watches grow with the number of clients, and not with the
- * number of calls. The place belongs to the line: if the first call aborts, the next one keeps it.
+ * The calls of one database or client that wait for the same lock. They wait in memory, in the order of the calls, and
+ * share one contender, which has one place in the stored queue. So the polls, renewals and watches grow with the number
+ * of clients, and not with the number of calls. The place belongs to the line: if the first call aborts, the next one
+ * keeps it.
  *
- * On a cluster, the line watches only the row of its predecessor, or the holder row if it is next. A release thus wakes only one client.
+ * On a cluster, the line watches only the row of its predecessor, or the holder row if it is next. A release thus wakes
+ * only one client.
  */
+
 import { ClosedError } from '../base/errors.js';
 import { Contender, type Grant, type LockTerms } from './contender.js';
 import { CLOSING } from './local-events.js';
 import type { LockRows } from './lock-rows.js';
 import { POLL_MS_MAX, Wakeup } from './wakeup.js';
 
-/** The last call of a line that fails or aborts waits this long for the removal of the rows, which then continues in the background. */
+/**
+ * The last call of a line that fails or aborts waits this long for the removal of the rows, which then continues in the
+ * background.
+ */
 const WITHDRAW_MS_MAX = 1000;
 
 export interface LockRequest extends LockTerms {
@@ -19,8 +25,8 @@ export interface LockRequest extends LockTerms {
 }
 
 /**
- * Turns a grant into the caller's lock. It runs synchronously at the handover, so that at every instant either the line or the caller
- * is responsible for the lease. If it throws, the line gives the lease back.
+ * Turns a grant into the caller's lock. It runs synchronously at the handover, so that at every instant either the line
+ * or the caller is responsible for the lease. If it throws, the line gives the lease back.
  */
 type Hold<L> = (grant: Grant) => L;
 
@@ -36,25 +42,21 @@ interface Call extends LockRequest {
 }
 
 /** Waits for the lock. @throws (rejects) the reason of the signal; errors that are not transient */
-export async function waitForGrant<L>(
-  rows: LockRows,
-  request: LockRequest,
-  hold: Hold<L>,
-): Promise<L> {
+export async function waitForGrant<L>(rows: LockRows, request: LockRequest, hold: Hold<L>): Promise<L> {
   request.signal?.throwIfAborted();
   return (await lineOf(rows).join(request, hold, false)) as L;
 }
 
-/** Resolves to undefined if the lock has a holder or waiters. @throws (rejects) the reason of the signal; the errors of the store */
-export async function tryForGrant<L>(
-  rows: LockRows,
-  request: LockRequest,
-  hold: Hold<L>,
-): Promise<L | undefined> {
+/**
+ * Resolves to undefined if the lock has a holder or waiters. @throws (rejects) the reason of the signal; the errors of
+ * the store
+ */
+export async function tryForGrant<L>(rows: LockRows, request: LockRequest, hold: Hold<L>): Promise<L | undefined> {
   request.signal?.throwIfAborted();
   const line = lineOf(rows);
   const lock = line.isEmpty ? await line.join(request, hold, true) : undefined;
-  // A refusal may need no I/O. A caller that repeats `tryLock` in a loop would then block the event loop, and with it the holder.
+  // A refusal may need no I/O. A caller that repeats `tryLock` in a loop would then block the event loop, and with it
+  // the holder.
   if (lock === undefined) await rows.host.env.clock.nextTurn();
   return lock;
 }
@@ -97,8 +99,7 @@ class LockLine {
     return new Promise((resolveLock, reject) => {
       const resolve = (grant: Grant | undefined): void => resolveLock(grant && hold(grant));
       const { signal } = request;
-      const removeListener =
-        signal && this.#rows.events.onAbort(signal, () => this.#fail(call, signal.reason));
+      const removeListener = signal && this.#rows.events.onAbort(signal, () => this.#fail(call, signal.reason));
       const number = ++this.#joined;
       const call: Call = { isTry, number, resolve, reject, removeListener, ...request };
       this.#calls.add(call);
@@ -120,11 +121,12 @@ class LockLine {
     this.#rejectLast?.();
   }
 
-  /** Makes one attempt for the first call. After a refusal or a transient error, it waits until the next attempt is due. */
+  /**
+   * Makes one attempt for the first call. After a refusal or a transient error, it waits until the next attempt is due.
+   */
   async #serve(call: Call): Promise<void> {
     const { events, host } = this.#rows;
-    if (events.isClosing)
-      return this.#fail(call, new ClosedError('lock', host.cluster && 'client'));
+    if (events.isClosing) return this.#fail(call, new ClosedError('lock', host.cluster && 'client'));
     const joined = this.#joined;
     try {
       const result = await this.#contender.attempt(call);
@@ -141,8 +143,9 @@ class LockLine {
   }
 
   /**
-   * Gives a grant to the first call, which is a later one than `terms` if that call has aborted meanwhile. A call with other terms needs
-   * a new grant. So does a call that joined after the attempt had begun, because another holder may have had a higher token by then.
+   * Gives a grant to the first call, which is a later one than `terms` if that call has aborted meanwhile. A call with
+   * other terms needs a new grant. So does a call that joined after the attempt had begun, because another holder may
+   * have had a higher token by then.
    */
   #handOver(grant: Grant, terms: LockTerms, joined: number): void {
     const call = this.#first;
@@ -162,7 +165,10 @@ class LockLine {
     this.#remove(call);
   }
 
-  /** The last call is rejected only after the rows have been removed, because its caller may exit or call `tryLock` next. */
+  /**
+   * The last call is rejected only after the rows have been removed, because its caller may exit or call `tryLock`
+   * next.
+   */
   #fail(call: Call, reason: unknown): void {
     if (!this.#remove(call)) return;
     if (!this.isEmpty) return call.reject(reason);

@@ -5,21 +5,18 @@
  *   NAME ff "l"               lease row   "TOKEN OWNER"; it expires unless the holder renews it
  *   NAME ff "q" TICKET OWNER  queue row   one for each waiting client; it expires unless that client renews it
  *
- * Invariant: the token changes only by a compare-and-swap of the holder row that increases it, and that writes the lease row in the same
- * batch. So a token has one owner, and a lease row proves that its owner still has the newest token. This needs no clock. Expiry only
- * decides when the next compare-and-swap is tried, and the queue only decides which waiter tries it.
+ * Invariant: the token changes only by a compare-and-swap of the holder row that increases it, and that writes the
+ * lease row in the same batch. So a token has one owner, and a lease row proves that its owner still has the newest
+ * token. This needs no clock. Expiry only decides when the next compare-and-swap is tried, and the queue only decides
+ * which waiter tries it.
  *
- * The first condition of a holder's write is on the lease row. That gives the write priority on a cluster (rpc/request-cost.ts).
+ * The first condition of a holder's write is on the lease row. That gives the write priority on a cluster
+ * (rpc/request-cost.ts).
  */
+
+import { ConflictError, NokvError, type NokvErrorCode, rangeError, typeError } from '../base/errors.js';
 import { parseObject } from '../base/files/json-file.js';
 import type { Watch } from '../base/rows/change.js';
-import {
-  ConflictError,
-  NokvError,
-  type NokvErrorCode,
-  rangeError,
-  typeError,
-} from '../base/errors.js';
 import { isUtf8Text } from '../base/text/utf8.js';
 import { OWN_SYNC } from '../requests/checks.js';
 import type { WriteOptions } from '../requests/types.js';
@@ -31,17 +28,13 @@ const NAME_BYTES_MAX = 1024;
 const NAME_END = Uint8Array.of(0xff);
 const TICKET_DIGITS = 14;
 /**
- * A scan of the queue begins this many tickets before that of the last holder. Without a lower bound it would pass over the tombstones
- * of all earlier waiters. The margin keeps a waiter visible whose row arrived after later waiters had been served.
+ * A scan of the queue begins this many tickets before that of the last holder. Without a lower bound it would pass over
+ * the tombstones of all earlier waiters. The margin keeps a waiter visible whose row arrived after later waiters had
+ * been served.
  */
 const LATE_TICKETS_MAX = 64;
 const FAMILY = { columnFamily: 'lock' } as const;
-const TRANSIENT: readonly NokvErrorCode[] = [
-  'NOKV_TIMEOUT',
-  'NOKV_BUSY',
-  'NOKV_CHANGED',
-  'NOKV_CONFLICT',
-];
+const TRANSIENT: readonly NokvErrorCode[] = ['NOKV_TIMEOUT', 'NOKV_BUSY', 'NOKV_CHANGED', 'NOKV_CONFLICT'];
 
 export interface Holder {
   /** The newest fencing token, or 0 if the lock was never acquired. */
@@ -61,7 +54,10 @@ export interface LockState {
   readonly lease: Uint8Array | undefined;
 }
 
-/** A waiter's place in the queue. Waiters that arrive together may draw the same ticket, and are then ordered by their owner ids. */
+/**
+ * A waiter's place in the queue. Waiters that arrive together may draw the same ticket, and are then ordered by their
+ * owner ids.
+ */
 export interface QueuePlace {
   readonly ticket: number;
   readonly key: Uint8Array;
@@ -75,7 +71,10 @@ const leaseOf = ({ token, owner = '' }: Holder): string => `${token} ${owner}`;
 export class LockRows<Txn = unknown> {
   readonly host: LockHost<Txn>;
   readonly name: string;
-  /** Identifies the lock among those of all collections. It is the topic on which `events` reports this process's changes of the lock. */
+  /**
+   * Identifies the lock among those of all collections. It is the topic on which `events` reports this process's
+   * changes of the lock.
+   */
   readonly id: string;
   readonly events: LocalEvents;
   readonly holderKey: Uint8Array;
@@ -84,10 +83,12 @@ export class LockRows<Txn = unknown> {
 
   /** @throws TypeError, RangeError for an invalid name */
   constructor(host: LockHost<Txn>, name: string) {
-    if (typeof name !== 'string' || !isUtf8Text(name))
+    if (typeof name !== 'string' || !isUtf8Text(name)) {
       throw typeError('Cannot use lock: its name must be a well-formed string');
-    if (name === '' || Buffer.byteLength(name) > NAME_BYTES_MAX)
+    }
+    if (name === '' || Buffer.byteLength(name) > NAME_BYTES_MAX) {
       throw rangeError(`Cannot use lock: its name must have 1 to ${NAME_BYTES_MAX} bytes`);
+    }
     this.host = host;
     this.name = name;
     this.#prefix = Buffer.concat([host.prefix, Buffer.from(name), NAME_END]);
@@ -110,10 +111,7 @@ export class LockRows<Txn = unknown> {
   }
 
   /** Returns the waiter directly before `place`, or without a place the last waiter. */
-  async waiterBefore(
-    place: QueuePlace | undefined,
-    holder: Holder,
-  ): Promise<QueuePlace | undefined> {
+  async waiterBefore(place: QueuePlace | undefined, holder: Holder): Promise<QueuePlace | undefined> {
     const gte = this.placeOf(firstTicketOf(holder), '').key;
     const lt = place?.key ?? this.#keyOf('r');
     const scan = this.host.store.scan({ gte, lt, reverse: true, limit: 1, ...FAMILY });
@@ -142,12 +140,7 @@ export class LockRows<Txn = unknown> {
   }
 
   /** Makes `next` the holder and removes its queue row. Returns false if the lock is no longer in the state `seen`. */
-  take(
-    seen: LockState,
-    next: Holder,
-    ttlMs: number,
-    place: QueuePlace | undefined,
-  ): Promise<boolean> {
+  take(seen: LockState, next: Holder, ttlMs: number, place: QueuePlace | undefined): Promise<boolean> {
     const writes: LockWrite[] = [
       { ifValue: seen.stored, ...this.#putHolder(next) },
       { ifValue: seen.lease, ...this.#putLease(next, ttlMs) },

@@ -1,4 +1,5 @@
 /** Implements `lock` and `tryLock` of the embedded database and of the cluster client, and validates their options. */
+
 import { rangeError, typeError } from '../base/errors.js';
 import { checkNames } from '../requests/option-names.js';
 import { HeldLock } from './held-lock.js';
@@ -12,11 +13,7 @@ const TTL_MS_MIN = 100;
 const TTL_MS_MAX = 86_400_000;
 const NAMES = new Set(['ttlMs', 'signal']);
 
-export async function acquireLock<Txn>(
-  host: LockHost<Txn>,
-  name: string,
-  options?: LockOptions,
-): Promise<Lock<Txn>> {
+export async function acquireLock<Txn>(host: LockHost<Txn>, name: string, options?: LockOptions): Promise<Lock<Txn>> {
   const [rows, request] = [new LockRows(host, name), requestOf('', options)];
   return waitForGrant(rows, request, (grant) => new HeldLock(rows, grant, request.ttlMs));
 }
@@ -34,10 +31,9 @@ export async function tryAcquireLock<Txn>(
 export function requestOf(value: string, options: LockOptions = {}): LockRequest {
   checkNames(options, NAMES);
   const { ttlMs = TTL_MS_DEFAULT } = options;
-  if (!Number.isInteger(ttlMs) || ttlMs < TTL_MS_MIN || ttlMs > TTL_MS_MAX)
-    throw rangeError(
-      `Cannot use lock: ttlMs must be an integer from ${TTL_MS_MIN} to ${TTL_MS_MAX}`,
-    );
+  if (!Number.isInteger(ttlMs) || ttlMs < TTL_MS_MIN || ttlMs > TTL_MS_MAX) {
+    throw rangeError(`Cannot use lock: ttlMs must be an integer from ${TTL_MS_MIN} to ${TTL_MS_MAX}`);
+  }
   return { value, ttlMs, signal: signalOf(options) };
 }
 

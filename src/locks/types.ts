@@ -1,14 +1,21 @@
-/** The public types of locks and leader election (docs/guides/locks.md). `Txn` is the transaction type of the database or client. */
+/**
+ * The public types of locks and leader election (docs/guides/locks.md). `Txn` is the transaction type of the database
+ * or client.
+ */
+
 import type { Durability } from '../requests/types.js';
 
 /** The options of `lock`, `tryLock` and `Election.campaign`. */
 export interface LockOptions {
   /**
-   * The length of the lease in milliseconds, from 100 to 86,400,000. The lock becomes free this long after the last renewal by a
-   * holder that has died. Default: 15,000.
+   * The length of the lease in milliseconds, from 100 to 86,400,000. The lock becomes free this long after the last
+   * renewal by a holder that has died. Default: 15,000.
    */
   readonly ttlMs?: number;
-  /** Cancels the attempt to acquire the lock, which then rejects with the signal's reason. It has no effect on a lock that is held. */
+  /**
+   * Cancels the attempt to acquire the lock, which then rejects with the signal's reason. It has no effect on a lock
+   * that is held.
+   */
   readonly signal?: AbortSignal;
 }
 
@@ -28,22 +35,26 @@ export interface Lock<Txn = unknown> {
   readonly name: string;
   /** The fencing token. It is greater than the token of every earlier holder of this lock, and has up to 53 bits. */
   readonly token: number;
-  /** Aborts when the lock is lost or released, or the database closes. Its reason is a NokvError with the code NOKV_LOCK_LOST. */
+  /**
+   * Aborts when the lock is lost or released, or the database closes. Its reason is a NokvError with the code
+   * NOKV_LOCK_LOST.
+   */
   readonly signal: AbortSignal;
-  /** False once the lock is lost or released. Unlike `signal.aborted`, it is also current after code that blocked the event loop. */
+  /**
+   * False once the lock is lost or released. Unlike `signal.aborted`, it is also current after code that blocked the
+   * event loop.
+   */
   readonly isHeld: boolean;
   /**
    * Runs `fn` in a serializable transaction that commits only if the lock has not passed to another holder.
    * @throws NOKV_LOCK_LOST if the lock was lost or released. Nothing was written.
    * @throws the errors of `db.transaction`
    */
-  transaction<T>(
-    fn: (transaction: Txn) => T | Promise<T>,
-    options?: GuardedTransactionOptions,
-  ): Promise<T>;
+  transaction<T>(fn: (transaction: Txn) => T | Promise<T>, options?: GuardedTransactionOptions): Promise<T>;
   /**
    * Releases the lock. It may be called repeatedly, and never releases the lock of another holder.
-   * @throws (rejects) the errors of `db.batch`, but only if the lock was still held. The lease is no longer renewed then, so it expires.
+   * @throws (rejects) the errors of `db.batch`, but only if the lock was still held. The lease is no longer renewed
+   * then, so it expires.
    */
   unlock(): Promise<void>;
   /** Calls `unlock` at the end of an `await using` block. */
@@ -77,17 +88,21 @@ export interface Election<Txn = unknown> {
   /** Returns the current leader, or undefined if there is none. @throws (rejects) the errors of `db.get` */
   leader(): Promise<Leader | undefined>;
   /**
-   * Yields the current leader, or undefined if there is none, and then each change. It may skip states that do not last. The loop
-   * ends when the database closes, and throws the reason of the signal when that aborts.
+   * Yields the current leader, or undefined if there is none, and then each change. It may skip states that do not
+   * last. The loop ends when the database closes, and throws the reason of the signal when that aborts.
    */
   observe(options?: Pick<LockOptions, 'signal'>): AsyncGenerator<Leader | undefined, void, void>;
 }
 
-/** The lock methods of databases, clients and collections. A name has 1 to 1,024 bytes, and each collection has its own names. */
+/**
+ * The lock methods of databases, clients and collections. A name has 1 to 1,024 bytes, and each collection has its own
+ * names.
+ */
 export interface LockCalls<Txn> {
   /**
-   * Acquires the lock with this name, and waits for its turn if the lock has a holder. A call keeps waiting while a cluster is unavailable.
-   * Locks are not reentrant. A name has 1 to 1,024 bytes, and each collection has its own names. See docs/guides/locks.md.
+   * Acquires the lock with this name, and waits for its turn if the lock has a holder. A call keeps waiting while a
+   * cluster is unavailable. Locks are not reentrant. A name has 1 to 1,024 bytes, and each collection has its own
+   * names. See docs/guides/locks.md.
    * @example
    * ```ts
    * const lock = await db.lock('billing', { signal: AbortSignal.timeout(30_000) });

@@ -1,8 +1,9 @@
 /**
- * Lets a waiter or an observer sleep until a lock changes. It listens for the writes of this process, and if other processes write too,
- * it also watches one row. The caller polls as well, because expiry produces no change. Polling covers a watch that fails, so its errors
- * are ignored.
+ * Lets a waiter or an observer sleep until a lock changes. It listens for the writes of this process, and if other
+ * processes write too, it also watches one row. The caller polls as well, because expiry produces no change. Polling
+ * covers a watch that fails, so its errors are ignored.
  */
+
 import { compareArrays } from '../base/bytes/bytes.js';
 import type { Watch } from '../base/rows/change.js';
 import { CLOSING } from './local-events.js';
@@ -40,7 +41,10 @@ export class Wakeup {
     this.#removeListeners = [events.on(id, this.wake), events.on(CLOSING, this.wake)];
   }
 
-  /** Watches this row instead of the previous one. Returns true if the watch is new: the caller must then read again before it waits. */
+  /**
+   * Watches this row instead of the previous one. Returns true if the watch is new: the caller must then read again
+   * before it waits.
+   */
   watch(key: Uint8Array): boolean {
     if (this.#rows.host.watch === undefined) return false;
     if (this.#watched !== undefined && compareArrays(key, this.#watched.key) === 0) return false;

@@ -1,4 +1,5 @@
 /** Files of the raft log: raft/NNNNN.rlog in the workdir, numbered from 1. */
+
 import type { Fs } from '../base/env.js';
 
 export const RAFT_DIRECTORY = 'raft';
@@ -16,10 +17,7 @@ export function segmentNumber(name: string): number | undefined {
 }
 
 /** Numbers of the segments that are there, ascending. */
-export function listSegments(
-  fs: Pick<Fs, 'list' | 'stat' | 'join'>,
-  directory: string,
-): readonly number[] {
+export function listSegments(fs: Pick<Fs, 'list' | 'stat' | 'join'>, directory: string): readonly number[] {
   if (fs.stat(directory)?.isDirectory !== true) return [];
   return fs
     .list(directory)

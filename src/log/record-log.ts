@@ -27,15 +27,16 @@
  *
  * Invariants: syncedThrough <= offset of its record; a file is shorter than 4 GiB.
  */
+
 import { assert } from '../base/assert.js';
-import { getU64, putU64, viewOf } from '../base/bytes/codec.js';
 import { checksum, isChecksumType, newChecksumType } from '../base/bytes/checksum.js';
+import { getU64, putU64, viewOf } from '../base/bytes/codec.js';
 import { CHECKSUM_CRC32, crc32 } from '../base/bytes/crc32.js';
+import { keyError } from '../base/encryption-keys/key-errors.js';
 import { CorruptionError, FormatError } from '../base/errors.js';
 import { FILE_NUMBER_MAX } from '../base/limits.js';
 import { FORMAT_ENCRYPTED, FORMAT_VERSION, FORMAT_VERSION_MIN } from './format-version.js';
 import { recordHeaderCrc } from './record-log-crc.js';
-import { keyError } from '../base/encryption-keys/key-errors.js';
 
 export const LOG_HEADER_BYTES = 128; // on disk, frozen in every format version
 export const RECORD_HEADER_BYTES = 20; // on disk, frozen
@@ -65,8 +66,8 @@ export interface LogHeaderInit {
   /** 1 to FILE_NUMBER_MAX. */
   readonly fileNumber: number;
   /**
-   * 16 random lower-case hex digits that distinguish this file from another of the same name. All manifests of a database share
-   * them.
+   * 16 random lower-case hex digits that distinguish this file from another of the same name. All manifests of a
+   * database share them.
    */
   readonly identity: string;
   /** Default: FORMAT_VERSION. */
@@ -92,11 +93,7 @@ export function tagOf(headerChain: number): number {
 }
 
 /** A fresh file header; its last four bytes are the first chain value. */
-export function encodeLogHeader(
-  magic: LogMagic,
-  init: LogHeaderInit,
-  checksumType = newChecksumType(),
-): Uint8Array {
+export function encodeLogHeader(magic: LogMagic, init: LogHeaderInit, checksumType = newChecksumType()): Uint8Array {
   assert(init.fileNumber >= 1, 'record log: file number starts at 1');
   assert(init.fileNumber <= FILE_NUMBER_MAX, 'record log: file number fits u32');
   assert(/^[0-9a-f]{16}$/.test(init.identity), 'record log: identity is 16 hexadecimal digits');
@@ -121,15 +118,10 @@ export function encodeLogHeader(
 
 /**
  * Reads the header at the start of `bytes[0, length)`.
- * @throws FormatError for an intact header of a newer format version, NOKV_DENIED for the label of an encrypted file, CorruptionError
- * for anything else that is not what encodeLogHeader writes.
+ * @throws FormatError for an intact header of a newer format version, NOKV_DENIED for the label of an encrypted file,
+ * CorruptionError for anything else that is not what encodeLogHeader writes.
  */
-export function decodeLogHeader(
-  bytes: Uint8Array,
-  length: number,
-  magic: LogMagic,
-  file: string,
-): LogHeader {
+export function decodeLogHeader(bytes: Uint8Array, length: number, magic: LogMagic, file: string): LogHeader {
   if (length < LOG_HEADER_BYTES) {
     throw new CorruptionError('file is shorter than its header', {
       file,
@@ -170,8 +162,7 @@ export function hasLogHeader(bytes: Uint8Array, length: number, magic: LogMagic)
 
 function frameFault(bytes: Uint8Array, view: DataView, magic: LogMagic): string | undefined {
   if (asciiOf(bytes, 0, 8) !== magic) return 'wrong magic';
-  if (view.getUint32(CRC_AT, true) !== crc32(bytes, 0, CRC_AT))
-    return 'file header checksum mismatch';
+  if (view.getUint32(CRC_AT, true) !== crc32(bytes, 0, CRC_AT)) return 'file header checksum mismatch';
   return undefined;
 }
 
@@ -180,8 +171,9 @@ function headerFieldFault(bytes: Uint8Array, view: DataView): string | undefined
   if (formatVersion < FORMAT_VERSION_MIN) return 'unknown format version';
   const checksumType = bytes[10] as number;
   // Before version 3, CRC-32 was the only checksum type.
-  if (!isChecksumType(checksumType) || (formatVersion < 3 && checksumType !== CHECKSUM_CRC32))
+  if (!isChecksumType(checksumType) || (formatVersion < 3 && checksumType !== CHECKSUM_CRC32)) {
     return 'unknown checksum type';
+  }
   if (bytes[11] !== 0 || view.getUint32(12, true) !== 0) return 'unknown header flags';
   const fileNumber = getU64(view, 16);
   if (fileNumber < 1 || fileNumber > FILE_NUMBER_MAX) return 'impossible file number';
@@ -193,8 +185,7 @@ function headerFieldFault(bytes: Uint8Array, view: DataView): string | undefined
   }
   if (!isZero(bytes, 33, 3) || !isZero(bytes, 120, 4)) return 'reserved header bytes are not zero';
   const number = getU64(view, 100);
-  if (number > FILE_NUMBER_MAX || getU64(view, 108) > LOG_BYTES_MAX)
-    return 'impossible manifest position';
+  if (number > FILE_NUMBER_MAX || getU64(view, 108) > LOG_BYTES_MAX) return 'impossible manifest position';
   if (number === 0 && !isZero(bytes, 108, 12)) return 'impossible manifest position';
   return undefined;
 }
@@ -218,8 +209,7 @@ function asciiOf(bytes: Uint8Array, start: number, length: number): string {
 
 export function hexOf(bytes: Uint8Array, start: number, length: number): string {
   let text = '';
-  for (let i = start; i < start + length; i++)
-    text += (bytes[i] as number).toString(16).padStart(2, '0');
+  for (let i = start; i < start + length; i++) text += (bytes[i] as number).toString(16).padStart(2, '0');
   return text;
 }
 
@@ -229,14 +219,11 @@ export function hexOf(bytes: Uint8Array, start: number, length: number): string 
  */
 export type ScanEnd = 'clean' | 'incomplete' | 'bad';
 
-/** True when the 20 bytes at `at` are a record header of this file that follows `chain`. `view` starts at the file offset `base`. */
-export function isRecordHeader(
-  view: DataView,
-  at: number,
-  chain: number,
-  tag: number,
-  base = 0,
-): boolean {
+/**
+ * True when the 20 bytes at `at` are a record header of this file that follows `chain`. `view` starts at the file
+ * offset `base`.
+ */
+export function isRecordHeader(view: DataView, at: number, chain: number, tag: number, base = 0): boolean {
   const typeAndTag = view.getUint32(at + 8, true);
   const type = typeAndTag & 0xff;
   if (type === 0 || type > RECORD_TYPE_MAX || typeAndTag >>> 8 !== tag) return false;
@@ -257,7 +244,8 @@ export function isRecordHeader(
  * fields describe a record whose header, payload and place in the chain were checked. When it is
  * false, `scanEnd` says why and `end` is where. Allocates nothing per record but one view for the checksum.
  *
- * If `bytes` holds only a window of the file, `base` is the file offset of the window, and `limit` and all positions are relative to it.
+ * If `bytes` holds only a window of the file, `base` is the file offset of the window, and `limit` and all positions
+ * are relative to it.
  */
 export class RecordScanner {
   readonly bytes: Uint8Array;
@@ -308,8 +296,7 @@ export class RecordScanner {
   next(): boolean {
     if (this.scanEnd !== undefined) return false;
     const at = this.end;
-    if (at + RECORD_HEADER_BYTES > this.limit)
-      return this.#stop(at === this.limit ? 'clean' : 'incomplete');
+    if (at + RECORD_HEADER_BYTES > this.limit) return this.#stop(at === this.limit ? 'clean' : 'incomplete');
     if (!isRecordHeader(this.view, at, this.chain, this.tag, this.#base)) return this.#stop('bad');
     const length = this.view.getUint32(at + 4, true);
     const payloadStart = at + RECORD_HEADER_BYTES;

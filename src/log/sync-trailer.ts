@@ -1,18 +1,20 @@
 /**
- * The sync trailer says that a log is durable up to its end. Each record says how much was durable before it, so without a trailer
- * nothing would prove the last sync. The trailer follows the last record, and the next record overwrites it. See "Sync trailer" in
- * docs/internals/formats/record-log.md.
+ * The sync trailer says that a log is durable up to its end. Each record says how much was durable before it, so
+ * without a trailer nothing would prove the last sync. The trailer follows the last record, and the next record
+ * overwrites it. See "Sync trailer" in docs/internals/formats/record-log.md.
  *
  *   offset size field
  *        0    4 magic           SYNC
  *        4    4 syncedThrough   the offset of the trailer itself
  *        8    4 crc             crc32(bytes 0..8, tag of the file)
  *
- * The trailer is no record: it takes no place in the chain, and no position in the log ever includes it. It is shorter than a record
- * header, so any reader, including one that sees it while it is being overwritten, may take it for an incomplete record and ignore it.
+ * The trailer is no record: it takes no place in the chain, and no position in the log ever includes it. It is shorter
+ * than a record header, so any reader, including one that sees it while it is being overwritten, may take it for an
+ * incomplete record and ignore it.
  *
  * An encrypted log stores its trailer unencrypted, because the trailer and the next record must not share a key stream.
  */
+
 import { readU32, writeU32 } from '../base/bytes/codec.js';
 import { crc32 } from '../base/bytes/crc32.js';
 
@@ -43,7 +45,10 @@ export function hasSyncTrailer(log: LogBytes, at: number, length = SYNC_TRAILER_
   return encodeSyncTrailer(at, tag).every((byte, i) => i >= length || byte === bytes[at + i]);
 }
 
-/** Returns where the magic and the offset of whole trailers lie in the stored bytes of an encrypted log, which begin at `origin`. */
+/**
+ * Returns where the magic and the offset of whole trailers lie in the stored bytes of an encrypted log, which begin at
+ * `origin`.
+ */
 export function findSyncTrailers(stored: Uint8Array, origin: number): number[] {
   const bytes = Buffer.from(stored.buffer, stored.byteOffset, stored.length);
   const found: number[] = [];

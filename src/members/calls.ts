@@ -1,4 +1,5 @@
 /** The requests other than writes and reservations, each with the codecs of its argument and its result. */
+
 import {
   bool,
   bytes,
@@ -24,7 +25,10 @@ import { json, WATCHES_MAX } from './protocol.js';
 export interface CallType<Argument, Result> {
   readonly argument: Codec<Argument>;
   readonly result: Codec<Result>;
-  /** If true, the call starts after the member's earlier writes have their sequence numbers. Otherwise it starts at once. */
+  /**
+   * If true, the call starts after the member's earlier writes have their sequence numbers. Otherwise it starts at
+   * once.
+   */
   readonly isOrdered: boolean;
 }
 
@@ -40,7 +44,9 @@ export interface Pull {
   readonly watch: number;
   readonly range: EncodedRange;
   readonly isTransient: boolean;
-  /** The token after which the watch starts, and the number of changes after it that the member has already received. */
+  /**
+   * The token after which the watch starts, and the number of changes after it that the member has already received.
+   */
   readonly after: string;
   readonly skipped: number;
 }
@@ -145,7 +151,5 @@ export const CALLS = {
 };
 
 export type CallName = keyof typeof CALLS;
-export type ArgumentOf<Name extends CallName> = ReturnType<
-  (typeof CALLS)[Name]['argument']['read']
->;
+export type ArgumentOf<Name extends CallName> = ReturnType<(typeof CALLS)[Name]['argument']['read']>;
 export type ResultOf<Name extends CallName> = ReturnType<(typeof CALLS)[Name]['result']['read']>;

@@ -1,4 +1,6 @@
 /** The arguments and results of the calls with which a member's backup follower reads the owner's changes. */
+
+import type { ChangeBatch, LoggedChange, LoggedTransaction, LogPoint, Stretch } from '../backup/log/change-source.js';
 import {
   bool,
   bytes,
@@ -12,13 +14,6 @@ import {
   union,
   variant,
 } from '../base/bytes/schema.js';
-import type {
-  ChangeBatch,
-  LoggedChange,
-  LoggedTransaction,
-  LogPoint,
-  Stretch,
-} from '../backup/log/change-source.js';
 
 /** Every call names the follower, because the first one that reaches a new owner claims the database. */
 export interface LogStart {
@@ -26,7 +21,10 @@ export interface LogStart {
   readonly follower: number;
   /** The run for the workdir's run note. */
   readonly run: string;
-  /** The point after which to read. Undefined stands for the present in `startLog`, and for the middle of a transaction in `readLog`. */
+  /**
+   * The point after which to read. Undefined stands for the present in `startLog`, and for the middle of a transaction
+   * in `readLog`.
+   */
   readonly point: LogPoint | undefined;
 }
 

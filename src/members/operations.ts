@@ -1,7 +1,8 @@
 /**
- * Encodes the operations of a write, and the footprint of a transaction. The decoders check everything that the write queue takes for
- * granted, because one bad entry in the WAL would corrupt the database for all members.
+ * Encodes the operations of a write, and the footprint of a transaction. The decoders check everything that the write
+ * queue takes for granted, because one bad entry in the WAL would corrupt the database for all members.
  */
+
 import type { ByteReader } from '../base/bytes/byte-reader.js';
 import type { ByteWriter } from '../base/bytes/byte-writer.js';
 import { compareArrays } from '../base/bytes/bytes.js';
@@ -12,14 +13,7 @@ import { decodeNumber, NUMBER_BYTES_MAX, NUMBER_FORMATS } from '../base/rows/sto
 import type { BatchOperation, RowCondition } from '../engine/batch.js';
 import { mergeSpans } from '../engine/encoded-ranges.js';
 import { KIND_DELETE, KIND_PUT, KIND_RANGE_DELETE, NO_EXPIRY } from '../engine/entry.js';
-import {
-  decodeUserKey,
-  encodeKey,
-  FAMILY_SYSTEM,
-  type KeyBuffer,
-  ROW_FAMILIES,
-  userKeyLength,
-} from '../engine/key.js';
+import { decodeUserKey, encodeKey, FAMILY_SYSTEM, type KeyBuffer, ROW_FAMILIES, userKeyLength } from '../engine/key.js';
 import { REQUEST_ITEMS_MAX } from './protocol.js';
 
 /** The flags of an operation say which of its optional fields follow. */
@@ -40,16 +34,7 @@ const FLOAT_BYTES = new Uint8Array(FLOAT.buffer);
 export function writeOperation(
   writer: ByteWriter,
   key: KeyBuffer,
-  {
-    kind,
-    value,
-    expiresAt,
-    ttlMs,
-    version,
-    update,
-    readAtMs,
-    condition,
-  }: Omit<BatchOperation, 'key' | 'family'>,
+  { kind, value, expiresAt, ttlMs, version, update, readAtMs, condition }: Omit<BatchOperation, 'key' | 'family'>,
 ): void {
   const keyLength = userKeyLength(key.bytes, 0, key.length);
   writer.u8(kind);
@@ -86,11 +71,7 @@ export function endOperations(writer: ByteWriter): void {
 }
 
 /** The keys and values are views of the input. */
-export function readOperations(
-  reader: ByteReader,
-  countMax: number,
-  countMin = 1,
-): BatchOperation[] {
+export function readOperations(reader: ByteReader, countMax: number, countMin = 1): BatchOperation[] {
   const operations: BatchOperation[] = [];
   for (let kind = reader.u8(); kind !== 0 && reader.ok; kind = reader.u8()) {
     const operation = readOperation(reader, kind);
@@ -114,8 +95,7 @@ function readOperation(reader: ByteReader, kind: number): BatchOperation {
     expiresAt: flags & HAS_EXPIRY ? reader.read() : NO_EXPIRY,
     ttlMs: flags & HAS_TTL ? reader.read() : undefined,
     version: flags & HAS_VERSION ? reader.read() : 0,
-    update:
-      flags & HAS_NUMBER ? readUpdate(reader) : flags & KEEPS_EXPIRY ? KEEP_EXPIRY : undefined,
+    update: flags & HAS_NUMBER ? readUpdate(reader) : flags & KEEPS_EXPIRY ? KEEP_EXPIRY : undefined,
     readAtMs: flags & HAS_READ_TIME ? reader.read() : undefined,
     condition: flags & HAS_CONDITION ? readCondition(reader) : undefined,
   };
@@ -214,8 +194,7 @@ function readList<T>(reader: ByteReader, readItem: (from: ByteReader) => T, befo
   return items;
 }
 
-const merged = (ranges: EncodedRange[]): EncodedRange[] =>
-  ranges.length === 0 ? ranges : mergeSpans(ranges);
+const merged = (ranges: EncodedRange[]): EncodedRange[] => (ranges.length === 0 ? ranges : mergeSpans(ranges));
 
 function readBound(reader: ByteReader): Uint8Array {
   const bound = reader.sized();

@@ -1,4 +1,5 @@
 /** Passes the keys of a member to the thread that it starts as the owner. No key ever goes to another process. */
+
 import { importKey } from '../base/crypto/secret-key.js';
 import type { Env } from '../base/env.js';
 import type { OwnerStart } from '../base/member-site.js';

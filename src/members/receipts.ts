@@ -1,14 +1,16 @@
 /**
- * Receipts make a write apply exactly once although the owner may die before it has responded. The owner adds a row of the system family
- * to the WAL record of each write, so the row exists if and only if the write has happened. A member that connects receives its receipts,
- * and sends again only the writes that have none.
+ * Receipts make a write apply exactly once although the owner may die before it has responded. The owner adds a row of
+ * the system family to the WAL record of each write, so the row exists if and only if the write has happened. A member
+ * that connects receives its receipts, and sends again only the writes that have none.
  *
  *   key    receipt/MEMBER/SLOT     a member reuses a slot once its write has been answered
  *   value  id, lastOrdered, isRefusal, and then the stored number or the failure
  *
- * A refused write has no WAL record. Its receipt is stored with the member's next write, because evaluating it again after that write
- * would change their order. `lastOrdered` covers the remaining cases: a write without a receipt has failed if a later one has passed it.
+ * A refused write has no WAL record. Its receipt is stored with the member's next write, because evaluating it again
+ * after that write would change their order. `lastOrdered` covers the remaining cases: a write without a receipt has
+ * failed if a later one has passed it.
  */
+
 import { ByteReader } from '../base/bytes/byte-reader.js';
 import type { ByteWriter } from '../base/bytes/byte-writer.js';
 import type { BatchOperation } from '../engine/batch.js';
@@ -18,7 +20,10 @@ import { RECEIPT_PREFIX } from '../engine/receipt-keys.js';
 
 /** Receipts expire, so that those of dead members disappear. */
 export const RECEIPT_MS = 3_600_000;
-/** The absence of a receipt proves nothing once its write is this old. The rest of the lifetime is a margin for the wall clock. */
+/**
+ * The absence of a receipt proves nothing once its write is this old. The rest of the lifetime is a margin for the wall
+ * clock.
+ */
 export const PROOF_MS = RECEIPT_MS / 2;
 
 export interface Receipt {
@@ -27,19 +32,17 @@ export interface Receipt {
   /** The id of the member's last write, apart from urgent ones, that the owner had evaluated. */
   readonly lastOrdered: number;
   readonly isRefusal: boolean;
-  /** Reads the failure of a refusal. Otherwise its input is the value that the write has stored, if the member needs that. */
+  /**
+   * Reads the failure of a refusal. Otherwise its input is the value that the write has stored, if the member needs
+   * that.
+   */
   readonly rest: ByteReader;
 }
 
 export const receiptPrefixOf = (member: string): string => `${RECEIPT_PREFIX}${member}/`;
 
 /** Writes the fields that precede the stored number or the failure. */
-export function beginReceipt(
-  writer: ByteWriter,
-  id: number,
-  lastOrdered: number,
-  isRefusal: boolean,
-): void {
+export function beginReceipt(writer: ByteWriter, id: number, lastOrdered: number, isRefusal: boolean): void {
   writer.reset();
   writer.varint(id);
   writer.varint(lastOrdered);

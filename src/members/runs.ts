@@ -1,4 +1,5 @@
 /** Encodes a run of calls to defined collections (indexes/embedded/run.ts), and its refusals. */
+
 import { ByteReader } from '../base/bytes/byte-reader.js';
 import { ByteWriter } from '../base/bytes/byte-writer.js';
 import { EMPTY_BYTES, equalBytes } from '../base/bytes/bytes.js';
@@ -15,7 +16,10 @@ import { readOperations } from './operations.js';
 import { readFailure, REQUEST_ITEMS_MAX, writeFailure } from './protocol.js';
 
 const CALLS_MAX = 4096;
-/** Stands for the collection of a plain write. The defined collections of a run are numbered from 1, in the order of their first calls. */
+/**
+ * Stands for the collection of a plain write. The defined collections of a run are numbered from 1, in the order of
+ * their first calls.
+ */
 const PLAIN = 0;
 
 /** Returns the rows of all calls as operations, without index entries. */
@@ -28,10 +32,7 @@ export function operationsOf(calls: readonly RunCall[], nowMs: number): BatchOpe
   return operations;
 }
 
-function operationOf(
-  { key, end, value, expiry, keepsExpiry, condition }: Write,
-  nowMs: number,
-): BatchOperation {
+function operationOf({ key, end, value, expiry, keepsExpiry, condition }: Write, nowMs: number): BatchOperation {
   return {
     kind: value !== undefined ? KIND_PUT : end === undefined ? KIND_DELETE : KIND_RANGE_DELETE,
     family: FAMILY_DEFAULT,
@@ -145,7 +146,8 @@ export function encodeRefusals(refusals: Refusals): Uint8Array {
 export function decodeRefusals(bytes: Uint8Array): Refusals {
   const refusals: Refusals = [];
   if (bytes.length === 0) return refusals;
-  for (const reader = new ByteReader(bytes, 0, bytes.length); !reader.isDone;)
+  for (const reader = new ByteReader(bytes, 0, bytes.length); !reader.isDone;) {
     refusals[reader.read()] = readFailure(reader);
+  }
   return refusals;
 }

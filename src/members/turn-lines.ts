@@ -1,6 +1,8 @@
 /**
- * Names the wait lines of a turn. A member and the owner use the same names, so that the member has one place in each line of the owner.
+ * Names the wait lines of a turn. A member and the owner use the same names, so that the member has one place in each
+ * line of the owner.
  */
+
 import type { EncodedRange } from '../base/key-range.js';
 import { CONTENDED_KEYS_MAX } from '../engine/txn/wait-lines.js';
 import { keyText } from '../engine/txn/write-set.js';
@@ -16,8 +18,7 @@ export function linesOf(
 ): readonly string[] {
   const lines = new Set(written.slice(0, CONTENDED_KEYS_MAX));
   // Transactions that scan from one position meet in its line, whichever rows they find.
-  for (const { lower } of ranges.slice(0, CONTENDED_KEYS_MAX))
-    lines.add(keyText(lower, 0, lower.length));
+  for (const { lower } of ranges.slice(0, CONTENDED_KEYS_MAX)) lines.add(keyText(lower, 0, lower.length));
   if (coversAll) lines.add(LINE_OF_ALL);
   return [...lines];
 }

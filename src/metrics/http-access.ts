@@ -1,18 +1,15 @@
 /**
  * Access rules of the HTTP endpoint.
  *
- * A heap snapshot contains every credential of the process, so a caller must prove the strongest of them to get a profile. The
- * Host check stops DNS rebinding, in which a web page points its own domain at this machine and reads the port through a browser.
+ * A heap snapshot contains every credential of the process, so a caller must prove the strongest of them to get a
+ * profile. The Host check stops DNS rebinding, in which a web page points its own domain at this machine and reads the
+ * port through a browser.
  */
+
 import { KEY_VARIABLES } from '../base/encryption-keys/key-names.js';
 import { hasUsedEncryptionKey } from '../base/encryption-keys/key-use.js';
 import { findProcessSecrets, hostName } from '../env/process-facts.js';
-import {
-  hasUsedClientKey,
-  hasUsedS3Key,
-  matchesSecret,
-  usedSecrets,
-} from '../env/shared-secret.js';
+import { hasUsedClientKey, hasUsedS3Key, matchesSecret, usedSecrets } from '../env/shared-secret.js';
 
 /** The credentials of a process other than the cluster secret, which this module finds by itself. */
 export interface HeldCredentials {
@@ -25,9 +22,9 @@ export interface HeldCredentials {
 }
 
 /**
- * Who may take a profile. `open` means that the process has no credential to protect. `closed` means that no password can prove
- * the strongest credential, because it is a TLS key, an S3 key or an encryption key, or because the process uses the secrets of
- * several clusters.
+ * Who may take a profile. `open` means that the process has no credential to protect. `closed` means that no password
+ * can prove the strongest credential, because it is a TLS key, an S3 key or an encryption key, or because the process
+ * uses the secrets of several clusters.
  */
 export type ProfileAccess = { readonly password: string | Uint8Array } | 'open' | 'closed';
 
@@ -40,8 +37,7 @@ export function profileAccess(held: HeldCredentials | undefined): ProfileAccess 
     findProcessSecrets().find(({ name }) => names.includes(name))?.value;
   const s3Key = given('--s3-secret-access-key', 'NOKV_S3_SECRET_ACCESS_KEY');
   if (hasUsedS3Key() || s3Key !== undefined) return 'closed';
-  if (hasUsedEncryptionKey() || given(...Object.values(KEY_VARIABLES)) !== undefined)
-    return 'closed';
+  if (hasUsedEncryptionKey() || given(...Object.values(KEY_VARIABLES)) !== undefined) return 'closed';
   const secret = used ?? given('--secret', 'NOKV_SECRET') ?? given('--password', 'NOKV_PASSWORD');
   if (secret !== undefined) return { password: secret };
   if (held?.hasClusterKey ?? hasUsedClientKey()) return 'closed';
@@ -55,10 +51,7 @@ export function profileAccess(held: HeldCredentials | undefined): ProfileAccess 
 export const BASIC_CHALLENGE = { 'www-authenticate': 'Basic realm="NoKV", charset="UTF-8"' };
 
 /** True if the Authorization header gives the password by Basic authentication. The user name is ignored. */
-export function hasPassword(
-  authorization: string | undefined,
-  password: string | Uint8Array,
-): boolean {
+export function hasPassword(authorization: string | undefined, password: string | Uint8Array): boolean {
   const given = basicCredentialsOf(authorization);
   return given !== undefined && matchesSecret(given.password, password);
 }

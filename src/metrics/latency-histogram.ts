@@ -1,8 +1,13 @@
-/** A histogram of the execution times of one Redis command, with power-of-two buckets, as LATENCY HISTOGRAM reports it. */
+/**
+ * A histogram of the execution times of one Redis command, with power-of-two buckets, as LATENCY HISTOGRAM reports it.
+ */
 
 import { type DurationMetrics, metricsOf } from '../base/time/duration-histogram.js';
 
-/** The first bound is 1.024 microseconds, and each further one doubles. The last bucket counts everything above half a second. */
+/**
+ * The first bound is 1.024 microseconds, and each further one doubles. The last bucket counts everything above half a
+ * second.
+ */
 const BUCKETS = 21;
 const FIRST_NS = 1024;
 const NS_MAX = 2 ** 31;
@@ -35,7 +40,10 @@ export class LatencyHistogram {
     return metricsOf(LATENCY_BOUNDS_MS, this.#counts, totalMs);
   }
 
-  /** Returns the cumulative count at each bound of a non-empty bucket. The bounds are in microseconds, rounded as Redis does. */
+  /**
+   * Returns the cumulative count at each bound of a non-empty bucket. The bounds are in microseconds, rounded as Redis
+   * does.
+   */
   cumulative(): (readonly [microseconds: number, calls: number])[] {
     const reported: [number, number][] = [];
     let calls = 0;

@@ -3,30 +3,33 @@
  *
  *   /debug/vars                     expvar: {"cmdline", "memstats", "NoKV.Stats"}, which `nokv stats --expvar` reads
  *   /metrics                        Prometheus text; ?released=0 omits the legacy names (released-metrics.ts)
- *   /debug/pprof/profile?seconds=N  CPU profile of the main thread (default 5, at most 300); stops if the client disconnects
+ *   /debug/pprof/profile?seconds=N  CPU profile of the main thread (default 5, at most 300); stops if the client
+ *                                   disconnects
  *   /debug/pprof/heap               heap snapshot
  *   /health                         on a cluster node: 200, or 503 with the reason
  *   /livez, /readyz                 on a cluster node: the probes, which need no client certificate
  *   /tso?batch=N                    on a PD member: N timestamps, as JSON
  *
- * A source may add a site, which takes precedence over these routes, and a gate, which every request must pass first. In any case,
- * profiles require a credential, and the /debug routes check the Host header (http-access.ts).
+ * A source may add a site, which takes precedence over these routes, and a gate, which every request must pass first.
+ * In any case, profiles require a credential, and the /debug routes check the Host header (http-access.ts).
  *
- * The server listens on 127.0.0.1 by default, and keeps the process alive until it is closed. It can outlive its database, and
- * then responds to requests for stats with 503.
+ * The server listens on 127.0.0.1 by default, and keeps the process alive until it is closed. It can outlive its
+ * database, and then responds to requests for stats with 503.
  */
+
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
 import { createServer as createTlsServer } from 'node:https';
 import { type Clock, SILENT_LOG, type TlsMaterial } from '../base/env.js';
 import { NokvError, rangeError, typeError } from '../base/errors.js';
+import { withoutKeyNames } from '../base/text/key-names.js';
 import { PACKAGE_VERSION } from '../base/version.js';
-import { checkNames } from '../requests/option-names.js';
 import { clientNameOf, hasVerifiedCertificate } from '../env/net/client-name.js';
 import { budgetConnections } from '../env/net/descriptor-budget.js';
 import { closeServer, listen } from '../env/net/http-listener.js';
 import { contextOptionsOf, followReplacements } from '../env/net/server-context.js';
 import { NodeClock } from '../env/node-clock.js';
 import { commandLine, memoryMetrics, processMetrics } from '../env/process-facts.js';
+import { checkNames } from '../requests/option-names.js';
 import {
   BASIC_CHALLENGE,
   hasPassword,
@@ -35,7 +38,6 @@ import {
   type ProfileAccess,
   profileAccess,
 } from './http-access.js';
-import { withoutKeyNames } from '../base/text/key-names.js';
 import { cpuProfile, heapSnapshot } from './profiler.js';
 import { prometheusText } from './prometheus.js';
 
@@ -46,8 +48,8 @@ export interface MetricsServerOptions {
   /** The address to listen on. Default: 127.0.0.1. */
   readonly host?: string;
   /**
-   * The password that profiles and the names of hot keys require, by Basic authentication. Without it, profiles require the cluster
-   * secret, if this process has used one.
+   * The password that profiles and the names of hot keys require, by Basic authentication. Without it, profiles require
+   * the cluster secret, if this process has used one.
    */
   readonly password?: string;
 }
@@ -61,24 +63,30 @@ export interface PageQuery {
 export interface StatsSource {
   stats(): object;
   /**
-   * Returns the reason why the node cannot serve requests, or '' if it is healthy. Without this method, /health responds with
-   * 404.
+   * Returns the reason why the node cannot serve requests, or '' if it is healthy. Without this method, /health
+   * responds with 404.
    */
   health?(): string;
   /**
-   * Returns the reason why the node is not ready, or '' if it is. Any caller can read the reason. Without this method, /livez and
-   * /readyz respond with 404.
+   * Returns the reason why the node is not ready, or '' if it is. Any caller can read the reason. Without this method,
+   * /livez and /readyz respond with 404.
    */
   readiness?(): string;
   /** Returns the states that need attention although the node serves. /health lists them after its first line. */
   warnings?(): readonly string[];
-  /** Additional JSON routes, by path. A rejection with NOKV_INVALID becomes status 400, and any other NokvError becomes 503. */
+  /**
+   * Additional JSON routes, by path. A rejection with NOKV_INVALID becomes status 400, and any other NokvError
+   * becomes 503.
+   */
   readonly pages?: ReadonlyMap<string, (query: PageQuery) => Promise<object>>;
   readonly site?: Site;
   readonly gate?: Gate | undefined;
   /** Returns the credentials that a heap snapshot would reveal, other than the cluster secret. */
   credentials?(): HeldCredentials;
-  /** Resolves to true if the caller may read all keys, and so may see the names of the hot ones. Default: as the gate decides. */
+  /**
+   * Resolves to true if the caller may read all keys, and so may see the names of the hot ones. Default: as the gate
+   * decides.
+   */
   mayReadKeys?(request: GateRequest): Promise<boolean>;
 }
 
@@ -100,7 +108,9 @@ export interface GateRequest {
   readonly clientName: () => string | undefined;
 }
 
-/** The request headers that a site needs. They are declared here so that the package's types do not depend on Node's. */
+/**
+ * The request headers that a site needs. They are declared here so that the package's types do not depend on Node's.
+ */
 export interface SiteHeaders {
   readonly authorization?: string | undefined;
   readonly host?: string | undefined;
@@ -109,14 +119,10 @@ export interface SiteHeaders {
 /** A handler that is offered every request before the built-in routes. */
 export interface Site {
   /**
-   * Resolves to undefined if the site has no such page. A rejection is handled like one from `pages`. `mayReadKeys` is false if the
-   * gate has found that the caller may not read all keys.
+   * Resolves to undefined if the site has no such page. A rejection is handled like one from `pages`. `mayReadKeys` is
+   * false if the gate has found that the caller may not read all keys.
    */
-  answer(
-    path: string,
-    headers: SiteHeaders,
-    mayReadKeys?: boolean,
-  ): Promise<SiteAnswer | undefined>;
+  answer(path: string, headers: SiteHeaders, mayReadKeys?: boolean): Promise<SiteAnswer | undefined>;
 }
 
 export interface SiteAnswer {
@@ -146,8 +152,8 @@ const OPTION_NAMES = new Set(['port', 'host', 'password']);
 type Server = ReturnType<typeof createServer> | ReturnType<typeof createTlsServer>;
 
 /**
- * Starts an HTTP server for the metrics and profiles of `source`. With `tls` it serves HTTPS, and if `tls.ca` is set, it requires
- * client certificates from that authority, except for the probes.
+ * Starts an HTTP server for the metrics and profiles of `source`. With `tls` it serves HTTPS, and if `tls.ca` is set,
+ * it requires client certificates from that authority, except for the probes.
  * @throws (rejects) IoError if it cannot listen on the address; TypeError or RangeError for an invalid option
  */
 export async function startMetricsServer(
@@ -189,7 +195,10 @@ export async function startMetricsServer(
   };
 }
 
-/** Kubernetes cannot present a certificate, so a server with probes checks it for each request instead of in the handshake. */
+/**
+ * Kubernetes cannot present a certificate, so a server with probes checks it for each request instead of in the
+ * handshake.
+ */
 function httpsServer(
   tls: TlsMaterial,
   hasProbes: boolean,
@@ -229,8 +238,7 @@ function refuseDebug(
   response: ServerResponse,
 ): boolean {
   const access = guard.access();
-  if (typeof access === 'object' && hasPassword(headers.authorization, access.password))
-    return false;
+  if (typeof access === 'object' && hasPassword(headers.authorization, access.password)) return false;
   const isProfile = path.startsWith('/debug/pprof/');
   // Monitoring systems on other machines read /debug/vars under DNS names that this process cannot know.
   const isLocal = /^(::1$|(::ffff:)?127\.)/.test(socket.localAddress ?? '::1');
@@ -240,8 +248,9 @@ function refuseDebug(
     return true;
   }
   if (!isProfile || access === 'open') return false;
-  if (access === 'closed') send(response, 403, PROFILES_CLOSED);
-  else {
+  if (access === 'closed') {
+    send(response, 403, PROFILES_CLOSED);
+  } else {
     response.writeHead(401, { 'content-type': 'text/plain', ...BASIC_CHALLENGE });
     response.end(PASSWORD_NEEDED);
   }
@@ -249,8 +258,7 @@ function refuseDebug(
 }
 
 const PROBES = ['/livez', '/readyz'];
-const CERTIFICATE_NEEDED =
-  'This route needs a valid client certificate from the CA of the cluster\n';
+const CERTIFICATE_NEEDED = 'This route needs a valid client certificate from the CA of the cluster\n';
 const PASSWORD_NEEDED =
   'A profile requires a password, with any user name: the cluster secret if this process has one, otherwise its own password\n';
 const PROFILES_CLOSED =
@@ -288,20 +296,18 @@ class Endpoint {
       if (answer === undefined) await this.#route(url, caller, request, response);
       else response.writeHead(answer.status, answer.headers).end(answer.body);
     } catch (error) {
-      if (response.headersSent) response.destroy();
-      else if (error instanceof NokvError) {
+      if (response.headersSent) {
+        response.destroy();
+      } else if (error instanceof NokvError) {
         const status = error.code === 'NOKV_INVALID' ? 400 : 503;
         send(response, status, `${error.message}\n`);
-      } else send(response, 500, `${String(error)}\n`);
+      } else {
+        send(response, 500, `${String(error)}\n`);
+      }
     }
   }
 
-  async #route(
-    url: URL,
-    caller: GateRequest,
-    request: IncomingMessage,
-    response: ServerResponse,
-  ): Promise<void> {
+  async #route(url: URL, caller: GateRequest, request: IncomingMessage, response: ServerResponse): Promise<void> {
     const { path } = caller;
     if (path.startsWith('/debug/') && refuseDebug(this.#guard, path, request, response)) return;
     const page = this.#source.pages?.get(path);

@@ -1,17 +1,14 @@
 /** Takes CPU profiles and heap snapshots of this process through Node's built-in inspector. */
+
 import { Session } from 'node:inspector/promises';
 import type { Clock } from '../base/env.js';
 import { sleepUntilAborted } from '../base/time/aborted.js';
 
 /**
- * Returns a CPU profile of the main thread as JSON, in the `.cpuprofile` format of Chrome's developer tools. Aborting `signal`
- * ends the profile early.
+ * Returns a CPU profile of the main thread as JSON, in the `.cpuprofile` format of Chrome's developer tools. Aborting
+ * `signal` ends the profile early.
  */
-export async function cpuProfile(
-  clock: Clock,
-  milliseconds: number,
-  signal: AbortSignal,
-): Promise<string> {
+export async function cpuProfile(clock: Clock, milliseconds: number, signal: AbortSignal): Promise<string> {
   const session = new Session();
   session.connect();
   try {

@@ -1,8 +1,9 @@
 /**
- * The metrics of /metrics. They follow Prometheus' naming conventions: seconds and bytes as units, `_total` for counters, and
- * labels for dimensions. docs/reference/stats.md lists them, and the alert rules and the dashboard in `monitoring` use these
- * names.
+ * The metrics of /metrics. They follow Prometheus' naming conventions: seconds and bytes as units, `_total` for
+ * counters, and labels for dimensions. docs/reference/stats.md lists them, and the alert rules and the dashboard in
+ * `monitoring` use these names.
  */
+
 import { PACKAGE_VERSION } from '../base/version.js';
 import { LATENCY_BOUNDS_MS } from './latency-histogram.js';
 import {
@@ -56,11 +57,7 @@ const WRITES: readonly Metric[] = [
     'Time that writers waited for keys that an embedded transaction had reserved.',
     at('write.reservation_stall_ms', SECONDS),
   ),
-  counter(
-    'write_delay_seconds',
-    'Time that writers were slowed down.',
-    at('write.delayed_ms', SECONDS),
-  ),
+  counter('write_delay_seconds', 'Time that writers were slowed down.', at('write.delayed_ms', SECONDS)),
   gauge(
     'write_is_failed',
     '1 after a failed sync: writes are refused until the database is opened again.',
@@ -76,16 +73,8 @@ const TREE: readonly Metric[] = [
   gauge('flush_pending', 'Memtables that wait for their flush.', at('flush.pending')),
   histogram('compaction', 'Duration of compactions.', durations('compaction.latency', true)),
   counter('compaction_failures', 'Compactions that failed.', at('compaction.failed')),
-  counter(
-    'compaction_read_bytes',
-    'Table bytes that compactions read.',
-    at('compaction.bytes_read'),
-  ),
-  counter(
-    'compaction_written_bytes',
-    'Table bytes that compactions wrote.',
-    at('compaction.bytes_written'),
-  ),
+  counter('compaction_read_bytes', 'Table bytes that compactions read.', at('compaction.bytes_read')),
+  counter('compaction_written_bytes', 'Table bytes that compactions wrote.', at('compaction.bytes_written')),
   counter(
     'compaction_dropped_entries',
     'Entries that compactions dropped.',
@@ -103,21 +92,13 @@ const TREE: readonly Metric[] = [
     at('compaction.max_score'),
   ),
   gauge('lsm_level_tables', 'Tables in the level.', each('lsm.levels', 'level', 'tables')),
-  gauge(
-    'lsm_level_size_bytes',
-    'Size of the tables in the level.',
-    each('lsm.levels', 'level', 'size_bytes'),
-  ),
+  gauge('lsm_level_size_bytes', 'Size of the tables in the level.', each('lsm.levels', 'level', 'size_bytes')),
   gauge(
     'lsm_level_score',
     'Compaction score of the level. At 1 or more, a compaction is due.',
     each('lsm.levels', 'level', 'score'),
   ),
-  gauge(
-    'lsm_level_read_amp',
-    'Sorted runs that a read may have to look at.',
-    each('lsm.levels', 'level', 'read_amp'),
-  ),
+  gauge('lsm_level_read_amp', 'Sorted runs that a read may have to look at.', each('lsm.levels', 'level', 'read_amp')),
   counter(
     'lsm_level_written_bytes',
     'Table bytes written into the level, flushes included.',
@@ -135,11 +116,7 @@ const FILES: readonly Metric[] = [
     at('wal.replay_estimate_ms', SECONDS),
   ),
   gauge('value_log_bytes', 'Size of the value log.', at('value_log.bytes')),
-  gauge(
-    'value_log_garbage_bytes',
-    'Size of the unreferenced values in the value log.',
-    at('value_log.garbage_bytes'),
-  ),
+  gauge('value_log_garbage_bytes', 'Size of the unreferenced values in the value log.', at('value_log.garbage_bytes')),
   counter('value_log_reads', 'Values read from the value log.', at('value_log.reads')),
   counter(
     'value_log_moved_bytes',
@@ -223,21 +200,9 @@ const REDIS: readonly Metric[] = [
   counter('redis_received_bytes', 'Bytes received from clients.', at('redis.bytes_in')),
   counter('redis_sent_bytes', 'Bytes sent to clients.', at('redis.bytes_out')),
   counter('redis_expired_keys', 'Keys that expired.', at('redis.expired_keys')),
-  counter(
-    'redis_evicted_keys',
-    'Keys that this gateway evicted.',
-    at('redis.maxmemory.evicted_keys'),
-  ),
-  gauge(
-    'redis_data_bytes',
-    'Size of the data to which maxmemory applies.',
-    at('redis.maxmemory.used_bytes'),
-  ),
-  gauge(
-    'redis_maxmemory_bytes',
-    'Limit on the size of the data.',
-    at('redis.maxmemory.limit_bytes'),
-  ),
+  counter('redis_evicted_keys', 'Keys that this gateway evicted.', at('redis.maxmemory.evicted_keys')),
+  gauge('redis_data_bytes', 'Size of the data to which maxmemory applies.', at('redis.maxmemory.used_bytes')),
+  gauge('redis_maxmemory_bytes', 'Limit on the size of the data.', at('redis.maxmemory.limit_bytes')),
   counter('redis_auth_failures', 'Wrong passwords.', at('redis.auth_failures')),
 ];
 
@@ -263,11 +228,7 @@ const CLUSTER: readonly Metric[] = [
   gauge('raft_is_failed', '1 if the node has failed and must be restarted.', at('raft.is_failed')),
   gauge('alarm', 'Alarms that the node has raised.', fields('kind', 'raft.alarms_by_kind')),
   histogram('raft_sync', 'Duration of Raft log syncs.', durations('raft.sync_latency')),
-  histogram(
-    'request',
-    'Duration of requests from clients and stores.',
-    durationsBy('call', 'raft.request_latency'),
-  ),
+  histogram('request', 'Duration of requests from clients and stores.', durationsBy('call', 'raft.request_latency')),
   counter(
     'request_failures',
     'Requests answered with an error; callers retry most of them.',
@@ -304,36 +265,20 @@ const CLUSTER: readonly Metric[] = [
 ];
 
 const TRANSPORT: readonly Metric[] = [
-  counter(
-    'transport_messages_sent',
-    'Raft and other messages sent to other nodes.',
-    at('transport.messages_sent'),
-  ),
+  counter('transport_messages_sent', 'Raft and other messages sent to other nodes.', at('transport.messages_sent')),
   counter(
     'transport_messages_dropped',
     'Messages dropped for lack of a connection, or because it was full.',
     at('transport.messages_dropped'),
   ),
-  counter(
-    'transport_connections_opened',
-    'Connections opened to other nodes.',
-    at('transport.connections_opened'),
-  ),
+  counter('transport_connections_opened', 'Connections opened to other nodes.', at('transport.connections_opened')),
   counter(
     'transport_connection_failures',
     'Failed attempts to connect to other nodes, and connections that broke.',
     at('transport.connection_failures'),
   ),
-  gauge(
-    'transport_peers',
-    'Other nodes to which this node sends messages.',
-    fields('state', 'transport.peers'),
-  ),
-  gauge(
-    'transport_unsent_bytes',
-    'Bytes that wait in the connections to other nodes.',
-    at('transport.unsent_bytes'),
-  ),
+  gauge('transport_peers', 'Other nodes to which this node sends messages.', fields('state', 'transport.peers')),
+  gauge('transport_unsent_bytes', 'Bytes that wait in the connections to other nodes.', at('transport.unsent_bytes')),
 ];
 
 const TLS: readonly Metric[] = [
@@ -347,50 +292,22 @@ const TLS: readonly Metric[] = [
     'When a TLS certificate in use is due for renewal, in seconds since 1970.',
     each('tls.certificates', 'role', 'renew_ms', SECONDS),
   ),
-  gauge(
-    'tls_reload_is_failed',
-    '1 if the last reload of the TLS files was refused.',
-    at('tls.is_reload_failed'),
-  ),
+  gauge('tls_reload_is_failed', '1 if the last reload of the TLS files was refused.', at('tls.is_reload_failed')),
 ];
 
 const INTEGRITY: readonly Metric[] = [
   counter('scrub_passes', 'Completed passes of the scrub.', at('scrub.passes')),
   counter('scrub_files', 'Files that the scrub has verified.', at('scrub.files')),
   counter('scrub_bytes', 'Bytes that the scrub has read.', at('scrub.bytes')),
-  counter(
-    'scrub_corrupt_files',
-    'Corrupt files that the scrub has found.',
-    at('scrub.corrupt_files'),
-  ),
+  counter('scrub_corrupt_files', 'Corrupt files that the scrub has found.', at('scrub.corrupt_files')),
   counter('scrub_errors', 'Files that the scrub could not verify or rewrite.', at('scrub.errors')),
-  gauge(
-    'scrub_behind_seconds',
-    'How far the scrub is behind its schedule.',
-    at('scrub.behind_ms', SECONDS),
-  ),
+  gauge('scrub_behind_seconds', 'How far the scrub is behind its schedule.', at('scrub.behind_ms', SECONDS)),
   counter('compare_passes', 'Completed passes of the replica comparison.', at('compare.passes')),
   counter('compare_regions', 'Regions that were compared.', at('compare.regions')),
-  counter(
-    'compare_bytes',
-    'Bytes of rows that were digested for comparisons.',
-    at('compare.bytes'),
-  ),
-  counter(
-    'compare_skipped',
-    'Comparisons that were given up, for example after a split.',
-    at('compare.skipped'),
-  ),
-  counter(
-    'compare_mismatches',
-    'Replicas of this node that differed from the others.',
-    at('compare.mismatches'),
-  ),
-  gauge(
-    'compare_behind_seconds',
-    'How far the comparison is behind its schedule.',
-    at('compare.behind_ms', SECONDS),
-  ),
+  counter('compare_bytes', 'Bytes of rows that were digested for comparisons.', at('compare.bytes')),
+  counter('compare_skipped', 'Comparisons that were given up, for example after a split.', at('compare.skipped')),
+  counter('compare_mismatches', 'Replicas of this node that differed from the others.', at('compare.mismatches')),
+  gauge('compare_behind_seconds', 'How far the comparison is behind its schedule.', at('compare.behind_ms', SECONDS)),
 ];
 
 const PROCESS: readonly Metric[] = [
@@ -429,21 +346,9 @@ const BACKUP_LOG: readonly Metric[] = [
     at('backup_log.lag_ms', SECONDS),
   ),
   counter('backup_log_bytes', 'Bytes written to the change log.', at('backup_log.bytes')),
-  counter(
-    'backup_log_full_backups',
-    'Full backups that the follower took.',
-    at('backup_log.full_backups'),
-  ),
-  counter(
-    'backup_log_gaps',
-    'Times that the change log had to start again.',
-    at('backup_log.gaps'),
-  ),
-  counter(
-    'backup_log_errors',
-    'Failed attempts to write the change log or a full backup.',
-    at('backup_log.errors'),
-  ),
+  counter('backup_log_full_backups', 'Full backups that the follower took.', at('backup_log.full_backups')),
+  counter('backup_log_gaps', 'Times that the change log had to start again.', at('backup_log.gaps')),
+  counter('backup_log_errors', 'Failed attempts to write the change log or a full backup.', at('backup_log.errors')),
 ];
 
 export const METRICS: readonly Metric[] = [

@@ -1,7 +1,8 @@
 /**
- * Builders that turn fields of the stats object into the samples of a metric. Each selects a field by its dotted path, converts
- * it to base units and attaches labels. A missing or unknown value produces no sample.
+ * Builders that turn fields of the stats object into the samples of a metric. Each selects a field by its dotted path,
+ * converts it to base units and attaches labels. A missing or unknown value produces no sample.
  */
+
 import { DURATION_BOUNDS_MS, type DurationMetrics } from '../base/time/duration-histogram.js';
 import { listAt, valueAt } from './stats-fields.js';
 
@@ -37,7 +38,9 @@ export function at(path: string, unit = 1, labels: Labels = {}): Source {
   };
 }
 
-/** Like `source`, but reports 0 if it has no value while `other` has one. A series that comes and goes is hard to query. */
+/**
+ * Like `source`, but reports 0 if it has no value while `other` has one. A series that comes and goes is hard to query.
+ */
 export function orNone(source: Source, other: Source): Source {
   return (stats) => {
     const samples = source(stats);
@@ -69,7 +72,10 @@ export function states(label: string, path: string, known: readonly string[]): S
   };
 }
 
-/** One sample for each item of the list at `path`. The item's `field` gives the value, and its field `label` gives the label. */
+/**
+ * One sample for each item of the list at `path`. The item's `field` gives the value, and its field `label` gives the
+ * label.
+ */
 export function each(path: string, label: string, field: string, unit = 1): Source {
   return (stats) =>
     listAt(stats, path).flatMap((item) => {
@@ -109,9 +115,7 @@ export function durations(path: string, isLong = false): Source {
 /** One histogram for each field of the object at `path`, with the field's name as the value of `label`. */
 export function durationsBy(label: string, path: string, bounds: Bounds = SHORT): Source {
   return (stats) =>
-    entriesOf(valueAt(stats, path)).flatMap(([name, figures]) =>
-      histogram(figures, { [label]: name }, bounds),
-    );
+    entriesOf(valueAt(stats, path)).flatMap(([name, figures]) => histogram(figures, { [label]: name }, bounds));
 }
 
 /** Always emits every bucket, because `rate()` would miss the first observations of a bucket that appeared later. */

@@ -1,4 +1,8 @@
-/** Formats the stats object as Prometheus text: the metrics of prometheus-metrics.ts, and the legacy ones of released-metrics.ts. */
+/**
+ * Formats the stats object as Prometheus text: the metrics of prometheus-metrics.ts, and the legacy ones of
+ * released-metrics.ts.
+ */
+
 import { METRICS } from './prometheus-metrics.js';
 import type { Labels, Metric, Sample } from './prometheus-sample.js';
 import { releasedText } from './released-metrics.js';
@@ -14,9 +18,7 @@ export function prometheusText(stats: object, withReleased = true): string {
 }
 
 function textOf({ name, type, help }: Metric, samples: readonly Sample[]): string {
-  const lines = samples.map(
-    ({ suffix, labels, value }) => `${name}${suffix}${labelText(labels)} ${value}\n`,
-  );
+  const lines = samples.map(({ suffix, labels, value }) => `${name}${suffix}${labelText(labels)} ${value}\n`);
   return `# HELP ${name} ${help}\n# TYPE ${name} ${type}\n${lines.join('')}`;
 }
 
@@ -25,5 +27,4 @@ function labelText(labels: Labels): string {
   return pairs.length === 0 ? '' : `{${pairs.join(',')}}`;
 }
 
-const escaped = (text: string): string =>
-  text.replace(/[\\"\n]/g, (one) => (one === '\n' ? '\\n' : `\\${one}`));
+const escaped = (text: string): string => text.replace(/[\\"\n]/g, (one) => (one === '\n' ? '\\n' : `\\${one}`));

@@ -1,7 +1,7 @@
 /**
- * The legacy names of /metrics, which were released before the metrics followed Prometheus' conventions. Each numeric field of
- * the stats object is one metric, named after its path (`nokv_flush_completed`); levels and regions get a label. Booleans become
- * 0 or 1, and unknown values and strings are omitted.
+ * The legacy names of /metrics, which were released before the metrics followed Prometheus' conventions. Each numeric
+ * field of the stats object is one metric, named after its path (`nokv_flush_completed`); levels and regions get a
+ * label. Booleans become 0 or 1, and unknown values and strings are omitted.
  */
 
 /** The fields that never decrease while the process runs. All others are gauges. */
@@ -52,12 +52,7 @@ export function releasedText(stats: object, known: ReadonlySet<string> = new Set
   return text;
 }
 
-function collect(
-  samples: Map<string, string[]>,
-  name: string,
-  labels: string,
-  value: unknown,
-): void {
+function collect(samples: Map<string, string[]>, name: string, labels: string, value: unknown): void {
   if (NEWER.test(name) || NEWER_NAMES.includes(name) || name.endsWith('_resident')) return;
   if (typeof value === 'number' || typeof value === 'boolean') {
     const lines = samples.get(name) ?? [];

@@ -1,4 +1,7 @@
-/** Reads the fields and the percentiles of a stats object. The object may come from another release, so any field may be missing. */
+/**
+ * Reads the fields and the percentiles of a stats object. The object may come from another release, so any field may be
+ * missing.
+ */
 
 /** A stats object whose fields are looked up by name. */
 export type ShownStats = Readonly<Record<string, unknown>>;
@@ -33,17 +36,14 @@ export function syncHistograms(stats: ShownStats): unknown[] {
   return [valueAt(stats, 'write.sync_latency'), valueAt(stats, 'raft.sync_latency')];
 }
 
-export const p99Ms = (
-  histograms: readonly unknown[],
-  before: readonly unknown[] = [],
-): number | null => percentileMs(0.99, histograms, before);
+export const p99Ms = (histograms: readonly unknown[], before: readonly unknown[] = []): number | null =>
+  percentileMs(0.99, histograms, before);
 
-/** Returns a percentile of the samples added since `before`, as its bucket's upper bound in milliseconds, or null without samples. */
-export function percentileMs(
-  share: number,
-  histograms: readonly unknown[],
-  before: readonly unknown[],
-): number | null {
+/**
+ * Returns a percentile of the samples added since `before`, as its bucket's upper bound in milliseconds, or null
+ * without samples.
+ */
+export function percentileMs(share: number, histograms: readonly unknown[], before: readonly unknown[]): number | null {
   const earlier = mergedBuckets(before);
   const buckets = [...mergedBuckets(histograms)]
     .map(([boundMs, count]) => ({ boundMs, count: count - (earlier.get(boundMs) ?? 0) }))

@@ -1,17 +1,21 @@
-/** The entry points of `nokv migrate init` and `rollback`. They fill in defaults, check the workdir, and run on the real machine. */
+/**
+ * The entry points of `nokv migrate init` and `rollback`. They fill in defaults, check the workdir, and run on the real
+ * machine.
+ */
+
+import { loadOptions } from '../api/open-workdir.js';
 import { drawPeerId } from '../base/cluster-ids.js';
 import { type Env, SILENT_LOG } from '../base/env.js';
 import { NokvError } from '../base/errors.js';
+import { newClusterId } from '../config/cluster-id.js';
 import { MEMBER_MODES, readMode } from '../engine/files/mode-file.js';
 import { settledPath } from '../engine/files/settled-path.js';
 import { createNodeEnv } from '../env/node-env.js';
 import type { ClusterRecord } from '../rpc/messages/cluster-record.js';
 import { adoptClusterId, type ReplicaIds, storedRecord } from './init.js';
-import { hasProvisionalId } from './progress-file.js';
-import { HAS_USERS, TORN_LOG } from './plan.js';
-import { loadOptions } from '../api/open-workdir.js';
-import { newClusterId } from '../config/cluster-id.js';
 import { initWorkdir, rollBackWorkdir } from './migrate-workdir.js';
+import { HAS_USERS, TORN_LOG } from './plan.js';
+import { hasProvisionalId } from './progress-file.js';
 import { planWorkdir } from './status.js';
 
 export interface InitRequest {
@@ -24,7 +28,9 @@ export interface InitRequest {
   /** Allows truncating the torn tail of a log, as every normal open of the database does. */
   readonly recovers: boolean;
   readonly optionsFile: string | undefined;
-  /** Whether the region keeps all old versions. Default: true if the metadata shows versions that the application chose. */
+  /**
+   * Whether the region keeps all old versions. Default: true if the metadata shows versions that the application chose.
+   */
   readonly keepsHistory?: boolean | undefined;
   /** An abort has an effect only before the workdir is changed. */
   readonly signal?: AbortSignal | undefined;
@@ -40,7 +46,9 @@ export interface InitResult extends ReplicaIds {
 /** The log lines of the engine and the store would only clutter the command's output. */
 const quietEnv = (): Env => ({ ...createNodeEnv(), log: SILENT_LOG });
 
-/** @throws NokvError NOKV_REFUSED with the list of blockers; NOKV_INVALID for a region id other than 1; as `initMember` */
+/**
+ * @throws NokvError NOKV_REFUSED with the list of blockers; NOKV_INVALID for a region id other than 1; as `initMember`
+ */
 export async function beginMigration(begin: InitRequest): Promise<InitResult> {
   const env = createNodeEnv();
   const workdir = settledPath(env.fs, begin.workdir);
@@ -53,19 +61,11 @@ export async function beginMigration(begin: InitRequest): Promise<InitResult> {
     regionId: begin.regionId ?? found.regionId ?? 1,
     peerId: begin.peerId ?? found.peerId ?? drawPeerId(env.random),
     isIdDrawn:
-      begin.clusterId === undefined &&
-      (found.clusterId === undefined || hasProvisionalId(env.fs, workdir, found)),
+      begin.clusterId === undefined && (found.clusterId === undefined || hasProvisionalId(env.fs, workdir, found)),
   };
   if (member.regionId !== FIRST_REGION) throw otherRegion(member.regionId);
   const engine = begin.optionsFile === undefined ? {} : await loadOptions(begin.optionsFile);
-  const isNew = await initWorkdir(
-    quietEnv,
-    workdir,
-    member,
-    engine,
-    begin.keepsHistory,
-    begin.signal,
-  );
+  const isNew = await initWorkdir(quietEnv, workdir, member, engine, begin.keepsHistory, begin.signal);
   return { ...member, workdir, mode: readMode(env.fs, workdir).mode, isNew };
 }
 
@@ -89,14 +89,11 @@ function otherRegion(regionId: number): NokvError {
 }
 
 /**
- * With `recovers`, a torn log is no blocker. With `lacksSecret`, users are one, because their store would refuse to start.
+ * With `recovers`, a torn log is no blocker. With `lacksSecret`, users are one, because their store would refuse to
+ * start.
  * @throws NokvError NOKV_REFUSED with the list of blockers
  */
-export async function mustBeEligible(
-  workdir: string,
-  recovers: boolean,
-  lacksSecret = false,
-): Promise<void> {
+export async function mustBeEligible(workdir: string, recovers: boolean, lacksSecret = false): Promise<void> {
   const plan = await planWorkdir(workdir, undefined, { skipsValues: true });
   const blockers = plan.blockers.filter((blocker) => !(recovers && blocker.startsWith(TORN_LOG)));
   if (lacksSecret && plan.warnings.includes(HAS_USERS)) blockers.push(HAS_USERS);
@@ -108,9 +105,6 @@ export async function mustBeEligible(
 }
 
 /** Runs `rollBack` on the real machine. */
-export function rollBackMigration(
-  workdir: string,
-  onTimeOffset: (offsetMs: number) => void,
-): Promise<boolean> {
+export function rollBackMigration(workdir: string, onTimeOffset: (offsetMs: number) => void): Promise<boolean> {
   return rollBackWorkdir(quietEnv, workdir, onTimeOffset);
 }

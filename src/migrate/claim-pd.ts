@@ -1,19 +1,16 @@
 /**
  * Decides which of several migrations gets an empty PD, before any of them serves clients or takes a store.
  *
- * PD commits the cluster identity of the first store that reports, and refuses all other identities (pd/pd-identity.ts). A claim is
- * such a report without replicas, so it needs no support from PD. The identity is durable in the workdir before it is claimed. A claim
- * can therefore be repeated after a lost response, a failover of PD, or a crash of the migration.
+ * PD commits the cluster identity of the first store that reports, and refuses all other identities
+ * (pd/pd-identity.ts). A claim is such a report without replicas, so it needs no support from PD. The identity is
+ * durable in the workdir before it is claimed. A claim can therefore be repeated after a lost response, a failover of
+ * PD, or a crash of the migration.
  */
+
 import type { Env } from '../base/env.js';
 import { hasCode, NokvError } from '../base/errors.js';
 import { type AdminCredentials, AdminSession } from '../client/admin/admin-session.js';
-import {
-  BLANK_RECORD,
-  CLUSTER_VERSION_MIN,
-  type ClusterRecord,
-  pinnedTo,
-} from '../rpc/messages/cluster-record.js';
+import { BLANK_RECORD, CLUSTER_VERSION_MIN, type ClusterRecord, pinnedTo } from '../rpc/messages/cluster-record.js';
 import { PD_REGION } from '../rpc/pd-region.js';
 
 const TIMEOUT_MS = 30_000;
@@ -36,9 +33,7 @@ export interface Claimant {
 
 /** `isMember` says that the workdir is a replica already, which the application cannot open. */
 export function pdIsTaken(addresses: readonly string[], isMember: boolean): NokvError {
-  const undo = isMember
-    ? '. "nokv migrate rollback" makes the workdir an embedded database again'
-    : '';
+  const undo = isMember ? '. "nokv migrate rollback" makes the workdir an embedded database again' : '';
   const message = `PD at ${addresses.join(',')} already serves a cluster with data, or another migration has claimed it`;
   return new NokvError('NOKV_REFUSED', message, {
     hint: `A migration creates a new cluster, so start a new PD. To add rows to this cluster, use "nokv export" and "nokv import"${undo}`,
@@ -54,19 +49,19 @@ export async function checkClaim(env: Env, pd: PdAccess, own: ClusterRecord): Pr
   const { record, versionMax } = await atLeader(env, pd, (session, leader) =>
     session.call('record', leader, READ_RECORD),
   );
-  if (record.identity !== 0 && record.identity !== own.identity)
-    throw pdIsTaken(pd.addresses, own.identity !== 0);
+  if (record.identity !== 0 && record.identity !== own.identity) throw pdIsTaken(pd.addresses, own.identity !== 0);
   if (versionMax >= own.version) return;
   const message = `PD at ${pd.addresses.join(',')} is too old for cluster version ${own.version}`;
   throw new NokvError('NOKV_REFUSED', message, { hint: 'Restart its members with this release' });
 }
 
-/** Resolves once PD has committed the claimant's identity. @throws NokvError NOKV_REFUSED if PD is taken; as `atLeader` */
+/**
+ * Resolves once PD has committed the claimant's identity. @throws NokvError NOKV_REFUSED if PD is taken; as `atLeader`
+ */
 export async function claimPd(env: Env, pd: PdAccess, claimant: Claimant): Promise<void> {
   if (predatesIdentities(claimant.record)) return;
   const owner = await atLeader(env, pd, async (session, leader) => {
-    const readOwner = async (): Promise<number> =>
-      (await session.call('record', leader, READ_RECORD)).record.identity;
+    const readOwner = async (): Promise<number> => (await session.call('record', leader, READ_RECORD)).record.identity;
     const earlier = await readOwner();
     if (earlier !== 0) return earlier;
     pd.signal?.throwIfAborted();
@@ -90,7 +85,8 @@ async function report(
   leader: string,
   { clusterId, storeId, record }: Claimant,
 ): Promise<void> {
-  // The record is otherwise blank, because PD would conclude from a full record without a catalog that the cluster has no users.
+  // The record is otherwise blank, because PD would conclude from a full record without a catalog that the cluster has
+  // no users.
   const records = pinnedTo({ record: { ...BLANK_RECORD, identity: record.identity } });
   const session = new AdminSession(env, [], {}, { ...identity, clusterId, storeId, records });
   const clock = { wallMs: Math.floor(env.clock.nowMs()), offsetMs: 0, timeMs: 0 };
@@ -130,5 +126,4 @@ async function atLeader<T>(
 }
 
 const isTransient = (error: unknown): boolean =>
-  error instanceof NokvError &&
-  (error.retryable || hasCode(error, 'NOKV_IO') || hasCode(error, 'NOKV_TIMEOUT'));
+  error instanceof NokvError && (error.retryable || hasCode(error, 'NOKV_IO') || hasCode(error, 'NOKV_TIMEOUT'));

@@ -1,17 +1,18 @@
 /**
- * Computes a digest of all live rows of a database, which a migration must preserve. The digest covers versions, expiry times and
- * column families, but not the physical layout. Rows of the system family are excluded.
+ * Computes a digest of all live rows of a database, which a migration must preserve. The digest covers versions, expiry
+ * times and column families, but not the physical layout. Rows of the system family are excluded.
  */
+
 import type { Db } from '../engine/db.js';
 import { digestEmptyKey } from '../engine/digest/empty-key.js';
-import { sumOf } from '../engine/digest/row-digest.js';
 import { EMPTY_TOTALS, type FamilyTotals, publicFamilyOf } from '../engine/digest/family-totals.js';
+import { sumOf } from '../engine/digest/row-digest.js';
 import { DATA_FAMILIES } from '../engine/key.js';
 import { nameOfFamily } from '../requests/families.js';
 
 /**
- * Digests the rows that are live at the wall-clock time `atMs`. The database must not change meanwhile, so open it read-only.
- * `onProgress` is awaited every few rows with the bytes read so far, and can abort the pass by throwing.
+ * Digests the rows that are live at the wall-clock time `atMs`. The database must not change meanwhile, so open it
+ * read-only. `onProgress` is awaited every few rows with the bytes read so far, and can abort the pass by throwing.
  * @throws CorruptionError, IoError
  */
 export async function digestDatabase(

@@ -1,47 +1,31 @@
 /**
- * Makes a standalone workdir the first replica of a cluster, in place. Only the mode file and a few metadata rows are written,
- * whatever the size of the data, and the existing rows become the region's oldest versions. The cluster record names the time at which
- * their history begins. After a crash at any point, a second run continues.
+ * Makes a standalone workdir the first replica of a cluster, in place. Only the mode file and a few metadata rows are
+ * written, whatever the size of the data, and the existing rows become the region's oldest versions. The cluster record
+ * names the time at which their history begins. After a crash at any point, a second run continues.
  */
-import { runSliced, type SlicedWork } from '../base/time/sliced-work.js';
+
 import { drawIdentity } from '../base/cluster-ids.js';
 import type { Env } from '../base/env.js';
 import { NokvError } from '../base/errors.js';
 import { hasHadMembers, mustHaveNoMembers } from '../base/files/living-members.js';
+import { runSliced, type SlicedWork } from '../base/time/sliced-work.js';
+import { TIMESTAMP_MIN, timestampOf } from '../base/time/timestamp.js';
 import type { BatchOperation } from '../engine/batch.js';
-import { type ClusterDb, openClusterDb } from '../engine/region/cluster-db.js';
+import { type Mode, PREPARING, readMode, SEEDED, STANDALONE, wrongMode, writeMode } from '../engine/files/mode-file.js';
 import { FAMILY_SYSTEM } from '../engine/key.js';
-import {
-  type Mode,
-  PREPARING,
-  readMode,
-  SEEDED,
-  STANDALONE,
-  wrongMode,
-  writeMode,
-} from '../engine/files/mode-file.js';
 import type { OpenOptions } from '../engine/options.js';
+import { type ClusterDb, openClusterDb } from '../engine/region/cluster-db.js';
 import { hasOwnVersions } from '../engine/write/own-versions.js';
 import { RAFT_DIRECTORY } from '../log/raft-log-files.js';
 import { ConfState } from '../raft/core/index.js';
 import { ClusterState } from '../raftstore/cluster/cluster-state.js';
 import { decodeRecordRow, RECORD_KEY } from '../raftstore/cluster/record-row.js';
-import { encodeRegionMeta, NONE_REFUSED, type RegionMeta } from '../raftstore/region/metadata.js';
-import {
-  decodeStoreRow,
-  KEPT_HISTORY_KEY,
-  regionKey,
-  STORE_KEY,
-} from '../raftstore/region/store-rows.js';
-import { TIMESTAMP_MIN, timestampOf } from '../base/time/timestamp.js';
-import { systemDelete, systemPut } from '../raftstore/system-rows.js';
-import { clearDirectory } from '../raftstore/snapshot/clear-directory.js';
 import { recordPut, storePut } from '../raftstore/lifecycle/initial-metadata.js';
-import {
-  type ClusterRecord,
-  LEGACY_RECORD,
-  newClusterRecord,
-} from '../rpc/messages/cluster-record.js';
+import { encodeRegionMeta, NONE_REFUSED, type RegionMeta } from '../raftstore/region/metadata.js';
+import { decodeStoreRow, KEPT_HISTORY_KEY, regionKey, STORE_KEY } from '../raftstore/region/store-rows.js';
+import { clearDirectory } from '../raftstore/snapshot/clear-directory.js';
+import { systemDelete, systemPut } from '../raftstore/system-rows.js';
+import { type ClusterRecord, LEGACY_RECORD, newClusterRecord } from '../rpc/messages/cluster-record.js';
 import { migratedAt } from '../rpc/messages/restore-state.js';
 import { hasProvisionalId, type Progress, readProgress, writeProgress } from './progress-file.js';
 
@@ -57,7 +41,9 @@ export interface ReplicaIds {
 
 export interface InitOptions {
   readonly engine?: OpenOptions | undefined;
-  /** Keeps all old versions until an operator drops them. Default: true if the application has chosen versions itself. */
+  /**
+   * Keeps all old versions until an operator drops them. Default: true if the application has chosen versions itself.
+   */
   readonly keepsHistory?: boolean | undefined;
   /** An abort has an effect only before the workdir is changed. */
   readonly signal?: AbortSignal | undefined;
@@ -69,8 +55,8 @@ export interface InitOptions {
 
 /**
  * Returns false if the workdir had been initialized before. `newEnv` is called for each open of the database.
- * @throws NokvError NOKV_REFUSED if the workdir was initialized with other ids, NOKV_INVALID for versions ahead of the clock;
- * ModeError, LockedError, CorruptionError, FormatError, IoError
+ * @throws NokvError NOKV_REFUSED if the workdir was initialized with other ids, NOKV_INVALID for versions ahead of the
+ * clock; ModeError, LockedError, CorruptionError, FormatError, IoError
  */
 export async function initMember(
   newEnv: () => Env,
@@ -95,18 +81,15 @@ export async function initMember(
       drawn_cluster_id: member.isIdDrawn === true ? member.clusterId : undefined,
     });
   };
-  const db = await openClusterDb(env, workdir, { ...options.engine, createIfMissing: false }, [
-    STANDALONE,
-    PREPARING,
-  ]);
+  const db = await openClusterDb(env, workdir, { ...options.engine, createIfMissing: false }, [STANDALONE, PREPARING]);
   try {
     if (hasHadMembers(env.fs, workdir)) await mustHaveNoMembers(env, workdir);
     mustBePast(db.highestVersion, env.clock.nowMs());
     const isNew = db.reader.get(FAMILY_SYSTEM, STORE_KEY, 1) === undefined;
-    const keepsHistory =
-      isNew && (options.keepsHistory ?? (await runSliced(hasHistory(db), env.clock, options)));
+    const keepsHistory = isNew && (options.keepsHistory ?? (await runSliced(hasHistory(db), env.clock, options)));
     options.signal?.throwIfAborted();
-    // This process holds the directory lock now, and the new mode keeps the application from opening the workdir afterwards.
+    // This process holds the directory lock now, and the new mode keeps the application from opening the workdir
+    // afterwards.
     writeMode(env.fs, workdir, { mode: PREPARING, ...member });
     if (found.mode === PREPARING) await replaceDrawnId(env, db, workdir, member.clusterId);
     note('mode-preparing-written');
@@ -135,8 +118,9 @@ export async function initMember(
 }
 
 /**
- * Replaces the provisional cluster id of a seeded workdir; see `hasProvisionalId`. The workdir is "preparing" while the mode file and the
- * store row differ. After a crash, no store starts on it, and `initMember` completes the change or a rollback undoes it.
+ * Replaces the provisional cluster id of a seeded workdir; see `hasProvisionalId`. The workdir is "preparing" while the
+ * mode file and the store row differ. After a crash, no store starts on it, and `initMember` completes the change or a
+ * rollback undoes it.
  * @throws NokvError NOKV_REFUSED if the id is not provisional; ModeError unless the workdir is seeded; as `initMember`
  */
 export async function adoptClusterId(env: Env, workdir: string, clusterId: string): Promise<void> {
@@ -156,7 +140,10 @@ export async function adoptClusterId(env: Env, workdir: string, clusterId: strin
   }
 }
 
-/** Reads the cluster record of a migrated workdir, and changes nothing. @throws ModeError, CorruptionError, FormatError, IoError */
+/**
+ * Reads the cluster record of a migrated workdir, and changes nothing. @throws ModeError, CorruptionError, FormatError,
+ * IoError
+ */
 export async function storedRecord(env: Env, workdir: string): Promise<ClusterRecord> {
   const { db, reader } = await openClusterDb(env, workdir, { readOnly: true });
   try {
@@ -167,19 +154,17 @@ export async function storedRecord(env: Env, workdir: string): Promise<ClusterRe
   }
 }
 
-/** Gives the store row of a preparing workdir the id `clusterId`, but only in place of an id that `migrate init` drew. */
-async function replaceDrawnId(
-  env: Env,
-  db: ClusterDb,
-  workdir: string,
-  clusterId: string,
-): Promise<void> {
+/**
+ * Gives the store row of a preparing workdir the id `clusterId`, but only in place of an id that `migrate init` drew.
+ */
+async function replaceDrawnId(env: Env, db: ClusterDb, workdir: string, clusterId: string): Promise<void> {
   const row = db.reader.get(FAMILY_SYSTEM, STORE_KEY, 1);
   if (row === undefined) return;
   const store = decodeStoreRow(row, workdir);
   const isDrawn = store.clusterId === readProgress(env.fs, workdir)?.drawn_cluster_id;
-  if (isDrawn && store.clusterId !== clusterId)
+  if (isDrawn && store.clusterId !== clusterId) {
     await new ClusterState(db, env.log, store).saveStore({ ...store, clusterId });
+  }
 }
 
 function mustBeSame(workdir: string, found: Mode, member: ReplicaIds): void {
@@ -199,7 +184,9 @@ function mustBeSame(workdir: string, found: Mode, member: ReplicaIds): void {
   });
 }
 
-/** The cluster's timestamps come from the clock, and must exceed all existing versions. @throws NokvError NOKV_INVALID */
+/**
+ * The cluster's timestamps come from the clock, and must exceed all existing versions. @throws NokvError NOKV_INVALID
+ */
 function mustBePast(version: number, nowMs: number): void {
   if (version < timestampOf(nowMs)) return;
   throw new NokvError('NOKV_INVALID', `Cannot migrate: version ${version} is ahead of the clock`, {
@@ -227,8 +214,8 @@ function firstRow(
     start: undefined,
     end: undefined,
     epochVersion: 1,
-    // A confVersion of 1 marks a region that its stores bootstrap from an empty state. Other stores must get this one by a Raft
-    // snapshot.
+    // A confVersion of 1 marks a region that its stores bootstrap from an empty state. Other stores must get this one
+    // by a Raft snapshot.
     confVersion: 2,
     stores: new Map([[peerId, storeId]]),
     addresses: new Map(),

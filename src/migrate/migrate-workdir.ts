@@ -1,30 +1,28 @@
-/** Supplies init.ts and rollback.ts with the steps that need a running store. That store runs alone, without a network. */
+/**
+ * Supplies init.ts and rollback.ts with the steps that need a running store. That store runs alone, without a network.
+ */
+
 import { CATALOG_KEY } from '../auth/catalog-codec.js';
-import { NokvError } from '../base/errors.js';
 import type { Env } from '../base/env.js';
+import { NokvError } from '../base/errors.js';
 import { Poller } from '../base/time/poll.js';
 import type { BatchOperation } from '../engine/batch.js';
 import { KIND_PUT } from '../engine/entry.js';
 import { PREPARING } from '../engine/files/mode-file.js';
+import { settledPath } from '../engine/files/settled-path.js';
 import { FAMILY_REPLICATED_SYSTEM, FAMILY_SYSTEM } from '../engine/key.js';
 import type { OpenOptions } from '../engine/options.js';
-import { settledPath } from '../engine/files/settled-path.js';
 import { RECEIPT_END, RECEIPT_PREFIX } from '../engine/receipt-keys.js';
 import type { ClusterDb } from '../engine/region/cluster-db.js';
-import { REPLICATED_SYSTEM_FAMILY, SYSTEM_FAMILY } from '../requests/families.js';
+import { type OpenedStore, openStore } from '../raftstore/lifecycle/open-store.js';
 import { CATALOG_COPY_KEY } from '../raftstore/region/store-rows.js';
-import {
-  COUNT_KEY,
-  EMPTY_KEY,
-  EXPIRY_END,
-  EXPIRY_PREFIX,
-} from '../redis/backend/embedded/layout.js';
+import { COUNT_KEY, EMPTY_KEY, EXPIRY_END, EXPIRY_PREFIX } from '../redis/backend/embedded/layout.js';
 import { deleteOf, putOf, rangeDeleteOf } from '../redis/backend/embedded/operations.js';
+import { REPLICATED_SYSTEM_FAMILY, SYSTEM_FAMILY } from '../requests/families.js';
+import { silentTransport } from '../rpc/net/silent-transport.js';
 import { IMPORT_PREFIX } from '../transfer/import-position.js';
 import { initMember, type ReplicaIds } from './init.js';
 import { rollBack } from './rollback.js';
-import { type OpenedStore, openStore } from '../raftstore/lifecycle/open-store.js';
-import { silentTransport } from '../rpc/net/silent-transport.js';
 
 /** A single voter always wins its election, so the timeouts can be very short. */
 const FAST_ELECTION = { tickMs: 10, electionTicks: 3, heartbeatTicks: 1 };
@@ -89,12 +87,7 @@ function openAlone(
 ): Promise<OpenedStore> {
   const addresses = new Map([[storeId, '']]);
   const options = { ...more, clusterId, storeId, addresses, members: [storeId] };
-  return openStore(
-    env,
-    workdir,
-    { ...options, times: FAST_ELECTION, isFirstStart: false },
-    silentTransport(),
-  );
+  return openStore(env, workdir, { ...options, times: FAST_ELECTION, isFirstStart: false }, silentTransport());
 }
 
 /**
@@ -108,8 +101,7 @@ async function applyAll({ clock }: Env, { store }: { store: OpenedStore['store']
     // A region with other replicas has no quorum here. The caller refuses such a workdir.
     const isAlone = peers.every(({ region }) => region.stores.size <= 1);
     if (!isAlone) return;
-    if (peers.every((peer) => peer.isLeader && peer.region.applied === peer.log.lastIndex()))
-      return;
+    if (peers.every((peer) => peer.isLeader && peer.region.applied === peer.log.lastIndex())) return;
     const problem = store.failure || peers.find((peer) => peer.problem !== '')?.problem;
     if (problem !== undefined || poller.isOver) {
       throw new NokvError('NOKV_UNHEALTHY', `Cannot apply the Raft log: ${problem ?? ''}`, {
@@ -120,10 +112,10 @@ async function applyAll({ clock }: Env, { store }: { store: OpenedStore['store']
 }
 
 /**
- * Returns the operations that move NoKV's own bookkeeping rows when a database becomes a replica. An embedded database keeps them in the
- * system family, which is not replicated. Import positions and the value of Redis' empty key move to the replicated system family. The
- * gateway's key count and expiry index are deleted, because the gateway rebuilds them. The users of the workdir become those of the
- * cluster.
+ * Returns the operations that move NoKV's own bookkeeping rows when a database becomes a replica. An embedded database
+ * keeps them in the system family, which is not replicated. Import positions and the value of Redis' empty key move to
+ * the replicated system family. The gateway's key count and expiry index are deleted, because the gateway rebuilds
+ * them. The users of the workdir become those of the cluster.
  */
 function toNotes(db: ClusterDb): BatchOperation[] {
   return [
@@ -135,21 +127,24 @@ function toNotes(db: ClusterDb): BatchOperation[] {
   ];
 }
 
-/** A database that several processes have shared, or a copy of one, may have receipts. No member is left to ask for them. */
+/**
+ * A database that several processes have shared, or a copy of one, may have receipts. No member is left to ask for
+ * them.
+ */
 function deletedReceipts({ db }: ClusterDb): BatchOperation[] {
   const [first] = db.scan({ columnFamily: SYSTEM_FAMILY, prefix: RECEIPT_PREFIX, limit: 1 });
   if (first === undefined) return [];
   return [rangeDeleteOf(FAMILY_SYSTEM, Buffer.from(RECEIPT_PREFIX), Buffer.from(RECEIPT_END))];
 }
 
-/** The store gets its own copy too, so that it enforces the users from its first start. The workdir's row stays for a rollback. */
+/**
+ * The store gets its own copy too, so that it enforces the users from its first start. The workdir's row stays for a
+ * rollback.
+ */
 function copiedUsers({ db }: ClusterDb): BatchOperation[] {
   const catalog = db.get(CATALOG_KEY, { columnFamily: SYSTEM_FAMILY });
   if (catalog === undefined) return [];
-  return [
-    putOf(FAMILY_REPLICATED_SYSTEM, CATALOG_KEY, catalog),
-    putOf(FAMILY_SYSTEM, CATALOG_COPY_KEY, catalog),
-  ];
+  return [putOf(FAMILY_REPLICATED_SYSTEM, CATALOG_KEY, catalog), putOf(FAMILY_SYSTEM, CATALOG_COPY_KEY, catalog)];
 }
 
 /** Returns the operations for a replica that becomes an embedded database again. */

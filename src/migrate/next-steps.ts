@@ -1,9 +1,13 @@
-/** The commands that lead from the present state of a workdir to a replicated cluster. The operator fills in the words in capitals. */
+/**
+ * The commands that lead from the present state of a workdir to a replicated cluster. The operator fills in the words
+ * in capitals.
+ */
+
 import { shellWord } from '../base/text/shell-word.js';
 import { REPLICAS } from '../config/topology-file.js';
 import { hasKeyFile } from '../engine/files/key-file-names.js';
-import { createNodeEnv } from '../env/node-env.js';
 import { CLUSTER, type Mode, PREPARING, SEEDED, STANDALONE } from '../engine/files/mode-file.js';
+import { createNodeEnv } from '../env/node-env.js';
 
 /** What is known about the store of a workdir. */
 export interface StoreState {
@@ -34,8 +38,7 @@ export function nextSteps(
   const hasPd = regions > 1;
   const serve = `nokv serve ${place} --store ${storeId} --addr HOST:PORT${hasPd ? ' --pd PD_HOST:PORT' : ''}`;
   const expand = `nokv migrate expand --cluster ${address} --store STORE@HOST:PORT --workdir ${shellWord(workdir)}`;
-  const replicate =
-    hasPd || replicas >= REPLICAS ? [`nokv regions --cluster ${address}`] : [join, expand];
+  const replicate = hasPd || replicas >= REPLICAS ? [`nokv regions --cluster ${address}`] : [join, expand];
   const fromSeed = isServed ? replicate : [serve, ...replicate];
   const fromInit = [`nokv migrate init ${place}`, serve, join, expand];
   const byMode = new Map([

@@ -1,23 +1,13 @@
 /** Checks whether a workdir can be migrated, and lists the blockers and warnings. It writes nothing. */
+
 import { CATALOG_KEY, decodeCatalog } from '../auth/catalog-codec.js';
 import type { Env } from '../base/env.js';
 import { CorruptionError, IoError, NokvError } from '../base/errors.js';
 import { MIB } from '../base/limits.js';
 import { shellWord } from '../base/text/shell-word.js';
 import { SLICE_BYTES, type SlicedWork } from '../base/time/sliced-work.js';
-import { ALL_ENTRIES, soundEntries } from '../engine/inspect/sound-entries.js';
-import type { RawEntry } from '../engine/inspect/stored-entry.js';
-import { entryOfWal } from '../engine/inspect/wal-inspection.js';
-import { shownKey } from '../engine/shown-key.js';
-import { rawValueLogBytes, type TableMeta } from '../engine/table-meta.js';
-import { VALUE_RECORD_HEADER_BYTES } from '../engine/vlog/format.js';
-import { pointerRawLength } from '../engine/vlog/value-pointer.js';
-import { storedBytes } from '../engine/write/reserve.js';
+import { timestampOf } from '../base/time/timestamp.js';
 import { entryVersion, KIND_VALUE_POINTER } from '../engine/entry.js';
-import { freeBytes } from '../engine/write/free-bytes.js';
-import type { Finding } from '../engine/inspect/findings.js';
-import { type Inspection, openInspection } from '../engine/inspect/open-inspection.js';
-import { readSystemRow } from '../engine/inspect/salvage.js';
 import {
   hasMode,
   hasRaftLog,
@@ -27,9 +17,20 @@ import {
   readMode,
   STANDALONE,
 } from '../engine/files/mode-file.js';
-import { timestampOf } from '../base/time/timestamp.js';
-import { WRITE_BYTES_MAX } from '../rpc/messages/kv.js';
+import type { Finding } from '../engine/inspect/findings.js';
+import { type Inspection, openInspection } from '../engine/inspect/open-inspection.js';
+import { readSystemRow } from '../engine/inspect/salvage.js';
+import { ALL_ENTRIES, soundEntries } from '../engine/inspect/sound-entries.js';
+import type { RawEntry } from '../engine/inspect/stored-entry.js';
+import { entryOfWal } from '../engine/inspect/wal-inspection.js';
+import { shownKey } from '../engine/shown-key.js';
+import { rawValueLogBytes, type TableMeta } from '../engine/table-meta.js';
+import { VALUE_RECORD_HEADER_BYTES } from '../engine/vlog/format.js';
+import { pointerRawLength } from '../engine/vlog/value-pointer.js';
+import { freeBytes } from '../engine/write/free-bytes.js';
+import { storedBytes } from '../engine/write/reserve.js';
 import { corruptionHint } from '../raftstore/repair/corruption-hint.js';
+import { WRITE_BYTES_MAX } from '../rpc/messages/kv.js';
 
 export interface Plan {
   readonly workdir: string;
@@ -114,14 +115,13 @@ class Planning {
     }
     // A migration and its rollback would both delete the log, which may hold the only copy of the last writes.
     const { fs } = this.#env;
-    if (!hasMode(fs, this.#workdir) && hasRaftLog(fs, this.#workdir))
+    if (!hasMode(fs, this.#workdir) && hasRaftLog(fs, this.#workdir)) {
       this.#blockers.push(`it is a node that has lost its mode file. ${MODE_HINT}`);
+    }
     // A replica is held by its own store, which the operator should not be told to stop.
     const { members = [] } = this.#facts;
     if (members.length > 0 && !isMember) {
-      this.#blockers.push(
-        `shared by ${members.join(', ')}: stop each of these processes, and run this again`,
-      );
+      this.#blockers.push(`shared by ${members.join(', ')}: stop each of these processes, and run this again`);
     } else if (holder !== undefined && !isMember) {
       this.#blockers.push(`held by ${holder}: stop that process, and run this again`);
     }
@@ -195,12 +195,14 @@ class Planning {
     named(['format'], 'a newer format in', newer);
     // The log of a running writer also looks torn.
     if (this.#facts.holder !== undefined) return;
-    const fix =
-      'start and stop the application once, or give --recover; what is torn was never whole on disk';
+    const fix = 'start and stop the application once, or give --recover; what is torn was never whole on disk';
     named(['tail'], TORN_LOG, fix);
   }
 
-  /** The existing rows become the cluster's oldest versions, so they must be below its timestamps, which come from the clock. */
+  /**
+   * The existing rows become the cluster's oldest versions, so they must be below its timestamps, which come from the
+   * clock.
+   */
   #checkVersions({ version, wals }: Inspection): void {
     const tables = version.levels.flat();
     let highest = tables.reduce((max, meta) => Math.max(max, meta.maxVersion), 0);
@@ -220,10 +222,7 @@ class Planning {
   *#checkValueSizes(inspection: Inspection): SlicedWork {
     // The files of a running writer change, and corrupt ones are a blocker already.
     if (this.#blockers.length > 0) return;
-    const large = yield* findLargeValue(
-      inspection,
-      this.#facts.findings === undefined ? SEARCH_BYTES : Infinity,
-    );
+    const large = yield* findLargeValue(inspection, this.#facts.findings === undefined ? SEARCH_BYTES : Infinity);
     if (large === undefined) return;
     this.#warnings.push(
       `it has values above a cluster's write limit of ${WRITE_BYTES_MAX / MIB} MiB, such as ${(large.bytes / MIB).toFixed(1)} MiB under ` +
@@ -257,8 +256,7 @@ class Planning {
 }
 
 function describeObstacle({ path, errno }: IoError): string {
-  if (errno === 'EROFS')
-    return `${path} is on a disk that is mounted read-only: mount it for writing`;
+  if (errno === 'EROFS') return `${path} is on a disk that is mounted read-only: mount it for writing`;
   return `this process may not change ${path} (${errno}): run it as the user that the application runs as`;
 }
 
@@ -273,13 +271,11 @@ function versionAhead(version: number, nowMs: number, workdirFlag: string): stri
 }
 
 /**
- * Returns one stored value that is too large for a write to a cluster, which may be an overwritten one. The search reads the WAL, and
- * then the tables with the largest average rows until it has read `tableBytesMax`. It never reads the value log.
+ * Returns one stored value that is too large for a write to a cluster, which may be an overwritten one. The search
+ * reads the WAL, and then the tables with the largest average rows until it has read `tableBytesMax`. It never reads
+ * the value log.
  */
-function* findLargeValue(
-  { wals, tables }: Inspection,
-  tableBytesMax: number,
-): SlicedWork<LargeValue | undefined> {
+function* findLargeValue({ wals, tables }: Inspection, tableBytesMax: number): SlicedWork<LargeValue | undefined> {
   for (const wal of wals) {
     for (const at of wal.entries) {
       const found = largeValueOf(entryOfWal(wal, at));
@@ -308,16 +304,13 @@ function* findLargeValue(
   return undefined;
 }
 
-const averageRowBytes = (meta: TableMeta): number =>
-  (meta.rawBytes + rawValueLogBytes(meta)) / meta.entries;
+const averageRowBytes = (meta: TableMeta): number => (meta.rawBytes + rawValueLogBytes(meta)) / meta.entries;
 
 function largeValueOf(entry: RawEntry): LargeValue | undefined {
   const { keyBytes, keyStart, keyLength, kind, valueBytes, valueStart, valueLength } = entry;
   const bytes =
     kind === KIND_VALUE_POINTER
-      ? pointerRawLength(valueBytes, valueStart, valueLength) -
-        VALUE_RECORD_HEADER_BYTES -
-        keyLength
+      ? pointerRawLength(valueBytes, valueStart, valueLength) - VALUE_RECORD_HEADER_BYTES - keyLength
       : valueLength;
   // The limit counts the key too. An encoded key has two more bytes than the key itself, apart from escapes.
   if (bytes + keyLength - 2 <= WRITE_BYTES_MAX) return undefined;

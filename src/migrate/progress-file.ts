@@ -1,8 +1,10 @@
 /**
- * MIGRATION_PROGRESS.json records the last stage that a migration reached, for operators and for `nokv migrate status`. The file
- * is only informative. Each step decides what to do from MODE.json and the stored rows, and can be repeated whatever this file
- * says. The one exception is `drawn_cluster_id`: without it, `migrate run` refuses a PD of another cluster id.
+ * MIGRATION_PROGRESS.json records the last stage that a migration reached, for operators and for `nokv migrate status`.
+ * The file is only informative. Each step decides what to do from MODE.json and the stored rows, and can be repeated
+ * whatever this file says. The one exception is `drawn_cluster_id`: without it, `migrate run` refuses a PD of another
+ * cluster id.
  */
+
 import type { Env, Fs } from '../base/env.js';
 import { jsonLine, readObjectFile } from '../base/files/json-file.js';
 import { replaceTextSteps } from '../base/files/replace-file.js';
@@ -12,17 +14,13 @@ import { type Mode, PREPARING, SEEDED } from '../engine/files/mode-file.js';
 
 /** For each stage, the advice for a migration that stopped there. */
 const RESUME_HINTS = {
-  'mode-preparing-written':
-    'run the same "nokv migrate init" again: it goes on behind the mode gate',
-  'local-catalog-persisted':
-    'run the same "nokv migrate init" again: the region is written, its raft log is next',
+  'mode-preparing-written': 'run the same "nokv migrate init" again: it goes on behind the mode gate',
+  'local-catalog-persisted': 'run the same "nokv migrate init" again: the region is written, its raft log is next',
   'raft-seed-initialized': 'run the same "nokv migrate init" again: it only has to finish',
   'seeded-finalized': 'nothing to resume: start the node with "nokv serve"',
   'expand-rollout-started': 'run the same "nokv migrate expand" again',
-  'expand-target-pending':
-    'run the same "nokv migrate expand" again: the named store gets its copy',
-  'expand-target-hosted':
-    'run the same "nokv migrate expand" again: it goes on with the next store',
+  'expand-target-pending': 'run the same "nokv migrate expand" again: the named store gets its copy',
+  'expand-target-hosted': 'run the same "nokv migrate expand" again: it goes on with the next store',
   'transfer-leader-started': 'run the same "nokv migrate transfer-leader" again',
   'transfer-leader-finished': 'nothing to resume',
   'remove-peer-started': 'run the same "nokv migrate remove-peer" again',
@@ -65,30 +63,25 @@ export function writeProgress(
 }
 
 /** Returns undefined if the file is missing, malformed, or names an unknown stage. @throws IoError */
-export function readProgress(
-  fs: Pick<Fs, 'join' | 'stat' | 'readFile'>,
-  workdir: string,
-): StoredProgress | undefined {
+export function readProgress(fs: Pick<Fs, 'join' | 'stat' | 'readFile'>, workdir: string): StoredProgress | undefined {
   const found = readObjectFile(fs, fs.join(workdir, PROGRESS_NAME)) as StoredProgress | undefined;
   return found !== undefined && Object.hasOwn(RESUME_HINTS, found.stage) ? found : undefined;
 }
 
 /** Returns the advice for a migration that stopped at this point, and left the workdir in `mode`. */
-export function resumeHint(
-  { stage, completed_targets: done, total_targets: all }: Progress,
-  { mode }: Mode,
-): string {
+export function resumeHint({ stage, completed_targets: done, total_targets: all }: Progress, { mode }: Mode): string {
   // `adoptClusterId` was interrupted. It records no stage of its own.
-  if (mode === PREPARING && stage === 'seeded-finalized')
+  if (mode === PREPARING && stage === 'seeded-finalized') {
     return 'run "nokv migrate run" again, or "nokv migrate init": it only has to finish';
+  }
   if (all === undefined) return RESUME_HINTS[stage];
   if (done === all) return 'nothing to resume: all stores have their copies';
   return `${RESUME_HINTS[stage]} (${done ?? 0} of ${all} stores are done)`;
 }
 
 /**
- * True if the cluster id of a workdir may still change: `migrate init` drew it, and the workdir has never been served, so no other
- * node has exchanged data under that id. @throws IoError
+ * True if the cluster id of a workdir may still change: `migrate init` drew it, and the workdir has never been served,
+ * so no other node has exchanged data under that id. @throws IoError
  */
 export function hasProvisionalId(
   fs: Pick<Fs, 'join' | 'stat' | 'readFile'>,

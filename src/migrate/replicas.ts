@@ -1,18 +1,19 @@
 /**
- * Changes the replicas of a migrated database, for `nokv migrate expand`, `transfer-leader` and `remove-peer`. The work is done
- * by ClusterAdmin; this file adds the progress file.
+ * Changes the replicas of a migrated database, for `nokv migrate expand`, `transfer-leader` and `remove-peer`. The work
+ * is done by ClusterAdmin; this file adds the progress file.
  */
+
 import { hasCode, IoError, NokvError } from '../base/errors.js';
 import { causeClause } from '../base/text/one-statement.js';
 import { Poller } from '../base/time/poll.js';
+import { ClusterAdmin } from '../client/admin/cluster-admin.js';
 import { plainStore } from '../client/admin/conf-change.js';
 import { type CopyProgress, STALL_MS } from '../client/admin/copy-wait.js';
+import { type ClusterFlags, credentialsOf } from '../client/connect-to.js';
 import { settledPath } from '../engine/files/settled-path.js';
 import { createNodeEnv } from '../env/node-env.js';
-import { type Progress, type Stage, writeProgress } from './progress-file.js';
 import type { RegionStatus } from '../rpc/messages/status.js';
-import { ClusterAdmin } from '../client/admin/cluster-admin.js';
-import { type ClusterFlags, credentialsOf } from '../client/connect-to.js';
+import { type Progress, type Stage, writeProgress } from './progress-file.js';
 
 export interface Target {
   readonly storeId: number;
@@ -24,7 +25,10 @@ export interface Target {
 
 export interface ReplicaChangeOptions extends ClusterFlags {
   readonly region: number;
-  /** How long to wait for a change to complete. With 0, the change is only started. Undefined waits as long as a copy advances. */
+  /**
+   * How long to wait for a change to complete. With 0, the change is only started. Undefined waits as long as a copy
+   * advances.
+   */
   readonly waitMs: number | undefined;
   /** The workdir whose progress file is updated, if any. */
   readonly workdir: string | undefined;
@@ -48,26 +52,23 @@ export interface ExpandedTarget {
 const ELECTION_TIMEOUT_MS = 5000;
 const PAUSE_MS = 200;
 
-const electionMsOf = ({ waitMs = STALL_MS }: ReplicaChangeOptions): number =>
-  Math.max(waitMs, ELECTION_TIMEOUT_MS);
+const electionMsOf = ({ waitMs = STALL_MS }: ReplicaChangeOptions): number => Math.max(waitMs, ELECTION_TIMEOUT_MS);
 
-/** Parses STORE[:PEER][@HOST:PORT], such as "2", "2@10.0.0.2:20160" or "2:201@10.0.0.2:20160". @throws NokvError NOKV_INVALID */
+/**
+ * Parses STORE[:PEER][@HOST:PORT], such as "2", "2@10.0.0.2:20160" or "2:201@10.0.0.2:20160". @throws NokvError
+ * NOKV_INVALID
+ */
 export function parseTarget(text: string): Target {
   const trimmed = text.trim();
   if (trimmed === '') throw new NokvError('NOKV_INVALID', 'empty peer target');
   const match = /^(\d{1,15})(?::(\d{1,16}))?(?:@(\S+))?$/.exec(trimmed);
   const storeId = Number(match?.[1] ?? 0);
   if (storeId > 0) return { storeId, peerId: Number(match?.[2] ?? 0), address: match?.[3] ?? '' };
-  throw new NokvError(
-    'NOKV_INVALID',
-    `invalid peer target "${text}", want <store>[:<peer>][@host:port]`,
-  );
+  throw new NokvError('NOKV_INVALID', `invalid peer target "${text}", want <store>[:<peer>][@host:port]`);
 }
 
 /** The outcome for one target. */
-export type TargetOutcome =
-  | ExpandedTarget
-  | { readonly store_id: number; readonly failure: unknown };
+export type TargetOutcome = ExpandedTarget | { readonly store_id: number; readonly failure: unknown };
 
 /**
  * Adds a replica on each target in turn, and calls `onEnd` with each outcome. A failed target does not stop the others.
@@ -108,10 +109,7 @@ export async function expandTo(
   return done;
 }
 
-async function add(
-  options: ReplicaChangeOptions,
-  { storeId, address, peerId }: Target,
-): Promise<void> {
+async function add(options: ReplicaChangeOptions, { storeId, address, peerId }: Target): Promise<void> {
   const { region, waitMs: wait, signal, onProgress } = options;
   const addr = address === '' ? undefined : address;
   const found = await peerOnStore(options, storeId);
@@ -158,10 +156,7 @@ async function leaderOf(options: ReplicaChangeOptions): Promise<RegionStatus> {
   });
 }
 
-async function describeTarget(
-  options: ReplicaChangeOptions,
-  target: Target,
-): Promise<ExpandedTarget> {
+async function describeTarget(options: ReplicaChangeOptions, target: Target): Promise<ExpandedTarget> {
   const statuses = await ClusterAdmin.fromFlags(options).statuses();
   const [address, status] = [...statuses].find(([, one]) => one?.storeId === target.storeId) ?? [
     target.address,
@@ -219,10 +214,7 @@ export async function removeReplica(
   return { store, voters };
 }
 
-async function storeOf(
-  options: ReplicaChangeOptions,
-  { store, peer }: ReplicaSelector,
-): Promise<number> {
+async function storeOf(options: ReplicaChangeOptions, { store, peer }: ReplicaSelector): Promise<number> {
   if (store !== undefined) return store;
   const { members } = await leaderOf(options);
   const found = members.find(({ peerId }) => peerId === peer);
@@ -241,8 +233,8 @@ function recordStage({ workdir, region }: ReplicaChangeOptions, progress: Progre
 
 /**
  * Checks that the store at `address` is waiting to join, or already belongs to the cluster `clusterId`.
- * @throws NokvError NOKV_REFUSED if it belongs to another cluster or would store encrypted rows without a key; NOKV_INVALID
- * if it does not answer
+ * @throws NokvError NOKV_REFUSED if it belongs to another cluster or would store encrypted rows without a key;
+ * NOKV_INVALID if it does not answer
  */
 export async function probeJoiningStore(
   address: string,
@@ -261,7 +253,8 @@ export async function probeJoiningStore(
       cause,
     });
   });
-  // A new store has no cluster id. A store that was removed from another cluster keeps that cluster's id, and is refused too.
+  // A new store has no cluster id. A store that was removed from another cluster keeps that cluster's id, and is
+  // refused too.
   if (status.clusterId !== '' && status.clusterId !== clusterId) {
     throw new NokvError('NOKV_REFUSED', `The node at ${address} belongs to a cluster already`, {
       details: { address, clusterId: status.clusterId, storeId: status.storeId },
@@ -275,15 +268,14 @@ export async function probeJoiningStore(
 const hasKey = (): boolean => (createNodeEnv().keys?.encryptionKey ?? []).length > 0;
 
 /**
- * PD gives replicas to all its stores, also to those that a migration does not name. If this command has a key, each store that answers
- * must have one too. @throws NokvError NOKV_REFUSED
+ * PD gives replicas to all its stores, also to those that a migration does not name. If this command has a key, each
+ * store that answers must have one too. @throws NokvError NOKV_REFUSED
  */
 export async function mustAllHaveKeys(pd: ClusterFlags): Promise<void> {
   if (!hasKey()) return;
   const admin = ClusterAdmin.fromFlags(pd);
   for (const { address, state } of (await admin.stores()).stores) {
-    const status =
-      state === 'up' ? await admin.nodeStatus(address).catch(() => undefined) : undefined;
+    const status = state === 'up' ? await admin.nodeStatus(address).catch(() => undefined) : undefined;
     if (status !== undefined && status.isEncrypted !== true) throw plainStore(status.storeId);
   }
 }

@@ -1,17 +1,14 @@
 /**
- * Turns a migrated workdir back into an embedded database. The workdir must hold the only replica of every region. It keeps its
- * current rows, including those written while it was part of a cluster. After a crash at any point, a second run continues the
- * rollback.
+ * Turns a migrated workdir back into an embedded database. The workdir must hold the only replica of every region. It
+ * keeps its current rows, including those written while it was part of a cluster. After a crash at any point, a second
+ * run continues the rollback.
  */
+
 import type { Env } from '../base/env.js';
 import { NokvError } from '../base/errors.js';
 import { byStart, compareStarts, FIRST_KEY } from '../base/key-range.js';
+import { TIMESTAMP_MIN } from '../base/time/timestamp.js';
 import type { BatchOperation } from '../engine/batch.js';
-import { type ClusterDb, continueAbove, openClusterDb } from '../engine/region/cluster-db.js';
-import { LOST_RANGES_KEY } from '../engine/region/lost-ranges-row.js';
-import { decideLocks } from '../engine/region/stored-locks.js';
-import { passFullDisk } from '../engine/write/disk-room.js';
-import { FAMILY_SYSTEM, locksOf } from '../engine/key.js';
 import {
   MEMBER_MODES,
   type Mode,
@@ -21,6 +18,11 @@ import {
   wrongMode,
   writeMode,
 } from '../engine/files/mode-file.js';
+import { FAMILY_SYSTEM, locksOf } from '../engine/key.js';
+import { type ClusterDb, continueAbove, openClusterDb } from '../engine/region/cluster-db.js';
+import { LOST_RANGES_KEY } from '../engine/region/lost-ranges-row.js';
+import { decideLocks } from '../engine/region/stored-locks.js';
+import { passFullDisk } from '../engine/write/disk-room.js';
 import { RAFT_DIRECTORY } from '../log/raft-log-files.js';
 import { RECORD_KEY } from '../raftstore/cluster/record-row.js';
 import { decodeRegionMeta, type RegionMeta } from '../raftstore/region/metadata.js';
@@ -36,9 +38,8 @@ import {
   SAFE_POINT_KEY,
   TIME_OFFSET_KEY,
 } from '../raftstore/region/store-rows.js';
-import { TIMESTAMP_MIN } from '../base/time/timestamp.js';
-import { systemDelete, systemPut } from '../raftstore/system-rows.js';
 import { clearDirectory } from '../raftstore/snapshot/clear-directory.js';
+import { systemDelete, systemPut } from '../raftstore/system-rows.js';
 import { storedTimeOffset } from '../raftstore/time/clock-exchange.js';
 import { deletion } from '../raftstore/write/write-evaluator.js';
 import { writeProgress } from './progress-file.js';
@@ -56,11 +57,7 @@ export interface RollbackOptions {
  * Returns false if the workdir is already standalone.
  * @throws NokvError NOKV_REFUSED if other replicas exist or a region is missing; as `initMember`
  */
-export async function rollBack(
-  newEnv: () => Env,
-  workdir: string,
-  options: RollbackOptions,
-): Promise<boolean> {
+export async function rollBack(newEnv: () => Env, workdir: string, options: RollbackOptions): Promise<boolean> {
   const env = newEnv();
   const found = readMode(env.fs, workdir);
   const { storeId, regionId, peerId } = found;
@@ -78,7 +75,9 @@ export async function rollBack(
       // No store opens a workdir in this mode.
       writeMode(env.fs, workdir, { ...found, mode: PREPARING });
     });
-  } else if (found.mode !== PREPARING) throw wrongMode(workdir, found, [STANDALONE]);
+  } else if (found.mode !== PREPARING) {
+    throw wrongMode(workdir, found, [STANDALONE]);
+  }
   note('rollback-started');
   await resolveLocks(newEnv(), workdir);
   await continueAbove(newEnv(), workdir, [PREPARING]);
@@ -104,23 +103,18 @@ export async function rollBack(
 }
 
 /**
- * Writes the rows of committed transactions that are still in locks, and removes all locks. The store has the only replica of every
- * primary key and has applied its whole log, so a transaction without a commit record has not committed, and never will.
+ * Writes the rows of committed transactions that are still in locks, and removes all locks. The store has the only
+ * replica of every primary key and has applied its whole log, so a transaction without a commit record has not
+ * committed, and never will.
  */
 async function resolveLocks(env: Env, workdir: string): Promise<void> {
-  const { db, highestVersion } = await openClusterDb(env, workdir, { createIfMissing: false }, [
-    PREPARING,
-  ]);
+  const { db, highestVersion } = await openClusterDb(env, workdir, { createIfMissing: false }, [PREPARING]);
   try {
     const { all, writes } = decideLocks(db);
     await Promise.all(writes.map((write) => db.commit([write], 'os')));
     // A lock may go only when its write is durable.
     await db.sync();
-    await Promise.all(
-      all.map(({ family, key }) =>
-        db.commit([deletion(locksOf(family), key, highestVersion)], 'os'),
-      ),
-    );
+    await Promise.all(all.map(({ family, key }) => db.commit([deletion(locksOf(family), key, highestVersion)], 'os')));
     await db.sync();
   } finally {
     await db.close();
@@ -157,7 +151,10 @@ function mustBeAlone(db: ClusterDb): void {
   }
 }
 
-/** The store's regions must cover all keys, or the database would silently lack the other rows. @throws NokvError NOKV_REFUSED */
+/**
+ * The store's regions must cover all keys, or the database would silently lack the other rows. @throws NokvError
+ * NOKV_REFUSED
+ */
 function mustHaveAllKeys(db: ClusterDb): void {
   const rows = regionRows(db).sort(byStart);
   let next: Uint8Array | undefined = FIRST_KEY;
@@ -175,7 +172,10 @@ function mustHaveAllKeys(db: ClusterDb): void {
   });
 }
 
-/** The error for a replica that was removed or never initialized. Rolling it back would silently lose the region's later writes. */
+/**
+ * The error for a replica that was removed or never initialized. Rolling it back would silently lose the region's later
+ * writes.
+ */
 function staleReplicaError(workdir: string, region: number): NokvError {
   const message = `Cannot roll back: in region ${region}, the store is no member any more`;
   return new NokvError('NOKV_REFUSED', message, {
@@ -196,14 +196,14 @@ function regionRows(db: ClusterDb): RegionMeta[] {
   });
 }
 
-/** Returns the operations that delete the store's and the regions' metadata, or none if an earlier run has deleted it. */
+/**
+ * Returns the operations that delete the store's and the regions' metadata, or none if an earlier run has deleted it.
+ */
 function clusterRows(db: ClusterDb): BatchOperation[] {
   if (db.reader.get(FAMILY_SYSTEM, STORE_KEY, 1) === undefined) return [];
   const rows = regionRows(db);
   const keys = rows.map(({ regionId }) => regionKey(regionId));
-  const kept = rows.some(({ keepsHistory }) => keepsHistory)
-    ? [systemPut(KEPT_HISTORY_KEY, Uint8Array.of(1))]
-    : [];
+  const kept = rows.some(({ keepsHistory }) => keepsHistory) ? [systemPut(KEPT_HISTORY_KEY, Uint8Array.of(1))] : [];
   return [
     ...[
       CATALOG_COPY_KEY,

@@ -1,44 +1,34 @@
 /**
- * `nokv migrate run`: migrates an embedded database into a cluster, using the same steps as the individual commands. The workdir
- * becomes the first replica, is served, and is copied to the other stores. After an interruption, a second run skips the finished
- * steps.
+ * `nokv migrate run`: migrates an embedded database into a cluster, using the same steps as the individual commands.
+ * The workdir becomes the first replica, is served, and is copied to the other stores. After an interruption, a second
+ * run skips the finished steps.
  */
+
+import { keysOf } from '../base/encryption-keys/keys.js';
 import type { TlsMaterial } from '../base/env.js';
-import { unlessAborted } from '../base/time/aborted.js';
 import { NokvError } from '../base/errors.js';
 import { causeClause } from '../base/text/one-statement.js';
+import { unlessAborted } from '../base/time/aborted.js';
 import { Poller } from '../base/time/poll.js';
 import { ClusterAdmin } from '../client/admin/cluster-admin.js';
 import type { CopyProgress } from '../client/admin/copy-wait.js';
+import { type ClusterFlags, clusterOf, credentialsOf, seedAddressesOf } from '../client/connect-to.js';
+import { newClusterId } from '../config/cluster-id.js';
+import { REPLICAS } from '../config/topology-file.js';
 import { MEMBER_MODES, type Mode, readMode } from '../engine/files/mode-file.js';
 import { settledPath } from '../engine/files/settled-path.js';
 import { createNodeEnv } from '../env/node-env.js';
 import { sharedSecretOf } from '../env/shared-secret.js';
+import { type ServedNode, serve } from '../node/store/serve.js';
+import { Playground } from '../playground/playground.js';
 import { addressOf, isWildcard } from '../rpc/address.js';
 import { newClusterRecord } from '../rpc/messages/cluster-record.js';
 import { checkReach, isLoopback } from '../rpc/net/server.js';
-import { newClusterId } from '../config/cluster-id.js';
-import { Playground } from '../playground/playground.js';
-import { type ServedNode, serve } from '../node/store/serve.js';
-import { REPLICAS } from '../config/topology-file.js';
-import {
-  type ClusterFlags,
-  clusterOf,
-  credentialsOf,
-  seedAddressesOf,
-} from '../client/connect-to.js';
 import { isPdStore, PD_REGION } from '../rpc/pd-region.js';
 import { beginMigration, joinCluster, mustBeEligible, readClusterRecord } from './begin.js';
 import { checkClaim, claimPd, pdIsTaken } from './claim-pd.js';
 import { hasProvisionalId } from './progress-file.js';
-import {
-  expandTo,
-  mustAllHaveKeys,
-  probeJoiningStore,
-  type ReplicaChangeOptions,
-  type Target,
-} from './replicas.js';
-import { keysOf } from '../base/encryption-keys/keys.js';
+import { expandTo, mustAllHaveKeys, probeJoiningStore, type ReplicaChangeOptions, type Target } from './replicas.js';
 
 export interface RunOptions extends Omit<ClusterFlags, 'cluster'> {
   readonly workdir: string;
@@ -107,8 +97,8 @@ class Steps {
   }
 
   /**
-   * Adds a replica on each target in turn. Returns the targets that failed, even for an invalid request. @throws the reason of
-   * the signal
+   * Adds a replica on each target in turn. Returns the targets that failed, even for an invalid request. @throws the
+   * reason of the signal
    */
   async expand(place: ReplicaChangeOptions, targets: readonly Target[]): Promise<MissingCopy[]> {
     const { signal, onStep } = this.#options;
@@ -123,7 +113,9 @@ class Steps {
         const reason = end.failure instanceof Error ? end.failure.message : String(end.failure);
         missing.push({ store_id: end.store_id, reason });
         onStep(`store ${end.store_id} has no copy: ${reason}`);
-      } else this.#finish(step, nowMs - atMs);
+      } else {
+        this.#finish(step, nowMs - atMs);
+      }
       atMs = nowMs;
       if (left[0] !== undefined) onStep(left[0]);
     });
@@ -136,33 +128,29 @@ class Steps {
 }
 
 /**
- * Returns the path and the mode of the workdir. With a running PD, the result omits a provisional cluster id, so that the workdir
- * takes PD's id after the same checks as an embedded database. @throws as `mustBeEligible`, unless the workdir is a replica already
+ * Returns the path and the mode of the workdir. With a running PD, the result omits a provisional cluster id, so that
+ * the workdir takes PD's id after the same checks as an embedded database. @throws as `mustBeEligible`, unless the
+ * workdir is a replica already
  */
-async function checkWorkdir(
-  options: RunOptions,
-): Promise<{ workdir: string; found: Mode; isMember: boolean }> {
+async function checkWorkdir(options: RunOptions): Promise<{ workdir: string; found: Mode; isMember: boolean }> {
   const { fs } = createNodeEnv();
   const workdir = settledPath(fs, options.workdir);
   const found = readMode(fs, workdir);
   const isMember = MEMBER_MODES.includes(found.mode);
   const { recovers } = options;
-  if (!isMember)
-    await mustBeEligible(workdir, recovers, credentialsOf(options).secret === undefined);
+  if (!isMember) await mustBeEligible(workdir, recovers, credentialsOf(options).secret === undefined);
   const takesPdId = options.pdNodes !== undefined && hasProvisionalId(fs, workdir, found);
   return { workdir, found: takesPdId ? { ...found, clusterId: undefined } : found, isMember };
 }
 
-/** The nodes of a local cluster get no key, so they could not open the converted workdir. @throws NokvError NOKV_INVALID */
+/**
+ * The nodes of a local cluster get no key, so they could not open the converted workdir. @throws NokvError NOKV_INVALID
+ */
 function refuseKey(): void {
   if (keysOf(createNodeEnv(), 'encryptionKey').length === 0) return;
-  throw new NokvError(
-    'NOKV_INVALID',
-    'Cannot use an encryption key for a cluster on this machine',
-    {
-      hint: 'Start nodes with "nokv serve --join" and their keys, and migrate to them with --nodes',
-    },
-  );
+  throw new NokvError('NOKV_INVALID', 'Cannot use an encryption key for a cluster on this machine', {
+    hint: 'Start nodes with "nokv serve --join" and their keys, and migrate to them with --nodes',
+  });
 }
 
 /** Runs all read-only checks, and returns the steps that a real run would take. @throws as `runHere` and `runOnto` */
@@ -176,15 +164,12 @@ export async function dryRun(
   if (addresses.length === 0) refuseKey();
   const { workdir, found, isMember } = await checkWorkdir(options);
   const { clusterId, storeId = 1 } = found;
-  if (addresses.length === 0)
-    Playground.toContinue(home, { workdir, clusterId, storeId, isMember });
+  if (addresses.length === 0) Playground.toContinue(home, { workdir, clusterId, storeId, isMember });
   const own = { storeId, peerId: 0, address: addr };
   const { targets } = await findCluster(options, own, addresses, clusterId);
   const others =
     addresses.length > 0
-      ? firstCopiesOf(options, targets).map(
-          (target) => `store ${target.storeId} at ${target.address}`,
-        )
+      ? firstCopiesOf(options, targets).map((target) => `store ${target.storeId} at ${target.address}`)
       : Array.from({ length: nodes - 1 }, (_, i) => `store ${storeId + 1 + i} on this machine`);
   const first = `make ${workdir} the first replica, store ${storeId}`;
   return [
@@ -196,8 +181,8 @@ export async function dryRun(
 }
 
 /**
- * Migrates into a playground cluster on this machine, in the folder `home`. `pd` is the number of PD members. With PD, only the
- * first three stores get a replica here, and PD fills the others later.
+ * Migrates into a playground cluster on this machine, in the folder `home`. `pd` is the number of PD members. With PD,
+ * only the first three stores get a replica here, and PD fills the others later.
  * @throws as `Playground.adopt`, `beginMigration` and `ClusterAdmin.addPeer`
  */
 export async function runHere(
@@ -238,8 +223,8 @@ export async function runHere(
 }
 
 /**
- * Migrates onto stores that were started elsewhere with `nokv serve --join`. This process serves the first replica at `addr`,
- * which the other stores must be able to reach.
+ * Migrates onto stores that were started elsewhere with `nokv serve --join`. This process serves the first replica at
+ * `addr`, which the other stores must be able to reach.
  * @throws as `runHere`, after it has stopped serving
  */
 export async function runOnto(
@@ -296,14 +281,10 @@ export async function runOnto(
 }
 
 /**
- * Checks `addr` before the workdir is changed. @throws NokvError NOKV_INVALID if it would be public and unprotected; IoError if
- * it is in use
+ * Checks `addr` before the workdir is changed. @throws NokvError NOKV_INVALID if it would be public and unprotected;
+ * IoError if it is in use
  */
-async function mustBeAbleToServe(
-  options: RunOptions,
-  addr: string,
-  allowEverybody: boolean,
-): Promise<void> {
+async function mustBeAbleToServe(options: RunOptions, addr: string, allowEverybody: boolean): Promise<void> {
   const [address, { secret, tls }] = [addressOf(addr), credentialsOf(options)];
   const proof = secret === undefined ? undefined : sharedSecretOf(secret);
   checkReach(address, { secret: proof, tls: tls as TlsMaterial | undefined, allowEverybody });
@@ -319,11 +300,7 @@ async function mustBeAbleToServe(
 const START_TIMEOUT_MS = 30_000;
 
 /** Makes the workdir the first replica of the cluster `clusterId`, unless an earlier run has done so. */
-async function begin(
-  { workdir, recovers, signal }: RunOptions,
-  clusterId: string,
-  storeId: number,
-): Promise<void> {
+async function begin({ workdir, recovers, signal }: RunOptions, clusterId: string, storeId: number): Promise<void> {
   const { fs } = createNodeEnv();
   const path = settledPath(fs, workdir);
   const found = readMode(fs, path);
@@ -351,8 +328,8 @@ function pdFlagsOf(options: RunOptions): ClusterFlags | undefined {
 }
 
 /**
- * Checks PD and the targets. `ownClusterId` is the id in a workdir that is migrated already. The result has no cluster id if neither
- * the workdir nor PD has one. @throws as `checkPd`, `findTargets` and `waitForReports`
+ * Checks PD and the targets. `ownClusterId` is the id in a workdir that is migrated already. The result has no cluster
+ * id if neither the workdir nor PD has one. @throws as `checkPd`, `findTargets` and `waitForReports`
  */
 async function findCluster(
   options: RunOptions,
@@ -408,8 +385,10 @@ function isLocal(address: string): boolean {
 
 /**
  * Checks the members that `pd.cluster` names, before the workdir is changed.
- * Returns PD's cluster id, which the migrated workdir takes. `ownClusterId` is the id of a workdir that is migrated already.
- * @throws NokvError NOKV_INVALID if an address has no PD member; NOKV_REFUSED if PD belongs to another cluster; as `checkClaim`
+ * Returns PD's cluster id, which the migrated workdir takes. `ownClusterId` is the id of a workdir that is migrated
+ * already.
+ * @throws NokvError NOKV_INVALID if an address has no PD member; NOKV_REFUSED if PD belongs to another cluster; as
+ * `checkClaim`
  */
 async function checkPd(
   pd: ClusterFlags,
@@ -420,13 +399,11 @@ async function checkPd(
   let clusterId = ownClusterId;
   for (const address of seedAddressesOf(pd)) {
     const start = `Start one there: nokv pd --workdir DIR --addr ${address} --init`;
-    const status = await admin
-      .nodeStatus(address, { regionId: PD_REGION })
-      .catch((cause: unknown) => {
-        if (!(cause instanceof NokvError) || cause.code !== 'NOKV_IO') throw cause;
-        const message = `No PD member runs at ${address}: ${causeClause(cause.message)}`;
-        throw new NokvError('NOKV_INVALID', message, { hint: start, cause });
-      });
+    const status = await admin.nodeStatus(address, { regionId: PD_REGION }).catch((cause: unknown) => {
+      if (!(cause instanceof NokvError) || cause.code !== 'NOKV_IO') throw cause;
+      const message = `No PD member runs at ${address}: ${causeClause(cause.message)}`;
+      throw new NokvError('NOKV_INVALID', message, { hint: start, cause });
+    });
     if (!isPdStore(status.storeId)) {
       throw new NokvError('NOKV_INVALID', `The node at ${address} is a store, not a PD member`, {
         hint: 'Give the stores with --nodes, and the PD members with --pd-nodes',
@@ -443,22 +420,20 @@ async function checkPd(
   const env = createNodeEnv();
   const path = settledPath(env.fs, workdir);
   const isMember = MEMBER_MODES.includes(readMode(env.fs, path).mode);
-  if (ownClusterId === undefined && stores.some(({ replicas }) => replicas > 0))
+  if (ownClusterId === undefined && stores.some(({ replicas }) => replicas > 0)) {
     throw pdIsTaken(seedAddressesOf(pd), isMember);
+  }
   const record = isMember ? await readClusterRecord(path) : newClusterRecord(0);
   await checkClaim(env, { signal, ...clusterOf(pd) }, record);
   return clusterId ?? '';
 }
 
 /**
- * Waits until every target reports to PD. A store without PD would accept replicas, but could neither split them nor get timestamps.
+ * Waits until every target reports to PD. A store without PD would accept replicas, but could neither split them nor
+ * get timestamps.
  * @throws NokvError NOKV_INVALID; the reason of `signal`; as `ClusterAdmin.stores`
  */
-async function waitForReports(
-  pd: ClusterFlags,
-  targets: readonly Target[],
-  signal: AbortSignal,
-): Promise<void> {
+async function waitForReports(pd: ClusterFlags, targets: readonly Target[], signal: AbortSignal): Promise<void> {
   const [admin, { clock }] = [ClusterAdmin.fromFlags(pd), createNodeEnv()];
   const findSilent = async (): Promise<Target | undefined> => {
     const reporting = (await admin.stores()).stores.filter(({ state }) => state === 'up');

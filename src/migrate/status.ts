@@ -1,23 +1,24 @@
 /**
- * Reports the state of a migration, from the workdir's files and optionally from a running node: `nokv migrate plan`, `status`
- * and `report`.
+ * Reports the state of a migration, from the workdir's files and optionally from a running node: `nokv migrate plan`,
+ * `status` and `report`.
  */
-import { runSliced, type SliceOptions } from '../base/time/sliced-work.js';
+
 import { NokvError } from '../base/errors.js';
 import { livingMembersOf } from '../base/files/living-members.js';
+import { runSliced, type SliceOptions } from '../base/time/sliced-work.js';
+import { ClusterAdmin } from '../client/admin/cluster-admin.js';
+import type { Credentials } from '../client/credentials.js';
+import { readRegions } from '../diagnose/inspect/stored-regions.js';
 import { CLUSTER, PREPARING, readMode, SEEDED, STANDALONE } from '../engine/files/mode-file.js';
-import type { Finding } from '../engine/inspect/findings.js';
 import { settledPath } from '../engine/files/settled-path.js';
+import type { Finding } from '../engine/inspect/findings.js';
 import { holderOf } from '../env/lock/directory-lock.js';
 import { createNodeEnv } from '../env/node-env.js';
 import { foreignOwner, writeObstacle } from '../env/write-access.js';
+import type { NodeStatus } from '../rpc/messages/status.js';
 import { nextSteps } from './next-steps.js';
 import { type Plan, type PlanFacts, planMigration } from './plan.js';
 import { readProgress, resumeHint, type StoredProgress } from './progress-file.js';
-import type { NodeStatus } from '../rpc/messages/status.js';
-import { ClusterAdmin } from '../client/admin/cluster-admin.js';
-import { readRegions } from '../diagnose/inspect/stored-regions.js';
-import type { Credentials } from '../client/credentials.js';
 
 /** The running node to query. If `address` is undefined, only the files are read. */
 export interface NodeQuery {
@@ -78,7 +79,10 @@ export interface MigrationReport {
   readonly status: MigrationStatus;
 }
 
-/** `findings` are the results of a full check of the files, if one was run. @throws IoError if the directory is unreadable */
+/**
+ * `findings` are the results of a full check of the files, if one was run. @throws IoError if the directory is
+ * unreadable
+ */
 export async function planWorkdir(
   workdir: string,
   findings?: readonly Finding[],

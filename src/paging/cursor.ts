@@ -3,9 +3,10 @@
  *
  *   version u8 | direction u8 | scope u32 | key | checksum u32
  *
- * Applications keep cursors in links, so the layout is frozen. A cursor is untrusted input. Its checksum detects accidents such as a
- * truncated link, but anyone can compute it.
+ * Applications keep cursors in links, so the layout is frozen. A cursor is untrusted input. Its checksum detects
+ * accidents such as a truncated link, but anyone can compute it.
  */
+
 import { crc32, crc32Of } from '../base/bytes/crc32.js';
 import { NokvError } from '../base/errors.js';
 import { KEY_BYTES_MAX } from '../base/limits.js';
@@ -38,7 +39,10 @@ export function encodeCursor(scope: CursorScope, storedKey: Uint8Array): string 
   return bytes.toString('base64url');
 }
 
-/** Returns the stored key that a cursor holds. @throws NokvError NOKV_INVALID unless the cursor is well-formed and has this scope */
+/**
+ * Returns the stored key that a cursor holds. @throws NokvError NOKV_INVALID unless the cursor is well-formed and has
+ * this scope
+ */
 export function decodeCursor(scope: CursorScope, cursor: unknown): Uint8Array {
   if (typeof cursor !== 'string') throw refusal('it is no string');
   const bytesMax = KEY_AT + KEY_BYTES_MAX - scope.prefix.length + CHECKSUM_BYTES;
@@ -49,12 +53,10 @@ export function decodeCursor(scope: CursorScope, cursor: unknown): Uint8Array {
   const isText = end >= KEY_AT && bytes.toString('base64url') === cursor;
   if (!isText || bytes.readUInt32LE(end) !== crc32(bytes, 0, end)) throw refusal('it is malformed');
   if (bytes[0] !== VERSION) throw refusal('this release does not know its format');
-  if (bytes.readUInt32LE(SCOPE_AT) !== hashOf(scope))
-    throw refusal(
-      'it belongs to another collection, index or column family, or its index has been rebuilt',
-    );
-  if (bytes[DIRECTION_AT] !== Number(scope.isReverse))
-    throw refusal('it belongs to pages in the other direction');
+  if (bytes.readUInt32LE(SCOPE_AT) !== hashOf(scope)) {
+    throw refusal('it belongs to another collection, index or column family, or its index has been rebuilt');
+  }
+  if (bytes[DIRECTION_AT] !== Number(scope.isReverse)) throw refusal('it belongs to pages in the other direction');
   return Buffer.concat([scope.prefix, bytes.subarray(KEY_AT, end)]);
 }
 

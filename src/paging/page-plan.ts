@@ -1,7 +1,8 @@
 /**
- * Turns the options of `page` into a scan of stored keys, for the embedded database and the cluster client alike. A cursor only ever
- * narrows the range that the caller has given, so no cursor can reach a row outside it.
+ * Turns the options of `page` into a scan of stored keys, for the embedded database and the cluster client alike. A
+ * cursor only ever narrows the range that the caller has given, so no cursor can reach a row outside it.
  */
+
 import { checkObject } from '../base/arguments.js';
 import { rangeError } from '../base/errors.js';
 import { containsKey } from '../base/key-range.js';
@@ -21,7 +22,10 @@ type StoredScan = { -readonly [name in keyof ScanOptions]: ScanOptions[name] };
 export interface PagePlan extends CursorScope {
   /** The maximum number of rows of the page. */
   readonly limit: number;
-  /** The options of the byte-level scan, which validates them. Its limit has room for one more row, which shows that a page follows. */
+  /**
+   * The options of the byte-level scan, which validates them. Its limit has room for one more row, which shows that a
+   * page follows.
+   */
   readonly scan: ScanOptions;
 }
 

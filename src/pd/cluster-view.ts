@@ -1,7 +1,8 @@
 /**
- * Builds PD's view of the cluster from the reports of stores: the snapshot that the schedulers work on, and the list of stores
- * that operators see.
+ * Builds PD's view of the cluster from the reports of stores: the snapshot that the schedulers work on, and the list of
+ * stores that operators see.
  */
+
 import type { ReportedStore, StoreState } from '../rpc/messages/pd.js';
 import type { RegionStatus } from '../rpc/messages/status.js';
 import type { KnownStore, Registry, StoreFacts } from './registry.js';
@@ -17,8 +18,8 @@ function recentFacts(registry: Registry, storeId: number, nowMs: number): StoreF
 }
 
 /**
- * Builds the snapshot for the schedulers. It includes those of `routes` whose leader has reported during this PD term. The totals of
- * the stores count all regions.
+ * Builds the snapshot for the schedulers. It includes those of `routes` whose leader has reported during this PD term.
+ * The totals of the stores count all regions.
  */
 export function snapshotOf(
   registry: Registry,
@@ -57,10 +58,12 @@ export function snapshotOf(
         voters: idsOf('voter'),
         ready: readyOf(status),
         lost: members.flatMap(({ peerId, storeId }) => {
-          // An old report may predate the replica. A report that is newer than the leader's may follow a merge of the region.
+          // An old report may predate the replica. A report that is newer than the leader's may follow a merge of the
+          // region.
           const facts = recentFacts(registry, storeId, nowMs);
           if (facts === undefined || facts.peerIds.has(peerId)) return [];
-          // PD may always look just after this store has reported. Its previous report is then the one before the leader's.
+          // PD may always look just after this store has reported. Its previous report is then the one before the
+          // leader's.
           const before = facts.reportedMs < heardMs ? facts : facts.previous;
           const isLost =
             before !== undefined &&
@@ -81,8 +84,8 @@ export function snapshotOf(
 }
 
 /**
- * A follower may lag by this many entries and still be the target of a leader transfer. The region takes no writes until it
- * catches up.
+ * A follower may lag by this many entries and still be the target of a leader transfer. The region takes no writes
+ * until it catches up.
  */
 const READY_WITHIN = 1_000;
 

@@ -1,11 +1,13 @@
 /**
- * The state of the PD leader during one Raft term: the registry, the timestamp and id allocators, the safe points and the
- * operator controller. It is loaded from the rows that earlier leaders wrote. Every write names the term, so the writes of a
- * deposed leader are refused.
+ * The state of the PD leader during one Raft term: the registry, the timestamp and id allocators, the safe points and
+ * the operator controller. It is loaded from the rows that earlier leaders wrote. Every write names the term, so the
+ * writes of a deposed leader are refused.
  */
+
 import { checksInvariants } from '../base/assert.js';
 import type { Env } from '../base/env.js';
 import { SerialQueue } from '../base/serial-queue.js';
+import { OldestReads } from '../raftstore/txn/oldest-reads.js';
 import { defaultHistoryMs, historyMsOf } from '../rpc/messages/history-window.js';
 import type {
   ReportCall,
@@ -17,26 +19,28 @@ import type {
   TimestampCall,
 } from '../rpc/messages/pd.js';
 import type { ReportedStatus } from '../rpc/messages/status.js';
-import { OperatorController, type StoreCaller } from './operator-controller.js';
-import type { KnownRoute } from './routes.js';
-import { TsoAllocator } from './tso/allocator.js';
-import { OldestReads } from '../raftstore/txn/oldest-reads.js';
-import type { OwnRegion } from './own-region.js';
 import type { LocalViews } from '../rpc/node-views.js';
 import { MEMBERS_VIEW } from '../rpc/pd-region.js';
+import { LOAD_VIEW, LoadHistory } from './dashboard/load-history.js';
+import { TrafficHistory } from './dashboard/traffic-history.js';
+import { CLUSTER_VIEW, clusterView, clusterViewJson, trafficView } from './dashboard/views.js';
+import { OperatorController, type StoreCaller } from './operator-controller.js';
+import type { OwnRegion } from './own-region.js';
 import { type PdRow, readSafePoints, SAFE_POINTS_ROW, safePointsRow } from './pd-rows.js';
 import { Registry } from './registry.js';
+import type { KnownRoute } from './routes.js';
 import { assertSafePointsAdvance, HISTORY_STEPS, nextSafePoints } from './safe-points.js';
 import { DEFAULT_SCHEDULE, type ScheduleOptions, SILENT_MS } from './schedule/snapshot.js';
 import { forEachSlice, SLICE_LENGTH } from './slices.js';
 import { StoreCommands } from './store-commands.js';
-import { LOAD_VIEW, LoadHistory } from './dashboard/load-history.js';
-import { TrafficHistory } from './dashboard/traffic-history.js';
-import { CLUSTER_VIEW, clusterView, clusterViewJson, trafficView } from './dashboard/views.js';
+import { TsoAllocator } from './tso/allocator.js';
 
 /** The minimum interval between two rounds of persisting the registry and the safe points. */
 const ROUND_MS = 500;
-/** Stores report every few seconds. If no report at all arrives for this long, PD assumes that it was paused or cut off itself. */
+/**
+ * Stores report every few seconds. If no report at all arrives for this long, PD assumes that it was paused or cut off
+ * itself.
+ */
 const AWAY_MS = 10_000;
 /** The most writes of registry changes in one round. The remaining changes wait for the next round. */
 const ROUND_WRITES_MAX = 100;
@@ -137,12 +141,7 @@ export class Leadership {
   }
 
   /** @throws (rejects) as OwnRegion.confirm; FormatError, CorruptionError */
-  static async begin(
-    env: Env,
-    region: OwnRegion,
-    term: number,
-    options: PdOptions,
-  ): Promise<Leadership> {
+  static async begin(env: Env, region: OwnRegion, term: number, options: PdOptions): Promise<Leadership> {
     // After the confirmation, this member has applied everything that earlier leaders committed.
     await region.confirm(term);
     return new Leadership(env, region, term, region.rows(), options);
@@ -184,7 +183,8 @@ export class Leadership {
     // The event loop gets a turn after a large report, and between two reports of any size.
     if (status.regions.length > SLICE_LENGTH || !this.#reports.isEmpty) await clock.nextTurn();
     const nowMs = clock.monotonicMs();
-    // Either this process was paused or all stores were unreachable. Neither is evidence that a particular store has died.
+    // Either this process was paused or all stores were unreachable. Neither is evidence that a particular store has
+    // died.
     if (nowMs - this.#reportedMs > AWAY_MS) this.registry.resetSilence(nowMs);
     this.#reportedMs = nowMs;
     void this.#traffic.sample(this.registry.routes, nowMs, clock.nowMs());
@@ -250,8 +250,7 @@ export class Leadership {
     try {
       if (safePoints !== this.safePoints) await write([safePointsRow(safePoints)]);
       this.safePoints = safePoints;
-      for (let i = 0; i < ROUND_WRITES_MAX; i++)
-        if (!(await this.registry.persistNext(write))) break;
+      for (let i = 0; i < ROUND_WRITES_MAX; i++) if (!(await this.registry.persistNext(write))) break;
     } catch (error) {
       this.#env.log.write('warn', 'control plane cannot write', { message: String(error) });
     }
@@ -278,11 +277,7 @@ export class Leadership {
  * Computes PD's health metrics: the number of stores in each state, and the number of degraded regions.
  * `nowMs` is monotonic.
  */
-function healthMetrics(
-  stores: readonly ReportedStore[],
-  routes: readonly KnownRoute[],
-  nowMs: number,
-): HealthMetrics {
+function healthMetrics(stores: readonly ReportedStore[], routes: readonly KnownRoute[], nowMs: number): HealthMetrics {
   const states = { up: 0, silent: 0, dead: 0, draining: 0, drained: 0 };
   for (const { state } of stores) states[state]++;
   let [led, short] = [0, 0];
@@ -299,12 +294,12 @@ function healthMetrics(
 }
 
 /**
- * The reports of stores that the PD leader has received and not yet applied. They are applied one after the other, and a large one in
- * slices (slices.ts), so that timestamps do not wait for it. The decoded objects of a slice die young, which keeps garbage collections
- * short.
+ * The reports of stores that the PD leader has received and not yet applied. They are applied one after the other, and
+ * a large one in slices (slices.ts), so that timestamps do not wait for it. The decoded objects of a slice die young,
+ * which keeps garbage collections short.
  *
- * A store that gets no response sends a new report. That report takes the place of a waiting one, so the queue holds at most one
- * report per store, and every store gets its turn.
+ * A store that gets no response sends a new report. That report takes the place of a waiting one, so the queue holds at
+ * most one report per store, and every store gets its turn.
  */
 class ReportQueue {
   readonly #apply: ApplyReport;

@@ -1,10 +1,11 @@
 /**
- * The operator controller of one PD term. It runs the schedulers, sends the resulting operators to the region leaders, and
- * follows each operator until it is done, fails or times out.
+ * The operator controller of one PD term. It runs the schedulers, sends the resulting operators to the region leaders,
+ * and follows each operator until it is done, fails or times out.
  *
- * Nothing here is persisted. Once a region leader has accepted an operator, the region completes the change by itself, even if
- * its leader or PD's leader changes. The next PD leader plans again from the reported state.
+ * Nothing here is persisted. Once a region leader has accepted an operator, the region completes the change by itself,
+ * even if its leader or PD's leader changes. The next PD leader plans again from the reported state.
  */
+
 import type { Env } from '../base/env.js';
 import { hasCode, NokvError } from '../base/errors.js';
 import type { ChangePeerCall, ForgetCall, TransferLeaderCall } from '../rpc/messages/admin.js';
@@ -15,17 +16,13 @@ import { snapshotOf } from './cluster-view.js';
 import type { Registry } from './registry.js';
 import type { KnownRoute, Route } from './routes.js';
 import { needsSnapshot, type Operator, placeText, type Refusal } from './schedule/operator.js';
-import type { ScheduleOptions } from './schedule/snapshot.js';
 import { schedule } from './schedule/schedule.js';
+import type { ScheduleOptions } from './schedule/snapshot.js';
 
 /** Sends admin commands to stores. The node that runs PD provides it, because the node holds the credentials. */
 export interface StoreCaller {
   /** @throws (rejects) NokvError */
-  send(
-    address: string,
-    call: TransferLeaderCall | ChangePeerCall | ForgetCall,
-    regionId: number,
-  ): Promise<NodeStatus>;
+  send(address: string, call: TransferLeaderCall | ChangePeerCall | ForgetCall, regionId: number): Promise<NodeStatus>;
   /** Creates an uninitialized peer of a region on a store, and returns its id. @throws (rejects) NokvError */
   createPeer(address: string, regionId: number, clusterId: string): Promise<number>;
   /**
@@ -56,7 +53,10 @@ interface Running {
   isAccepted: boolean;
   /** The peer id of the new replica, or 0 until the target store has chosen it. */
   peerId: number;
-  /** The peer id on the store `from` when the operator was planned, or 0. A removal names it, and so spares a later replica there. */
+  /**
+   * The peer id on the store `from` when the operator was planned, or 0. A removal names it, and so spares a later
+   * replica there.
+   */
   readonly removedPeerId: number;
   problem: string;
 }
@@ -75,13 +75,18 @@ const RESEND_MS = 2_000;
 const ACCEPT_MS = 30_000;
 /** The timeout of a leader transfer. */
 const LEAD_MS = 5_000;
-/** The timeout of all other operators. One with a Raft snapshot gets another second per MiB, and counts from the last advance of that. */
+/**
+ * The timeout of all other operators. One with a Raft snapshot gets another second per MiB, and counts from the last
+ * advance of that.
+ */
 const SNAPSHOT_MS = 300_000;
 /** After an operator ends, its region gets no other operator for this long. The pause is longer after a failure. */
 const COOLDOWN_MS = 5_000;
 const FAILED_COOLDOWN_MS = 30_000;
 const ENDED_MAX = 100;
-/** The minimum interval between two scheduling rounds. It grows with the regions, whose reports need most of the thread. */
+/**
+ * The minimum interval between two scheduling rounds. It grows with the regions, whose reports need most of the thread.
+ */
 const ROUND_MS = 20;
 const ROUND_MS_PER_REGION = 1 / 2_000;
 
@@ -98,7 +103,10 @@ export class OperatorController {
   /** The end of each region's cooldown in monotonic milliseconds, by region id. */
   readonly #cooldowns = new Map<number, number>();
   readonly #counts = { done: 0, failed: 0 };
-  /** Operators of the last plan that must wait, because their stores are at a limit. They are kept only for reports and metrics. */
+  /**
+   * Operators of the last plan that must wait, because their stores are at a limit. They are kept only for reports and
+   * metrics.
+   */
   #planned: readonly Operator[] = [];
   /** Finished operators, newest first. */
   #ended: readonly Ended[] = [];
@@ -110,8 +118,7 @@ export class OperatorController {
   /** Advances the running operators and starts new ones. Every report of a store triggers it. `nowMs` is monotonic. */
   tick(nowMs: number): void {
     const { registry, options, drained } = this.#host;
-    if (nowMs - this.#roundMs < Math.max(ROUND_MS, ROUND_MS_PER_REGION * registry.routes.length))
-      return;
+    if (nowMs - this.#roundMs < Math.max(ROUND_MS, ROUND_MS_PER_REGION * registry.routes.length)) return;
     this.#roundMs = nowMs;
     for (const running of [...this.#running.values()]) {
       this.#advance(running, registry.routeOf(running.operator.regionId)?.route, nowMs);
@@ -133,7 +140,10 @@ export class OperatorController {
     }
   }
 
-  /** The next window of the patrol, followed by the other regions with running operators, whose effects the plan has to count. */
+  /**
+   * The next window of the patrol, followed by the other regions with running operators, whose effects the plan has to
+   * count.
+   */
   #routesOfRound(): readonly KnownRoute[] {
     const { registry } = this.#host;
     const routes = new Set(this.#patrol.nextWindow(registry.routes));
@@ -163,12 +173,7 @@ export class OperatorController {
     const { operator, beganMs, sentMs, isSending, isAccepted } = running;
     if (route === undefined) {
       const isMerged = operator.kind === 'merge';
-      this.#end(
-        running,
-        isMerged ? 'done' : 'failed',
-        isMerged ? '' : 'the region no longer exists',
-        nowMs,
-      );
+      this.#end(running, isMerged ? 'done' : 'failed', isMerged ? '' : 'the region no longer exists', nowMs);
       return;
     }
     if (isDone(operator, route)) {
@@ -197,8 +202,8 @@ export class OperatorController {
   }
 
   /**
-   * Sends the operator to the region leader. The request is repeated, because a leader ignores a change while another one is
-   * pending.
+   * Sends the operator to the region leader. The request is repeated, because a leader ignores a change while another
+   * one is pending.
    */
   async #send(running: Running, route: Route): Promise<void> {
     running.isSending = true;
@@ -264,8 +269,8 @@ export class OperatorController {
   }
 
   /**
-   * Removes the learner or uninitialized peer that a failed operator left on the target store. This is best effort: such a peer
-   * does not vote.
+   * Removes the learner or uninitialized peer that a failed operator left on the target store. This is best effort:
+   * such a peer does not vote.
    */
   async #cleanUp({ operator, peerId }: Running, route: Route): Promise<void> {
     const { to, regionId } = operator;
@@ -313,7 +318,10 @@ function reported(
   return { regions: 1, ...operator, state, problem: '', agoMs: 0, tookMs: 0, ...times };
 }
 
-/** Builds a removal that names the peer id. The id tells the region leader that PD, and not a person, requested the removal. */
+/**
+ * Builds a removal that names the peer id. The id tells the region leader that PD, and not a person, requested the
+ * removal.
+ */
 const removalOf = (storeId: number, peerId: number): ChangePeerCall => {
   return { kind: 'members', isAdded: false, storeId, peerId, address: '' };
 };
@@ -322,8 +330,8 @@ const roleOn = ({ members }: Route, storeId: number): string | undefined =>
   members.find((member) => member.storeId === storeId)?.role;
 
 /**
- * True if the reported route shows the result of the operator. `from` and `to` are store ids, or 0 where the kind has none. A
- * merge is done when the route of its source region disappears, which `#advance` detects.
+ * True if the reported route shows the result of the operator. `from` and `to` are store ids, or 0 where the kind has
+ * none. A merge is done when the route of its source region disappears, which `#advance` detects.
  */
 function isDone({ kind, from, to }: Operator, route: Route): boolean {
   if (kind === 'merge') return false;
@@ -333,8 +341,8 @@ function isDone({ kind, from, to }: Operator, route: Route): boolean {
 }
 
 /**
- * True if the operator must not be sent again, because the region has started the change and completes it by itself. A merge
- * is accepted only when it has been committed, so one that the stores have rolled back is sent again.
+ * True if the operator must not be sent again, because the region has started the change and completes it by itself. A
+ * merge is accepted only when it has been committed, so one that the stores have rolled back is sent again.
  */
 function isBegun({ operator, isAccepted }: Running, route: Route): boolean {
   const { kind, from, to } = operator;
@@ -344,23 +352,26 @@ function isBegun({ operator, isAccepted }: Running, route: Route): boolean {
 }
 
 /**
- * Walks through the regions in key order, one window per scheduling round. The schedulers see the totals of all stores, but only the
- * regions of the window, so the cost of a round does not grow with the cluster. A small cluster fits into one window.
+ * Walks through the regions in key order, one window per scheduling round. The schedulers see the totals of all stores,
+ * but only the regions of the window, so the cost of a round does not grow with the cluster. A small cluster fits into
+ * one window.
  */
 class Patrol {
   /** The operators that the last complete pass found necessary but impossible. */
   refused: readonly Refusal[] = [];
   /** The refusals of the current pass, by reason. */
   #collected = new Map<string, Refusal>();
-  /** The index of the first region of the next window. Splits and merges shift it a little, and the next pass makes up for that. */
+  /**
+   * The index of the first region of the next window. Splits and merges shift it a little, and the next pass makes up
+   * for that.
+   */
   #next = 0;
   #passes = 0;
 
   /** Returns the next window. The caller then passes the refusals of its plan to `record`. */
   nextWindow(routes: readonly KnownRoute[]): readonly KnownRoute[] {
     // Every other pass has different borders, so that the merge scheduler sees each pair of neighbours together.
-    const isShifted =
-      this.#next === 0 && routes.length > WINDOW_REGIONS && this.#passes++ % 2 === 1;
+    const isShifted = this.#next === 0 && routes.length > WINDOW_REGIONS && this.#passes++ % 2 === 1;
     const [from, to] = [this.#next, this.#next + WINDOW_REGIONS - Number(isShifted)];
     this.#next = to < routes.length ? to : 0;
     return routes.slice(from, to);

@@ -1,9 +1,11 @@
 /**
  * How PD learns the identity of its cluster, and keeps out the stores of other clusters.
  *
- * PD never chooses an identity. Its leader takes that of the first store that reports one, and commits it as a row. Members adopt it
- * only from that row, so they agree even if stores of two clusters call an empty PD at once. A rebuilt PD learns it in the same way.
+ * PD never chooses an identity. Its leader takes that of the first store that reports one, and commits it as a row.
+ * Members adopt it only from that row, so they agree even if stores of two clusters call an empty PD at once. A rebuilt
+ * PD learns it in the same way.
  */
+
 import type { EncodedCatalog } from '../auth/catalog-codec.js';
 import type { Env, Timer } from '../base/env.js';
 import { NokvError } from '../base/errors.js';
@@ -32,7 +34,10 @@ export class PdIdentity implements RecordHolder {
   readonly #env: Env;
   readonly #cluster: ClusterState;
   readonly #region: OwnRegion;
-  /** The identity that this leader has tried to commit. A write that failed may still commit, so a term never tries another one. */
+  /**
+   * The identity that this leader has tried to commit. A write that failed may still commit, so a term never tries
+   * another one.
+   */
   #chosen: { readonly term: number; readonly identity: number } | undefined = undefined;
   #timer: Timer | undefined = undefined;
 
@@ -59,24 +64,13 @@ export class PdIdentity implements RecordHolder {
    * Checks a store before the leader of `term` uses its report.
    * @throws (rejects) NokvError NOKV_REFUSED for a store of another cluster; as OwnRegion.write
    */
-  async admit(
-    term: number,
-    store: Remote,
-    status: ReportedStatus,
-    known: KnownRoutes,
-  ): Promise<void> {
+  async admit(term: number, store: Remote, status: ReportedStatus, known: KnownRoutes): Promise<void> {
     const { identity } = store.record;
     if (this.record.identity === 0 || identity === 0) checkReplicas(status, known);
     // A store without replicas proves nothing about the cluster of the routes that PD already has.
-    if (
-      this.record.identity === 0 &&
-      identity !== 0 &&
-      (known.routes.length === 0 || namesKnownPeer(status, known))
-    ) {
+    if (this.record.identity === 0 && identity !== 0 && (known.routes.length === 0 || namesKnownPeer(status, known))) {
       const committed = this.#committed() || (await this.#commit(term, identity));
-      await this.#cluster.merge(
-        committed === identity ? store.record : { ...BLANK_RECORD, identity: committed },
-      );
+      await this.#cluster.merge(committed === identity ? store.record : { ...BLANK_RECORD, identity: committed });
     }
     checkRemote(this.record, store);
   }
@@ -113,15 +107,14 @@ export class PdIdentity implements RecordHolder {
 }
 
 /**
- * Tells clusters apart while one side has no identity. Peer ids are random, so a store is foreign if PD knows regions for the keys of
- * its replicas, but none of the members that they name. @throws NokvError NOKV_REFUSED
+ * Tells clusters apart while one side has no identity. Peer ids are random, so a store is foreign if PD knows regions
+ * for the keys of its replicas, but none of the members that they name. @throws NokvError NOKV_REFUSED
  */
 function checkReplicas(status: ReportedStatus, known: KnownRoutes): void {
   if (namesKnownPeer(status, known)) return;
   const { storeId, regions } = status;
   const live = regions.slice(0, regions.length).filter(({ members }) => members.length > 0);
-  const isRouted = (region: RegionStatus): boolean =>
-    known.routes.some(({ route }) => overlaps(route, region));
+  const isRouted = (region: RegionStatus): boolean => known.routes.some(({ route }) => overlaps(route, region));
   if (!live.some(isRouted)) return;
   const message = `Cannot accept store ${storeId}: its replicas belong to another cluster`;
   throw new NokvError('NOKV_REFUSED', message, { hint: 'Check the addresses in --pd' });
@@ -129,17 +122,12 @@ function checkReplicas(status: ReportedStatus, known: KnownRoutes): void {
 
 function namesKnownPeer({ regions }: ReportedStatus, known: KnownRoutes): boolean {
   if (regions.length === 0) return false;
-  // Every report of an older release is checked, because its stores have no identity. One of the first replicas nearly always decides.
+  // Every report of an older release is checked, because its stores have no identity. One of the first replicas nearly
+  // always decides.
   const hasKnownMember = ({ regionId, members }: RegionStatus): boolean =>
-    known
-      .routeOf(regionId)
-      ?.route.members.some(({ peerId }) => members.some((member) => member.peerId === peerId)) ===
+    known.routeOf(regionId)?.route.members.some(({ peerId }) => members.some((member) => member.peerId === peerId)) ===
     true;
   if (regions.slice(0, SLICE_LENGTH).some(hasKnownMember)) return true;
-  const peerIds = new Set(
-    known.routes.flatMap(({ route }) => route.members.map(({ peerId }) => peerId)),
-  );
-  return regions
-    .slice(0, regions.length)
-    .some(({ members }) => members.some(({ peerId }) => peerIds.has(peerId)));
+  const peerIds = new Set(known.routes.flatMap(({ route }) => route.members.map(({ peerId }) => peerId)));
+  return regions.slice(0, regions.length).some(({ members }) => members.some(({ peerId }) => peerIds.has(peerId)));
 }

@@ -1,12 +1,13 @@
 /**
- * The encoding of PD's persistent state as rows of its region. The rows are in the default column family and have readable keys.
- * See docs/internals/formats/cluster-rows.md.
+ * The encoding of PD's persistent state as rows of its region. The rows are in the default column family and have
+ * readable keys. See docs/internals/formats/cluster-rows.md.
  */
+
 import { ByteReader } from '../base/bytes/byte-reader.js';
 import { ByteWriter } from '../base/bytes/byte-writer.js';
+import { checkRowFormat } from '../base/bytes/format-byte.js';
 import { type Codec, int, struct, text } from '../base/bytes/schema.js';
 import { CorruptionError } from '../base/errors.js';
-import { checkRowFormat } from '../base/bytes/format-byte.js';
 import type { SafePoints } from '../rpc/messages/pd.js';
 import type { Member, StoreAddress } from '../rpc/messages/status.js';
 import type { Route } from './routes.js';
@@ -63,13 +64,11 @@ function readRow<T>({ name, value }: PdRow, codec: Codec<T>): T {
 export const numberRow = (name: string, number: number): PdRow => rowOf(name, int, number);
 
 /** Returns 0 if the row is absent. @throws FormatError, CorruptionError, like all readers in this file */
-export const readNumber = (row: PdRow | undefined): number =>
-  row === undefined ? 0 : readRow(row, int);
+export const readNumber = (row: PdRow | undefined): number => (row === undefined ? 0 : readRow(row, int));
 
 const SAFE_POINTS = struct<SafePoints>({ safePoint: int, released: int });
 
-export const safePointsRow = (points: SafePoints): PdRow =>
-  rowOf(SAFE_POINTS_ROW, SAFE_POINTS, points);
+export const safePointsRow = (points: SafePoints): PdRow => rowOf(SAFE_POINTS_ROW, SAFE_POINTS, points);
 
 export const readSafePoints = (row: PdRow | undefined): SafePoints =>
   row === undefined ? { safePoint: 0, released: 0 } : readRow(row, SAFE_POINTS);
@@ -80,8 +79,7 @@ const STORE = struct<StoreAddress>({
   address: { ...text, read: (reader) => new TextDecoder().decode(reader.sized()) },
 });
 
-export const storeRow = (store: StoreAddress): PdRow =>
-  rowOf(storeName(store.storeId), STORE, store);
+export const storeRow = (store: StoreAddress): PdRow => rowOf(storeName(store.storeId), STORE, store);
 
 export const readStore = (row: PdRow): StoreAddress => readRow(row, STORE);
 
@@ -91,7 +89,10 @@ export const drainedRow = (storeId: number, isSo: boolean): PdRow =>
 
 const ROLES: readonly Member['role'][] = ['voter', 'learner'];
 
-/** This codec is hand-written, because a new PD leader decodes one row per region before it serves, and a `struct` is slower. */
+/**
+ * This codec is hand-written, because a new PD leader decodes one row per region before it serves, and a `struct` is
+ * slower.
+ */
 const ROUTE: Codec<Route> = {
   write(writer, route) {
     writer.varint(route.regionId);

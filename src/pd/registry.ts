@@ -1,12 +1,12 @@
 /**
- * The registry of stores and regions, built from store reports. PD persists only what routing needs: the address of each store,
- * and the range, members and leader of each region. A new PD leader learns everything else from the next reports, within about a
- * second.
+ * The registry of stores and regions, built from store reports. PD persists only what routing needs: the address of
+ * each store, and the range, members and leader of each region. A new PD leader learns everything else from the next
+ * reports, within about a second.
  */
+
 import { MIB } from '../base/limits.js';
 import { isAddress, isWildcard } from '../rpc/address.js';
 import type { NearKeys } from '../rpc/messages/admin.js';
-import { regionsNear } from '../rpc/nearby-regions.js';
 import {
   NO_REPLICA,
   type NodeStatus,
@@ -14,6 +14,7 @@ import {
   type ReportedStatus,
   type StoreAddress,
 } from '../rpc/messages/status.js';
+import { regionsNear } from '../rpc/nearby-regions.js';
 import {
   deletedRow,
   isRegion,
@@ -73,10 +74,7 @@ export class Registry {
     const stores = rows.filter(isStore).map(readStore);
     const routes = rows.filter(isRegion).map(readRoute);
     this.#stores = new Map(
-      stores.map(({ storeId, address }) => [
-        storeId,
-        { address, heardMs: nowMs, facts: undefined },
-      ]),
+      stores.map(({ storeId, address }) => [storeId, { address, heardMs: nowMs, facts: undefined }]),
     );
     this.#routes = new Routes(routes);
     this.#storedAddresses = new Map(stores.map(({ storeId, address }) => [storeId, address]));
@@ -138,11 +136,7 @@ export class Registry {
   }
 
   /** Applies some replicas of a report. Only those that the store leads count. */
-  applyRegions(
-    { storeId, stores }: ReportedStatus,
-    regions: readonly RegionStatus[],
-    reportedMs: number,
-  ): void {
+  applyRegions({ storeId, stores }: ReportedStatus, regions: readonly RegionStatus[], reportedMs: number): void {
     for (const region of regions) {
       if (!isLed(region, storeId)) continue;
       this.#routes.applyReport(region, reportedMs);
@@ -167,7 +161,10 @@ export class Registry {
     }
   }
 
-  /** Registers the store of a member if it has never reported, so that PD can declare it dead. It may have died before PD started. */
+  /**
+   * Registers the store of a member if it has never reported, so that PD can declare it dead. It may have died before
+   * PD started.
+   */
   #expect(storeId: number, addresses: readonly StoreAddress[], nowMs: number): void {
     if (this.#stores.has(storeId) || this.#banned.includes(storeId)) return;
     const known = addresses.find((store) => store.storeId === storeId)?.address ?? '';
@@ -190,7 +187,10 @@ export class Registry {
     }
   }
 
-  /** Removes the stores that a recovery has banned. Their leaders drop the replicas there, and the schedulers then add new ones. */
+  /**
+   * Removes the stores that a recovery has banned. Their leaders drop the replicas there, and the schedulers then add
+   * new ones.
+   */
   ban(storeIds: readonly number[]): void {
     this.#banned = storeIds;
     for (const storeId of storeIds) this.#stores.delete(storeId);
@@ -202,7 +202,8 @@ export class Registry {
   }
 
   /**
-   * Writes the next rows that bring the persisted registry up to date, and returns false if there were none. Calls must not overlap.
+   * Writes the next rows that bring the persisted registry up to date, and returns false if there were none. Calls must
+   * not overlap.
    * @throws (rejects) as `write`; a later call then writes those rows again
    */
   async persistNext(write: (rows: readonly PdRow[]) => Promise<void>): Promise<boolean> {
@@ -241,8 +242,7 @@ export class Registry {
 const UNHEARD = { ...NO_REPLICA, role: 'leader' } as const;
 
 /** A region whose leader has not reported yet is described by its persisted route. */
-const regionStatusOf = ({ route, status }: KnownRoute): RegionStatus =>
-  status ?? { ...UNHEARD, ...route };
+const regionStatusOf = ({ route, status }: KnownRoute): RegionStatus => status ?? { ...UNHEARD, ...route };
 
 const isLed = ({ role, leaderStore }: RegionStatus, storeId: number): boolean =>
   role === 'leader' && leaderStore === storeId;

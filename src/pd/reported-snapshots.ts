@@ -1,9 +1,16 @@
-/** The Raft snapshots in the latest reports of the stores, and the time at which each last advanced. All times are monotonic. */
+/**
+ * The Raft snapshots in the latest reports of the stores, and the time at which each last advanced. All times are
+ * monotonic.
+ */
+
 import type { SnapshotStatus } from '../rpc/messages/status.js';
 import { byProgress, findSnapshot, SnapshotWatch } from '../rpc/snapshot-watch.js';
 import { SILENT_MS } from './schedule/snapshot.js';
 
-/** A snapshot that no store reports any more is remembered for this long, while its replica catches up or its leader tries again. */
+/**
+ * A snapshot that no store reports any more is remembered for this long, while its replica catches up or its leader
+ * tries again.
+ */
 const KEPT_MS = 1_800_000;
 
 interface Watched {
@@ -40,7 +47,10 @@ export class ReportedSnapshots {
     }
   }
 
-  /** The time at which the snapshot of a region for a store last advanced. It is -Infinity if no store has reported that. */
+  /**
+   * The time at which the snapshot of a region for a store last advanced. It is -Infinity if no store has reported
+   * that.
+   */
   advancedMs(regionId: number, toStore: number): number {
     return this.#watched.get(keyOf(regionId, toStore))?.advancedMs ?? -Infinity;
   }

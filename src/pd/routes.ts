@@ -1,11 +1,13 @@
 /**
- * PD's routing table: the key range, the members and the leader of each region. It holds only what region leaders have reported,
- * never what PD plans, so it has gaps until every leader has reported. If two leaders report the same region, the one with the
- * higher term wins.
+ * PD's routing table: the key range, the members and the leader of each region. It holds only what region leaders have
+ * reported, never what PD plans, so it has gaps until every leader has reported. If two leaders report the same region,
+ * the one with the higher term wins.
  *
- * The table may hold 100,000 regions, and PD's thread also serves timestamps. So the table updates its totals with each change, and
- * copies a report into the objects that it already has: objects that live from one report to the next cause long garbage collections.
+ * The table may hold 100,000 regions, and PD's thread also serves timestamps. So the table updates its totals with each
+ * change, and copies a report into the objects that it already has: objects that live from one report to the next cause
+ * long garbage collections.
  */
+
 import { assert } from '../base/assert.js';
 import { compareStarts, overlaps } from '../base/key-range.js';
 import type { Member, RegionStatus } from '../rpc/messages/status.js';
@@ -15,19 +17,12 @@ import { StoreShares } from './store-shares.js';
 /** The part of a region's report that PD persists, and that therefore survives a change of PD's leader. */
 export type Route = Pick<
   RegionStatus,
-  | 'regionId'
-  | 'start'
-  | 'end'
-  | 'rangeVersion'
-  | 'memberVersion'
-  | 'term'
-  | 'leaderStore'
-  | 'members'
+  'regionId' | 'start' | 'end' | 'rangeVersion' | 'memberVersion' | 'term' | 'leaderStore' | 'members'
 >;
 
 /**
- * A route with its latest report. `status` is undefined if the region's leader has not reported during this PD term. Later reports
- * change this object, but never its range or its members. All times are monotonic milliseconds.
+ * A route with its latest report. `status` is undefined if the region's leader has not reported during this PD term.
+ * Later reports change this object, but never its range or its members. All times are monotonic milliseconds.
  */
 export interface KnownRoute {
   readonly route: Route;
@@ -46,8 +41,8 @@ export interface KnownRoute {
 type Mutable<T> = { -readonly [K in keyof T]: T[K] };
 
 /**
- * The load of a region is averaged over this period, because traffic comes in bursts and a new region leader starts without
- * statistics.
+ * The load of a region is averaged over this period, because traffic comes in bursts and a new region leader starts
+ * without statistics.
  */
 const AVERAGE_MS = 30_000;
 
@@ -63,7 +58,9 @@ const unreported = (route: Route): KnownRoute => ({
 
 export class Routes {
   readonly shares = new StoreShares();
-  /** The ids of the regions whose route was added, changed or removed. The registry takes out those that it persists. */
+  /**
+   * The ids of the regions whose route was added, changed or removed. The registry takes out those that it persists.
+   */
   readonly changed = new Set<number>();
   /** Called before a report replaces the route of a known region. The listener must not keep `after`. */
   onChange: ((before: Route, after: Route) => void) | undefined = undefined;
@@ -113,8 +110,7 @@ export class Routes {
       return;
     }
     if (known !== undefined) this.onChange?.(known.route, report);
-    const wasStored =
-      known !== undefined && isSameRoute(known.route, report) && !this.changed.has(report.regionId);
+    const wasStored = known !== undefined && isSameRoute(known.route, report) && !this.changed.has(report.regionId);
     this.#regions.place(nextOf(known, report, heardMs));
     if (wasStored) this.changed.delete(report.regionId);
   }
@@ -126,10 +122,10 @@ export class Routes {
     for (const [i, { route }] of all.entries()) {
       const previous = all[i - 1]?.route;
       assert(this.byId(route.regionId) === all[i], 'routes: a region has one route');
-      if (previous === undefined) joints += route.start?.length ? 0 : 1;
-      else {
-        const isAfter =
-          compareStarts(previous.start, route.start) < 0 && !overlaps(previous, route);
+      if (previous === undefined) {
+        joints += route.start?.length ? 0 : 1;
+      } else {
+        const isAfter = compareStarts(previous.start, route.start) < 0 && !overlaps(previous, route);
         assert(isAfter, 'routes: the ranges are sorted and disjoint');
         joints += compareStarts(previous.end, route.start) === 0 ? 1 : 0;
       }
@@ -164,8 +160,8 @@ function isSameRoute(a: Route, b: Route): boolean {
 
 /** Returns the entry for a route that is new or has changed. It takes over the history of the previous entry. */
 function nextOf(known: KnownRoute | undefined, report: RegionStatus, heardMs: number): KnownRoute {
-  // The keys are views of a much larger network buffer. The other objects are copied too: if those of the decoder survive, V8 may
-  // allocate all later ones in the old generation.
+  // The keys are views of a much larger network buffer. The other objects are copied too: if those of the decoder
+  // survive, V8 may allocate all later ones in the old generation.
   const status: RegionStatus = {
     ...report,
     start: report.start && new Uint8Array(report.start),
@@ -179,10 +175,8 @@ function nextOf(known: KnownRoute | undefined, report: RegionStatus, heardMs: nu
     route: status,
     status,
     heardMs: before?.heardMs ?? heardMs,
-    membersSinceMs:
-      before?.route.memberVersion === report.memberVersion ? before.membersSinceMs : heardMs,
-    rangeSinceMs:
-      before?.route.rangeVersion === report.rangeVersion ? before.rangeSinceMs : heardMs,
+    membersSinceMs: before?.route.memberVersion === report.memberVersion ? before.membersSinceMs : heardMs,
+    rangeSinceMs: before?.route.rangeVersion === report.rangeVersion ? before.rangeSinceMs : heardMs,
     load: before?.load ?? 0,
     isMissingMember: false,
   };
@@ -209,5 +203,7 @@ function copyReport(own: Mutable<RegionStatus>, report: RegionStatus): void {
   if (progress.length === report.progress.length) {
     progress.forEach((one, i) => Object.assign(one, report.progress[i]));
     own.progress = progress;
-  } else own.progress = report.progress.map((one) => ({ ...one }));
+  } else {
+    own.progress = report.progress.map((one) => ({ ...one }));
+  }
 }

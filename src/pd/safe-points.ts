@@ -1,18 +1,25 @@
 /**
  * Computes the cluster-wide safe points for MVCC garbage collection. The functions are pure.
  *
- *   1. The safe point follows the present by the history window, but stays below the startTs of every running transaction.
- *   2. Each region records the safe point in its metadata. From then on it refuses prewrites with a startTs at or below it.
- *   3. The remaining locks of such transactions are resolved. When no region has one left, PD releases the safe point, and compaction
- *      may drop the versions below it. Dropping them earlier could remove the commit record that decides a lock.
+ *   1. The safe point follows the present by the history window, but stays below the startTs of every running
+ *      transaction.
+ *   2. Each region records the safe point in its metadata. From then on it refuses prewrites with a startTs at or below
+ *      it.
+ *   3. The remaining locks of such transactions are resolved. When no region has one left, PD releases the safe point,
+ *      and compaction may drop the versions below it. Dropping them earlier could remove the commit record that decides
+ *      a lock.
  */
+
 import { assert } from '../base/assert.js';
 import { EPOCH_MS, timestampOf } from '../base/time/timestamp.js';
 import { HISTORY_MS } from '../rpc/messages/history-window.js';
 import type { SafePoints } from '../rpc/messages/pd.js';
 import type { KnownRoute } from './routes.js';
 
-/** The safe point advances in this many steps per default window, because each step costs one Raft entry in every region that is awake. */
+/**
+ * The safe point advances in this many steps per default window, because each step costs one Raft entry in every region
+ * that is awake.
+ */
 export const HISTORY_STEPS = 10;
 
 export interface HistoryFacts {
@@ -29,8 +36,7 @@ export interface HistoryFacts {
   readonly stepMs?: number;
 }
 
-const stepOf = ({ stepMs = HISTORY_MS / HISTORY_STEPS }: HistoryFacts): number =>
-  timestampOf(EPOCH_MS + stepMs);
+const stepOf = ({ stepMs = HISTORY_MS / HISTORY_STEPS }: HistoryFacts): number => timestampOf(EPOCH_MS + stepMs);
 
 /** Returns the next safe points. They are never lower than `present`. */
 export function nextSafePoints(present: SafePoints, facts: HistoryFacts): SafePoints {
@@ -48,15 +54,10 @@ export function nextSafePoints(present: SafePoints, facts: HistoryFacts): SafePo
 }
 
 /** Asserts that PD may go from one pair of safe points to the next. `oldestRead` is that of `HistoryFacts`. */
-export function assertSafePointsAdvance(
-  present: SafePoints,
-  next: SafePoints,
-  oldestRead: number,
-): void {
+export function assertSafePointsAdvance(present: SafePoints, next: SafePoints, oldestRead: number): void {
   const isLater = next.safePoint >= present.safePoint && next.released >= present.released;
   assert(isLater, 'safe points: they only grow');
-  const passesRead =
-    next.safePoint > present.safePoint && oldestRead > 0 && next.safePoint >= oldestRead;
+  const passesRead = next.safePoint > present.safePoint && oldestRead > 0 && next.safePoint >= oldestRead;
   assert(!passesRead, 'safe points: none passes a running transaction');
   const isEarly = next.released > present.released && next.released > present.safePoint;
   assert(!isEarly, 'safe points: only one that the regions have received is released');
@@ -70,7 +71,9 @@ function nextSafePoint({ safePoint }: SafePoints, facts: HistoryFacts): number {
   return facts.routes.some(({ status }) => status?.keepsHistory === true) ? safePoint : next;
 }
 
-/** Returns the highest timestamp such that no region holds, or can still accept, a lock with a startTs at or below it. */
+/**
+ * Returns the highest timestamp such that no region holds, or can still accept, a lock with a startTs at or below it.
+ */
 function releasedBy(routes: readonly KnownRoute[]): number {
   let released = Number.POSITIVE_INFINITY;
   for (const { status } of routes) {

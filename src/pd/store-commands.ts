@@ -1,4 +1,5 @@
 /** Operator commands on whole stores: drain a store, cancel the drain, and remove an empty store from the registry. */
+
 import { NokvError } from '../base/errors.js';
 import type { ReportedStore, StoresCall } from '../rpc/messages/pd.js';
 import { reportStores } from './cluster-view.js';
@@ -34,7 +35,10 @@ export class StoreCommands {
     return reportStores(this.#registry, this.#drained, this.#deadMs, nowMs);
   }
 
-  /** Runs a command, and resolves when its effect is durable. @throws (rejects) NokvError NOKV_NOT_FOUND, NOKV_INVALID; as `write` */
+  /**
+   * Runs a command, and resolves when its effect is durable. @throws (rejects) NokvError NOKV_NOT_FOUND, NOKV_INVALID;
+   * as `write`
+   */
   async run({ step, storeId }: StoresCall, nowMs: number): Promise<void> {
     if (step === 'look') return;
     const store = this.report(nowMs).find((one) => one.storeId === storeId);

@@ -1,4 +1,8 @@
-/** What each store holds according to PD's routing table. The table updates these totals with every change, so reading them is free. */
+/**
+ * What each store holds according to PD's routing table. The table updates these totals with every change, so reading
+ * them is free.
+ */
+
 import { assert } from '../base/assert.js';
 import type { RegionStatus } from '../rpc/messages/status.js';
 import { type StoreTotals, weightOf } from './schedule/snapshot.js';
@@ -36,7 +40,10 @@ export class StoreShares {
     return [...this.#byStore].flatMap(([storeId, { replicas }]) => (replicas > 0 ? [storeId] : []));
   }
 
-  /** Asserts that the numbers of replicas and leaders match these routes. Sums of loads have rounding errors, and are not checked. */
+  /**
+   * Asserts that the numbers of replicas and leaders match these routes. Sums of loads have rounding errors, and are
+   * not checked.
+   */
   checkInvariants(routes: readonly CountedRoute[]): void {
     const counted = new StoreShares();
     for (const route of routes) counted.count(route, 1);

@@ -1,4 +1,8 @@
-/** The size limit of a playground's Redis gateways. It is kept in the home folder, so that `nokv cluster start` passes it too. */
+/**
+ * The size limit of a playground's Redis gateways. It is kept in the home folder, so that `nokv cluster start` passes
+ * it too.
+ */
+
 import type { Fs } from '../base/env.js';
 import type { CacheOptions } from '../redis/cache/settings.js';
 

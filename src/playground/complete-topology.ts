@@ -1,12 +1,13 @@
 /**
- * Completes the user's topology for a playground: it gets PD, and every node gets an absolute workdir. A playground has no secret, so
- * its nodes listen only on loopback addresses. No port of the file is changed.
+ * Completes the user's topology for a playground: it gets PD, and every node gets an absolute workdir. A playground has
+ * no secret, so its nodes listen only on loopback addresses. No port of the file is changed.
  */
+
 import { shellWord } from '../base/text/shell-word.js';
-import { pdMembersOf, resolveStore, type Topology, type TopologyPd } from '../config/topology.js';
 import type { Report, TopologySource } from '../config/topology-parse.js';
 import { type Endpoint, endpointsOf, portOf, topologyNodes } from '../config/topology-warnings.js';
 import { expandWorkdir } from '../config/topology-workdir.js';
+import { pdMembersOf, resolveStore, type Topology, type TopologyPd } from '../config/topology.js';
 import { settledPath } from '../engine/files/settled-path.js';
 import { createNodeEnv } from '../env/node-env.js';
 import { hostOf, isWildcard } from '../rpc/address.js';
@@ -41,17 +42,10 @@ export function mustBeLocal(source: TopologySource): void {
 }
 
 /** Relative workdirs are resolved against the current directory, as `nokv serve` resolves them. */
-export async function completeTopology(
-  home: string,
-  topology: Topology,
-  report?: Report,
-): Promise<Topology> {
+export async function completeTopology(home: string, topology: Topology, report?: Report): Promise<Topology> {
   const addresses = addressesOf(topology).map(({ address }) => address);
   if (addresses.some(isWildcard)) {
-    report?.(
-      'info',
-      'a local cluster has no secret, so it listens on loopback where the file has a wildcard address',
-    );
+    report?.('info', 'a local cluster has no secret, so it listens on loopback where the file has a wildcard address');
   }
   const complete = <T extends object>(node: T, name: string, written: string | undefined): T => {
     const workdir = written ? expandWorkdir(written, report) : undefined;
@@ -66,15 +60,12 @@ export async function completeTopology(
   const given = topology.pd ?? (await newLocalPd(new Set(addresses.map(portOf))));
   const count = pdMembersOf(given).length;
   const members = given.members?.map((one) => complete(one, pdName(one.id, count), one.work_dir));
-  const pd: TopologyPd =
-    members === undefined ? complete(given, 'pd', given.work_dir) : { members };
+  const pd: TopologyPd = members === undefined ? complete(given, 'pd', given.work_dir) : { members };
   // The fields without effect are left out, so that they get no further note from each node.
-  const regions = (topology.regions ?? []).map(
-    ({ epoch: _epoch, leader_store_id: _leader, ...region }) => ({
-      ...region,
-      peers: region.peers.map(({ store_id: id }) => ({ store_id: id })),
-    }),
-  );
+  const regions = (topology.regions ?? []).map(({ epoch: _epoch, leader_store_id: _leader, ...region }) => ({
+    ...region,
+    peers: region.peers.map(({ store_id: id }) => ({ store_id: id })),
+  }));
   const { max_retries: _retries, store_work_dir_template: _template, ...rest } = topology;
   return { ...rest, pd, stores, regions };
 }

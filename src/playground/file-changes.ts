@@ -1,7 +1,9 @@
 /**
- * Compares the user's topology file with what it said when the playground was created. Only the settings that affect a cluster on this
- * machine count, so comments, order, the Docker forms and the fields without effect may change. Paths are compared as they are written.
+ * Compares the user's topology file with what it said when the playground was created. Only the settings that affect a
+ * cluster on this machine count, so comments, order, the Docker forms and the fields without effect may change. Paths
+ * are compared as they are written.
  */
+
 import { parseBytes } from '../base/text/byte-size.js';
 import { readableKey } from '../base/text/escaped-text.js';
 import { regionsOf, resolvePd, resolveStore, type Topology } from '../config/topology.js';
@@ -44,19 +46,13 @@ export function settingsOf(topology: Topology): Settings {
   return settings;
 }
 
-/** Returns `before` with each address of the user's file that the completed file has too. Such a change is already in effect. */
-export function withAppliedAddresses(
-  before: Settings,
-  file: Topology,
-  completed: Topology,
-): Settings {
-  const [now, wanted, used] = [
-    settingsOf(file),
-    settingsOf(withLoopback(file)),
-    settingsOf(completed),
-  ];
-  const isApplied = (name: string): boolean =>
-    name.includes('addr of ') && wanted[name] === used[name];
+/**
+ * Returns `before` with each address of the user's file that the completed file has too. Such a change is already in
+ * effect.
+ */
+export function withAppliedAddresses(before: Settings, file: Topology, completed: Topology): Settings {
+  const [now, wanted, used] = [settingsOf(file), settingsOf(withLoopback(file)), settingsOf(completed)];
+  const isApplied = (name: string): boolean => name.includes('addr of ') && wanted[name] === used[name];
   return Object.fromEntries([
     ...Object.entries(before).filter(([name]) => !isApplied(name)),
     ...Object.entries(now).filter(([name]) => isApplied(name)),

@@ -1,24 +1,19 @@
 /**
  * Creates a playground from the user's topology file, for `nokv cluster up --config`. That file is only read.
  *
- * A store whose workdir was emptied has forgotten its votes, and must not pass for a new one. So the nodes of such a playground never start
- * with --init. Instead, the creation initializes all workdirs before any node runs, and only if all are empty. It records each workdir in
- * the origin file, so an interrupted creation can go on. Every start of a node adds a file to its Raft log, so unchanged file names prove
- * that a recorded workdir has not been served since.
+ * A store whose workdir was emptied has forgotten its votes, and must not pass for a new one. So the nodes of such a
+ * playground never start with --init. Instead, the creation initializes all workdirs before any node runs, and only if
+ * all are empty. It records each workdir in the origin file, so an interrupted creation can go on. Every start of a
+ * node adds a file to its Raft log, so unchanged file names prove that a recorded workdir has not been served since.
  */
+
 import { NokvError } from '../base/errors.js';
 import { isStrayName } from '../base/files/stray-names.js';
 import { shellWord } from '../base/text/shell-word.js';
-import type { Topology } from '../config/topology.js';
 import { readTopology, writeTopology } from '../config/topology-file.js';
 import type { Report, TopologySource } from '../config/topology-parse.js';
-import {
-  endpointsOf,
-  isEmptyWorkdir,
-  portOf,
-  startProblems,
-  topologyNodes,
-} from '../config/topology-warnings.js';
+import { endpointsOf, isEmptyWorkdir, portOf, startProblems, topologyNodes } from '../config/topology-warnings.js';
+import type { Topology } from '../config/topology.js';
 import { settledPath } from '../engine/files/settled-path.js';
 import { createNodeEnv } from '../env/node-env.js';
 import { isInside, listenErrno } from '../env/node-processes.js';
@@ -32,14 +27,7 @@ import { hostOf } from '../rpc/address.js';
 import { pdMemberOf } from '../rpc/pd-region.js';
 import { completeTopology, mustBeLocal } from './complete-topology.js';
 import { changesBetween, settingsOf, withAppliedAddresses } from './file-changes.js';
-import {
-  COMPLETED_NAME,
-  type Origin,
-  ORIGIN_NAME,
-  readOrigin,
-  topologyFileIn,
-  writeOrigin,
-} from './home-files.js';
+import { COMPLETED_NAME, type Origin, ORIGIN_NAME, readOrigin, topologyFileIn, writeOrigin } from './home-files.js';
 import { HOME_LOCK_NAME } from './home-lock.js';
 import { type KnownNode, knownNodes } from './known-nodes.js';
 import { NodeProcess } from './node-process.js';
@@ -49,8 +37,9 @@ import { removeText, writeText } from './text-file.js';
 const { fs, host } = createNodeEnv();
 
 /**
- * Checks the file before the home folder is touched. Returns the step that creates the playground unless it exists, which the caller runs
- * under the lock of that folder. Returns undefined if the file is the playground's own completed file.
+ * Checks the file before the home folder is touched. Returns the step that creates the playground unless it exists,
+ * which the caller runs under the lock of that folder. Returns undefined if the file is the playground's own completed
+ * file.
  * @throws NokvError NOKV_INVALID; the step also throws IoError, LockedError and the reason of its signal
  */
 export function planFromFile(
@@ -113,8 +102,7 @@ function isCreated(home: string, source: TopologySource): boolean {
   if (changes === '') return true;
   const where = `--home ${shellWord(home)}`;
   const kept = keptWorkdirs(fs, home, nodes).map((workdir) => shellWord(workdir));
-  const andMove =
-    kept.length === 0 ? '' : `, and move aside the workdirs that it keeps: ${kept.join(' ')}`;
+  const andMove = kept.length === 0 ? '' : `, and move aside the workdirs that it keeps: ${kept.join(' ')}`;
   throw new NokvError(
     'NOKV_INVALID',
     `${source.file} has changed since the cluster in ${home} was created: ${changes}`,
@@ -149,14 +137,9 @@ async function create(
   mustNotHoldFile(home, nodes, source);
   const isResumed = before !== undefined && changesBetween(before.settings, settings) === '';
   const initialized = isResumed ? { ...before.initialized } : {};
-  const due = workdirsToInitialize(
-    nodes,
-    initialized,
-    isResumed ? {} : (before?.initialized ?? {}),
-  );
+  const due = workdirsToInitialize(nodes, initialized, isResumed ? {} : (before?.initialized ?? {}));
   await mustHaveFreePorts(topology, source);
-  if (due.length === 0)
-    report?.('info', 'the workdirs already hold a cluster, which keeps its data and its regions');
+  if (due.length === 0) report?.('info', 'the workdirs already hold a cluster, which keeps its data and its regions');
 
   const completed = fs.join(home, COMPLETED_NAME);
   const draft = `${completed}.new`;
@@ -201,14 +184,12 @@ function isUnserved(node: KnownNode, recorded: Origin['initialized']): boolean {
   if (files !== '') return files === raftFilesOf(node);
   // The creation ended before it could record the files, so the proof is a log without a term, a vote or an entry.
   const directory = fs.join(node.workdir, RAFT_DIRECTORY);
-  return (
-    replayRaftLog(fs, directory, { bootId: host.bootId, synced: undefined }).regions.length === 0
-  );
+  return replayRaftLog(fs, directory, { bootId: host.bootId, synced: undefined }).regions.length === 0;
 }
 
 /**
- * Returns no node if all workdirs hold data. `resumed` has the workdirs that an interrupted creation has initialized from the same
- * settings, and `stale` those that it has initialized from other settings.
+ * Returns no node if all workdirs hold data. `resumed` has the workdirs that an interrupted creation has initialized
+ * from the same settings, and `stale` those that it has initialized from other settings.
  * @throws NokvError NOKV_INVALID if only some workdirs hold data
  */
 function workdirsToInitialize(
@@ -219,8 +200,9 @@ function workdirsToInitialize(
   const empty = nodes.filter(({ workdir }) => isEmptyWorkdir(workdir));
   const filled = nodes.filter((node) => !empty.includes(node));
   // A half-initialized workdir comes first, so that no other is touched if that one turns out to be damaged.
-  if (filled.every((node) => isUnserved(node, resumed)))
+  if (filled.every((node) => isUnserved(node, resumed))) {
     return [...filled.filter(({ workdir }) => resumed[workdir] === ''), ...empty];
+  }
   const unfinished = filled.some((node) => isUnserved(node, stale));
   if (empty.length === 0 && !unfinished) return [];
   const namesOf = (some: readonly KnownNode[]): string => some.map(({ name }) => name).join(', ');
@@ -235,34 +217,23 @@ function workdirsToInitialize(
   });
 }
 
-const holds = (directory: string, path: string): boolean =>
-  directory === path || isInside(directory, path);
+const holds = (directory: string, path: string): boolean => directory === path || isInside(directory, path);
 
 /** `cluster down` deletes the folder and the workdir of each node, so they must hold nothing else. */
-function mustHaveOwnFolders(
-  home: string,
-  nodes: readonly KnownNode[],
-  before: Origin | undefined,
-): void {
+function mustHaveOwnFolders(home: string, nodes: readonly KnownNode[], before: Origin | undefined): void {
   const folders = nodes.map(({ name }) => fs.join(home, name));
   for (const { name, workdir } of nodes) {
     const folder = fs.join(home, name);
     if (fs.stat(folder) !== undefined && before?.nodes.includes(name) !== true) {
-      throw new NokvError(
-        'NOKV_INVALID',
-        `Cannot create a cluster in ${home}: it already holds ${name}`,
-        { hint: OTHER_HOME },
-      );
+      throw new NokvError('NOKV_INVALID', `Cannot create a cluster in ${home}: it already holds ${name}`, {
+        hint: OTHER_HOME,
+      });
     }
     const held = folders.find((path) => holds(workdir, path));
     if (held === undefined) continue;
-    throw new NokvError(
-      'NOKV_INVALID',
-      `Cannot use the workdir of ${name}: it would hold ${held}`,
-      {
-        hint: 'Give each node a directory of its own, apart from the folders in --home that have the names of nodes',
-      },
-    );
+    throw new NokvError('NOKV_INVALID', `Cannot use the workdir of ${name}: it would hold ${held}`, {
+      hint: 'Give each node a directory of its own, apart from the folders in --home that have the names of nodes',
+    });
   }
 }
 
@@ -271,13 +242,9 @@ function mustNotHoldFile(home: string, nodes: readonly KnownNode[], source: Topo
   const paths = pathsOf(source);
   const found = directories.find((directory) => paths.some((path) => holds(directory, path)));
   if (found === undefined) return;
-  throw new NokvError(
-    'NOKV_INVALID',
-    `Cannot use ${source.file}: it lies in ${found}, which belongs to a node`,
-    {
-      hint: 'Move the file, because "nokv cluster down" may delete that directory',
-    },
-  );
+  throw new NokvError('NOKV_INVALID', `Cannot use ${source.file}: it lies in ${found}, which belongs to a node`, {
+    hint: 'Move the file, because "nokv cluster down" may delete that directory',
+  });
 }
 
 /** Checks the ports before anything is written, so that the user can still change them in the file. */
@@ -294,9 +261,7 @@ async function mustHaveFreePorts(topology: Topology, source: TopologySource): Pr
     }
     throw source.refusal(
       { at, reason },
-      isUsed
-        ? 'Stop the program that uses the port, or change the port in the file'
-        : 'Change the address in the file',
+      isUsed ? 'Stop the program that uses the port, or change the port in the file' : 'Change the address in the file',
     );
   }
 }

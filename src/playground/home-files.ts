@@ -1,10 +1,12 @@
 /**
- * The files of a playground that was created from the user's topology file. Their names differ from raft_config.json, because the user's
- * file may lie in the home folder under that name.
+ * The files of a playground that was created from the user's topology file. Their names differ from raft_config.json,
+ * because the user's file may lie in the home folder under that name.
  *
  *   nokv-origin.json      is written first. While it exists, a raft_config.json beside it belongs to the user.
- *   nokv-completed.json   is the topology with which the nodes run. It is written last, once every workdir is initialized.
+ *   nokv-completed.json   is the topology with which the nodes run. It is written last, once every workdir is
+ *                         initialized.
  */
+
 import { NokvError } from '../base/errors.js';
 import { jsonLine, readObjectFile } from '../base/files/json-file.js';
 import { replaceTextSteps } from '../base/files/replace-file.js';
@@ -26,8 +28,8 @@ export interface Origin {
   /** The workdirs that were empty until the playground initialized them. It deletes no other workdir. */
   readonly created: readonly string[];
   /**
-   * The workdirs that an unfinished creation has initialized, each with the names of its Raft log's files at that time. The value is ''
-   * during the initialization.
+   * The workdirs that an unfinished creation has initialized, each with the names of its Raft log's files at that time.
+   * The value is '' during the initialization.
    */
   readonly initialized: Readonly<Record<string, string>>;
 }
@@ -60,13 +62,9 @@ export function readOrigin(home: string): Origin | undefined {
   if (found === undefined) return undefined;
   const { nodes, settings, created, initialized } = found;
   const isObject = (value: unknown): boolean => typeof value === 'object' && value !== null;
-  if (
-    !Array.isArray(nodes) ||
-    !Array.isArray(created) ||
-    !isObject(settings) ||
-    !isObject(initialized)
-  )
+  if (!Array.isArray(nodes) || !Array.isArray(created) || !isObject(settings) || !isObject(initialized)) {
     throw malformed();
+  }
   return found as unknown as Origin;
 }
 

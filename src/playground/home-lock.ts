@@ -1,7 +1,8 @@
 /**
- * The lock that lets only one command at a time start, stop or delete the nodes of a playground. Two concurrent commands could
- * start a node twice, or lose track of a process. The lock is released when its process exits.
+ * The lock that lets only one command at a time start, stop or delete the nodes of a playground. Two concurrent
+ * commands could start a node twice, or lose track of a process. The lock is released when its process exits.
  */
+
 import type { DirectoryLock } from '../base/env.js';
 import { IoError, LockedError } from '../base/errors.js';
 import { Poller } from '../base/time/poll.js';
@@ -17,14 +18,10 @@ const LOCK_TIMEOUT_MS = 60_000;
 const POLL_MS = 50;
 
 /**
- * Creates the home folder if it is missing. @throws LockedError if another command holds the lock too long; IoError; the reason of
- * `signal` while it waits; what `work` throws
+ * Creates the home folder if it is missing. @throws LockedError if another command holds the lock too long; IoError;
+ * the reason of `signal` while it waits; what `work` throws
  */
-export async function withHomeLock<T>(
-  home: string,
-  work: () => T | Promise<T>,
-  signal?: AbortSignal,
-): Promise<T> {
+export async function withHomeLock<T>(home: string, work: () => T | Promise<T>, signal?: AbortSignal): Promise<T> {
   const lock = await takeLock(home, signal);
   try {
     return await work();

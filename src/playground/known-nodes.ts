@@ -1,6 +1,7 @@
 /** The nodes of a playground as its topology describes them, with their names and commands. */
-import { resolvePd, type ResolvedStore, resolveStore, type Topology } from '../config/topology.js';
+
 import { expandWorkdir } from '../config/topology-workdir.js';
+import { resolvePd, type ResolvedStore, resolveStore, type Topology } from '../config/topology.js';
 import { pdStoreId } from '../rpc/pd-region.js';
 
 /** PD replaces a dead store after this time. The default of half an hour is too long for trying it out. */
@@ -62,5 +63,4 @@ function pdNodes(topology: Topology): readonly KnownNode[] {
   }));
 }
 
-const urlOf = (address: string | undefined): string | null =>
-  address === undefined ? null : `http://${address}`;
+const urlOf = (address: string | undefined): string | null => (address === undefined ? null : `http://${address}`);

@@ -1,13 +1,14 @@
 /** Creates and checks the topology of a playground, whose processes all listen on free ports of this machine. */
-import { parseBytes } from '../base/text/byte-size.js';
+
 import { compareArrays } from '../base/bytes/bytes.js';
 import { NokvError } from '../base/errors.js';
+import { parseBytes } from '../base/text/byte-size.js';
 import { readableKey } from '../base/text/escaped-text.js';
-import { createNodeEnv } from '../env/node-env.js';
-import { freePorts } from '../env/node-processes.js';
-import { pdMembersOf, regionsOf, type Topology, type TopologyPd } from '../config/topology.js';
 import { newTopology } from '../config/topology-file.js';
 import type { Report, TopologySource } from '../config/topology-parse.js';
+import { pdMembersOf, regionsOf, type Topology, type TopologyPd } from '../config/topology.js';
+import { createNodeEnv } from '../env/node-env.js';
+import { freePorts } from '../env/node-processes.js';
 import type { CacheOptions } from '../redis/cache/settings.js';
 
 const { fs, random } = createNodeEnv();
@@ -21,7 +22,10 @@ const PD_OFFSETS = 997;
 
 type Ports = Record<keyof typeof FIRST_PORTS, readonly number[]>;
 
-/** The requested shape of the cluster. An undefined field accepts the existing cluster's value, or the default for a new cluster. */
+/**
+ * The requested shape of the cluster. An undefined field accepts the existing cluster's value, or the default for a new
+ * cluster.
+ */
 export interface PlaygroundSpec {
   /** The user's topology file, which replaces all fields but `cache`. */
   readonly source?: TopologySource | undefined;
@@ -58,8 +62,8 @@ export async function newLocalTopology(home: string, wanted: PlaygroundSpec): Pr
 }
 
 /**
- * Returns the same topology on other ports. The search starts at a random offset, or two playgrounds that collided would collide
- * again.
+ * Returns the same topology on other ports. The search starts at a random offset, or two playgrounds that collided
+ * would collide again.
  */
 export async function withOtherPorts(topology: Topology): Promise<Topology> {
   const { stores, pd } = topology;
@@ -84,12 +88,11 @@ export async function withOtherPorts(topology: Topology): Promise<Topology> {
 }
 
 /**
- * Returns the addresses of a single PD member, on free ports that are not in `taken`. Clusters that run side by side have different store
- * ports, so the search starts at an offset that follows from the first of them. Two concurrent commands then rarely choose the same port.
+ * Returns the addresses of a single PD member, on free ports that are not in `taken`. Clusters that run side by side
+ * have different store ports, so the search starts at an offset that follows from the first of them. Two concurrent
+ * commands then rarely choose the same port.
  */
-export async function newLocalPd(
-  taken: ReadonlySet<number>,
-): Promise<TopologyPd & { addr: string }> {
+export async function newLocalPd(taken: ReadonlySet<number>): Promise<TopologyPd & { addr: string }> {
   const [storePort = FIRST_PORTS.ports] = taken;
   const offset = (((storePort - FIRST_PORTS.ports) % PD_OFFSETS) + PD_OFFSETS) % PD_OFFSETS;
   const addressFrom = async (first: number): Promise<string> => {
@@ -136,8 +139,7 @@ export function mustMatch(home: string, topology: Topology, wanted: PlaygroundSp
   if (regionBytes !== undefined && regionBytes !== (size && parseBytes(size))) {
     refuse(`regions of up to ${size ?? 'the usual size'}`, '--region-size');
   }
-  const keysOf = (keys: readonly Uint8Array[]): string =>
-    [...keys].sort(compareArrays).map(readableKey).join(' ');
+  const keysOf = (keys: readonly Uint8Array[]): string => [...keys].sort(compareArrays).map(readableKey).join(' ');
   const starts = there.flatMap(({ start }) => (start === undefined ? [] : [start]));
   if (splitKeys !== undefined && keysOf(splitKeys) !== keysOf(starts)) {
     refuse(`regions that begin at ${keysOf(starts) || 'no key'}`, '--split');

@@ -1,4 +1,5 @@
 /** Reads the last lines of a log file and then follows it, like `tail -f`. */
+
 import { createNodeEnv } from '../env/node-env.js';
 
 const { fs } = createNodeEnv();

@@ -1,20 +1,16 @@
 /**
  * The process of one node of a playground, as the files in the node's folder record it (playground.ts has the layout).
  *
- * The system may have given a recorded pid to an unrelated process. So a process gets a signal only on proof that it is the node, and a
- * pid file is removed only on proof that the node has ended. The start time of the process proves either. Where the system reports none,
- * as on Windows, the evidence is the lock of the workdir, and the log, which the node has open for its whole life.
+ * The system may have given a recorded pid to an unrelated process. So a process gets a signal only on proof that it is
+ * the node, and a pid file is removed only on proof that the node has ended. The start time of the process proves
+ * either. Where the system reports none, as on Windows, the evidence is the lock of the workdir, and the log, which the
+ * node has open for its whole life.
  */
+
 import { IoError } from '../base/errors.js';
 import { lockOfPid } from '../env/lock/held-by-pid.js';
 import { createNodeEnv } from '../env/node-env.js';
-import {
-  type KnownProcess,
-  pathSeenFrom,
-  processState,
-  signalProcess,
-  startDetached,
-} from '../env/node-processes.js';
+import { type KnownProcess, pathSeenFrom, processState, signalProcess, startDetached } from '../env/node-processes.js';
 import { HAS_SIGNALS, isOpenInAnyProcess } from '../env/platform/processes.js';
 import { readText, removeText, writeText } from './text-file.js';
 
@@ -63,7 +59,10 @@ export class NodeProcess {
     return this.#file('pid');
   }
 
-  /** True if the pid alone shows that the process is gone. `hasEnded` may be true a moment earlier, while the node exits. */
+  /**
+   * True if the pid alone shows that the process is gone. `hasEnded` may be true a moment earlier, while the node
+   * exits.
+   */
   isGone(): boolean {
     return processState(this.#known) === 'ended';
   }

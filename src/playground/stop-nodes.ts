@@ -1,4 +1,8 @@
-/** Stops the processes of a playground: first by a request, and then by force. Killing a node loses no acknowledged write. */
+/**
+ * Stops the processes of a playground: first by a request, and then by force. Killing a node loses no acknowledged
+ * write.
+ */
+
 import { NokvError } from '../base/errors.js';
 import { Poller } from '../base/time/poll.js';
 import { createNodeEnv } from '../env/node-env.js';
@@ -11,8 +15,9 @@ const POLL_MS = 50;
 const KILL_MS = 10_000;
 
 /**
- * Returns the names of the nodes that were running. `answers` tells whether a node answers at its address. The caller must hold the lock
- * of the home folder. @throws (rejects) NokvError NOKV_TIMEOUT if a node may still be running. That node stays on record.
+ * Returns the names of the nodes that were running. `answers` tells whether a node answers at its address. The caller
+ * must hold the lock of the home folder. @throws (rejects) NokvError NOKV_TIMEOUT if a node may still be running. That
+ * node stays on record.
  */
 export async function stopNodes(
   nodes: readonly NodeProcess[],
@@ -20,7 +25,8 @@ export async function stopNodes(
   answers: (name: string) => Promise<boolean>,
 ): Promise<readonly string[]> {
   const running = nodes.filter((node) => !node.hasEnded());
-  // All nodes get the request. Where the lock is the only evidence, a node that has not taken it yet looks as if it had ended.
+  // All nodes get the request. Where the lock is the only evidence, a node that has not taken it yet looks as if it had
+  // ended.
   await Promise.all(nodes.map((node) => node.requestStop(() => answers(node.name))));
   await waitUntil(() => running.every((node) => node.isGone()), graceMs);
   for (const node of running) await node.kill(() => answers(node.name));

@@ -1,4 +1,5 @@
 /** The small files in the home folder of a playground. Commands read them without holding the lock of that folder. */
+
 import { IoError } from '../base/errors.js';
 import { writeWhole } from '../base/files/write-whole.js';
 import { createNodeEnv } from '../env/node-env.js';

@@ -1,4 +1,5 @@
 /** Watches the processes of a playground while `nokv cluster up` stays in the foreground. */
+
 import { sleepUntilAborted } from '../base/time/aborted.js';
 import { createNodeEnv } from '../env/node-env.js';
 import type { Playground } from './playground.js';
@@ -8,8 +9,8 @@ const { clock } = createNodeEnv();
 const POLL_MS = 500;
 
 /**
- * Resolves when `signal` aborts, or when another command has stopped all nodes. `onDead` is called for each node that exits by
- * itself.
+ * Resolves when `signal` aborts, or when another command has stopped all nodes. `onDead` is called for each node that
+ * exits by itself.
  */
 export async function watchNodes(
   cluster: Playground,
@@ -21,8 +22,9 @@ export async function watchNodes(
     const nodes = cluster.nodes();
     if (nodes.every(({ state }) => state === 'stopped')) return;
     for (const { name, state } of nodes) {
-      if (state !== 'dead') dead.delete(name);
-      else if (!dead.has(name)) {
+      if (state !== 'dead') {
+        dead.delete(name);
+      } else if (!dead.has(name)) {
         dead.add(name);
         onDead(name);
       }

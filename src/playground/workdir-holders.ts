@@ -1,4 +1,8 @@
-/** Finds the processes that use the workdirs of a playground although it did not start them, such as a `nokv serve --join`. */
+/**
+ * Finds the processes that use the workdirs of a playground although it did not start them, such as a
+ * `nokv serve --join`.
+ */
+
 import type { DirectoryLock } from '../base/env.js';
 import { IoError, LockedError, NokvError } from '../base/errors.js';
 import { LOCK_NAME } from '../base/files/marker-names.js';
@@ -14,7 +18,10 @@ const { fs, clock, host, log } = createNodeEnv({ logLevel: 'warn' });
 /** A node that has just been killed may keep its lock for a moment. */
 const EXIT_MS = 1000;
 
-/** Returns a sentence that names the living holder of a node's workdir, or undefined if the LOCK file shows none. It takes no lock. */
+/**
+ * Returns a sentence that names the living holder of a node's workdir, or undefined if the LOCK file shows none. It
+ * takes no lock.
+ */
 export function holderText(home: string, { name, workdir }: NodePlace): string | undefined {
   try {
     const lock = sightLock(fs.join(pathSeenFrom(home, workdir), LOCK_NAME), host);
@@ -29,8 +36,8 @@ const heldText = (name: string, holder: string): string =>
   `the workdir of ${name} is held by ${holder}, which "nokv cluster" did not start`;
 
 /**
- * Proves that no process uses the workdirs, by taking their locks. The locks are released again, because Windows cannot delete an open
- * file. @throws (rejects) NokvError NOKV_LOCKED
+ * Proves that no process uses the workdirs, by taking their locks. The locks are released again, because Windows cannot
+ * delete an open file. @throws (rejects) NokvError NOKV_LOCKED
  */
 export async function mustBeUnheld(home: string, nodes: readonly NodePlace[]): Promise<void> {
   const locks: DirectoryLock[] = [];
@@ -55,8 +62,7 @@ async function lockOf(home: string, node: NodePlace): Promise<DirectoryLock | un
   try {
     return await lockPatiently(() => fs.lockDirectory(workdir), clock, log, EXIT_MS);
   } catch (error) {
-    if (error instanceof LockedError)
-      throw refusal(heldText(node.name, String(error.details['holder'])), error);
+    if (error instanceof LockedError) throw refusal(heldText(node.name, String(error.details['holder'])), error);
     if (!(error instanceof IoError)) throw error;
     // The workdir is missing, or its disk is full. The deletion must work then too, so the LOCK file decides.
     const text = holderText(home, node);

@@ -28,6 +28,7 @@
  * - A batch that fails with a transient error is retried unchanged before any other. Skipping a part of it would leave
  *   a silent gap.
  */
+
 import { assert, checksInvariants } from '../base/assert.js';
 import type { Clock, Log } from '../base/env.js';
 import { ClosedError, type CorruptionError, type NokvError } from '../base/errors.js';
@@ -36,22 +37,22 @@ import { KEY_BYTES_MAX, KIB, MIB } from '../base/limits.js';
 import type { SimulationHooks } from '../base/simulation.js';
 import { Poller } from '../base/time/poll.js';
 import type { BatchOperation } from '../engine/batch.js';
-import type { ClusterDb } from '../engine/region/cluster-db.js';
 import { REGION_FAMILIES } from '../engine/key.js';
 import type { Durability } from '../engine/options.js';
+import type { ClusterDb } from '../engine/region/cluster-db.js';
 import type { LogPosition } from '../log/record-log.js';
 import { decodeEntryChange, type Entry, ENTRY_NORMAL, type Message } from '../raft/core/index.js';
-import { systemPut } from './system-rows.js';
+import { isTransient } from './fitness/write-stall.js';
 import { hasValueOf, prepareIngest, UnreadablePieceError } from './ingest/apply-ingest.js';
+import type { Peer } from './peer.js';
 import { applyConfChange } from './region/conf-change.js';
-import { applyMergeStep } from './region/merge.js';
 import { decodeRegionEntry, hasIngest, hasOnlyRows, type RegionEntry } from './region/entry.js';
 import type { Ingest } from './region/ingest.js';
+import { applyMergeStep } from './region/merge.js';
 import { encodeRegionMeta, type RegionMeta } from './region/metadata.js';
 import { applySplit } from './region/split.js';
 import { encodeLogRow, LOG_KEY, regionKey } from './region/store-rows.js';
-import { isTransient } from './fitness/write-stall.js';
-import type { Peer } from './peer.js';
+import { systemPut } from './system-rows.js';
 
 export interface ApplierHost {
   readonly clock: Clock;
@@ -126,7 +127,10 @@ export class Applier {
   readonly #preparing = new Set<Peer>();
   /** The peers for which `drain` was called. */
   readonly #draining = new WeakSet<Peer>();
-  /** The draining peers that have met an unreadable piece. Their remaining entries stay in the log, for the peers that replace them. */
+  /**
+   * The draining peers that have met an unreadable piece. Their remaining entries stay in the log, for the peers that
+   * replace them.
+   */
   readonly #abandoned = new WeakSet<Peer>();
   /** For each peer whose next entry waits for an unreadable piece, the key of that value. */
   readonly #pieceWaits = new WeakMap<Peer, Uint8Array>();
@@ -191,18 +195,26 @@ export class Applier {
     void this.#run();
   }
 
-  /** Like `flush`, for a peer that is about to be replaced or destroyed. At an unreadable piece, its entries are left unapplied. */
+  /**
+   * Like `flush`, for a peer that is about to be replaced or destroyed. At an unreadable piece, its entries are left
+   * unapplied.
+   */
   drain(peer: Peer): void {
     this.#draining.add(peer);
     this.flush();
   }
 
-  /** Returns the key of the large value whose unreadable piece keeps the peer from applying its next entry, if there is one. */
+  /**
+   * Returns the key of the large value whose unreadable piece keeps the peer from applying its next entry, if there is
+   * one.
+   */
   pieceWaitOf(peer: Peer): Uint8Array | undefined {
     return this.#pieceWaits.get(peer);
   }
 
-  /** Lets the peer record values with an unreadable piece as lost, if a leader could read them for this Raft snapshot. */
+  /**
+   * Lets the peer record values with an unreadable piece as lost, if a leader could read them for this Raft snapshot.
+   */
   skipUnreadable(peer: Peer, snapshot: RegionMeta): void {
     this.#proofs.set(peer, snapshot);
   }
@@ -219,8 +231,7 @@ export class Applier {
 
   async #run(): Promise<void> {
     try {
-      if (this.#host.simulation?.buggify('slow apply') === true)
-        await this.#host.clock.sleep(STALL_MS);
+      if (this.#host.simulation?.buggify('slow apply') === true) await this.#host.clock.sleep(STALL_MS);
       while (this.#canApply) await this.#applySome();
     } catch (error) {
       this.#isStopped = true;
@@ -230,7 +241,10 @@ export class Applier {
     }
   }
 
-  /** Moves queued entries into the batch. The entries of a peer stay in the queue from its first ingest that is not prepared yet. */
+  /**
+   * Moves queued entries into the batch. The entries of a peer stay in the queue from its first ingest that is not
+   * prepared yet.
+   */
   #fill(batch: Batch): AppliedWork[] {
     const works: AppliedWork[] = [];
     const left: Work[] = [];
@@ -238,7 +252,8 @@ export class Applier {
     let bytes = 0;
     for (const queued of this.#queue) {
       const { peer, message } = queued;
-      // Nothing may be written for a replica after its `gone` metadata, which an earlier entry of this same batch may have set.
+      // Nothing may be written for a replica after its `gone` metadata, which an earlier entry of this same batch may
+      // have set.
       const before = batch.regions.get(peer) ?? peer.region;
       if (before.state === 'gone' || this.#abandoned.has(peer)) continue;
       if (bytes > BATCH_BYTES || waiting.has(peer)) {
@@ -248,9 +263,7 @@ export class Applier {
       const all = message.entries.filter(({ index }) => index > before.applied);
       const prepared = this.#prepared.get(peer);
       this.#prepared.delete(peer);
-      const stop = all.findIndex(
-        (entry, i) => isIngest(entry) && (i > 0 || prepared === undefined),
-      );
+      const stop = all.findIndex((entry, i) => isIngest(entry) && (i > 0 || prepared === undefined));
       if (stop >= 0) {
         waiting.add(peer);
         left.push(queued);
@@ -273,7 +286,9 @@ export class Applier {
     return works;
   }
 
-  /** Prepares the ingest entry that follows the applied index of a peer, and then resumes the applier. Never rejects. */
+  /**
+   * Prepares the ingest entry that follows the applied index of a peer, and then resumes the applier. Never rejects.
+   */
   async #prepare(peer: Peer, { data, index }: Entry): Promise<void> {
     this.#preparing.add(peer);
     try {
@@ -302,8 +317,7 @@ export class Applier {
       const proof = this.#proofs.get(peer);
       const mayLose = proof !== undefined && hasValueOf(proof, peer.region, ingest.first);
       try {
-        const prepare = (): Promise<readonly BatchOperation[]> =>
-          prepareIngest(this.#host, ingest, version, mayLose);
+        const prepare = (): Promise<readonly BatchOperation[]> => prepareIngest(this.#host, ingest, version, mayLose);
         const operations = await this.#retry(prepare);
         this.#pieceWaits.delete(peer);
         return operations;
@@ -327,22 +341,17 @@ export class Applier {
     for (const region of regions.values()) {
       operations.push(systemPut(regionKey(region.regionId), encodeRegionMeta(region)));
     }
-    // A new region starts here only if the replica that the split names still waits for it. That replica may have been forgotten
-    // or removed in the meantime, and must then stay as it is.
-    const created = works.flatMap((work) =>
-      work.created.map((region) => ({ region, parent: work.peer })),
-    );
-    const local = created.filter(
-      ({ region }) => this.#host.waitingPeer(region.regionId) === region.peerId,
-    );
+    // A new region starts here only if the replica that the split names still waits for it. That replica may have been
+    // forgotten or removed in the meantime, and must then stay as it is.
+    const created = works.flatMap((work) => work.created.map((region) => ({ region, parent: work.peer })));
+    const local = created.filter(({ region }) => this.#host.waitingPeer(region.regionId) === region.peerId);
     for (const { region } of local) {
       operations.push(systemPut(regionKey(region.regionId), encodeRegionMeta(region)));
     }
     operations.push(systemPut(LOG_KEY, encodeLogRow(this.#host.position())));
     const isEpochChanged = works.some(
       ({ peer, region }) =>
-        region.confVersion !== peer.region.confVersion ||
-        region.epochVersion !== peer.region.epochVersion,
+        region.confVersion !== peer.region.confVersion || region.epochVersion !== peer.region.epochVersion,
     );
     if (isEpochChanged) hitFailpoints(this.#host.failpoints, 'before', works);
     await this.#commit(operations, isEpochChanged ? 'disk' : 'os');
@@ -373,7 +382,8 @@ export class Applier {
         return result;
       } catch (error) {
         if (!isTransient(error) || this.#isStopped) {
-          // The applier can outlive this error, as when a piece is unreadable, so an earlier error must not keep the store stalled.
+          // The applier can outlive this error, as when a piece is unreadable, so an earlier error must not keep the
+          // store stalled.
           this.#errors.delete(write);
           throw error;
         }
@@ -442,16 +452,13 @@ function addToBatch(
       changed = applyConfChange(changed, confChange, peer.node.applyConfChange(confChange));
       continue;
     }
-    // An empty entry is the first one of a leader, or a configuration change that the core rejected while another was pending.
+    // An empty entry is the first one of a leader, or a configuration change that the core rejected while another was
+    // pending.
     if (entry.data.length === 0) continue;
     const change = decodeRegionEntry(entry.data, `entry ${entry.index} of region ${peer.regionId}`);
     nowMs = Math.max(nowMs, change.timeMs);
     if (change.epochVersion !== changed.epochVersion) continue;
-    if (
-      checksInvariants(batch.host) &&
-      changed.state === 'live' &&
-      changed.dependsOn !== undefined
-    ) {
+    if (checksInvariants(batch.host) && changed.state === 'live' && changed.dependsOn !== undefined) {
       const hasRows = change.operations.length > 0 || change.ingest !== undefined;
       assert(!hasRows, 'applier: a prepared merge source takes no writes');
     }
@@ -467,11 +474,7 @@ function addToBatch(
       batch.operations.push(operation);
       maxVersion = Math.max(maxVersion, operation.version);
     }
-    maxVersion = Math.max(
-      maxVersion,
-      change.closed ?? 0,
-      change.ingest === undefined ? 0 : change.version,
-    );
+    maxVersion = Math.max(maxVersion, change.closed ?? 0, change.ingest === undefined ? 0 : change.version);
     if (change.safePoint > safePoint) keepsHistory = false;
     safePoint = Math.max(safePoint, change.safePoint);
     keepFrom = Math.max(keepFrom, change.keepFrom);
@@ -482,8 +485,9 @@ function addToBatch(
 }
 
 /**
- * Leaders of earlier releases did not check the primary key of a transaction, so their logs may hold a commit record with an oversized
- * key or a foreign family. No row depends on such a record. Every replica skips it, because applying it would stop the store at each start.
+ * Leaders of earlier releases did not check the primary key of a transaction, so their logs may hold a commit record
+ * with an oversized key or a foreign family. No row depends on such a record. Every replica skips it, because applying
+ * it would stop the store at each start.
  */
 export function isStorable({ family, key }: BatchOperation): boolean {
   return key.length <= KEY_BYTES_MAX && REGION_FAMILIES.includes(family);
@@ -507,13 +511,10 @@ function applyRangeChange(
   const { regionId, dependsOn: dependency } = merge.source;
   const source = batch.host.peerOf(regionId);
   const region = source && (batch.regions.get(source) ?? source.region);
-  // Every store reported the source as ready before the commit was proposed, so this store has lost the source since. Without its data
-  // the target is incomplete. The replica is destroyed like a removed one, and its leader replaces it (repair/lost-replicas.ts).
-  if (
-    source === undefined ||
-    region?.state !== 'live' ||
-    region.dependsOn?.index !== dependency?.index
-  ) {
+  // Every store reported the source as ready before the commit was proposed, so this store has lost the source since.
+  // Without its data the target is incomplete. The replica is destroyed like a removed one, and its leader replaces it
+  // (repair/lost-replicas.ts).
+  if (source === undefined || region?.state !== 'live' || region.dependsOn?.index !== dependency?.index) {
     batch.host.log.write('error', 'replica has lost data', {
       region: current.regionId,
       message: `it must take over region ${regionId}, of which this store has no prepared replica`,

@@ -1,19 +1,17 @@
 /**
- * Passes each message from another store to the component that handles it. A Raft message reaches its peer only if it comes from a known
- * replica of the region, and if the store can act on it now. Raft repeats the messages that are dropped here.
+ * Passes each message from another store to the component that handles it. A Raft message reaches its peer only if it
+ * comes from a known replica of the region, and if the store can act on it now. Raft repeats the messages that are
+ * dropped here.
  */
-import type { PeerMessage, RaftEnvelope } from '../rpc/messages/peer.js';
+
 import { MSG_APP, MSG_HEARTBEAT, MSG_SNAP, MSG_TIMEOUT_NOW } from '../raft/core/index.js';
+import type { PeerMessage, RaftEnvelope } from '../rpc/messages/peer.js';
 import type { StoreComponents } from './store-components.js';
 
 /** Message types that only a leader sends, and only to peers that it counts as part of its group. */
 const LEADER_MESSAGES: readonly number[] = [MSG_APP, MSG_HEARTBEAT, MSG_SNAP];
 
-export function receivePeerMessage(
-  store: StoreComponents,
-  fromStore: number,
-  message: PeerMessage,
-): void {
+export function receivePeerMessage(store: StoreComponents, fromStore: number, message: PeerMessage): void {
   switch (message.kind) {
     case 'raft':
       step(store, fromStore, message.envelope);
@@ -34,11 +32,7 @@ export function receivePeerMessage(
       store.repair.receive(fromStore, message.payload);
       return;
     case 'hibernate':
-      store.hibernation.receive(
-        fromStore,
-        message.payload,
-        store.regions.peers.get(message.payload.regionId),
-      );
+      store.hibernation.receive(fromStore, message.payload, store.regions.peers.get(message.payload.regionId));
       return;
     case 'identity': // The node's IdentitySearch has handled it.
       return;
@@ -53,13 +47,8 @@ export function receivePeerMessage(
   }
 }
 
-function step(
-  store: StoreComponents,
-  fromStore: number,
-  { regionId, confVersion, message }: RaftEnvelope,
-): void {
-  const peer =
-    store.regions.peers.get(regionId) ?? store.joiner.createUninitializedPeer(regionId, message.to);
+function step(store: StoreComponents, fromStore: number, { regionId, confVersion, message }: RaftEnvelope): void {
+  const peer = store.regions.peers.get(regionId) ?? store.joiner.createUninitializedPeer(regionId, message.to);
   // Drop messages to an earlier replica on this store. Messages from a removed peer fail the check of the sender below.
   if (peer?.region.peerId !== message.to) return;
   // The sender may have joined through a configuration change that this replica has not applied yet.
@@ -76,11 +65,9 @@ function step(
     store.destroyer.destroyLost(peer, loss);
     return;
   }
-  if (
-    message.entries.length > 0 &&
-    (store.stall.isLogFailing || !store.regions.space.takesEntries(peer.region))
-  )
+  if (message.entries.length > 0 && (store.stall.isLogFailing || !store.regions.space.takesEntries(peer.region))) {
     return;
+  }
   if (message.type === MSG_TIMEOUT_NOW && store.stall.preventsElections) return;
   store.loop.markDue(peer);
   store.activity.receive(peer, message);

@@ -1,13 +1,10 @@
-/** Checks that a request fits the current range and epoch of its region. NOKV_EPOCH makes the client refresh its routes. */
+/**
+ * Checks that a request fits the current range and epoch of its region. NOKV_EPOCH makes the client refresh its routes.
+ */
+
 import { NokvError } from '../base/errors.js';
+import { containsKey, containsRange, containsRead, isEmptyRange, type UserRange } from '../base/key-range.js';
 import type { GetCall, ReadSnapshot, ScanCall, Unchanged } from '../rpc/messages/kv.js';
-import {
-  containsKey,
-  containsRange,
-  containsRead,
-  isEmptyRange,
-  type UserRange,
-} from '../base/key-range.js';
 import type { RegionMeta, RegionDependency } from './region/metadata.js';
 
 /** @throws NokvError NOKV_EPOCH */
@@ -44,8 +41,8 @@ const keyNotInRegion = (): NokvError =>
   new NokvError('NOKV_EPOCH', 'Cannot answer: some of the keys are in another region');
 
 /**
- * Checks that the region is not a prepared merge source. Such a region serves neither reads nor writes, because the target may
- * already serve its keys on other stores.
+ * Checks that the region is not a prepared merge source. Such a region serves neither reads nor writes, because the
+ * target may already serve its keys on other stores.
  * @throws NokvError NOKV_BUSY
  */
 export function checkNotMerging({ dependsOn: dependency }: RegionMeta): void {
@@ -58,8 +55,8 @@ export function mergingError({ regionId }: RegionDependency): NokvError {
 }
 
 /**
- * Checks that a read snapshot is valid in this region. A snapshot that a region issued from its own versions is valid only in
- * that region, in the regions split off from it later, and in a region into which it was merged.
+ * Checks that a read snapshot is valid in this region. A snapshot that a region issued from its own versions is valid
+ * only in that region, in the regions split off from it later, and in a region into which it was merged.
  * @throws NokvError NOKV_CHANGED
  */
 export function checkSnapshotRegion({ regionId, parents }: RegionMeta, at: ReadSnapshot): void {

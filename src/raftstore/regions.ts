@@ -2,8 +2,8 @@
  * The table of the replicas on a store. A replica is in one of two parts of the table:
  *
  * - `peers` has the replicas that take part in Raft.
- * - `pending` has the replicas that have drawn a peer id but have no Raft participant yet. They wait for the bootstrap of a new
- *   cluster, for a leader to add them, or for a split to create their region.
+ * - `pending` has the replicas that have drawn a peer id but have no Raft participant yet. They wait for the bootstrap
+ *   of a new cluster, for a leader to add them, or for a split to create their region.
  *
  * The operations that move a replica through the table have their own files:
  *
@@ -13,29 +13,33 @@
  *   snapshot/install.ts     replaces a peer with one that starts from a Raft snapshot
  *   lifecycle/destroy.ts    peer -> pending after a removal; peer -> nothing after a merge
  */
+
 import { CorruptionError } from '../base/errors.js';
-import type { ReplicaRole } from '../rpc/messages/status.js';
+import { overlaps } from '../base/key-range.js';
 import { HardState, type Snapshot } from '../raft/core/index.js';
 import type { RaftLogStore } from '../raft/log/raft-log-store.js';
-import { overlaps } from '../base/key-range.js';
-import type { BootstrapAgreement } from './region/bootstrap-agreement.js';
-import { assignsOwnTimestamps, type RegionMeta, type RegionDependency } from './region/metadata.js';
-import { regionKey, type StoreRow } from './region/store-rows.js';
-import { systemDelete } from './system-rows.js';
+import type { ReplicaRole } from '../rpc/messages/status.js';
 import type { ClusterState } from './cluster/cluster-state.js';
 import type { Fitness } from './fitness/fitness.js';
 import { regionPut } from './lifecycle/initial-metadata.js';
 import type { LogBudget } from './lifecycle/log-budget.js';
 import { Peer, type PeerHost } from './peer.js';
 import { storedFrozenPeers } from './recovery/frozen-row.js';
+import type { BootstrapAgreement } from './region/bootstrap-agreement.js';
+import { assignsOwnTimestamps, type RegionMeta, type RegionDependency } from './region/metadata.js';
+import { regionKey, type StoreRow } from './region/store-rows.js';
 import { Alarms } from './status/alarms.js';
-import type { StoreTimestamps } from './time/store-timestamps.js';
 import { LogLag } from './status/log-lag.js';
+import { systemDelete } from './system-rows.js';
+import type { StoreTimestamps } from './time/store-timestamps.js';
 
 export interface RegionsHost extends PeerHost {
   readonly log: RaftLogStore;
   readonly fitness: Fitness;
-  /** Starts a Raft snapshot for the peer `to` of this leader's region. Returns undefined if the store cannot send one now. */
+  /**
+   * Starts a Raft snapshot for the peer `to` of this leader's region. Returns undefined if the store cannot send one
+   * now.
+   */
   createSnapshot(leader: Peer, to: number): Snapshot | undefined;
 }
 
@@ -43,7 +47,9 @@ export interface RegionsHost extends PeerHost {
 export interface PendingReplica {
   readonly regionId: number;
   readonly peerId: number;
-  /** The bootstrap agreement. If its `isLate` is true, the replica takes no part in a bootstrap and waits to be added. */
+  /**
+   * The bootstrap agreement. If its `isLate` is true, the replica takes no part in a bootstrap and waits to be added.
+   */
   readonly agreement: BootstrapAgreement;
   /** The parent region, if a split is to create this region. */
   readonly dependsOn: RegionDependency | undefined;
@@ -124,8 +130,8 @@ export class Regions {
   }
 
   /**
-   * The oldest timestamp at which the region must stay readable. In a cluster with several regions, a transaction of another region
-   * may still need a commit record here, so the region also keeps everything that PD has not released.
+   * The oldest timestamp at which the region must stay readable. In a cluster with several regions, a transaction of
+   * another region may still need a commit record here, so the region also keeps everything that PD has not released.
    */
   gcSafePointOf(region: RegionMeta): number {
     const { timestamps } = this.#host;
@@ -134,11 +140,13 @@ export class Regions {
     return Math.min(safePoint, timestamps.safePoints.released);
   }
 
-  /** The minimum of `historyOf` over all peers, which is the engine's limit for garbage collection. 0 keeps all versions. */
+  /**
+   * The minimum of `historyOf` over all peers, which is the engine's limit for garbage collection. 0 keeps all
+   * versions.
+   */
   get gcSafePoint(): number {
     let version = Number.POSITIVE_INFINITY;
-    for (const peer of this.#peers.values())
-      version = Math.min(version, this.gcSafePointOf(peer.region));
+    for (const peer of this.#peers.values()) version = Math.min(version, this.gcSafePointOf(peer.region));
     return Number.isFinite(version) ? version : 0;
   }
 
@@ -163,8 +171,8 @@ export class Regions {
   }
 
   /**
-   * Another live region on this store that overlaps `region` and is not one of its merge sources. One of the two is stale. The local
-   * one gives up the keys when it catches up with its log, or has been destroyed.
+   * Another live region on this store that overlaps `region` and is not one of its merge sources. One of the two is
+   * stale. The local one gives up the keys when it catches up with its log, or has been destroyed.
    */
   findOverlap(region: RegionMeta): RegionMeta | undefined {
     for (const peer of this.#peers.values()) {
@@ -204,23 +212,18 @@ export class Regions {
   }
 
   /**
-   * Makes the Raft log start after the applied index. That is correct only if a bootstrap, a split or a snapshot brought the region
-   * here at exactly that index. In any other case the log has lost entries that this replica acknowledged.
+   * Makes the Raft log start after the applied index. That is correct only if a bootstrap, a split or a snapshot
+   * brought the region here at exactly that index. In any other case the log has lost entries that this replica
+   * acknowledged.
    */
-  #resetLog(
-    { regionId, applied, appliedTerm, origin }: RegionMeta,
-    { term, vote }: HardState,
-  ): void {
+  #resetLog({ regionId, applied, appliedTerm, origin }: RegionMeta, { term, vote }: HardState): void {
     if (origin !== applied) {
-      throw new CorruptionError(
-        `raft log does not have the applied entry ${applied} of region ${regionId}`,
-        { file: `${this.#host.db.db.workdir}/raft`, offset: 0 },
-      );
+      throw new CorruptionError(`raft log does not have the applied entry ${applied} of region ${regionId}`, {
+        file: `${this.#host.db.db.workdir}/raft`,
+        offset: 0,
+      });
     }
-    const state =
-      term < appliedTerm
-        ? new HardState(appliedTerm, 0, applied)
-        : new HardState(term, vote, applied);
+    const state = term < appliedTerm ? new HardState(appliedTerm, 0, applied) : new HardState(term, vote, applied);
     this.#host.log.reset(regionId, applied, appliedTerm, state);
   }
 
@@ -243,8 +246,9 @@ export class Regions {
   }
 
   /**
-   * Stops a peer, but keeps its keys from other regions and from the deletion of orphaned data until the returned function is called.
-   * The applier may still write the rows of the peer's entries, and its stored metadata is live until the caller has replaced it.
+   * Stops a peer, but keeps its keys from other regions and from the deletion of orphaned data until the returned
+   * function is called. The applier may still write the rows of the peer's entries, and its stored metadata is live
+   * until the caller has replaced it.
    */
   retirePeer(peer: Peer): () => void {
     if (peer.region.state === 'live') this.#leaving.add(peer);
@@ -257,7 +261,9 @@ export class Regions {
     return this.#host.db.db.commit([regionPut(region)], 'disk');
   }
 
-  /** Deletes the metadata of a region, and its id from the store row, durably. Call it only within `cluster.serialize`. */
+  /**
+   * Deletes the metadata of a region, and its id from the store row, durably. Call it only within `cluster.serialize`.
+   */
   deleteMetadata(regionId: number): Promise<void> {
     const { store } = this;
     const regions = store.regions.filter((id) => id !== regionId);

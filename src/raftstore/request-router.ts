@@ -2,9 +2,11 @@
  * Routes each client request of a store to its handler, and adds to the reply what the client needs to find the leader.
  * `newHandlers` is the table of all request kinds.
  */
+
 import { WHOLE_REGION } from '../base/cluster-ids.js';
 import type { Clock } from '../base/env.js';
 import { lacksDescriptors } from '../base/errors.js';
+import { containsKey, FIRST_KEY } from '../base/key-range.js';
 import { unreadableFileOf } from '../engine/inspect/bad-sectors.js';
 import type { ClusterDb } from '../engine/region/cluster-db.js';
 import type { Call, Request, Result, RpcResponse } from '../rpc/messages/calls.js';
@@ -27,7 +29,6 @@ import { contentDigestPage } from './read/content-digest.js';
 import { digestPage } from './read/digest.js';
 import { estimateRegion } from './read/estimate.js';
 import { NO_ROWS } from './read/region-reader.js';
-import { containsKey, FIRST_KEY } from '../base/key-range.js';
 import type { Recovery } from './recovery/recovery.js';
 import type { Regions } from './regions.js';
 import type { Repair } from './repair/repair.js';
@@ -77,12 +78,7 @@ const FROZEN = refused('NOKV_NOT_LEADER', `Cannot answer: the replica is ${FROZE
 
 type Outcome = Reply | Promise<Reply> | typeof ENQUEUE;
 /** `peer` is the local peer that the request addresses, if there is one. */
-type Handler<C> = (
-  call: C,
-  request: Request,
-  peer: Peer | undefined,
-  isGone?: () => boolean,
-) => Outcome;
+type Handler<C> = (call: C, request: Request, peer: Peer | undefined, isGone?: () => boolean) => Outcome;
 type PeerHandler<C> = (call: C, request: Request, peer: Peer) => Outcome;
 type Handlers = { readonly [C in Call as C['kind']]: Handler<C> };
 
@@ -103,9 +99,7 @@ function newHandlers(host: RequestRouterHost, router: RequestRouter): Handlers {
     <C>(handler: PeerHandler<C>): Handler<C> =>
     (call, request, peer) => {
       if (peer === undefined) return host.stoppedReply() ?? noPeerReply(host, request.regionId);
-      return (
-        host.stoppedReply() ?? (regions.isFrozen(peer) ? FROZEN : handler(call, request, peer))
-      );
+      return host.stoppedReply() ?? (regions.isFrozen(peer) ? FROZEN : handler(call, request, peer));
     };
 
   const adminCommand = withPeer<Parameters<AdminCommands['handle']>[1]>((call, request, peer) => {
@@ -151,7 +145,8 @@ function newHandlers(host: RequestRouterHost, router: RequestRouter): Handlers {
     validate: throughRaft,
     ...executionHandlers(host, throughRaft),
     ...ingestHandlers(host, throughRaft),
-    // The node's service handles `record`, and PD's handles `report`. If one arrives here, the peer's read queue rejects it.
+    // The node's service handles `record`, and PD's handles `report`. If one arrives here, the peer's read queue
+    // rejects it.
     record: throughRaft,
     report: throughRaft,
   };
@@ -190,20 +185,22 @@ const UPDATES_NEED_UPGRADE = refused(
   { hint: 'Update all nodes, and run "nokv cluster upgrade"' },
 );
 
-const VERSION_UNKNOWN = refused(
-  'NOKV_NOT_LEADER',
-  'Cannot answer: the store has not learned the cluster version yet',
-  { isRetryable: true },
-);
+const VERSION_UNKNOWN = refused('NOKV_NOT_LEADER', 'Cannot answer: the store has not learned the cluster version yet', {
+  isRetryable: true,
+});
 
-/** An older replica could not apply an entry that stores the result of an atomic operation, and an older leader could not take a retry. */
+/**
+ * An older replica could not apply an entry that stores the result of an atomic operation, and an older leader could
+ * not take a retry.
+ */
 function writeHandlers(
   { regions }: RequestRouterHost,
   throughRaft: Handler<Call>,
 ): Pick<Handlers, 'write' | 'prewrite'> {
   const handler: Handler<Extract<Call, { kind: 'write' | 'prewrite' }>> = (call, request, peer) => {
-    if (regions.cluster.allows(CLUSTER_VERSION_OF_PROTOCOL_4) || !usesUpdates(call))
+    if (regions.cluster.allows(CLUSTER_VERSION_OF_PROTOCOL_4) || !usesUpdates(call)) {
       return throughRaft(call, request, peer);
+    }
     const isStarting = regions.cluster.record.revision === BLANK_RECORD.revision;
     return isStarting ? VERSION_UNKNOWN : UPDATES_NEED_UPGRADE;
   };
@@ -228,24 +225,19 @@ function settleHandler(
 }
 
 /** The requests whose entries an older replica could not apply. */
-function ingestHandlers(
-  { regions }: RequestRouterHost,
-  throughRaft: Handler<Call>,
-): Pick<Handlers, BulkCall['kind']> {
+function ingestHandlers({ regions }: RequestRouterHost, throughRaft: Handler<Call>): Pick<Handlers, BulkCall['kind']> {
   const handler: Handler<BulkCall> = (call, request, peer) =>
-    regions.cluster.allows(CLUSTER_VERSION_OF_PROTOCOL_4)
-      ? throughRaft(call, request, peer)
-      : INGEST_NEEDS_UPGRADE;
+    regions.cluster.allows(CLUSTER_VERSION_OF_PROTOCOL_4) ? throughRaft(call, request, peer) : INGEST_NEEDS_UPGRADE;
   return { ingest: handler, piece: handler, assemble: handler };
 }
 
-const EXECUTION_NEEDS_UPGRADE = refused(
-  'NOKV_REFUSED',
-  'Cannot execute at the leader: the cluster is not upgraded',
-  { hint: 'Update all nodes, and run "nokv cluster upgrade"' },
-);
+const EXECUTION_NEEDS_UPGRADE = refused('NOKV_REFUSED', 'Cannot execute at the leader: the cluster is not upgraded', {
+  hint: 'Update all nodes, and run "nokv cluster upgrade"',
+});
 
-/** An older replica could not apply the entry of an `execute` call, and an older leader would not honour a reservation. */
+/**
+ * An older replica could not apply the entry of an `execute` call, and an older leader would not honour a reservation.
+ */
 function executionHandlers(
   { regions }: RequestRouterHost,
   throughRaft: Handler<Call>,
@@ -262,11 +254,9 @@ function followerHandlers(host: RequestRouterHost): Pick<Handlers, 'survey' | 'h
   const { clock, db, regions, book, runs } = host;
   const history = new HistoryReader(host);
   return {
-    survey: (call) =>
-      host.stoppedReply() ?? resolveTs({ clock, regions, book, runs, lost: db.lost }, call),
+    survey: (call) => host.stoppedReply() ?? resolveTs({ clock, regions, book, runs, lost: db.lost }, call),
     history: (call, { leftMs, room }) =>
-      host.stoppedReply() ??
-      (room?.isFull === true ? NO_RESPONSE_ROOM : history.read(call, leftMs)),
+      host.stoppedReply() ?? (room?.isFull === true ? NO_RESPONSE_ROOM : history.read(call, leftMs)),
   };
 }
 
@@ -282,23 +272,18 @@ export class RequestRouter {
   /** `isGone` reports whether the caller has disconnected, so that a queued request can be dropped. */
   async handle(received: Request, isGone: () => boolean): Promise<RpcResponse> {
     const { clock, regions, admin } = this.#host;
-    // A status request for a given term goes through ReadIndex as an empty read, because a deposed leader may still believe that it leads.
+    // A status request for a given term goes through ReadIndex as an empty read, because a deposed leader may still
+    // believe that it leads.
     const isLeaderStatus = received.call.kind === 'status' && received.term !== 0;
     const { offsetMs } = regions.clocks;
-    const request = isLeaderStatus
-      ? { ...received, call: NO_ROWS }
-      : toClusterTime(received, offsetMs);
+    const request = isLeaderStatus ? { ...received, call: NO_ROWS } : toClusterTime(received, offsetMs);
     // Only a leader proposes a table, and only one that it has checked. The peer may be replaced during the check.
-    const isTableForLeader =
-      request.call.kind === 'ingest' && findPeer(regions.peers, request)?.isLeader === true;
+    const isTableForLeader = request.call.kind === 'ingest' && findPeer(regions.peers, request)?.isLeader === true;
     const badTable = isTableForLeader ? await tableRefusal(this.#host.db, request.call) : undefined;
     const peer = findPeer(regions.peers, request);
     const handler = this.#handlers[request.call.kind] as Handler<Call>;
     let reply = await new Promise<Reply>((resolve) => {
-      const outcome =
-        this.#gateRefusal(request, peer) ??
-        badTable ??
-        handler(request.call, request, peer, isGone);
+      const outcome = this.#gateRefusal(request, peer) ?? badTable ?? handler(request.call, request, peer, isGone);
       if (outcome !== ENQUEUE) {
         resolve(outcome);
         return;
@@ -313,8 +298,7 @@ export class RequestRouter {
       regions.schedule(peer as Peer);
     });
     // A compaction concerns the whole store, and reports the corruption that it finds itself.
-    if (peer !== undefined && request.call.kind !== 'compact')
-      reply = this.#checkDiskError(peer, request.call, reply);
+    if (peer !== undefined && request.call.kind !== 'compact') reply = this.#checkDiskError(peer, request.call, reply);
     // A restore may have begun while a read or a watcher waited.
     if (isRowResult(request.call, reply)) reply = this.#gateRefusal(request, peer) ?? reply;
     if (isLeaderStatus && reply.outcome === 'done') reply = admin.status();
@@ -330,7 +314,10 @@ export class RequestRouter {
     return restoreRefusal(this.#host.regions.cluster, request, peer?.isLeader !== true);
   }
 
-  /** If the request has failed on a file of this store, starts the recovery, and makes the client retry at the next leader. */
+  /**
+   * If the request has failed on a file of this store, starts the recovery, and makes the client retry at the next
+   * leader.
+   */
   #checkDiskError(peer: Peer, call: Call, reply: Reply): Reply {
     const { failure } = reply;
     if (failure === undefined) return reply;
@@ -371,13 +358,13 @@ function countedIn({ room }: Request, resolve: (reply: Reply) => void): (reply: 
 function noPeerReply({ regions, bootstrap }: RequestRouterHost, regionId: number): Reply {
   const target = regions.mergeTargetOf(regionId);
   if (target === undefined) return bootstrap.notStartedReply();
-  return refused(
-    'NOKV_EPOCH',
-    `Cannot answer: the region was merged into region ${target.regionId}`,
-  );
+  return refused('NOKV_EPOCH', `Cannot answer: the region was merged into region ${target.regionId}`);
 }
 
-/** Finds the peer of the region that the request names. A request with region id 0 goes to the region that contains its first key. */
+/**
+ * Finds the peer of the region that the request names. A request with region id 0 goes to the region that contains its
+ * first key.
+ */
 function findPeer(peers: ReadonlyMap<number, Peer>, { regionId, call }: Request): Peer | undefined {
   if (regionId !== 0) return peers.get(regionId);
   const whole = peers.get(WHOLE_REGION);
@@ -387,9 +374,7 @@ function findPeer(peers: ReadonlyMap<number, Peer>, { regionId, call }: Request)
   const key = firstKeyOf(call);
   if (key === undefined) return whole;
   // An uninitialized peer has no bounds, but contains no key.
-  return [...peers.values()].find(
-    (peer) => peer.region.epochVersion > 0 && containsKey(peer.region, key),
-  );
+  return [...peers.values()].find((peer) => peer.region.epochVersion > 0 && containsKey(peer.region, key));
 }
 
 function firstKeyOf(call: Call): Uint8Array | undefined {

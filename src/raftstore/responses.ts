@@ -1,11 +1,10 @@
-/** Constructors for the replies of a store, and the common rejections. A client decides what to do by error code and outcome. */
+/**
+ * Constructors for the replies of a store, and the common rejections. A client decides what to do by error code and
+ * outcome.
+ */
+
 import { NokvError, type NokvErrorCode } from '../base/errors.js';
-import {
-  type Failure,
-  OUT_OF_ORDER,
-  type Result,
-  type RpcResponse,
-} from '../rpc/messages/calls.js';
+import { type Failure, OUT_OF_ORDER, type Result, type RpcResponse } from '../rpc/messages/calls.js';
 import { RESPONSES_UNREAD } from '../rpc/request-cost.js';
 
 /** A response without the fields that the request router adds: the store's clock, the leader and the term. */
@@ -13,7 +12,9 @@ export type Reply = Omit<RpcResponse, 'clockMs' | 'leaderStore' | 'term'>;
 
 const WRITTEN = found({ kind: 'write', unmet: -1 });
 
-/** The reply to a write whose entry is applied. `unmet` is the index of the first failed condition, or -1 if all held. */
+/**
+ * The reply to a write whose entry is applied. `unmet` is the index of the first failed condition, or -1 if all held.
+ */
 export function written(unmet: number): Reply {
   return unmet < 0 ? WRITTEN : found({ kind: 'write', unmet });
 }
@@ -32,7 +33,10 @@ export function refused(
   return { outcome, result: undefined, failure: { code, message, hint, isRetryable, details } };
 }
 
-/** Converts a thrown error to a reply. Unless the error has its own outcome, the reply says that the request had no effect. */
+/**
+ * Converts a thrown error to a reply. Unless the error has its own outcome, the reply says that the request had no
+ * effect.
+ */
 export function refusedFor(error: unknown): Reply {
   if (!(error instanceof NokvError)) {
     const message = error instanceof Error ? error.message : String(error);
@@ -44,20 +48,19 @@ export function refusedFor(error: unknown): Reply {
   return refused(code, message, { hint, isRetryable, details, outcome });
 }
 
-export const NOT_LEADER = refused(
-  'NOKV_NOT_LEADER',
-  'Cannot answer: this store is not the leader',
-  {
-    isRetryable: true,
-  },
-);
+export const NOT_LEADER = refused('NOKV_NOT_LEADER', 'Cannot answer: this store is not the leader', {
+  isRetryable: true,
+});
 
 export const NO_LEADER = refused('NOKV_NOT_LEADER', 'Cannot answer: the region has no leader', {
   hint: 'An election is in progress, or no majority of the nodes can reach each other',
   isRetryable: true,
 });
 
-/** The replica has met corruption, and the leadership moves to a healthy one. Clients of all releases follow this code to the leader. */
+/**
+ * The replica has met corruption, and the leadership moves to a healthy one. Clients of all releases follow this code
+ * to the leader.
+ */
 export const CORRUPT_REPLICA = refused('NOKV_NOT_LEADER', 'Cannot answer: the replica is corrupt', {
   hint: 'A healthy replica takes over. "nokv doctor" shows the state of the repair',
   isRetryable: true,
@@ -86,13 +89,9 @@ export const STOPPING = refused('NOKV_CLOSED', 'Cannot answer: the store is shut
   isRetryable: true,
 });
 
-export const OVERLOADED = refused(
-  'NOKV_BUSY',
-  'Cannot accept the request: the store is overloaded',
-  {
-    isRetryable: true,
-  },
-);
+export const OVERLOADED = refused('NOKV_BUSY', 'Cannot accept the request: the store is overloaded', {
+  isRetryable: true,
+});
 
 export const NO_RESPONSE_ROOM: Reply = {
   outcome: 'none',
@@ -115,11 +114,9 @@ export const FORGOTTEN = refused(
 );
 
 /**
- * A first attempt looks too old to be deduplicated. If a retry has overtaken it, the client is in doubt already. Otherwise this was
- * the only attempt, and the client sends a new one.
+ * A first attempt looks too old to be deduplicated. If a retry has overtaken it, the client is in doubt already.
+ * Otherwise this was the only attempt, and the client sends a new one.
  */
-export const STALE_ATTEMPT = refused(
-  'NOKV_BUSY',
-  'Cannot accept the request: it is too old to be deduplicated',
-  { isRetryable: true },
-);
+export const STALE_ATTEMPT = refused('NOKV_BUSY', 'Cannot accept the request: it is too old to be deduplicated', {
+  isRetryable: true,
+});

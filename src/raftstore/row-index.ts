@@ -1,7 +1,9 @@
 /**
- * Finds a row of a range in an unsorted list, such as the locks of a region or its changes in flight. A transaction may have read
- * 200,000 ranges, and the list may have 100,000 rows, so the list is sorted once it has been searched a few times.
+ * Finds a row of a range in an unsorted list, such as the locks of a region or its changes in flight. A transaction may
+ * have read 200,000 ranges, and the list may have 100,000 rows, so the list is sorted once it has been searched a few
+ * times.
  */
+
 import { compareArrays } from '../base/bytes/bytes.js';
 import { FIRST_KEY, type RowRange } from '../base/key-range.js';
 import { lowerBound } from '../base/lower-bound.js';
@@ -28,13 +30,10 @@ export class RowIndex<T extends RowKey> {
   }
 
   /**
-   * Like `find`, for a range of a read set. If that is a set of keys, the rows for which `isUpdate` is true do not count, unless there are
-   * too many to look up.
+   * Like `find`, for a range of a read set. If that is a set of keys, the rows for which `isUpdate` is true do not
+   * count, unless there are too many to look up.
    */
-  findChange(
-    { family, rows, listedAtMs }: Unchanged,
-    isUpdate: (row: T) => boolean,
-  ): T | undefined {
+  findChange({ family, rows, listedAtMs }: Unchanged, isUpdate: (row: T) => boolean): T | undefined {
     const range = { family, ...rows } as RowRange;
     if (listedAtMs === undefined) return this.find(range);
     const found = this.#search(range, PUT_KEYS_MAX + 1);
@@ -68,5 +67,4 @@ export function rangesIn(reads: readonly Unchanged[]): RowRange[] {
   return reads.flatMap(({ family, rows }) => ('key' in rows ? [] : [{ family, ...rows }]));
 }
 
-const compareRows = (a: RowKey, b: RowKey): number =>
-  a.family - b.family || compareArrays(a.key, b.key);
+const compareRows = (a: RowKey, b: RowKey): number => a.family - b.family || compareArrays(a.key, b.key);

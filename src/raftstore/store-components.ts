@@ -1,16 +1,17 @@
 /**
- * Creates the components of a store and connects them. Many of them depend on each other, so a component reaches those that are created
- * after it through callbacks, which it must not call from its constructor.
+ * Creates the components of a store and connects them. Many of them depend on each other, so a component reaches those
+ * that are created after it through callbacks, which it must not call from its constructor.
  */
+
 import type { Env } from '../base/env.js';
 import { CorruptionError } from '../base/errors.js';
 import { FAMILY_SYSTEM } from '../engine/key.js';
 import { type ClusterDb, INCOMING_DIRECTORY } from '../engine/region/cluster-db.js';
+import type { RaftLogStore } from '../raft/log/raft-log-store.js';
+import { hostOf } from '../rpc/address.js';
 import type { Pd } from '../rpc/messages/pd.js';
 import type { PeerMessage } from '../rpc/messages/peer.js';
 import type { Transport } from '../rpc/services.js';
-import { hostOf } from '../rpc/address.js';
-import type { RaftLogStore } from '../raft/log/raft-log-store.js';
 import { AdminCommands } from './admin/admin-commands.js';
 import { FollowerActivity } from './admin/follower-activity.js';
 import { Merges } from './admin/merge.js';
@@ -34,6 +35,7 @@ import { OrphanedDataCleaner } from './lifecycle/orphaned-data.js';
 import type { RunHistory } from './lifecycle/run-history.js';
 import { StoreCompaction } from './lifecycle/store-compaction.js';
 import type { RaftTimes } from './peer.js';
+import { type StoreState, RaftLoop } from './raft-loop.js';
 import { Recovery } from './recovery/recovery.js';
 import { decodeRegionMeta } from './region/metadata.js';
 import { regionKey } from './region/store-rows.js';
@@ -51,7 +53,6 @@ import { NodeClocks } from './time/node-clocks.js';
 import { StoreTimestamps } from './time/store-timestamps.js';
 import { SafePointFloor } from './txn/safe-point-floor.js';
 import { RequestIds } from './write/request-ids.js';
-import { type StoreState, RaftLoop } from './raft-loop.js';
 
 export interface StoreOptions {
   /** If empty, the store uses the cluster id in its workdir. */
@@ -117,7 +118,8 @@ export class StoreComponents {
 
   /**
    * Loads the replicas in the engine.
-   * @throws CorruptionError if the Raft log does not match the metadata; NokvError NOKV_REFUSED if the configured members are wrong
+   * @throws CorruptionError if the Raft log does not match the metadata; NokvError NOKV_REFUSED if the configured
+   * members are wrong
    */
   constructor(parts: StoreParts, options: StoreOptions, state: StoreState) {
     const { env, db, log, transport } = parts;
@@ -131,11 +133,7 @@ export class StoreComponents {
     this.#state = state;
     this.loop = new RaftLoop(this, state);
     this.#sizes = new StoreSizes(env, db);
-    const book = (this.addressBook = new AddressBook(
-      transport,
-      options.storeId,
-      options.addresses,
-    ));
+    const book = (this.addressBook = new AddressBook(transport, options.storeId, options.addresses));
     const regions = (this.regions = this.#newRegions(parts.cluster));
 
     const broadcast = (message: PeerMessage): void => {
@@ -250,8 +248,7 @@ export class StoreComponents {
     for (const regionId of this.regions.store.regions) {
       const bytes = this.db.reader.get(FAMILY_SYSTEM, regionKey(regionId), 1);
       const file = `${this.db.db.workdir} (row of region ${regionId})`;
-      if (bytes === undefined)
-        throw new CorruptionError('region metadata is missing', { file, offset: 0 });
+      if (bytes === undefined) throw new CorruptionError('region metadata is missing', { file, offset: 0 });
       const region = decodeRegionMeta(bytes, file);
       this.bootstrap.checkMembers(region);
       if (region.state === 'live') this.regions.startPeer(region);
@@ -351,8 +348,7 @@ export class StoreComponents {
         this.repair.proofs.add(snapshot, origin, files);
       },
       onEnd: () => {
-        for (const peer of this.regions.peers.values())
-          this.addressBook.fill(peer.region.addresses);
+        for (const peer of this.regions.peers.values()) this.addressBook.fill(peer.region.addresses);
         this.loop.wake();
       },
       onFailure: (error) => {

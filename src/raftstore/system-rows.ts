@@ -1,4 +1,5 @@
 /** The batch operations that write the rows of a store's system family. */
+
 import type { BatchOperation } from '../engine/batch.js';
 import { KIND_DELETE, KIND_PUT } from '../engine/entry.js';
 import { FAMILY_SYSTEM } from '../engine/key.js';

@@ -1,7 +1,9 @@
 /**
- * The memory that the clients of a gateway hold between commands: incomplete input, queued commands, watched keys and subscriptions.
- * Each of these has a limit per client as in Redis. This budget also bounds their sum over all clients by the memory of the process.
+ * The memory that the clients of a gateway hold between commands: incomplete input, queued commands, watched keys and
+ * subscriptions. Each of these has a limit per client as in Redis. This budget also bounds their sum over all clients
+ * by the memory of the process.
  */
+
 import { KIB } from '../base/limits.js';
 import type { MemorySize } from '../base/memory-size.js';
 
@@ -37,10 +39,8 @@ export class MemoryAccount {
   hasRoom(heapBytes: number, bufferBytes: number): boolean {
     const left = this.#left;
     return (
-      (heapBytes <= Math.max(0, left.heapBytes) ||
-        this.#heapBytes + heapBytes <= FREE_HEAP_BYTES) &&
-      (bufferBytes <= Math.max(0, left.bufferBytes) ||
-        this.#bufferBytes + bufferBytes <= FREE_BUFFER_BYTES)
+      (heapBytes <= Math.max(0, left.heapBytes) || this.#heapBytes + heapBytes <= FREE_HEAP_BYTES) &&
+      (bufferBytes <= Math.max(0, left.bufferBytes) || this.#bufferBytes + bufferBytes <= FREE_BUFFER_BYTES)
     );
   }
 

@@ -1,18 +1,20 @@
 /**
  * Runs command closures on the backend, and then releases their side effects (push/effects.ts): it delivers messages to
- * subscribers and serves blocked clients. Only the effects of the last run of a closure count, and only if that run succeeds.
+ * subscribers and serves blocked clients. Only the effects of the last run of a closure count, and only if that run
+ * succeeds.
  *
- * With the embedded backend, effects are released immediately, and the messages wait for the commit in the reply queue of each
- * receiver. On a cluster, effects are released after the commit, and the closure's reply waits for them.
+ * With the embedded backend, effects are released immediately, and the messages wait for the commit in the reply queue
+ * of each receiver. On a cluster, effects are released after the commit, and the closure's reply waits for them.
  */
+
 import type { Guard } from './acl/guard.js';
 import { type Backend, CHANGED, type CommitSignal, type View } from './backend.js';
 import type { WaitQueue } from './blocking/wait-queues.js';
 import { Keyspace } from './keyspace/keyspace.js';
 import { Postponed } from './postponed.js';
-import { Effects, type EffectsHost } from './push/effects.js';
 import { BorrowedBytes, kept, RedisError } from './protocol/reply.js';
 import type { Protocol } from './protocol/resp-writer.js';
+import { Effects, type EffectsHost } from './push/effects.js';
 import type { Program } from './remote/programs.js';
 import { RemoteClosures, type RemoteHost } from './remote/remote-closures.js';
 import type { RemoteRun } from './remote/remote-run.js';
@@ -75,8 +77,8 @@ export class ClosureRunner {
   }
 
   /**
-   * Runs `work` synchronously, without allocating functions or promises. Requires a backend with `updateAtOnce`. @throws what
-   * `work` throws
+   * Runs `work` synchronously, without allocating functions or promises. Requires a backend with
+   * `updateAtOnce`. @throws what `work` throws
    */
   runAtOnce<T>(scope: ClosureScope, work: (keyspace: Keyspace) => T): T {
     const { backend, wallMs } = this.#host;
@@ -96,7 +98,8 @@ export class ClosureRunner {
     const signal = backend.waitsFor;
     this.#tracked?.finish();
     if (!this.#effects.isEmpty) {
-      // Releasing the effects may run other closures before the reply is written, which would invalidate borrowed bytes.
+      // Releasing the effects may run other closures before the reply is written, which would invalidate borrowed
+      // bytes.
       if (result instanceof BorrowedBytes) result = kept(result);
       void this.#release(this.#takeEffects(), signal, this.#serve, false);
     }
@@ -111,8 +114,8 @@ export class ClosureRunner {
   }
 
   /**
-   * Runs `work` on any backend. `update` submits the closure to the backend. `serve` is called with the wait queues of the keys
-   * that the closure has made ready.
+   * Runs `work` on any backend. `update` submits the closure to the backend. `serve` is called with the wait queues of
+   * the keys that the closure has made ready.
    */
   run<T, R = T>(
     { db, protocol, tracker, guard }: ClosureScope,
@@ -126,13 +129,7 @@ export class ClosureRunner {
     let hasWritten = false;
     const body = (view: View): T => {
       const effects = new Effects(this.#host);
-      const keyspace = new Keyspace(
-        tracked?.record(view) ?? view,
-        db,
-        protocol,
-        effects,
-        this.#host.config,
-      );
+      const keyspace = new Keyspace(tracked?.record(view) ?? view, db, protocol, effects, this.#host.config);
       keyspace.sliceMs = view.sliceMs;
       keyspace.caller = guard;
       const result = run(keyspace);
@@ -145,9 +142,7 @@ export class ClosureRunner {
       return (last = new Effects(this.#host));
     };
     const remote =
-      program &&
-      backend.relay &&
-      this.#remote.runOf({ db, protocol, guard }, program, { tracked, listen });
+      program && backend.relay && this.#remote.runOf({ db, protocol, guard }, program, { tracked, listen });
     const outcome = update(body, remote);
     if (backend.updateAtOnce !== undefined) {
       if (last === undefined) return outcome;
@@ -167,9 +162,9 @@ export class ClosureRunner {
   }
 
   /**
-   * Like `run`, for a closure that may contain scripts and so may throw Postponed. The cluster backend reruns such a closure
-   * itself. For the embedded backend this method does it, and the client must hold back its later commands meanwhile. `resumed`
-   * is the exception of the previous run.
+   * Like `run`, for a closure that may contain scripts and so may throw Postponed. The cluster backend reruns such a
+   * closure itself. For the embedded backend this method does it, and the client must hold back its later commands
+   * meanwhile. `resumed` is the exception of the previous run.
    */
   runResumable<T, R = T>(
     client: ClosureScope,
@@ -193,7 +188,8 @@ export class ClosureRunner {
     try {
       const outcome = this.run(client, { run: resumable, program: work.program }, update);
       if (postponed === undefined || this.#host.backend.updateAtOnce === undefined) return outcome;
-      // The backend delays the exception until a commit has finished. It is already handled here, so the rejection is ignored.
+      // The backend delays the exception until a commit has finished. It is already handled here, so the rejection is
+      // ignored.
       if (outcome instanceof Promise) outcome.catch(() => undefined);
     } catch (error) {
       if (postponed === undefined) throw error;

@@ -1,18 +1,17 @@
 /**
- * The command table: finds a command by the bytes of its name, ignoring case and without allocating a string, and holds the
- * statistics of each command. It is an open-addressing hash table that is built once and is at most a quarter full.
+ * The command table: finds a command by the bytes of its name, ignoring case and without allocating a string, and holds
+ * the statistics of each command. It is an open-addressing hash table that is built once and is at most a quarter full.
  */
-import type { CommandSpec } from './command.js';
+
 import { LatencyHistogram } from '../metrics/latency-histogram.js';
+import type { CommandSpec } from './command.js';
 
 const ABOUT_TRANSACTION = ['multi', 'exec', 'discard', 'watch', 'quit', 'reset'];
 /** The commands without the flag `admin` that have an administrative form. */
 const ADMINISTERING = ['client', 'flushall', 'flushdb', 'function', 'script', 'swapdb'];
 
 function isShortRead({ flags, keys, inSteps }: CommandSpec): boolean {
-  return (
-    flags.includes('readonly') && flags.includes('fast') && keys[0] > 0 && inSteps === undefined
-  );
+  return flags.includes('readonly') && flags.includes('fast') && keys[0] > 0 && inSteps === undefined;
 }
 
 /** A command with its precomputed flags and its statistics. */

@@ -1,11 +1,12 @@
 /**
- * The definition of a command: its COMMAND entry and its implementation. There are two kinds. Data commands access nothing but a
- * Keyspace, so they behave the same alone and in MULTI, embedded and on a cluster. Session commands (HELLO, MULTI, CLIENT, INFO
- * ...) access the connection (session/client.ts).
+ * The definition of a command: its COMMAND entry and its implementation. There are two kinds. Data commands access
+ * nothing but a Keyspace, so they behave the same alone and in MULTI, embedded and on a cluster. Session commands
+ * (HELLO, MULTI, CLIENT, INFO ...) access the connection (session/client.ts).
  *
- * `args[0]` is the name as the client sent it. The arguments point into the connection's input buffer, so anything that must
- * outlive the command has to be copied.
+ * `args[0]` is the name as the client sent it. The arguments point into the connection's input buffer, so anything that
+ * must outlive the command has to be copied.
  */
+
 import { type Backend, COUNT_NONE, type Counting } from './backend.js';
 import type { Subcommands } from './commands/arguments.js';
 import type { Keyspace } from './keyspace/keyspace.js';
@@ -61,7 +62,9 @@ export interface CommandSpec {
   readonly flags: readonly CommandFlag[];
   /** Where the keys are, as COMMAND says it: [0, 0, 0] for none; last -1 is the last argument. */
   readonly keys: readonly [first: number, last: number, step: number];
-  /** Returns all keys of a call, for commands that `keys` cannot describe. Returns none if the arguments are invalid. */
+  /**
+   * Returns all keys of a call, for commands that `keys` cannot describe. Returns none if the arguments are invalid.
+   */
   readonly findKeys?: (args: readonly Buffer[]) => Buffer[];
   readonly group: CommandGroup;
   /** One sentence, for COMMAND DOCS and `nokv redis compat`. */
@@ -82,8 +85,9 @@ export interface KeyCommand extends CommandSpec {
 export interface KeyspaceCommand extends CommandSpec {
   readonly kind: 'keyspace';
   /**
-   * An asynchronous variant of `run` that is used outside transactions, so that a long command does not block other clients.
-   * `args` remain valid while it runs. It runs after the earlier commands of `client`, and may stop early once that is closed.
+   * An asynchronous variant of `run` that is used outside transactions, so that a long command does not block other
+   * clients. `args` remain valid while it runs. It runs after the earlier commands of `client`, and may stop early once
+   * that is closed.
    */
   readonly runSlowly?: (
     backend: Backend,
@@ -114,8 +118,7 @@ export function runData(command: DataCommand, keyspace: Keyspace, args: readonly
   }
 }
 
-export const isEval = ({ group, name }: CommandSpec): boolean =>
-  group === 'scripting' && name.startsWith('eval');
+export const isEval = ({ group, name }: CommandSpec): boolean => group === 'scripting' && name.startsWith('eval');
 
 /** True for the commands that run Lua code. */
 export const isScript = (command: CommandSpec): boolean =>

@@ -1,10 +1,13 @@
 /**
- * Active expiry of hash fields. Commands hide an expired field at once; this task deletes it, sends the keyspace events, and deletes
- * a hash that has lost its last field. It holds no state that a crash could lose, and several gateways may run it on one cluster.
+ * Active expiry of hash fields. Commands hide an expired field at once; this task deletes it, sends the keyspace
+ * events, and deletes a hash that has lost its last field. It holds no state that a crash could lose, and several
+ * gateways may run it on one cluster.
  *
- * Field due rows (keyspace/ownership.ts) name the hashes in the order of their earliest expiry. A frequent pass handles the rows whose
- * time has come. A slow sweep over all of them finds those that the passes have missed, and deletes those of deleted hashes.
+ * Field due rows (keyspace/ownership.ts) name the hashes in the order of their earliest expiry. A frequent pass handles
+ * the rows whose time has come. A slow sweep over all of them finds those that the passes have missed, and deletes
+ * those of deleted hashes.
  */
+
 import { compareArrays } from '../base/bytes/bytes.js';
 import type { Clock, Log } from '../base/env.js';
 import { type Backend, COUNT_NONE } from './backend.js';
@@ -22,14 +25,20 @@ import { earliestExpiryOf, fieldDueKeyOf } from './types/table/table-body.js';
 /** The numbers of hashes and of fields that one step handles. Clients are served between the steps. */
 const STEP_HASHES = 64;
 const STEP_FIELDS = 256;
-/** The pause between two steps of a sweep, after a failure, and between two passes on a cluster, where each costs a request. */
+/**
+ * The pause between two steps of a sweep, after a failure, and between two passes on a cluster, where each costs a
+ * request.
+ */
 const PAUSE_MS = 1000;
 const SWEEP_PAUSE_MS = 60_000;
 /** Each pass repeats this much of the time before it, because a row may commit after its time, and clocks differ. */
 const OVERLAP_MS = 1500;
 const SCOPE = { db: 0, protocol: 2 } as const;
 
-/** The result of checking one row. `unfinished`: the hash has more expired fields. `stale`: the row was deleted without other work. */
+/**
+ * The result of checking one row. `unfinished`: the hash has more expired fields. `stale`: the row was deleted without
+ * other work.
+ */
 type Outcome = 'finished' | 'unfinished' | 'stale';
 
 export interface FieldExpirerHost {
@@ -73,8 +82,7 @@ export class FieldExpirer {
       this.#hasFailed = false;
     } catch (error) {
       const message = error instanceof Error ? error.message : String(error);
-      if (!this.#hasFailed && this.#mayWork())
-        this.#log.write('warn', 'redis_expiry_failed', { message });
+      if (!this.#hasFailed && this.#mayWork()) this.#log.write('warn', 'redis_expiry_failed', { message });
       this.#hasFailed = true;
     }
     const isCheap = backend.updateAtOnce !== undefined && !this.#hasFailed;
@@ -137,7 +145,10 @@ export class FieldExpirer {
   }
 }
 
-/** Deletes up to `max` expired fields of the hash that `row` names, and deletes the row once the hash no longer needs it. */
+/**
+ * Deletes up to `max` expired fields of the hash that `row` names, and deletes the row once the hash no longer needs
+ * it.
+ */
 function check(keyspace: Keyspace, row: Uint8Array, max: number): Outcome {
   const { view } = keyspace;
   view.counting = COUNT_NONE;

@@ -1,50 +1,52 @@
 /**
- * The Redis server, without its sockets. It accepts connections from a listener, keeps the table of clients, and runs the
- * periodic work: expiry, closing idle clients, and the sync once a second. It closes neither the Backend nor the listeners.
+ * The Redis server, without its sockets. It accepts connections from a listener, keeps the table of clients, and runs
+ * the periodic work: expiry, closing idle clients, and the sync once a second. It closes neither the Backend nor the
+ * listeners.
  */
+
 import { EMPTY_BYTES } from '../base/bytes/bytes.js';
 import type { Clock, Connection, ConnectionHandler, Log, Random, Timer } from '../base/env.js';
 import { NokvError } from '../base/errors.js';
 import { runSoon } from '../base/time/microtask.js';
 import { AccessControl } from './acl/access-control.js';
 import type { UserOptions } from './acl/user-store.js';
-import { DENIED, isOfThisMachine, USERS_UNKNOWN } from './session/admission.js';
-import { HeldConnection } from './session/held-connection.js';
 import type { Backend } from './backend.js';
 import { BlockedClients } from './blocking/blocked-clients.js';
 import { WaitQueues } from './blocking/wait-queues.js';
 import { SizeLimit } from './cache/size-limit.js';
 import { ClientMemory } from './client-memory.js';
 import { ClosureRunner } from './closure-runner.js';
-import type { Client, Command, Entry, ServerFacts, SessionCommand } from './session/client.js';
-import { OutputBudget } from './session/client-output.js';
-import { ClientPause } from './session/client-pause.js';
+import type { CommandTable } from './command-table.js';
 import type { DataCommand } from './command.js';
 import { commandTable, missingCommands } from './commands/all-commands.js';
 import { isClusterCommand } from './commands/redis-commands.js';
-import type { CommandTable } from './command-table.js';
 import type { GatewayConfig } from './config.js';
-import { GatewayGroup, type GroupOptions } from './group/gateway-group.js';
 import { FieldExpirer } from './field-expirer.js';
-import { GatewayCounters, gatewayStats } from './stats/counters.js';
-import { CLUSTER_DISABLED, shown, storeError, unsupportedCommand } from './protocol/error-text.js';
-import { FailureLog } from './stats/failure-log.js';
+import { GatewayGroup, type GroupOptions } from './group/gateway-group.js';
 import { Reaper } from './keyspace/reaper.js';
 import { DEFAULT_SETTINGS } from './keyspace/settings.js';
 import { StepPacer } from './large-reads/steps.js';
+import { CLUSTER_DISABLED, shown, storeError, unsupportedCommand } from './protocol/error-text.js';
 import { NameCache } from './protocol/name-cache.js';
+import { AbortedError, RedisError, type Reply } from './protocol/reply.js';
+import { RespWriter } from './protocol/resp-writer.js';
+import { MicrosecondCounter } from './protocol/time-replies.js';
 import { Broker } from './push/broker.js';
 import { Monitors } from './push/monitors.js';
-import { QuickPath, type QuickPathHost } from './session/quick-path.js';
-import { AbortedError, RedisError, type Reply } from './protocol/reply.js';
-import { SlotPool } from './session/reply-queue.js';
-import { RespWriter } from './protocol/resp-writer.js';
 import type { ScriptTools } from './scripting/script-engine.js';
 import { Scripts } from './scripting/scripts.js';
-import { LINGER_MS, Session } from './session/session.js';
+import { DENIED, isOfThisMachine, USERS_UNKNOWN } from './session/admission.js';
+import { OutputBudget } from './session/client-output.js';
+import { ClientPause } from './session/client-pause.js';
+import type { Client, Command, Entry, ServerFacts, SessionCommand } from './session/client.js';
+import { HeldConnection } from './session/held-connection.js';
+import { QuickPath, type QuickPathHost } from './session/quick-path.js';
+import { SlotPool } from './session/reply-queue.js';
 import type { Drained, SessionHost } from './session/session-host.js';
+import { LINGER_MS, Session } from './session/session.js';
+import { GatewayCounters, gatewayStats } from './stats/counters.js';
+import { FailureLog } from './stats/failure-log.js';
 import { Slowlog } from './stats/slowlog.js';
-import { MicrosecondCounter } from './protocol/time-replies.js';
 import { Tracking } from './tracking/tracking.js';
 
 const TICK_MS = 100;
@@ -204,21 +206,14 @@ export class Gateway implements SessionHost, QuickPathHost {
 
   /** The `redis` object of the stats. */
   stats(): Readonly<Record<string, unknown>> {
-    return gatewayStats(
-      this.counters,
-      this.table,
-      this.#sessions.size,
-      this.backend.expiredKeys ?? 0,
-      this.sizeLimit,
-    );
+    return gatewayStats(this.counters, this.table, this.#sessions.size, this.backend.expiredKeys ?? 0, this.sizeLimit);
   }
 
   // Connections.
 
   /** The connection callback for `Net.listen`. `isKnown` is true if the client has presented a certificate. */
   accept(connection: Connection, isKnown = false): ConnectionHandler {
-    if (!this.acl.isUnknown || this.#heldCount >= this.config.clientsMax)
-      return this.#admit(connection, isKnown);
+    if (!this.acl.isUnknown || this.#heldCount >= this.config.clientsMax) return this.#admit(connection, isKnown);
     this.#heldCount++;
     const waiting = this.acl.awaitCatalog(USERS_WAIT_MS).finally(() => this.#heldCount--);
     return new HeldConnection(connection, waiting, () => this.#admit(connection, isKnown));
@@ -236,7 +231,9 @@ export class Gateway implements SessionHost, QuickPathHost {
     return session;
   }
 
-  /** Returns the error to send if the connection must be refused (empty to close it silently), or undefined to admit it. */
+  /**
+   * Returns the error to send if the connection must be refused (empty to close it silently), or undefined to admit it.
+   */
   #refusalOf({ remoteAddress }: Connection, isKnown: boolean): Uint8Array | undefined {
     const { config } = this;
     if (this.#isClosing) return EMPTY_BYTES;
@@ -247,8 +244,8 @@ export class Gateway implements SessionHost, QuickPathHost {
   }
 
   /**
-   * Refuses a connection. It stays open briefly so that the client can read the reason, unless so many are open that they would
-   * use up the file descriptors of other clients.
+   * Refuses a connection. It stays open briefly so that the client can read the reason, unless so many are open that
+   * they would use up the file descriptors of other clients.
    */
   #refuse(connection: Connection, reason: Uint8Array): ConnectionHandler {
     if (reason.length > 0) connection.write(reason);
@@ -279,7 +276,10 @@ export class Gateway implements SessionHost, QuickPathHost {
 
   // Commands.
 
-  /** Returns the error for a Redis command that is unsupported here, or undefined if Redis does not have the command either. */
+  /**
+   * Returns the error for a Redis command that is unsupported here, or undefined if Redis does not have the command
+   * either.
+   */
   unsupported(name: Buffer): RedisError | undefined {
     const lower = shown(name, 32).toLowerCase();
     const reason = this.#missing.get(lower);
@@ -311,12 +311,16 @@ export class Gateway implements SessionHost, QuickPathHost {
     return ms >= slowMs && slowMs >= 0 && entry.isInSlowlog ? ms : -1;
   }
 
-  /** Marks the data as dirty again, because a sync does not cover a write that was still in flight when the sync began. */
+  /**
+   * Marks the data as dirty again, because a sync does not cover a write that was still in flight when the sync began.
+   */
   onWriteAnswered(): void {
     this.#isDirty = true;
   }
 
-  /** Restarts the command timer at the beginning of a turn, so that the time before it is not charged to any command. */
+  /**
+   * Restarts the command timer at the beginning of a turn, so that the time before it is not charged to any command.
+   */
   onTurn(): void {
     this.#lastMs = this.clock.monotonicMs();
     if (this.#lastMs - this.#wallReadMs >= WALL_STALE_MS) this.#readWall();
@@ -352,7 +356,9 @@ export class Gateway implements SessionHost, QuickPathHost {
     }
   }
 
-  /** Converts an exception of a command to the error reply for the client. Backend failures and bugs are also logged. */
+  /**
+   * Converts an exception of a command to the error reply for the client. Backend failures and bugs are also logged.
+   */
   errorReply(error: unknown): RedisError {
     if (error instanceof RedisError) return error;
     if (error instanceof AbortedError) return error.reply;
@@ -420,8 +426,11 @@ export class Gateway implements SessionHost, QuickPathHost {
     if (cache.bytesMax === 0) {
       this.sizeLimit?.stop();
       this.sizeLimit = undefined;
-    } else if (this.sizeLimit !== undefined) this.sizeLimit.reconfigure();
-    else if (!this.#isClosing) this.sizeLimit = new SizeLimit(this, cache, this.#log);
+    } else if (this.sizeLimit !== undefined) {
+      this.sizeLimit.reconfigure();
+    } else if (!this.#isClosing) {
+      this.sizeLimit = new SizeLimit(this, cache, this.#log);
+    }
   }
 
   // Periodic work.

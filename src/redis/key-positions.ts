@@ -1,4 +1,5 @@
 /** Which arguments of a command are keys, by its entry in COMMAND. */
+
 import { ALL_KEYS } from './backend.js';
 import type { CommandSpec, DataCommand } from './command.js';
 import { rowKeyOf } from './keyspace/row-keys.js';

@@ -1,4 +1,5 @@
 /** A timer of any length that never fires early. */
+
 import type { Clock, Timer } from '../base/env.js';
 
 /** The longest delay that Node supports. A timer with a longer delay would fire immediately. */

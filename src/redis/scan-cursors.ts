@@ -1,17 +1,19 @@
 /**
- * The cursors of SCAN. Clients parse a cursor as a 64-bit integer (some as a double), but a position in an ordered keyspace is a
- * key. The server therefore stores the key and hands out a number for it. Scans that stop at the same key share a number.
+ * The cursors of SCAN. Clients parse a cursor as a 64-bit integer (some as a double), but a position in an ordered
+ * keyspace is a key. The server therefore stores the key and hands out a number for it. Scans that stop at the same key
+ * share a number.
  *
- * The table is bounded. It first evicts the cursors that are least likely to be used again: by class in this order, and the
- * oldest first within a class.
+ * The table is bounded. It first evicts the cursors that are least likely to be used again: by class in this order, and
+ * the oldest first within a class.
  *
  *   done     every scan that received the cursor has already continued from its successor
  *   begun    the result of a first step: many clients stop there, and the others would see few keys repeated
  *   going    all other cursors
  *
- * An unknown or evicted number restarts the scan from the beginning, so a scan may repeat keys but never misses one. Numbering
- * starts at a random value, so that a cursor of an earlier process is not mistaken for one of this process.
+ * An unknown or evicted number restarts the scan from the beginning, so a scan may repeat keys but never misses one.
+ * Numbering starts at a random value, so that a cursor of an earlier process is not mistaken for one of this process.
  */
+
 import { MIB } from '../base/limits.js';
 import { type CursorStore, watchName } from './backend.js';
 
@@ -46,7 +48,10 @@ export class ScanCursors implements CursorStore {
     this.#last = 1 + Math.floor(random * FIRST_MAX);
   }
 
-  /** Returns a cursor that resumes after `key`, which is not copied. `before` is the cursor from which this step started, or 0. */
+  /**
+   * Returns a cursor that resumes after `key`, which is not copied. `before` is the cursor from which this step
+   * started, or 0.
+   */
   keep(key: Uint8Array, before: number): string {
     const name = watchName(key);
     const known = this.#byName.get(name);

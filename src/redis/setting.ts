@@ -1,4 +1,5 @@
 /** One setting of CONFIG GET and CONFIG SET (config.ts), and the parsing of numeric settings. */
+
 import { GIB, MIB } from '../base/limits.js';
 
 export interface Setting {

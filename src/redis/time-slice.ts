@@ -1,11 +1,12 @@
 /**
- * The meter that limits how long a command may hold a thread, which may also run Raft. A command cannot be suspended, but it can be
- * abandoned at any point, because its writes count only when it has ended.
+ * The meter that limits how long a command may hold a thread, which may also run Raft. A command cannot be suspended,
+ * but it can be abandoned at any point, because its writes count only when it has ended.
  *
- * Code calls `spend` wherever its work grows faster than the command's arguments. A step is about as long as one iteration of a simple
- * loop. The estimates may be rough, because they only decide when the clock is read. Commands are synchronous, so a thread needs only one
- * meter, and no caller has to pass it along.
+ * Code calls `spend` wherever its work grows faster than the command's arguments. A step is about as long as one
+ * iteration of a simple loop. The estimates may be rough, because they only decide when the clock is read. Commands are
+ * synchronous, so a thread needs only one meter, and no caller has to pass it along.
  */
+
 import type { Clock } from '../base/env.js';
 
 /** The time for which a command may hold the thread of a store or of a cluster's gateway. */
@@ -30,12 +31,7 @@ let slice: Slice | undefined;
 let stepsLeft = STEPS_PER_CHECK;
 
 /** Runs `work`, in which `spend` throws `error` after about `ms`. */
-export function withinSlice<T>(
-  clock: Slice['clock'],
-  ms: number,
-  error: unknown,
-  work: () => T,
-): T {
+export function withinSlice<T>(clock: Slice['clock'], ms: number, error: unknown, work: () => T): T {
   const outer = slice;
   slice = { clock, ms, error, endMs: undefined };
   stepsLeft = STEPS_PER_CHECK;
@@ -46,7 +42,10 @@ export function withinSlice<T>(
   }
 }
 
-/** Returns the time that the current slice has left, or Infinity outside a slice. It serves code that reads the clock itself. */
+/**
+ * Returns the time that the current slice has left, or Infinity outside a slice. It serves code that reads the clock
+ * itself.
+ */
 export function sliceLeftMs(): number {
   if (slice === undefined) return Infinity;
   const nowMs = slice.clock.monotonicMs();

@@ -1,7 +1,8 @@
 /**
- * Validates the values and options of calls. Invalid input causes a TypeError or RangeError that names the argument, before anything is
- * written.
+ * Validates the values and options of calls. Invalid input causes a TypeError or RangeError that names the argument,
+ * before anything is written.
  */
+
 import { checkNumeric, shownValue } from '../base/arguments.js';
 import { rangeError, typeError } from '../base/errors.js';
 import { VALUE_BYTES_MAX } from '../base/limits.js';
@@ -30,7 +31,10 @@ export function durabilityOf({ durability }: WriteOptions, initial: Durability):
 
 const IS_OWN_SYNC = Symbol('isOwnSync');
 
-/** The options of an internal write that must be durable, but need not wait for the running `clear` of a defined collection. */
+/**
+ * The options of an internal write that must be durable, but need not wait for the running `clear` of a defined
+ * collection.
+ */
 export const OWN_SYNC = { durability: 'disk', [IS_OWN_SYNC]: true } as WriteOptions;
 
 /** True if a call with these options promises that all earlier calls are durable too. */
@@ -39,10 +43,7 @@ export function coversEarlierWrites(options: WriteOptions | null): boolean {
 }
 
 /** Converts a single write to the arguments of `batch`. */
-export function asBatch(
-  write: BatchInput,
-  { durability, ...options }: PutOptions,
-): [BatchInput[], WriteOptions] {
+export function asBatch(write: BatchInput, { durability, ...options }: PutOptions): [BatchInput[], WriteOptions] {
   return [[{ ...options, ...write }], durability === undefined ? {} : { durability }];
 }
 
@@ -52,8 +53,9 @@ export function isConditional(write: WriteConditions | BatchInput): boolean {
 }
 
 /**
- * Returns the precondition of a write, or undefined if there is none. An `ifValue` or `ifVersion` property that is present but
- * undefined means "must not exist", so code that forwards a write must neither add nor drop these properties.
+ * Returns the precondition of a write, or undefined if there is none. An `ifValue` or `ifVersion` property that is
+ * present but undefined means "must not exist", so code that forwards a write must neither add nor drop these
+ * properties.
  * @throws TypeError, RangeError
  */
 export function conditionOf(write: WriteConditions): RowCondition | undefined {
@@ -62,8 +64,7 @@ export function conditionOf(write: WriteConditions): RowCondition | undefined {
     throw typeError('Cannot write: ifAbsent must be true or false');
   }
   if ('ifVersion' in write) {
-    if (ifAbsent !== true && !('ifValue' in write))
-      return { value: undefined, version: checkVersion(ifVersion) };
+    if (ifAbsent !== true && !('ifValue' in write)) return { value: undefined, version: checkVersion(ifVersion) };
     throw rangeError('Cannot write: ifVersion excludes ifAbsent and ifValue');
   }
   if (ifValue === undefined) {
@@ -81,10 +82,7 @@ export function checkVersion(version: number | undefined): number | undefined {
   return version;
 }
 
-export function expiryOf(
-  options: { readonly ttlMs?: number; readonly expiresAt?: number },
-  nowMs: number,
-): number {
+export function expiryOf(options: { readonly ttlMs?: number; readonly expiresAt?: number }, nowMs: number): number {
   const { ttlMs, expiresAt } = options;
   if (ttlMs !== undefined && expiresAt !== undefined) {
     throw rangeError('Cannot put: give either ttlMs or expiresAt');
@@ -93,9 +91,7 @@ export function expiryOf(
   const at = ttlMs === undefined ? expiresAt : nowMs + ttlMs;
   if (at === undefined || expiresAt === NO_EXPIRY) return NO_EXPIRY;
   if (Number.isInteger(at) && at > Number.MAX_SAFE_INTEGER) {
-    throw rangeError(
-      'Cannot put: expiresAt, or the current time plus ttlMs, must be at most 2^53 - 1 milliseconds',
-    );
+    throw rangeError('Cannot put: expiresAt, or the current time plus ttlMs, must be at most 2^53 - 1 milliseconds');
   }
   if (!Number.isSafeInteger(at) || at < 1 || (ttlMs !== undefined && ttlMs < 1)) {
     throw rangeError('Cannot put: ttlMs and expiresAt must be positive integers in milliseconds');
@@ -109,8 +105,7 @@ export function keepsExpiry({ keepExpiry }: Pick<PutOptions, 'keepExpiry'>): boo
   throw typeError('Cannot put: keepExpiry must be true or false');
 }
 
-export const isAtomic = (operation: BatchInput): operation is AtomicInput =>
-  isAtomicOperator(operation.type);
+export const isAtomic = (operation: BatchInput): operation is AtomicInput => isAtomicOperator(operation.type);
 
 export function valueBytes(value: Value): Uint8Array {
   if (typeof value === 'string') requireUtf8(value, 'value');

@@ -1,4 +1,5 @@
 /** Maps the option `columnFamily` to the byte of a column family, and names the hidden families. */
+
 import { shownValue } from '../base/arguments.js';
 import { rangeError } from '../base/errors.js';
 import {
@@ -16,8 +17,8 @@ import { checkNames } from './option-names.js';
 import type { FamilyName } from './types.js';
 
 /**
- * A hidden column family for internal state, such as the progress of imports. Its name is a symbol, so only code that imports
- * this constant can access it.
+ * A hidden column family for internal state, such as the progress of imports. Its name is a symbol, so only code that
+ * imports this constant can access it.
  */
 export const SYSTEM_FAMILY = Symbol('system') as unknown as FamilyName;
 
@@ -35,8 +36,7 @@ export const ROW_FAMILY_NAMES: ReadonlyMap<number, FamilyName> = new Map([
 ]);
 
 /** Requires one of ROW_FAMILIES. */
-export const nameOfFamily = (family: number): FamilyName =>
-  ROW_FAMILY_NAMES.get(family) as FamilyName;
+export const nameOfFamily = (family: number): FamilyName => ROW_FAMILY_NAMES.get(family) as FamilyName;
 
 /** Maps each column family to the hidden family that stores its transaction locks in a cluster. */
 export const LOCKS_FAMILIES: ReadonlyMap<number, FamilyName> = new Map(
@@ -54,10 +54,7 @@ const FAMILIES: Readonly<Record<FamilyName, number>> = {
   ...Object.fromEntries([...LOCKS_FAMILIES].map(([family, name]) => [name, locksOf(family)])),
 };
 /** Returns the family byte for `options.columnFamily`. If `names` is given, also validates the option names. */
-export function familyOf(
-  options: { readonly columnFamily?: FamilyName },
-  names?: ReadonlySet<string>,
-): number {
+export function familyOf(options: { readonly columnFamily?: FamilyName }, names?: ReadonlySet<string>): number {
   if (names !== undefined) checkNames(options, names);
   const name = options.columnFamily;
   if (name === undefined) return FAMILY_DEFAULT;

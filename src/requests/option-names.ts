@@ -1,4 +1,5 @@
 /** The option names that each call accepts, and the check that rejects all others. */
+
 import { checkObject, shownValue } from '../base/arguments.js';
 import { typeError } from '../base/errors.js';
 import { closestName } from '../base/text/closest-name.js';
@@ -7,16 +8,17 @@ import type { BatchInput } from './types.js';
 
 const namesOf = (text: string): ReadonlySet<string> => new Set(text.split(' '));
 
-/** The option names that each call accepts. Those that begin with `later` are for writes without a `durability` of their own. */
+/**
+ * The option names that each call accepts. Those that begin with `later` are for writes without a `durability` of their
+ * own.
+ */
 export const NAMES = {
   read: namesOf('snapshot version columnFamily'),
   get: namesOf('snapshot version columnFamily reuse'),
   scan: namesOf('snapshot version columnFamily gte gt lte lt prefix reverse limit keysOnly reuse'),
   range: namesOf('columnFamily gte gt lte lt prefix'),
   iterator: namesOf('snapshot version columnFamily gte gt lte lt prefix'),
-  put: namesOf(
-    'durability ttlMs expiresAt keepExpiry version columnFamily ifAbsent ifValue ifVersion',
-  ),
+  put: namesOf('durability ttlMs expiresAt keepExpiry version columnFamily ifAbsent ifValue ifVersion'),
   delete: namesOf('durability version columnFamily ifAbsent ifValue ifVersion'),
   atomic: namesOf('durability ttlMs expiresAt columnFamily'),
   write: namesOf('durability'),
@@ -28,9 +30,7 @@ export const NAMES = {
 };
 const ATOMIC_NAMES = namesOf('type key value ttlMs expiresAt columnFamily');
 const OPERATION_NAMES: Readonly<Record<BatchInput['type'], ReadonlySet<string>>> = {
-  put: namesOf(
-    'type key value ttlMs expiresAt keepExpiry version columnFamily ifAbsent ifValue ifVersion',
-  ),
+  put: namesOf('type key value ttlMs expiresAt keepExpiry version columnFamily ifAbsent ifValue ifVersion'),
   del: namesOf('type key version columnFamily ifAbsent ifValue ifVersion'),
   deleteRange: namesOf('type start end version columnFamily'),
   add: ATOMIC_NAMES,
@@ -39,8 +39,8 @@ const OPERATION_NAMES: Readonly<Record<BatchInput['type'], ReadonlySet<string>>>
 };
 
 /**
- * Rejects unknown option names. Ignoring them would be dangerous: a key with "ttl" would never expire, and a scan with "start"
- * would read everything.
+ * Rejects unknown option names. Ignoring them would be dangerous: a key with "ttl" would never expire, and a scan with
+ * "start" would read everything.
  * @throws TypeError naming the option and the closest known name
  */
 export function checkNames(options: object, names: ReadonlySet<string>): void {
@@ -53,8 +53,9 @@ export function checkNames(options: object, names: ReadonlySet<string>): void {
 function suggestionFor(name: string, names: ReadonlySet<string>): string {
   if (name === '0') return '; pass an object instead of an array';
   // A condition is no typo. The name closest to `ifVersion` is `version`, which would write unconditionally.
-  if (isConditional({ [name]: true }))
+  if (isConditional({ [name]: true })) {
     return '; only a put or del outside a transaction takes a condition. In a transaction, read the key with get or getEntry and compare';
+  }
   const closest = closestName(name, [...names]);
   return closest === undefined ? '' : `; did you mean "${closest}"?`;
 }

@@ -1,4 +1,8 @@
-/** The types of the keys, values, write options and batch operations that an embedded database and a cluster client both take. */
+/**
+ * The types of the keys, values, write options and batch operations that an embedded database and a cluster client both
+ * take.
+ */
+
 import type { AtomicOperator } from '../base/rows/row-update.js';
 
 /** What an acknowledged write survives. `os`: a crash of the process (kill -9). `disk`: also a power loss. */
@@ -6,7 +10,10 @@ export type Durability = 'os' | 'disk';
 /** The name of a column family. The three families are separate key spaces, and most programs need only `default`. */
 export type FamilyName = 'default' | 'lock' | 'write';
 
-/** The row must have this version if there is one. Otherwise it must have this value, or be absent if that is undefined too. */
+/**
+ * The row must have this version if there is one. Otherwise it must have this value, or be absent if that is undefined
+ * too.
+ */
 export interface RowCondition {
   readonly value: Uint8Array | undefined;
   readonly version?: number | undefined;
@@ -15,8 +22,8 @@ export interface RowCondition {
 /** The options that every write takes. */
 export interface WriteOptions {
   /**
-   * A cluster ignores this option, because it syncs every write. In an embedded database, `os` survives a crash of the process, and
-   * `disk` also a power loss. Default: the `durability` of `open`, which is `os` unless set.
+   * A cluster ignores this option, because it syncs every write. In an embedded database, `os` survives a crash of the
+   * process, and `disk` also a power loss. Default: the `durability` of `open`, which is `os` unless set.
    */
   readonly durability?: Durability;
 }
@@ -29,12 +36,13 @@ export interface WriteConditions {
   /** If true, writes only if the key does not exist. */
   readonly ifAbsent?: boolean;
   /**
-   * Writes only if the key has this value. An explicit `undefined` requires an absent key, so the result of `get` can be passed as it is.
+   * Writes only if the key has this value. An explicit `undefined` requires an absent key, so the result of `get` can
+   * be passed as it is.
    */
   readonly ifValue?: Value | undefined;
   /**
-   * Writes only if the row has this version, as `getEntry` returns it. An explicit `undefined` requires an absent key. A write takes at
-   * most one condition.
+   * Writes only if the row has this version, as `getEntry` returns it. An explicit `undefined` requires an absent key.
+   * A write takes at most one condition.
    */
   readonly ifVersion?: number | undefined;
 }
@@ -72,13 +80,16 @@ export interface PutOptions extends WriteOptions, WriteConditions {
   /** The key expires after this many milliseconds, a positive integer. Default: it does not expire. */
   readonly ttlMs?: number;
   /**
-   * The key expires at this time, in milliseconds since 1970. As in `getEntry`, 0 means that it does not expire. Give either this or
-   * `ttlMs`.
+   * The key expires at this time, in milliseconds since 1970. As in `getEntry`, 0 means that it does not expire. Give
+   * either this or `ttlMs`.
    */
   readonly expiresAt?: number;
   /** If true, an existing key keeps its expiry. `ttlMs` or `expiresAt` then applies only if the key is absent. */
   readonly keepExpiry?: boolean;
-  /** A custom version for this write, from 1 to 2^53 - 1 (docs/guides/transactions.md). Default: the sequence number of the write. */
+  /**
+   * A custom version for this write, from 1 to 2^53 - 1 (docs/guides/transactions.md). Default: the sequence number of
+   * the write.
+   */
   readonly version?: number;
   /** The column family. Default: `default`. */
   readonly columnFamily?: FamilyName;

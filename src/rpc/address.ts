@@ -1,4 +1,5 @@
 /** Parses node addresses of the form HOST:PORT. */
+
 import type { ListenAddress } from '../base/env.js';
 import { NokvError } from '../base/errors.js';
 import { hidePassword } from '../base/text/secrets.js';
@@ -20,7 +21,10 @@ export function addressOf(text: string): ListenAddress {
   throw invalidAddress(text);
 }
 
-/** Splits addresses at commas. @throws NokvError NOKV_INVALID if the text has a password, because no part of it must be shown */
+/**
+ * Splits addresses at commas. @throws NokvError NOKV_INVALID if the text has a password, because no part of it must be
+ * shown
+ */
 export function splitAddresses(text: string): string[] {
   if (hidePassword(text) !== text) throw invalidAddress(text);
   return text.split(',');
@@ -42,7 +46,9 @@ export function hostOf(text: string): string {
   return 'host' in at ? at.host : '';
 }
 
-/** True for a wildcard address such as "0.0.0.0:20170". A node can listen on it, but other nodes cannot connect to it. */
+/**
+ * True for a wildcard address such as "0.0.0.0:20170". A node can listen on it, but other nodes cannot connect to it.
+ */
 export function isWildcard(text: string): boolean {
   return /^(0\.0\.0\.0|\[::\]):/.test(text.trim());
 }

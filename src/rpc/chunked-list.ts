@@ -1,7 +1,9 @@
 /**
- * A list for many insertions and removals in the middle, as in a large sorted table. In a plain array each of them moves half of the
- * items, and V8 runs its write barrier for every moved reference. This list moves only the items of one chunk.
+ * A list for many insertions and removals in the middle, as in a large sorted table. In a plain array each of them
+ * moves half of the items, and V8 runs its write barrier for every moved reference. This list moves only the items of
+ * one chunk.
  */
+
 import { lowerBound } from '../base/lower-bound.js';
 
 /** A chunk that grows beyond this length is split in two. */

@@ -1,4 +1,8 @@
-/** The constants of the wire protocol: versions, message kinds, size limits and timeouts. See docs/internals/formats/rpc.md. */
+/**
+ * The constants of the wire protocol: versions, message kinds, size limits and timeouts. See
+ * docs/internals/formats/rpc.md.
+ */
+
 import { NokvError } from '../base/errors.js';
 import { KIB, MIB } from '../base/limits.js';
 
@@ -43,7 +47,9 @@ export const VERSION_OF_ENCRYPTION = 7;
 export const VERSION_OF_SNAPSHOT_STATUS = 8;
 /** From this version on, a store compacts on request. */
 export const VERSION_OF_COMPACTION = 8;
-/** From this version on, a store's report ends with its load, and a backup follower's survey with the lag of its log. */
+/**
+ * From this version on, a store's report ends with its load, and a backup follower's survey with the lag of its log.
+ */
 export const VERSION_OF_LOAD = 8;
 /** From this version on, a message with a cluster record ends with the record's encryption rule. */
 export const VERSION_OF_ENCRYPTION_RULE = 8;
@@ -90,7 +96,10 @@ export const FRAME_BYTES_MAX_RESPONSE = 576 * MIB;
 export const FRAME_BYTES_FULL = 256 * KIB;
 
 export const OPENING_MS_MAX = 5_000;
-/** A caller pings a silent node after this long while it waits for a response, and after the longer interval when it is idle. */
+/**
+ * A caller pings a silent node after this long while it waits for a response, and after the longer interval when it is
+ * idle.
+ */
 export const PING_MS = 500;
 export const PING_IDLE_MS = 15_000;
 /** A caller closes the connection if the node stays silent for this long after a ping. */

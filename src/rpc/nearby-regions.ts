@@ -1,4 +1,5 @@
 /** Selects the regions for a status request that names keys. Stores and PD both answer such requests. */
+
 import { compareStarts } from '../base/key-range.js';
 import { lowerBound } from '../base/lower-bound.js';
 import type { NearKeys } from './messages/admin.js';
@@ -16,9 +17,7 @@ export function regionsNear<T>(
   const found = new Set<T>();
   for (const key of keys) {
     const next =
-      key === undefined
-        ? sorted.length
-        : lowerBound(sorted, (region) => compareStarts(startOf(region), key) <= 0);
+      key === undefined ? sorted.length : lowerBound(sorted, (region) => compareStarts(startOf(region), key) <= 0);
     for (const region of sorted.slice(Math.max(0, next - each), next + each)) found.add(region);
   }
   return [...found];

@@ -1,4 +1,5 @@
 /** The views that a store or PD member answers itself. It passes the names of all other views on to the PD leader. */
+
 import type { DurationMetrics } from '../base/time/duration-histogram.js';
 
 /** The name of the view that returns a NodeSummary. Its size does not depend on the number of regions. */
@@ -22,7 +23,10 @@ export interface NodeSummary {
   readonly certificate?: { readonly renewMs: number; readonly expiresMs: number } | undefined;
   /** The private files that all users of the machine may read. */
   readonly exposedFiles: readonly string[];
-  /** The folders with the plain files that `stores rejoin` has set aside. Only an encrypted store of this release or a later one has it. */
+  /**
+   * The folders with the plain files that `stores rejoin` has set aside. Only an encrypted store of this release or a
+   * later one has it.
+   */
   readonly plainFolders?: readonly string[] | undefined;
   /** The time of the snapshot of the cluster's last full backup, or 0 if none is known. */
   readonly lastBackupMs: number;

@@ -1,7 +1,7 @@
 /**
- * The ids of PD's own region and members. A PD member is a store with a workdir, and the members form one Raft group that holds
- * PD's state. Their ids are above all ids that operators configure or PD allocates, so a member is never mistaken for a data
- * store, nor PD's region for a data region.
+ * The ids of PD's own region and members. A PD member is a store with a workdir, and the members form one Raft group
+ * that holds PD's state. Their ids are above all ids that operators configure or PD allocates, so a member is never
+ * mistaken for a data store, nor PD's region for a data region.
  */
 
 const PD_ID_BASE = 2 ** 40;

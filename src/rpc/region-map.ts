@@ -1,13 +1,17 @@
 /**
- * A sorted map of region ranges, used for the routing tables of clients and PD. The ranges never overlap, but may leave gaps. If
- * two regions claim the same key, the one with the higher epoch version wins, because a split or merge has produced it. Lookups
- * use binary search, since there may be thousands of regions.
+ * A sorted map of region ranges, used for the routing tables of clients and PD. The ranges never overlap, but may leave
+ * gaps. If two regions claim the same key, the one with the higher epoch version wins, because a split or merge has
+ * produced it. Lookups use binary search, since there may be thousands of regions.
  */
+
 import { compareArrays } from '../base/bytes/bytes.js';
 import { compareStarts, FIRST_KEY, type UserRange } from '../base/key-range.js';
 import { ChunkedList } from './chunked-list.js';
 
-/** The user keys [start, end) of a region. An undefined bound is open. The range changes only together with the epoch version. */
+/**
+ * The user keys [start, end) of a region. An undefined bound is open. The range changes only together with the epoch
+ * version.
+ */
 export interface RegionRange extends UserRange {
   readonly regionId: number;
   readonly rangeVersion: number;
@@ -38,8 +42,8 @@ export class RegionMap<T> {
   }
 
   /**
-   * Inserts a region, replacing its previous entry and all older regions that overlap it. Returns false, and changes nothing, if
-   * a newer region overlaps it.
+   * Inserts a region, replacing its previous entry and all older regions that overlap it. Returns false, and changes
+   * nothing, if a newer region overlaps it.
    */
   place(next: T): boolean {
     const { regionId, start, end, rangeVersion } = this.#rangeOf(next);
@@ -90,7 +94,10 @@ export class RegionMap<T> {
     return end === undefined || compareArrays(key, end) < 0 ? found : undefined;
   }
 
-  /** Returns the region that contains the keys just below `end`, for reverse scans. Undefined stands for the end of the key space. */
+  /**
+   * Returns the region that contains the keys just below `end`, for reverse scans. Undefined stands for the end of the
+   * key space.
+   */
   findBelow(end: Uint8Array | undefined): T | undefined {
     const count = end === undefined ? this.#list.length : this.#countBefore(end);
     const found = this.#list.get(Math.max(0, count - 1));

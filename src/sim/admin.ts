@@ -1,4 +1,8 @@
-/** The commands of a simulated operator, which run the code of `nokv regions`. A command that times out may still take effect. */
+/**
+ * The commands of a simulated operator, which run the code of `nokv regions`. A command that times out may still take
+ * effect.
+ */
+
 import type { Env } from '../base/env.js';
 import { NokvError } from '../base/errors.js';
 import { ClusterAdmin } from '../client/admin/cluster-admin.js';
@@ -36,13 +40,11 @@ export class SimAdmin {
     });
   }
 
-  /** Adds a replica, optionally replacing the one on the store `replaces`. Returns the resulting members. @throws Violation */
-  async add(
-    region: number,
-    store: number,
-    addr: string,
-    replaces?: number,
-  ): Promise<readonly SimMember[]> {
+  /**
+   * Adds a replica, optionally replacing the one on the store `replaces`. Returns the resulting members. @throws
+   * Violation
+   */
+  async add(region: number, store: number, addr: string, replaces?: number): Promise<readonly SimMember[]> {
     if (replaces !== undefined) this.#watch?.allowRemoval(region, replaces);
     await this.#admin.addPeer({ region, store, addr, replaces, wait: CHANGE_MS });
     await this.#mustHaveData(addr, region);
@@ -52,9 +54,7 @@ export class SimAdmin {
   /** Checks that a newly added store holds the region's data, unless the store is down by now. @throws Violation */
   async #mustHaveData(address: string, region: number): Promise<void> {
     const status = await this.#admin.nodeStatus(address).catch(() => undefined);
-    const hasData = status?.regions.some(
-      ({ regionId, applied }) => regionId === region && applied > 0,
-    );
+    const hasData = status?.regions.some(({ regionId, applied }) => regionId === region && applied > 0);
     if (status === undefined || hasData === true) return;
     throw new Violation('copy-first', `store ${status.storeId} votes, and has no rows`);
   }

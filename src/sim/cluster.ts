@@ -1,7 +1,8 @@
 /**
- * The stores and PD members of a run, each on its own machine, and their supervisor, which restarts dead processes by the rules
- * that an operator would follow.
+ * The stores and PD members of a run, each on its own machine, and their supervisor, which restarts dead processes by
+ * the rules that an operator would follow.
  */
+
 import { AssertionError } from '../base/assert.js';
 import type { Env, LogFields, SharedSecret } from '../base/env.js';
 import { CorruptionError, NokvError } from '../base/errors.js';
@@ -35,7 +36,9 @@ const SCHEDULE = { deadMs: 4_000, mergeMs: 6_000, regionsMin: 2 };
 
 /** What distinguishes a cluster from the usual one of its plan. */
 export interface ClusterOptions {
-  /** Renames the machines. A second cluster of a seed needs its own names, because the names select the random numbers. */
+  /**
+   * Renames the machines. A second cluster of a seed needs its own names, because the names select the random numbers.
+   */
   readonly nameOf?: (name: string) => string;
   /** The first half of the machines' addresses. Default: 10.0. */
   readonly subnet?: string;
@@ -60,7 +63,10 @@ export interface Store {
   isAwaited: boolean;
   /** True if the store joined after the bootstrap, so it learns the other stores' addresses only from the cluster. */
   hasJoined: boolean;
-  /** True if the store lost its disk and is started with `--join` since, so that the cluster refills it without an operator. */
+  /**
+   * True if the store lost its disk and is started with `--join` since, so that the cluster refills it without an
+   * operator.
+   */
   isWiped?: boolean;
   /** True if the disk has been set back to an older image. */
   isRestored?: boolean;
@@ -144,11 +150,7 @@ export class Cluster {
     this.pdMembers = Array.from({ length: plan.pdMembers }, (_, i) => newNode(i + 1, true));
     this.#regions = regionsOf(plan, options.placements);
     this.mayLoseDisk =
-      !plan.hasOperator &&
-      plan.splitEveryMs === 0 &&
-      !plan.isSpread &&
-      !plan.hasOldImages &&
-      !plan.hasCorruption;
+      !plan.hasOperator && plan.splitEveryMs === 0 && !plan.isSpread && !plan.hasOldImages && !plan.hasCorruption;
     world.onUncaught = (process, error) => {
       const store = this.#all.find(({ machine }) => machine.process === process);
       if (store === undefined) throw error;
@@ -188,7 +190,10 @@ export class Cluster {
     this.revive(store, afterMs);
   }
 
-  /** All members of PD lose their disks, and begin again with `--init` after `afterMs`. Terms and log indexes start over. */
+  /**
+   * All members of PD lose their disks, and begin again with `--init` after `afterMs`. Terms and log indexes start
+   * over.
+   */
   rebuildPd(afterMs: number): void {
     const names = this.pdMembers.map(({ machine }) => machine.name);
     const kept = this.#leftDisks.splice(0).filter(({ store }) => !names.includes(store));
@@ -201,7 +206,10 @@ export class Cluster {
     }
   }
 
-  /** Starts a node unless it runs. A store whose disk was lost has no replicas, so it may either exit with an error or stay idle. */
+  /**
+   * Starts a node unless it runs. A store whose disk was lost has no replicas, so it may either exit with an error or
+   * stay idle.
+   */
   start(store: Store): void {
     if (!store.machine.isRunning) this.#start(store);
   }
@@ -248,8 +256,8 @@ export class Cluster {
   }
 
   /**
-   * Stops all nodes, and puts back the disks of `copyAll`, or only those of the chosen nodes. Terms and log indexes are then used a
-   * second time. The copy can be used again.
+   * Stops all nodes, and puts back the disks of `copyAll`, or only those of the chosen nodes. Terms and log indexes are
+   * then used a second time. The copy can be used again.
    */
   rollBack(copy: readonly MemFs[], nodes = this.#all): void {
     this.#world.note(`put back to a copy: ${nodes.map(({ machine }) => machine.name).join(', ')}`);
@@ -330,7 +338,8 @@ export class Cluster {
       isJoining: (store.hasJoined && store.isLost) || store.isWiped === true,
       secret: this.#options.secretOf?.(store),
     };
-    // After a crash, recovery drops the batches behind a corrupt value at the end of the WAL, which also sets the disk back.
+    // After a crash, recovery drops the batches behind a corrupt value at the end of the WAL, which also sets the disk
+    // back.
     const isRestored = store.isRestored === true || store.flips !== undefined;
     return runStore(this.watch?.watchStore(env, start, isRestored) ?? env, start);
   }
@@ -339,7 +348,8 @@ export class Cluster {
   #observer(node: Store, process: SimProcess): (event: string, fields: LogFields) => void {
     // The store is about to destroy its replicas of these regions, because they have lost data.
     const lostRegions = new Set<number>();
-    // The store may crash before it has recorded that it gave up a replica. That replica is still a member, and may catch up and lead.
+    // The store may crash before it has recorded that it gave up a replica. That replica is still a member, and may
+    // catch up and lead.
     const givenUp = new Set<number>();
     return (event, { region, peer, term, isHere }) => {
       const [regionId, peerId] = [Number(region), Number(peer)];
@@ -347,15 +357,20 @@ export class Cluster {
         const where = this.#regions === undefined ? '' : ` of region ${regionId}`;
         this.#world.note(`${process.name} leads in term ${term}${where}`);
         this.#onLeader(node, regionId, Number(term));
-        if (this.#removed.has(peerId) || givenUp.has(peerId))
+        if (this.#removed.has(peerId) || givenUp.has(peerId)) {
           this.fail(new Violation('removed-for-good', `${process.name} leads as peer ${peerId}`));
+        }
       } else if (node.isPd) {
         if (event === 'operator done') this.#counts.operators++;
-      } else if (event === 'snapshot installed') this.#counts.copies++;
-      else if (event === 'region membership changed') this.onChange?.();
-      else if (event === 'replica has lost data') lostRegions.add(regionId);
-      else if (event === 'replica removed')
+      } else if (event === 'snapshot installed') {
+        this.#counts.copies++;
+      } else if (event === 'region membership changed') {
+        this.onChange?.();
+      } else if (event === 'replica has lost data') {
+        lostRegions.add(regionId);
+      } else if (event === 'replica removed') {
         (lostRegions.delete(regionId) ? givenUp : this.#removed).add(peerId);
+      }
     };
   }
 
@@ -380,15 +395,15 @@ export class Cluster {
     // No fault excuses a failed assertion.
     if (store.isLost && !store.isAwaited && !(error instanceof AssertionError)) return;
     const isOfDisk = error instanceof NokvError && DISK_ERRORS.has(error.code);
-    // A store cannot open with corrupt system rows or footers. The corruption then turns out to have been in the page cache only.
-    const isUndone =
-      error instanceof CorruptionError && store.flips?.undo(store.machine.disk) === true;
-    // Recovery takes a corrupt value at the end of the WAL for a torn write, and drops the batches from there on. If the Raft log no
-    // longer has their entries, the store refuses to start, and its operator lets it rejoin with an empty disk.
+    // A store cannot open with corrupt system rows or footers. The corruption then turns out to have been in the page
+    // cache only.
+    const isUndone = error instanceof CorruptionError && store.flips?.undo(store.machine.disk) === true;
+    // Recovery takes a corrupt value at the end of the WAL for a torn write, and drops the batches from there on. If
+    // the Raft log no longer has their entries, the store refuses to start, and its operator lets it rejoin with an
+    // empty disk.
     const isBehindLog = !isUndone && store.flips !== undefined && text.includes(LOG_MISMATCH);
     if (isBehindLog) this.wipe(store);
-    if (isUndone || isBehindLog || ((store.excuses > 0 || hadExcuse) && isOfDisk))
-      this.#startLater(store, 1000);
+    if (isUndone || isBehindLog || ((store.excuses > 0 || hadExcuse) && isOfDisk)) this.#startLater(store, 1000);
     else this.fail(new Violation('store-runs', `${process.name} ended by itself: ${text}`));
   }
 
@@ -404,8 +419,8 @@ export class Cluster {
   }
 
   /**
-   * Stops all stores and compares their replicas, on the final disks and on the copies taken at each crash. `hasIngests` is true if the
-   * run has ingested tables. @throws Violation
+   * Stops all stores and compares their replicas, on the final disks and on the copies taken at each crash.
+   * `hasIngests` is true if the run has ingested tables. @throws Violation
    */
   async compareReplicas(hasIngests = false): Promise<void> {
     for (const store of this.#all) {

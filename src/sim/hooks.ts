@@ -1,4 +1,8 @@
-/** The simulator's side of `env.simulation`: the constants of one seed, its injected events, and the rare branches that it took. */
+/**
+ * The simulator's side of `env.simulation`: the constants of one seed, its injected events, and the rare branches that
+ * it took.
+ */
+
 import type { Failpoint } from '../base/failpoints.js';
 import type { Prng } from '../base/prng.js';
 import {
@@ -49,7 +53,10 @@ export class SeedHooks implements SimulationHooks {
   readonly branches: BranchCounts = noBranches();
   /** The chance of each injected event, out of 100. It is 0 before and after the storm. */
   buggifyPercent = 0;
-  /** True during the storm of a seed whose leaders split small regions. Other seeds rely on the region boundaries of their plan. */
+  /**
+   * True during the storm of a seed whose leaders split small regions. Other seeds rely on the region boundaries of
+   * their plan.
+   */
   maySplit = false;
   /** True during a fault that stalls the engines. */
   isApplySlow = false;
@@ -67,8 +74,7 @@ export class SeedHooks implements SimulationHooks {
     if (point === 'slow apply') return this.isApplySlow;
     if (point === 'early split') return this.maySplit && this.#random.chance(1, 4);
     // A move shows a fault only if a write falls between two reads of the view, so it has to be frequent.
-    if (point === 'early move of a view')
-      return this.buggifyPercent > 0 && this.#random.chance(1, 2);
+    if (point === 'early move of a view') return this.buggifyPercent > 0 && this.#random.chance(1, 2);
     return this.buggifyPercent > 0 && this.#random.chance(this.buggifyPercent, 100);
   }
 

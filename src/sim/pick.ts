@@ -1,9 +1,9 @@
 /** Random choices from lists. */
+
 import type { Prng } from '../base/prng.js';
 
 /** Requires at least one choice. */
-export const pick = <T>(random: Prng, ...choices: readonly T[]): T =>
-  choices[random.below(choices.length)] as T;
+export const pick = <T>(random: Prng, ...choices: readonly T[]): T => choices[random.below(choices.length)] as T;
 
 /** Up to `count` different elements, in random order. */
 export const pickSome = <T>(random: Prng, choices: readonly T[], count: number): T[] => [

@@ -1,7 +1,8 @@
 /**
- * Derives the plan of a run from its seed: the cluster, its clients, and the kinds and frequency of faults. Each seed disables
- * some kinds (swarm testing), because one fault can mask bugs that appear only in its absence.
+ * Derives the plan of a run from its seed: the cluster, its clients, and the kinds and frequency of faults. Each seed
+ * disables some kinds (swarm testing), because one fault can mask bugs that appear only in its absence.
  */
+
 import type { Prng } from '../base/prng.js';
 import { drawKnobs, type Knobs } from './hooks.js';
 import type { LinkOptions } from './net/link.js';
@@ -22,7 +23,8 @@ export const FAULT_KINDS = [
   'lose', // A disk is lost: one in a run, or one after another if an operator replaces them.
   'members', // An operator transfers leadership, and removes, adds and replaces peers.
   'migrate', // The cluster begins as an embedded database, whose migration is interrupted and sometimes rolled back.
-  // The cluster has several regions and a PD, which suffers faults too. Without this kind, every cluster has one region.
+  // The cluster has several regions and a PD, which suffers faults too. Without this kind, every cluster has one
+  // region.
   'pd',
   'blackout', // All nodes die while commits are in flight. The stores return first, and PD some seconds later.
   'replies', // Replies to clients are lost, while a split moves the primary keys of their commits to a new region.
@@ -119,7 +121,9 @@ interface ClusterPlan {
   readonly syncUs: number;
 }
 
-/** The percentage of seeds that enable each fault kind. If the user selected only a few kinds, all of them are enabled. */
+/**
+ * The percentage of seeds that enable each fault kind. If the user selected only a few kinds, all of them are enabled.
+ */
 const KIND_PERCENT = 60;
 const FEW_KINDS = 3;
 /** The maximum number of initial regions. */
@@ -139,8 +143,7 @@ export function commitMsOf({ link, syncUs }: Plan): number {
 }
 
 /** The number of replicas that each region should have. */
-export const replicasOf = ({ isSpread, stores }: Plan): number =>
-  isSpread ? SPREAD_REPLICAS : stores;
+export const replicasOf = ({ isSpread, stores }: Plan): number => (isSpread ? SPREAD_REPLICAS : stores);
 
 /** A rebuilt PD relies on the clocks for the timestamps that no report shows. */
 export const mayRebuildPd = ({ timeFaults, pdMembers, api }: Plan): boolean =>
@@ -158,7 +161,8 @@ export function drawPlan(random: Prng, allowed: readonly FaultKind[], stormMs: n
   const splitKnobs = cluster.splitEveryMs > 0 && !isApi ? { splitCheckMs: 2000 } : {};
   const plan = {
     ...cluster,
-    // Busy clients on several regions cost the most CPU time. Where the API seeds cover those paths too, three clients are enough.
+    // Busy clients on several regions cost the most CPU time. Where the API seeds cover those paths too, three clients
+    // are enough.
     clients: allowed.includes('api') && cluster.pdMembers > 0 ? 3 : cluster.clients,
     api: isApi ? drawApi(random) : undefined,
     commitFaults: COMMIT_FAULTS.filter((kind) => has(kind, isApi ? 70 : 20)),
@@ -222,11 +226,10 @@ function drawCluster(random: Prng, allowed: readonly FaultKind[], stormMs: numbe
   // The order of the draws matters: new features draw last, so that seeds which do not use them keep their plans.
   const hasOperator = allowed.includes('members') && (isChosen || random.chance(1, 2));
   const isAlone = isChosen && !allowed.includes('pd');
-  const isMigrated =
-    allowed.includes('migrate') && (isAlone || (hasOperator && random.chance(1, 2)));
+  const isMigrated = allowed.includes('migrate') && (isAlone || (hasOperator && random.chance(1, 2)));
   const whole = { ...plan, hasOperator: hasOperator || isMigrated, isMigrated };
   const isSplit = allowed.includes('pd') && !isMigrated && (isChosen || random.chance(1, 2));
-  if (!isSplit)
+  if (!isSplit) {
     return {
       ...whole,
       cuts: [],
@@ -235,6 +238,7 @@ function drawCluster(random: Prng, allowed: readonly FaultKind[], stormMs: numbe
       splitEveryMs: 0,
       isSpread: false,
     };
+  }
   const hasPdFaults = isChosen || random.chance(KIND_PERCENT, 100);
   const cuts = drawCuts(random, plan.keys, 2 + random.below(REGIONS_MAX - 1));
   const drawnLast = {

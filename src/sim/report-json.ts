@@ -1,4 +1,5 @@
 /** Converts the report of a run to and from the --json format, in which child processes also return their results. */
+
 import type { Counts } from './counts.js';
 import type { SimFailure, SimReport } from './run-seeds.js';
 
@@ -39,5 +40,4 @@ export function addPlain(counts: Counts, plain: Plain): void {
 }
 
 /** Requires one that `plainReport` made. */
-export const failureOf = ({ failure }: Plain): SimFailure | undefined =>
-  (failure as SimFailure | null) ?? undefined;
+export const failureOf = ({ failure }: Plain): SimFailure | undefined => (failure as SimFailure | null) ?? undefined;

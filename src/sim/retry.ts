@@ -1,4 +1,8 @@
-/** How operators and clients deal with the errors that faults cause. A workload must let every other error fail the seed. */
+/**
+ * How operators and clients deal with the errors that faults cause. A workload must let every other error fail the
+ * seed.
+ */
+
 import type { Env } from '../base/env.js';
 import { NokvError, type NokvErrorCode } from '../base/errors.js';
 
@@ -57,10 +61,7 @@ export interface Pace {
 }
 
 /** Repeats `work` until it returns true. Returns false if the workload ends first. */
-export async function persist(
-  { sleep, isOver }: Pace,
-  work: () => Promise<boolean>,
-): Promise<boolean> {
+export async function persist({ sleep, isOver }: Pace, work: () => Promise<boolean>): Promise<boolean> {
   while (!(await work())) {
     if (isOver()) return false;
     await sleep(200);

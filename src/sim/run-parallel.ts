@@ -1,7 +1,8 @@
 /**
- * Runs seeds in parallel child processes. Each process runs a chunk of seeds in sequence. The result does not depend on how fast
- * the processes are.
+ * Runs seeds in parallel child processes. Each process runs a chunk of seeds in sequence. The result does not depend on
+ * how fast the processes are.
  */
+
 import { NokvError } from '../base/errors.js';
 import { runAgain } from '../env/node-processes.js';
 import { Counts } from './counts.js';
@@ -10,7 +11,10 @@ import { FAULT_KINDS } from './plan.js';
 import { addPlain, failureOf } from './report-json.js';
 import { coverageGapsOf, type SimReport, type SimSettings } from './run-seeds.js';
 
-/** The seeds of one process. Its first seeds cost several times as much as later ones, because the code is not optimized yet. */
+/**
+ * The seeds of one process. Its first seeds cost several times as much as later ones, because the code is not optimized
+ * yet.
+ */
 const CHUNK_MIN = 10;
 const CHUNK_MAX = 50;
 /** Each job gets several chunks, so that all jobs end at about the same time. */

@@ -1,6 +1,9 @@
-/** Runs seeds in sequence until one finds a violation, sums their counters, and checks that the run had enough coverage. */
-import { unlessAborted } from '../base/time/aborted.js';
+/**
+ * Runs seeds in sequence until one finds a violation, sums their counters, and checks that the run had enough coverage.
+ */
+
 import { RARE_BRANCHES } from '../base/simulation.js';
+import { unlessAborted } from '../base/time/aborted.js';
 import { ProcessMeter } from '../env/process-meter.js';
 import { Counts } from './counts.js';
 import { addBranches, type BranchCounts, noBranches } from './hooks.js';
@@ -81,8 +84,7 @@ export async function runSeeds(settings: SimSettings): Promise<SimReport> {
 function replayOf(seed: number, settings: SimSettings): string {
   const { faults, stormMs, scenario = DEFAULT_SCENARIO } = settings;
   const named = scenario === DEFAULT_SCENARIO ? '' : ` --scenario ${scenario}`;
-  const kinds =
-    faults.length === FAULT_KINDS.length ? '' : ` --faults ${faults.join(',') || 'none'}`;
+  const kinds = faults.length === FAULT_KINDS.length ? '' : ` --faults ${faults.join(',') || 'none'}`;
   const encrypted = settings.isEncrypted === true ? ' --encrypted' : '';
   return `nokv sim${named} --seed ${seed}${kinds} --seconds ${stormMs / 1000}${encrypted}`;
 }
@@ -146,8 +148,7 @@ export function coverageGapsOf(
   for (const kind of faults) {
     if (counts[COUNT_OF_KIND[kind]] === 0) problems.push(`no fault of the kind ${kind}`);
   }
-  if (Math.min(seeds, share) < SEEDS_FOR_BRANCHES || faults.length < FAULT_KINDS.length)
-    return problems;
+  if (Math.min(seeds, share) < SEEDS_FOR_BRANCHES || faults.length < FAULT_KINDS.length) return problems;
   for (const branch of RARE_BRANCHES) {
     if (branches[branch] === 0) problems.push(`the branch "${branch}" was never taken`);
   }

@@ -1,7 +1,8 @@
 /**
- * Runs one seed of a scenario. A scenario draws a plan and runs a script. The script gets a SimRun, which has the cluster of the plan,
- * starts the processes of clients and operators, and advances simulated time.
+ * Runs one seed of a scenario. A scenario draws a plan and runs a script. The script gets a SimRun, which has the
+ * cluster of the plan, starts the processes of clients and operators, and advances simulated time.
  */
+
 import type { Env } from '../base/env.js';
 import type { Prng } from '../base/prng.js';
 import { startJob } from '../engine/jobs.js';
@@ -12,10 +13,10 @@ import { type BranchCounts, SeedHooks } from './hooks.js';
 import type { FaultKind, Plan } from './plan.js';
 import { isNokvError } from './retry.js';
 import { Violation, violationOf } from './violation.js';
+import { findPlainFile } from './world/encryption.js';
 import { Machine } from './world/machine.js';
 import { Trace } from './world/trace.js';
 import { World } from './world/world.js';
-import { findPlainFile } from './world/encryption.js';
 
 export interface SeedOptions {
   /** The fault kinds that may be injected. */
@@ -40,7 +41,9 @@ export interface SeedResult {
 }
 
 export interface Scenario extends Pick<ClusterOptions, 'isWatched' | 'placements'> {
-  /** The counters that must not be 0 after many seeds. By default, every kind of fault and every rare branch must occur. */
+  /**
+   * The counters that must not be 0 after many seeds. By default, every kind of fault and every rare branch must occur.
+   */
   readonly mustCount?: readonly (keyof Counts)[];
   drawPlan(random: Prng, options: SeedOptions, seed: number): Plan;
   /** @throws Violation */
@@ -83,7 +86,10 @@ export class SimRun {
     this.cluster = new Cluster(world, plan, this.counts, options);
   }
 
-  /** Adds a machine to the network of the current cluster. Partitions may cut it off. The address selects the delays of its links. */
+  /**
+   * Adds a machine to the network of the current cluster. Partitions may cut it off. The address selects the delays of
+   * its links.
+   */
   newMachine(name: string, address = `10.0.4.${++this.#machines}`): Machine {
     const machine = new Machine(this.world, this.cluster.net, name, address, { startJob });
     this.cluster.clients.push(machine);
@@ -108,9 +114,7 @@ export class SimRun {
   #startActor<T>(machine: Machine, work: (actor: Actor) => Promise<T>): Task<T> {
     const { name } = machine;
     const random = this.world.random(name);
-    return this.start(machine, (env) =>
-      work({ name, machine, env, random, sleep: (ms) => env.clock.sleep(ms) }),
-    );
+    return this.start(machine, (env) => work({ name, machine, env, random, sleep: (ms) => env.clock.sleep(ms) }));
   }
 
   /** Starts a client on a new machine. The faults that lose replies are aimed at these clients. */
@@ -136,11 +140,7 @@ export class SimRun {
   }
 
   /** Runs a process to its end, and returns its result. @throws Violation, also if that takes longer than `ms` */
-  async call<T>(
-    machine: Machine,
-    ms: number,
-    work: (env: Env, newEnv: () => Env) => Promise<T>,
-  ): Promise<T> {
+  async call<T>(machine: Machine, ms: number, work: (env: Env, newEnv: () => Env) => Promise<T>): Promise<T> {
     const task = this.start(machine, work);
     await this.until(`${machine.name} does not end`, ms, () => task.isDone);
     machine.die({ kind: 'kill' });
@@ -148,8 +148,8 @@ export class SimRun {
   }
 
   /**
-   * Waits for the calls of a running process, for at most `ms` or until `isOver`. Returns '' if they succeed, and otherwise what went
-   * wrong. @throws Violation, also for an error that is no NokvError
+   * Waits for the calls of a running process, for at most `ms` or until `isOver`. Returns '' if they succeed, and
+   * otherwise what went wrong. @throws Violation, also for an error that is no NokvError
    */
   async problemOf(work: Promise<unknown>, ms: number, isOver?: () => boolean): Promise<string> {
     let problem: string | undefined;
@@ -183,11 +183,7 @@ export class SimRun {
   }
 }
 
-export async function runSeed(
-  scenario: Scenario,
-  seed: number,
-  options: SeedOptions,
-): Promise<SeedResult> {
+export async function runSeed(scenario: Scenario, seed: number, options: SeedOptions): Promise<SeedResult> {
   const trace = new Trace(options.onLine);
   const world = new World(seed, trace);
   world.isEncrypted = options.isEncrypted === true;

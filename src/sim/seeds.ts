@@ -1,4 +1,8 @@
-/** Gives each component of the simulation its own random sequence, so that an extra draw in one does not affect the others. */
+/**
+ * Gives each component of the simulation its own random sequence, so that an extra draw in one does not affect the
+ * others.
+ */
+
 import { Prng } from '../base/prng.js';
 
 /** A seed for the part of that name, 32 bits. */

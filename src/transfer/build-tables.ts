@@ -1,14 +1,15 @@
 /**
- * Builds external tables from JSON Lines whose rows are sorted by key. It streams the input, so it needs only the memory of the
- * table writer. An invalid or out-of-order line ends it with an error that names the line.
+ * Builds external tables from JSON Lines whose rows are sorted by key. It streams the input, so it needs only the
+ * memory of the table writer. An invalid or out-of-order line ends it with an error that names the line.
  */
+
 import { NokvError } from '../base/errors.js';
 import { textChunks } from '../base/text/text.js';
-import type { FamilyName } from '../engine/options.js';
 import type { TableWriter } from '../engine/external/table-writer.js';
+import type { FamilyName } from '../engine/options.js';
+import { isLocalRow } from './export-rows.js';
 import { LineReader } from './lines/line-reader.js';
 import { parseLine } from './lines/parse-line.js';
-import { isLocalRow } from './export-rows.js';
 
 export interface BuildOptions {
   /** The name of the source in error messages. */
@@ -22,8 +23,8 @@ export interface BuildOptions {
 }
 
 /**
- * Adds every row of the input to the writer, which the caller must finish. Resolves to the number of expired rows that were
- * skipped.
+ * Adds every row of the input to the writer, which the caller must finish. Resolves to the number of expired rows that
+ * were skipped.
  * @throws NokvError NOKV_INVALID, which names the line
  */
 export async function buildTables(
@@ -53,11 +54,7 @@ export async function buildTables(
 }
 
 /** Adds the row of the current line to the writer. Returns false if the row has expired. */
-function takeLine(
-  reader: LineReader,
-  writer: TableWriter,
-  { source, columnFamily, nowMs }: BuildOptions,
-): boolean {
+function takeLine(reader: LineReader, writer: TableWriter, { source, columnFamily, nowMs }: BuildOptions): boolean {
   const row = parseLine(reader);
   if (typeof row !== 'object') return true;
   const { line } = reader;
@@ -68,8 +65,9 @@ function takeLine(
   }
   const { key, value, expiresAt } = row;
   // The row belongs to another column family, so it is out of order here.
-  if (columnFamily === 'default' && isLocalRow(key))
+  if (columnFamily === 'default' && isLocalRow(key)) {
     throw badLine(source, line, ' belongs to a Redis collection of a cluster', 'Give --sort');
+  }
   if (expiresAt > 0 && expiresAt <= nowMs()) return false;
   try {
     writer.put(key, value, expiresAt === 0 ? { columnFamily } : { columnFamily, expiresAt });

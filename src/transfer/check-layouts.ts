@@ -1,4 +1,8 @@
-/** Keeps `nokv sst ingest` from bringing a Redis layout into a workdir whose format does not allow it. The engine knows no layouts. */
+/**
+ * Keeps `nokv sst ingest` from bringing a Redis layout into a workdir whose format does not allow it. The engine knows
+ * no layouts.
+ */
+
 import type { Env } from '../base/env.js';
 import { KIB } from '../base/limits.js';
 import { BlockCache } from '../engine/cache/block-cache.js';

@@ -1,4 +1,8 @@
-/** Prevents `nokv import` from replacing other function libraries, and from writing a layout that the store's format does not allow. */
+/**
+ * Prevents `nokv import` from replacing other function libraries, and from writing a layout that the store's format
+ * does not allow.
+ */
+
 import { compareArrays } from '../base/bytes/bytes.js';
 import { NokvError } from '../base/errors.js';
 import { refuseNewLayout } from '../redis/backend/embedded/new-layouts.js';
@@ -6,8 +10,8 @@ import { LIBRARY_ROWS } from '../redis/keyspace/row-keys.js';
 import type { RowStore, RowWrite } from './rows/row-store.js';
 
 /**
- * @throws (rejects) NokvError NOKV_CONFLICT if one of the writes would replace the store's catalog of function libraries; NOKV_REFUSED
- * for a layout that the store's format does not allow
+ * @throws (rejects) NokvError NOKV_CONFLICT if one of the writes would replace the store's catalog of function
+ * libraries; NOKV_REFUSED for a layout that the store's format does not allow
  */
 export async function checkRedisRows(
   store: Pick<RowStore, 'get' | 'hasOldFormat'>,
@@ -16,19 +20,13 @@ export async function checkRedisRows(
   if (store.hasOldFormat === true) operations.forEach(refuseNewLayout);
   for (const one of operations) {
     // The key of the catalog is not valid UTF-8, so it never arrives as a string.
-    if (
-      one.type === 'put' &&
-      typeof one.key !== 'string' &&
-      compareArrays(one.key, LIBRARY_ROWS.start) === 0
-    )
+    if (one.type === 'put' && typeof one.key !== 'string' && compareArrays(one.key, LIBRARY_ROWS.start) === 0) {
       await refuseOtherLibraries(store, one.value);
+    }
   }
 }
 
-async function refuseOtherLibraries(
-  store: Pick<RowStore, 'get'>,
-  catalog: Uint8Array | string,
-): Promise<void> {
+async function refuseOtherLibraries(store: Pick<RowStore, 'get'>, catalog: Uint8Array | string): Promise<void> {
   const stored = await store.get(LIBRARY_ROWS.start);
   if (stored === undefined || Buffer.from(catalog).equals(stored.value)) return;
   throw new NokvError(

@@ -1,21 +1,22 @@
 /** The rows of a cluster at one snapshot, which stays readable until it is closed. */
-import { isEmptyRange } from '../base/key-range.js';
-import type { RowRange, RowSnapshot, StoredRow } from './rows/row-store.js';
+
 import type { Env } from '../base/env.js';
 import { TimeoutError } from '../base/errors.js';
+import { isEmptyRange } from '../base/key-range.js';
+import { lastTimestampOf } from '../base/time/timestamp.js';
+import { type ClusterCalls, resultOf } from '../client/cluster-calls.js';
 import { ClusterScan } from '../client/cluster-scan.js';
 import { type HistoryHold, holdHistory, isHistoryGone } from '../client/history-hold.js';
-import { type ClusterCalls, resultOf } from '../client/cluster-calls.js';
 import type { ReachedCluster } from '../client/reach-cluster.js';
 import { atWallTime, scanInRegion } from '../client/scan-in-region.js';
 import { keyRangeOf } from '../engine/key-range.js';
+import { COLLECTION_FAMILIES } from '../engine/key.js';
 import type { ReadOptions } from '../engine/requests.js';
 import { familyOf, REPLICATED_SYSTEM_FAMILY } from '../requests/families.js';
-import { lastTimestampOf } from '../base/time/timestamp.js';
 import type { Result } from '../rpc/messages/calls.js';
-import type { ReadSnapshot, ScanCall } from '../rpc/messages/kv.js';
-import { COLLECTION_FAMILIES } from '../engine/key.js';
 import { CLUSTER_VERSION_OF_PROTOCOL_4 } from '../rpc/messages/cluster-record.js';
+import type { ReadSnapshot, ScanCall } from '../rpc/messages/kv.js';
+import type { RowRange, RowSnapshot, StoredRow } from './rows/row-store.js';
 
 export class ClusterRowSnapshot implements RowSnapshot {
   readonly notes = { columnFamily: REPLICATED_SYSTEM_FAMILY };
@@ -26,19 +27,15 @@ export class ClusterRowSnapshot implements RowSnapshot {
   /** Without a hold, the first response that has rows names the snapshot. */
   #at: ReadSnapshot | undefined;
 
-  private constructor(
-    cluster: ReachedCluster,
-    hold: HistoryHold | undefined,
-    at: ReadSnapshot | undefined,
-  ) {
+  private constructor(cluster: ReachedCluster, hold: HistoryHold | undefined, at: ReadSnapshot | undefined) {
     this.#cluster = cluster;
     this.#hold = hold;
     this.#at = at;
   }
 
   /**
-   * Takes the snapshot of the present or of `asOf`, and takes ownership of `cluster`. If PD does not answer, the snapshot is not held.
-   * The rows of one region can then still be read, for as long as the history window lasts.
+   * Takes the snapshot of the present or of `asOf`, and takes ownership of `cluster`. If PD does not answer, the
+   * snapshot is not held. The rows of one region can then still be read, for as long as the history window lasts.
    * @throws (rejects) as `holdHistory`
    */
   static async open(env: Env, cluster: ReachedCluster, asOf?: number): Promise<ClusterRowSnapshot> {
@@ -48,11 +45,7 @@ export class ClusterRowSnapshot implements RowSnapshot {
     let hold: HistoryHold | undefined;
     try {
       hold = await holdHistory(env, calls, { asOf, isChecked: false });
-      return new ClusterRowSnapshot(
-        cluster,
-        hold,
-        past ?? (await endOfMillisecond(calls, hold.at)),
-      );
+      return new ClusterRowSnapshot(cluster, hold, past ?? (await endOfMillisecond(calls, hold.at)));
     } catch (error) {
       hold?.release();
       const unheld = new ClusterRowSnapshot(cluster, undefined, past);
@@ -66,10 +59,7 @@ export class ClusterRowSnapshot implements RowSnapshot {
     return this.#hold !== undefined;
   }
 
-  async get(
-    key: Uint8Array,
-    options: Pick<ReadOptions, 'columnFamily'> = {},
-  ): Promise<StoredRow | undefined> {
+  async get(key: Uint8Array, options: Pick<ReadOptions, 'columnFamily'> = {}): Promise<StoredRow | undefined> {
     for await (const [row] of this.scan({ ...options, gte: key, lte: key, limit: 1 })) return row;
     return undefined;
   }
@@ -126,7 +116,9 @@ export class ClusterRowSnapshot implements RowSnapshot {
   }
 }
 
-/** Rounds a snapshot up to the one that a read at its wall time sees, so that an export can change to such reads midway. */
+/**
+ * Rounds a snapshot up to the one that a read at its wall time sees, so that an export can change to such reads midway.
+ */
 async function endOfMillisecond(calls: ClusterCalls, at: ReadSnapshot): Promise<ReadSnapshot> {
   const version = lastTimestampOf(at.timeMs);
   if (version <= at.version) return at;

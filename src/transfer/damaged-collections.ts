@@ -1,16 +1,17 @@
 /**
- * Finds the Redis collections whose elements lie in the corrupt parts of a salvaged workdir, and withholds their owner rows from the
- * export. An import takes a collection without an owner row as incomplete (held-heads.ts). The owner rows follow all elements, so every
- * loss is known by then.
+ * Finds the Redis collections whose elements lie in the corrupt parts of a salvaged workdir, and withholds their owner
+ * rows from the export. An import takes a collection without an owner row as incomplete (held-heads.ts). The owner rows
+ * follow all elements, so every loss is known by then.
  */
-import type { RowPages, StoredRow } from './rows/row-store.js';
+
 import { compareArrays } from '../base/bytes/bytes.js';
 import type { LossListener } from '../engine/inspect/salvage.js';
 import { encodeKey, userKeyOf } from '../engine/key.js';
+import { familyOfRow, rowOfStored, storedKeyOfRow } from '../redis/backend/local-rows.js';
 import { collectionIdOf, elementSpan, idOfElementRow } from '../redis/keyspace/element-keys.js';
 import { idOfRow, isOwnerRow, ownerIn } from '../redis/keyspace/ownership.js';
 import { databaseOf, keyOfRow } from '../redis/keyspace/row-keys.js';
-import { familyOfRow, rowOfStored, storedKeyOfRow } from '../redis/backend/local-rows.js';
+import type { RowPages, StoredRow } from './rows/row-store.js';
 
 export interface DamagedCollection {
   /** The key as clients know it. */
@@ -27,7 +28,10 @@ export class DamagedCollections {
   readonly #gaps: { readonly lower: Uint8Array; readonly upper: Uint8Array }[] = [];
   /** The ids of the collections with an unreadable value. There may be far more such values than gaps. */
   readonly #ids = new Set<string>();
-  /** The ids in the exported heads. If a head is lost, the owner row must stay, so that the reaper deletes the imported elements. */
+  /**
+   * The ids in the exported heads. If a head is lost, the owner row must stay, so that the reaper deletes the imported
+   * elements.
+   */
   readonly #heads = new Set<string>();
 
   readonly onLoss: LossListener = (lower, upper) => {
@@ -39,11 +43,10 @@ export class DamagedCollections {
     if (id !== undefined) this.#ids.add(textOf(id));
   };
 
-  /** Yields the pages without the owner rows of damaged collections. With `isKeeping`, it only lists those collections. */
-  async *filter(
-    pages: RowPages,
-    isKeeping: boolean,
-  ): AsyncGenerator<readonly StoredRow[], void, void> {
+  /**
+   * Yields the pages without the owner rows of damaged collections. With `isKeeping`, it only lists those collections.
+   */
+  async *filter(pages: RowPages, isKeeping: boolean): AsyncGenerator<readonly StoredRow[], void, void> {
     for await (const page of pages) {
       for (const { value } of page) {
         const id = collectionIdOf(value);
@@ -58,14 +61,11 @@ export class DamagedCollections {
     const owner = ownerIn(value);
     if (owner === undefined || !this.#heads.has(textOf(idOfRow(key)))) return false;
     const span = elementSpan(idOfRow(key));
-    const encoded = (row: Uint8Array): Uint8Array =>
-      encodeKey(familyOfRow(row), storedKeyOfRow(row));
+    const encoded = (row: Uint8Array): Uint8Array => encodeKey(familyOfRow(row), storedKeyOfRow(row));
     const [start, end] = [encoded(span.start), encoded(span.end)];
     const isDamaged =
       this.#ids.has(textOf(idOfRow(key))) ||
-      this.#gaps.some(
-        ({ lower, upper }) => compareArrays(lower, end) < 0 && compareArrays(start, upper) <= 0,
-      );
+      this.#gaps.some(({ lower, upper }) => compareArrays(lower, end) < 0 && compareArrays(start, upper) <= 0);
     if (isDamaged) this.found.push({ key: keyOfRow(owner), database: databaseOf(owner) });
     return isDamaged;
   }

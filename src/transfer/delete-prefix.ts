@@ -1,14 +1,15 @@
 /** Deletes every row whose key begins with a prefix. */
+
 import { prefixEnd } from '../base/key-range.js';
 import type { FamilyName } from '../engine/options.js';
 import type { RowStore } from './rows/row-store.js';
 
 /**
- * Deletes the rows atomically with one range delete. If the store has no range deletes, or if the prefix consists of 0xFF bytes
- * and so has no upper bound, it deletes them page by page. The prefix must not be empty.
+ * Deletes the rows atomically with one range delete. If the store has no range deletes, or if the prefix consists of
+ * 0xFF bytes and so has no upper bound, it deletes them page by page. The prefix must not be empty.
  *
- * `definitions` are the keys of the definitions under the prefix. They go before the first page, so that an interruption never leaves a
- * readable index without its entries.
+ * `definitions` are the keys of the definitions under the prefix. They go before the first page, so that an
+ * interruption never leaves a readable index without its entries.
  */
 export async function deletePrefix(
   store: RowStore,

@@ -1,10 +1,11 @@
 /**
- * Completes the Redis collections in an export. Their element, owner and due rows lie in other column families, or under a reserved
- * prefix that a key range usually does not cover (docs/internals/redis.md). For a key range, memory grows by one id for each
- * exported collection.
+ * Completes the Redis collections in an export. Their element, owner and due rows lie in other column families, or
+ * under a reserved prefix that a key range usually does not cover (docs/internals/redis.md). For a key range, memory
+ * grows by one id for each exported collection.
  */
+
+import { compareArrays, EMPTY_BYTES } from '../base/bytes/bytes.js';
 import { containsKey } from '../base/key-range.js';
-import type { RowPages, RowRange, RowSnapshot, StoredRow } from './rows/row-store.js';
 import { keyAfter, keyRangeOf } from '../engine/key-range.js';
 import { collectionIdOf, elementSpan, isLocalId } from '../redis/keyspace/element-keys.js';
 import { dueKey, ownerKey } from '../redis/keyspace/ownership.js';
@@ -16,7 +17,7 @@ import {
   type RowSpan,
 } from '../redis/keyspace/row-keys.js';
 import { isLocalRow, scanRows } from './export-rows.js';
-import { compareArrays, EMPTY_BYTES } from '../base/bytes/bytes.js';
+import type { RowPages, RowRange, RowSnapshot, StoredRow } from './rows/row-store.js';
 
 /** Keys are kept as Latin-1 strings, which are compact and sort like their bytes. */
 const textOf = (bytes: Uint8Array): string => Buffer.from(bytes).toString('latin1');
@@ -31,7 +32,10 @@ export function isWholeFamily(range: RowRange): boolean {
   return range.limit === undefined && !start?.length && end === undefined;
 }
 
-/** Yields `pages`, the rows of `range` in ascending order, together with the rows that their collections have outside of it. */
+/**
+ * Yields `pages`, the rows of `range` in ascending order, together with the rows that their collections have outside of
+ * it.
+ */
 export async function* withCollections(pages: RowPages, range: RowRange, source: Source): Pages {
   if ((range.columnFamily ?? 'default') !== 'default') yield* pages;
   else if (isWholeFamily(range)) yield* withAllLocalRows(pages, source);
@@ -60,9 +64,7 @@ async function* withAllLocalRows(pages: RowPages, source: Source): Pages {
 async function* withOwnRows(pages: RowPages, range: RowRange, source: Source): Pages {
   const keys = keyRangeOf(range);
   const hasFarRows =
-    range.limit === undefined &&
-    containsKey(keys, ELEMENT_ROWS.start) &&
-    containsKey(keys, DUE_ROWS.end);
+    range.limit === undefined && containsKey(keys, ELEMENT_ROWS.start) && containsKey(keys, DUE_ROWS.end);
   const [far, local] = [new Set<string>(), new Set<string>()];
   const dueKeys = new Set<string>();
   let last = EMPTY_BYTES;
@@ -71,8 +73,9 @@ async function* withOwnRows(pages: RowPages, range: RowRange, source: Source): P
       const id = collectionIdOf(value);
       if (id === undefined) continue;
       // An import derives the due row of a local collection from its head.
-      if (isLocalId(id)) local.add(textOf(id));
-      else if (!hasFarRows) {
+      if (isLocalId(id)) {
+        local.add(textOf(id));
+      } else if (!hasFarRows) {
         far.add(textOf(id));
         if (expiresAt !== 0) dueKeys.add(textOf(dueKey(expiresAt, id)));
       }
@@ -89,7 +92,10 @@ async function* withOwnRows(pages: RowPages, range: RowRange, source: Source): P
   }
 }
 
-/** Yields the ranges of all rows of the collections. They are in key order if `ids` has the sorted far ids, then the sorted local ones. */
+/**
+ * Yields the ranges of all rows of the collections. They are in key order if `ids` has the sorted far ids, then the
+ * sorted local ones.
+ */
 function* spansOf(ids: readonly string[], dueKeys: readonly string[]): Generator<RowSpan> {
   const only = (key: Uint8Array): RowSpan => ({ start: key, end: keyAfter(key) });
   for (const id of ids) yield elementSpan(bytesOf(id));

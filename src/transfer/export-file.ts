@@ -1,9 +1,13 @@
 /** Creates the file of an export. */
+
 import { limitOfWorkdir } from '../engine/files/workdir-access.js';
 import { NodeFs } from '../env/node-fs.js';
 import { OutputFile } from '../env/output-file.js';
 
-/** The file gives no more access than `workdir`, which is undefined for the export of a cluster. @throws IoError; a system error */
+/**
+ * The file gives no more access than `workdir`, which is undefined for the export of a cluster. @throws IoError; a
+ * system error
+ */
 export function createExportFile(path: string, workdir: string | undefined): Promise<OutputFile> {
   const limit = workdir === undefined ? undefined : limitOfWorkdir(new NodeFs(), workdir);
   return OutputFile.create(path, limit);

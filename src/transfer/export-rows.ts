@@ -1,22 +1,21 @@
 /**
- * Reads and writes rows by the keys that they have in an export. The rows of local Redis collections appear there among those of the
- * default family, under the gateway's row keys, although a store keeps them in families of their own (redis/backend/local-rows.ts).
+ * Reads and writes rows by the keys that they have in an export. The rows of local Redis collections appear there among
+ * those of the default family, under the gateway's row keys, although a store keeps them in families of their own
+ * (redis/backend/local-rows.ts).
  */
-import type { RowSnapshot, RowStore, RowWrite, StoredRow } from './rows/row-store.js';
+
 import { boundsOf } from '../engine/key-range.js';
 import { FAMILY_DEFAULT } from '../engine/key.js';
-import { nameOfFamily } from '../requests/families.js';
-import {
-  familyOfRow,
-  rowOfStored,
-  storedKeyOfRow,
-  storedSpanOf,
-} from '../redis/backend/local-rows.js';
+import { familyOfRow, rowOfStored, storedKeyOfRow, storedSpanOf } from '../redis/backend/local-rows.js';
 import { idOfElementRow } from '../redis/keyspace/element-keys.js';
 import { isOwnerRow } from '../redis/keyspace/ownership.js';
 import { isInSection, LIBRARY_ROWS, type RowSpan } from '../redis/keyspace/row-keys.js';
+import { nameOfFamily } from '../requests/families.js';
+import type { RowSnapshot, RowStore, RowWrite, StoredRow } from './rows/row-store.js';
 
-/** True for an element row or an owner row of a local collection. A malformed key in their sections is an ordinary row. */
+/**
+ * True for an element row or an owner row of a local collection. A malformed key in their sections is an ordinary row.
+ */
 export function isLocalRow(key: Uint8Array | string): boolean {
   // Reserved keys are not valid UTF-8, so they never arrive as strings.
   if (typeof key === 'string' || familyOfRow(key) === FAMILY_DEFAULT) return false;
@@ -31,26 +30,21 @@ export function storedWrite(write: RowWrite): RowWrite {
 }
 
 /**
- * True for a row on which a running gateway acts, so that it must not become visible before the rows that precede it in an export. An
- * owner row can make the reaper delete its elements, and the catalog of the function libraries refers to their code.
+ * True for a row on which a running gateway acts, so that it must not become visible before the rows that precede it in
+ * an export. An owner row can make the reaper delete its elements, and the catalog of the function libraries refers to
+ * their code.
  */
 export function dependsOnOtherRows({ key }: RowWrite): boolean {
   return typeof key !== 'string' && (isOwnerRow(key) || isInSection(LIBRARY_ROWS, key));
 }
 
 /** Returns the value of a row, from whichever family stores it. */
-export async function readRow(
-  store: Partial<Pick<RowStore, 'get'>>,
-  row: Uint8Array,
-): Promise<Uint8Array | undefined> {
+export async function readRow(store: Partial<Pick<RowStore, 'get'>>, row: Uint8Array): Promise<Uint8Array | undefined> {
   const columnFamily = nameOfFamily(familyOfRow(row));
   return (await store.get?.(storedKeyOfRow(row), { columnFamily }))?.value;
 }
 
-export async function hasRow(
-  store: Partial<Pick<RowStore, 'get'>>,
-  row: Uint8Array,
-): Promise<boolean> {
+export async function hasRow(store: Partial<Pick<RowStore, 'get'>>, row: Uint8Array): Promise<boolean> {
   return (await readRow(store, row)) !== undefined;
 }
 
@@ -62,6 +56,7 @@ export async function* scanRows(
 ): AsyncGenerator<readonly StoredRow[], void, void> {
   const { family, ...stored } = storedSpanOf(span);
   const range = { ...boundsOf(stored), ...options, columnFamily: nameOfFamily(family) };
-  for await (const page of store.scan?.(range) ?? [])
+  for await (const page of store.scan?.(range) ?? []) {
     yield page.map((row) => ({ ...row, key: rowOfStored(family, row.key) }));
+  }
 }

@@ -1,30 +1,22 @@
 /**
- * Holds back the heads and the owner rows of Redis collections until an import has read its whole source. A key becomes visible with
- * its head, and the reaper ignores elements without an owner row. Writing both last, in one batch, thus shows a collection only when
- * it is whole, however the import is interrupted.
+ * Holds back the heads and the owner rows of Redis collections until an import has read its whole source. A key becomes
+ * visible with its head, and the reaper ignores elements without an owner row. Writing both last, in one batch, thus
+ * shows a collection only when it is whole, however the import is interrupted.
  *
- * An export writes the owner rows after all elements, so a collection whose owner row is missing comes from a file that was cut off,
- * or from the export of a key range by an earlier release. Memory grows by one head for each collection.
+ * An export writes the owner rows after all elements, so a collection whose owner row is missing comes from a file that
+ * was cut off, or from the export of a key range by an earlier release. Memory grows by one head for each collection.
  *
- * A collection that the target already has is stored under another id (stored-collections.ts), which this module puts into all its rows.
+ * A collection that the target already has is stored under another id (stored-collections.ts), which this module puts
+ * into all its rows.
  */
-import type { RowWrite } from './rows/row-store.js';
-import {
-  COLLECTION_PREFIX_BYTES,
-  collectionIdOf,
-  idOfElementRow,
-  isLocalId,
-} from '../redis/keyspace/element-keys.js';
+
+import { COLLECTION_PREFIX_BYTES, collectionIdOf, idOfElementRow, isLocalId } from '../redis/keyspace/element-keys.js';
 import { typeOfValue, withId } from '../redis/keyspace/head.js';
 import { dueKey, idOfRow, isOwnerRow, ownerKey, ownerValue } from '../redis/keyspace/ownership.js';
-import {
-  DUE_ROWS,
-  FIELD_DUE_ROWS,
-  isInSection,
-  SECTION_BYTES,
-} from '../redis/keyspace/row-keys.js';
-import type { ParsedRow } from './lines/row-line.js';
+import { DUE_ROWS, FIELD_DUE_ROWS, isInSection, SECTION_BYTES } from '../redis/keyspace/row-keys.js';
 import { fieldDueKeyOf } from '../redis/types/table/table-body.js';
+import type { ParsedRow } from './lines/row-line.js';
+import type { RowWrite } from './rows/row-store.js';
 
 /** Bytes are kept as Latin-1 strings, which are compact and keep no input buffer alive. */
 interface Head {
@@ -45,7 +37,10 @@ interface Parts {
   element: string | undefined;
   /** A skipped line was, or may have been, one of the elements. */
   isTorn: boolean;
-  /** The first element lies in the part of the source that an earlier run has imported, or the head does and no element has come. */
+  /**
+   * The first element lies in the part of the source that an earlier run has imported, or the head does and no element
+   * has come.
+   */
   isReplayed: boolean;
   /** The id in the target, once it has been chosen. */
   storedId: string | undefined;
@@ -67,7 +62,10 @@ export interface LackingCollection {
   readonly unusedId: Uint8Array | undefined;
 }
 
-/** The rows that publish one collection. `head` is undefined if the source has only its elements, which the reaper then deletes. */
+/**
+ * The rows that publish one collection. `head` is undefined if the source has only its elements, which the reaper then
+ * deletes.
+ */
 export interface Publication {
   readonly head: (ParsedRow & { readonly key: Uint8Array; readonly line: number }) | undefined;
   /** The key of one of the element rows, if there is any. */
@@ -95,18 +93,13 @@ export function withRowId(row: Uint8Array, id: Uint8Array): Uint8Array {
   return copy;
 }
 
-/** Returns the due rows to write together with a head: those that `HeldHeads.take` has dropped, and those of a new id. */
-export function dueRowsOf(
-  { value, expiresAt }: ParsedRow,
-  isRenamed: boolean,
-  nowMs: number,
-): ParsedRow[] {
+/**
+ * Returns the due rows to write together with a head: those that `HeldHeads.take` has dropped, and those of a new id.
+ */
+export function dueRowsOf({ value, expiresAt }: ParsedRow, isRenamed: boolean, nowMs: number): ParsedRow[] {
   const head = Buffer.from(value);
   const id = collectionIdOf(head);
-  const due =
-    id !== undefined && (isRenamed || isLocalId(id)) && expiresAt !== 0
-      ? dueKey(expiresAt, id)
-      : undefined;
+  const due = id !== undefined && (isRenamed || isLocalId(id)) && expiresAt !== 0 ? dueKey(expiresAt, id) : undefined;
   return [due, fieldDueKeyOf(head, nowMs)]
     .filter((key) => key !== undefined)
     .map((key) => ({ key, value: new Uint8Array(0), expiresAt: 0 }));
@@ -127,7 +120,10 @@ export class HeldHeads {
     return this.#heads.size + this.#parts.size === 0;
   }
 
-  /** Looks at every row that the import takes. Returns true if the row is held back, so that the caller must not write it. */
+  /**
+   * Looks at every row that the import takes. Returns true if the row is held back, so that the caller must not write
+   * it.
+   */
   take(row: ParsedRow, line: number, isReplayed = false): boolean {
     const { key, value, expiresAt } = row;
     const isAfterBadLine = this.#isAfterBadLine;
@@ -146,7 +142,8 @@ export class HeldHeads {
       }
       // A gateway would delete this row while its hash has no owner. The publication derives a new one from the head.
       if (isInSection(FIELD_DUE_ROWS, key)) return true;
-      // The due row of a local collection may be stale, and would make a reaper delete the elements before they have an owner.
+      // The due row of a local collection may be stale, and would make a reaper delete the elements before they have an
+      // owner.
       if (isInSection(DUE_ROWS, key) && isLocalId(idOfRow(key))) return true;
       // An empty owner row releases the elements of a deleted collection, which the target may still use.
       if (isOwnerRow(key)) {
@@ -207,8 +204,9 @@ export class HeldHeads {
       const element = parts.element === undefined ? undefined : bytesOf(parts.element);
       parts.storedId = textOf(await choose({ ...parts, id: bytesOf(id), element }));
     };
-    for (let at = 0; at < open.length; at += PARALLEL_IDS)
+    for (let at = 0; at < open.length; at += PARALLEL_IDS) {
       await Promise.all(open.slice(at, at + PARALLEL_IDS).map(chooseOne));
+    }
   }
 
   /** At the end of the source, drops the heads whose collections are not whole, and returns them. */
@@ -220,11 +218,11 @@ export class HeldHeads {
       // A list or a stream keeps its id when its last element row is deleted.
       const needsElements = !['list', 'stream'].includes(typeOfValue(bytesOf(value)));
       const hasElements = parts?.element !== undefined || !needsElements;
-      const isWhole =
-        parts?.owner !== undefined && parts.owner !== '' && !parts.isTorn && hasElements;
+      const isWhole = parts?.owner !== undefined && parts.owner !== '' && !parts.isTorn && hasElements;
       // Two keys cannot share elements.
-      if (isWhole && !taken.has(id)) taken.add(id);
-      else {
+      if (isWhole && !taken.has(id)) {
+        taken.add(id);
+      } else {
         const unusedId = isWhole ? undefined : bytesOf(parts?.storedId ?? id);
         lacking.push({ key: bytesOf(key), line, unusedId });
         this.#heads.delete(name);
@@ -235,8 +233,8 @@ export class HeldHeads {
   }
 
   /**
-   * After `takeLacking`, drops the collections that the target has and whose heads the source lacks, and returns the ids of the copies. The
-   * export of the last key range has such elements.
+   * After `takeLacking`, drops the collections that the target has and whose heads the source lacks, and returns the
+   * ids of the copies. The export of the last key range has such elements.
    */
   takeUnusedCopies(): Uint8Array[] {
     const used = new Set(Array.from(this.#heads.values(), ({ id }) => id));
@@ -249,7 +247,10 @@ export class HeldHeads {
     return unused;
   }
 
-  /** Yields all rows that are held, after `takeLacking`. An owner row names the key of its head, which may have been edited. */
+  /**
+   * Yields all rows that are held, after `takeLacking`. An owner row names the key of its head, which may have been
+   * edited.
+   */
   *publications(): Generator<Publication, void, void> {
     const ownerRow = (id: string, value: Uint8Array): Publication['owner'] => ({
       key: ownerKey(bytesOf(id)),
@@ -271,15 +272,14 @@ export class HeldHeads {
       yield { head, element, owner: ownerRow(storedId, ownerValue(head.key)), isRenamed };
     }
     for (const [id, { owner }] of this.#parts) {
-      if (owner !== undefined)
-        yield { head: undefined, owner: ownerRow(id, bytesOf(owner)), isRenamed: false };
+      if (owner !== undefined) yield { head: undefined, owner: ownerRow(id, bytesOf(owner)), isRenamed: false };
     }
   }
 
   #partsOf(idBytes: Uint8Array): Parts {
     const id = textOf(idBytes);
     let parts = this.#parts.get(id);
-    if (parts === undefined)
+    if (parts === undefined) {
       this.#parts.set(
         id,
         (parts = {
@@ -291,6 +291,7 @@ export class HeldHeads {
           storedId: undefined,
         }),
       );
+    }
     return parts;
   }
 }

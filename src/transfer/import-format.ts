@@ -1,4 +1,7 @@
-/** How `nokv import` makes rows of CSV records or plain JSON objects. The flags produce these options, and this folder applies them. */
+/**
+ * How `nokv import` makes rows of CSV records or plain JSON objects. The flags produce these options, and this folder
+ * applies them.
+ */
 
 export const DEFAULT_KEY_COLUMN = 'key';
 export const COLUMN_TYPES = ['text', 'number', 'boolean', 'date', 'json'] as const;
@@ -10,7 +13,9 @@ export type ColumnType = (typeof COLUMN_TYPES)[number];
 export interface CsvOptions {
   /** Several columns make a tuple. Default: the column "key". */
   readonly keyColumns?: readonly string[] | undefined;
-  /** Default: "value" if the file has the columns of a JSON Lines row. Otherwise the value is an object of all columns. */
+  /**
+   * Default: "value" if the file has the columns of a JSON Lines row. Otherwise the value is an object of all columns.
+   */
   readonly valueColumn?: string | undefined;
   /** The names of the columns of a file without a header. */
   readonly columns?: readonly string[] | undefined;

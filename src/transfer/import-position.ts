@@ -1,10 +1,12 @@
 /**
- * The checkpoint of an import, which is stored in the target database. Every batch contains the source position after its rows,
- * so an interrupted import resumes exactly where the database says it stopped. On a cluster the position is a write of its own, which
- * follows the rows. A batch counts as committed once its position is, and the rows of later batches are written again.
+ * The checkpoint of an import, which is stored in the target database. Every batch contains the source position after
+ * its rows, so an interrupted import resumes exactly where the database says it stopped. On a cluster the position is a
+ * write of its own, which follows the rows. A batch counts as committed once its position is, and the rows of later
+ * batches are written again.
  *
- * Several batches are in flight at once, and a later one may succeed although an earlier one fails. So there are POSITION_SLOTS
- * checkpoint keys, and batch n writes to key n mod POSITION_SLOTS. The import resumes correctly for these reasons:
+ * Several batches are in flight at once, and a later one may succeed although an earlier one fails. So there are
+ * POSITION_SLOTS checkpoint keys, and batch n writes to key n mod POSITION_SLOTS. The import resumes correctly for
+ * these reasons:
  *
  * 1. A run starts at a position b that is known to be in the database, and writes b to every key.
  * 2. A batch n > b is submitted only after batch n - POSITION_SLOTS has been committed, if that one is above b.
@@ -12,21 +14,25 @@
  * 4. Let m be the lowest position in any key. Every key holds m or more, so by step 3 no batch up to m is missing.
  * 5. The import resumes after the last ordinal that follows m without a gap.
  *
- * Earlier releases wrote b only to its own key and deleted the others. If all keys exist anyway, each holds b or was written by a
- * batch, and the proof holds. If a key is missing, none of its batches has been committed, and the lowest position found may lie
- * beyond such a batch, because b may have been overwritten by b + POSITION_SLOTS. Only position 0 is certain to be a b. Without
- * it, the import restarts at the first byte, which writes some rows twice but omits none.
+ * Earlier releases wrote b only to its own key and deleted the others. If all keys exist anyway, each holds b or was
+ * written by a batch, and the proof holds. If a key is missing, none of its batches has been committed, and the lowest
+ * position found may lie beyond such a batch, because b may have been overwritten by b + POSITION_SLOTS. Only position
+ * 0 is certain to be a b. Without it, the import restarts at the first byte, which writes some rows twice but omits
+ * none.
  *
- * On a cluster or in a shared database, another process may import a source of the same name concurrently. Positions from different runs
- * cannot be combined, so such an import also restarts at the first byte.
+ * On a cluster or in a shared database, another process may import a source of the same name concurrently. Positions
+ * from different runs cannot be combined, so such an import also restarts at the first byte.
  *
- * The positions are stored as JSON in the system family, or in the internal family on a cluster. Only a cluster and a member store "run":
+ * The positions are stored as JSON in the system family, or in the internal family on a cluster. Only a cluster and a
+ * member store "run":
  *
- *   import/COLUMN FAMILY/SLOT/SOURCE   {"format":1,"ordinal":7,"offset":..,"line":..,"rows":..,"bad":..,"expired":..,"crc":..,"run":..}
+ *   import/COLUMN FAMILY/SLOT/SOURCE
+ *       {"format":1,"ordinal":7,"offset":..,"line":..,"rows":..,"bad":..,"expired":..,"crc":..,"run":..}
  *
- * The checksum of all bytes before the offset identifies the source. A file that was moved or comes through a pipe still matches,
- * and one that was changed before the offset does not.
+ * The checksum of all bytes before the offset identifies the source. A file that was moved or comes through a pipe
+ * still matches, and one that was changed before the offset does not.
  */
+
 import { NokvError } from '../base/errors.js';
 import type { FamilyName } from '../engine/options.js';
 import type { ImportNotes, RowWrite } from './rows/row-store.js';
@@ -66,7 +72,10 @@ export const START: ImportPosition = {
 
 /** The positions of one source in one column family. */
 export class ImportPositionStore {
-  /** What the import derives new collection ids from (stored-collections.ts). It is stored with each position, and `load` restores it. */
+  /**
+   * What the import derives new collection ids from (stored-collections.ts). It is stored with each position, and
+   * `load` restores it.
+   */
   salt = 0;
   readonly #notes: ImportNotes;
   readonly #keys: readonly string[];
@@ -80,8 +89,8 @@ export class ImportPositionStore {
   }
 
   /**
-   * Returns the position at which to resume, or undefined if no import of this source was interrupted. @throws NokvError
-   * NOKV_FORMAT
+   * Returns the position at which to resume, or undefined if no import of this source was interrupted. @throws
+   * NokvError NOKV_FORMAT
    */
   async load(): Promise<ImportPosition | undefined> {
     const notes = (await this.#notes.read(this.#keys)).map(decodeNote);

@@ -3,10 +3,11 @@
  * (import-position.ts), from which an interrupted import resumes. A cluster takes the rows of a batch region by region
  * (region-streams.ts), and the checkpoint after them.
  *
- * Memory is bounded by one input chunk, the batch being read, and at most POSITION_SLOTS batches in flight, apart from the
- * heads of Redis collections (held-heads.ts). An invalid line either ends the import after the rows before it have been written, or is
- * counted and skipped.
+ * Memory is bounded by one input chunk, the batch being read, and at most POSITION_SLOTS batches in flight, apart from
+ * the heads of Redis collections (held-heads.ts). An invalid line either ends the import after the rows before it have
+ * been written, or is counted and skipped.
  */
+
 import { assert } from '../base/assert.js';
 import { crc32Of } from '../base/bytes/crc32.js';
 import { hasCode, NokvError } from '../base/errors.js';
@@ -14,24 +15,19 @@ import { MIB } from '../base/limits.js';
 import { textChunks } from '../base/text/text.js';
 import { REDIS_EMPTY_KEY } from '../engine/digest/empty-key.js';
 import { encodeKey, FAMILY_DEFAULT } from '../engine/key.js';
+import type { Durability, FamilyName } from '../engine/options.js';
 import { shownKey } from '../engine/shown-key.js';
 import type { WriteOptions } from '../requests/types.js';
-import type { Durability, FamilyName } from '../engine/options.js';
 import type { DefinedImport, DefinedLine } from './defined/stored-key-import.js';
+import { dependsOnOtherRows, storedWrite } from './export-rows.js';
 import { dueRowsOf, HeldHeads, type IdChooser, type Publication } from './held-heads.js';
-import {
-  ImportPositionStore,
-  POSITION_SLOTS,
-  START,
-  type ImportPosition,
-} from './import-position.js';
+import { ImportPositionStore, POSITION_SLOTS, START, type ImportPosition } from './import-position.js';
 import { ImportedRows, type ValueTest } from './imported-rows.js';
 import { LineReader } from './lines/line-reader.js';
 import { type ParsedLine, parseLine } from './lines/parse-line.js';
 import type { ParsedRow } from './lines/row-line.js';
-import { dropUnowned, stateOf, storedIdOf } from './stored-collections.js';
 import type { RowStore, RowWrite } from './rows/row-store.js';
-import { dependsOnOtherRows, storedWrite } from './export-rows.js';
+import { dropUnowned, stateOf, storedIdOf } from './stored-collections.js';
 
 /** A batch is submitted as soon as it reaches either limit. */
 const BATCH_BYTES_DEFAULT = MIB;
@@ -42,13 +38,18 @@ const IN_FLIGHT_BYTES_MAX = 16 * MIB;
 const POSITION_BYTES_MAX = 8 * 1024;
 /** A smaller import does not flush, and leaves its rows in the WAL. */
 const FLUSH_BYTES_MIN = MIB;
-/** The most Redis collections that one write publishes. A head has at most 8 KiB, and its key occurs twice with at most 64 KiB. */
+/**
+ * The most Redis collections that one write publishes. A head has at most 8 KiB, and its key occurs twice with at most
+ * 64 KiB.
+ */
 const PUBLISH_COLLECTIONS = 100;
 
 /** Returns the write of the checkpoint after the first `count` rows of a batch, of which `refused` were left out. */
 export type CheckpointAfter = (count: number, refused: number) => RowWrite | undefined;
 
-/** True if a row that `writeRows` has refused ends the import. A line that finds no row to update is always left out. */
+/**
+ * True if a row that `writeRows` has refused ends the import. A line that finds no row to update is always left out.
+ */
 export function stopsImport(refusal: NokvError, isSkipping: boolean): boolean {
   return !isSkipping && refusal.code !== 'NOKV_NOT_FOUND';
 }
@@ -79,19 +80,24 @@ export interface ImportOptions {
   readonly signal?: AbortSignal;
   /** Awaited once, before the first byte is read. */
   readonly onStart?: (from: ImportPosition) => Promise<void>;
-  /** Awaited before each batch is written, with its rows and held heads. If it throws, the import ends without that batch. */
+  /**
+   * Awaited before each batch is written, with its rows and held heads. If it throws, the import ends without that
+   * batch.
+   */
   readonly checkBatch?: (operations: readonly RowWrite[]) => Promise<void>;
   /**
-   * Writes the rows of each batch in place of the store, which then gets only the checkpoints. It resolves to the errors of the rows that
-   * it has refused, by their positions. It writes no row after one for which `stopsImport` holds. A refused row is an invalid line.
-   * It may write checkpoints within the batch, atomically with its rows.
+   * Writes the rows of each batch in place of the store, which then gets only the checkpoints. It resolves to the
+   * errors of the rows that it has refused, by their positions. It writes no row after one for which `stopsImport`
+   * holds. A refused row is an invalid line. It may write checkpoints within the batch, atomically with its rows.
    */
   readonly writeRows?: (
     rows: readonly RowWrite[],
     isSkipping: boolean,
     checkpointAfter: CheckpointAfter,
   ) => Promise<ReadonlyMap<number, NokvError>>;
-  /** Tells a resumed import whether a stored value still reflects the value of its line. Default: the two must be equal. */
+  /**
+   * Tells a resumed import whether a stored value still reflects the value of its line. Default: the two must be equal.
+   */
   readonly isImported?: ValueTest | undefined;
   /** Neither reads nor writes a checkpoint, and passes no batch to the store. The rows go only to `writeRows`. */
   readonly isDryRun?: boolean;
@@ -115,10 +121,10 @@ export interface ImportResult {
 }
 
 /**
- * Imports every line of `input`. The input must start at the first byte of the source even when the import resumes: the part that
- * was imported before is read again, to verify its checksum and to compare its rows with the store.
- * @throws NokvError NOKV_INVALID, which names an invalid line; NOKV_CONFLICT if the source has changed since the interruption, or
- * after the last line if the store has lost rows of that part; the errors of the store's `batch`
+ * Imports every line of `input`. The input must start at the first byte of the source even when the import resumes: the
+ * part that was imported before is read again, to verify its checksum and to compare its rows with the store.
+ * @throws NokvError NOKV_INVALID, which names an invalid line; NOKV_CONFLICT if the source has changed since the
+ * interruption, or after the last line if the store has lost rows of that part; the errors of the store's `batch`
  */
 export async function importLines(
   store: ImportStore,
@@ -126,8 +132,7 @@ export async function importLines(
   options: ImportOptions,
 ): Promise<ImportResult> {
   const { batchBytesMax = Infinity } = store;
-  const target =
-    options.isDryRun === true ? { batchBytesMax, batch: () => Promise.resolve() } : store;
+  const target = options.isDryRun === true ? { batchBytesMax, batch: () => Promise.resolve() } : store;
   const run = new ImportRun(target, options);
   await run.begin();
   try {
@@ -162,13 +167,15 @@ class ImportRun {
   readonly #imported: ImportedRows | undefined;
   /** Makes the collection ids of this import differ from those of other imports of the source. */
   #salt: number;
-  readonly #chooseId: IdChooser = (collection) =>
-    storedIdOf(this.#store, collection, this.#salt, this.#write);
+  readonly #chooseId: IdChooser = (collection) => storedIdOf(this.#store, collection, this.#salt, this.#write);
   /** The rows that the current batch has held back. */
   #heldNow: RowWrite[] = [];
   /** The lines of defined collections in the current batch, or in the current chunk of the replay. */
   readonly #definedNow: DefinedLine[] = [];
-  /** Reads the part of the source that an earlier run has imported, to check its rows and to find the heads that it held. */
+  /**
+   * Reads the part of the source that an earlier run has imported, to check its rows and to find the heads that it
+   * held.
+   */
   readonly #replay = new LineReader(0, 0, 0);
   #reader = new LineReader(0, 0, 0);
   #from: ImportPosition = START;
@@ -198,10 +205,8 @@ class ImportRun {
     this.#write = durability === undefined ? {} : { durability };
     this.#parse = options.parse ?? parseLine;
     this.#positions = notes && new ImportPositionStore(notes, source + variant, columnFamily);
-    this.#imported =
-      notes && new ImportedRows(notes, columnFamily, options.nowMs, options.isImported);
-    this.#held =
-      options.isHoldingHeads === true && columnFamily === 'default' ? new HeldHeads() : undefined;
+    this.#imported = notes && new ImportedRows(notes, columnFamily, options.nowMs, options.isImported);
+    this.#held = options.isHoldingHeads === true && columnFamily === 'default' ? new HeldHeads() : undefined;
     this.#salt = this.#held === undefined ? 0 : options.nowMs();
   }
 
@@ -234,10 +239,7 @@ class ImportRun {
         await this.#submit();
       }
       this.#takeLine(row);
-      if (
-        this.#operationBytes >= batchBytes ||
-        this.#operations.length + this.#definedNow.length >= BATCH_ROWS
-      ) {
+      if (this.#operationBytes >= batchBytes || this.#operations.length + this.#definedNow.length >= BATCH_ROWS) {
         await this.#submit();
       }
     }
@@ -258,9 +260,13 @@ class ImportRun {
     this.#position = { ...this.#position, rows: rows - leftOut, bad: bad + leftOut };
   }
 
-  /** Deletes the checkpoint of a complete import. An incomplete one keeps it, so that only a restart overwrites what has changed. */
+  /**
+   * Deletes the checkpoint of a complete import. An incomplete one keeps it, so that only a restart overwrites what has
+   * changed.
+   */
   async end(): Promise<ImportResult> {
-    // The checkpoint counts the rows that `writeRows` has refused, but does not name them. The target may lack that many rows.
+    // The checkpoint counts the rows that `writeRows` has refused, but does not name them. The target may lack that
+    // many rows.
     const refused = this.#options.writeRows === undefined ? 0 : this.#from.bad - this.#replayedBad;
     this.#imported?.checkComplete(this.#options.source, refused);
     await this.#forget();
@@ -296,19 +302,19 @@ class ImportRun {
     const rows: ParsedRow[] = [];
     for (const [i, { head, owner, isRenamed }] of some.entries()) {
       if (states[i] === 'ready') rows.push(...(head === undefined ? [owner] : [head, owner]));
-      if (states[i] === 'ready' && head !== undefined)
-        rows.push(...dueRowsOf(head, isRenamed, this.#options.nowMs()));
+      if (states[i] === 'ready' && head !== undefined) rows.push(...dueRowsOf(head, isRenamed, this.#options.nowMs()));
       if (states[i] !== 'gone' || head === undefined) continue;
       const problem = `${collectionName(head.key)} was deleted or renamed during the import`;
       // An interrupted run may have published the collection, and a client may have deleted it since.
       if (!isSkippingBad && this.#from.offset === 0) throw takenAway(source, head.line, problem);
       this.#leaveOut(head.line, problem);
     }
-    if (rows.length > 0)
+    if (rows.length > 0) {
       await this.#store.batch(
         rows.map((row) => storedWrite(this.#writeOf(row))),
         this.#write,
       );
+    }
   }
 
   /** Counts a held head, or a row that has been refused, as a bad line instead of a row. */
@@ -321,8 +327,8 @@ class ImportRun {
   async #forget(): Promise<void> {
     const positions = this.#positions;
     if (positions === undefined) return;
-    // Closing would flush anyway. Flushing first means that the checkpoint still exists if the process is killed during the
-    // flush.
+    // Closing would flush anyway. Flushing first means that the checkpoint still exists if the process is killed during
+    // the flush.
     if (this.#position.offset - this.#from.offset >= FLUSH_BYTES_MIN) await positions.flush();
     await this.#store.batch(positions.clear(), this.#write);
   }
@@ -335,11 +341,13 @@ class ImportRun {
       // The store accepts no more writes. The caller reports the original error instead of this one.
     }
     await this.#settle();
-    if (this.#held?.hasElements === true && this.#position.ordinal > 0)
-      this.#options.onElementsLeft?.();
+    if (this.#held?.hasElements === true && this.#position.ordinal > 0) this.#options.onElementsLeft?.();
   }
 
-  /** Returns the part of a chunk that has not been imported yet. @throws NokvError if the imported part of the source has changed */
+  /**
+   * Returns the part of a chunk that has not been imported yet. @throws NokvError if the imported part of the source
+   * has changed
+   */
   async #skip(chunk: Uint8Array): Promise<Uint8Array> {
     const length = Math.min(this.#skipBytes, chunk.length);
     this.#skipCrc = crc32Of(chunk.subarray(0, length), this.#skipCrc);
@@ -359,12 +367,14 @@ class ImportRun {
     const [held, { line }] = [this.#held, this.#replay];
     const row = this.#parse(this.#replay);
     if (typeof row !== 'object') return;
-    if ('problem' in row || (!this.#isExpired(row) && this.#problemOf(row) !== undefined))
-      this.#replayedBad++;
-    if ('problem' in row) held?.skip(undefined);
-    else if (this.#isExpired(row)) this.#imported?.add(row, line, false);
-    else if (this.#problemOf(row) !== undefined) held?.skip(row.key);
-    else {
+    if ('problem' in row || (!this.#isExpired(row) && this.#problemOf(row) !== undefined)) this.#replayedBad++;
+    if ('problem' in row) {
+      held?.skip(undefined);
+    } else if (this.#isExpired(row)) {
+      this.#imported?.add(row, line, false);
+    } else if (this.#problemOf(row) !== undefined) {
+      held?.skip(row.key);
+    } else {
       const defined = this.#options.defined?.lineOf(row, line);
       if (defined !== undefined) this.#definedNow.push(defined);
       const isHeld = defined ? defined.part.kind !== 'row' : held?.take(row, line, true) === true;
@@ -405,16 +415,17 @@ class ImportRun {
     }
     const defined = this.#options.defined?.lineOf(row, this.#reader.line);
     if (defined !== undefined) this.#definedNow.push(defined);
-    else if (this.#held?.take(row, this.#reader.line) === true)
-      this.#heldNow.push(this.#writeOf(row));
+    else if (this.#held?.take(row, this.#reader.line) === true) this.#heldNow.push(this.#writeOf(row));
     else this.#operations.push(this.#writeOf(row));
-    if (this.#options.writeRows !== undefined)
-      this.#origins.push({ line: this.#reader.line, before: this.#position });
+    if (this.#options.writeRows !== undefined) this.#origins.push({ line: this.#reader.line, before: this.#position });
     this.#operationBytes += this.#sizeOf(row);
     this.#rows++;
   }
 
-  /** Returns an upper bound for the size of the current line's row. Only a collection or an encoding makes a row longer than its line. */
+  /**
+   * Returns an upper bound for the size of the current line's row. Only a collection or an encoding makes a row longer
+   * than its line.
+   */
   #sizeOf(row: ParsedLine): number {
     const lineBytes = this.#reader.end - this.#reader.start;
     if (typeof row !== 'object' || 'problem' in row) return lineBytes;
@@ -428,8 +439,7 @@ class ImportRun {
   /** Returns why the store cannot take a row, or undefined. */
   #problemOf({ key, value, isRedis }: ParsedRow): string | undefined {
     const { notes, batchBytesMax = Infinity } = this.#store;
-    if (isRedis === true && notes === undefined)
-      return 'this store cannot hold the empty key of Redis';
+    if (isRedis === true && notes === undefined) return 'this store cannot hold the empty key of Redis';
     const bytes = (isRedis === true ? REDIS_EMPTY_KEY : key).length + value.length;
     return bytes > batchBytesMax ? `its ${bytes} bytes exceed ${batchBytesMax}` : undefined;
   }
@@ -469,7 +479,8 @@ class ImportRun {
       .catch((error: unknown) => {
         this.#failure ??= { error };
       });
-    // `load` is neither atomic nor ordered with `batch`, so a batch that depends on earlier rows runs alone, after they have succeeded.
+    // `load` is neither atomic nor ordered with `batch`, so a batch that depends on earlier rows runs alone, after they
+    // have succeeded.
     const isAlone = this.#store.load !== undefined && this.#operations.some(dependsOnOtherRows);
     await (isAlone ? this.#settle() : this.#makeRoom(bytes));
     this.#throwIfFailed();
@@ -479,8 +490,7 @@ class ImportRun {
     this.#operations = [];
     this.#operationBytes = 0;
     this.#linesOpen = 0;
-    const writing =
-      load === undefined ? this.#writeBatch(operations, bytes) : this.#loadBatch(load, operations);
+    const writing = load === undefined ? this.#writeBatch(operations, bytes) : this.#loadBatch(load, operations);
     const done = writing.catch((error: unknown) => {
       this.#failure ??= { error };
     });
@@ -490,11 +500,15 @@ class ImportRun {
     if (this.refusal !== undefined) throw this.refusal;
   }
 
-  /** Passes the rows of the batch to `writeRows`, if there is one. The position then ends before the row that stops the import. */
+  /**
+   * Passes the rows of the batch to `writeRows`, if there is one. The position then ends before the row that stops the
+   * import.
+   */
   async #writeRows(): Promise<void> {
     const { writeRows, isSkippingBad, source } = this.#options;
     if (writeRows === undefined) return;
-    // A checkpoint within this batch has the batch's ordinal, and counts only if the checkpoint of the previous batch is stored.
+    // A checkpoint within this batch has the batch's ordinal, and counts only if the checkpoint of the previous batch
+    // is stored.
     await this.#settle();
     this.#throwIfFailed();
     const origins = this.#origins.splice(0);
@@ -534,20 +548,22 @@ class ImportRun {
     const heads = this.#heldNow.splice(0);
     const lines = this.#definedNow.splice(0);
     await this.#options.checkBatch?.(this.#operations.concat(heads));
-    for (const row of (await this.#options.defined?.write(lines)) ?? [])
-      this.#operations.push(this.#writeOf(row));
+    for (const row of (await this.#options.defined?.write(lines)) ?? []) this.#operations.push(this.#writeOf(row));
     if (this.#held?.isEmpty !== false) return;
     this.#operations = await this.#held.withStoredIds(this.#operations, this.#chooseId);
   }
 
-  /** Returns the write of the current position. The checkpoint stays before a row that an index has not accepted yet. */
+  /**
+   * Returns the write of the current position. The checkpoint stays before a row that an index has not accepted yet.
+   */
   #checkpoint(): RowWrite | undefined {
-    return this.#options.defined?.isBehind === true
-      ? undefined
-      : this.#positions?.put(this.#position);
+    return this.#options.defined?.isBehind === true ? undefined : this.#positions?.put(this.#position);
   }
 
-  /** Writes a batch together with its position. If a large row leaves no room for the position, it follows in a second write. */
+  /**
+   * Writes a batch together with its position. If a large row leaves no room for the position, it follows in a second
+   * write.
+   */
   async #writeBatch(operations: RowWrite[], bytes: number): Promise<void> {
     const { batchBytesMax = Infinity } = this.#store;
     const position = this.#checkpoint();
@@ -564,7 +580,9 @@ class ImportRun {
     if (position !== undefined) await load([position]);
   }
 
-  /** Waits until fewer than POSITION_SLOTS batches are in flight, because the next batch overwrites the oldest position. */
+  /**
+   * Waits until fewer than POSITION_SLOTS batches are in flight, because the next batch overwrites the oldest position.
+   */
   async #makeRoom(bytes: number): Promise<void> {
     for (let oldest = this.#inFlight[0]; oldest !== undefined; oldest = this.#inFlight[0]) {
       const isFull = this.#inFlight.length >= POSITION_SLOTS;
@@ -592,8 +610,7 @@ const badLineHint = ({ isDryRun }: ImportOptions): string =>
     ? 'Nothing was written. Correct the line, or give --skip-bad to count all bad lines'
     : 'Correct the line and run the import again, which continues there; or give --skip-bad';
 
-const collectionName = (key: Uint8Array): string =>
-  `the Redis collection ${shownKey(encodeKey(FAMILY_DEFAULT, key))}`;
+const collectionName = (key: Uint8Array): string => `the Redis collection ${shownKey(encodeKey(FAMILY_DEFAULT, key))}`;
 
 function takenAway(source: string, line: number, problem: string): NokvError {
   return new NokvError('NOKV_CONFLICT', `Cannot import line ${line} of ${source}: ${problem}`, {
@@ -604,14 +621,10 @@ function takenAway(source: string, line: number, problem: string): NokvError {
 
 function lackingElements(source: string, line: number, problem: string, count: number): NokvError {
   const others = count > 1 ? `, and of ${count - 1} more` : '';
-  return new NokvError(
-    'NOKV_INVALID',
-    `Cannot import line ${line} of ${source}: ${problem}${others}`,
-    {
-      hint:
-        'No large collection was imported, but all other rows were. The source was cut off, or is a key range from an earlier release. ' +
-        'Export again and import with --restart, or give --skip-bad to import the collections that are whole',
-      details: { source, line, collections: count },
-    },
-  );
+  return new NokvError('NOKV_INVALID', `Cannot import line ${line} of ${source}: ${problem}${others}`, {
+    hint:
+      'No large collection was imported, but all other rows were. The source was cut off, or is a key range from an earlier release. ' +
+      'Export again and import with --restart, or give --skip-bad to import the collections that are whole',
+    details: { source, line, collections: count },
+  });
 }

@@ -1,10 +1,12 @@
 /**
- * Checks that the target of a resumed import still has the rows of the earlier runs. The checkpoint proves only that they were written:
+ * Checks that the target of a resumed import still has the rows of the earlier runs. The checkpoint proves only that
+ * they were written:
  * an undo, a delete or a client may have removed or replaced them since.
  *
- * A source may have several lines of one key, and an interrupted run may have written lines beyond its checkpoint. So a row that differs
- * is only a suspect until the end of the source, and any later line of its key takes its place.
+ * A source may have several lines of one key, and an interrupted run may have written lines beyond its checkpoint. So a
+ * row that differs is only a suspect until the end of the source, and any later line of its key takes its place.
  */
+
 import { compareArrays } from '../base/bytes/bytes.js';
 import { NokvError } from '../base/errors.js';
 import { MIB } from '../base/limits.js';
@@ -33,8 +35,7 @@ export type ValueTest = (stored: Uint8Array, imported: Uint8Array) => boolean;
 
 const isEqual: ValueTest = (stored, imported) => compareArrays(stored, imported) === 0;
 
-const nameOf = ({ key, isRedis }: ParsedRow): string =>
-  rowName(isRedis === true ? 1 : 0, fieldBytes(key));
+const nameOf = ({ key, isRedis }: ParsedRow): string => rowName(isRedis === true ? 1 : 0, fieldBytes(key));
 
 export class ImportedRows {
   readonly #notes: ImportNotes;
@@ -48,25 +49,20 @@ export class ImportedRows {
   #suspectBytes = 0;
   #isIncomplete = false;
 
-  constructor(
-    notes: ImportNotes,
-    columnFamily: FamilyName,
-    nowMs: () => number,
-    isImported = isEqual,
-  ) {
+  constructor(notes: ImportNotes, columnFamily: FamilyName, nowMs: () => number, isImported = isEqual) {
     this.#isImported = isImported;
     this.#notes = notes;
     this.#columnFamily = columnFamily;
     this.#nowMs = nowMs;
   }
 
-  /** Adds a line from before the checkpoint. The internal rows of Redis are left to stored-collections.ts, because gateways change them. */
+  /**
+   * Adds a line from before the checkpoint. The internal rows of Redis are left to stored-collections.ts, because
+   * gateways change them.
+   */
   add(row: ParsedRow, line: number, isWritten: boolean): void {
     const { key } = row;
-    const isInternal =
-      this.#columnFamily === 'default' &&
-      typeof key !== 'string' &&
-      databaseOf(key) === NO_DATABASE;
+    const isInternal = this.#columnFamily === 'default' && typeof key !== 'string' && databaseOf(key) === NO_DATABASE;
     if (!isInternal) this.#lines.push({ row, line, isWritten });
   }
 
@@ -75,20 +71,16 @@ export class ImportedRows {
     const [lines, notes] = [this.#lines, this.#notes];
     if (lines.length === 0) return;
     this.#lines = [];
-    const keys = lines
-      .filter(({ row }) => row.isRedis !== true)
-      .map(({ row }) => fieldBytes(row.key));
+    const keys = lines.filter(({ row }) => row.isRedis !== true).map(({ row }) => fieldBytes(row.key));
     const values = await notes.valuesOf(keys, this.#columnFamily);
-    const [ofEmptyKey] =
-      keys.length < lines.length ? await notes.valuesOf([REDIS_EMPTY_KEY], notes.columnFamily) : [];
+    const [ofEmptyKey] = keys.length < lines.length ? await notes.valuesOf([REDIS_EMPTY_KEY], notes.columnFamily) : [];
     const expiredMs = this.#nowMs() + CLOCK_SKEW_MS;
     let next = 0;
     for (const { row, line, isWritten } of lines) {
       const found = row.isRedis === true ? ofEmptyKey : values[next++];
       this.supersede(row);
       if (!isWritten || (row.expiresAt > 0 && row.expiresAt <= expiredMs)) continue;
-      if (found === undefined || !this.#isImported(found, fieldBytes(row.value)))
-        this.#suspect(nameOf(row), line);
+      if (found === undefined || !this.#isImported(found, fieldBytes(row.value))) this.#suspect(nameOf(row), line);
     }
   }
 
@@ -99,7 +91,9 @@ export class ImportedRows {
     if (this.#suspects.delete(name)) this.#suspectBytes -= name.length + BYTES_PER_SUSPECT;
   }
 
-  /** Call this at the end of the source. @throws NokvError NOKV_CONFLICT if the target lacks more than `excused` rows */
+  /**
+   * Call this at the end of the source. @throws NokvError NOKV_CONFLICT if the target lacks more than `excused` rows
+   */
   checkComplete(source: string, excused = 0): void {
     const [line] = this.#suspects.values();
     const rows = this.#suspects.size - excused;

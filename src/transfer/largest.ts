@@ -1,10 +1,12 @@
 /**
- * Finds the key prefixes and the keys that take the most space. It makes one pass in key order, in which the rows of a prefix are
- * adjacent, so it keeps little more than the result in memory. It does not read values, because their lengths are stored with the
- * keys.
+ * Finds the key prefixes and the keys that take the most space. It makes one pass in key order, in which the rows of a
+ * prefix are adjacent, so it keeps little more than the result in memory. It does not read values, because their
+ * lengths are stored with the keys.
  *
- * Keys without a separator are grouped by the letters before their first digit ("row" for "row00042"), up to a limit of groups.
+ * Keys without a separator are grouped by the letters before their first digit ("row" for "row00042"), up to a limit of
+ * groups.
  */
+
 import { SCAN_PAUSED } from '../engine/async/async-steps.js';
 import type { Db } from '../engine/db.js';
 import type { EntryCursor } from '../engine/iterators/entry-cursor.js';
@@ -76,8 +78,9 @@ export async function findLargest(
       }
       const { key, value_bytes: valueBytes } = row;
       const length = prefixLength(key, depth);
-      if (length === 0) add(words.of(key), key, valueBytes);
-      else {
+      if (length === 0) {
+        add(words.of(key), key, valueBytes);
+      } else {
         if (current === undefined || !beginsWith(key, length, current.prefix)) {
           if (current !== undefined) prefixes.offer(current);
           current = newPrefix(key.slice(0, length));
@@ -97,7 +100,10 @@ export async function findLargest(
   return { rows, bytes, prefixes: prefixes.largestFirst(), keys: keys.largestFirst() };
 }
 
-/** Returns the next row, or undefined at the end. It returns 'paused' among deleted and expired entries, which may be gigabytes. */
+/**
+ * Returns the next row, or undefined at the end. It returns 'paused' among deleted and expired entries, which may be
+ * gigabytes.
+ */
 function nextOf(scan: Scan): LargeKey | 'paused' | undefined {
   try {
     return scan.next() as LargeKey | undefined;
@@ -111,8 +117,7 @@ function largeKeyMaker(): RowMaker<LargeKey> {
   const memory = new ValueMemory();
   return {
     rowOf: (cursor) => {
-      const { kind, keyBytes, keyStart, keyLength, valueBytes, valueStart, valueLength } =
-        cursor as EntryCursor;
+      const { kind, keyBytes, keyStart, keyLength, valueBytes, valueStart, valueLength } = cursor as EntryCursor;
       const rowBytes = rowBytesOf(keyLength, kind, valueBytes, valueStart, valueLength);
       return {
         key: userKey(keyBytes, keyStart, keyLength, memory),
@@ -123,8 +128,8 @@ function largeKeyMaker(): RowMaker<LargeKey> {
 }
 
 /**
- * Returns the length of the first `depth` segments of a key including the separator after them, or 0 if the key has fewer. A
- * segment consists of letters and digits. Leading separators belong to the first segment.
+ * Returns the length of the first `depth` segments of a key including the separator after them, or 0 if the key has
+ * fewer. A segment consists of letters and digits. Leading separators belong to the first segment.
  */
 function prefixLength(key: Uint8Array, depth: number): number {
   let parts = 0;

@@ -1,8 +1,9 @@
 /** Opens the snapshot that an export reads: of a cluster, of one of its stores, or of an embedded database. */
-import type { RowRange, RowSnapshot } from './rows/row-store.js';
+
 import { MEMBER_MODES, readMode } from '../engine/files/mode-file.js';
 import { createNodeEnv } from '../env/node-env.js';
 import { openRowsToRead, type RowPlace, workdirOf } from './rows/open-rows.js';
+import type { RowRange, RowSnapshot } from './rows/row-store.js';
 import type { StoreGaps } from './store-snapshot.js';
 
 export interface ExportSource extends RowSnapshot {
@@ -14,7 +15,10 @@ export interface ExportSource extends RowSnapshot {
   gapsIn?(range: RowRange): StoreGaps;
 }
 
-/** The cluster's modules are loaded lazily, so that the export of an embedded database starts quickly. @throws as `openRowsToRead` */
+/**
+ * The cluster's modules are loaded lazily, so that the export of an embedded database starts quickly. @throws as
+ * `openRowsToRead`
+ */
 export async function openSnapshot(place: RowPlace): Promise<ExportSource> {
   const env = createNodeEnv();
   if (place.cluster !== undefined) {
@@ -23,11 +27,7 @@ export async function openSnapshot(place: RowPlace): Promise<ExportSource> {
       import('../client/reach-cluster.js'),
       import('./cluster-snapshot.js'),
     ]);
-    return ClusterRowSnapshot.open(
-      env,
-      await reachCluster(env, place.cluster, credentialsOf(place)),
-      place['as-of'],
-    );
+    return ClusterRowSnapshot.open(env, await reachCluster(env, place.cluster, credentialsOf(place)), place['as-of']);
   }
   // This open comes first, because its errors explain what is wrong with a workdir.
   const rows = await openRowsToRead(place);

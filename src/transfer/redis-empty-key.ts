@@ -1,7 +1,8 @@
 /**
- * Adds the empty key of Redis database 0 to an export. Scans do not return that key, because it is stored in a hidden column
- * family (docs/internals/redis.md). It is distinct from the plain empty key, and a database may have both.
+ * Adds the empty key of Redis database 0 to an export. Scans do not return that key, because it is stored in a hidden
+ * column family (docs/internals/redis.md). It is distinct from the plain empty key, and a database may have both.
  */
+
 import { isEmptyRange } from '../base/key-range.js';
 import { REDIS_EMPTY_KEY } from '../engine/digest/empty-key.js';
 import { keyRangeOf } from '../engine/key-range.js';
@@ -35,9 +36,7 @@ export async function* exportedPages(
 }
 
 /** Reads the stored row of the empty key. */
-export async function readRedisRow(
-  store: Pick<RowSnapshot, 'get' | 'notes'>,
-): Promise<StoredRow | undefined> {
+export async function readRedisRow(store: Pick<RowSnapshot, 'get' | 'notes'>): Promise<StoredRow | undefined> {
   if (store.notes === undefined) return undefined;
   // The workdir of a cluster node keeps the key in REPLICATED_SYSTEM_FAMILY, as the cluster does.
   for (const columnFamily of new Set([store.notes.columnFamily, REPLICATED_SYSTEM_FAMILY])) {

@@ -1,43 +1,43 @@
-/** Salvages the readable rows of a corrupt workdir, as a stream or into a new database. The corrupt workdir is never modified. */
+/**
+ * Salvages the readable rows of a corrupt workdir, as a stream or into a new database. The corrupt workdir is never
+ * modified.
+ */
+
 import { CATALOG_KEY } from '../auth/catalog-codec.js';
+import { joinAncestors, notedDatabase, type Origin, OriginNote } from '../backup/history/origin.js';
+import { BUILD_DIRECTORY, publishBuildSteps, restoreIntoDirectory } from '../backup/restore/restore-directory.js';
 import type { Env } from '../base/env.js';
 import { IoError, NokvError } from '../base/errors.js';
+import { isStrayName } from '../base/files/stray-names.js';
+import { runOffThread } from '../base/files/sync-steps.js';
 import type { UserRange } from '../base/key-range.js';
 import { MIB } from '../base/limits.js';
-import {
-  BUILD_DIRECTORY,
-  publishBuildSteps,
-  restoreIntoDirectory,
-} from '../backup/restore/restore-directory.js';
-import { joinAncestors, notedDatabase, type Origin, OriginNote } from '../backup/history/origin.js';
 import type { Core } from '../engine/core.js';
 import { Db } from '../engine/db.js';
 import { REDIS_EMPTY_KEY } from '../engine/digest/empty-key.js';
+import { readMode, STANDALONE, wrongMode } from '../engine/files/mode-file.js';
+import { limitOfWorkdir } from '../engine/files/workdir-access.js';
+import { withBadSectors } from '../engine/inspect/bad-sectors.js';
 import { mustHoldFiles } from '../engine/inspect/check-workdir.js';
 import type { Finding } from '../engine/inspect/findings.js';
-import { withBadSectors } from '../engine/inspect/bad-sectors.js';
 import { type Inspection, openInspection } from '../engine/inspect/open-inspection.js';
-import { type LossListener, Salvage, type SalvagedRow } from '../engine/inspect/salvage.js';
 import { newerManifest } from '../engine/inspect/salvage-sources.js';
-import { readMode, STANDALONE, wrongMode } from '../engine/files/mode-file.js';
+import { type LossListener, Salvage, type SalvagedRow } from '../engine/inspect/salvage.js';
+import { DATA_FAMILIES } from '../engine/key.js';
 import type { FamilyName } from '../engine/options.js';
 import { openFor } from '../engine/recovery/recovery.js';
 import { rangeOf } from '../engine/requests.js';
+import { unlockCorruptWorkdir } from '../engine/unlock-workdir.js';
+import { FORMAT_REDIS_7_4 } from '../engine/write/format-gate.js';
+import { createNodeEnv } from '../env/node-env.js';
+import type { MarkedIndexes } from '../indexes/tools/tools.js';
+import { FORMAT_VERSION_COMPATIBLE } from '../log/format-version.js';
+import { corruptionHint } from '../raftstore/repair/corruption-hint.js';
 import { familyOf, nameOfFamily, SYSTEM_FAMILY } from '../requests/families.js';
 import type { BatchInput } from '../requests/types.js';
-import { FORMAT_REDIS_7_4 } from '../engine/write/format-gate.js';
-import { limitOfWorkdir } from '../engine/files/workdir-access.js';
-import { createNodeEnv } from '../env/node-env.js';
-import { FORMAT_VERSION_COMPATIBLE } from '../log/format-version.js';
-import type { MarkedIndexes } from '../indexes/tools/tools.js';
 import { userRangeOf } from './defined/encoded-range.js';
 import { asRedisRow, coversEmptyKey } from './redis-empty-key.js';
 import type { RowRange, StoredRow } from './rows/row-store.js';
-import { isStrayName } from '../base/files/stray-names.js';
-import { runOffThread } from '../base/files/sync-steps.js';
-import { DATA_FAMILIES } from '../engine/key.js';
-import { unlockCorruptWorkdir } from '../engine/unlock-workdir.js';
-import { corruptionHint } from '../raftstore/repair/corruption-hint.js';
 
 /** What could not be read, and what that means for the rest. */
 export interface SalvageReport {
@@ -68,16 +68,24 @@ export interface RepairOptions {
   readonly keepDoubtful: boolean;
   readonly signal: AbortSignal;
   readonly onProgress: (rows: number) => void;
-  /** Called for each defined collection whose indexes the new database has marked for a rebuild, or whose definition is lost. */
+  /**
+   * Called for each defined collection whose indexes the new database has marked for a rebuild, or whose definition is
+   * lost.
+   */
   readonly onMarked?: (marked: MarkedIndexes) => void;
-  /** Recognizes the Redis values that need format 5. A workdir that has lost its manifest shows its format only by them. */
+  /**
+   * Recognizes the Redis values that need format 5. A workdir that has lost its manifest shows its format only by them.
+   */
   readonly hasNewLayout?: (value: Uint8Array) => boolean;
 }
 
 const PAGE_ROWS = 256;
 const PAGE_BYTES = MIB;
 
-/** The rows of a range; `keepDoubtful` as in RepairOptions. Ascending only. @throws NokvError NOKV_NOT_FOUND, NOKV_FORMAT, ModeError */
+/**
+ * The rows of a range; `keepDoubtful` as in RepairOptions. Ascending only. @throws NokvError NOKV_NOT_FOUND,
+ * NOKV_FORMAT, ModeError
+ */
 export function salvageRows(
   workdir: string,
   range: RowRange,
@@ -106,17 +114,14 @@ function systemRow(salvage: Salvage, key: Uint8Array): SalvagedRow[] {
 }
 
 /**
- * Writes the readable rows into a new database at `out`. It has the format of the corrupt workdir, so that a repair does not prevent a
- * rollback, but at least FORMAT_VERSION_COMPATIBLE and the format that its rows need.
+ * Writes the readable rows into a new database at `out`. It has the format of the corrupt workdir, so that a repair
+ * does not prevent a rollback, but at least FORMAT_VERSION_COMPATIBLE and the format that its rows need.
  *
- * The directory is filled as in a restore. It stays locked until a failure has been cleaned up, and becomes a database only at the end.
+ * The directory is filled as in a restore. It stays locked until a failure has been cleaned up, and becomes a database
+ * only at the end.
  * @throws the errors of `salvageRows`; NokvError NOKV_INVALID if `out` exists and is not empty
  */
-export async function repairWorkdir(
-  workdir: string,
-  out: string,
-  options: RepairOptions,
-): Promise<RepairReport> {
+export async function repairWorkdir(workdir: string, out: string, options: RepairOptions): Promise<RepairReport> {
   const env = createNodeEnv();
   const lost: UserRange[] = [];
   const onLoss: LossListener = (lower, upper) => void lost.push(...userRangeOf(lower, upper));
@@ -135,9 +140,7 @@ export async function repairWorkdir(
       } finally {
         await db.close();
       }
-      await new OriginNote(db.parts.env.fs, db.workdir, db.parts.tree.manifest.identity).write(
-        origin,
-      );
+      await new OriginNote(db.parts.env.fs, db.workdir, db.parts.tree.manifest.identity).write(origin);
       await runOffThread(publishBuildSteps(env.fs, directory));
     }).catch((error: unknown) => {
       removeIfEmpty(env, out);
@@ -150,14 +153,11 @@ export async function repairWorkdir(
   }
 }
 
-async function writeRows(
-  salvage: Salvage,
-  db: Db,
-  { signal, onProgress, hasNewLayout }: RepairOptions,
-): Promise<void> {
+async function writeRows(salvage: Salvage, db: Db, { signal, onProgress, hasNewLayout }: RepairOptions): Promise<void> {
   const write = async (page: readonly SalvagedRow[], columnFamily: FamilyName): Promise<void> => {
-    if (page.some(({ value }) => hasNewLayout?.(value) === true))
+    if (page.some(({ value }) => hasNewLayout?.(value) === true)) {
       await db.parts.tree.requireFormat(FORMAT_REDIS_7_4, 'a Redis layout');
+    }
     return db.batch(page.map((row) => putOf(row, columnFamily)));
   };
   for (const family of DATA_FAMILIES) {
@@ -176,15 +176,13 @@ async function writeRows(
   }
 }
 
-/** Marks the indexes in the ranges that have lost rows. A finding without a range, such as a corrupt manifest, may concern any key. */
-async function markLosses(
-  db: Db,
-  { findings }: Salvage,
-  lost: readonly UserRange[],
-): Promise<MarkedIndexes[]> {
+/**
+ * Marks the indexes in the ranges that have lost rows. A finding without a range, such as a corrupt manifest, may
+ * concern any key.
+ */
+async function markLosses(db: Db, { findings }: Salvage, lost: readonly UserRange[]): Promise<MarkedIndexes[]> {
   const isUnbounded = findings.some(
-    ({ kind, key_range }) =>
-      key_range === undefined && ['damage', 'missing', 'format'].includes(kind),
+    ({ kind, key_range }) => key_range === undefined && ['damage', 'missing', 'format'].includes(kind),
   );
   const ranges = isUnbounded ? [{ start: undefined, end: undefined }] : lost;
   if (ranges.length === 0) return [];
@@ -231,7 +229,9 @@ function descendantOf({ fs }: Env, workdir: string, identity: string | undefined
   return { ancestors: joinAncestors(noted?.ancestors, [database]) };
 }
 
-/** A cluster store is not a complete database, so it cannot be salvaged. It is rebuilt from the other replicas instead. */
+/**
+ * A cluster store is not a complete database, so it cannot be salvaged. It is rebuilt from the other replicas instead.
+ */
 function mustBeStandalone({ fs }: Env, workdir: string): void {
   const found = readMode(fs, workdir);
   if (found.mode === STANDALONE) return;
@@ -239,11 +239,13 @@ function mustBeStandalone({ fs }: Env, workdir: string): void {
   throw Object.assign(error, { hint: corruptionHint(fs, workdir) ?? error.hint });
 }
 
-/** A workdir of a newer release may well be intact. This build would find no rows in it, and pass an empty database off as its copy. */
+/**
+ * A workdir of a newer release may well be intact. This build would find no rows in it, and pass an empty database off
+ * as its copy.
+ */
 function mustKnowFormat(inspection: Inspection): void {
   const newer = newerManifest(inspection);
-  if (newer !== undefined)
-    throw new NokvError('NOKV_FORMAT', newer.what, { details: { file: newer.file } });
+  if (newer !== undefined) throw new NokvError('NOKV_FORMAT', newer.what, { details: { file: newer.file } });
 }
 
 function mustBeEmpty({ fs }: Env, out: string): void {
@@ -267,10 +269,7 @@ function reportOf({ doubtfulRows, lostValues, findings }: Salvage): SalvageRepor
   return { doubtful_rows: doubtfulRows, lost_values: lostValues, findings };
 }
 
-function* pagesOf(
-  rows: Iterable<SalvagedRow>,
-  limit: number,
-): Generator<readonly SalvagedRow[], void, void> {
+function* pagesOf(rows: Iterable<SalvagedRow>, limit: number): Generator<readonly SalvagedRow[], void, void> {
   let page: SalvagedRow[] = [];
   let bytes = 0;
   let left = limit;
@@ -288,10 +287,7 @@ function* pagesOf(
   if (page.length > 0) yield page;
 }
 
-function putOf(
-  { key, value, expiresAt, version }: SalvagedRow,
-  columnFamily: FamilyName,
-): BatchInput {
+function putOf({ key, value, expiresAt, version }: SalvagedRow, columnFamily: FamilyName): BatchInput {
   return {
     type: 'put',
     key,

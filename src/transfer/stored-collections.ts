@@ -1,18 +1,15 @@
 /**
- * Checks what the target of an import has of a Redis collection. Other imports, earlier runs of the same one, clients and the reaper
- * may all have written or deleted rows under its id.
+ * Checks what the target of an import has of a Redis collection. Other imports, earlier runs of the same one, clients
+ * and the reaper may all have written or deleted rows under its id.
  */
-import type { RowStore } from './rows/row-store.js';
+
 import { REDIS_EMPTY_KEY } from '../engine/digest/empty-key.js';
-import type { WriteOptions } from '../requests/types.js';
-import {
-  collectionIdOf,
-  derivedCollectionId,
-  elementSpan,
-} from '../redis/keyspace/element-keys.js';
+import { collectionIdOf, derivedCollectionId, elementSpan } from '../redis/keyspace/element-keys.js';
 import { idOfRow, ownerKey } from '../redis/keyspace/ownership.js';
-import { type NewCollection, type Publication, withRowId } from './held-heads.js';
+import type { WriteOptions } from '../requests/types.js';
 import { hasRow, scanRows, storedWrite } from './export-rows.js';
+import { type NewCollection, type Publication, withRowId } from './held-heads.js';
+import type { RowStore } from './rows/row-store.js';
 
 type Target = Pick<RowStore, 'batch' | 'notes'> & Partial<Pick<RowStore, 'get' | 'scan'>>;
 
@@ -24,9 +21,10 @@ type Target = Pick<RowStore, 'batch' | 'notes'> & Partial<Pick<RowStore, 'get' |
 export type CollectionState = 'ready' | 'present' | 'gone';
 
 /**
- * Chooses the id under which an import stores a collection. If the target has an owner row of the source's id, the rows of that id belong
- * to a live key or to the reaper, so the collection gets another id. Its head then replaces the key in one write, and the reaper finds that
- * the old rows have lost their owner. All runs of one import have the same `salt`, so a resumed run finds the rows of the earlier ones.
+ * Chooses the id under which an import stores a collection. If the target has an owner row of the source's id, the rows
+ * of that id belong to a live key or to the reaper, so the collection gets another id. Its head then replaces the key
+ * in one write, and the reaper finds that the old rows have lost their owner. All runs of one import have the same
+ * `salt`, so a resumed run finds the rows of the earlier ones.
  */
 export async function storedIdOf(
   store: Target,
@@ -35,7 +33,8 @@ export async function storedIdOf(
   options: WriteOptions,
 ): Promise<Uint8Array> {
   const derived = derivedCollectionId(id, salt);
-  // On a cluster, an earlier run may have written elements that its checkpoint does not cover. All runs must keep to its choice.
+  // On a cluster, an earlier run may have written elements that its checkpoint does not cover. All runs must keep to
+  // its choice.
   if (element !== undefined && (await hasRow(store, withRowId(element, derived)))) return derived;
   if (isReplayed) {
     if (await hasRow(store, ownerKey(derived))) return derived;
@@ -48,10 +47,7 @@ export async function storedIdOf(
   return id;
 }
 
-export async function stateOf(
-  store: Target,
-  { head, element, owner }: Publication,
-): Promise<CollectionState> {
+export async function stateOf(store: Target, { head, element, owner }: Publication): Promise<CollectionState> {
   if (store.get === undefined) return 'ready';
   if (!(await hasRow(store, owner.key))) {
     // The reaper deletes the owner row last, so a collection that it has collected has no element left.
@@ -66,11 +62,7 @@ export async function stateOf(
 }
 
 /** Deletes the element rows of a collection that has no owner row. Only an unfinished import leaves such rows. */
-export async function dropUnowned(
-  store: Target,
-  id: Uint8Array,
-  options: WriteOptions,
-): Promise<void> {
+export async function dropUnowned(store: Target, id: Uint8Array, options: WriteOptions): Promise<void> {
   for await (const page of scanRows(store, elementSpan(id), { keysOnly: true })) {
     if (await hasRow(store, ownerKey(id))) return;
     await store.batch(

@@ -1,4 +1,5 @@
 /** Starts the data browser of `nokv ui` on a workdir or a cluster. */
+
 import { createNodeEnv } from '../env/node-env.js';
 import { openOnDesktop } from '../env/node-processes.js';
 import { type RowPlace, workdirOf } from '../transfer/rows/open-rows.js';
@@ -33,9 +34,7 @@ export async function startBrowser(options: BrowserOptions): Promise<RunningBrow
     ? await openClusterTarget(options)
     : await WorkdirTarget.open(env, workdirOf(options), options.options);
   try {
-    const overview = isCluster
-      ? await clusterOverview(options)
-      : workdirOverview(target.name, env.keys?.encryptionKey);
+    const overview = isCluster ? await clusterOverview(options) : workdirOverview(target.name, env.keys?.encryptionKey);
     const tree = isCluster ? undefined : new WorkdirTree(env.fs, target.name);
     const browsed = { target, overview, tree, mayWrite: options.write };
     const server = await UiServer.start(env.clock, browsed, options.port);

@@ -1,10 +1,12 @@
 /**
- * Applies a key prefix and encodings to the rows of an embedded database, a cluster client or a transaction of either. Each method encodes
- * its arguments, calls the byte-level method and decodes the result. Keys and values are `unknown` here, because programs see a view only
- * through the interfaces in src/api and src/client/typed.
+ * Applies a key prefix and encodings to the rows of an embedded database, a cluster client or a transaction of either.
+ * Each method encodes its arguments, calls the byte-level method and decodes the result. Keys and values are `unknown`
+ * here, because programs see a view only through the interfaces in src/api and src/client/typed.
  *
- * Programs may wrap a view in a `Proxy`, which is then the `this` of its methods. A `#private` member would make those methods throw.
+ * Programs may wrap a view in a `Proxy`, which is then the `this` of its methods. A `#private` member would make those
+ * methods throw.
  */
+
 import { isPromiseLike } from '../base/realms.js';
 import type { AtomicOperator } from '../base/rows/row-update.js';
 import {
@@ -17,12 +19,12 @@ import {
 } from '../encoding/call-options.js';
 import type { RowFormat } from '../encoding/row-format.js';
 import type { ScanOptions } from '../engine/requests.js';
-import { checkKeys, rejectedWith } from '../requests/checks.js';
-import type { Key } from '../requests/types.js';
 import type { Awaitable } from '../indexes/awaitable.js';
 import { findRows } from '../lists/key-lists.js';
 import type { RowSource } from '../lists/row-source.js';
 import { type PagePlan, planPage } from '../paging/page-plan.js';
+import { checkKeys, rejectedWith } from '../requests/checks.js';
+import type { Key } from '../requests/types.js';
 import type { Backend, ByteReads, ByteRows, Found, LocalReads } from './backend.js';
 
 export class ReadingView<R extends ByteReads> {
@@ -57,10 +59,7 @@ export class ReadingView<R extends ByteReads> {
     options: CallOptions | undefined,
   ): Promise<unknown> {
     const format = this.formatOf(options);
-    const found = await (this.rows as ByteReads as LocalReads)[method](
-      format.keyOf(key),
-      plainOptions(options),
-    );
+    const found = await (this.rows as ByteReads as LocalReads)[method](format.keyOf(key), plainOptions(options));
     return found && format.valueFrom(found, key);
   }
 
@@ -80,9 +79,8 @@ export class ReadingView<R extends ByteReads> {
     const format = this.formatOf(options);
     const given = checkKeys(keys as readonly Key[]);
     const stored = given.map((key) => format.keyOf(key));
-    return decoded(
-      (this.rows as ByteReads as LocalReads)[method](stored, plainOptions(options)),
-      (values) => values.map((found, i) => found && format.valueFrom(found, given[i])),
+    return decoded((this.rows as ByteReads as LocalReads)[method](stored, plainOptions(options)), (values) =>
+      values.map((found, i) => found && format.valueFrom(found, given[i])),
     );
   }
 
@@ -97,11 +95,7 @@ export class ReadingView<R extends ByteReads> {
   scan(options?: CallOptions): unknown {
     const format = this.formatOf(options);
     const scan = this.rows.scan(rangeOptions(format, options));
-    return this.backend.decodeScan(
-      scan,
-      format,
-      (options as ScanOptions | undefined)?.keysOnly === true,
-    );
+    return this.backend.decodeScan(scan, format, (options as ScanOptions | undefined)?.keysOnly === true);
   }
 
   page(options?: CallOptions): unknown {
@@ -132,19 +126,14 @@ export class RowView<R extends ByteRows> extends ReadingView<R> {
   }
 
   async getManyAsync(keys: readonly unknown[], options?: CallOptions): Promise<unknown[]> {
-    return this.backend.isAsync
-      ? this.getMany(keys, options)
-      : this.getManyWith('getManyAsync', keys, options);
+    return this.backend.isAsync ? this.getMany(keys, options) : this.getManyWith('getManyAsync', keys, options);
   }
 
   getEntry(key: unknown, options?: CallOptions): unknown {
     try {
       const format = this.formatOf(options);
       const entry = this.rows.getEntry(format.keyOf(key), plainOptions(options));
-      return decoded(
-        entry,
-        (found) => found && { ...found, value: format.valueFrom(found.value, key) },
-      );
+      return decoded(entry, (found) => found && { ...found, value: format.valueFrom(found.value, key) });
     } catch (error) {
       return this.failedRead(error);
     }
@@ -171,12 +160,7 @@ export class RowView<R extends ByteRows> extends ReadingView<R> {
     return this.atomic('max', key, operand, options);
   }
 
-  protected atomic(
-    type: AtomicOperator,
-    key: unknown,
-    operand: number,
-    options: CallOptions | undefined,
-  ): unknown {
+  protected atomic(type: AtomicOperator, key: unknown, operand: number, options: CallOptions | undefined): unknown {
     const format = this.formatOf(options);
     return this.rows[type](format.keyOf(key), operand, atomicOptions(format, options));
   }

@@ -1,4 +1,5 @@
 /** The view of a transaction on one key space, for the embedded database and the cluster client. */
+
 import { type CallOptions, plainOptions, storedRange } from '../encoding/call-options.js';
 import { noteFormat } from '../encoding/conflict-key.js';
 import type { RowFormat } from '../encoding/row-format.js';
@@ -17,7 +18,10 @@ export abstract class TransactionView<X extends ByteTransaction> extends RowView
     noteFormat(rows, format);
   }
 
-  /** Returns the view of this transaction on a collection. @throws TypeError, RangeError unless `place` is one of the same database */
+  /**
+   * Returns the view of this transaction on a collection. @throws TypeError, RangeError unless `place` is one of the
+   * same database
+   */
   abstract in(place: unknown): unknown;
 
   protected override formatOf(options: CallOptions | undefined): RowFormat {

@@ -1,4 +1,5 @@
 /** `add`, `min` and `max`, conditions, versions of rows and `keepExpiry` in an embedded database. */
+
 import { describe, expect, it, vi } from 'vitest';
 import { openDb } from '../../src/api/open.js';
 import type { OpenOptions } from '../../src/engine/options.js';
@@ -77,8 +78,7 @@ describe('add, min and max', () => {
     await db.put('text', 'seven');
     await db.put('large', Number.MAX_SAFE_INTEGER);
     await expect(db.add('n', '1' as never)).rejects.toThrow(TypeError);
-    for (const operand of [NaN, Infinity, 2 ** 53])
-      await expect(db.max('n', operand)).rejects.toThrow(RangeError);
+    for (const operand of [NaN, Infinity, 2 ** 53]) await expect(db.max('n', operand)).rejects.toThrow(RangeError);
     await expect(db.add('n', 1, { ifAbsent: true } as never)).rejects.toThrow('unknown name');
     await expect(db.add('n', 1, { valueEncoding: 'ordered' })).rejects.toThrow('must be json');
     await expect(db.add('large', 1)).rejects.toMatchObject({ code: 'NOKV_INVALID' });
@@ -90,73 +90,64 @@ describe('add, min and max', () => {
     expect(db.getMany(['n', 'text', 'large'])).toEqual([undefined, 'seven', 2 ** 53 - 1]);
   });
 
-  it.each([{}, { ifAbsent: true }])(
-    'follow the earlier operations of a batch with %o',
-    async (condition) => {
-      const { db } = await openCounters();
-      const stock = db.collection('stock', { valueEncoding: 'msgpack' });
-      await db.batch(['a', 'b', 'c'].map((key) => ({ type: 'put', key, value: 100 })));
-      await db.batch([
-        { type: 'put', key: 'new', value: 1, ...condition },
-        { type: 'add', key: 'new', value: 1 },
-        { type: 'add', key: 'a', value: 1 },
-        { type: 'min', key: 'a', value: 50 },
-        { type: 'deleteRange', start: 'b', end: 'c' },
-        { type: 'add', key: 'b', value: 1 },
-        { type: 'add', key: 'b', value: 1 },
-        { type: 'add', key: 'c', value: 1 },
-        { type: 'add', in: stock, key: 'tea', value: -200 },
-      ]);
-      expect([db.getMany(['new', 'a', 'b', 'c']), stock.get('tea')]).toEqual([
-        [2, 50, 2, 101],
-        -200,
-      ]);
-    },
-  );
+  it.each([{}, { ifAbsent: true }])('follow the earlier operations of a batch with %o', async (condition) => {
+    const { db } = await openCounters();
+    const stock = db.collection('stock', { valueEncoding: 'msgpack' });
+    await db.batch(['a', 'b', 'c'].map((key) => ({ type: 'put', key, value: 100 })));
+    await db.batch([
+      { type: 'put', key: 'new', value: 1, ...condition },
+      { type: 'add', key: 'new', value: 1 },
+      { type: 'add', key: 'a', value: 1 },
+      { type: 'min', key: 'a', value: 50 },
+      { type: 'deleteRange', start: 'b', end: 'c' },
+      { type: 'add', key: 'b', value: 1 },
+      { type: 'add', key: 'b', value: 1 },
+      { type: 'add', key: 'c', value: 1 },
+      { type: 'add', in: stock, key: 'tea', value: -200 },
+    ]);
+    expect([db.getMany(['new', 'a', 'b', 'c']), stock.get('tea')]).toEqual([[2, 50, 2, 101], -200]);
+  });
 });
 
-describe.each([{}, { durability: 'disk' }, { valueThreshold: 1 }] as const)(
-  'conditional writes with %o',
-  (options) => {
-    it('take effect in the order of their calls, and see the writes that are not visible yet', async () => {
-      const { db } = await openCounters(options);
-      const writes = [
-        db.put('a', 1, { ifAbsent: true }),
-        db.del('a'),
-        db.put('b', 1, { ifAbsent: false }),
-        db.put('b', 2),
-        db.put('b', 3, { ifValue: 2 }),
-        db.put('c', 100, { ifAbsent: true }),
-        db.add('c', -1),
-        db.del('c', { ifValue: 100 }),
-        db.put('d', 1),
-        db.clear({ prefix: 'd' }),
-        db.batch([
-          { type: 'put', key: 'd', value: 2 },
-          { type: 'put', key: 'd', value: 3, ifAbsent: true },
-        ]),
-      ];
-      const ends = await Promise.allSettled(writes);
-      expect(ends.flatMap(({ status }, i) => (status === 'rejected' ? [i] : []))).toEqual([7]);
-      expect(db.getMany(['a', 'b', 'c', 'd'])).toEqual([undefined, 3, 99, 3]);
-    });
+describe.each([{}, { durability: 'disk' }, { valueThreshold: 1 }] as const)('conditional writes with %o', (options) => {
+  it('take effect in the order of their calls, and see the writes that are not visible yet', async () => {
+    const { db } = await openCounters(options);
+    const writes = [
+      db.put('a', 1, { ifAbsent: true }),
+      db.del('a'),
+      db.put('b', 1, { ifAbsent: false }),
+      db.put('b', 2),
+      db.put('b', 3, { ifValue: 2 }),
+      db.put('c', 100, { ifAbsent: true }),
+      db.add('c', -1),
+      db.del('c', { ifValue: 100 }),
+      db.put('d', 1),
+      db.clear({ prefix: 'd' }),
+      db.batch([
+        { type: 'put', key: 'd', value: 2 },
+        { type: 'put', key: 'd', value: 3, ifAbsent: true },
+      ]),
+    ];
+    const ends = await Promise.allSettled(writes);
+    expect(ends.flatMap(({ status }, i) => (status === 'rejected' ? [i] : []))).toEqual([7]);
+    expect(db.getMany(['a', 'b', 'c', 'd'])).toEqual([undefined, 3, 99, 3]);
+  });
 
-    it('fail only when the write that they have lost to is visible', async () => {
-      const { db } = await openCounters(options);
-      const winner = db.put('k', 1);
-      expect(await db.put('k', 2, { ifAbsent: true }).catch(() => db.get('k'))).toBe(1);
-      await winner;
-    });
+  it('fail only when the write that they have lost to is visible', async () => {
+    const { db } = await openCounters(options);
+    const winner = db.put('k', 1);
+    expect(await db.put('k', 2, { ifAbsent: true }).catch(() => db.get('k'))).toBe(1);
+    await winner;
+  });
 
-    it('report no conflict with a write that has failed', async () => {
-      const { db, env } = await openCounters(options);
-      await db.put('other', 1);
-      env.fs.injectFault({ op: 'write', errno: 'ENOSPC' });
-      const ends = await Promise.allSettled([db.put('k', 1), db.put('k', 2, { ifAbsent: true })]);
-      expect(ends).toMatchObject(Array(2).fill({ reason: { code: 'NOKV_NO_SPACE' } }));
-    });
-  },
-);
+  it('report no conflict with a write that has failed', async () => {
+    const { db, env } = await openCounters(options);
+    await db.put('other', 1);
+    env.fs.injectFault({ op: 'write', errno: 'ENOSPC' });
+    const ends = await Promise.allSettled([db.put('k', 1), db.put('k', 2, { ifAbsent: true })]);
+    expect(ends).toMatchObject(Array(2).fill({ reason: { code: 'NOKV_NO_SPACE' } }));
+  });
+});
 
 describe('a conditional write', () => {
   it('sees a pending range delete from its start key up to, but not including, its end key', async () => {
@@ -164,16 +155,9 @@ describe('a conditional write', () => {
     const keys = ['a', 'b', 'c', 'd'];
     await Promise.all(keys.map((key) => db.put(key, 'old')));
     const deleted = db.deleteRange('b', 'd');
-    const ends = await Promise.allSettled(
-      keys.map((key) => db.put(key, 'new', { ifAbsent: true })),
-    );
+    const ends = await Promise.allSettled(keys.map((key) => db.put(key, 'new', { ifAbsent: true })));
     await deleted;
-    expect(ends.map(({ status }) => status)).toEqual([
-      'rejected',
-      'fulfilled',
-      'fulfilled',
-      'rejected',
-    ]);
+    expect(ends.map(({ status }) => status)).toEqual(['rejected', 'fulfilled', 'fulfilled', 'rejected']);
   });
 
   it('keeps its place and its expected value while it waits for room', async () => {
@@ -192,14 +176,8 @@ describe('a conditional write', () => {
     env.fs.setCapacity(env.fs.usedBytes + 400_000);
     await db.put('k', 1);
     const large = 'v'.repeat(200_000);
-    const ends = await Promise.allSettled([
-      db.put('k', large, { ifAbsent: true }),
-      db.put('k', large, { ifValue: 1 }),
-    ]);
-    expect(ends).toMatchObject([
-      { reason: { code: 'NOKV_CONFLICT' } },
-      { reason: { code: 'NOKV_NO_SPACE' } },
-    ]);
+    const ends = await Promise.allSettled([db.put('k', large, { ifAbsent: true }), db.put('k', large, { ifValue: 1 })]);
+    expect(ends).toMatchObject([{ reason: { code: 'NOKV_CONFLICT' } }, { reason: { code: 'NOKV_NO_SPACE' } }]);
   });
 
   it('has one time for its conditions, its updates and its TTLs', async () => {
@@ -236,19 +214,15 @@ describe('atomic operations in a transaction', () => {
     expect(db.getMany(['orders', 'last'])).toEqual([50, 49]);
   });
 
-  it.each(['serializable', 'snapshot'] as const)(
-    'conflict once they are read, with %s',
-    async (isolation) => {
-      const { db } = await openCounters();
-      await db.put('n', 10);
-      const [byGet, byScan] = [db.begin({ isolation }), db.begin({ isolation })];
-      for (const txn of [byGet, byScan]) txn.add('n', 1);
-      expect([byGet.get('n'), [...byScan.scan()]]).toEqual([11, [{ key: 'n', value: 11 }]]);
-      await db.add('n', 1);
-      for (const txn of [byGet, byScan])
-        await expect(txn.commit()).rejects.toMatchObject({ code: 'NOKV_CONFLICT' });
-    },
-  );
+  it.each(['serializable', 'snapshot'] as const)('conflict once they are read, with %s', async (isolation) => {
+    const { db } = await openCounters();
+    await db.put('n', 10);
+    const [byGet, byScan] = [db.begin({ isolation }), db.begin({ isolation })];
+    for (const txn of [byGet, byScan]) txn.add('n', 1);
+    expect([byGet.get('n'), [...byScan.scan()]]).toEqual([11, [{ key: 'n', value: 11 }]]);
+    await db.add('n', 1);
+    for (const txn of [byGet, byScan]) await expect(txn.commit()).rejects.toMatchObject({ code: 'NOKV_CONFLICT' });
+  });
 
   it('apply to the row that was read, even if it has expired since', async () => {
     const { db, env } = await openCounters();

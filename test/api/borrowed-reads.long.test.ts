@@ -1,4 +1,7 @@
-/** Reads that do not give each value its own memory: `get` with `reuse: true`, and the encodings that decode in place. */
+/**
+ * Reads that do not give each value its own memory: `get` with `reuse: true`, and the encodings that decode in place.
+ */
+
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { attachReader, type Reader } from '../../src/api/attach.js';
 import { type Db, openDb } from '../../src/api/open.js';
@@ -74,8 +77,9 @@ describe.each(PLACES)('out of %s', (_, isFlushed, options) => {
       (key: string) => JSON.parse(db.get(key, { valueEncoding: 'utf8' }) as string) as unknown,
     ];
     for (const get of ways) {
-      for (const length of LENGTHS)
+      for (const length of LENGTHS) {
         expect(get(`row ${length}`) === JSON.parse(jsonOf(length)), `${length} bytes`).toBe(true);
+      }
       expect(get('replacement')).toBe('\uFFFD é');
       expect(() => get('invalid')).toThrow(/value of key 'invalid'.*not UTF-8/);
     }
@@ -109,8 +113,7 @@ describe.each(PLACES)('out of %s', (_, isFlushed, options) => {
     await db.batch(values.map((value, i) => ({ type: 'put', key: `${1000 + i}`, value })));
     const valueEncoding = {
       encode: (value: Buffer): Uint8Array => value,
-      decode: (bytes: Uint8Array): Buffer =>
-        Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length),
+      decode: (bytes: Uint8Array): Buffer => Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length),
     };
     expect([...db.scan({ valueEncoding, reuse: true })].map(({ value }) => value)).toEqual(values);
   });

@@ -32,26 +32,20 @@ describe('collections', () => {
     expect(db.collection('none').collections()).toEqual([]);
   });
 
-  it.each(seeds(2, 2))(
-    'have prefixes that no key of another collection begins with (seed %i)',
-    async (seed) => {
-      await using db = await openBytes();
-      const random = new Prng(seed);
-      const name = (): string => ['a', 'b', 'ab', 'ÿ'][random.below(4)] as string;
-      const places = Array.from({ length: 200 }, () => {
-        const path = Array.from({ length: 1 + random.below(3) }, name);
-        const [first = '', ...others] = path;
-        const one = others.reduce<Collection>(
-          (at, inner) => at.collection(inner),
-          db.collection(first),
-        );
-        return { path: path.join(' '), prefix: Buffer.from(prefixOf(one)).toString('latin1') };
-      });
-      for (const a of places) {
-        for (const b of places) expect(a.prefix.startsWith(b.prefix)).toBe(a.path === b.path);
-      }
-    },
-  );
+  it.each(seeds(2, 2))('have prefixes that no key of another collection begins with (seed %i)', async (seed) => {
+    await using db = await openBytes();
+    const random = new Prng(seed);
+    const name = (): string => ['a', 'b', 'ab', 'ÿ'][random.below(4)] as string;
+    const places = Array.from({ length: 200 }, () => {
+      const path = Array.from({ length: 1 + random.below(3) }, name);
+      const [first = '', ...others] = path;
+      const one = others.reduce<Collection>((at, inner) => at.collection(inner), db.collection(first));
+      return { path: path.join(' '), prefix: Buffer.from(prefixOf(one)).toString('latin1') };
+    });
+    for (const a of places) {
+      for (const b of places) expect(a.prefix.startsWith(b.prefix)).toBe(a.path === b.path);
+    }
+  });
 
   it('inherit the encodings of their parent, or have their own', async () => {
     await using db = await openTexts<User>();
@@ -85,9 +79,7 @@ describe('collections', () => {
   it('keep their nested collections when a range is deleted, and keep scans within their bounds', async () => {
     await using db = await openBytes();
     const [a, b] = [db.collection('a', TEXTS), db.collection('b', TEXTS)];
-    await Promise.all(
-      ['1', '2', '3'].map((key) => Promise.all([a.put(key, key), b.put(key, key)])),
-    );
+    await Promise.all(['1', '2', '3'].map((key) => Promise.all([a.put(key, key), b.put(key, key)])));
     await a.collection('inner').put('1', '1');
     expect(Array.from(a.scan({ gt: '1' }), ({ key }) => key)).toEqual(['2', '3']);
     expect(Array.from(a.scan({ lte: '2', reverse: true }), ({ key }) => key)).toEqual(['2', '1']);
@@ -95,11 +87,7 @@ describe('collections', () => {
     expect([iterator.seek('0'), iterator.key, iterator.seek('4'), iterator.valid]).toEqual([
       ...[true, '1', false, false],
     ]);
-    expect([iterator.seekForPrev('4'), iterator.value, iterator.next()]).toEqual([
-      true,
-      '3',
-      false,
-    ]);
+    expect([iterator.seekForPrev('4'), iterator.value, iterator.next()]).toEqual([true, '3', false]);
     iterator.close();
     await a.deleteRange('', '9');
     expect([rowsOf(a), rowsOf(a.collection('inner')), rowsOf(b).length]).toEqual([[], ['1=1'], 3]);
@@ -185,9 +173,7 @@ describe('batches and transactions over collections', () => {
     await Promise.all([db.put('a', 1), counts.put('a', 1)]);
     const snapshot = counts.snapshot();
     await Promise.all([db.put('a', 2), counts.put('a', 2)]);
-    expect([db.get('a', { snapshot }), counts.get('a', { snapshot }), counts.get('a')]).toEqual([
-      ...[1, 1, 2],
-    ]);
+    expect([db.get('a', { snapshot }), counts.get('a', { snapshot }), counts.get('a')]).toEqual([...[1, 1, 2]]);
     expect(Array.from(counts.scan({ snapshot }), ({ value }) => value)).toEqual([1]);
     expect(Array.from(counts.versions('a'), ({ value }) => value)).toEqual([2, 1]);
     snapshot.close();

@@ -1,4 +1,5 @@
 /** A failed condition and a conflict name the key as the program wrote it, on a database and on a cluster. */
+
 import { expect, it } from 'vitest';
 import { ConflictError } from '../../src/base/errors.js';
 import type { TypedClient } from '../../src/client/index.js';
@@ -31,11 +32,7 @@ async function program(db: Client): Promise<void> {
   expect(await placeOf(db.del('a\0b', { ifValue: 1 }))).toEqual(['condition', undefined, 'a\0b']);
   expect(await placeOf(visits.put(['ada', 7], 2, absent))).toEqual(['condition', ...tuple]);
   expect(await placeOf(raw.del('é', { ifValue: 1 }))).toEqual(['condition', 'raw', 'é']);
-  expect(await placeOf(raw.del(Uint8Array.of(255, 0), { ifValue: 1 }))).toEqual([
-    'condition',
-    'raw',
-    '0xff00',
-  ]);
+  expect(await placeOf(raw.del(Uint8Array.of(255, 0), { ifValue: 1 }))).toEqual(['condition', 'raw', '0xff00']);
   // Programs for release 880dfc0 compare the details, which have the stored key.
   await expect(emails.put('zoë@example.com', 2, absent)).rejects.toHaveProperty('details', {
     reason: 'condition',

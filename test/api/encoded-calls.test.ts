@@ -27,9 +27,7 @@ describe('a database of bytes', () => {
       { key: ['a', 10], value: { n: 10 } },
     ]);
     const iterator = db.iterator(JSON_ROWS);
-    expect([iterator.seek(['a', 3]), iterator.key, iterator.value]).toEqual([
-      ...[true, ['a', 10], { n: 10 }],
-    ]);
+    expect([iterator.seek(['a', 3]), iterator.key, iterator.value]).toEqual([...[true, ['a', 10], { n: 10 }]]);
     iterator.close();
     const versions = db.versions(['a', 2], JSON_ROWS);
     expect(Array.from(versions, ({ value }) => value)).toEqual([{ n: 2 }]);
@@ -122,9 +120,7 @@ describe('errors', () => {
       /^Cannot read the value of key 'ada' as json: /,
     );
     expect(failure(() => [...db.scan({ valueEncoding: 'json' })])).toContain('key ada');
-    expect(failure(() => [...db.scan({ keyEncoding: 'utf8' })])).toBe(
-      'Cannot read key \\xc0 as utf8: it is not UTF-8',
-    );
+    expect(failure(() => [...db.scan({ keyEncoding: 'utf8' })])).toBe('Cannot read key \\xc0 as utf8: it is not UTF-8');
     // A scan that ends with an error releases its resources.
     expect(db.stats().readers.scans).toBe(0);
   });

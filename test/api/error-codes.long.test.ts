@@ -1,7 +1,9 @@
 /**
- * Calls the public API with wrong values in every argument and option. A call may accept a value, but whatever it throws must have a
- * code. An error without one means that the value was not validated, and that V8 or Node stumbled over it.
+ * Calls the public API with wrong values in every argument and option. A call may accept a value, but whatever it
+ * throws must have a code. An error without one means that the value was not validated, and that V8 or Node stumbled
+ * over it.
  */
+
 import { expect, it } from 'vitest';
 import { errorFromPlain, errorToPlain, hasCode, rangeError } from '../../src/base/errors.js';
 import { connectWithEnv } from '../../src/client/index.js';
@@ -14,8 +16,7 @@ import { newEnv } from './fixture.js';
 const WRONG: readonly unknown[] = [undefined, null, -1, true, {}, [null], Symbol('wrong'), 1n];
 const RANGE = 'prefix gte lt columnFamily snapshot version keyEncoding';
 const READ = 'columnFamily snapshot version asOf staleMs valueEncoding';
-const WRITE =
-  'durability ttlMs expiresAt version columnFamily ifAbsent ifValue ifVersion keepExpiry keyEncoding';
+const WRITE = 'durability ttlMs expiresAt version columnFamily ifAbsent ifValue ifVersion keepExpiry keyEncoding';
 const BEGIN = 'isolation readOnly timeoutMs readVersion detectConflicts retries durability';
 const TARGET = 'signal onProgress bytesPerSecond s3';
 
@@ -70,8 +71,7 @@ function* wrongCalls(valid: readonly unknown[]): Generator<[string, unknown[]]> 
     for (const wrong of WRONG) {
       yield [`argument ${i + 1}`, args.with(i, wrong)];
       if (!(arg instanceof Options)) continue;
-      for (const name of arg.names.split(' '))
-        yield [name, args.with(i, { ...arg.base, [name]: wrong })];
+      for (const name of arg.names.split(' ')) yield [name, args.with(i, { ...arg.base, [name]: wrong })];
     }
   }
 }
@@ -79,13 +79,7 @@ function* wrongCalls(valid: readonly unknown[]): Generator<[string, unknown[]]> 
 /** Ends whatever a call has opened. */
 async function dispose(result: unknown): Promise<void> {
   const opened = (result ?? {}) as Record<string, (() => unknown) | undefined>;
-  await (
-    opened['rollback'] ??
-    opened['close'] ??
-    opened['return'] ??
-    opened['stop'] ??
-    opened['abort']
-  )?.call(opened);
+  await (opened['rollback'] ?? opened['close'] ?? opened['return'] ?? opened['stop'] ?? opened['abort'])?.call(opened);
 }
 
 /** Returns a line for each argument or option for which a call has thrown an error without a code. */
@@ -130,10 +124,7 @@ async function uncodedOfRows(store: Store): Promise<string[]> {
     },
   };
   const operation = options(`type key value in ${WRITE}`, { type: 'put', key: 'k', value: 'v' });
-  return [
-    ...lines,
-    ...(await uncoded(others, { operation: [operation], commit: [options('durability version')] })),
-  ];
+  return [...lines, ...(await uncoded(others, { operation: [operation], commit: [options('durability version')] }))];
 }
 
 const TEXTS = { keyEncoding: 'utf8', valueEncoding: 'utf8' } as const;
@@ -173,10 +164,7 @@ it('gives a code to every error of the calls that take paths', async () => {
   await source.backup(backups);
   await source.close();
   const calls: Calls = {
-    open: [
-      ':memory:',
-      options('shared lockTimeoutMs valuePolicies keyEncoding', { readOnly: true }),
-    ],
+    open: [':memory:', options('shared lockTimeoutMs valuePolicies keyEncoding', { readOnly: true })],
     attach: [undefined, options('cacheBytes')],
     loadOptions: [`${directory}/missing`],
     openTableWriter: [tables, options('tableBytes compression')],

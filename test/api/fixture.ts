@@ -1,4 +1,5 @@
 /** A database as programs open it, on a simulated machine. */
+
 import { type Db, openDb } from '../../src/api/open.js';
 import type { Encoding } from '../../src/encoding/encoding.js';
 import type { RowFormat } from '../../src/encoding/row-format.js';

@@ -1,4 +1,5 @@
 /** `open(':memory:')`. Each test runs in an empty working directory, to see that nothing is left there. */
+
 import { mkdirSync, readdirSync, symlinkSync } from 'node:fs';
 import { beforeEach, expect, it, vi } from 'vitest';
 import { Prng } from '../../src/base/prng.js';
@@ -92,10 +93,7 @@ it('refuses what needs a database that outlives the call or its thread', async (
 });
 
 it('is shared by the calls with the option shared, but not with a path of that name', async () => {
-  const [a, b] = [
-    await open(':memory:', { shared: true }),
-    await open(':memory:', { shared: true }),
-  ];
+  const [a, b] = [await open(':memory:', { shared: true }), await open(':memory:', { shared: true })];
   const onDisk = await open('./:memory:', { shared: true });
   await a.put('key', 'value');
   expect([b.has('key'), onDisk.has('key')]).toEqual([true, false]);
@@ -117,10 +115,7 @@ it('keeps a file like an array of bytes, through writes with gaps and truncation
   const file = new MemoryFile('file', { pages: [], size: 0, modifiedMs: 0 }, true, new NodeClock());
   const [model, random] = [new Uint8Array(200_000), new Prng(2)];
   for (let step = 1, size = 0; step < 200; step++) {
-    const [position, length] = [
-      random.below(8) * 16_384 + random.below(2),
-      1 + random.below(70_000),
-    ];
+    const [position, length] = [random.below(8) * 16_384 + random.below(2), 1 + random.below(70_000)];
     if (random.chance(1, 3)) {
       file.truncate(position);
       model.fill(0, position);

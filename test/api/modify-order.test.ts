@@ -1,4 +1,8 @@
-/** Tests how `modify` of a plain collection waits for the writes in the write queue. The conformance suite has the usual cases. */
+/**
+ * Tests how `modify` of a plain collection waits for the writes in the write queue. The conformance suite has the usual
+ * cases.
+ */
+
 import { expect, it, vi } from 'vitest';
 import type { ByteDb } from '../../src/api/db.js';
 import { ENCODINGS, startEmbedded } from '../conformance/forms.js';
@@ -37,8 +41,5 @@ it('does not handle the rejection of a write that it waits for, and ends when th
   expect(then).not.toHaveBeenCalled();
   queue.fail(new Error('the disk has failed'));
   const [written, modified] = await form.settled(Promise.allSettled([put, call]));
-  expect([written.status, modified]).toEqual([
-    'rejected',
-    { status: 'fulfilled', value: undefined },
-  ]);
+  expect([written.status, modified]).toEqual(['rejected', { status: 'fulfilled', value: undefined }]);
 });

@@ -1,7 +1,9 @@
 /**
- * A random program in which calls of `modify` meet each other and every other kind of write, at any distance in microtasks. It returns a
- * trace of all calls and results, each with the microtask in which it happened. It uses only the public API, so it runs on any release.
+ * A random program in which calls of `modify` meet each other and every other kind of write, at any distance in
+ * microtasks. It returns a trace of all calls and results, each with the microtask in which it happened. It uses only
+ * the public API, so it runs on any release.
  */
+
 import type { Database } from '../../src/api/database.js';
 import type { ByteDb } from '../../src/api/db.js';
 
@@ -110,13 +112,19 @@ class Program {
   /** Makes a call that may meet a `modify`. */
   rival(rows: Rows, key: string): void {
     const kind = this.below(12);
-    if (kind < 3) this.modify(rows, key);
-    else if (kind < 6) this.put(rows, key);
-    else if (kind === 6) this.start('del', () => rows.del(key));
-    else if (kind === 7) this.start('deleteRange', () => rows.deleteRange(key, 'c'));
-    else if (kind === 8) this.note('get', rows.getEntry(key));
-    else if (kind === 9) this.start('put if', () => rows.put(key, this.row(), { ifAbsent: true }));
-    else
+    if (kind < 3) {
+      this.modify(rows, key);
+    } else if (kind < 6) {
+      this.put(rows, key);
+    } else if (kind === 6) {
+      this.start('del', () => rows.del(key));
+    } else if (kind === 7) {
+      this.start('deleteRange', () => rows.deleteRange(key, 'c'));
+    } else if (kind === 8) {
+      this.note('get', rows.getEntry(key));
+    } else if (kind === 9) {
+      this.start('put if', () => rows.put(key, this.row(), { ifAbsent: true }));
+    } else {
       this.start('transaction', (id) =>
         rows.transaction(async (txn) => {
           const row = await txn.get(key);
@@ -125,6 +133,7 @@ class Program {
           txn.put(key, { n: (row?.n ?? 0) + 100, email: row?.email ?? id });
         }),
       );
+    }
   }
 }
 
@@ -135,8 +144,7 @@ export async function traceOf(db: Database, seed: number, rounds: number): Promi
   for (let round = 0; round < rounds; round++) {
     const [rows, key] = [program.pick(all), program.pick(KEYS)];
     if (program.below(4) > 0 && !rows.has(key)) await program.round([() => program.put(rows, key)]);
-    const rival = (): void =>
-      program.rival(program.pick([rows, rows, ...all]), program.pick([key, key, ...KEYS]));
+    const rival = (): void => program.rival(program.pick([rows, rows, ...all]), program.pick([key, key, ...KEYS]));
     const rivals = Array.from({ length: program.below(4) }, () => rival);
     await program.round([() => program.modify(rows, key), ...rivals]);
     const entries = all.map((one) => KEYS.map((name) => one.getEntry(name)));
@@ -149,10 +157,7 @@ export async function traceOf(db: Database, seed: number, rounds: number): Promi
   await rows.put('a', { n: 0, email: 'last' });
   await program.round([
     () => program.start('modify', () => rows.modify('a', (row) => ({ ...row, n: 1 }))),
-    () =>
-      void ticks(0).then(() =>
-        program.start('close', () => db.close().then(() => ticks(TICKS_MAX))),
-      ),
+    () => void ticks(0).then(() => program.start('close', () => db.close().then(() => ticks(TICKS_MAX)))),
   ]);
   return program.trace;
 }

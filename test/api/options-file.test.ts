@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
+import { parseOptions, readOptions } from '../../src/api/options-file.js';
 import { NokvError } from '../../src/base/errors.js';
 import { MemFs } from '../../src/sim/env/mem-fs.js';
-import { parseOptions, readOptions } from '../../src/api/options-file.js';
 import { createFile } from '../support/files.js';
 
 /** The error of a text, or what it gave. */
@@ -45,8 +45,7 @@ describe('parseOptions', () => {
   });
 
   it('reads the options of hot keys from a table of their own', () => {
-    const text =
-      '[hot_key]\nsampling = 1\nwindow_ms = 2000\ntop = 4\nnodes = 64\nwrite_limit = 128\n';
+    const text = '[hot_key]\nsampling = 1\nwindow_ms = 2000\ntop = 4\nnodes = 64\nwrite_limit = 128\n';
     expect(parseOptions(text, 'x')).toEqual({
       hotKeySampling: 1,
       hotKeyWindowMs: 2000,
@@ -123,24 +122,14 @@ describe('parseOptions', () => {
       2,
       '"valuePolicies[0].strategy" must be',
     ],
-    [
-      'rules that are not an array',
-      'value_policies = 1',
-      1,
-      '"value_policies" must be an array of rules',
-    ],
+    ['rules that are not an array', 'value_policies = 1', 1, '"value_policies" must be an array of rules'],
     [
       'triggers in no order',
       'l0_compaction_trigger = 1\nl0_slowdown_trigger = 60',
       2,
       '"l0_slowdown_trigger" must be at least l0CompactionTrigger (1) and below l0StopTrigger (48)',
     ],
-    [
-      'a name that comes twice',
-      'cache_bytes = 1\ncacheBytes = 2',
-      2,
-      '"cacheBytes" is "cache_bytes" again',
-    ],
+    ['a name that comes twice', 'cache_bytes = 1\ncacheBytes = 2', 2, '"cacheBytes" is "cache_bytes" again'],
     [
       'a field that comes twice',
       '[[valuepolicies]]\nstrategy = "inline"\nSTRATEGY = "inline"',
@@ -157,14 +146,7 @@ describe('parseOptions', () => {
   });
 
   it('finds the line in a long file, past strings and comments that look like statements', () => {
-    const rule = [
-      '[[value_policies]] # ] " [',
-      'prefix = """',
-      'nope = [ \\"""',
-      '""""',
-      "strategy = '''#{",
-      "'''",
-    ];
+    const rule = ['[[value_policies]] # ] " [', 'prefix = """', 'nope = [ \\"""', '""""', "strategy = '''#{", "'''"];
     const lines = [
       ...Array.from({ length: 500 }, () => rule).flat(),
       '[no]',
@@ -200,8 +182,9 @@ describe('readOptions', () => {
     const text = '\uFEFF# disk\r\ndurability = "disk"\r\n[cache]\r\nbytes = 0\r\n';
     createFile(fs, '/windows.toml', Buffer.from(text, 'utf16le'));
     createFile(fs, '/old.toml', Buffer.from(text.slice(1).replaceAll('\r\n', '\r')));
-    for (const path of ['/windows.toml', '/old.toml'])
+    for (const path of ['/windows.toml', '/old.toml']) {
       expect(readOptions(fs, path)).toEqual({ durability: 'disk', cacheBytes: 0 });
+    }
   });
 
   it('refuses a file that is missing, a directory, too large, or not text', () => {

@@ -1,4 +1,8 @@
-/** `page` and `endOf` in the forms and calls that only an embedded database has. test/conformance/paging.ts covers the others. */
+/**
+ * `page` and `endOf` in the forms and calls that only an embedded database has. test/conformance/paging.ts covers the
+ * others.
+ */
+
 import { expect, it } from 'vitest';
 import { attachReader, type Reader } from '../../src/api/attach.js';
 import { type Db, openDb } from '../../src/api/open.js';
@@ -13,23 +17,20 @@ const KEYS = Array.from({ length: 250 }, (_, i) => `k${String(i).padStart(3, '0'
 const fill = (db: Pick<Db<string, string>, 'batch'>): Promise<void> =>
   db.batch(KEYS.map((key, i) => ({ type: 'put', key, value: key.repeat(i % 3 ? 1 : 2000) })));
 
-it.each([false, true])(
-  'continues in tables after a read-only reopen (reverse: %s)',
-  async (reverse) => {
-    const env = newEnv();
-    const db = await openDb(env, '/db', { valueThreshold: 1024, ...TEXTS });
-    await fill(db);
-    const scanned = db.scan({ reverse }).take(Infinity);
-    const first = db.page({ reverse });
-    await db.compact();
-    await db.close();
-    await using again = await openDb(env, '/db', { readOnly: true, ...TEXTS });
-    const second = again.page({ reverse, cursor: first.cursor });
-    const third = again.page({ reverse, cursor: second.cursor });
-    expect([first.rows.length, second.rows.length, third.cursor]).toEqual([100, 100, undefined]);
-    expect([...first.rows, ...second.rows, ...third.rows]).toEqual(scanned);
-  },
-);
+it.each([false, true])('continues in tables after a read-only reopen (reverse: %s)', async (reverse) => {
+  const env = newEnv();
+  const db = await openDb(env, '/db', { valueThreshold: 1024, ...TEXTS });
+  await fill(db);
+  const scanned = db.scan({ reverse }).take(Infinity);
+  const first = db.page({ reverse });
+  await db.compact();
+  await db.close();
+  await using again = await openDb(env, '/db', { readOnly: true, ...TEXTS });
+  const second = again.page({ reverse, cursor: first.cursor });
+  const third = again.page({ reverse, cursor: second.cursor });
+  expect([first.rows.length, second.rows.length, third.cursor]).toEqual([100, 100, undefined]);
+  expect([...first.rows, ...second.rows, ...third.rows]).toEqual(scanned);
+});
 
 it('leaves no scan open, even if a row cannot be decoded', async () => {
   await using db = await openDb(newEnv(), '/db');
@@ -70,10 +71,7 @@ it('bounds an iterator and an export with endOf', async () => {
   await fill(db);
   const range = { gt: endOf('k00'), lte: endOf('k01') };
   using iterator = db.iterator(range);
-  expect([iterator.first() && iterator.key, iterator.last() && iterator.key]).toEqual([
-    'k010',
-    'k019',
-  ]);
+  expect([iterator.first() && iterator.key, iterator.last() && iterator.key]).toEqual(['k010', 'k019']);
   const tables = await db.exportTables(range, '/exported');
   await using copy = await openDb(env, '/copy', TEXTS);
   await copy.ingest(tables.map(({ file }) => file));

@@ -1,12 +1,13 @@
 /** Compares clear, count, estimate and seek with a sorted map, wherever the rows are stored. */
+
 import { describe, expect, it, vi } from 'vitest';
 import { type Db, openDb } from '../../src/api/open.js';
 import { ClosedError, ConflictError, ReadOnlyError } from '../../src/base/errors.js';
 import { Prng } from '../../src/base/prng.js';
 import type { OpenOptions } from '../../src/engine/options.js';
-import { openBytes, openTexts } from './fixture.js';
 import { createDbEnv, rowsOf, text, TINY, WORKDIR } from '../engine/db-fixture.js';
 import { bytesOf, drawKey, drawRange, keysIn } from '../engine/range-world.js';
+import { openBytes, openTexts } from './fixture.js';
 
 const openSim = (options: OpenOptions = {}): Promise<Db> => openDb(createDbEnv(), WORKDIR, options);
 
@@ -64,11 +65,7 @@ describe.each(['art', 'skiplist'] as const)('a range of keys (%s)', (memtable) =
       await writeSome(db, rows, random);
       await moveSome(db, random);
       const range = drawRange(random);
-      const [reverse, keysOnly, reuse] = [1, 2, 3].map(() => random.chance(1, 2)) as [
-        boolean,
-        boolean,
-        boolean,
-      ];
+      const [reverse, keysOnly, reuse] = [1, 2, 3].map(() => random.chance(1, 2)) as [boolean, boolean, boolean];
       const limit = random.chance(1, 3) ? random.below(12) : Infinity;
       const transaction = db.begin();
       const scan = random.chance(1, 4)
@@ -86,8 +83,7 @@ describe.each(['art', 'skiplist'] as const)('a range of keys (%s)', (memtable) =
         }
         const count = random.chance(1, 2) ? 1 : 1 + random.below(6);
         const wanted = keys.slice(at, at + Math.min(count, left));
-        const found =
-          count === 1 ? [scan.next()].filter((row) => row !== undefined) : scan.take(count);
+        const found = count === 1 ? [scan.next()].filter((row) => row !== undefined) : scan.take(count);
         expect(found.map(({ key }) => text(key))).toEqual(wanted);
         const values = wanted.map((key) => (keysOnly ? '' : rows.get(key)));
         expect(found.map(({ value }) => text(value))).toEqual(values);
@@ -147,8 +143,7 @@ describe('clear', () => {
     const env = createDbEnv();
     const db = await openDb(env, WORKDIR);
     const last = new Uint8Array(65_535).fill(0xff);
-    for (const key of [Uint8Array.of(0xff), Uint8Array.of(0xff, 0xff, 1), last])
-      await db.put(key, 'v');
+    for (const key of [Uint8Array.of(0xff), Uint8Array.of(0xff, 0xff, 1), last]) await db.put(key, 'v');
     await db.put('first', 'v');
     await db.flush();
     await db.clear({ prefix: Uint8Array.of(0xff, 0xff) });
@@ -198,13 +193,7 @@ describe('clear', () => {
     const transaction = db.begin();
     transaction.clear({ prefix: 'a' });
     transaction.put('a2', 'new');
-    expect(Array.from(transaction.scan(), ({ key }) => text(key))).toEqual([
-      '',
-      'a2',
-      'b1',
-      'b2',
-      'b3',
-    ]);
+    expect(Array.from(transaction.scan(), ({ key }) => text(key))).toEqual(['', 'a2', 'b1', 'b2', 'b3']);
     const other = db.begin({ isolation: 'serializable' });
     other.get('b3');
     other.put('c', 'v');
@@ -278,9 +267,7 @@ describe('keys with an encoding', () => {
 describe('count', () => {
   it('counts as of the call or a snapshot, and does not block writers', async () => {
     await using db = await openSim();
-    await db.batch(
-      Array.from({ length: 5000 }, (_, i) => ({ type: 'put', key: `${i}`, value: '' })),
-    );
+    await db.batch(Array.from({ length: 5000 }, (_, i) => ({ type: 'put', key: `${i}`, value: '' })));
     const snapshot = db.snapshot();
     const counted = db.count();
     await db.clear({ prefix: '1' });
@@ -303,9 +290,7 @@ describe('count', () => {
 
   it('rejects with the reason of its signal, or when the database closes', async () => {
     const db = await openSim();
-    await db.batch(
-      Array.from({ length: 5000 }, (_, i) => ({ type: 'put', key: `${i}`, value: '' })),
-    );
+    await db.batch(Array.from({ length: 5000 }, (_, i) => ({ type: 'put', key: `${i}`, value: '' })));
     const controller = new AbortController();
     const counted = db.count({}, { signal: controller.signal });
     controller.abort(new Error('enough'));

@@ -1,4 +1,5 @@
 /** Calls that programs for earlier releases make, and that a later feature could break. */
+
 import { statSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';

@@ -1,4 +1,5 @@
 /** Opening a workdir that is open already: the options `shared` and `lockTimeoutMs`. */
+
 import { cpSync, readdirSync, renameSync, rmSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { openDb } from '../../src/api/open.js';
@@ -26,22 +27,19 @@ describe('the option shared', () => {
     await (await open(workdir)).close();
   });
 
-  it.each(['settle', 'close'] as const)(
-    'lets the watches of a handle deliver at %s',
-    async (call) => {
-      const workdir = temporaryDirectory();
-      const options = { shared: true, keyEncoding: 'utf8', valueEncoding: 'json' } as const;
-      await using other = await open(workdir, options);
-      await using db = await open(workdir, options);
-      const keys: string[] = [];
-      void (async () => {
-        for await (const change of db.watch()) if (change.type === 'put') keys.push(change.key);
-      })();
-      await Promise.all([other.put('a', 1), other.put('b', 2)]);
-      await db[call]();
-      expect(keys).toEqual(['a', 'b']);
-    },
-  );
+  it.each(['settle', 'close'] as const)('lets the watches of a handle deliver at %s', async (call) => {
+    const workdir = temporaryDirectory();
+    const options = { shared: true, keyEncoding: 'utf8', valueEncoding: 'json' } as const;
+    await using other = await open(workdir, options);
+    await using db = await open(workdir, options);
+    const keys: string[] = [];
+    void (async () => {
+      for await (const change of db.watch()) if (change.type === 'put') keys.push(change.key);
+    })();
+    await Promise.all([other.put('a', 1), other.put('b', 2)]);
+    await db[call]();
+    expect(keys).toEqual(['a', 'b']);
+  });
 
   it('refuses other options, and keeps no reference for a refused call', async () => {
     const workdir = temporaryDirectory();
@@ -58,9 +56,7 @@ describe('the option shared', () => {
 
   it('opens again after a failure, and while the last handle closes', async () => {
     const workdir = `${temporaryDirectory()}/db`;
-    await expect(open(workdir, { shared: true, createIfMissing: false })).rejects.toThrow(
-      'no database',
-    );
+    await expect(open(workdir, { shared: true, createIfMissing: false })).rejects.toThrow('no database');
     const closing = (await open(workdir, { shared: true })).close();
     const db = await open(workdir, { shared: true });
     await closing;

@@ -78,9 +78,7 @@ describe('a database with encodings', () => {
   it('compares values with their encoding in conditions', async () => {
     await using db = await openTexts<User>();
     await db.put('ada', ADA, { ifAbsent: true });
-    await expect(db.put('ada', ALAN, { ifValue: ALAN })).rejects.toThrow(
-      'a key does not have the expected value',
-    );
+    await expect(db.put('ada', ALAN, { ifValue: ALAN })).rejects.toThrow('a key does not have the expected value');
     await db.put('ada', ALAN, { ifValue: ADA });
     await db.batch([{ type: 'del', key: 'ada', ifValue: ALAN }]);
     expect(db.has('ada')).toBe(false);

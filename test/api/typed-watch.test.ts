@@ -1,4 +1,5 @@
 /** `watch` with encodings, and of collections. */
+
 import assert from 'node:assert';
 import { expect, it } from 'vitest';
 import { openBytes, openTexts } from './fixture.js';
@@ -58,11 +59,7 @@ it('ends at a change that cannot be decoded, with a token before it', async () =
   await db.put('a', '1');
   await db.put('b', 'no JSON');
   await db.put('c', '3');
-  const [first, second, third] = await Promise.allSettled([
-    watch.next(),
-    watch.next(),
-    watch.next(),
-  ]);
+  const [first, second, third] = await Promise.allSettled([watch.next(), watch.next(), watch.next()]);
   expect(first).toMatchObject({ value: { value: { value: 1 } } });
   expect(second).toMatchObject({ reason: { code: 'NOKV_ENCODING' } });
   expect(third).toMatchObject({ value: { done: true } });

@@ -1,12 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { EMPTY_CATALOG } from '../../src/auth/catalog.js';
-import {
-  decodeCatalog,
-  encodeCatalog,
-  isNewerCatalog,
-  peekCatalog,
-} from '../../src/auth/catalog-codec.js';
+import { decodeCatalog, encodeCatalog, isNewerCatalog, peekCatalog } from '../../src/auth/catalog-codec.js';
 import * as edits from '../../src/auth/catalog-edits.js';
+import { EMPTY_CATALOG } from '../../src/auth/catalog.js';
 import { KeySet } from '../../src/auth/permissions.js';
 import { clientProof, deriveKeys, isClientProof, serverProof } from '../../src/auth/scram.js';
 import { Prng } from '../../src/base/prng.js';
@@ -51,15 +46,13 @@ describe('the encoding', () => {
     for (let length = 0; length < bytes.length; length++) {
       expect(() => decodeCatalog(bytes.subarray(0, length))).toThrow(code('NOKV_INVALID'));
     }
-    expect(() => decodeCatalog(Uint8Array.of(2, ...bytes.subarray(1)))).toThrow(
-      code('NOKV_FORMAT'),
-    );
+    expect(() => decodeCatalog(Uint8Array.of(2, ...bytes.subarray(1)))).toThrow(code('NOKV_FORMAT'));
     expect(() => encodeCatalog({ ...catalog, change: 'x'.repeat(2 ** 20) })).toThrow(/1 MiB/);
   });
 
   it('orders any two different catalogs', () => {
-    const [old, a, b] = [catalog, edits.addRole(catalog, 'a'), edits.addRole(catalog, 'b')].map(
-      (one) => peekCatalog(encodeCatalog(one)),
+    const [old, a, b] = [catalog, edits.addRole(catalog, 'a'), edits.addRole(catalog, 'b')].map((one) =>
+      peekCatalog(encodeCatalog(one)),
     );
     expect([isNewerCatalog(a!, old!), isNewerCatalog(old!, a!)]).toEqual([true, false]);
     expect(isNewerCatalog(a!, b!)).not.toBe(isNewerCatalog(b!, a!));
@@ -68,8 +61,7 @@ describe('the encoding', () => {
 
 describe('an edit', () => {
   it('refuses bad names, duplicates, unknown names and changes of built-in roles', async () => {
-    const add = (name: string, ...roles: string[]) =>
-      edits.addUser(env, catalog, { name, roles, password: undefined });
+    const add = (name: string, ...roles: string[]) => edits.addUser(env, catalog, { name, roles, password: undefined });
     for (const name of ['', 'a:b', 'a b', '-a', '(secret)', 'a\n', 'x'.repeat(65), 'app']) {
       await expect(add(name)).rejects.toThrow(code('NOKV_INVALID'));
     }
@@ -82,8 +74,7 @@ describe('an edit', () => {
   });
 
   it('refuses a prefix that overlaps the rows that Redis reserves', () => {
-    const grant = (prefix: Uint8Array) => () =>
-      edits.grantPrefix(catalog, 'app', { prefix, isWritable: false });
+    const grant = (prefix: Uint8Array) => () => edits.grantPrefix(catalog, 'app', { prefix, isWritable: false });
     const { start, end } = RESERVED_ROWS;
     for (const prefix of [start.subarray(0, 1), start, end]) expect(grant(prefix)).toThrow(/Redis/);
     expect(grant(Uint8Array.of(255, 254))).not.toThrow();
@@ -118,16 +109,12 @@ it('a KeySet has exactly the keys with its prefixes, and covers exactly the rang
   for (let round = 0; round < 300; round++) {
     const prefixes = Array.from({ length: random.below(6) }, draw);
     const set = new KeySet(prefixes);
-    const has = (key: Buffer): boolean =>
-      prefixes.some((prefix) => key.subarray(0, prefix.length).equals(prefix));
+    const has = (key: Buffer): boolean => prefixes.some((prefix) => key.subarray(0, prefix.length).equals(prefix));
     expect(keys.filter((key) => set.has(key) !== has(key))).toEqual([]);
     for (let i = 0; i < 10; i++) {
       const [start, end] = [draw(), random.chance(1, 5) ? undefined : draw()];
-      const inside = keys.filter(
-        (key) => key.compare(start) >= 0 && (!end || key.compare(end) < 0),
-      );
-      if (inside.length > 0)
-        expect(set.covers(start, end), `round ${round}`).toBe(inside.every(has));
+      const inside = keys.filter((key) => key.compare(start) >= 0 && (!end || key.compare(end) < 0));
+      if (inside.length > 0) expect(set.covers(start, end), `round ${round}`).toBe(inside.every(has));
     }
   }
 });

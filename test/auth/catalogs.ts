@@ -1,6 +1,7 @@
 /** Builds catalogs for tests, with the cheapest password hash that is allowed. */
-import type { Catalog } from '../../src/auth/catalog.js';
+
 import { addRole, addUser, grantPrefix } from '../../src/auth/catalog-edits.js';
+import type { Catalog } from '../../src/auth/catalog.js';
 import { ITERATIONS_MIN } from '../../src/auth/scram.js';
 import type { Env, Log, LogFields } from '../../src/base/env.js';
 

@@ -1,9 +1,10 @@
 /** Logins over the RPC handshake and with plain passwords, their throttle, and the audit log. */
+
 import { beforeEach, describe, expect, it } from 'vitest';
 import { AuditLog } from '../../src/auth/audit-log.js';
 import { Authenticator } from '../../src/auth/authenticator.js';
-import { type Catalog, EMPTY_CATALOG } from '../../src/auth/catalog.js';
 import { addPassword, dropOldPasswords, removeUser } from '../../src/auth/catalog-edits.js';
+import { type Catalog, EMPTY_CATALOG } from '../../src/auth/catalog.js';
 import { Login } from '../../src/auth/login.js';
 import type { Env } from '../../src/base/env.js';
 import { RotatingSecret, sharedSecretOf } from '../../src/env/shared-secret.js';

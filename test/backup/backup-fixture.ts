@@ -1,13 +1,14 @@
 /** Databases on a simulated machine, and their backups. */
+
 import { expect } from 'vitest';
 import { type Db, openDb } from '../../src/api/open.js';
 import { restoreWith } from '../../src/backup/restore/restore-workdir.js';
 import type { TargetOptions } from '../../src/backup/target/target.js';
 import { checkWorkdir } from '../../src/engine/inspect/check-workdir.js';
 import type { OpenOptions } from '../../src/engine/options.js';
-import type { StepPolicy } from '../../src/sim/env/sim-executor.js';
 import type { MemFs } from '../../src/sim/env/mem-fs.js';
 import type { SimEnv } from '../../src/sim/env/sim-env.js';
+import type { StepPolicy } from '../../src/sim/env/sim-executor.js';
 import { findPlainFile, SIM_KEY } from '../../src/sim/world/encryption.js';
 import { SMALL } from '../crash/simulation.js';
 import { createDbEnv } from '../engine/db-fixture.js';
@@ -20,7 +21,10 @@ export const TARGET_KINDS: readonly (readonly [string, TargetOptions])[] = [
   ['encrypted', { backupKey: SIM_KEY }],
 ];
 
-/** Requires that no file in a directory shows `marker`, a magic number of the engine, or the checksum in the name of an object. */
+/**
+ * Requires that no file in a directory shows `marker`, a magic number of the engine, or the checksum in the name of an
+ * object.
+ */
 export function expectSealed(fs: MemFs, marker: string, directory = BACKUPS): void {
   const paths = fs.paths().filter((path) => path.startsWith(`${directory}/`));
   const below = { paths: () => paths, peek: (path: string) => fs.peek(path) };

@@ -1,23 +1,24 @@
 /** A backup is a snapshot of a database, shares files with other backups, and is restored as an ordinary workdir. */
+
 import { describe, expect, it } from 'vitest';
-import { checkMarker } from '../../src/backup/format.js';
-import { replaceTextSteps } from '../../src/base/files/replace-file.js';
 import { openDb } from '../../src/api/open.js';
-import { BackupDirectory } from '../../src/backup/target/backup-directory.js';
-import { DirectoryStore } from '../../src/backup/target/directory-store.js';
+import { checkMarker } from '../../src/backup/format.js';
 import { listWith } from '../../src/backup/list-backups.js';
 import { pruneWith } from '../../src/backup/prune-backups.js';
-import { verifyWith } from '../../src/backup/verify-backups.js';
 import { restoreWith } from '../../src/backup/restore/restore-workdir.js';
+import { BackupDirectory } from '../../src/backup/target/backup-directory.js';
+import { DirectoryStore } from '../../src/backup/target/directory-store.js';
+import { verifyWith } from '../../src/backup/verify-backups.js';
 import { IoError, NokvError } from '../../src/base/errors.js';
-import { Prng } from '../../src/base/prng.js';
+import { replaceTextSteps } from '../../src/base/files/replace-file.js';
 import { runBlocking } from '../../src/base/files/sync-steps.js';
+import { Prng } from '../../src/base/prng.js';
 import { writeMode } from '../../src/engine/files/mode-file.js';
 import { randomSteps } from '../../src/sim/env/sim-executor.js';
 import { SMALL } from '../crash/simulation.js';
-import { seeds } from '../support/depth.js';
 import { flip } from '../engine/db-fixture.js';
 import { closingAfterTest } from '../engine/open-for-test.js';
+import { seeds } from '../support/depth.js';
 import { createFile } from '../support/files.js';
 import { expectError, rejectionOf } from '../support/outcomes.js';
 import { BACKUPS, envOn, openOn, restoredRows, rowsOf } from './backup-fixture.js';
@@ -96,8 +97,7 @@ describe('a backup', () => {
               { type: 'put', key: 'mark', value: text },
             ]),
           ];
-          if (written % 90 === 89)
-            writes.push(db.collectValueLog({ ratio: 0.1 }).then(() => undefined));
+          if (written % 90 === 89) writes.push(db.collectValueLog({ ratio: 0.1 }).then(() => undefined));
           await Promise.all(writes);
           acknowledged = written;
           await env.clock.nextTurn();
@@ -108,16 +108,12 @@ describe('a backup', () => {
       for (let id = 1; id <= 5; id++) {
         const low = acknowledged;
         await db.backup(BACKUPS);
-        const rows = new Map(
-          (await restoredRows(env.fs, id)).map((row) => row.split('=') as [string, string]),
-        );
+        const rows = new Map((await restoredRows(env.fs, id)).map((row) => row.split('=') as [string, string]));
         const last = Number(rows.get('mark')?.split(':')[1]);
         expect(last).toBeGreaterThanOrEqual(low);
         for (let i = 0; i < 40; i++) {
           const newest = last - ((((last - i) % 40) + 40) % 40);
-          expect(rows.get(`a${i}`)?.split(':')[1]?.slice(0, 6)).toBe(
-            String(newest).padStart(6, '0'),
-          );
+          expect(rows.get(`a${i}`)?.split(':')[1]?.slice(0, 6)).toBe(String(newest).padStart(6, '0'));
         }
       }
       mustStop = true;
@@ -237,8 +233,7 @@ describe('a directory of backups', () => {
     let hasDraft = false;
     env.fs.onOperation = ({ op, path }) => {
       hasDraft ||= path === `${record}.tmp`;
-      if (hasDraft && op === (isRenamed ? 'syncdir' : 'write'))
-        throw new IoError({ op, path, errno: 'ENOSPC' });
+      if (hasDraft && op === (isRenamed ? 'syncdir' : 'write')) throw new IoError({ op, path, errno: 'ENOSPC' });
     };
     await expect(db.backup(BACKUPS)).rejects.toMatchObject({ code: 'NOKV_NO_SPACE' });
     env.fs.onOperation = undefined;
@@ -309,9 +304,7 @@ describe('refused with a reason', () => {
     await db.put('k', 'v');
     const other = await openDb(envOn(env.fs, 2), '/other', SMALL);
     await other.close();
-    await expect(db.backup('/other')).rejects.toThrow(
-      'Cannot use /other for backups: it is a database',
-    );
+    await expect(db.backup('/other')).rejects.toThrow('Cannot use /other for backups: it is a database');
     await expect(db.backup('/db/backups')).rejects.toThrow('it is in the database itself');
     await expect(db.backup('/db')).rejects.toThrow('it is in the database itself');
     await expect(db.backup('')).rejects.toMatchObject({ code: 'NOKV_INVALID' });
@@ -387,10 +380,7 @@ describe('refused with a reason', () => {
       code: 'NOKV_FORMAT',
     });
     runBlocking(replaceTextSteps(env.fs, BACKUPS, 'NOKV-BACKUPS', ''));
-    const { code, hint } = expectError(
-      await rejectionOf(restoreWith(env, BACKUPS, '/new')),
-      NokvError,
-    );
+    const { code, hint } = expectError(await rejectionOf(restoreWith(env, BACKUPS, '/new')), NokvError);
     expect(code).toBe('NOKV_CORRUPTION');
     runBlocking(replaceTextSteps(env.fs, BACKUPS, 'NOKV-BACKUPS', /\{.*\}/.exec(hint)![0]));
     expect(() => checkMarker(env.fs.readFile(`${BACKUPS}/NOKV-BACKUPS`), '')).not.toThrow();

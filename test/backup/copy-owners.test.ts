@@ -1,4 +1,5 @@
 /** The owners of the copies that root makes of another user's private workdir, and files that a backup may not read. */
+
 import {
   chmodSync,
   chownSync,
@@ -20,9 +21,9 @@ import { limitOfCopies } from '../../src/base/files/file-access.js';
 import { replaceTextSteps } from '../../src/base/files/replace-file.js';
 import { runBlocking } from '../../src/base/files/sync-steps.js';
 import { commitExport } from '../../src/cli/io/export-checksum.js';
-import { OutputFile } from '../../src/env/output-file.js';
 import { limitOfWorkdir } from '../../src/engine/files/workdir-access.js';
 import { handOver } from '../../src/env/hand-over.js';
+import { OutputFile } from '../../src/env/output-file.js';
 import { repairWorkdir } from '../../src/transfer/salvage.js';
 import { realDisk } from '../env/real-disk.js';
 import { temporaryDirectory } from '../env/temp-directory.js';
@@ -34,10 +35,7 @@ const SERVICE = { mode: 0o700, uid: 1234, gid: 2345 };
 
 function treeOf(path: string): string[] {
   const names = lstatSync(path).isDirectory() ? readdirSync(path) : [];
-  return [
-    path,
-    ...names.filter((name) => !name.startsWith('LOCK')).flatMap((name) => treeOf(join(path, name))),
-  ];
+  return [path, ...names.filter((name) => !name.startsWith('LOCK')).flatMap((name) => treeOf(join(path, name)))];
 }
 
 function isOfService(path: string): boolean {
@@ -77,19 +75,9 @@ describe.runIf(hasOptional('root', process.getuid?.() === 0))('root', () => {
     });
     const file = await OutputFile.create(at('rows'), limitOfWorkdir(env.fs, at('db')));
     await commitExport(file, at('rows'), 0).finally(() => file.dispose());
-    const copies = [
-      'used',
-      'tables',
-      'log',
-      'restored',
-      'replayed',
-      'repaired',
-      'rows',
-      'rows.checksum',
-    ];
+    const copies = ['used', 'tables', 'log', 'restored', 'replayed', 'repaired', 'rows', 'rows.checksum'];
     // A follower links the files that root itself has added to the workdir.
-    const isOwnFile = (path: string): boolean =>
-      lstatSync(path).isDirectory() || lstatSync(path).nlink === 1;
+    const isOwnFile = (path: string): boolean => lstatSync(path).isDirectory() || lstatSync(path).nlink === 1;
     const paths = copies.flatMap((name) => treeOf(at(name))).filter(isOwnFile);
     expect(paths.filter((path) => !isOfService(path))).toEqual([]);
   });
@@ -186,10 +174,7 @@ it.each([
 ])(
   'a directory %i of user %i and a file %i of user %i give copies to user %i',
   (directory, directoryUid, file, fileUid, uid) => {
-    const limit = limitOfCopies(
-      { mode: directory, uid: directoryUid, gid: 1 },
-      { mode: file, uid: fileUid, gid: 1 },
-    );
+    const limit = limitOfCopies({ mode: directory, uid: directoryUid, gid: 1 }, { mode: file, uid: fileUid, gid: 1 });
     expect(limit?.uid).toBe(uid);
   },
 );
@@ -224,10 +209,11 @@ describe('a file of a target that this user may not read', () => {
       if (path.endsWith('.backup')) throw new IoError({ op: 'open', path, errno: 'EACCES' });
       return readFile(path);
     };
-    for (const at of ['latest', atMs] as const)
+    for (const at of ['latest', atMs] as const) {
       await expect(restoreWith(env, BACKUPS, '/restored', { at })).rejects.toMatchObject({
         errno: 'EACCES',
       });
+    }
     await db.close();
   });
 });

@@ -1,30 +1,24 @@
 /**
- * Crashes at every file operation of a backup. Earlier backups stay intact, an interrupted one does not count, and the next one succeeds.
- * Also cuts the power at every file operation of a restore. It leaves the whole database, or none and can be repeated.
+ * Crashes at every file operation of a backup. Earlier backups stay intact, an interrupted one does not count, and the
+ * next one succeeds. Also cuts the power at every file operation of a restore. It leaves the whole database, or none
+ * and can be repeated.
  */
+
 import { describe, expect, it } from 'vitest';
 import { openDb } from '../../src/api/open.js';
-import { locationOf, openTarget, type TargetOptions } from '../../src/backup/target/target.js';
-import { recordName } from '../../src/backup/format.js';
 import { neededNames, readCatalog } from '../../src/backup/catalog.js';
+import { recordName } from '../../src/backup/format.js';
 import { type RestoreOptions, restoreWith } from '../../src/backup/restore/restore-workdir.js';
+import { locationOf, openTarget, type TargetOptions } from '../../src/backup/target/target.js';
 import { verifyWith } from '../../src/backup/verify-backups.js';
 import { checkWorkdir } from '../../src/engine/inspect/check-workdir.js';
 import { type CrashPolicy, LOSE_UNSYNCED } from '../../src/sim/env/mem-crash.js';
 import type { MemFs } from '../../src/sim/env/mem-fs.js';
 import { sampler } from '../crash/sampler.js';
 import { fingerprint, SMALL } from '../crash/simulation.js';
-import { stride } from '../support/depth.js';
 import { filesBelow } from '../engine/db-fixture.js';
-import {
-  BACKUPS,
-  envOn,
-  expectSealed,
-  openOn,
-  restoredRows,
-  rowsOf,
-  TARGET_KINDS,
-} from './backup-fixture.js';
+import { stride } from '../support/depth.js';
+import { BACKUPS, envOn, expectSealed, openOn, restoredRows, rowsOf, TARGET_KINDS } from './backup-fixture.js';
 import { drive } from './log/log-fixture.js';
 
 interface Crash {
@@ -52,8 +46,7 @@ async function crashes(take: (fs: MemFs) => MemFs, keyed: TargetOptions): Promis
     found.push({ what, op: operation.op, disk, promised: [...promised] });
   };
   for (let round = 0; round < 3; round++) {
-    for (let i = 0; i < 40; i++)
-      await db.put(`k${i % 25}`, `${round}.${i}.`.repeat(i % 4 === 0 ? 120 : 3));
+    for (let i = 0; i < 40; i++) await db.put(`k${i % 25}`, `${round}.${i}.`.repeat(i % 4 === 0 ? 120 : 3));
     const rows = rowsOf(db);
     isBackup = true;
     await db.backup(BACKUPS, keyed);
@@ -93,9 +86,7 @@ async function checkCrash({ disk, promised }: Crash, keyed: TargetOptions): Prom
   expect((await verifyWith(env, BACKUPS, keyed)).damage).toEqual([]);
   const catalog = await readCatalog(store);
   const objects = [...(neededNames(catalog) ?? []), ...catalog.map((one) => recordName(one.id))];
-  const markers = ['NOKV-BACKUPS', ...(isSealed ? ['NOKV-KEY'] : [])].map(
-    (name) => `${BACKUPS}/${name}`,
-  );
+  const markers = ['NOKV-BACKUPS', ...(isSealed ? ['NOKV-KEY'] : [])].map((name) => `${BACKUPS}/${name}`);
   const expected = [...markers, ...objects.map((name) => locationOf(store, name))];
   expect(filesBelow(disk, BACKUPS).sort()).toEqual(expected.sort());
 }
@@ -104,11 +95,7 @@ describe.each(TARGET_KINDS)('in a target that is %s,', (_kind, keyed) => {
   it.each([
     ['a kill', 60, (fs: MemFs) => fs.killClone()],
     ['a power loss', 20, (fs: MemFs) => fs.crashClone(LOSE_UNSYNCED)],
-    [
-      'a power loss that spares some',
-      40,
-      (fs: MemFs) => fs.crashClone({ seed: fs.operations().length }),
-    ],
+    ['a power loss that spares some', 40, (fs: MemFs) => fs.crashClone({ seed: fs.operations().length })],
   ] as const)('%s at any operation leaves whole backups', async (_, crashesMin, take) => {
     const found = await crashes(take, keyed);
     expect(found.length).toBeGreaterThan(crashesMin);
@@ -125,18 +112,18 @@ describe.each(TARGET_KINDS)('in a target that is %s,', (_kind, keyed) => {
 
 const RESTORED = '/restored';
 
-/** The worst case for the order of a restore: CURRENT reaches the disk at once, and nothing else does without a sync. */
+/**
+ * The worst case for the order of a restore: CURRENT reaches the disk at once, and nothing else does without a sync.
+ */
 const ONLY_CURRENT: CrashPolicy = {
-  choose: ({ path, to = '', count }) =>
-    `${path} ${to}`.includes(`${RESTORED}/CURRENT`) ? count - 1 : 0,
+  choose: ({ path, to = '', count }) => (`${path} ${to}`.includes(`${RESTORED}/CURRENT`) ? count - 1 : 0),
 };
 
 /** Returns a disk with a full backup and a change log after it, and the rows at the end of each. */
 async function followedDatabase(): Promise<{ fs: MemFs; backedUp: string[]; logged: string[] }> {
   const { db, env } = await openOn();
   const write = async (round: number): Promise<string[]> => {
-    for (let i = 0; i < 20; i++)
-      await db.put(`k${5 * round + i}`, `${round}.${i}.`.repeat(i % 4 === 0 ? 120 : 3));
+    for (let i = 0; i < 20; i++) await db.put(`k${5 * round + i}`, `${round}.${i}.`.repeat(i % 4 === 0 ? 120 : 3));
     return rowsOf(db);
   };
   const backedUp = await write(0);
@@ -162,15 +149,12 @@ async function expectRestored(disk: MemFs, rows: readonly string[]): Promise<voi
   await db.close();
 }
 
-async function checkCutRestore(
-  disk: MemFs,
-  options: RestoreOptions,
-  rows: readonly string[],
-): Promise<void> {
+async function checkCutRestore(disk: MemFs, options: RestoreOptions, rows: readonly string[]): Promise<void> {
   if (disk.stat(`${RESTORED}/CURRENT`) === undefined) {
     // An open must not create an empty database over the files of the restore.
-    if (filesBelow(disk, RESTORED).some((path) => !path.endsWith('/LOCK')))
+    if (filesBelow(disk, RESTORED).some((path) => !path.endsWith('/LOCK'))) {
       await expect(openDb(envOn(disk, 11), RESTORED, SMALL)).rejects.toThrow('was interrupted');
+    }
     await restoreOn(disk, options);
   }
   await expectRestored(disk, rows);

@@ -1,13 +1,9 @@
 /** A prune of a directory in which no file can be created. */
+
 import { describe, expect, it } from 'vitest';
-import { pruneWith } from '../../src/backup/prune-backups.js';
 import { recordName } from '../../src/backup/format.js';
-import {
-  checkTarget,
-  locationOf,
-  openTarget,
-  type TargetOptions,
-} from '../../src/backup/target/target.js';
+import { pruneWith } from '../../src/backup/prune-backups.js';
+import { checkTarget, locationOf, openTarget, type TargetOptions } from '../../src/backup/target/target.js';
 import { verifyWith } from '../../src/backup/verify-backups.js';
 import { IoError, LockedError } from '../../src/base/errors.js';
 import type { MemFs } from '../../src/sim/env/mem-fs.js';
@@ -21,8 +17,7 @@ const inTarget = (fs: MemFs): string[] => fs.paths().filter((path) => path.start
 function fill(fs: MemFs, missing: number): void {
   const countMax = inTarget(fs).length - missing;
   const mustHaveRoom = (op: string, path: string): void => {
-    if (path.startsWith(BACKUPS) && inTarget(fs).length > countMax)
-      throw new IoError({ op, path, errno: 'ENOSPC' });
+    if (path.startsWith(BACKUPS) && inTarget(fs).length > countMax) throw new IoError({ op, path, errno: 'ENOSPC' });
   };
   const [open, lock] = [fs.open.bind(fs), fs.lockDirectory.bind(fs)];
   fs.open = (path, mode) => (mode === 'create' && mustHaveRoom('open', path), open(path, mode));
@@ -47,20 +42,17 @@ async function twoBackups(keyed: TargetOptions) {
 }
 
 describe.each(TARGET_KINDS)('a prune of a full directory that is %s', (_, keyed) => {
-  it.each([1, 2, 4])(
-    'removes as much as any prune if the lock needs %i files to go',
-    async (missing) => {
-      const roomy = await twoBackups(keyed);
-      const expected = await pruneWith(roomy.env, BACKUPS, 1, keyed);
-      expect(expected.removedChunks).toBeGreaterThan(2);
-      const { env, fs, rows } = await twoBackups(keyed);
-      fill(fs, missing);
-      expect(await pruneWith(env, BACKUPS, 1, keyed)).toEqual(expected);
-      expect(inTarget(fs)).toEqual(inTarget(roomy.fs));
-      expect(await verifyWith(env, BACKUPS, keyed)).toMatchObject({ isSound: true });
-      expect(await restoredRows(fs, undefined, BACKUPS, keyed)).toEqual(rows);
-    },
-  );
+  it.each([1, 2, 4])('removes as much as any prune if the lock needs %i files to go', async (missing) => {
+    const roomy = await twoBackups(keyed);
+    const expected = await pruneWith(roomy.env, BACKUPS, 1, keyed);
+    expect(expected.removedChunks).toBeGreaterThan(2);
+    const { env, fs, rows } = await twoBackups(keyed);
+    fill(fs, missing);
+    expect(await pruneWith(env, BACKUPS, 1, keyed)).toEqual(expected);
+    expect(inTarget(fs)).toEqual(inTarget(roomy.fs));
+    expect(await verifyWith(env, BACKUPS, keyed)).toMatchObject({ isSound: true });
+    expect(await restoredRows(fs, undefined, BACKUPS, keyed)).toEqual(rows);
+  });
 
   it.each(['is running', 'has finished'])(
     'keeps a file that it was about to remove if a backup that may use it %s',
@@ -76,8 +68,7 @@ describe.each(TARGET_KINDS)('a prune of a full directory that is %s', (_, keyed)
         if (op !== 'rename' || when !== 'after' || !path.includes('/files/')) return;
         fs.onOperation = undefined;
         fs.open = open;
-        if (state === 'has finished')
-          return createFile(fs, locationOf(store, recordName(3)), record);
+        if (state === 'has finished') return createFile(fs, locationOf(store, recordName(3)), record);
         fs.lockDirectory = (workdir) => {
           throw new LockedError({ workdir, holder: 'a backup' });
         };

@@ -1,12 +1,13 @@
 /** Pruning and restoring in a directory that holds the backups of several databases. */
+
 import { describe, expect, it } from 'vitest';
 import { openDb } from '../../src/api/open.js';
-import { BackupDirectory, readDirectoryCatalog } from '../../src/backup/target/backup-directory.js';
-import { DirectoryStore } from '../../src/backup/target/directory-store.js';
 import { workdirRecords } from '../../src/backup/catalog.js';
 import { listWith } from '../../src/backup/list-backups.js';
 import { pruneWith } from '../../src/backup/prune-backups.js';
 import { restoreWith } from '../../src/backup/restore/restore-workdir.js';
+import { BackupDirectory, readDirectoryCatalog } from '../../src/backup/target/backup-directory.js';
+import { DirectoryStore } from '../../src/backup/target/directory-store.js';
 import { snapshotEdit } from '../../src/engine/manifest/version.js';
 import { createDbEnv } from '../engine/db-fixture.js';
 import { BACKUPS, envOn, restoredRows } from './backup-fixture.js';
@@ -15,7 +16,10 @@ class Host {
   readonly env = envOn();
   #seed = 1;
 
-  /** Runs one process for each entry of `writes`. It writes that many rows, and makes a backup that shares no file with earlier ones. */
+  /**
+   * Runs one process for each entry of `writes`. It writes that many rows, and makes a backup that shares no file with
+   * earlier ones.
+   */
   async backUp(workdir: string, ...writes: number[]): Promise<void> {
     const { fs, clock } = this.env;
     for (const count of writes) {
@@ -34,11 +38,15 @@ class Host {
       if (fs.stat(path)?.isDirectory === true) {
         this.loseVolume(path);
         fs.removeDirectory(path);
-      } else fs.remove(path);
+      } else {
+        fs.remove(path);
+      }
     }
   }
 
-  /** Turns the records into those of an older build, or gives them the identity from before an older build changed it. */
+  /**
+   * Turns the records into those of an older build, or gives them the identity from before an older build changed it.
+   */
   async forgetIdentities(database?: string): Promise<void> {
     const backups = await BackupDirectory.claim(this.env, new DirectoryStore(this.env, BACKUPS));
     const unknown = { database, databaseCreatedMs: undefined, workdirFormat: undefined };

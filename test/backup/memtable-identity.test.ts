@@ -1,4 +1,5 @@
 /** The identity of the table to which a backup writes a memtable. */
+
 import { expect, it } from 'vitest';
 import { memtableIdentitySteps } from '../../src/backup/memtable-identity.js';
 import { MIB } from '../../src/base/limits.js';

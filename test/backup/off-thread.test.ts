@@ -1,4 +1,5 @@
 /** Backups and exports leave their syncs to other threads. */
+
 import { expect, it } from 'vitest';
 import { MemFs } from '../../src/sim/env/mem-fs.js';
 import { BACKUPS, openOn, restoredRows, rowsOf, TARGET_KINDS } from './backup-fixture.js';
@@ -21,8 +22,9 @@ it.each([
   for (const [kind, keyed] of TARGET_KINDS) await db.backup(`${BACKUPS}/${kind}`, keyed);
   expect(await db.exportTables({}, '/exported/tables')).toHaveLength(1);
   expect(blocked).toEqual([]);
-  for (const [kind, keyed] of TARGET_KINDS)
+  for (const [kind, keyed] of TARGET_KINDS) {
     expect(await restoredRows(env.fs, 1, `${BACKUPS}/${kind}`, keyed)).toEqual(rowsOf(db));
+  }
   await db.close();
   await writer.db.close();
 });

@@ -1,27 +1,23 @@
-/** The modes of copies and of replaced files, on the real disk. The tests can fail only under a umask that lets others read. */
-import {
-  chmodSync,
-  chownSync,
-  mkdirSync,
-  readdirSync,
-  rmSync,
-  statSync,
-  writeFileSync,
-} from 'node:fs';
+/**
+ * The modes of copies and of replaced files, on the real disk. The tests can fail only under a umask that lets others
+ * read.
+ */
+
+import { chmodSync, chownSync, mkdirSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { openDb } from '../../src/api/open.js';
 import { changeKeyWith } from '../../src/backup/change-key.js';
 import { restoreWith } from '../../src/backup/restore/restore-workdir.js';
+import { withStaging } from '../../src/backup/restore/staging-directory.js';
 import { verifyWith } from '../../src/backup/verify-backups.js';
 import { limitedMode, limitOfCopies } from '../../src/base/files/file-access.js';
 import { replaceTextSteps } from '../../src/base/files/replace-file.js';
 import { runBlocking } from '../../src/base/files/sync-steps.js';
 import { commitExport } from '../../src/cli/io/export-checksum.js';
-import { OutputFile } from '../../src/env/output-file.js';
-import { withStaging } from '../../src/backup/restore/staging-directory.js';
 import { BACKUPS_NAME } from '../../src/engine/files/file-names.js';
 import { limitOfWorkdir } from '../../src/engine/files/workdir-access.js';
+import { OutputFile } from '../../src/env/output-file.js';
 import { replaceFiles } from '../../src/env/private-files.js';
 import { repairWorkdir } from '../../src/transfer/salvage.js';
 import { realDisk } from '../env/real-disk.js';
@@ -32,7 +28,10 @@ const modeOf = (path: string): number => statSync(path).mode & 0o777;
 
 const namesIn = (path: string): string[] => readdirSync(path, { recursive: true }) as string[];
 
-/** Returns the files below a directory that other users can reach and read. The LOCK files and a target's marker hold no data. */
+/**
+ * Returns the files below a directory that other users can reach and read. The LOCK files and a target's marker hold no
+ * data.
+ */
 function publicFiles(directory: string): string[] {
   if ((modeOf(directory) & 0o011) === 0) return [];
   return readdirSync(directory, { withFileTypes: true }).flatMap((entry) => {
@@ -102,26 +101,23 @@ describe.runIf(hasPosix())('the copies of a private workdir', () => {
     expect(modeOf(at('backups/files'))).toBe(0o700);
   });
 
-  it.each([false, true])(
-    'let a group go on writing to its target (it has backups: %s)',
-    async (isUsed) => {
-      const { db, at } = await workdirWith(isUsed ? 0o755 : 0o700);
-      mkdirSync(at('shared'));
-      chmodSync(at('shared'), 0o2775);
-      const umask = process.umask(0o002);
-      onTestFinished(() => void process.umask(umask));
-      if (isUsed) await db.backup(at('shared'));
-      chmodSync(at('db'), 0o700);
-      const before = publicFiles(at('shared'));
-      await db.put('pin', '1234');
-      await db.flush();
-      await db.backup(at('shared'));
-      await db.close();
-      expect(modeOf(at('shared/files'))).toBe(0o770);
-      expect(modeOf(join(at('shared'), BACKUPS_NAME))).toBe(0o664);
-      expect(publicFiles(at('shared'))).toEqual(before);
-    },
-  );
+  it.each([false, true])('let a group go on writing to its target (it has backups: %s)', async (isUsed) => {
+    const { db, at } = await workdirWith(isUsed ? 0o755 : 0o700);
+    mkdirSync(at('shared'));
+    chmodSync(at('shared'), 0o2775);
+    const umask = process.umask(0o002);
+    onTestFinished(() => void process.umask(umask));
+    if (isUsed) await db.backup(at('shared'));
+    chmodSync(at('db'), 0o700);
+    const before = publicFiles(at('shared'));
+    await db.put('pin', '1234');
+    await db.flush();
+    await db.backup(at('shared'));
+    await db.close();
+    expect(modeOf(at('shared/files'))).toBe(0o770);
+    expect(modeOf(join(at('shared'), BACKUPS_NAME))).toBe(0o664);
+    expect(publicFiles(at('shared'))).toEqual(before);
+  });
 
   it('include an export, its partial file, its checksum and a staging directory', async () => {
     const { env, db, at } = await workdirWith(0o700);
@@ -151,9 +147,7 @@ it.runIf(hasOptional('root', process.getuid?.() === 0)).each([
   await db.backup(at('backups'), { link: false });
   await db.close();
   const names = namesIn(at('backups'));
-  const owners = names
-    .filter((name) => !earlier.includes(name))
-    .map((name) => statSync(join(at('backups'), name)).uid);
+  const owners = names.filter((name) => !earlier.includes(name)).map((name) => statSync(join(at('backups'), name)).uid);
   expect(new Set(owners)).toEqual(new Set([uid]));
 });
 
@@ -178,16 +172,10 @@ it.each([
   [0o750, 0o644, 1, 0o660],
   [0o755, 0o640, 1, 0o660],
   [0o750, 0o640, 2, 0o600],
-])(
-  'a directory %i and a file %i of group 1 allow a copy in group %i the mode %i',
-  (directory, file, gid, mode) => {
-    const limit = limitOfCopies(
-      { mode: directory, uid: 1, gid: 1 },
-      { mode: file, uid: 1, gid: 1 },
-    );
-    expect(limitedMode(0o666, gid, limit)).toBe(mode);
-  },
-);
+])('a directory %i and a file %i of group 1 allow a copy in group %i the mode %i', (directory, file, gid, mode) => {
+  const limit = limitOfCopies({ mode: directory, uid: 1, gid: 1 }, { mode: file, uid: 1, gid: 1 });
+  expect(limitedMode(0o666, gid, limit)).toBe(mode);
+});
 
 describe.runIf(hasPosix())('the key files of a target', () => {
   it('keep their owner and mode when they are changed or repaired', async () => {

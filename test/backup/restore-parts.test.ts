@@ -1,4 +1,5 @@
 /** The ranges that a restore compares, and the rows that it expects after a change log. */
+
 import { describe, expect, it } from 'vitest';
 import type { LoggedChange } from '../../src/backup/log/change-source.js';
 import { END_OF_ROWS, LogOverlay } from '../../src/backup/restore/log-overlay.js';
@@ -46,22 +47,20 @@ describe('the overlay of a change log', () => {
     { type: 'del', family, key: utf8('h') } as const,
   ];
 
-  it.each([Infinity, 300])(
-    'applies the changes in order, in windows of %d bytes',
-    async (bytesMax) => {
-      const names = Array.from('abcdefghi', (key) => rowName(family, utf8(key)));
-      const [kept, written] = [[] as string[], [] as string[]];
-      for (let start = ''; start !== END_OF_ROWS;) {
-        const overlay = await LogOverlay.read([CHANGES], start, bytesMax);
-        for (const name of names)
-          if (name >= start && name < overlay.end && !overlay.hides(name)) kept.push(name.slice(1));
-        for (const { name } of overlay.takeRows()) written.push(name.slice(1));
-        start = overlay.end;
+  it.each([Infinity, 300])('applies the changes in order, in windows of %d bytes', async (bytesMax) => {
+    const names = Array.from('abcdefghi', (key) => rowName(family, utf8(key)));
+    const [kept, written] = [[] as string[], [] as string[]];
+    for (let start = ''; start !== END_OF_ROWS;) {
+      const overlay = await LogOverlay.read([CHANGES], start, bytesMax);
+      for (const name of names) {
+        if (name >= start && name < overlay.end && !overlay.hides(name)) kept.push(name.slice(1));
       }
-      expect([kept, written.sort()]).toEqual([
-        ['a', 'g', 'i'],
-        ['d', 'f'],
-      ]);
-    },
-  );
+      for (const { name } of overlay.takeRows()) written.push(name.slice(1));
+      start = overlay.end;
+    }
+    expect([kept, written.sort()]).toEqual([
+      ['a', 'g', 'i'],
+      ['d', 'f'],
+    ]);
+  });
 });

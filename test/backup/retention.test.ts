@@ -1,4 +1,5 @@
 /** Pruning by age, dry runs, the lag that `verify` checks, and targets whose log cannot be read. */
+
 import { describe, expect, it } from 'vitest';
 import { type Db, openDb } from '../../src/api/open.js';
 import { recordName } from '../../src/backup/format.js';
@@ -35,11 +36,7 @@ class Host {
     return createDbEnv(++this.#processes, fs, { clock: new SimClock(START_MS + day * DAY_MS) });
   }
 
-  async run<T>(
-    day: number,
-    work: (db: Db, env: SimEnv) => Promise<T>,
-    workdir = '/db',
-  ): Promise<T> {
+  async run<T>(day: number, work: (db: Db, env: SimEnv) => Promise<T>, workdir = '/db'): Promise<T> {
     const env = this.on(day);
     const db = await openDb(env, workdir, { ...TINY, changeHistoryMs: 20 * DAY_MS });
     const result = await work(db, env);
@@ -49,12 +46,9 @@ class Host {
 
   /** Takes a full backup without a follower on each day. */
   async backUp(days: readonly number[], workdir?: string): Promise<void> {
-    for (const day of days)
-      await this.run(
-        day,
-        (db) => db.put('day', `${day}`).then(() => db.backup(BACKUPS, this.#keys)),
-        workdir,
-      );
+    for (const day of days) {
+      await this.run(day, (db) => db.put('day', `${day}`).then(() => db.backup(BACKUPS, this.#keys)), workdir);
+    }
   }
 
   /** Logs one write, and returns a time that has it. */
@@ -164,21 +158,18 @@ describe('a prune by age', () => {
     expect((await host.restored(timeMs)).day).toBe('logged 20');
   });
 
-  it.each(TARGET_KINDS)(
-    'says in a dry run what it then does in a target that is %s',
-    async (_, keys) => {
-      const host = new Host(keys);
-      for (const day of [0, 10, 20, 30]) await host.follow(day, { backsUp: true });
-      await (await host.store()).put('1-1-00000000.pin', new Uint8Array(0));
-      const before = host.files();
-      const lock = await (await host.store()).lock('');
-      const planned = await host.prune(30, 5, 1, { dryRun: true });
-      await lock.release();
-      expect(host.files()).toEqual(before);
-      expect(planned).toMatchObject({ removed: [1, 2, 3], removedChunks: expect.any(Number) });
-      expect(await host.prune(30, 5)).toEqual(planned);
-    },
-  );
+  it.each(TARGET_KINDS)('says in a dry run what it then does in a target that is %s', async (_, keys) => {
+    const host = new Host(keys);
+    for (const day of [0, 10, 20, 30]) await host.follow(day, { backsUp: true });
+    await (await host.store()).put('1-1-00000000.pin', new Uint8Array(0));
+    const before = host.files();
+    const lock = await (await host.store()).lock('');
+    const planned = await host.prune(30, 5, 1, { dryRun: true });
+    await lock.release();
+    expect(host.files()).toEqual(before);
+    expect(planned).toMatchObject({ removed: [1, 2, 3], removedChunks: expect.any(Number) });
+    expect(await host.prune(30, 5)).toEqual(planned);
+  });
 
   it.each([{ keepWithinMs: 0 }, { keepWithinMs: NaN }, { keepWithinMs: '30d' }, { dryRun: 'no' }])(
     'refuses %o',
@@ -210,19 +201,14 @@ describe('a damaged log', () => {
     expect((await host.restored(timeMs)).day).toBe('logged 0');
   });
 
-  it.each(['record', 'chunk'])(
-    'keeps its only base while the first %s is damaged',
-    async (what) => {
-      const { host, timeMs, chain } = await logged();
-      const [chunk] = await (await host.store()).list(chunkFolder(chain, 0));
-      const repair = await (what === 'record'
-        ? host.damage(recordName(1), JUNK)
-        : host.damage(chunk!.name, undefined));
-      expect(await host.prune(1, undefined)).toMatchObject({ removed: [], keptForLog: [1] });
-      await repair();
-      expect((await host.restored(timeMs)).day).toBe('logged 0');
-    },
-  );
+  it.each(['record', 'chunk'])('keeps its only base while the first %s is damaged', async (what) => {
+    const { host, timeMs, chain } = await logged();
+    const [chunk] = await (await host.store()).list(chunkFolder(chain, 0));
+    const repair = await (what === 'record' ? host.damage(recordName(1), JUNK) : host.damage(chunk!.name, undefined));
+    expect(await host.prune(1, undefined)).toMatchObject({ removed: [], keptForLog: [1] });
+    await repair();
+    expect((await host.restored(timeMs)).day).toBe('logged 0');
+  });
 
   it('blocks "latest" only if it may be newer, and the hint says what to do', async () => {
     const host = new Host();
@@ -292,12 +278,9 @@ describe('the lag that verify checks', () => {
     expect(reports.map(({ lag }) => lag?.lagMs)).toEqual([0, DAY_MS, -DAY_MS]);
   });
 
-  it.each([{ maxLagMs: 0 }, { maxLagMs: 1, id: 1 }])(
-    'cannot be checked with %o',
-    async (options) => {
-      await expect(verifyWith(new Host().on(0), BACKUPS, options)).rejects.toMatchObject({
-        code: 'NOKV_INVALID',
-      });
-    },
-  );
+  it.each([{ maxLagMs: 0 }, { maxLagMs: 1, id: 1 }])('cannot be checked with %o', async (options) => {
+    await expect(verifyWith(new Host().on(0), BACKUPS, options)).rejects.toMatchObject({
+      code: 'NOKV_INVALID',
+    });
+  });
 });

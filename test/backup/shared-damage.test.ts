@@ -1,8 +1,9 @@
 /** A new backup does not inherit the corruption of an earlier one. */
+
 import { expect, it, vi } from 'vitest';
-import { IoError } from '../../src/base/errors.js';
 import { listWith } from '../../src/backup/list-backups.js';
 import { verifyWith } from '../../src/backup/verify-backups.js';
+import { IoError } from '../../src/base/errors.js';
 import { KEEP_UNSYNCED } from '../../src/sim/env/mem-crash.js';
 import { flip } from '../engine/db-fixture.js';
 import { createFile, overwrite } from '../support/files.js';
@@ -92,8 +93,9 @@ it.each([false, true])(
     expect(await copy.db.backup(BACKUPS)).toMatchObject({ newFiles: 0 });
     for (const directory of [BACKUPS, `${BACKUPS}/files`]) {
       env.fs.makeDirectory(directory);
-      for (const name of image.list(directory).filter((one) => one !== 'files'))
+      for (const name of image.list(directory).filter((one) => one !== 'files')) {
         createFile(env.fs, `${directory}/${name}`, image.readFile(`${directory}/${name}`));
+      }
     }
     await db.close();
     const original = await openOn(env.fs, 3, LARGE);

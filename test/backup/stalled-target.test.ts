@@ -1,4 +1,5 @@
 /** Backups on the simulated disk, through directory threads that the test can stall. */
+
 import { describe, expect, it } from 'vitest';
 import { openDb } from '../../src/api/open.js';
 import { pruneWith } from '../../src/backup/prune-backups.js';
@@ -46,8 +47,7 @@ function machine() {
   const stallAt = (name?: string) => {
     let [resume, onReached] = [(): void => undefined, (): void => undefined];
     const reached = new Promise<void>((resolve) => (onReached = resolve));
-    const matches = (call: DirectoryCall): boolean =>
-      (name ?? call.name) === call.name && (onReached(), true);
+    const matches = (call: DirectoryCall): boolean => (name ?? call.name) === call.name && (onReached(), true);
     stall = { matches, end: new Promise((resolve) => (resume = resolve)) };
     return { reached, resume };
   };
@@ -120,8 +120,7 @@ describe('a stalled backup directory', () => {
     const db = await filled(env);
     if (state === 'running') await drive(clock, (await db.followBackup(BACKUPS)).checkpoint());
     stallAt();
-    const starting =
-      state === 'starting' && db.followBackup(BACKUPS).catch((error: unknown) => error);
+    const starting = state === 'starting' && db.followBackup(BACKUPS).catch((error: unknown) => error);
     const failure = await drive(clock, db.close()).catch((error: unknown) => error);
     expect((failure as { code: string } | undefined)?.code).toBe(code);
     if (starting !== false) expect(await starting).toMatchObject({ code: 'NOKV_CLOSED' });

@@ -1,21 +1,22 @@
 /** Backups of a workdir in a target that is not a directory, and targets that hold backups of clusters. */
+
 import { describe, expect, it } from 'vitest';
 import { openDb } from '../../src/api/open.js';
-import { crc32Of } from '../../src/base/bytes/crc32.js';
-import type { Env } from '../../src/base/env.js';
-import type { ObjectStore } from '../../src/base/object-store.js';
 import { encodeClusterRecord, tableName } from '../../src/backup/cluster-backup.js';
 import { backupToStore } from '../../src/backup/create-backup.js';
-import { DirectoryStore } from '../../src/backup/target/directory-store.js';
 import { recordName } from '../../src/backup/format.js';
 import { describeWith, listWith } from '../../src/backup/list-backups.js';
 import { chainIds } from '../../src/backup/log/chain.js';
 import { endName } from '../../src/backup/log/layout.js';
 import { pruneStore, pruneWith } from '../../src/backup/prune-backups.js';
-import { restoreWith } from '../../src/backup/restore/restore-workdir.js';
 import { chooseSource } from '../../src/backup/restore/restore-source.js';
+import { restoreWith } from '../../src/backup/restore/restore-workdir.js';
+import { DirectoryStore } from '../../src/backup/target/directory-store.js';
 import { claimTarget, openTarget } from '../../src/backup/target/target.js';
 import { verifyStore, verifyWith } from '../../src/backup/verify-backups.js';
+import { crc32Of } from '../../src/base/bytes/crc32.js';
+import type { Env } from '../../src/base/env.js';
+import type { ObjectStore } from '../../src/base/object-store.js';
 import { FAMILY_DEFAULT } from '../../src/engine/key.js';
 import { SMALL } from '../crash/simulation.js';
 import { flip } from '../engine/db-fixture.js';
@@ -29,13 +30,9 @@ function remoteStore(env: Env): ObjectStore {
   const store = new DirectoryStore(env, BACKUPS);
   return new Proxy(store, {
     get: (_, name: keyof ObjectStore | 'then') => {
-      if (
-        name === 'directory' ||
-        name === 'rewriteIntervalMs' ||
-        name === 'sealing' ||
-        name === 'then'
-      )
+      if (name === 'directory' || name === 'rewriteIntervalMs' || name === 'sealing' || name === 'then') {
         return undefined;
+      }
       return name === 'location' ? URL : store[name].bind(store);
     },
   });
@@ -43,7 +40,10 @@ function remoteStore(env: Env): ObjectStore {
 
 const withS3 = (env: Env): Env => ({ ...env, openS3: () => Promise.resolve(remoteStore(env)) });
 
-/** Adds a backup of the cluster with this identity. Its one table is not a real one, because these commands read only checksums. */
+/**
+ * Adds a backup of the cluster with this identity. Its one table is not a real one, because these commands read only
+ * checksums.
+ */
 async function addClusterBackup(store: ObjectStore, identity: number): Promise<string> {
   const claim = await claimTarget(store);
   const id = claim.nextId;
@@ -62,50 +62,40 @@ async function addClusterBackup(store: ObjectStore, identity: number): Promise<s
   const ranges = [{ start: undefined, end: undefined }];
   const head = { id, createdMs: id, timestamp: id, clusterId: 'shop', identity };
   await store.put(name, content);
-  await store.put(
-    recordName(id),
-    encodeClusterRecord({ ...head, ...totals, ranges, tables: [table] }),
-  );
+  await store.put(recordName(id), encodeClusterRecord({ ...head, ...totals, ranges, tables: [table] }));
   await claim.release();
   return name;
 }
 
 describe('a workdir in an object store', () => {
-  it.each([false, true])(
-    'is backed up incrementally, and repaired (reader: %s)',
-    async (isReader) => {
-      const { db, env } = await openOn();
-      const source = isReader
-        ? await openDb(envOn(env.fs, 5), '/db', { ...SMALL, readOnly: true })
-        : db;
-      const backup = () => backupToStore(source.parts, () => source.refresh(), remoteStore(env));
-      for (let i = 0; i < 100; i++) await db.put(`k${i}`, String(i).repeat(i % 3 === 0 ? 450 : 9));
-      await db.settle();
-      const rows = rowsOf(db);
-      const first = await backup();
-      expect(first).toMatchObject({
-        newFiles: first.files,
-        copiedBytes: first.bytes,
-        linkedBytes: 0,
-      });
-      expect(await backup()).toMatchObject({ id: 2, files: first.files, newFiles: 0 });
-      const name = env.fs.list(`${BACKUPS}/files`).find((one) => !one.endsWith('.sst'));
-      flip(env.fs, `${BACKUPS}/files/${name}`, 50, 1);
-      const file = `${URL}/files/${name}`;
-      expect((await verifyWith(withS3(env), URL)).damage).toMatchObject([
-        { file, backups: [1, 2] },
-      ]);
-      await expect(restoreWith(withS3(env), URL, '/new')).rejects.toMatchObject({ file });
-      await db.put('later', 'x'.repeat(900));
-      expect(await backup()).toMatchObject({ replacedFiles: 1 });
-      expect(await restoredRows(env.fs, 1)).toEqual(rows);
-      expect(await pruneWith(withS3(env), URL, 1)).toMatchObject({ kept: [3] });
-      await restoreWith(withS3(env), URL, '/new');
-      const restored = await openDb(envOn(env.fs, 6), '/new', SMALL);
-      expect(rowsOf(restored)).toEqual(rowsOf(db));
-      for (const one of [restored, source, db]) await one.close();
-    },
-  );
+  it.each([false, true])('is backed up incrementally, and repaired (reader: %s)', async (isReader) => {
+    const { db, env } = await openOn();
+    const source = isReader ? await openDb(envOn(env.fs, 5), '/db', { ...SMALL, readOnly: true }) : db;
+    const backup = () => backupToStore(source.parts, () => source.refresh(), remoteStore(env));
+    for (let i = 0; i < 100; i++) await db.put(`k${i}`, String(i).repeat(i % 3 === 0 ? 450 : 9));
+    await db.settle();
+    const rows = rowsOf(db);
+    const first = await backup();
+    expect(first).toMatchObject({
+      newFiles: first.files,
+      copiedBytes: first.bytes,
+      linkedBytes: 0,
+    });
+    expect(await backup()).toMatchObject({ id: 2, files: first.files, newFiles: 0 });
+    const name = env.fs.list(`${BACKUPS}/files`).find((one) => !one.endsWith('.sst'));
+    flip(env.fs, `${BACKUPS}/files/${name}`, 50, 1);
+    const file = `${URL}/files/${name}`;
+    expect((await verifyWith(withS3(env), URL)).damage).toMatchObject([{ file, backups: [1, 2] }]);
+    await expect(restoreWith(withS3(env), URL, '/new')).rejects.toMatchObject({ file });
+    await db.put('later', 'x'.repeat(900));
+    expect(await backup()).toMatchObject({ replacedFiles: 1 });
+    expect(await restoredRows(env.fs, 1)).toEqual(rows);
+    expect(await pruneWith(withS3(env), URL, 1)).toMatchObject({ kept: [3] });
+    await restoreWith(withS3(env), URL, '/new');
+    const restored = await openDb(envOn(env.fs, 6), '/new', SMALL);
+    expect(rowsOf(restored)).toEqual(rowsOf(db));
+    for (const one of [restored, source, db]) await one.close();
+  });
 
   it('keeps earlier backups and adds nothing when the target is full', async () => {
     const { db, env } = await openOn();
@@ -132,8 +122,9 @@ describe('a workdir in an object store', () => {
 
   it('is not taken for a directory when its URL has lost a slash', async () => {
     const env = withS3(envOn());
-    for (const target of ['s3:/bucket/shop', 'S3:bucket'])
+    for (const target of ['s3:/bucket/shop', 'S3:bucket']) {
       await expect(openTarget(env, target)).rejects.toThrow('lacks its two slashes');
+    }
     expect((await openTarget(env, './s3:/bucket')).directory).toBeDefined();
   });
 });
@@ -175,17 +166,13 @@ describe('backups of clusters', () => {
     const env = envOn();
     const store = await openTarget(env, BACKUPS);
     const kept = await addClusterBackup(store, 7);
-    for (const name of [tableName('ab', 1), 'tables/notes.txt'])
-      await store.put(name, Uint8Array.of(1));
+    for (const name of [tableName('ab', 1), 'tables/notes.txt']) await store.put(name, Uint8Array.of(1));
     env.fs.open(`${BACKUPS}/${tableName('ab', 2)}.tmp`, 'create').close();
     flip(env.fs, `${BACKUPS}/${recordName(1)}`, 30, 1);
     expect(await pruneStore(env, store, 1)).toEqual({ kept: [1], removed: [], removedBytes: 0 });
     flip(env.fs, `${BACKUPS}/${recordName(1)}`, 30, 1);
     expect(await pruneStore(env, store, 1)).toEqual({ kept: [1], removed: [], removedBytes: 1 });
-    expect((await store.list('tables/')).map(({ name }) => name)).toEqual([
-      kept,
-      'tables/notes.txt',
-    ]);
+    expect((await store.list('tables/')).map(({ name }) => name)).toEqual([kept, 'tables/notes.txt']);
     expect(env.fs.stat(`${BACKUPS}/tables/ab`)).toBeUndefined();
   });
 
@@ -196,8 +183,7 @@ describe('backups of clusters', () => {
       for (const identity of [7, 7, 7]) await addClusterBackup(store, identity);
       let left = removals;
       const failing = Object.assign(new DirectoryStore(env, BACKUPS), {
-        remove: (name: string) =>
-          left-- > 0 ? store.remove(name) : Promise.reject(new Error('cut')),
+        remove: (name: string) => (left-- > 0 ? store.remove(name) : Promise.reject(new Error('cut'))),
       });
       await expect(pruneStore(env, failing, 1)).rejects.toThrow('cut');
       expect((await verifyStore(env, store)).damage).toEqual([]);
@@ -228,12 +214,7 @@ it('a change log is listed, verified, and pruned up to the oldest kept backup', 
   expect(log?.windows[0]?.toMs).toBeGreaterThanOrEqual(lastMs);
   expect(await verifyWith(env, BACKUPS)).toMatchObject({ isSound: true, log: { problems: [] } });
   const objects = await new DirectoryStore(env, BACKUPS).list('log/');
-  flip(
-    env.fs,
-    `${BACKUPS}/${objects.findLast(({ name }) => name.endsWith('.chunk'))?.name}`,
-    10,
-    1,
-  );
+  flip(env.fs, `${BACKUPS}/${objects.findLast(({ name }) => name.endsWith('.chunk'))?.name}`, 10, 1);
   expect(await verifyWith(env, BACKUPS)).toMatchObject({ isSound: false, damage: [] });
   expect(await verifyWith(env, BACKUPS, { id: 4 })).toMatchObject({ isSound: true });
 });
@@ -245,8 +226,7 @@ it('a verification fails if the target has no complete backup, with or without a
   await expect(verifyStore(env, store)).rejects.toMatchObject({ code: 'NOKV_NOT_FOUND' });
   const follower = await db.followBackup(BACKUPS);
   await drive(env.clock, follower.stop());
-  for (const { name } of await store.list(''))
-    if (/\.backup$|\/base-/.test(name)) await store.remove(name);
+  for (const { name } of await store.list('')) if (/\.backup$|\/base-/.test(name)) await store.remove(name);
   await expect(verifyStore(env, store)).rejects.toThrow('nothing can be restored');
 });
 

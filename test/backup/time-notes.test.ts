@@ -1,13 +1,14 @@
 /** Tests the notes from which the doctor learns how far the backups of a workdir reach. */
+
 import { chmodSync, mkdtempSync, readdirSync, realpathSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import type { Db } from '../../src/api/open.js';
 import { backupWorkdir } from '../../src/backup/backups.js';
-import { open } from '../../src/index.js';
 import { readTimeNote } from '../../src/backup/time-notes.js';
 import { LAST_BACKUP_NAME, LAST_CHECKPOINT_NAME } from '../../src/engine/files/file-names.js';
+import { open } from '../../src/index.js';
 import type { SimEnv } from '../../src/sim/env/sim-env.js';
 import { hasPosix } from '../support/requires.js';
 import { BACKUPS, openOn } from './backup-fixture.js';
@@ -52,18 +53,15 @@ it.runIf(hasPosix('file modes'))(
   },
 );
 
-it.each(['open', 'sync', 'rename'] as const)(
-  'completes backups while %s fails for the notes',
-  async (op) => {
-    const { db, env } = await openOn();
-    env.fs.injectFault({ op, path: 'changes/last-', errno: 'EIO', times: Infinity });
-    expect(await db.backup(BACKUPS)).toMatchObject({ id: 1 });
-    const follower = await db.followBackup(BACKUPS);
-    await drive(env.clock, follower.stop());
-    expect(follower.stats()).toMatchObject({ errors: 0, checkpointMs: expect.any(Number) });
-    expect(notesOf(db, env)).toEqual([undefined, undefined]);
-  },
-);
+it.each(['open', 'sync', 'rename'] as const)('completes backups while %s fails for the notes', async (op) => {
+  const { db, env } = await openOn();
+  env.fs.injectFault({ op, path: 'changes/last-', errno: 'EIO', times: Infinity });
+  expect(await db.backup(BACKUPS)).toMatchObject({ id: 1 });
+  const follower = await db.followBackup(BACKUPS);
+  await drive(env.clock, follower.stop());
+  expect(follower.stats()).toMatchObject({ errors: 0, checkpointMs: expect.any(Number) });
+  expect(notesOf(db, env)).toEqual([undefined, undefined]);
+});
 
 it('follows the checkpoints of a follower, up to its last one', async () => {
   const { db, env } = await openOn();

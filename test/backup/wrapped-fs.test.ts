@@ -1,4 +1,8 @@
-/** The threads of a backup directory use the real disk, so they must not pass by a file system that a program has wrapped. */
+/**
+ * The threads of a backup directory use the real disk, so they must not pass by a file system that a program has
+ * wrapped.
+ */
+
 import { expect, it } from 'vitest';
 import { DirectoryStore } from '../../src/backup/target/directory-store.js';
 import { type Fs, SILENT_LOG } from '../../src/base/env.js';
@@ -24,10 +28,7 @@ const { clock } = createNodeEnv({ log: SILENT_LOG });
 it.each([
   ['a proxy', proxied],
   ['a replaced method', (fs: Fs): Fs => Object.assign(fs, { readFile })],
-  [
-    'a proxy below a database in memory',
-    (fs: Fs): Fs => new MemoryFs('memory', proxied(fs), clock),
-  ],
+  ['a proxy below a database in memory', (fs: Fs): Fs => new MemoryFs('memory', proxied(fs), clock)],
 ])('reads a target through %s', async (_, wrap) => {
   const env = createNodeEnv({ log: SILENT_LOG });
   const store = new DirectoryStore({ ...env, fs: wrap(env.fs) }, temporaryDirectory());

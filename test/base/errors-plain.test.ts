@@ -1,4 +1,5 @@
 /** Errors as plain data: every class survives the way from a worker and back. */
+
 import { describe, expect, it } from 'vitest';
 import { AssertionError } from '../../src/base/assert.js';
 import {
@@ -24,10 +25,7 @@ const SAMPLES: Error[] = [
     retryable: true,
     hint: 'Own hint',
   }),
-  new IoError(
-    { op: 'write', path: '/db/1.wal', errno: 'ENOSPC', bytes: 7 },
-    { outcome: 'unknown' },
-  ),
+  new IoError({ op: 'write', path: '/db/1.wal', errno: 'ENOSPC', bytes: 7 }, { outcome: 'unknown' }),
   new CorruptionError('block checksum mismatch', {
     file: '/db/7.sst',
     offset: 4096,

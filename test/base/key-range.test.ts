@@ -13,9 +13,7 @@ import {
 } from '../../src/base/key-range.js';
 
 /** The bounds are the even keys, so that every range that is not empty contains an odd key. */
-const BOUNDS = [undefined, 2, 4, 6].map((byte) =>
-  byte === undefined ? byte : Uint8Array.of(byte),
-);
+const BOUNDS = [undefined, 2, 4, 6].map((byte) => (byte === undefined ? byte : Uint8Array.of(byte)));
 const KEYS = [1, 2, 3, 4, 5, 6, 7];
 const ALL = BOUNDS.flatMap((start) => BOUNDS.map((end): UserRange => ({ start, end })));
 

@@ -1,4 +1,5 @@
 /** This file needs a process of its own, because V8 decides the layout of a class only once. */
+
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { expect, it, onTestFinished } from 'vitest';
@@ -23,23 +24,14 @@ import { wrapMethod } from '../support/patch.js';
 setFlagsFromString('--expose-gc');
 setFlagsFromString('--allow-natives-syntax');
 const collect = runInNewContext('gc') as () => void;
-const isFast = runInNewContext('(object) => %HasFastProperties(object)') as (
-  object: object,
-) => boolean;
+const isFast = runInNewContext('(object) => %HasFastProperties(object)') as (object: object) => boolean;
 
 it('scans and transactions keep a fast layout if a full collection follows each of the first ones', async () => {
   await using db = await openDb(newEnv(), '/db');
   await db.put('a', 'b');
   const layouts: Record<string, boolean> = {};
   const note = (object: object): void => void (layouts[object.constructor.name] = isFast(object));
-  const types = [
-    FlatCursor,
-    MergingCursor,
-    VisibleCursor,
-    MemtableCursor,
-    TurningCursor,
-    TxnCursor,
-  ];
+  const types = [FlatCursor, MergingCursor, VisibleCursor, MemtableCursor, TurningCursor, TxnCursor];
   for (const { prototype } of [Scan, ...types]) {
     onTestFinished(
       wrapMethod(prototype as { close(): void }, 'close', function (original) {

@@ -2,7 +2,10 @@ import { describe, expect, it } from 'vitest';
 import { Poller, type PollOptions, sleepUntil } from '../../src/base/time/poll.js';
 import { SimClock } from '../../src/sim/env/sim-clock.js';
 
-/** Runs a loop to its end. Returns its result or error, and the times at which it called `attempt`, which returns their count. */
+/**
+ * Runs a loop to its end. Returns its result or error, and the times at which it called `attempt`, which returns their
+ * count.
+ */
 async function run(
   options: PollOptions,
   loop: (poller: Poller, attempt: () => Promise<number>) => Promise<unknown>,
@@ -33,25 +36,19 @@ describe('Poller.until', () => {
     [20, [0, 10, 20]],
     [25, [0, 10, 20, 30]],
   ])('returns the last result after a timeout of %i ms', async (timeoutMs, times) => {
-    const ran = await run({ delayMs: 10, timeoutMs }, (poller, probe) =>
-      poller.until(probe, () => false),
-    );
+    const ran = await run({ delayMs: 10, timeoutMs }, (poller, probe) => poller.until(probe, () => false));
     expect(ran).toEqual({ outcome: times.length, times });
   });
 
   it('passes the attempts and the remaining time to a function that chooses the delay', async () => {
     const delayMs = (attempts: number, leftMs: number): number => Math.min(10 * attempts, leftMs);
-    const { times } = await run({ delayMs, timeoutMs: 45 }, (poller, probe) =>
-      poller.until(probe, () => false),
-    );
+    const { times } = await run({ delayMs, timeoutMs: 45 }, (poller, probe) => poller.until(probe, () => false));
     expect(times).toEqual([0, 10, 30, 45]);
   });
 
   it('does not probe after an abort', async () => {
     const signal = AbortSignal.abort(new Error('stop'));
-    const ran = await run({ delayMs: 10, signal }, (poller, probe) =>
-      poller.until(probe, () => true),
-    );
+    const ran = await run({ delayMs: 10, signal }, (poller, probe) => poller.until(probe, () => true));
     expect(ran).toEqual({ outcome: 'Error: stop', times: [] });
   });
 });
@@ -71,9 +68,7 @@ describe('Poller.retry', () => {
   });
 
   it('throws an error that is not retryable at once', async () => {
-    const ran = await run({ delayMs: 10 }, (poller, attempt) =>
-      poller.retry(failing(attempt), () => false),
-    );
+    const ran = await run({ delayMs: 10 }, (poller, attempt) => poller.retry(failing(attempt), () => false));
     expect(ran).toEqual({ outcome: 'Error: attempt 1', times: [0] });
   });
 

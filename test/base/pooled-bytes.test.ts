@@ -36,10 +36,7 @@ it('keeps pooled copies intact while later ones are made, also from pooled sourc
   expect(made.map(({ bytes }) => bytes.toString('hex'))).toEqual(made.map(({ hex }) => hex));
 });
 
-it.each([0, 100, POOLED_BYTES_MAX, POOLED_BYTES_MAX + 1])(
-  'hands out separate plain arrays of %d bytes',
-  (length) => {
-    const arrays = Array.from({ length: 20 }, (_, i) => pooledArray(length).fill(i));
-    expect(arrays).toStrictEqual(arrays.map((_, i) => new Uint8Array(length).fill(i)));
-  },
-);
+it.each([0, 100, POOLED_BYTES_MAX, POOLED_BYTES_MAX + 1])('hands out separate plain arrays of %d bytes', (length) => {
+  const arrays = Array.from({ length: 20 }, (_, i) => pooledArray(length).fill(i));
+  expect(arrays).toStrictEqual(arrays.map((_, i) => new Uint8Array(length).fill(i)));
+});

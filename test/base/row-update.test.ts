@@ -1,17 +1,10 @@
 import { expect, it } from 'vitest';
 import { Prng } from '../../src/base/prng.js';
-import {
-  atomicPut,
-  combinedPut,
-  updatedValue,
-  type UpdatingPut,
-} from '../../src/base/rows/row-update.js';
+import { atomicPut, combinedPut, updatedValue, type UpdatingPut } from '../../src/base/rows/row-update.js';
 import { decodeNumber, encodeNumber, NUMBER_BYTES_MAX } from '../../src/base/rows/stored-number.js';
 import { encodeMsgpack } from '../../src/encoding/msgpack.js';
 
-const EDGES = [5, 7, 8, 15, 16, 31, 32, 52].flatMap((bits) =>
-  [-1, 0, 1].map((by) => 2 ** bits + by),
-);
+const EDGES = [5, 7, 8, 15, 16, 31, 32, 52].flatMap((bits) => [-1, 0, 1].map((by) => 2 ** bits + by));
 const NUMBERS = [0, 0.5, 1e-7, 0.0000012345678901234567, ...EDGES].flatMap((one) => [one, 0 - one]);
 
 it('stores numbers exactly as the value encodings do', () => {
@@ -25,12 +18,15 @@ it('stores numbers exactly as the value encodings do', () => {
 });
 
 it('treats no other value as a number', () => {
-  for (const text of ['', ' ', '1 1', '1\f', '01', '+1', '0x10', '"1"', '1.', 'NaN', 'null', '[1]'])
+  for (const text of ['', ' ', '1 1', '1\f', '01', '+1', '0x10', '"1"', '1.', 'NaN', 'null', '[1]']) {
     expect(decodeNumber(Buffer.from(text), 'text'), text).toBeUndefined();
-  for (const value of ['', '1', null, true, [], [1], {}, 1n, new Date(0), Uint8Array.of(1)])
+  }
+  for (const value of ['', '1', null, true, [], [1], {}, 1n, new Date(0), Uint8Array.of(1)]) {
     expect(decodeNumber(encodeMsgpack(value), 'msgpack')).toBeUndefined();
-  for (const bytes of [[], [0xcd, 1], [0xcc, 1, 2], [0xcb, 0], [1, 1]])
+  }
+  for (const bytes of [[], [0xcd, 1], [0xcc, 1, 2], [0xcb, 0], [1, 1]]) {
     expect(decodeNumber(Uint8Array.from(bytes), 'msgpack')).toBeUndefined();
+  }
 });
 
 it('combines any sequence of operations into one with the same effect', () => {

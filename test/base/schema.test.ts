@@ -27,8 +27,7 @@ const SHAPE = union<Shape, 'kind'>('kind', {
   line: variant(2, { isOpen: bool, length: when((line) => !line.isOpen, int, 0) }),
 });
 
-const readerOf = (input: ArrayLike<number>) =>
-  new ByteReader(Uint8Array.from(input), 0, input.length);
+const readerOf = (input: ArrayLike<number>) => new ByteReader(Uint8Array.from(input), 0, input.length);
 
 function accepts<T>(codec: Codec<T>, input: readonly number[]): boolean {
   const reader = readerOf(input);
@@ -42,8 +41,9 @@ function expectBytes<T>(codec: Codec<T>, value: T, expected: readonly number[]):
   codec.write(writer, value);
   expect([...writer.copy()]).toEqual(expected);
   expect(codec.read(readerOf(expected))).toStrictEqual(value);
-  for (let end = 0; end <= expected.length; end++)
+  for (let end = 0; end <= expected.length; end++) {
     expect(accepts(codec, expected.slice(0, end))).toBe(end === expected.length);
+  }
 }
 
 describe('a schema', () => {
@@ -76,8 +76,7 @@ describe('a schema', () => {
   });
 
   it('refuses a union in which two variants share a tag', () => {
-    const describeBoth = () =>
-      union<{ kind: 'a' | 'b' }, 'kind'>('kind', { a: variant(1, {}), b: variant(1, {}) });
+    const describeBoth = () => union<{ kind: 'a' | 'b' }, 'kind'>('kind', { a: variant(1, {}), b: variant(1, {}) });
     expect(describeBoth).toThrow('distinct tags');
   });
 

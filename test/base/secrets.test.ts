@@ -25,8 +25,6 @@ describe('redact', () => {
 
   it('hides a very short secret only beside its flag or in its URL', () => {
     const secrets = findSecrets(['--secret=1', 'redis://:2@h'], {});
-    expect(redact('1 of 2: --secret=1 //:2@h', secrets)).toBe(
-      '1 of 2: --secret=(hidden) //:(hidden)@h',
-    );
+    expect(redact('1 of 2: --secret=1 //:2@h', secrets)).toBe('1 of 2: --secret=(hidden) //:(hidden)@h');
   });
 });

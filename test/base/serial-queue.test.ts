@@ -1,4 +1,5 @@
 /** The order in which a SerialQueue runs its tasks, and how it treats their failures. */
+
 import { expect, it } from 'vitest';
 import { SerialQueue } from '../../src/base/serial-queue.js';
 

@@ -1,4 +1,5 @@
 /** The mechanisms that small files share. */
+
 import { expect, it } from 'vitest';
 import { checksumLine } from '../../src/base/files/checksum-line.js';
 import { parseObject, readObjectFile } from '../../src/base/files/json-file.js';

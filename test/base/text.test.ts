@@ -1,4 +1,5 @@
 /** decodeText and textChunks: one text in every form that it is saved in. */
+
 import { gzipSync } from 'node:zlib';
 import { describe, expect, it } from 'vitest';
 import { decodeText, textChunks } from '../../src/base/text/text.js';
@@ -50,9 +51,7 @@ describe('textChunks', () => {
     for (const size of [1, 2, 5, 100]) {
       expect(String(await readChunks(Buffer.from(text), size))).toBe(changed);
     }
-    expect(await readChunks(Buffer.from([0xff, 0x0a, 0xc3]), 2)).toEqual(
-      Buffer.from([0xff, 0x0a, 0xc3]),
-    );
+    expect(await readChunks(Buffer.from([0xff, 0x0a, 0xc3]), 2)).toEqual(Buffer.from([0xff, 0x0a, 0xc3]));
   });
 
   it('does not write into the memory of its source', async () => {

@@ -6,8 +6,7 @@ import { Prng } from '../../src/base/prng.js';
 import { TransientMap } from '../../src/base/transient-map.js';
 
 const oldBytes = (): number =>
-  getHeapSpaceStatistics().find((space) => space.space_name === 'old_space')?.space_used_size ??
-  NaN;
+  getHeapSpaceStatistics().find((space) => space.space_name === 'old_space')?.space_used_size ?? NaN;
 
 describe('TransientMap', () => {
   it('holds the same entries as a Map, in the same order', () => {
@@ -21,11 +20,7 @@ describe('TransientMap', () => {
         else one.delete(key);
       }
       if (step % 50 !== 0) continue;
-      expect([[...map], map.values(), map.size]).toEqual([
-        [...model],
-        [...model.values()],
-        model.size,
-      ]);
+      expect([[...map], map.values(), map.size]).toEqual([[...model], [...model.values()], model.size]);
       expect([map.get(key), map.has(key)]).toEqual([model.get(key), model.has(key)]);
     }
   });

@@ -1,7 +1,8 @@
 /** XXH64 against values of the reference implementation (libxxhash), and its two implementations against each other. */
+
 import { describe, expect, it, vi } from 'vitest';
-import { Prng } from '../../src/base/prng.js';
 import { hasFastXxh64, slowXxh64, xxh64 } from '../../src/base/bytes/xxh64.js';
+import { Prng } from '../../src/base/prng.js';
 
 /** Length of `sample`, seed, low 32 bits. */
 const KNOWN: readonly (readonly [number, number, number])[] = [

@@ -1,12 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { Prng } from '../../src/base/prng.js';
-import {
-  CHOOSER_DEFAULTS,
-  type Chooser,
-  Zipfian,
-  makeChooser,
-  zeta,
-} from '../../src/bench/choosers.js';
+import { CHOOSER_DEFAULTS, type Chooser, Zipfian, makeChooser, zeta } from '../../src/bench/choosers.js';
 import type { Distribution } from '../../src/bench/workloads.js';
 
 const DRAWS = 200_000;
@@ -46,18 +40,14 @@ describe('Zipfian', () => {
     // The first two ranks are exact in Gray's method, the next ones approximate.
     expect(found[0]).toBeCloseTo(1 / total, 2);
     expect(found[1]).toBeCloseTo(2 ** -theta / total, 2);
-    const share = (from: number, to: number): number =>
-      found.slice(from, to).reduce((sum, value) => sum + value, 0);
-    const expected = (from: number, to: number): number =>
-      (zeta(to, theta) - zeta(from, theta)) / total;
+    const share = (from: number, to: number): number => found.slice(from, to).reduce((sum, value) => sum + value, 0);
+    const expected = (from: number, to: number): number => (zeta(to, theta) - zeta(from, theta)) / total;
     for (const [from, to] of [
       [2, 10],
       [10, 100],
       [100, 1000],
     ] as const) {
-      expect(Math.abs(share(from, to) - expected(from, to)), `ranks ${from}-${to}`).toBeLessThan(
-        0.02,
-      );
+      expect(Math.abs(share(from, to) - expected(from, to)), `ranks ${from}-${to}`).toBeLessThan(0.02);
     }
   });
 
@@ -72,9 +62,7 @@ describe('Zipfian', () => {
 describe('makeChooser', () => {
   it('zipfian: hot records are spread, the hottest gets about 3.8 %', () => {
     const found = frequencies(makeChooser('zipfian', 10_000, CHOOSER_DEFAULTS), 10_000);
-    const ranked = found
-      .map((share, record) => ({ share, record }))
-      .sort((a, b) => b.share - a.share);
+    const ranked = found.map((share, record) => ({ share, record })).sort((a, b) => b.share - a.share);
     expect(ranked[0]?.share).toBeGreaterThan(0.036);
     expect(ranked[0]?.share).toBeLessThan(0.04);
     const hottest = ranked.slice(0, 20).map(({ record }) => record);

@@ -1,4 +1,5 @@
 /** A benchmark on a simulated cluster deletes and overwrites only the rows of benchmarks. */
+
 import { expect, it } from 'vitest';
 import { claimCluster, emptyCluster } from '../../src/bench/claimed-cluster.js';
 import { KEYS_MAX, makeKeys, RecordFinder, RecordHash } from '../../src/bench/keys.js';
@@ -17,10 +18,8 @@ async function stage() {
   const client = await world.connect();
   return {
     put: (key: string, value: string | Buffer) => world.settled(client.put(key, value)),
-    begin: (isSharing: boolean) =>
-      world.settled(claimCluster(client, isSharing).then(() => emptyCluster(client))),
-    keys: async () =>
-      (await world.settled(client.scan({}).take(20))).map(({ key }) => Buffer.from(key).toString()),
+    begin: (isSharing: boolean) => world.settled(claimCluster(client, isSharing).then(() => emptyCluster(client))),
+    keys: async () => (await world.settled(client.scan({}).take(20))).map(({ key }) => Buffer.from(key).toString()),
   };
 }
 

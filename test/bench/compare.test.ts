@@ -1,11 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import {
-  compareRows,
-  comparisonFailure,
-  differentSettings,
-  parseBase,
-  parseShare,
-} from '../../src/bench/compare.js';
+import { compareRows, comparisonFailure, differentSettings, parseBase, parseShare } from '../../src/bench/compare.js';
 import { toJsonRow } from '../../src/bench/rows.js';
 import { row } from './fixtures.js';
 
@@ -13,9 +7,7 @@ const base = (opsPerSec: number, workload = 'A') => ({ engine: 'nokv', workload,
 
 describe('parseShare', () => {
   it('takes percents and fractions', () => {
-    expect([parseShare('10%'), parseShare('0.25'), parseShare(' 5 % '), parseShare('0')]).toEqual([
-      0.1, 0.25, 0.05, 0,
-    ]);
+    expect([parseShare('10%'), parseShare('0.25'), parseShare(' 5 % '), parseShare('0')]).toEqual([0.1, 0.25, 0.05, 0]);
   });
 
   it.each(['', 'ten', '-5%', '100%', '10'])('refuses "%s"', (text) => {

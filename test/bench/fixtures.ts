@@ -1,4 +1,5 @@
 /** Fixtures for the tests of the benchmark harness: a machine with a fake clock, and in-memory engines. */
+
 import type { AttemptCounts } from '../../src/bench/counted-transaction.js';
 import type { BenchEngine } from '../../src/bench/engine.js';
 import { makeKeys } from '../../src/bench/keys.js';
@@ -6,12 +7,7 @@ import type { BenchMachine, WrittenBytes } from '../../src/bench/machine.js';
 import { runReads } from '../../src/bench/phase.js';
 import type { BenchRow } from '../../src/bench/rows.js';
 import type { RunSettings } from '../../src/bench/runner.js';
-import type {
-  ReaderThreads,
-  ReadTally,
-  SharedDatabase,
-  SharedPhase,
-} from '../../src/bench/shared-operations.js';
+import type { ReaderThreads, ReadTally, SharedDatabase, SharedPhase } from '../../src/bench/shared-operations.js';
 import { parseWorkloads } from '../../src/bench/workloads.js';
 
 /** A machine whose time advances by `stepMs` per reading, and by the whole delay of a sleep. */
@@ -108,11 +104,7 @@ export class MapEngine implements BenchEngine {
   }
 
   /** Every tenth call reports a conflict and two retries. */
-  async modify(
-    key: string,
-    value: Uint8Array,
-    counts: AttemptCounts,
-  ): Promise<Uint8Array | undefined> {
+  async modify(key: string, value: Uint8Array, counts: AttemptCounts): Promise<Uint8Array | undefined> {
     const found = this.rows.get(key);
     this.rows.set(key, new Uint8Array(value));
     if (++this.modified % 10 === 0) {
@@ -156,9 +148,7 @@ export class FakeReaders implements ReaderThreads {
   async run(phase: SharedPhase): Promise<readonly ReadTally[]> {
     const { keys, insertOrder } = this.database!;
     const made = makeKeys(keys, insertOrder);
-    const tallies = await Promise.all(
-      [1, 2].map(() => runReads(this.#engine, new FakeMachine(), made, phase)),
-    );
+    const tallies = await Promise.all([1, 2].map(() => runReads(this.#engine, new FakeMachine(), made, phase)));
     this.tallies.push(...structuredClone(tallies));
     return tallies;
   }
@@ -233,8 +223,8 @@ export function row(changes: Partial<BenchRow> = {}): BenchRow {
     writeAmplification: 3.14159,
     cacheHitRate: null,
     curveNs: [
-      800, 2_000, 9_000, 41_000, 90_000, 160_000, 204_039, 250_000, 307_851, 400_000, 1_240_000,
-      2_000_000, 9_000_000, 48_000_000,
+      800, 2_000, 9_000, 41_000, 90_000, 160_000, 204_039, 250_000, 307_851, 400_000, 1_240_000, 2_000_000, 9_000_000,
+      48_000_000,
     ],
     ...changes,
   };

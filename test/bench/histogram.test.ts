@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { Histogram } from '../../src/bench/histogram.js';
 import { Prng } from '../../src/base/prng.js';
+import { Histogram } from '../../src/bench/histogram.js';
 
 const SEEDS = [1, 7, 42, 20_251_120];
 

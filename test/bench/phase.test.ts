@@ -6,9 +6,9 @@ import { NullEngine } from '../../src/bench/engines/null-engine.js';
 import { makeKeys } from '../../src/bench/keys.js';
 import { SILENT_PROGRESS } from '../../src/bench/machine.js';
 import { type PhaseInput, runPhase } from '../../src/bench/phase.js';
+import { shareOperations } from '../../src/bench/shared-operations.js';
 import { makeRings } from '../../src/bench/values.js';
 import { type Distribution, parseMix } from '../../src/bench/workloads.js';
-import { shareOperations } from '../../src/bench/shared-operations.js';
 import { FakeMachine, FakeReaders, MapEngine } from './fixtures.js';
 
 const RECORDS = 100;
@@ -68,13 +68,7 @@ describe.each([false, true])('runPhase, engine with promises: %s', (isAsync) => 
     expect(tally.operations).toBe(1000);
     expect(tally.latency.count).toBe(1000);
     const { reads, updates, inserts, scans, readModifyWrites: rmw } = tally;
-    expect(tally.latencies.map(({ count }) => count)).toEqual([
-      reads,
-      updates,
-      inserts,
-      scans,
-      rmw,
-    ]);
+    expect(tally.latencies.map(({ count }) => count)).toEqual([reads, updates, inserts, scans, rmw]);
     expect([tally.misses, tally.mismatches]).toEqual([0, 0]);
     expect(engine.reads).toBe(tally.reads + tally.readModifyWrites);
     expect(engine.rows.size).toBe(RECORDS + tally.inserts);
@@ -118,9 +112,7 @@ describe.each([false, true])('runPhase, engine with promises: %s', (isAsync) => 
     engine.update = () => {
       throw new Error('disk on fire');
     };
-    await expect(runPhase(input(engine, { mix: 'read=90,update=10' }))).rejects.toThrow(
-      'disk on fire',
-    );
+    await expect(runPhase(input(engine, { mix: 'read=90,update=10' }))).rejects.toThrow('disk on fire');
     expect(engine.reads).toBeLessThan(500);
   });
 });
@@ -157,12 +149,7 @@ describe.each([false, true])('runPhase with threads that read, promises: %s', (i
     const { tally } = await runPhase(together);
     expect(calls.sort()).toEqual(expected.sort());
     const { latency, latencies: _kinds, checksum: _, ...counts } = tally;
-    const {
-      latency: latencyAlone,
-      latencies: _all,
-      checksum: _alone,
-      ...countsAlone
-    } = alone.tally;
+    const { latency: latencyAlone, latencies: _all, checksum: _alone, ...countsAlone } = alone.tally;
     expect(counts).toEqual(countsAlone);
     expect([latency.count, latencyAlone.count]).toEqual([1000, 1000]);
     for (const { reads, scans } of readers.tallies) expect(reads + scans).toBeGreaterThan(50);

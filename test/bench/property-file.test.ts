@@ -68,9 +68,7 @@ describe('parsePropertyFile', () => {
   });
 
   it('refuses a file of other things, whose run would be one of defaults', () => {
-    expect(() => parsePropertyFile('{"recordcount": 5}\n', 'x.json')).toThrow(
-      'x.json has no property of YCSB',
-    );
+    expect(() => parsePropertyFile('{"recordcount": 5}\n', 'x.json')).toThrow('x.json has no property of YCSB');
     expect(parsePropertyFile('', 'empty').records).toBeUndefined();
   });
 

@@ -51,10 +51,7 @@ describe('csvText', () => {
 
 describe('summaryTable', () => {
   it('has the columns of the reference', () => {
-    const table = summaryTable(
-      [row(), row({ engine: 'lmdb', workload: 'load', opsPerSec: 53_000 })],
-      [],
-    );
+    const table = summaryTable([row(), row({ engine: 'lmdb', workload: 'load', opsPerSec: 53_000 })], []);
     expect(`\n${tableText(table)}\n`).toMatchInlineSnapshot(`
       "
       ENGINE  OPERATION  MODE    OPS/S  AVG LATENCY      P50     P95     P99
@@ -109,9 +106,7 @@ describe('terminalTables', () => {
       p50_ns: 41_000,
       latencies: { read: { p50_ns: 41_000 }, update: { p50_ns: 8e6, ops: 1_000_000 } },
     });
-    expect(htmlReport('', report, medians, rounds)).toMatch(
-      /<figcaption>A: update<[^]*<td>update<\/td>.*8\.00 ms/,
-    );
+    expect(htmlReport('', report, medians, rounds)).toMatch(/<figcaption>A: update<[^]*<td>update<\/td>.*8\.00 ms/);
   });
 
   it('adds conflicts, misses and rounds if the run has them', () => {
@@ -296,23 +291,13 @@ describe('htmlReport', () => {
   const html = htmlReport('nokv bench ycsb', jsonReport(rounds, ABOUT), medianRows(rounds), rounds);
 
   it('says when and where it was made, and what the workloads do; bars differ between them', () => {
-    const both = [
-      row(),
-      row({ workload: 'E', opsPerSec: 17_654, reads: 0, updates: 0, scans: 95, inserts: 5 }),
-    ];
+    const both = [row(), row({ workload: 'E', opsPerSec: 17_654, reads: 0, updates: 0, scans: 95, inserts: 5 })];
     const machine = {
       measured_at: '2026-12-22T14:05:06.000Z',
       ...{ node: 'v20.20.2', platform: 'linux x64', cpu: 'Xeon', cpus: 2, memory_bytes: 2 ** 34 },
     };
-    const text = htmlReport(
-      'nokv bench ycsb',
-      jsonReport(both, { ...ABOUT, machine }),
-      medianRows(both),
-      both,
-    );
-    expect(text).toContain(
-      '<p>Measured 2026-12-22 14:05 UTC: Node v20.20.2, linux x64, 2 x Xeon, 16 GiB</p>',
-    );
+    const text = htmlReport('nokv bench ycsb', jsonReport(both, { ...ABOUT, machine }), medianRows(both), both);
+    expect(text).toContain('<p>Measured 2026-12-22 14:05 UTC: Node v20.20.2, linux x64, 2 x Xeon, 16 GiB</p>');
     const titles = [...text.matchAll(/<figcaption>(.*?)<\/figcaption>/g)].map(([, title]) => title);
     expect(titles.slice(0, 2)).toEqual(['A: 50 % read, 50 % update', 'E: 5 % insert, 95 % scan']);
     const widths = [...text.matchAll(/<rect [^>]*? width="([\d.]+)"/g)].map(([, width]) => width);
@@ -353,11 +338,6 @@ describe('formatNs', () => {
 
 describe('formatInteger', () => {
   it('groups thousands', () => {
-    expect([0, 999, 1000, 1_234_567.6].map(formatInteger)).toEqual([
-      '0',
-      '999',
-      '1,000',
-      '1,234,568',
-    ]);
+    expect([0, 999, 1000, 1_234_567.6].map(formatInteger)).toEqual(['0', '999', '1,000', '1,234,568']);
   });
 });

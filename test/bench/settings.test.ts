@@ -126,14 +126,11 @@ describe('resolveSettings', () => {
 });
 
 describe('the name of a property file', () => {
-  it.each(['load', 'A', 'g', 'mix', 'LOAD'])(
-    'may not be "%s", which would mix the rows of two workloads',
-    (name) => {
-      expect(() => resolveSettings({ propertyFile: { ...FILE, name } })).toThrow(
-        `the property file is called "${name}", as a workload of nokv is`,
-      );
-    },
-  );
+  it.each(['load', 'A', 'g', 'mix', 'LOAD'])('may not be "%s", which would mix the rows of two workloads', (name) => {
+    expect(() => resolveSettings({ propertyFile: { ...FILE, name } })).toThrow(
+      `the property file is called "${name}", as a workload of nokv is`,
+    );
+  });
 
   it('may be that of a workload of YCSB', () => {
     const { settings } = resolveSettings({ propertyFile: { ...FILE, name: 'workloada' } });

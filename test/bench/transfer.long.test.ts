@@ -1,12 +1,12 @@
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
+import { compareArrays } from '../../src/base/bytes/bytes.js';
 import type { UserRange } from '../../src/base/key-range.js';
 import { Accounts, type MoneyDb } from '../../src/bench/accounts.js';
 import { SILENT_PROGRESS } from '../../src/bench/machine.js';
-import { runTransferPhase, type TransferPhase } from '../../src/bench/transfers.js';
-import { runTransfers, type TransferRequest } from '../../src/bench/transfer.js';
 import { type GivenTransfers, transferSettings } from '../../src/bench/transfer-settings.js';
-import { compareArrays } from '../../src/base/bytes/bytes.js';
+import { runTransfers, type TransferRequest } from '../../src/bench/transfer.js';
+import { runTransferPhase, type TransferPhase } from '../../src/bench/transfers.js';
 import { connect } from '../../src/client/index.js';
 import { open } from '../../src/index.js';
 import { suiteDirectory } from '../env/temp-directory.js';
@@ -189,9 +189,7 @@ describe('runTransfers', () => {
     const db = await open(join(directory, 'db'), { readOnly: true });
     expect([...db.scan()]).toHaveLength(50);
     await db.close();
-    await expect(runTransfers(request({ cross: [1] }), SILENT_PROGRESS, never)).rejects.toThrow(
-      'there is one region',
-    );
+    await expect(runTransfers(request({ cross: [1] }), SILENT_PROGRESS, never)).rejects.toThrow('there is one region');
   });
 
   it('measures a cluster within a region and between two, and leaves nothing there', async () => {
@@ -210,9 +208,7 @@ describe('runTransfers', () => {
     expect(await db.scan().take(1)).toEqual([]);
     await db.close();
     const few = { ...given, settings: { ...given.settings, accounts: 3 } };
-    await expect(runTransfers(few, SILENT_PROGRESS, never)).rejects.toThrow(
-      '3 accounts in 2 regions',
-    );
+    await expect(runTransfers(few, SILENT_PROGRESS, never)).rejects.toThrow('3 accounts in 2 regions');
   });
 
   it('leaves nothing in a cluster if it is stopped while it opens the accounts', async () => {

@@ -28,9 +28,7 @@ describe('valueSizesFromFlags', () => {
   });
 
   it('uniform reaches both ends', () => {
-    const found = sizesOf(
-      valueSizesFromFlags({ distribution: 'uniform', size: 50, min: 10, max: 20 }),
-    );
+    const found = sizesOf(valueSizesFromFlags({ distribution: 'uniform', size: 50, min: 10, max: 20 }));
     expect([at(found, 0), at(found, 1)]).toEqual([10, 20]);
   });
 
@@ -60,10 +58,7 @@ describe('valueSizesFromFlags', () => {
     [{ distribution: 'fixed', size: 0 }, 'value size out of range'],
     [{ distribution: 'uniform', size: 10, min: 9, max: 3 }, 'smallest value is above the largest'],
     [{ distribution: 'percentile', size: 10 }, 'no value size percentiles'],
-    [
-      { distribution: 'percentile', size: 10, percentiles: '90:5,50:6' },
-      'bad value size percentiles',
-    ],
+    [{ distribution: 'percentile', size: 10, percentiles: '90:5,50:6' }, 'bad value size percentiles'],
     [{ distribution: 'percentile', size: 10, percentiles: '50' }, 'bad value size percentiles'],
   ])('refuses %j', (flags, message) => {
     expect(() => valueSizesFromFlags(flags)).toThrow(message);

@@ -10,8 +10,7 @@ import {
   parseWorkloads,
 } from '../../src/bench/workloads.js';
 
-const names = (workloads: readonly Workload[]): string =>
-  workloads.map((workload) => workload.name).join('');
+const names = (workloads: readonly Workload[]): string => workloads.map((workload) => workload.name).join('');
 const DRAW = {
   clients: 3,
   operations: 10_000,
@@ -72,9 +71,7 @@ describe('drawStreams', () => {
     const streams = drawStreams(e, DRAW);
     const inserts = countInserts(streams);
     expect(inserts / 10_000).toBeCloseTo(0.05, 1);
-    const lengths = streams.flatMap((stream) =>
-      [...stream.scanLengths].filter((_, i) => stream.kinds[i] === SCAN),
-    );
+    const lengths = streams.flatMap((stream) => [...stream.scanLengths].filter((_, i) => stream.kinds[i] === SCAN));
     expect(Math.min(...lengths)).toBe(1);
     expect(Math.max(...lengths)).toBe(100);
     const kinds = new Set(streams.flatMap((stream) => [...stream.kinds]));

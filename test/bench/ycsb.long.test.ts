@@ -4,22 +4,22 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { beforeEach, describe, expect, it } from 'vitest';
 import type { NokvError } from '../../src/base/errors.js';
-import { ClassicLevelEngine } from '../../src/bench/engines/classic-level.js';
-import { LmdbEngine } from '../../src/bench/engines/lmdb.js';
-import { RocksDbJsEngine } from '../../src/bench/engines/rocksdb-js.js';
-import { RocksDbEngine } from '../../src/bench/engines/rocksdb.js';
-import { NokvEngine } from '../../src/bench/engines/nokv.js';
 import type { BenchEngine } from '../../src/bench/engine.js';
 import { checkInstalled, type EngineName } from '../../src/bench/engines.js';
+import { ClassicLevelEngine } from '../../src/bench/engines/classic-level.js';
+import { LmdbEngine } from '../../src/bench/engines/lmdb.js';
 import { loadModule, runsHere } from '../../src/bench/engines/load-module.js';
+import { NokvEngine } from '../../src/bench/engines/nokv.js';
+import { RocksDbJsEngine } from '../../src/bench/engines/rocksdb-js.js';
+import { RocksDbEngine } from '../../src/bench/engines/rocksdb.js';
 import { SILENT_PROGRESS } from '../../src/bench/machine.js';
 import { runEngine } from '../../src/bench/runner.js';
 import { parseWorkloads } from '../../src/bench/workloads.js';
 import { type YcsbRun, besideWorkdir, runHere, runYcsb } from '../../src/bench/ycsb.js';
 import { ProcessMeter } from '../../src/env/process-meter.js';
 import { open } from '../../src/index.js';
-import { IS_FULL } from '../support/depth.js';
 import { temporaryDirectory } from '../env/temp-directory.js';
+import { IS_FULL } from '../support/depth.js';
 import { row, settings } from './fixtures.js';
 
 const never = new AbortController().signal;
@@ -67,34 +67,20 @@ describe('runYcsb', () => {
   });
 
   it('the null engine runs end to end in this process', async () => {
-    const rows = await runYcsb({ ...request(), engines: ['null'] }, (run) =>
-      runHere(run, SILENT_PROGRESS, never),
-    );
-    expect(rows.map((found) => `${found.workload} ${found.round}`)).toEqual([
-      'load 1',
-      'A 1',
-      'load 2',
-      'A 2',
-    ]);
+    const rows = await runYcsb({ ...request(), engines: ['null'] }, (run) => runHere(run, SILENT_PROGRESS, never));
+    expect(rows.map((found) => `${found.workload} ${found.round}`)).toEqual(['load 1', 'A 1', 'load 2', 'A 2']);
     expect(rows[1]?.reads).toBe(rows[3]?.reads);
   });
 
   it('a signal stops the run with its reason', async () => {
     const signal = AbortSignal.abort(new Error('enough'));
-    const run = runYcsb({ ...request(), engines: ['null'] }, (one) =>
-      runHere(one, SILENT_PROGRESS, signal),
-    );
+    const run = runYcsb({ ...request(), engines: ['null'] }, (one) => runHere(one, SILENT_PROGRESS, signal));
     await expect(run).rejects.toThrow('enough');
   });
 
   describe('does not take over a foreign directory', () => {
-    const runs = (
-      engines: readonly EngineName[],
-      isOverwriting = false,
-    ): Promise<readonly unknown[]> =>
-      runYcsb({ ...request(), engines, isOverwriting }, (one) =>
-        runHere(one, SILENT_PROGRESS, never),
-      );
+    const runs = (engines: readonly EngineName[], isOverwriting = false): Promise<readonly unknown[]> =>
+      runYcsb({ ...request(), engines, isOverwriting }, (one) => runHere(one, SILENT_PROGRESS, never));
     const file = (name: string, text: string): string => {
       const path = join(directory, name);
       mkdirSync(join(path, '..'), { recursive: true });
@@ -214,11 +200,12 @@ describe('transactions', () => {
     ['nokv', () => new NokvEngine('nokv')],
     ['lmdb', () => new LmdbEngine('/')],
   ])('%s reads and writes a row in one transaction', async (name, make) => {
-    const rows = await runEngine(
-      make(),
-      settings({ workloads: parseWorkloads('AF'), transactions: true }),
-      { machine: meter, progress: SILENT_PROGRESS, directory: join(directory, name), round: 1 },
-    );
+    const rows = await runEngine(make(), settings({ workloads: parseWorkloads('AF'), transactions: true }), {
+      machine: meter,
+      progress: SILENT_PROGRESS,
+      directory: join(directory, name),
+      round: 1,
+    });
     const [load, a, f] = rows;
     expect([load?.conflicts, a?.conflicts]).toEqual([null, null]);
     expect(f?.rmw).toBeGreaterThan(100);
@@ -239,10 +226,8 @@ describe('rivals', () => {
     rocksdb: 'rocksdb@5.2.1',
     'rocksdb-js': '@harperfast/rocksdb-js@2.15.0',
   };
-  if (IS_FULL || !runsHere('rocksdb-js'))
-    rivals.push(['rocksdb-js', () => new RocksDbJsEngine(meter, directory)]);
-  if (IS_FULL || !runsHere('rocksdb'))
-    rivals.push(['rocksdb', () => new RocksDbEngine(meter, directory)]);
+  if (IS_FULL || !runsHere('rocksdb-js')) rivals.push(['rocksdb-js', () => new RocksDbJsEngine(meter, directory)]);
+  if (IS_FULL || !runsHere('rocksdb')) rivals.push(['rocksdb', () => new RocksDbEngine(meter, directory)]);
 
   it.each(rivals)('%s runs every operation and loses nothing', async (name, make) => {
     if (!runsHere(name)) {
@@ -250,17 +235,16 @@ describe('rivals', () => {
       await expect(checkInstalled([name], '/')).rejects.toThrow(problem);
       return;
     }
-    if (name === 'rocksdb-js')
+    if (name === 'rocksdb-js') {
       await expect(checkInstalled([name], '/')).rejects.toMatchObject({
         hint: expect.stringContaining('"npm install @harperfast/rocksdb-js"'),
       });
-    if (name in packages)
-      await promisify(exec)(
-        `npm install --prefix . --ignore-scripts --no-audit ${packages[name]}`,
-        {
-          cwd: directory,
-        },
-      );
+    }
+    if (name in packages) {
+      await promisify(exec)(`npm install --prefix . --ignore-scripts --no-audit ${packages[name]}`, {
+        cwd: directory,
+      });
+    }
     await checkInstalled([name], directory);
     const rows = await runEngine(make(), settings({ workloads: parseWorkloads('AEF') }), {
       machine: meter,

@@ -1,18 +1,10 @@
-import {
-  cpSync,
-  mkdirSync,
-  readdirSync,
-  readFileSync,
-  statSync,
-  symlinkSync,
-  writeFileSync,
-} from 'node:fs';
+import { cpSync, mkdirSync, readdirSync, readFileSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { describe, expect, it } from 'vitest';
-import { temporaryDirectory } from '../env/temp-directory.js';
 import { nokv } from '../commands/support/in-thread.js';
 import { ROOT, runNode, nokv as spawnNokv } from '../commands/support/spawn.js';
+import { temporaryDirectory } from '../env/temp-directory.js';
 
 interface Manifest {
   readonly commands: Record<string, ManifestCommand>;
@@ -72,25 +64,23 @@ describe('nokv', () => {
     expect(spawnNokv(['zzzzzzzz']).stderr).toContain('Run "nokv help"');
   });
 
-  it.each([
-    [['--json']],
-    [['help', '--json']],
-    [['--help', '--json']],
-    [['--json', '--no-color']],
-  ] as const)('%j lists the commands in one document', (args) => {
-    const { status, stdout, stderr } = nokv(args);
-    expect({ status, stderr }).toEqual({ status: 0, stderr: '' });
-    const { ok, schema, data } = JSON.parse(stdout) as {
-      ok: boolean;
-      schema: number;
-      data: { commands: { command: string; summary: string }[] };
-    };
-    expect({ ok, schema }).toEqual({ ok: true, schema: 1 });
-    const names = data.commands.map(({ command }) => command);
-    expect(names).toContain('sst build');
-    expect(names).toEqual([...names].sort());
-    for (const { summary } of data.commands) expect(summary).toMatch(/^[^<]+$/);
-  });
+  it.each([[['--json']], [['help', '--json']], [['--help', '--json']], [['--json', '--no-color']]] as const)(
+    '%j lists the commands in one document',
+    (args) => {
+      const { status, stdout, stderr } = nokv(args);
+      expect({ status, stderr }).toEqual({ status: 0, stderr: '' });
+      const { ok, schema, data } = JSON.parse(stdout) as {
+        ok: boolean;
+        schema: number;
+        data: { commands: { command: string; summary: string }[] };
+      };
+      expect({ ok, schema }).toEqual({ ok: true, schema: 1 });
+      const names = data.commands.map(({ command }) => command);
+      expect(names).toContain('sst build');
+      expect(names).toEqual([...names].sort());
+      for (const { summary } of data.commands) expect(summary).toMatch(/^[^<]+$/);
+    },
+  );
 
   it('describes a topic and a command as JSON, too, and by the variable', () => {
     const data = (args: string[], env = {}): unknown => {
@@ -137,8 +127,7 @@ describe('nokv', () => {
       expect(text).toEqual({
         status: 127,
         stdout: '',
-        stderr:
-          'Error: Unknown command "foo" [NOKV_INVALID]\n  hint: Run "nokv help" to list the commands\n',
+        stderr: 'Error: Unknown command "foo" [NOKV_INVALID]\n  hint: Run "nokv help" to list the commands\n',
       });
       const json = nokv(args, { NOKV_JSON: '1' });
       expect(json).toMatchObject({ status: 127, stderr: '' });
@@ -169,9 +158,7 @@ describe('nokv', () => {
 
   it('shows a key flag briefly, and only for a command that uses the key', () => {
     const keyLines = (...command: string[]): string[] =>
-      nokv([...command, '--help'], { COLUMNS: '80' }).stdout.match(
-        /^ +--\w+-key-file=.*\n( {20,}.*\n)*/gm,
-      ) ?? [];
+      nokv([...command, '--help'], { COLUMNS: '80' }).stdout.match(/^ +--\w+-key-file=.*\n( {20,}.*\n)*/gm) ?? [];
     expect(keyLines('stores')).toEqual([]);
     expect(keyLines('get')).toEqual([expect.stringContaining('--encryption-key-file')]);
     expect(keyLines('backup', 'create').map((text) => text.split('\n').length - 1)).toEqual([2, 2]);
@@ -207,11 +194,7 @@ describe('nokv', () => {
       ],
     ] as const) {
       const { status, stderr } = spawnNokv(line.split(' '), color);
-      expect([line, status, stderr.split('\n')[0]]).toEqual([
-        line,
-        2,
-        `Error: ${message} [NOKV_INVALID]`,
-      ]);
+      expect([line, status, stderr.split('\n')[0]]).toEqual([line, 2, `Error: ${message} [NOKV_INVALID]`]);
     }
   });
 
@@ -221,18 +204,15 @@ describe('nokv', () => {
     expect(spawnNokv(['--help'], { NODE_ENV: 'test' })).toEqual(help);
   });
 
-  it.each(['--help', '--version', 'stats --help'])(
-    'loads no command for %s, and little else',
-    (line) => {
-      const coverage = temporaryDirectory();
-      expect(spawnNokv(line.split(' '), { NODE_V8_COVERAGE: coverage }).status).toBe(0);
-      const loaded = readdirSync(coverage).flatMap((name) => filesIn(join(coverage, name)));
-      expect(loaded).toContain(join(ROOT, 'bin/run.js'));
-      expect(loaded.filter((file) => /\/commands\/|node_modules/.test(file))).toEqual([]);
-      const bytes = loaded.reduce((sum, file) => sum + statSync(file).size, 0);
-      expect(bytes).toBeLessThan(450_000);
-    },
-  );
+  it.each(['--help', '--version', 'stats --help'])('loads no command for %s, and little else', (line) => {
+    const coverage = temporaryDirectory();
+    expect(spawnNokv(line.split(' '), { NODE_V8_COVERAGE: coverage }).status).toBe(0);
+    const loaded = readdirSync(coverage).flatMap((name) => filesIn(join(coverage, name)));
+    expect(loaded).toContain(join(ROOT, 'bin/run.js'));
+    expect(loaded.filter((file) => /\/commands\/|node_modules/.test(file))).toEqual([]);
+    const bytes = loaded.reduce((sum, file) => sum + statSync(file).size, 0);
+    expect(bytes).toBeLessThan(450_000);
+  });
 });
 
 /** Returns the project files that a process has loaded, according to V8's coverage. */

@@ -1,4 +1,5 @@
 /** Every command, flag and variable that was released keeps working, under its own name or as a hidden alias. */
+
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
@@ -6,8 +7,9 @@ import { SHARED_VARIABLES } from '../../src/cli/flags/variables.js';
 import { ROOT } from '../commands/support/spawn.js';
 
 /**
- * The commands of release 880dfc0, each followed by its flags as `name[/char][=VARIABLE]`. The variable is NOKV_ plus the name in
- * capitals, unless it is spelled out; there, * stands for that name. An indented line continues the one above.
+ * The commands of release 880dfc0, each followed by its flags as `name[/char][=VARIABLE]`. The variable is NOKV_ plus
+ * the name in capitals, unless it is spelled out; there, * stands for that name. An indented line continues the one
+ * above.
  */
 const RELEASED = `
 backup:create workdir/w to=BACKUPS copy quick
@@ -128,9 +130,7 @@ const { commands } = JSON.parse(readFileSync(join(ROOT, 'oclif.manifest.json'), 
 const released = RELEASED.trim()
   .split(/\n(?! )/)
   .map((line) => {
-    const expanded = line
-      .replace(' CLUSTER', ' cluster CREDENTIALS')
-      .replace('CREDENTIALS', CREDENTIALS);
+    const expanded = line.replace(' CLUSTER', ' cluster CREDENTIALS').replace('CREDENTIALS', CREDENTIALS);
     const [id = '', ...flags] = `${expanded} ${GLOBAL}`.split(/\s+/);
     return { id, flags };
   });

@@ -1,4 +1,8 @@
-/** The command line for a user whose shell is unknown: a user id that the passwd file does not list, and any user of Windows. */
+/**
+ * The command line for a user whose shell is unknown: a user id that the passwd file does not list, and any user of
+ * Windows.
+ */
+
 import { expect, it } from 'vitest';
 import { nokv } from '../commands/support/spawn.js';
 

@@ -1,12 +1,12 @@
 /** A client behaves the same on a cluster with several regions as on a single region. */
+
 import { describe, expect, it } from 'vitest';
 import type { ClusterClient } from '../../src/client/index.js';
 import { reachCluster } from '../../src/client/reach-cluster.js';
 import { FAMILY_DEFAULT } from '../../src/engine/key.js';
 import { FOUR_REGIONS, startCluster } from '../support/simulated-cluster.js';
 
-const text = (bytes: Uint8Array | undefined): string =>
-  bytes === undefined ? '-' : Buffer.from(bytes).toString();
+const text = (bytes: Uint8Array | undefined): string => (bytes === undefined ? '-' : Buffer.from(bytes).toString());
 
 const LETTERS = Array.from('abcdefghijklmnopqrstuvwxyz');
 
@@ -25,13 +25,9 @@ describe('a client of a cluster with several regions', () => {
     const found = await world.settled(db.getMany(['z', 'a', 'h', 'none', 'n']));
     expect(found.map(text)).toEqual(['z1', 'a1', 'h2', '-', 'n1']);
     expect(await world.settled(keysOf(db))).toBe(LETTERS.join(''));
-    expect(await world.settled(keysOf(db, { reverse: true }))).toBe(
-      [...LETTERS].reverse().join(''),
-    );
+    expect(await world.settled(keysOf(db, { reverse: true }))).toBe([...LETTERS].reverse().join(''));
     expect(await world.settled(keysOf(db, { gte: 'f', lt: 'u' }))).toBe('fghijklmnopqrst');
-    expect(await world.settled(keysOf(db, { gt: 'f', lte: 'n', reverse: true, limit: 5 }))).toBe(
-      'nmlkj',
-    );
+    expect(await world.settled(keysOf(db, { gt: 'f', lte: 'n', reverse: true, limit: 5 }))).toBe('nmlkj');
     await world.settled(db.close());
   });
 
@@ -118,10 +114,9 @@ describe('a client of a cluster with several regions', () => {
     await world.settled(db.get('a'));
     await world.pass(5_000);
     const read = (): Promise<string> =>
-      keysOf(db, { staleMs: 4_000 }).then(
-        async (keys) => keys + text(await db.get('z', { staleMs: 4_000 })),
-      );
-    // The first read is redirected to the leader, which from then on sends its followers the time up to which they may serve reads.
+      keysOf(db, { staleMs: 4_000 }).then(async (keys) => keys + text(await db.get('z', { staleMs: 4_000 })));
+    // The first read is redirected to the leader, which from then on sends its followers the time up to which they may
+    // serve reads.
     await world.settled(read());
     await world.pass(6_000);
     const before = world.requests();

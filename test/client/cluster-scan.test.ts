@@ -1,4 +1,5 @@
 /** The sizes of the requests of a scan. */
+
 import { expect, it } from 'vitest';
 import { ClusterScan } from '../../src/client/cluster-scan.js';
 import { BYTE_ROWS } from '../../src/encoding/call-options.js';

@@ -1,4 +1,8 @@
-/** What a cluster adds to the conformance suite: its refusals, the limits and permissions of range deletes, and old snapshots. */
+/**
+ * What a cluster adds to the conformance suite: its refusals, the limits and permissions of range deletes, and old
+ * snapshots.
+ */
+
 import { beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { Prng } from '../../src/base/prng.js';
 import type { ClusterClient } from '../../src/client/index.js';
@@ -56,9 +60,7 @@ it.each([[[]], [['n']]])('refuses too large a range delete as a whole, cut at %j
     const ranges = Array.from({ length: 1001 }, (_, i) => ({ start: `r${i}a`, end: `r${i}b` }));
     const steps = ranges.map((range) => ({ type: 'deleteRange', ...range }) as const);
     await expect(db.batch(steps)).rejects.toMatchObject(refusal);
-    const tooMany = db.update((txn) =>
-      ranges.forEach((one) => txn.deleteRange(one.start, one.end)),
-    );
+    const tooMany = db.update((txn) => ranges.forEach((one) => txn.deleteRange(one.start, one.end)));
     await expect(tooMany).rejects.toMatchObject({ code: 'NOKV_TXN_TOO_LARGE' });
     expect(await db.count()).toBe(6);
     // Overlapping ranges count their rows once.
@@ -80,9 +82,7 @@ describe('on a cluster with many regions', () => {
   });
   beforeEach(() => world.settled(db.clear()));
   const keysOf = (letters: string, count: number): string[] =>
-    Array.from(letters).flatMap((letter) =>
-      Array.from({ length: count }, (_, i) => `${letter}${i}`),
-    );
+    Array.from(letters).flatMap((letter) => Array.from({ length: count }, (_, i) => `${letter}${i}`));
 
   it('refuses a range delete whose rows in all regions together are too many', async () => {
     const kinds = new Set<string>();
@@ -159,8 +159,7 @@ describe('on a cluster with many regions', () => {
       });
       const txn = db.begin();
       txn.clear({ prefix: 'b' });
-      for (const reverse of [false, true])
-        expect(await txn.scan({ reverse }).take(9)).toHaveLength(2);
+      for (const reverse of [false, true]) expect(await txn.scan({ reverse }).take(9)).toHaveLength(2);
       txn.rollback();
       expect(rows).toBeLessThan(400);
     };
@@ -176,9 +175,7 @@ it('lets a user delete only ranges within its grants', async () => {
     await fill(root, ['app/a', 'app/z', 'shared/a']);
     const denied = { code: 'NOKV_DENIED' };
     await expect(db.deleteRange('app/', 'b')).rejects.toMatchObject(denied);
-    await expect(db.update((txn) => txn.clear({ prefix: 'shared/' }))).rejects.toMatchObject(
-      denied,
-    );
+    await expect(db.update((txn) => txn.clear({ prefix: 'shared/' }))).rejects.toMatchObject(denied);
     const snapshot = await db.snapshot();
     await db.update((txn) => txn.clear({ prefix: 'app/' }));
     expect([await root.count(), await db.count({ prefix: 'app/', snapshot })]).toEqual([1, 2]);

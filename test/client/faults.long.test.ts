@@ -51,9 +51,9 @@ describe('a client under faults', () => {
       const clients = [await cluster.connect(), await cluster.connect({ timeoutMs: 1_500 })];
       const { rpc } = cluster;
       let isOver = false;
-      const writing = Promise.all(
-        clients.map((client, i) => writeAll(client, `${i}-`, 80)),
-      ).finally(() => (isOver = true));
+      const writing = Promise.all(clients.map((client, i) => writeAll(client, `${i}-`, 80))).finally(
+        () => (isOver = true),
+      );
       while (!isOver) {
         await rpc.world.run(random.below(2_000), () => isOver);
         isLeaderless = random.chance(1, 6);
@@ -222,10 +222,7 @@ describe('a client under faults', () => {
       await put(old);
     }
     const values = rpc.settled(client.getMany([...keys, 'none']));
-    expect((await values).map((value) => value?.length)).toEqual([
-      ...keys.map(() => old.length),
-      undefined,
-    ]);
+    expect((await values).map((value) => value?.length)).toEqual([...keys.map(() => old.length), undefined]);
   });
 
   it('says why it cannot connect', async () => {

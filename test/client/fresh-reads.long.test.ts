@@ -1,4 +1,8 @@
-/** A read that takes several requests sees every write that was acknowledged before it began, and no row that had expired by then. */
+/**
+ * A read that takes several requests sees every write that was acknowledged before it began, and no row that had
+ * expired by then.
+ */
+
 import { describe, expect, it } from 'vitest';
 import { type ClusterClient, connectWithEnv } from '../../src/client/index.js';
 import { reachCluster } from '../../src/client/reach-cluster.js';
@@ -194,8 +198,7 @@ describe.each(['client', 'transaction'])('a scan of a %s whose page fails', (own
         : handle(),
     );
     const scan = (owner === 'client' ? db : db.begin()).scan();
-    const take = async (count: number) =>
-      (await world.settled(scan.take(count))).map(({ key }) => text(key));
+    const take = async (count: number) => (await world.settled(scan.take(count))).map(({ key }) => text(key));
     return { take, heal };
   }
 
@@ -230,9 +233,7 @@ it('a read with staleMs returns the newest rows if a region considers its time t
   const db = await world.connect();
   await world.settled(putAll(db, ROWS));
   await world.settled(db.get('a'));
-  intercept((call, handle) =>
-    'at' in call && call.at?.version === 0 ? refusal('NOKV_INVALID') : handle(),
-  );
+  intercept((call, handle) => ('at' in call && call.at?.version === 0 ? refusal('NOKV_INVALID') : handle()));
   expect(text(await world.settled(db.get('u000', { staleMs: 3_000 })))).toBe('v');
   expect(await world.settled(db.count({ prefix: 'u', staleMs: 3_000 }))).toBe(ROWS.length);
   await expect(world.settled(db.get('u000', { asOf: 1 }))).rejects.toMatchObject({
@@ -283,14 +284,8 @@ describe('a read at a time when one region ordered its writes without PD', () =>
   it.each<[string, (db: ClusterClient, asOf: number) => Promise<unknown>]>([
     ['one request', (db, asOf) => db.getMany(['a0', 'z'], { asOf })],
     ['a scan without rows in its first region', (db, asOf) => db.count({ gte: 'b', asOf })],
-    [
-      'a getMany whose last page has its own region',
-      (db, asOf) => db.getMany([...fullPage('a'), 'z'], { asOf }),
-    ],
-    [
-      'a getMany whose first page has its own region',
-      (db, asOf) => db.getMany([...fullPage('z'), 'a0'], { asOf }),
-    ],
+    ['a getMany whose last page has its own region', (db, asOf) => db.getMany([...fullPage('a'), 'z'], { asOf })],
+    ['a getMany whose first page has its own region', (db, asOf) => db.getMany([...fullPage('z'), 'a0'], { asOf })],
   ])('is refused if it spans regions: %s', async (_what, read) => {
     const { world, db, asOf } = await afterOutage();
     await expect(world.settled(read(db, asOf))).rejects.toThrow(/no consistent snapshot/);

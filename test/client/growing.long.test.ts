@@ -1,4 +1,5 @@
 /** A cluster starts with one region and splits it as it grows, without disturbing clients. */
+
 import { expect, it } from 'vitest';
 import { ClusterAdmin } from '../../src/client/admin/cluster-admin.js';
 import { repetitions } from '../support/depth.js';
@@ -30,10 +31,7 @@ it('splits a large region automatically', async () => {
   const db = await world.connect();
   const value = 'x'.repeat(1000);
   for (let i = 0; i < 1000; i += 50) {
-    const rows = Array.from(
-      { length: 50 },
-      (_, j) => `k${String((i + j) * 7919).padStart(8, '0')}`,
-    );
+    const rows = Array.from({ length: 50 }, (_, j) => `k${String((i + j) * 7919).padStart(8, '0')}`);
     await world.settled(db.batch(rows.map((key) => ({ type: 'put', key, value }))));
   }
   await world.pass(120_000);
@@ -46,15 +44,12 @@ it('splits a busy region automatically where its traffic is, but not for a singl
   const world = await startCluster({ seed: 23, regionRows: 100, ...SLOW_TICKS });
   const db = await world.connect();
   const keys = Array.from({ length: 100 }, (_, i) => `k${i}`);
-  await world.settled(
-    db.batch([...keys, 'a', 'b'].map((key) => ({ type: 'put', key, value: '' }))),
-  );
+  await world.settled(db.batch([...keys, 'a', 'b'].map((key) => ({ type: 'put', key, value: '' }))));
   // The client reads 200 rows a second, which is twice the limit of a region.
   const read = async (names: readonly string[]): Promise<void> => {
     let isOver = false;
     const reading = (async () => {
-      for (let i = 0; !isOver; i = (i + 1) % names.length)
-        await Promise.all([db.get(names[i] ?? ''), world.nap(5)]);
+      for (let i = 0; !isOver; i = (i + 1) % names.length) await Promise.all([db.get(names[i] ?? ''), world.nap(5)]);
     })();
     await world.pass(40_000);
     isOver = true;
@@ -65,9 +60,7 @@ it('splits a busy region automatically where its traffic is, but not for a singl
   await read(keys);
   expect(world.regions()).toBeGreaterThan(1);
   const statuses = await world.settled(world.admin().statuses());
-  const starts = [...statuses.values()]
-    .flatMap((one) => one?.regions ?? [])
-    .map(({ start }) => start);
+  const starts = [...statuses.values()].flatMap((one) => one?.regions ?? []).map(({ start }) => start);
   expect(starts.map(text).filter((start) => start !== '' && start < 'k3')).toEqual([]);
   await world.settled(db.close());
 });
@@ -79,9 +72,7 @@ it('leaves nothing behind after a failed split', async () => {
   const split = (key: string) => new ClusterAdmin(world.addresses, { env }).split(Buffer.from(key));
   const known = async (): Promise<Set<number>> => {
     const statuses = await world.settled(new ClusterAdmin(world.addresses, { env }).statuses());
-    return new Set(
-      [...statuses.values()].flatMap((one) => one?.regions ?? []).map((one) => one.regionId),
-    );
+    return new Set([...statuses.values()].flatMap((one) => one?.regions ?? []).map((one) => one.regionId));
   };
   await world.settled(db.put('a', '1'));
   // Only one of several splits at the same key can succeed.

@@ -1,8 +1,9 @@
 /** A hold keeps a snapshot readable for many history windows, and the history goes when the holder does. */
+
 import { expect, it } from 'vitest';
 import { Prng } from '../../src/base/prng.js';
-import { holdHistory, isHistoryGone } from '../../src/client/history-hold.js';
 import { resultOf } from '../../src/client/cluster-calls.js';
+import { holdHistory, isHistoryGone } from '../../src/client/history-hold.js';
 import { reachCluster } from '../../src/client/reach-cluster.js';
 import { FAMILY_DEFAULT } from '../../src/engine/key.js';
 import type { ReadSnapshot } from '../../src/rpc/messages/kv.js';

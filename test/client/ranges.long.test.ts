@@ -1,4 +1,5 @@
 /** clear, count and estimate on a cluster. */
+
 import { expect, it } from 'vitest';
 import { TimeoutError } from '../../src/base/errors.js';
 import type { ClusterClient, TypedClient } from '../../src/client/index.js';

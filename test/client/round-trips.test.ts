@@ -1,4 +1,5 @@
 /** Counts the sequential round trips of the common calls, and compares them with the table in the manual. */
+
 import { readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
 import type { Database } from '../../src/api/database.js';
@@ -12,8 +13,7 @@ const TRIP_MS = 20;
 const REPEATS = 5;
 const INSTANT_SYNCS = { startJob, syncUs: 0, syncSpreadUs: 0 };
 
-const partsOf = (name: string): Uint8Array[] =>
-  ['\0i', '\0r', '\0z'].map((part) => storedKey([name, part]));
+const partsOf = (name: string): Uint8Array[] => ['\0i', '\0r', '\0z'].map((part) => storedKey([name, part]));
 
 /** The split keys for each column of the table. */
 const COLUMNS = [
@@ -23,10 +23,7 @@ const COLUMNS = [
 ] as const;
 
 function documented(column: string): Record<string, number> {
-  const page = readFileSync(
-    new URL('../../docs/reference/open-and-connect.md', import.meta.url),
-    'utf8',
-  );
+  const page = readFileSync(new URL('../../docs/reference/open-and-connect.md', import.meta.url), 'utf8');
   const section = page.split('\n## ').find((one) => one.startsWith('Round trips'))!;
   const [head, , ...rows] = section
     .split('\n')
@@ -53,16 +50,13 @@ async function callsOf(db: Database<string, number>): Promise<Record<string, () 
     '`modify`': () => db.modify('a', () => ++n),
     'A transaction with two `get` calls in turn, and two puts': () => transact(false),
     'The same with both `get` calls in `Promise.all`': () => transact(true),
-    '`put` of a defined collection with a unique index': () =>
-      people.put(`p${++n}`, { email: `e${n}` }),
-    '`modify` of a defined collection': () =>
-      people.modify('ada', (ada) => ({ ...ada, visits: ++n })),
+    '`put` of a defined collection with a unique index': () => people.put(`p${++n}`, { email: `e${n}` }),
+    '`modify` of a defined collection': () => people.modify('ada', (ada) => ({ ...ada, visits: ++n })),
     'The same with `ttlMs`, if the collection has no index': () =>
       sessions.modify('s', () => ++n, { ttlMs: 3_600_000 }),
     '`get` of a unique index': () => byEmail.get(['ada']),
     '`page` of an index': () => byEmail.page({ limit: 20 }),
-    '`find` of an index, if its first rows match': () =>
-      byEmail.find({ limit: 2, filter: () => true }),
+    '`find` of an index, if its first rows match': () => byEmail.find({ limit: 2, filter: () => true }),
     'The first rows of a `scan` of an index': () => byEmail.scan({ limit: 2 }).take(2),
     '`count` of a small range of an index': () => byEmail.count(),
     // The renewals of the locks would disturb any later call.

@@ -1,4 +1,5 @@
 /** Regions become one while others are split, under clients that notice nothing. */
+
 import { expect, it } from 'vitest';
 import { ClusterAdmin } from '../../src/client/admin/cluster-admin.js';
 import { repetitions } from '../support/depth.js';
@@ -13,8 +14,7 @@ it.each(SEEDS)('merge while clients scan and move money, seed %i', async (seed) 
   const env = world.clientEnv();
   const merge = (region: number, into?: number) =>
     world.settled(new ClusterAdmin(world.addresses, { env }).merge(region, into));
-  const split = (key: string) =>
-    world.settled(new ClusterAdmin(world.addresses, { env }).split(Buffer.from(key)));
+  const split = (key: string) => world.settled(new ClusterAdmin(world.addresses, { env }).split(Buffer.from(key)));
   await whileMoneyMoves(world, db, async () => {
     await world.pass(500);
     expect(await merge(2, 1)).toEqual({ region: 2, into: 1 });
@@ -30,9 +30,9 @@ it.each(SEEDS)('merge while clients scan and move money, seed %i', async (seed) 
   });
   expect(world.regions()).toBe(1);
   // The id of the merged region is not reused.
-  await expect(
-    world.settled(new ClusterAdmin(world.addresses, { env }).transferLeader(3, 2)),
-  ).rejects.toThrow('There is no region 3');
+  await expect(world.settled(new ClusterAdmin(world.addresses, { env }).transferLeader(3, 2))).rejects.toThrow(
+    'There is no region 3',
+  );
   await split('k070');
   await world.settled(expectAllMoney(db));
   await world.settled(db.close());

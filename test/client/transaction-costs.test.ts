@@ -1,4 +1,5 @@
 /** Bounds the messages and socket writes of a transaction across regions, which make up most of its cost. */
+
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { PeerTransport } from '../../src/rpc/net/peer-transport.js';
 import { SimSocket } from '../../src/sim/net/socket.js';

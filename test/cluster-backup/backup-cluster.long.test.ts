@@ -1,28 +1,24 @@
-/** A cluster's backup holds exactly the rows of one snapshot, whatever happens to the cluster or the target meanwhile. */
+/**
+ * A cluster's backup holds exactly the rows of one snapshot, whatever happens to the cluster or the target meanwhile.
+ */
+
 import { describe, expect, it } from 'vitest';
+import { type ClusterBackupRecord, decodeClusterRecord, readTable } from '../../src/backup/cluster-backup.js';
 import { recordName } from '../../src/backup/format.js';
-import type { ObjectStore } from '../../src/base/object-store.js';
-import {
-  backupCluster,
-  type ClusterBackupOptions,
-} from '../../src/cluster-backup/backup-cluster.js';
+import { openTarget } from '../../src/backup/target/target.js';
 import { NokvError } from '../../src/base/errors.js';
+import type { ObjectStore } from '../../src/base/object-store.js';
 import { Prng } from '../../src/base/prng.js';
 import { AdminSession } from '../../src/client/admin/admin-session.js';
 import type { ClusterClient } from '../../src/client/cluster-client.js';
 import { reachCluster } from '../../src/client/reach-cluster.js';
-import {
-  type ClusterBackupRecord,
-  decodeClusterRecord,
-  readTable,
-} from '../../src/backup/cluster-backup.js';
-import { openTarget } from '../../src/backup/target/target.js';
+import { backupCluster, type ClusterBackupOptions } from '../../src/cluster-backup/backup-cluster.js';
 import { openDb } from '../../src/engine/db.js';
 import { REDIS_EMPTY_KEY } from '../../src/engine/digest/empty-key.js';
 import { FAMILIES } from '../../src/engine/digest/family-totals.js';
 import { FAMILY_REPLICATED_SYSTEM } from '../../src/engine/key.js';
-import { REPLICATED_SYSTEM_FAMILY } from '../../src/requests/families.js';
 import type { ClusterNode } from '../../src/node/store/node.js';
+import { REPLICATED_SYSTEM_FAMILY } from '../../src/requests/families.js';
 import { SeedHooks } from '../../src/sim/hooks.js';
 import { intercept, keepSecondaryLock, refusal } from '../client/support/intercept.js';
 import { patch } from '../support/patch.js';
@@ -55,18 +51,15 @@ async function setUp(world: SimulatedCluster) {
     const rows = new Map<string, [string, number]>();
     for (const columnFamily of FAMILIES) {
       const cursor = copy.iterator({ columnFamily });
-      for (let isThere = cursor.first(); isThere; isThere = cursor.next())
-        rows.set(`${columnFamily} ${text(cursor.key)}`, [
-          text(cursor.value) ?? '',
-          cursor.expiresAt,
-        ]);
+      for (let isThere = cursor.first(); isThere; isThere = cursor.next()) {
+        rows.set(`${columnFamily} ${text(cursor.key)}`, [text(cursor.value) ?? '', cursor.expiresAt]);
+      }
       cursor.close();
     }
     await copy.close();
     return rows;
   };
-  const objects = async (): Promise<string[]> =>
-    (await world.settled(store.list('tables/'))).map(({ name }) => name);
+  const objects = async (): Promise<string[]> => (await world.settled(store.list('tables/'))).map(({ name }) => name);
   return {
     db,
     env,
@@ -79,10 +72,7 @@ async function setUp(world: SimulatedCluster) {
 }
 
 async function transfer(db: ClusterClient, random: Prng): Promise<void> {
-  const [from, to] = [
-    ACCOUNTS[random.below(13)] as string,
-    ACCOUNTS[13 + random.below(13)] as string,
-  ];
+  const [from, to] = [ACCOUNTS[random.below(13)] as string, ACCOUNTS[13 + random.below(13)] as string];
   await db.transaction(async (txn) => {
     const [a, b] = await txn.getMany([from, to]);
     txn.put(from, String(Number(text(a)) - 1));
@@ -97,9 +87,7 @@ describe('backupCluster', () => {
   ])('reads a corrupt block, and %s', async (_, storeIds) => {
     const world = new SimulatedCluster({ seed: 7, stores: storeIds, times });
     const { db, backup, objects } = await setUp(world);
-    await world.settled(
-      db.batch(ACCOUNTS.map((key) => ({ type: 'put', key, value: key.repeat(9) }))),
-    );
+    await world.settled(db.batch(ACCOUNTS.map((key) => ({ type: 'put', key, value: key.repeat(9) }))));
     const storeId = world.leader() || 1;
     await world.settled((world.nodes.get(storeId) as ClusterNode).db.db.flush());
     const fs = world.machine(storeId).disk;
@@ -167,9 +155,7 @@ describe('backupCluster', () => {
     await world.settled(db.put('', 'write family', { columnFamily: 'write' }));
     await world.settled(db.put('expired', 'x', { ttlMs: 1 }));
     await world.settled(db.put('deleted', 'x').then(() => db.del('deleted')));
-    await world.settled(
-      db.put(REDIS_EMPTY_KEY, 'empty', { columnFamily: REPLICATED_SYSTEM_FAMILY }),
-    );
+    await world.settled(db.put(REDIS_EMPTY_KEY, 'empty', { columnFamily: REPLICATED_SYSTEM_FAMILY }));
     await world.settled(db.put('other note', 'x', { columnFamily: REPLICATED_SYSTEM_FAMILY }));
     keepSecondaryLock('z');
     await world.settled(db.batch(['a', 'z'].map((key) => ({ type: 'put', key, value: 'both' }))));
@@ -213,9 +199,7 @@ describe('backupCluster', () => {
     await expect(backup({ signal: stop.signal, onProgress })).rejects.toThrow('stop');
     let refusals = Infinity;
     intercept((call, handle) =>
-      call.kind === 'backup' && text(call.start) === 't' && refusals-- > 0
-        ? refusal('NOKV_CHANGED')
-        : handle(),
+      call.kind === 'backup' && text(call.start) === 't' && refusals-- > 0 ? refusal('NOKV_CHANGED') : handle(),
     );
     await expect(backup()).rejects.toMatchObject({ code: 'NOKV_HISTORY_GONE' });
     expect(await objects()).toEqual(kept);
@@ -237,8 +221,7 @@ describe('backupCluster', () => {
     const fourth = await backup({
       onSnapshot: async ({ at }) => {
         snapshots.push(at.version);
-        for (const address of world.addresses)
-          await session.send(address, { kind: 'record', merge });
+        for (const address of world.addresses) await session.send(address, { kind: 'record', merge });
       },
     });
     expect(fourth.timestamp).toBe(snapshots[1]);

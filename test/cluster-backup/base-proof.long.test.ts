@@ -1,4 +1,5 @@
 /** A full backup of a cluster is the base of a change log only if both have the same history. */
+
 import { describe, expect, it } from 'vitest';
 import { encodeClusterRecord } from '../../src/backup/cluster-backup.js';
 import { recordName } from '../../src/backup/format.js';
@@ -7,10 +8,10 @@ import { planRestoreAt } from '../../src/backup/log/restore-plan.js';
 import { pruneStore } from '../../src/backup/prune-backups.js';
 import { chooseSource } from '../../src/backup/restore/restore-source.js';
 import { verifyStore } from '../../src/backup/verify-backups.js';
-import { withRestorer } from '../../src/cluster-backup/undo/restored-states.js';
-import type { ClusterNode } from '../../src/node/store/node.js';
 import { connectAndBackUp } from '../../src/cluster-backup/backup-cluster.js';
+import { withRestorer } from '../../src/cluster-backup/undo/restored-states.js';
 import { FAMILY_REPLICATED_SYSTEM } from '../../src/engine/key.js';
+import type { ClusterNode } from '../../src/node/store/node.js';
 import { intercept, refusal } from '../client/support/intercept.js';
 import { timesOf } from '../support/simulated-cluster.js';
 import { copyOf, FollowedWorld, put } from './followed-world.js';
@@ -22,15 +23,14 @@ function backUp(world: FollowedWorld) {
   return world.settled(connectAndBackUp(world.clientEnv(), access, world.store, {}));
 }
 
-const prune = (world: FollowedWorld) =>
-  world.settled(pruneStore(world.clientEnv(), world.store, 1));
+const prune = (world: FollowedWorld) => world.settled(pruneStore(world.clientEnv(), world.store, 1));
 const plan = (world: FollowedWorld, backupId?: number) =>
   world.settled(planRestoreAt(world.store, 'latest', { backupId }));
 const verify = (world: FollowedWorld) => world.settled(verifyStore(world.clientEnv(), world.store));
 
 /**
- * Returns a followed cluster whose target has its own backup 1, and backup 2 of a copy that has written a row since. The original writes
- * nothing until its log has passed backup 2, so both have the same marker.
+ * Returns a followed cluster whose target has its own backup 1, and backup 2 of a copy that has written a row since.
+ * The original writes nothing until its log has passed backup 2, so both have the same marker.
  */
 async function withBackupOfCopy(cuts: string[], hasNonce: boolean) {
   const world = await new FollowedWorld({ cuts, stores: [1], times }).start();
@@ -69,8 +69,7 @@ it('warns every user of a backup that a copy wrote while the follower was stoppe
   await put(world, 'only in the copy');
   await backUp(world);
   await putBack();
-  const doubtOf = async (id?: number) =>
-    (await world.settled(chooseSource(world.store, { id }))).doubt;
+  const doubtOf = async (id?: number) => (await world.settled(chooseSource(world.store, { id }))).doubt;
   expect(await doubtOf()).toContain('because the log ends earlier');
   const follower = await world.follow();
   await put(world, 'z');
@@ -142,8 +141,7 @@ it('proves each of several backups within one round, and prunes the marks with t
   await world.settled(follower.checkpoint());
   const records = [await backUp(world), await backUp(world)];
   await world.settled(follower.checkpoint());
-  for (const { id } of records)
-    expect(await plan(world, id)).toMatchObject({ backupId: id, warning: undefined });
+  for (const { id } of records) expect(await plan(world, id)).toMatchObject({ backupId: id, warning: undefined });
   await put(world, 'a');
   await world.settled(follower.checkpoint());
   await put(world, 'z');
@@ -152,9 +150,7 @@ it('proves each of several backups within one round, and prunes the marks with t
   await world.settled(follower.checkpoint());
   expect(await prune(world)).toMatchObject({ kept: [4] });
   const names = (await world.settled(world.store.list('log/'))).map(({ name }) => name);
-  expect(names.filter((name) => name.includes('/nonce-'))).toEqual([
-    expect.stringContaining(`/nonce-${nonce}-`),
-  ]);
+  expect(names.filter((name) => name.includes('/nonce-'))).toEqual([expect.stringContaining(`/nonce-${nonce}-`)]);
   expect((await verify(world)).log?.warnings).toBeUndefined();
 });
 

@@ -1,4 +1,5 @@
 /** The work of a cluster's follower that catches up, and the states that its log then restores. */
+
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { MIB } from '../../src/base/limits.js';
 import { DATA_FAMILIES } from '../../src/engine/key.js';
@@ -44,8 +45,9 @@ it('scans a backlog at most three times, whatever its memory, and restores each 
     await world.pass(1000);
   }
   // This removes the backlog from the part of the Raft logs that the leaders cache.
-  for (const key of ['b', 'b', 'y', 'y'])
+  for (const key of ['b', 'b', 'y', 'y']) {
     await world.settled(db.put(key, Buffer.alloc(1.2 * MIB), { columnFamily: 'lock' }));
+  }
   const counts = countScans();
   await world.settled((await world.follow({ sortBytes: 2000 })).checkpoint());
   // Each of the two regions has all column families, and one has the empty Redis key.

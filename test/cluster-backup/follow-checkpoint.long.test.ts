@@ -1,4 +1,5 @@
 /** A checkpoint of a cluster's follower has every write that was acknowledged before the call. */
+
 import { expect, it, onTestFinished } from 'vitest';
 import { startJob } from '../../src/engine/jobs.js';
 import { Applier } from '../../src/raftstore/applier.js';
@@ -60,8 +61,7 @@ it('stops with a complete log while writes keep arriving at a slow disk', async 
   const follower = await world.follow();
   await world.settled(follower.checkpoint());
   machine.syncUs = 300_000;
-  for (let i = 0; i < 600; i++)
-    void world.nap(20 * i).then(() => db.put(`k${i}`, 'v').catch(() => undefined));
+  for (let i = 0; i < 600; i++) void world.nap(20 * i).then(() => db.put(`k${i}`, 'v').catch(() => undefined));
   await world.pass(1_000);
   await expect(world.settled(follower.stop())).resolves.toBeUndefined();
 });
@@ -75,9 +75,7 @@ it('has a write of the successor of a frozen leader', async () => {
   // in which the others still report its term.
   const { checkpointMs } = follower.stats();
   await world.until(() => follower.stats().checkpointMs !== checkpointMs);
-  await world.pass(
-    (follower.stats().checkpointMs as number) + 2_995 - world.followerEnv.clock.nowMs(),
-  );
+  await world.pass((follower.stats().checkpointMs as number) + 2_995 - world.followerEnv.clock.nowMs());
   const deposed = world.leader();
   let isFrozen = true;
   void (async () => {
@@ -100,9 +98,7 @@ it('continues the log after an aborted checkpoint whose read fails', async () =>
   const follower = await world.follow();
   const beforeMs = await world.settled(follower.checkpoint());
   intercept((call, handle) =>
-    call.kind === 'get' && call.keys.length === 0 && call.at === undefined
-      ? refusal('NOKV_REFUSED')
-      : handle(),
+    call.kind === 'get' && call.keys.length === 0 && call.at === undefined ? refusal('NOKV_REFUSED') : handle(),
   );
   const ending = new AbortController();
   const checkpoint = follower.checkpoint({ signal: ending.signal });

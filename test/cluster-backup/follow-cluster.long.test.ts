@@ -1,13 +1,14 @@
 /** What the follower of a cluster costs while nothing happens, which writes reach its log, and when it starts again. */
+
 import { expect, it } from 'vitest';
-import { ingestIntoCluster } from '../../src/cluster-backup/ingest-into-cluster.js';
 import { MIB } from '../../src/base/limits.js';
 import { Prng } from '../../src/base/prng.js';
+import { timestampOf } from '../../src/base/time/timestamp.js';
 import { resultOf } from '../../src/client/cluster-calls.js';
 import { reachCluster } from '../../src/client/reach-cluster.js';
+import { ingestIntoCluster } from '../../src/cluster-backup/ingest-into-cluster.js';
 import { REDIS_EMPTY_KEY } from '../../src/engine/digest/empty-key.js';
 import { FAMILY_REPLICATED_SYSTEM } from '../../src/engine/key.js';
-import { timestampOf } from '../../src/base/time/timestamp.js';
 import type { Call, Result } from '../../src/rpc/messages/calls.js';
 import type { ClusterRecord } from '../../src/rpc/messages/cluster-record.js';
 import { SeedHooks } from '../../src/sim/hooks.js';
@@ -112,9 +113,7 @@ it('logs ingested rows and a value above the write limit, also if the region spl
   await world.settled(follower.checkpoint());
   const rows = rowsAfter(await world.logged());
   const expected = Object.entries({ ...values, a: 'later' });
-  expect(expected.filter(([key, value]) => rows.get(key) !== value).map(([key]) => key)).toEqual(
-    [],
-  );
+  expect(expected.filter(([key, value]) => rows.get(key) !== value).map(([key]) => key)).toEqual([]);
   expect([world.regions(), follower.stats().errors]).toEqual([3, 0]);
 });
 

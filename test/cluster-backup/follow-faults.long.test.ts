@@ -1,9 +1,13 @@
-/** Every prefix of a cluster's log is a state that a snapshot read could have shown, whatever happens to the cluster and the follower. */
+/**
+ * Every prefix of a cluster's log is a state that a snapshot read could have shown, whatever happens to the cluster and
+ * the follower.
+ */
+
 import { expect, it } from 'vitest';
+import type { LogFollower } from '../../src/backup/log/follower.js';
 import { Prng } from '../../src/base/prng.js';
 import { isHistoryGone } from '../../src/client/history-hold.js';
 import type { ClusterClient } from '../../src/client/index.js';
-import type { LogFollower } from '../../src/backup/log/follower.js';
 import { timesOf } from '../support/simulated-cluster.js';
 import { apply, FollowedWorld, type Rows, rowsAfter, rowsOf } from './followed-world.js';
 
@@ -36,19 +40,16 @@ async function transfer(db: ClusterClient, random: Prng): Promise<void> {
 }
 
 /** Returns the new follower if the fault was the death of the old one. */
-async function strike(
-  world: FollowedWorld,
-  random: Prng,
-  kind: number,
-): Promise<LogFollower | undefined> {
+async function strike(world: FollowedWorld, random: Prng, kind: number): Promise<LogFollower | undefined> {
   const ids = [...world.nodes.values()].flatMap(({ store }) => [...store.peers]);
   const [{ regionId = 1 } = {}, storeId] = [ids[random.below(ids.length)], 1 + random.below(3)];
   const downtime = (): Promise<unknown> => world.pass(700 + random.below(1_500));
   if (kind === 0) {
     const key = Buffer.from('cikqu'.charAt(random.below(5)));
     await world.settled(world.admin().split(key).catch(ignore));
-  } else if (kind === 1) await world.settled(world.admin().merge(regionId).catch(ignore));
-  else if (kind === 2) {
+  } else if (kind === 1) {
+    await world.settled(world.admin().merge(regionId).catch(ignore));
+  } else if (kind === 2) {
     await world.settled(world.admin().transferLeader(regionId, storeId).catch(ignore));
   } else if (kind === 3) {
     world.kill('pd');
@@ -82,8 +83,7 @@ it.each([
   await world.settled(db.batch(ACCOUNTS.map((key) => ({ type: 'put', key, value: `${EACH}` }))));
   let isOver = false;
   const repeat = async (step: (count: number) => Promise<void>): Promise<void> => {
-    for (let count = 1; !isOver; count++)
-      await step(count).then(() => world.nap(random.below(400)));
+    for (let count = 1; !isOver; count++) await step(count).then(() => world.nap(random.below(400)));
   };
   const writing = Promise.all([
     repeat(() => transfer(db, random).catch(ignore)),

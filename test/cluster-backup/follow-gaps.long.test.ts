@@ -1,12 +1,13 @@
 /** The follower of a cluster either logs a write or reports a gap, and the target restores what the cluster had. */
+
 import { describe, expect, it } from 'vitest';
-import { backupCluster } from '../../src/cluster-backup/backup-cluster.js';
+import { openTarget } from '../../src/backup/target/target.js';
+import { Prng } from '../../src/base/prng.js';
 import { applyRecovery } from '../../src/client/admin/recover/apply.js';
 import { planRecovery } from '../../src/client/admin/recover/plan.js';
-import { restoreIntoCluster } from '../../src/cluster-backup/restore/restore-cluster.js';
-import { Prng } from '../../src/base/prng.js';
 import { reachCluster } from '../../src/client/reach-cluster.js';
-import { openTarget } from '../../src/backup/target/target.js';
+import { backupCluster } from '../../src/cluster-backup/backup-cluster.js';
+import { restoreIntoCluster } from '../../src/cluster-backup/restore/restore-cluster.js';
 import type { Peer } from '../../src/raftstore/peer.js';
 import { SeedHooks } from '../../src/sim/hooks.js';
 import { intercept } from '../client/support/intercept.js';
@@ -57,9 +58,7 @@ describe('a write without PD, when the safe point advances before the follower r
     resume();
 
     await world.settled(follower.checkpoint());
-    expect(await endsOf(world)).toEqual(
-      ends.map((end): unknown => end && expect.stringMatching(end)),
-    );
+    expect(await endsOf(world)).toEqual(ends.map((end): unknown => end && expect.stringMatching(end)));
     if (ends.length === 1) expect(rowsAfter(await world.logged()).get('z')).toBe('late');
   });
 });
@@ -123,9 +122,7 @@ it('begins a chain for another cluster, and again after a restore into it', asyn
   await world.settled((await world.connect()).put('z', 'first cluster'));
   const env = world.clientEnv();
   const full = await world.settled(openTarget(env, '/full'));
-  await world.settled(
-    backupCluster(env, await world.settled(reachCluster(env, world.addresses)), full),
-  );
+  await world.settled(backupCluster(env, await world.settled(reachCluster(env, world.addresses)), full));
   const first = await world.follow();
   const firstMs = await world.settled(first.checkpoint());
 

@@ -1,10 +1,11 @@
 /** The follower of a cluster continues its log exactly if the cluster still has the history that the log holds. */
+
 import { describe, expect, it } from 'vitest';
-import { connectAndBackUp } from '../../src/cluster-backup/backup-cluster.js';
 import { planRestoreAt } from '../../src/backup/log/restore-plan.js';
 import { openTarget } from '../../src/backup/target/target.js';
-import { FAMILY_REPLICATED_SYSTEM } from '../../src/engine/key.js';
 import { verifyStore } from '../../src/backup/verify-backups.js';
+import { connectAndBackUp } from '../../src/cluster-backup/backup-cluster.js';
+import { FAMILY_REPLICATED_SYSTEM } from '../../src/engine/key.js';
 import { intercept, refusal } from '../client/support/intercept.js';
 import { timesOf } from '../support/simulated-cluster.js';
 import { copyOf, FollowedWorld, PD, put, rowsOf, STORE, whileStopped } from './followed-world.js';
@@ -63,9 +64,7 @@ it.each([false, true])(
     await put(world, 'z');
     const keys = await keysAt(world, (await world.follow()).checkpoint());
     expect(keys).toEqual(isPutBack ? ['z'] : ['backed up', 'z']);
-    expect((await world.chains()).map(({ unproven }) => unproven.size)).toEqual([
-      Number(isPutBack),
-    ]);
+    expect((await world.chains()).map(({ unproven }) => unproven.size)).toEqual([Number(isPutBack)]);
     expect((await world.settled(verifyStore(world.clientEnv(), world.store))).isSound).toBe(true);
   },
 );
@@ -132,11 +131,7 @@ describe('a follower whose marker the stores begin to refuse', () => {
 
 describe('a full backup', () => {
   /** Runs a slow backup of 26 rows, and calls `disturb` when it has taken its first snapshot. */
-  async function backUpThrough(
-    world: FollowedWorld,
-    disturb: () => Promise<void>,
-    addresses = world.addresses,
-  ) {
+  async function backUpThrough(world: FollowedWorld, disturb: () => Promise<void>, addresses = world.addresses) {
     const db = await world.connect();
     const keys = Array.from('abcdefghijklmnopqrstuvwxyz');
     await world.settled(db.batch(keys.map((key) => ({ type: 'put', key, value: key.repeat(99) }))));

@@ -1,18 +1,12 @@
 /** The pure parts of a cluster's follower: what a round reads, and how it is sorted in bounded memory. */
+
 import { describe, expect, it } from 'vitest';
-import { bytesOf, sortedRuns } from '../../src/cluster-backup/follow/change-sorter.js';
-import {
-  checkSameEra,
-  decodePosition,
-  encodePosition,
-} from '../../src/cluster-backup/follow/era.js';
-import { catchUpSpan, floorsOf, planRound } from '../../src/cluster-backup/follow/round-plan.js';
-import {
-  type ResolvedRange,
-  ResolveTsAnswers,
-} from '../../src/cluster-backup/follow/resolved-ts.js';
 import { Prng } from '../../src/base/prng.js';
 import { timestampOf } from '../../src/base/time/timestamp.js';
+import { bytesOf, sortedRuns } from '../../src/cluster-backup/follow/change-sorter.js';
+import { checkSameEra, decodePosition, encodePosition } from '../../src/cluster-backup/follow/era.js';
+import { type ResolvedRange, ResolveTsAnswers } from '../../src/cluster-backup/follow/resolved-ts.js';
+import { catchUpSpan, floorsOf, planRound } from '../../src/cluster-backup/follow/round-plan.js';
 
 /** The timestamp of a second after an arbitrary beginning. */
 const at = (second: number): number => timestampOf(1_800_000_000_000 + 1000 * second);
@@ -27,12 +21,7 @@ function region(regionId: number, last: number, from?: number, to = 0): Resolved
 
 describe('the answers for one timestamp', () => {
   /** Peer `peerId` of regions 1 and 2 is in `term`. */
-  function add(
-    answers: ResolveTsAnswers,
-    peerId: number,
-    term: number,
-    ...resolved: ResolvedRange[]
-  ) {
+  function add(answers: ResolveTsAnswers, peerId: number, term: number, ...resolved: ResolvedRange[]) {
     const terms = [1, 2].map((regionId) => ({ regionId, peerId, term }));
     const state = { offsetMs: 0, bans: 0, restoreRevision: 0, isRestoring: false };
     answers.add(`store ${peerId}`, {
@@ -117,8 +106,7 @@ it('sorts changes in runs of bounded size, and loses none', async () => {
   });
   const versionsOf = (some: readonly { version: number }[]) => some.map(({ version }) => version);
   const runs: number[][] = [];
-  for await (const run of sortedRuns([{ family: 16, rows }], 200 * bytesOf(rows[0]!)))
-    runs.push(versionsOf(run));
+  for await (const run of sortedRuns([{ family: 16, rows }], 200 * bytesOf(rows[0]!))) runs.push(versionsOf(run));
   const expected = [0, 200, 400].map((from) => versionsOf(rows.slice(from, from + 200)));
   expect(runs).toEqual(expected.map((run) => run.sort((a, b) => a - b)));
 });
@@ -130,8 +118,9 @@ it.each([
   [320_000, [40_000, 120_000, 160_000]],
 ])('reads a backlog of %i seconds in at most three rounds', (seconds, expected) => {
   const spans: number[] = [];
-  for (let left = at(seconds) - at(0); left > 0; left -= spans.at(-1) as number)
+  for (let left = at(seconds) - at(0); left > 0; left -= spans.at(-1) as number) {
     spans.push(catchUpSpan(left, spans.at(-1)));
+  }
   expect(spans).toEqual(expected.map((one) => at(one) - at(0)));
 });
 

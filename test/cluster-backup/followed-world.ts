@@ -1,11 +1,5 @@
 /** A simulated cluster with a backup follower on a machine of its own, whose disk is the target. */
-import {
-  followCluster,
-  type FollowClusterOptions,
-} from '../../src/cluster-backup/follow/follow-cluster.js';
-import type { Env } from '../../src/base/env.js';
-import type { ObjectStore } from '../../src/base/object-store.js';
-import type { ClusterClient } from '../../src/client/index.js';
+
 import { type Chain, openChains } from '../../src/backup/log/chain.js';
 import type { LoggedChange, LoggedTransaction } from '../../src/backup/log/change-source.js';
 import { type ChunkInfo, transactionsOf } from '../../src/backup/log/chunk.js';
@@ -13,6 +7,10 @@ import { type CoveredWindow, coveredWindows } from '../../src/backup/log/coverag
 import type { LogFollower } from '../../src/backup/log/follower.js';
 import { restoreWith } from '../../src/backup/restore/restore-workdir.js';
 import { openTarget } from '../../src/backup/target/target.js';
+import type { Env } from '../../src/base/env.js';
+import type { ObjectStore } from '../../src/base/object-store.js';
+import type { ClusterClient } from '../../src/client/index.js';
+import { followCluster, type FollowClusterOptions } from '../../src/cluster-backup/follow/follow-cluster.js';
 import { openDb } from '../../src/engine/db.js';
 import { familyName } from '../../src/engine/key.js';
 import { CLUSTER_VERSION_MAX } from '../../src/rpc/messages/cluster-record.js';
@@ -50,10 +48,7 @@ export class FollowedWorld extends SimulatedCluster {
   }
 
   /** Starts a follower. An earlier one is killed first. */
-  async follow(
-    options: FollowClusterOptions = {},
-    addresses = this.addresses,
-  ): Promise<LogFollower> {
+  async follow(options: FollowClusterOptions = {}, addresses = this.addresses): Promise<LogFollower> {
     this.killFollower();
     const { env } = this.machineAt(HOST).start();
     const store = await this.settled(openTarget(env, '/backups'));
@@ -81,8 +76,7 @@ export class FollowedWorld extends SimulatedCluster {
     await this.settled(restoreWith(env, '/backups', workdir, { at }, ENGINE));
     const db = await this.settled(openDb(env, workdir, ENGINE));
     const [rows, cursor] = [new Map<string, string>(), db.iterator()];
-    for (let isThere = cursor.first(); isThere; isThere = cursor.next())
-      rows.set(text(cursor.key), text(cursor.value));
+    for (let isThere = cursor.first(); isThere; isThere = cursor.next()) rows.set(text(cursor.key), text(cursor.value));
     // Closing the database would close the executor of the follower's process.
     cursor.close();
     return rows;
@@ -99,11 +93,7 @@ export async function put(world: FollowedWorld, key: string): Promise<void> {
 }
 
 /** Stops the cluster, calls `change`, and starts the cluster again. */
-export async function whileStopped<T>(
-  world: FollowedWorld,
-  change: () => T,
-  isPdNew = false,
-): Promise<T> {
+export async function whileStopped<T>(world: FollowedWorld, change: () => T, isPdNew = false): Promise<T> {
   world.kill(1);
   world.kill('pd');
   const result = change();
@@ -126,8 +116,9 @@ async function readChain(chain: Chain): Promise<LoggedTransaction[]> {
   for (const chunk of chunks) {
     for (const part of transactionsOf(await chain.read(chunk), chunk.name)) {
       const earlier = whole.get(part.sequence);
-      if (earlier !== undefined && earlier.timeMs !== part.timeMs)
+      if (earlier !== undefined && earlier.timeMs !== part.timeMs) {
         throw new Error('the parts of a transaction have different times');
+      }
       whole.set(part.sequence, {
         ...part,
         changes: [...(earlier?.changes ?? []), ...part.changes],
@@ -158,10 +149,7 @@ export function rowsAfter(transactions: readonly LoggedTransaction[]): Rows {
 }
 
 /** The rows of the cluster, now or at a past time. */
-export async function rowsOf(
-  db: ClusterClient,
-  at: { readonly asOf?: number } = {},
-): Promise<Rows> {
+export async function rowsOf(db: ClusterClient, at: { readonly asOf?: number } = {}): Promise<Rows> {
   const rows: Rows = new Map();
   for (const columnFamily of ['default', 'lock', 'write'] as const) {
     for await (const { key, value } of db.scan({ columnFamily, ...at })) {

@@ -1,15 +1,16 @@
 /** A cluster ingests tables through Raft, and the rows behave like those of any other write. */
+
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { ingestIntoCluster } from '../../src/cluster-backup/ingest-into-cluster.js';
 import { NokvError } from '../../src/base/errors.js';
 import { MIB } from '../../src/base/limits.js';
 import { Prng } from '../../src/base/prng.js';
-import type { ClusterClient } from '../../src/client/cluster-client.js';
 import { AdminSession } from '../../src/client/admin/admin-session.js';
 import { ClusterAdmin } from '../../src/client/admin/cluster-admin.js';
 import { splitRegion } from '../../src/client/admin/split.js';
 import type { ClusterCalls } from '../../src/client/cluster-calls.js';
+import type { ClusterClient } from '../../src/client/cluster-client.js';
 import { reachCluster } from '../../src/client/reach-cluster.js';
+import { ingestIntoCluster } from '../../src/cluster-backup/ingest-into-cluster.js';
 import { TableWriter } from '../../src/engine/external/table-writer.js';
 import { FAMILY_DEFAULT, FAMILY_PIECES } from '../../src/engine/key.js';
 import { ClusterDb } from '../../src/engine/region/cluster-db.js';
@@ -67,29 +68,20 @@ class IngestWorld extends SimulatedCluster {
   /** Waits until every running store has this value in its own engine. */
   async untilStored(key: string, value: string | undefined): Promise<void> {
     const valueIn = (db: ClusterDb) => text(db.reader.get(FAMILY_DEFAULT, Buffer.from(key), 1));
-    await this.until(
-      () => [...this.nodes.values()].every(({ db }) => valueIn(db) === value),
-      30_000,
-    );
+    await this.until(() => [...this.nodes.values()].every(({ db }) => valueIn(db) === value), 30_000);
   }
 
   split(key: string): Promise<unknown> {
-    return this.settled(
-      splitRegion(new AdminSession(this.env, this.addresses, {}), Buffer.from(key)),
-    );
+    return this.settled(splitRegion(new AdminSession(this.env, this.addresses, {}), Buffer.from(key)));
   }
 }
 
 /** Runs `after` on each store when it has put a table into its engine, before it applies the entry. */
 function afterIngest(after: (db: ClusterDb) => Promise<void>): () => void {
-  const undo = wrapMethod(
-    ClusterDb.prototype,
-    'ingestTable',
-    async function (original, table, stamp) {
-      await original.call(this, table, stamp);
-      await after(this);
-    },
-  );
+  const undo = wrapMethod(ClusterDb.prototype, 'ingestTable', async function (original, table, stamp) {
+    await original.call(this, table, stamp);
+    await after(this);
+  });
   onTestFinished(undo);
   return undo;
 }
@@ -101,9 +93,7 @@ describe.each([
   it('ingests puts, deletes and expiry times as one more write, which a watch reports', async () => {
     const world = await new IngestWorld({ cuts }).start();
     const { db, env } = world;
-    await world.settled(
-      db.batch(['b', 'h', 'u'].map((key) => ({ type: 'put', key, value: 'old' }))),
-    );
+    await world.settled(db.batch(['b', 'h', 'u'].map((key) => ({ type: 'put', key, value: 'old' }))));
     // A watch that begins while the batch still has locks would report those rows too.
     await world.until(() => world.oldestLock() === 0);
     const reader = db.begin({ readOnly: true });
@@ -127,25 +117,12 @@ describe.each([
     ]);
     let bytes = 0;
     const onProgress = (share: number): void => void (bytes += share);
-    expect(await world.settled(ingestIntoCluster(env, world.calls, table, { onProgress }))).toEqual(
-      { rows: 5 },
-    );
+    expect(await world.settled(ingestIntoCluster(env, world.calls, table, { onProgress }))).toEqual({ rows: 5 });
     expect(bytes).toBe(table.length);
     await world.settled(db.put('z', 'after'));
 
-    expect(await world.rows()).toEqual([
-      '=empty',
-      'b=new',
-      'c=before',
-      'o=brief',
-      'u=old',
-      'z=after',
-    ]);
-    expect((await world.settled(reader.getMany(['b', 'h', 'o']))).map(text)).toEqual([
-      'old',
-      'old',
-      undefined,
-    ]);
+    expect(await world.rows()).toEqual(['=empty', 'b=new', 'c=before', 'o=brief', 'u=old', 'z=after']);
+    expect((await world.settled(reader.getMany(['b', 'h', 'o']))).map(text)).toEqual(['old', 'old', undefined]);
     await world.settled(watching);
     expect(seen.sort()).toEqual(['del h', 'put ', 'put b', 'put c', 'put o', 'put z', 'put z']);
     await world.untilStored('b', 'new');
@@ -162,14 +139,10 @@ it('orders reads and conditions after an ingest in flight, and keeps other regio
   await world.settled(stale.get('b'));
   stale.put('b', 'lost update');
   let isHeld = true;
-  const undo = wrapMethod(
-    ClusterDb.prototype,
-    'ingestTable',
-    async function (original, table, stamp) {
-      while (isHeld) await world.nap(10);
-      await original.call(this, table, stamp);
-    },
-  );
+  const undo = wrapMethod(ClusterDb.prototype, 'ingestTable', async function (original, table, stamp) {
+    while (isHeld) await world.nap(10);
+    await original.call(this, table, stamp);
+  });
   onTestFinished(undo);
   const ingesting = world.ingest([
     ['b', 'new'],
@@ -231,7 +204,9 @@ it('applies a table from the log after a power loss, a failed attempt and an abs
     if (db === victim) {
       await world.nap(1);
       await new Promise(() => undefined);
-    } else if (++failures < 3) throw new NokvError('NOKV_NO_SPACE', 'full', { retryable: true });
+    } else if (++failures < 3) {
+      throw new NokvError('NOKV_NO_SPACE', 'full', { retryable: true });
+    }
   });
   const ingesting = world.ingest([['b', 'new']]);
   await world.untilStored('b', 'new');
@@ -253,14 +228,10 @@ it('gives the keys of a removed replica to no other region until its ingest has 
   await world.settled(admin.transferLeader(1, 1));
   const { db: slow, store } = world.nodes.get(3)!;
   let isHeld = true;
-  const undo = wrapMethod(
-    ClusterDb.prototype,
-    'ingestTable',
-    async function (original, table, stamp) {
-      while (isHeld && this === slow) await world.nap(10);
-      await original.call(this, table, stamp);
-    },
-  );
+  const undo = wrapMethod(ClusterDb.prototype, 'ingestTable', async function (original, table, stamp) {
+    while (isHeld && this === slow) await world.nap(10);
+    await original.call(this, table, stamp);
+  });
   onTestFinished(undo);
   await world.settled(world.db.put('y', 'old'));
   await world.untilStored('y', 'old');
@@ -283,17 +254,12 @@ it('gives the keys of a removed replica to no other region until its ingest has 
 it('adds the time offset of the cluster to expiry times', async () => {
   const world = await new IngestWorld({ seed: 5 }).start();
   const expiresAt = Math.floor(world.env.clock.nowMs()) + 60_000;
-  const offset = Object.getOwnPropertyDescriptor(
-    NodeClocks.prototype,
-    'offsetMs',
-  ) as PropertyDescriptor;
+  const offset = Object.getOwnPropertyDescriptor(NodeClocks.prototype, 'offsetMs') as PropertyDescriptor;
   Object.defineProperty(NodeClocks.prototype, 'offsetMs', { ...offset, get: () => 777 });
   onTestFinished(() => void Object.defineProperty(NodeClocks.prototype, 'offsetMs', offset));
   await world.settled(world.ingest([['b', 'v', expiresAt]]));
   await world.untilStored('b', 'v');
-  expect([...world.nodes.values()].map(({ db }) => db.reader.expiresAt - expiresAt)).toEqual([
-    777, 777, 777,
-  ]);
+  expect([...world.nodes.values()].map(({ db }) => db.reader.expiresAt - expiresAt)).toEqual([777, 777, 777]);
 });
 
 it('refuses tables that a cluster cannot hold, and corrupt ones', async () => {
@@ -304,16 +270,12 @@ it('refuses tables that a cluster cannot hold, and corrupt ones', async () => {
     const [table] = await world.settled(writer.finish());
     return world.settled(ingestIntoCluster(world.env, world.calls, table?.file as string));
   };
-  await expect(refusalOf('a', (writer) => writer.deleteRange('a', 'b'))).rejects.toThrow(
-    'it has range deletes',
-  );
+  await expect(refusalOf('a', (writer) => writer.deleteRange('a', 'b'))).rejects.toThrow('it has range deletes');
   await expect(refusalOf('b', (writer) => writer.put('a', 'b', { version: 9 }))).rejects.toThrow(
     'it has custom versions',
   );
   const hidden = tableOf([['a', 'b']], FAMILY_PIECES);
-  await expect(ingestIntoCluster(world.env, world.calls, hidden)).rejects.toThrow(
-    'one column family',
-  );
+  await expect(ingestIntoCluster(world.env, world.calls, hidden)).rejects.toThrow('one column family');
 
   const [table, key] = [tableOf([['b', 'v']]), Buffer.from('b')];
   const call = { kind: 'ingest', family: FAMILY_DEFAULT, first: key, last: key, table } as const;

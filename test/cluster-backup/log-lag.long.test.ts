@@ -1,4 +1,5 @@
 /** The stores learn the lag of the change log from the follower's requests. */
+
 import { expect, it } from 'vitest';
 import { FollowedWorld, put } from './followed-world.js';
 

@@ -1,15 +1,12 @@
 /** Builds the tables that the tests ingest into clusters. */
+
 import { KIND_DELETE, KIND_PUT } from '../../src/engine/entry.js';
 import { MemoryFile } from '../../src/engine/external/memory-file.js';
 import { PlainTableBuilder } from '../../src/engine/external/plain-table.js';
 import { encodeKey, FAMILY_DEFAULT } from '../../src/engine/key.js';
 
 /** A value of undefined is a delete. */
-export type Row = readonly [
-  key: string,
-  value: string | Uint8Array | undefined,
-  expiresAt?: number,
-];
+export type Row = readonly [key: string, value: string | Uint8Array | undefined, expiresAt?: number];
 
 /** The rows must ascend. */
 export function tableOf(rows: readonly Row[], family = FAMILY_DEFAULT): Uint8Array {

@@ -1,4 +1,5 @@
 /** The rows of an encrypted store reach a plain target only if the user asks for that. */
+
 import { beforeEach, describe, expect, it, vi } from 'vitest';
 import { openTarget } from '../../src/backup/target/target.js';
 import { withKeys } from '../../src/base/encryption-keys/keys.js';
@@ -31,9 +32,7 @@ async function startWorld(): Promise<SecuredWorld> {
   // TEST_ENCRYPTION=1 would give a key to every store and client.
   world.world.isEncrypted = false;
   await world.start();
-  await world.until(() =>
-    [...world.nodes.values()].every(({ cluster }) => cluster.record.version === created.version),
-  );
+  await world.until(() => [...world.nodes.values()].every(({ cluster }) => cluster.record.version === created.version));
   return world.addAccounts({ backups: { read: [''] } });
 }
 
@@ -44,8 +43,7 @@ async function encryptStore(world: SecuredWorld): Promise<void> {
   world.world.isEncrypted = false;
   // An empty store answers clients only after it has learned the name of its cluster.
   await world.until(() => world.nodes.get(3)?.store.regions.store.clusterId === 'c-1');
-  if (created.version === 4)
-    await world.until(() => world.nodes.get(1)?.cluster.record.encryption !== undefined);
+  if (created.version === 4) await world.until(() => world.nodes.get(1)?.cluster.record.encryption !== undefined);
 }
 
 /** The clients get only the address of a plain store. */
@@ -64,8 +62,7 @@ describe.each([3, 4])('a cluster of version %i with an encrypted store', (versio
     code: 'NOKV_INVALID',
     details: { option: 'backupKey', ...(version === 3 && { storeId: 3 }) },
   };
-  const reasonOf = (storeId: number): string =>
-    `${version === 3 ? `store ${storeId}` : 'the cluster'} is encrypted`;
+  const reasonOf = (storeId: number): string => `${version === 3 ? `store ${storeId}` : 'the cluster'} is encrypted`;
 
   beforeEach(() => void (created.version = version));
 
@@ -97,9 +94,7 @@ describe.each([3, 4])('a cluster of version %i with an encrypted store', (versio
     world.world.isEncrypted = true;
     await world.settled(world.startStore(4, { clusterId: '', isJoining: true }));
     world.world.isEncrypted = false;
-    await world.settled(
-      world.admin().addPeer({ region: 1, store: 4, addr: world.address(4), wait: 30_000 }),
-    );
+    await world.settled(world.admin().addPeer({ region: 1, store: 4, addr: world.address(4), wait: 30_000 }));
     const isHalted = () => String(follower.stats().lastError).includes(reasonOf(4));
     expect(await world.until(isHalted)).toBeLessThan(30_000);
   });
@@ -132,12 +127,9 @@ describe('the cluster record', () => {
     await encryptStore(world);
     await world.until(() => world.nodes.get(3)?.cluster.record.version === 3);
     await world.pass(30_000);
-    const rules = () =>
-      [...world.nodes.values()].map(({ cluster }) => cluster.record.encryption?.value);
+    const rules = () => [...world.nodes.values()].map(({ cluster }) => cluster.record.encryption?.value);
     expect(rules()).toEqual([undefined, undefined, undefined]);
-    await expect(world.settled(world.admin().setEncryptionRule('lifted'))).rejects.toThrow(
-      'needs cluster version 4',
-    );
+    await expect(world.settled(world.admin().setEncryptionRule('lifted'))).rejects.toThrow('needs cluster version 4');
     await world.settled(world.admin().raiseVersion());
     expect(rules()).toEqual([1, 1, 1]);
   });

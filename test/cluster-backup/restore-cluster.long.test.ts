@@ -1,5 +1,17 @@
 /** A restore fills an empty cluster with exactly the rows of a backup, and no client sees a part of them. */
+
 import { describe, expect, it, onTestFinished } from 'vitest';
+import { openDb as openWithEnv } from '../../src/api/open.js';
+import { createBackup } from '../../src/backup/create-backup.js';
+import type { LoggedChange } from '../../src/backup/log/change-source.js';
+import { pruneStore, pruneWith } from '../../src/backup/prune-backups.js';
+import { LogOverlay } from '../../src/backup/restore/log-overlay.js';
+import { restoreWith } from '../../src/backup/restore/restore-workdir.js';
+import { openTarget } from '../../src/backup/target/target.js';
+import type { Env } from '../../src/base/env.js';
+import { MIB } from '../../src/base/limits.js';
+import type { ObjectStore } from '../../src/base/object-store.js';
+import { reachCluster } from '../../src/client/reach-cluster.js';
 import { backupCluster } from '../../src/cluster-backup/backup-cluster.js';
 import { ClusterSink } from '../../src/cluster-backup/restore/cluster-sink.js';
 import {
@@ -8,39 +20,20 @@ import {
   restoreIntoCluster,
 } from '../../src/cluster-backup/restore/restore-cluster.js';
 import { RestoreSession } from '../../src/cluster-backup/restore/restore-session.js';
-import type { Env } from '../../src/base/env.js';
-import { MIB } from '../../src/base/limits.js';
-import type { ObjectStore } from '../../src/base/object-store.js';
-import { reachCluster } from '../../src/client/reach-cluster.js';
-import { createBackup } from '../../src/backup/create-backup.js';
-import { openDb as openWithEnv } from '../../src/api/open.js';
-import type { LoggedChange } from '../../src/backup/log/change-source.js';
-import { LogOverlay } from '../../src/backup/restore/log-overlay.js';
-import { restoreWith } from '../../src/backup/restore/restore-workdir.js';
-import { openTarget } from '../../src/backup/target/target.js';
+import { diagnoseCluster } from '../../src/diagnose/checks/cluster-checks.js';
+import { ClusterSurveyor } from '../../src/diagnose/cluster-surveyor.js';
 import { openDb } from '../../src/engine/db.js';
 import { FAMILY_DEFAULT, FAMILY_ELEMENTS, FAMILY_REPLICATED_SYSTEM } from '../../src/engine/key.js';
-import { REPLICATED_SYSTEM_FAMILY, SYSTEM_FAMILY } from '../../src/requests/families.js';
-import { diagnoseCluster } from '../../src/diagnose/checks/cluster-checks.js';
-import { pruneStore, pruneWith } from '../../src/backup/prune-backups.js';
 import { ClusterState } from '../../src/raftstore/cluster/cluster-state.js';
 import { familyNameOf } from '../../src/raftstore/read/region-reader.js';
 import { StoreTimestamps } from '../../src/raftstore/time/store-timestamps.js';
-import { ClusterSurveyor } from '../../src/diagnose/cluster-surveyor.js';
+import { REPLICATED_SYSTEM_FAMILY, SYSTEM_FAMILY } from '../../src/requests/families.js';
 import { STEP_DONE, STEP_LOG } from '../../src/rpc/messages/restore-state.js';
-import { all, patch, wrapMethod } from '../support/patch.js';
 import { requestFor } from '../rpc/request-for.js';
+import { all, patch, wrapMethod } from '../support/patch.js';
 import { startCluster, timesOf } from '../support/simulated-cluster.js';
 import { ENGINE, regionsCutAt, type SimulatedWorld } from '../support/simulated-world.js';
-import {
-  lineOf,
-  linesOfCluster,
-  linesOfDatabase,
-  put,
-  sampleRows,
-  writeBackup,
-  writeLog,
-} from './restore-fixture.js';
+import { lineOf, linesOfCluster, linesOfDatabase, put, sampleRows, writeBackup, writeLog } from './restore-fixture.js';
 
 const times = timesOf(100, 10);
 const RESTORING = {
@@ -77,12 +70,9 @@ class Operator {
   /** Starts a slow restore, and kills it when it has done this share of its work. */
   async killAt(share: number, options: ClusterRestoreOptions = {}): Promise<void> {
     let isThere = false;
-    const onProgress = (done: number, total: number): void =>
-      void (isThere ||= done >= share * total);
+    const onProgress = (done: number, total: number): void => void (isThere ||= done >= share * total);
     let failure: unknown;
-    this.start({ bytesPerSecond: 20_000, onProgress, ...options }).catch(
-      (error: unknown) => (failure = error),
-    );
+    this.start({ bytesPerSecond: 20_000, onProgress, ...options }).catch((error: unknown) => (failure = error));
     await this.#world.until(() => isThere || failure !== undefined);
     expect(failure).toBeUndefined();
     this.kill();
@@ -115,9 +105,7 @@ describe('a restore into a cluster', () => {
     const { world, operator, store, db } = await setUp();
     const rows = sampleRows(200, operator.env.clock.nowMs() + 3_600_000);
     await world.settled(writeBackup(operator.env, store, rows));
-    await world.settled(
-      db.put('census/1', 'a note of a gateway', { columnFamily: REPLICATED_SYSTEM_FAMILY }),
-    );
+    await world.settled(db.put('census/1', 'a note of a gateway', { columnFamily: REPLICATED_SYSTEM_FAMILY }));
     const watch = db.watch();
     const watching = watch.next().catch((error: unknown) => error);
     await world.pass(500);
@@ -126,12 +114,7 @@ describe('a restore into a cluster', () => {
     await operator.killAt(0.5, { regionBytes: 10_000 });
     const halfwayMs = operator.env.clock.nowMs();
     expect(world.regions()).toBeGreaterThan(2);
-    const calls = [
-      () => db.get('k0001'),
-      () => db.put('x', '1'),
-      () => db.count(),
-      () => db.watch().next(),
-    ];
+    const calls = [() => db.get('k0001'), () => db.put('x', '1'), () => db.count(), () => db.watch().next()];
     for (const call of calls) {
       await expect(world.settled<unknown>(call())).rejects.toMatchObject(RESTORING);
     }
@@ -142,28 +125,16 @@ describe('a restore into a cluster', () => {
       'tls-cert': undefined,
       'tls-key': undefined,
     };
-    const survey = await world.settled(
-      new ClusterSurveyor({ ...place, ...files }, world.clientEnv()).examine(),
-    );
-    const errors = diagnoseCluster(survey, {}).findings.filter(
-      ({ severity }) => severity === 'error',
-    );
-    expect(errors).toMatchObject([
-      { id: 'restore-unfinished', evidence: ['backup 1 is being restored'] },
-    ]);
+    const survey = await world.settled(new ClusterSurveyor({ ...place, ...files }, world.clientEnv()).examine());
+    const errors = diagnoseCluster(survey, {}).findings.filter(({ severity }) => severity === 'error');
+    expect(errors).toMatchObject([{ id: 'restore-unfinished', evidence: ['backup 1 is being restored'] }]);
 
     // A newer backup does not change what the same command continues, and cannot be restored meanwhile.
-    await world.settled(
-      writeBackup(operator.env, await operator.store(), [put('other', 'backup')]),
-    );
+    await world.settled(writeBackup(operator.env, await operator.store(), [put('other', 'backup')]));
     await expect(operator.restore({ id: 2 })).rejects.toThrow('another one has not finished');
     const counted = await operator.store();
     const read: string[] = [];
-    patch(
-      counted,
-      'get',
-      (get) => (name, signal) => (read.push(name), get.call(counted, name, signal)),
-    );
+    patch(counted, 'get', (get) => (name, signal) => (read.push(name), get.call(counted, name, signal)));
     expect(await operator.restore({}, counted)).toMatchObject({
       id: 1,
       compared: { rows: rows.length },
@@ -218,8 +189,7 @@ describe('a restore into a cluster', () => {
     // The leader may take some seconds to connect again to a store that was down for long.
     const startAndProbe = async (): Promise<void> => {
       await world.restart(3);
-      for (let step = 0; step < 1200; step++, await world.pass(5))
-        expect(await askStore3(earlyMs)).toBeUndefined();
+      for (let step = 0; step < 1200; step++, await world.pass(5)) expect(await askStore3(earlyMs)).toBeUndefined();
     };
     await startAndProbe();
     const [caughtUp] = world.nodes.get(3)?.store.peers ?? [];
@@ -244,27 +214,19 @@ describe('a restore into a cluster', () => {
           operations: [{ ...put('z', '1'), ttlMs: 0 }],
         } as const;
         const request = requestFor(call, { leftMs: 5000, regionId: 2 });
-        writing = Promise.all(
-          [...world.nodes.values()].map(({ store }) => store.handle(request, () => false)),
-        );
+        writing = Promise.all([...world.nodes.values()].map(({ store }) => store.handle(request, () => false)));
       }
       return merge.call(this, other);
     });
     let isDelayed = false;
-    const undoDelay = wrapMethod(
-      StoreTimestamps.prototype,
-      'next',
-      async function (next, count, above) {
-        if (writing !== undefined && !isDelayed) {
-          isDelayed = true;
-          await world.nap(300);
-        }
-        return next.call(this, count, above);
-      },
-    );
-    await expect(operator.restore().finally(all(undo, undoDelay))).rejects.toThrow(
-      'it is not empty',
-    );
+    const undoDelay = wrapMethod(StoreTimestamps.prototype, 'next', async function (next, count, above) {
+      if (writing !== undefined && !isDelayed) {
+        isDelayed = true;
+        await world.nap(300);
+      }
+      return next.call(this, count, above);
+    });
+    await expect(operator.restore().finally(all(undo, undoDelay))).rejects.toThrow('it is not empty');
     expect(await operator.lines()).toEqual([lineOf(put('z', '1'))]);
   });
 
@@ -303,13 +265,9 @@ describe('a restore into a cluster', () => {
     // From the first table on, PD answers the operator, but the leaders count it as unreachable.
     const { clock } = operator.env;
     let endMs = 0;
-    const undo = wrapMethod(
-      StoreTimestamps.prototype,
-      'next',
-      async function (original, count, above) {
-        return clock.monotonicMs() < endMs ? 0 : original.call(this, count, above);
-      },
-    );
+    const undo = wrapMethod(StoreTimestamps.prototype, 'next', async function (original, count, above) {
+      return clock.monotonicMs() < endMs ? 0 : original.call(this, count, above);
+    });
     const get = store.get.bind(store);
     store.get = (name, ...rest) => {
       if (name.endsWith('.sst')) endMs ||= clock.monotonicMs() + 2000;
@@ -381,16 +339,7 @@ describe('a restore into a cluster', () => {
     operator.kill();
     expect(await operator.restore({ at })).toMatchObject({ atMs: at });
     const [empty, k0, , , k3, other] = rows;
-    const wanted = [
-      empty,
-      put('a', '11'),
-      k0,
-      put('k0002', 'again'),
-      k3,
-      put('z', '11'),
-      large,
-      other,
-    ];
+    const wanted = [empty, put('a', '11'), k0, put('k0002', 'again'), k3, put('z', '11'), large, other];
     expect(await operator.lines()).toEqual(wanted.map((row) => row && lineOf(row)));
   });
 
@@ -400,9 +349,7 @@ describe('a restore into a cluster', () => {
     const rows = Array.from('abcdefghijklmnop', (key) => put(key, key.repeat(3000)));
     // The pages of the log grow, so that each has more changes than all earlier ones together.
     const transactions = [1, 2, 4, 8].map((count) => rows.slice(count, 2 * count));
-    await world.settled(
-      writeLog(operator.env, await operator.store(), rows.slice(0, 1), transactions),
-    );
+    await world.settled(writeLog(operator.env, await operator.store(), rows.slice(0, 1), transactions));
     const steps: number[] = [];
     const interruption = new Error('the process has ended');
     onTestFinished(
@@ -467,19 +414,14 @@ describe('a restore into a cluster', () => {
     expect(Math.min(...replicas)).toBeGreaterThanOrEqual(2);
     expect(await operator.lines()).toEqual(rows.map(lineOf));
     const cluster = await world.settled(reachCluster(operator.env, world.addresses));
-    const { id } = await world.settled(
-      backupCluster(operator.env, cluster, await operator.store()),
-    );
-    const copy = await world.settled(
-      restoreWith(operator.env, '/backups', '/copy', { id }, ENGINE),
-    );
+    const { id } = await world.settled(backupCluster(operator.env, cluster, await operator.store()));
+    const copy = await world.settled(restoreWith(operator.env, '/backups', '/copy', { id }, ENGINE));
     expect(copy.compared).toEqual(compared);
   });
 });
 
 describe('a repeated restore', () => {
-  const keysOf = (prefix: string, count = 10): string[] =>
-    Array.from({ length: count }, (_, i) => `${prefix}${i}`);
+  const keysOf = (prefix: string, count = 10): string[] => Array.from({ length: count }, (_, i) => `${prefix}${i}`);
   const gone = (rows: number, missing: number) => ({
     code: 'NOKV_DIFFERENT',
     details: { rows, missing },
@@ -503,65 +445,48 @@ describe('a repeated restore', () => {
     const keys = [...keysOf('k'), ...keysOf('k0/', 50)];
     await world.settled(db.batch(keys.map((key) => ({ type: 'put', key, value: 'later' }))));
     await world.settled(db.clear({ gte: 'k5' }));
-    expect((await operator.restore()).warning).toContain(
-      '5 of 10 unexpired rows missing, 5 changed, 50 added',
-    );
+    expect((await operator.restore()).warning).toContain('5 of 10 unexpired rows missing, 5 changed, 50 added');
     await world.settled(db.del('k4'));
     await expect(operator.restore()).rejects.toMatchObject(gone(10, 6));
 
     await world.settled(writeBackup(operator.env, store, rows));
-    await expect(operator.restore()).rejects.toHaveProperty(
-      'hint',
-      expect.stringContaining('give --id 1'),
-    );
+    await expect(operator.restore()).rejects.toHaveProperty('hint', expect.stringContaining('give --id 1'));
     await world.settled(db.clear({ prefix: 'k' }));
     await expect(operator.restore({ id: 1 })).rejects.toMatchObject(gone(10, 10));
     expect(await operator.lines()).toEqual([]);
   });
 
-  it.each([undefined, 500])(
-    'expects the state after the log, with a memory limit of %s',
-    async (bytesMax) => {
-      const { world, operator, store, db } = await setUp();
-      const [family, start, end] = [FAMILY_DEFAULT, Buffer.from('k0005'), Buffer.from('l')];
-      const changes = [
-        [
-          put('k0050', 'deleted'),
-          ...[...keysOf('z'), ...keysOf('a')].map((key) => put(key, 'logged')),
-        ],
-        [{ type: 'deleteRange', family, start, end }, put('k0060', 'again'), put('k0000', 'new')],
-        [
-          { type: 'del', family, key: Buffer.from('k0001') },
-          { type: 'deleteRange', family, start: Buffer.from('z8'), end: undefined },
-        ],
-      ] as const;
-      await world.settled(writeLog(operator.env, store, sampleRows(100, 0), changes));
-      await operator.restore({ at: 'latest' });
-      const repeat = () => {
-        const undo = patch(
-          LogOverlay,
-          'read',
-          (read) => (pages, from) => read(pages, from, bytesMax),
-        );
-        return operator.restore({ at: 'latest' }).finally(undo);
-      };
-      expect(await repeat()).toMatchObject({
-        wasRestored: true,
-        warning: expect.not.stringContaining('differs') as unknown,
-      });
-      const { length } = await operator.lines();
-      for (const prefix of ['a', 'z']) await world.settled(db.clear({ prefix }));
-      await expect(repeat()).rejects.toMatchObject(gone(length, 18));
-    },
-  );
+  it.each([undefined, 500])('expects the state after the log, with a memory limit of %s', async (bytesMax) => {
+    const { world, operator, store, db } = await setUp();
+    const [family, start, end] = [FAMILY_DEFAULT, Buffer.from('k0005'), Buffer.from('l')];
+    const changes = [
+      [put('k0050', 'deleted'), ...[...keysOf('z'), ...keysOf('a')].map((key) => put(key, 'logged'))],
+      [{ type: 'deleteRange', family, start, end }, put('k0060', 'again'), put('k0000', 'new')],
+      [
+        { type: 'del', family, key: Buffer.from('k0001') },
+        { type: 'deleteRange', family, start: Buffer.from('z8'), end: undefined },
+      ],
+    ] as const;
+    await world.settled(writeLog(operator.env, store, sampleRows(100, 0), changes));
+    await operator.restore({ at: 'latest' });
+    const repeat = () => {
+      const undo = patch(LogOverlay, 'read', (read) => (pages, from) => read(pages, from, bytesMax));
+      return operator.restore({ at: 'latest' }).finally(undo);
+    };
+    expect(await repeat()).toMatchObject({
+      wasRestored: true,
+      warning: expect.not.stringContaining('differs') as unknown,
+    });
+    const { length } = await operator.lines();
+    for (const prefix of ['a', 'z']) await world.settled(db.clear({ prefix }));
+    await expect(repeat()).rejects.toMatchObject(gone(length, 18));
+  });
 
   it('names what the target has gained since "latest" was interrupted', async () => {
     const { world, operator, store } = await setUp();
     await world.settled(writeLog(operator.env, store, sampleRows(100, 0), [[put('a', '1')]]));
     await operator.killAt(0.5, { at: 'latest' });
-    await world.settled(
-      writeBackup(operator.env, await operator.store(), [], { leadMs: 3_600_000 }),
-    );
+    await world.settled(writeBackup(operator.env, await operator.store(), [], { leadMs: 3_600_000 }));
     expect((await operator.restore({ at: 'latest' })).warning).toContain('newer: backup 2');
   });
 
@@ -581,16 +506,13 @@ describe('a repeated restore', () => {
     const saved = await world.settled(source.define('users', encodings));
     for (const name of ['a', 'b']) await world.settled(saved.index(name, { fields: [name] }));
     for (const key of keysOf('k')) await world.settled(saved.put(key, { a: 1, b: 1 }));
-    for (const key of keysOf('k', 20))
-      await world.settled(source.collection('orders', encodings).put(key, {}));
+    for (const key of keysOf('k', 20)) await world.settled(source.collection('orders', encodings).put(key, {}));
     await world.settled(source.backup('/backups'));
     await operator.restore();
     const users = await world.settled(db.define('users', encodings));
     for (const key of keysOf('k')) await world.settled(users.put(key, { a: 2, b: 2 }));
     const orders = await world.settled(db.define('orders', { ...encodings, adopt: true }));
-    expect((await operator.restore()).warning).toContain(
-      '0 of 30 unexpired rows missing, 10 changed',
-    );
+    expect((await operator.restore()).warning).toContain('0 of 30 unexpired rows missing, 10 changed');
     await world.settled(orders.clear());
     await expect(operator.restore()).rejects.toMatchObject(gone(30, 20));
   });

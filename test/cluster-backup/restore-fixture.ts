@@ -1,34 +1,21 @@
 /** Backups with chosen tables, change logs with chosen changes, and the rows of a restored database or cluster. */
-import type { Env } from '../../src/base/env.js';
-import { crc32Of } from '../../src/base/bytes/crc32.js';
-import type { ObjectStore } from '../../src/base/object-store.js';
-import { tableOfRows } from '../../src/cluster-backup/restore/table-of-rows.js';
-import type { ClusterCalls } from '../../src/client/cluster-calls.js';
-import {
-  BACKUP_FAMILIES,
-  type BackupTable,
-  encodeClusterRecord,
-  tableName,
-} from '../../src/backup/cluster-backup.js';
+
+import { BACKUP_FAMILIES, type BackupTable, encodeClusterRecord, tableName } from '../../src/backup/cluster-backup.js';
 import { recordName } from '../../src/backup/format.js';
-import type {
-  ChangeSource,
-  LoggedChange,
-  LoggedTransaction,
-} from '../../src/backup/log/change-source.js';
+import type { ChangeSource, LoggedChange, LoggedTransaction } from '../../src/backup/log/change-source.js';
 import { startFollower } from '../../src/backup/log/follower.js';
 import { scanOf } from '../../src/backup/restore/database-sink.js';
 import { wholeRangeOf } from '../../src/backup/restore/restore-parts.js';
 import { claimTarget } from '../../src/backup/target/target.js';
+import { crc32Of } from '../../src/base/bytes/crc32.js';
+import type { Env } from '../../src/base/env.js';
+import type { ObjectStore } from '../../src/base/object-store.js';
+import { timestampOf } from '../../src/base/time/timestamp.js';
+import type { ClusterCalls } from '../../src/client/cluster-calls.js';
+import { tableOfRows } from '../../src/cluster-backup/restore/table-of-rows.js';
 import type { Db } from '../../src/engine/db.js';
 import { BackupDigest, sumOfTotals } from '../../src/engine/digest/backup-digest.js';
-import {
-  encodeKey,
-  FAMILY_DEFAULT,
-  FAMILY_LOCK,
-  FAMILY_REPLICATED_SYSTEM,
-} from '../../src/engine/key.js';
-import { timestampOf } from '../../src/base/time/timestamp.js';
+import { encodeKey, FAMILY_DEFAULT, FAMILY_LOCK, FAMILY_REPLICATED_SYSTEM } from '../../src/engine/key.js';
 
 export type Put = Extract<LoggedChange, { readonly type: 'put' }>;
 
@@ -100,7 +87,9 @@ function factsOf(rows: readonly Put[]) {
   return { ...digest.totals, first, last, earliestExpiry };
 }
 
-/** Writes a full backup of `rows` and a log of `transactions`, a second apart. Returns a time after each transaction. */
+/**
+ * Writes a full backup of `rows` and a log of `transactions`, a second apart. Returns a time after each transaction.
+ */
 export async function writeLog(
   env: Env,
   store: ObjectStore,

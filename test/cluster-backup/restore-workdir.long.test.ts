@@ -1,22 +1,16 @@
 /** The backup of a cluster, and a point in time, become an ordinary workdir. */
+
 import { describe, expect, it } from 'vitest';
-import { restoreWith, type RestoreOptions } from '../../src/backup/restore/restore-workdir.js';
 import { openBorrowing } from '../../src/backup/restore/database-sink.js';
+import { restoreWith, type RestoreOptions } from '../../src/backup/restore/restore-workdir.js';
 import { openTarget } from '../../src/backup/target/target.js';
 import { checkWorkdir } from '../../src/engine/inspect/check-workdir.js';
 import { FAMILY_DEFAULT, FAMILY_REPLICATED_SYSTEM } from '../../src/engine/key.js';
-import { totalKeysOf } from '../../src/redis/keyspace/key-counts.js';
 import { openEmbeddedBackend } from '../../src/redis/backend/embedded/embedded-backend.js';
+import { totalKeysOf } from '../../src/redis/keyspace/key-counts.js';
 import { createFile } from '../support/files.js';
 import { ENGINE, SimulatedWorld } from '../support/simulated-world.js';
-import {
-  lineOf,
-  linesOfDatabase,
-  put,
-  sampleRows,
-  writeBackup,
-  writeLog,
-} from './restore-fixture.js';
+import { lineOf, linesOfDatabase, put, sampleRows, writeBackup, writeLog } from './restore-fixture.js';
 
 async function setUp(seed = 1) {
   const world = new SimulatedWorld(seed);
@@ -26,13 +20,10 @@ async function setUp(seed = 1) {
     machine,
     env: machine.start().env,
     store: () => openTarget(it.env, '/backups'),
-    start: (to: string, options: RestoreOptions = {}) =>
-      restoreWith(it.env, '/backups', to, options, ENGINE),
+    start: (to: string, options: RestoreOptions = {}) => restoreWith(it.env, '/backups', to, options, ENGINE),
     restore: (to: string, options?: RestoreOptions) => world.settled(it.start(to, options)),
     lines: async (workdir: string): Promise<string[]> => {
-      const db = await world.settled(
-        openBorrowing(it.env, workdir, { ...ENGINE, createIfMissing: false }),
-      );
+      const db = await world.settled(openBorrowing(it.env, workdir, { ...ENGINE, createIfMissing: false }));
       const lines = linesOfDatabase(db);
       await world.settled(db.close());
       return lines;
@@ -91,9 +82,7 @@ describe('a restore into a workdir', () => {
     const { it, world, store } = await setUp();
     const describe = <T extends { name: string }>(table: T): T =>
       table.name.endsWith('3.sst') ? { ...table, digest: '0'.repeat(16) } : table;
-    const tables = await world.settled(
-      writeBackup(it.env, store, sampleRows(100, 0), { describe }),
-    );
+    const tables = await world.settled(writeBackup(it.env, store, sampleRows(100, 0), { describe }));
     await expect(it.restore('/new')).rejects.toMatchObject({ code: 'NOKV_DIFFERENT' });
     await world.settled(store.remove(tables[0]?.name ?? ''));
     await expect(it.restore('/new')).rejects.toThrow('table of the backup is missing');
@@ -143,8 +132,7 @@ describe('a restore into a workdir', () => {
         ]),
       );
       const get = (_: object, name: string): unknown =>
-        dying[name] ??
-        (Reflect.get(fs, name) as ((...all: unknown[]) => unknown) | undefined)?.bind(fs);
+        dying[name] ?? (Reflect.get(fs, name) as ((...all: unknown[]) => unknown) | undefined)?.bind(fs);
       const env = { ...it.env, fs: new Proxy<typeof fs>(fs, { get }) };
       let isOver = false;
       const end = (): void => void (isOver = true);

@@ -1,8 +1,9 @@
 /** Some stores go back to an older copy, while the region with the marker and the nonces keeps its history. */
+
 import { describe, expect, it } from 'vitest';
-import { connectAndBackUp } from '../../src/cluster-backup/backup-cluster.js';
 import { openTarget } from '../../src/backup/target/target.js';
 import { IoError } from '../../src/base/errors.js';
+import { connectAndBackUp } from '../../src/cluster-backup/backup-cluster.js';
 import { LogTruncator } from '../../src/raftstore/lifecycle/log-truncation.js';
 import { Store } from '../../src/raftstore/store.js';
 import type { MemFs } from '../../src/sim/env/mem-fs.js';
@@ -26,8 +27,7 @@ function startWorld(others = [2]): Promise<FollowedWorld> {
 }
 
 /** Takes a snapshot of a store's disk while the store runs. */
-const imageOf = (world: FollowedWorld, storeId: number): MemFs =>
-  world.machine(storeId).disk.killClone();
+const imageOf = (world: FollowedWorld, storeId: number): MemFs => world.machine(storeId).disk.killClone();
 
 async function putBack(world: FollowedWorld, storeId: number, image: MemFs): Promise<void> {
   world.kill(storeId);
@@ -96,9 +96,7 @@ describe('the log of a cluster', () => {
     const world = await startWorld([2, 3, 4]);
     const follower = await world.follow();
     await world.settled(follower.checkpoint());
-    const ids = [2, 3, 4].filter(
-      (id) => !world.nodes.get(id)?.store.regions.peers.get(2)?.isLeader,
-    );
+    const ids = [2, 3, 4].filter((id) => !world.nodes.get(id)?.store.regions.peers.get(2)?.isLeader);
     const [silent, lagging] = ids as [number, number];
     const undo = wrapMethod(Store.prototype, 'handle', function (original, request, isGone) {
       const isSilent = this.options.storeId === silent && request.call.kind === 'survey';
@@ -124,8 +122,7 @@ describe('the log of a cluster', () => {
     for (const seed of [1, 2]) {
       await put(world, `z${seed}`);
       await world.settled((await world.follow()).stop());
-      for (const id of world.storeIds)
-        world.machine(id).die({ kind: 'power', policy: { seed, tearPercent: 30 } });
+      for (const id of world.storeIds) world.machine(id).die({ kind: 'power', policy: { seed, tearPercent: 30 } });
       await world.restart(...world.storeIds);
     }
     const follower = await world.follow();

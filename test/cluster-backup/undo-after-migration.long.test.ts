@@ -1,4 +1,7 @@
-/** A migrated cluster has no history from before its migration, and neither a read nor an undo may pretend that it has. */
+/**
+ * A migrated cluster has no history from before its migration, and neither a read nor an undo may pretend that it has.
+ */
+
 import { expect, it } from 'vitest';
 import { followBackup } from '../../src/backup/log/follow-database.js';
 import { holdHistory } from '../../src/client/history-hold.js';
@@ -30,8 +33,7 @@ async function stage({ keepsHistory = false, isUndated = false, pdSize = 0 }: Mi
     await world.pass(3000);
     return env.clock.nowMs() - 1500;
   };
-  const puts = (keys: string[], value: string) =>
-    keys.map((key) => ({ type: 'put' as const, key, value }));
+  const puts = (keys: string[], value: string) => keys.map((key) => ({ type: 'put' as const, key, value }));
   const app = await world.settled(openDb(world.machine(1).start().env, '/store', ENGINE));
   await world.settled(app.batch(puts(KEYS.slice(0, 3), 'old')));
   await world.settled(followBackup(app.parts, '/backups'));
@@ -47,9 +49,7 @@ async function stage({ keepsHistory = false, isUndated = false, pdSize = 0 }: Mi
   await world.settled(initWorkdir(() => migrator.newEnv(), '/store', MEMBER, ENGINE, keepsHistory));
   if (isUndated) {
     const { db } = await world.settled(openClusterDb(migrator.newEnv(), '/store', ENGINE));
-    await world.settled(
-      db.commit([recordPut({ record: newClusterRecord(7), proposal: 0 })], 'disk'),
-    );
+    await world.settled(db.commit([recordPut({ record: newClusterRecord(7), proposal: 0 })], 'disk'));
     await world.settled(db.close());
   }
   world.kill(1);
@@ -64,9 +64,7 @@ async function stage({ keepsHistory = false, isUndated = false, pdSize = 0 }: Mi
     undo: (times: Pick<UndoOptions, 'asOf' | 'until'>) =>
       world.settled(undoRange(undoEnv, cluster, { prefix: Buffer.from('u:'), backups, ...times })),
     rows: async () =>
-      (await world.settled(db.getMany(KEYS)))
-        .map((value) => value && Buffer.from(value).toString())
-        .join(),
+      (await world.settled(db.getMany(KEYS))).map((value) => value && Buffer.from(value).toString()).join(),
   };
 }
 

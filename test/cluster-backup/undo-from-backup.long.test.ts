@@ -1,17 +1,18 @@
 /** Undo on a simulated cluster, with the old state taken from its backups. */
+
 import { assert, expect, it } from 'vitest';
+import { openTarget, type TargetOptions } from '../../src/backup/target/target.js';
+import { Prng } from '../../src/base/prng.js';
+import { reachCluster } from '../../src/client/reach-cluster.js';
 import { backupCluster } from '../../src/cluster-backup/backup-cluster.js';
 import { followCluster } from '../../src/cluster-backup/follow/follow-cluster.js';
 import { type UndoOptions, undoRange } from '../../src/cluster-backup/undo/undo.js';
-import { Prng } from '../../src/base/prng.js';
-import { reachCluster } from '../../src/client/reach-cluster.js';
-import { openTarget, type TargetOptions } from '../../src/backup/target/target.js';
 import { ClusterBackend } from '../../src/redis/backend/cluster/cluster-backend.js';
 import { Reaper } from '../../src/redis/keyspace/reaper.js';
 import { MemFs } from '../../src/sim/env/mem-fs.js';
 import { SeedHooks } from '../../src/sim/hooks.js';
-import { run } from '../redis/keyspace/keyspace-fixture.js';
 import { expectSealed, TARGET_KINDS } from '../backup/backup-fixture.js';
+import { run } from '../redis/keyspace/keyspace-fixture.js';
 import { timesOf } from '../support/simulated-cluster.js';
 import { FollowedWorld } from './followed-world.js';
 import { put, writeBackup } from './restore-fixture.js';
@@ -31,8 +32,7 @@ async function stage(cuts: readonly string[], keyed: TargetOptions = {}) {
     env,
     cluster,
     store: await world.settled(openTarget(env, '/backups', keyed)),
-    redis: (line: string, ...more: string[]) =>
-      world.settled(run(backend, 0, ...line.split(' '), ...more)),
+    redis: (line: string, ...more: string[]) => world.settled(run(backend, 0, ...line.split(' '), ...more)),
     undo: (options: Omit<UndoOptions, 'prefix'>) =>
       world.settled(undoRange(env, cluster, { prefix: Buffer.from('u:'), ...options })),
     /** Lets the reaper run, and the history window pass. The hold of a backup outlasts its last renewal by a minute. */
@@ -74,39 +74,36 @@ it('returns a prefix to a full backup, and leaves no staged files', async () => 
   expect(env.fs.list('/').filter((name) => name.startsWith('nokv-restore'))).toEqual([]);
 });
 
-it.each(TARGET_KINDS)(
-  'takes both times from a %s change log, and leaves later writes alone',
-  async (kind, keyed) => {
-    const { world, env, store, redis, undo, forget } = await stage(['u:c'], keyed);
-    const mark = async (): Promise<number> => {
-      await world.pass(3000);
-      return env.clock.nowMs() - 1500;
-    };
-    await world.settled(followCluster(env, world.addresses, store, {}));
-    await mark();
-    for (const key of ['u:a', 'u:b', 'u:d']) await redis(`HSET ${key}`, ...FIELDS);
-    const asOf = await mark();
-    await redis('DEL u:a');
-    for (const key of ['u:b', 'u:d']) await redis(`HSET ${key} 7`, 'w'.repeat(40));
-    const until = await mark();
-    await redis('HSET u:d 8', 'x'.repeat(40));
-    await redis('SET u:later 1');
-    await forget();
-    assert(env.fs instanceof MemFs);
-    if (kind === 'encrypted') expectSealed(env.fs, 'v'.repeat(8));
-    expect(await undo({ asOf, until, backups: { ...backups, ...keyed } })).toMatchObject({
-      restored: 2,
-      deleted: 0,
-      writtenLater: 1,
-    });
-    expect([
-      await redis('HLEN u:a'),
-      await redis('HGET u:b 7'),
-      await redis('HGET u:d 8'),
-      await redis('GET u:later'),
-    ]).toEqual(['30', `"${FIELDS[15]}"`, `"${'x'.repeat(40)}"`, '"1"']);
-  },
-);
+it.each(TARGET_KINDS)('takes both times from a %s change log, and leaves later writes alone', async (kind, keyed) => {
+  const { world, env, store, redis, undo, forget } = await stage(['u:c'], keyed);
+  const mark = async (): Promise<number> => {
+    await world.pass(3000);
+    return env.clock.nowMs() - 1500;
+  };
+  await world.settled(followCluster(env, world.addresses, store, {}));
+  await mark();
+  for (const key of ['u:a', 'u:b', 'u:d']) await redis(`HSET ${key}`, ...FIELDS);
+  const asOf = await mark();
+  await redis('DEL u:a');
+  for (const key of ['u:b', 'u:d']) await redis(`HSET ${key} 7`, 'w'.repeat(40));
+  const until = await mark();
+  await redis('HSET u:d 8', 'x'.repeat(40));
+  await redis('SET u:later 1');
+  await forget();
+  assert(env.fs instanceof MemFs);
+  if (kind === 'encrypted') expectSealed(env.fs, 'v'.repeat(8));
+  expect(await undo({ asOf, until, backups: { ...backups, ...keyed } })).toMatchObject({
+    restored: 2,
+    deleted: 0,
+    writtenLater: 1,
+  });
+  expect([
+    await redis('HLEN u:a'),
+    await redis('HGET u:b 7'),
+    await redis('HGET u:d 8'),
+    await redis('GET u:later'),
+  ]).toEqual(['30', `"${FIELDS[15]}"`, `"${'x'.repeat(40)}"`, '"1"']);
+});
 
 it('refuses the backup of another cluster', async () => {
   const { world, env, store, redis, undo } = await stage([]);

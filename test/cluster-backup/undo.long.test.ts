@@ -1,11 +1,12 @@
 /** Undo on simulated clusters, as clients and Redis gateways see it. */
+
 import { describe, expect, it } from 'vitest';
+import { Prng } from '../../src/base/prng.js';
+import { reachCluster } from '../../src/client/reach-cluster.js';
 import { ingestIntoCluster } from '../../src/cluster-backup/ingest-into-cluster.js';
 import { tableOfRows } from '../../src/cluster-backup/restore/table-of-rows.js';
 import { STAGING_MS } from '../../src/cluster-backup/undo/collections.js';
 import { type LeftKey, type UndoOptions, undoRange } from '../../src/cluster-backup/undo/undo.js';
-import { Prng } from '../../src/base/prng.js';
-import { reachCluster } from '../../src/client/reach-cluster.js';
 import { FAMILY_DEFAULT } from '../../src/engine/key.js';
 import { refusedFor } from '../../src/raftstore/responses.js';
 import { timestampRefused } from '../../src/raftstore/txn/prewrite.js';
@@ -63,12 +64,8 @@ async function stage(cuts: readonly string[], historyMs?: number) {
         .splice(0)
         .map(({ key, database }) => `${database}:${text(key)}`)
         .sort(),
-    redis: (database: number, ...words: string[]) =>
-      world.settled(run(backend, database, ...words)),
-    rows: async () =>
-      (await world.settled(db.scan().take(100))).map(
-        ({ key, value }) => `${text(key)}=${text(value)}`,
-      ),
+    redis: (database: number, ...words: string[]) => world.settled(run(backend, database, ...words)),
+    rows: async () => (await world.settled(db.scan().take(100))).map(({ key, value }) => `${text(key)}=${text(value)}`),
     count: (span: typeof LOCAL_OWNER_ROWS) => world.settled(countRows(backend, span)),
     /** A new reaper begins with a round over all owner rows. */
     reap: () => world.settled(new Reaper(backend, env.clock, env.log).work()),
@@ -91,9 +88,7 @@ describe.each([[[]], [['u:c']]])('with regions cut at %j', (cuts) => {
           list
             .split(' ')
             .map((one) => one.split('='))
-            .map(([key = '', value]) =>
-              value ? { type: 'put', key, value } : { type: 'del', key },
-            ),
+            .map(([key = '', value]) => (value ? { type: 'put', key, value } : { type: 'del', key })),
         ),
       );
     await write('u:a=1 u:b=1 u:c=1 u:d=1 u:e=1 u:same=1 v=1');
@@ -109,8 +104,7 @@ describe.each([[[]], [['u:c']]])('with regions cut at %j', (cuts) => {
     const damaged = await rows();
     expect(await undo('u:', { asOf, until, isDryRun: true })).toMatchObject(counts);
     expect(left()).toEqual(['0:u:c', '0:u:d', '0:u:e']);
-    const decline = (planned: object) =>
-      Promise.reject(Object.assign(new Error('declined'), planned));
+    const decline = (planned: object) => Promise.reject(Object.assign(new Error('declined'), planned));
     await expect(undo('u:', { asOf, until, confirm: decline })).rejects.toMatchObject(counts);
     expect(await rows()).toEqual(damaged);
 
@@ -131,12 +125,8 @@ describe.each([[[]], [['u:c']]])('with regions cut at %j', (cuts) => {
     });
     expect(await rows()).toEqual('u:a=1 u:b=1 u:c=1 u:d=4 u:e=1 u:same=1 u:ttl=1 v=2'.split(' '));
     await expect(undo('u:', { asOf, until: asOf })).rejects.toMatchObject({ code: 'NOKV_INVALID' });
-    await expect(undo('u:', { asOf, until: asOf + 300_000 })).rejects.toThrow(
-      'between --as-of and now',
-    );
-    await expect(undo('u:', { asOf: asOf - 86_400_000 })).rejects.toThrow(
-      'no longer has the state',
-    );
+    await expect(undo('u:', { asOf, until: asOf + 300_000 })).rejects.toThrow('between --as-of and now');
+    await expect(undo('u:', { asOf: asOf - 86_400_000 })).rejects.toThrow('no longer has the state');
     await expect(undo('u:', { asOf: asOf + 3_600_000 })).rejects.toThrow('in the future');
   });
 
@@ -175,10 +165,7 @@ describe.each([[[]], [['u:c']]])('with regions cut at %j', (cuts) => {
         await redis(0, 'PEXPIRETIME', 'u:list'),
         await redis(0, 'BITPOS', 'u:bits', '1'),
       ];
-      found.push(
-        await redis(0, 'ZRANGE', 'u:zset', '0', '-1'),
-        await redis(0, 'XRANGE', 'u:stream', '-', '+'),
-      );
+      found.push(await redis(0, 'ZRANGE', 'u:zset', '0', '-1'), await redis(0, 'XRANGE', 'u:stream', '-', '+'));
       for (const [database, key] of keys) found.push(await redis(database, 'HGETALL', key));
       return [...found, await redis(0, 'EXISTS', 'u:new')];
     };
@@ -198,10 +185,7 @@ describe.each([[[]], [['u:c']]])('with regions cut at %j', (cuts) => {
     expect(await undo('', { asOf })).toMatchObject({ restored: 1, deleted: 1 });
     await reap();
     expect(await state()).toEqual(before);
-    expect([await count(LOCAL_ELEMENT_ROWS), await count(LOCAL_OWNER_ROWS)]).toEqual([
-      elements,
-      10,
-    ]);
+    expect([await count(LOCAL_ELEMENT_ROWS), await count(LOCAL_OWNER_ROWS)]).toEqual([elements, 10]);
     expect(await undo('', { asOf })).toMatchObject({ restored: 0, deleted: 0 });
   });
 });
@@ -236,9 +220,7 @@ it('hides a large collection from clients and the reaper until it is whole, and 
 
   // The staging row of a process that is killed or stalls expires. Deleting the row has the same effect.
   const stalled = await slowly();
-  const [staging] = await world.settled(
-    db.scan({ gte: STAGING_ROWS.start, lt: STAGING_ROWS.end }).take(1),
-  );
+  const [staging] = await world.settled(db.scan({ gte: STAGING_ROWS.start, lt: STAGING_ROWS.end }).take(1));
   expect(staging!.expiresAt - asOf - STAGING_MS).toBeLessThan(60_000);
   expect(staging!.expiresAt).toBeGreaterThan(asOf);
   await world.settled(db.del(staging!.key));
@@ -252,11 +234,11 @@ it('hides a large collection from clients and the reaper until it is whole, and 
   expect(await redis(0, 'EXISTS', 'u')).toBe('0');
   expect(await world.settled(undoing)).toMatchObject({ restored: 1 });
   await reap();
-  expect([
-    await count(LOCAL_ELEMENT_ROWS),
-    await count(STAGING_ROWS),
-    await redis(0, 'HSTRLEN', 'u', '0'),
-  ]).toEqual([whole, 0, '100000']);
+  expect([await count(LOCAL_ELEMENT_ROWS), await count(STAGING_ROWS), await redis(0, 'HSTRLEN', 'u', '0')]).toEqual([
+    whole,
+    0,
+    '100000',
+  ]);
   await world.pass(70_000);
   await expect(undo('u', { asOf })).rejects.toThrow('no longer has the state of that time');
 });
@@ -329,8 +311,6 @@ it('restores the expiry of hash fields, and the row that schedules it', async ()
   await mark();
   expect(await count(FIELD_DUE_ROWS)).toBe(0);
   expect(await undo('u:', { asOf })).toMatchObject({ restored: 1 });
-  expect(await redis(0, 'HPEXPIRETIME', 'u:h', 'FIELDS', '2', 'a', 'b')).toBe(
-    `array ${2 ** 42} -1`,
-  );
+  expect(await redis(0, 'HPEXPIRETIME', 'u:h', 'FIELDS', '2', 'a', 'b')).toBe(`array ${2 ** 42} -1`);
   expect(await count(FIELD_DUE_ROWS)).toBe(1);
 });

@@ -2,11 +2,7 @@ import { X509Certificate } from 'node:crypto';
 import { appendFileSync, copyFileSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import {
-  writeCa,
-  writeClientCertificate,
-  writeNodeCertificate,
-} from '../../src/config/certificates.js';
+import { writeCa, writeClientCertificate, writeNodeCertificate } from '../../src/config/certificates.js';
 import { temporaryDirectory } from '../env/temp-directory.js';
 import { hasPosix } from '../support/requires.js';
 
@@ -24,17 +20,15 @@ it('a node certificate names its hosts and loopback, and a client certificate it
   const node = await writeNodeCertificate(options, ['DB1.example.com', '10.0.0.1', '[fd00::1]']);
   const client = await writeClientCertificate(options, '#a,b=c');
   const [ca, ofNode, ofClient] = [parse(node.ca), parse(node.cert), parse(client.cert)];
-  for (const one of [ofNode, ofClient])
+  for (const one of [ofNode, ofClient]) {
     expect([one.ca, one.checkIssued(ca), one.verify(ca.publicKey)]).toEqual([false, true, true]);
+  }
   for (const name of ['db1.example.com', 'localhost']) expect(ofNode.checkHost(name)).toBe(name);
   for (const ip of ['10.0.0.1', 'fd00::1', '127.0.0.1', '::1']) expect(ofNode.checkIP(ip)).toBe(ip);
   expect([ofNode.keyUsage, ofClient.keyUsage]).toEqual([[SERVER_AUTH, CLIENT_AUTH], [CLIENT_AUTH]]);
   // In Node 20, toLegacyObject breaks node:tls for the rest of the process unless that module is loaded already.
   await import('node:tls');
-  expect([ofNode, ofClient].map((one) => one.toLegacyObject().subject.CN)).toEqual([
-    'node:db1.example.com',
-    '#a,b=c',
-  ]);
+  expect([ofNode, ofClient].map((one) => one.toLegacyObject().subject.CN)).toEqual(['node:db1.example.com', '#a,b=c']);
   expect(Date.parse(ofNode.validTo)).toBe(node.expires_ms);
 });
 
@@ -42,8 +36,9 @@ it.runIf(hasPosix('file modes'))('only their owner can read the keys', async () 
   const options = await newCa();
   const node = await writeNodeCertificate(options, ['db1.example.com']);
   const client = await writeClientCertificate(options, 'ada');
-  for (const path of [options.dir, join(options.dir, 'ca.key'), node.key, client.key])
+  for (const path of [options.dir, join(options.dir, 'ca.key'), node.key, client.key]) {
     expect(statSync(path).mode & 0o077, path).toBe(0);
+  }
 });
 
 it('files are replaced only on request, and those of the CA never', async () => {
@@ -80,10 +75,12 @@ it('a CA from OpenSSL signs, also from a file that holds several', async () => {
 it('bad input is refused, and writes nothing', async () => {
   const options = await newCa();
   const refused = { code: 'NOKV_INVALID' };
-  for (const host of ['', '10.0.0.1:20170', 'a,b', '10.0.0.256', 'a b', 'a.*.b', 'a..b', '1:2'])
+  for (const host of ['', '10.0.0.1:20170', 'a,b', '10.0.0.256', 'a b', 'a.*.b', 'a..b', '1:2']) {
     await expect(async () => writeNodeCertificate(options, [host])).rejects.toMatchObject(refused);
-  for (const user of ['', 'a\nb', 'x'.repeat(65), 'node:1'])
+  }
+  for (const user of ['', 'a\nb', 'x'.repeat(65), 'node:1']) {
     await expect(async () => writeClientCertificate(options, user)).rejects.toMatchObject(refused);
+  }
   const withoutCa = { ...options, dir: join(options.dir, 'other') };
   await expect(writeClientCertificate(withoutCa, 'a')).rejects.toThrow('there is no');
   expect(readdirSync(options.dir)).toEqual(['ca.key', 'ca.pem']);

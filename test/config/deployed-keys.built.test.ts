@@ -1,4 +1,5 @@
 /** The deployment files are plain as they are shipped, and encrypt the nodes once their commented line is enabled. */
+
 import { copyFileSync, existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';

@@ -20,11 +20,12 @@ describe('nokv/config', () => {
   it('validates an object like a file', () => {
     const stores = [{ store_id: 1, addr: 'a:1', host: undefined }];
     expect(validateTopology({ cluster_id: 'c', stores }).stores).toEqual(stores);
-    expect(() =>
-      validateTopology({ cluster_id: 'c', stores: [{ store_id: 1, addr: 'a' }] }),
-    ).toThrow('Cannot use the topology, stores[0].addr');
-    for (const value of [undefined, null, '{}', []])
+    expect(() => validateTopology({ cluster_id: 'c', stores: [{ store_id: 1, addr: 'a' }] })).toThrow(
+      'Cannot use the topology, stores[0].addr',
+    );
+    for (const value of [undefined, null, '{}', []]) {
       expect(() => validateTopology(value)).toThrow('it must be an object');
+    }
   });
 });
 
@@ -36,14 +37,11 @@ describe('a listen address that two nodes have', () => {
       pd: { addr: `${second}:2`, http_addr: listen },
     });
 
-  it.each(['0.0.0.0:9', '[::]:9', '127.0.0.1:9'])(
-    '%s is valid only on different machines',
-    (at) => {
-      expect(validate('a', 'b', at)).not.toThrow();
-      expect(validate('a', 'A', at)).toThrow('is also used by stores[0].metrics_addr');
-      expect(validate('localhost', '127.0.0.1', at)).toThrow('is also used by');
-    },
-  );
+  it.each(['0.0.0.0:9', '[::]:9', '127.0.0.1:9'])('%s is valid only on different machines', (at) => {
+    expect(validate('a', 'b', at)).not.toThrow();
+    expect(validate('a', 'A', at)).toThrow('is also used by stores[0].metrics_addr');
+    expect(validate('localhost', '127.0.0.1', at)).toThrow('is also used by');
+  });
 
   it('is invalid if it names one machine, or if a node advertises it', () => {
     expect(validate('a', 'b', 'a:9')).toThrow('is also used by');

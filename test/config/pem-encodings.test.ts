@@ -1,4 +1,5 @@
 /** TLS files as the `>` of Windows PowerShell writes them. */
+
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';

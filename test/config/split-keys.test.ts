@@ -2,8 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { compareArrays } from '../../src/base/bytes/bytes.js';
 import { evenSplitKeys } from '../../src/config/topology-file.js';
 
-const textsOf = (regions: number): string[] =>
-  evenSplitKeys(regions).map((key) => new TextDecoder().decode(key));
+const textsOf = (regions: number): string[] => evenSplitKeys(regions).map((key) => new TextDecoder().decode(key));
 
 describe('even split keys', () => {
   it('divide digits and letters evenly', () => {

@@ -1,13 +1,17 @@
-/** Reloading TLS files, the listeners and clients that follow a reload, and what the stats and the doctor say about certificates. */
+/**
+ * Reloading TLS files, the listeners and clients that follow a reload, and what the stats and the doctor say about
+ * certificates.
+ */
+
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeAll, expect, it, onTestFinished } from 'vitest';
 import { SILENT_LOG } from '../../src/base/env.js';
 import { reloadAll } from '../../src/base/reload.js';
-import { diagnoseProcess } from '../../src/diagnose/checks/process-checks.js';
 import { fetchExpvar } from '../../src/cli/io/expvar.js';
 import { type NodeTls, tlsOf } from '../../src/config/tls-files.js';
 import { tlsStats } from '../../src/config/tls-stats.js';
+import { diagnoseProcess } from '../../src/diagnose/checks/process-checks.js';
 import { createNodeEnv } from '../../src/env/node-env.js';
 import { createCa, issueCertificate, type KeyPair } from '../../src/env/x509/issue.js';
 import { startMetricsServer } from '../../src/metrics/metrics-server.js';
@@ -107,16 +111,11 @@ it('listeners and callers follow a rotation of the CA', async () => {
   // The server refuses a client's certificate only after the client has finished its handshake.
   const greets = (tls: NodeTls): Promise<boolean> =>
     new Promise((resolve) => {
-      const dialed = env.net!.dial!(
-        { host: '127.0.0.1', port: listener.port },
-        tls,
-        60_000,
-        (one) => {
-          onTestFinished(() => one.destroy());
-          const refused = (): void => resolve(false);
-          return { ...handler, onData: () => resolve(true), onEnd: refused, onClose: refused };
-        },
-      );
+      const dialed = env.net!.dial!({ host: '127.0.0.1', port: listener.port }, tls, 60_000, (one) => {
+        onTestFinished(() => one.destroy());
+        const refused = (): void => resolve(false);
+        return { ...handler, onData: () => resolve(true), onEnd: refused, onClose: refused };
+      });
       dialed.catch(() => resolve(false));
     });
   const admits = async (tls: NodeTls): Promise<boolean[]> => [

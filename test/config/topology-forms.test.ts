@@ -1,11 +1,12 @@
 /** Topology files as people and the Go system write them, and what `nokv config validate` says about them. */
+
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import ConfigValidate from '../../src/commands/config/validate.js';
-import { regionsOf, resolvePd, resolveStore, type Topology } from '../../src/config/topology.js';
 import { parseTopology } from '../../src/config/topology-parse.js';
 import { expandWorkdir } from '../../src/config/topology-workdir.js';
+import { regionsOf, resolvePd, resolveStore, type Topology } from '../../src/config/topology.js';
 import { readPdConfig } from '../../src/node/pd/pd-config.js';
 import { readStoreConfig } from '../../src/node/store/store-config.js';
 import { runInProcess } from '../commands/support/in-process.js';
@@ -14,8 +15,7 @@ import { goForm } from './go-form.js';
 
 const textOf = (content: string | object): string =>
   typeof content === 'string' ? content : JSON.stringify(content, null, 2);
-const parse = (content: string | object): Topology =>
-  parseTopology(Buffer.from(textOf(content)), 'f');
+const parse = (content: string | object): Topology => parseTopology(Buffer.from(textOf(content)), 'f');
 const STORE = '{ "store_id": 1, "addr": "127.0.0.1:1" }';
 
 function fileWith(content: string | object): string {
@@ -52,12 +52,7 @@ describe('the text of a topology', () => {
       18,
     ],
     [`{"stores": [${STORE}],\n"coordinator": { "addr": "a:1,b:1" }}`, 'not one or three', 2, 18],
-    [
-      `{"stores": [${STORE}], "pd": { "addr": "a:1" },\n"coordinator": { "addr": "b:1" }}`,
-      'only one of them',
-      2,
-      1,
-    ],
+    [`{"stores": [${STORE}], "pd": { "addr": "a:1" },\n"coordinator": { "addr": "b:1" }}`, 'only one of them', 2, 1],
     [`{"__proto__": {"stores": [${STORE}]}}`, '__proto__: it must be a string', 1, 2],
     ['\n\n[]', 'it must be an object', 3, 1],
     ['['.repeat(100_000), 'more than 100 levels', 1, 101],
@@ -67,9 +62,7 @@ describe('the text of a topology', () => {
   });
 
   it('is refused at the first byte that is not UTF-8', () => {
-    expect(() => parseTopology(Buffer.from('{\n// gr\xfcn\n}', 'latin1'), 'f')).toThrow(
-      'not UTF-8 (line 2, column 6)',
-    );
+    expect(() => parseTopology(Buffer.from('{\n// gr\xfcn\n}', 'latin1'), 'f')).toThrow('not UTF-8 (line 2, column 6)');
   });
 });
 
@@ -78,23 +71,15 @@ describe('a file of the Go system', () => {
     'may have %j and no PD',
     (more) => {
       const topology = parse(goForm([1, 2, 3], more));
-      expect([topology.cluster_id, topology.pd, regionsOf(topology).length]).toEqual([
-        'nokv',
-        undefined,
-        2,
-      ]);
+      expect([topology.cluster_id, topology.pd, regionsOf(topology).length]).toEqual(['nokv', undefined, 2]);
     },
   );
 
   it('has PD under the name coordinator, with one address or three', () => {
     const pdOf = (coordinator: object) =>
       resolvePd(parse(goForm([1], { coordinator, meta_root: { peers: [] } })), 'docker');
-    expect(pdOf({ addr: 'a:5', work_dir: 'c' })).toMatchObject([
-      { id: 1, address: 'a:5', workdir: 'c' },
-    ]);
-    expect(
-      pdOf({ addr: 'a:5,a:6, a:7', docker_addr: 'x:5,y:5,z:5', work_dir: 'c/' }),
-    ).toMatchObject([
+    expect(pdOf({ addr: 'a:5', work_dir: 'c' })).toMatchObject([{ id: 1, address: 'a:5', workdir: 'c' }]);
+    expect(pdOf({ addr: 'a:5,a:6, a:7', docker_addr: 'x:5,y:5,z:5', work_dir: 'c/' })).toMatchObject([
       { id: 1, address: 'x:5', workdir: 'c-1' },
       { id: 2, address: 'y:5', workdir: 'c-2' },
       { id: 3, address: 'z:5', workdir: 'c-3' },
@@ -122,9 +107,7 @@ describe('a file of the Go system', () => {
     const file = fileWith(goForm([1]));
     expect(() => readStoreConfig(file, 1, 'host', 'w')).toThrow(
       expect.objectContaining({
-        message: expect.stringContaining(
-          'regions: a cluster with several regions needs "pd", which is missing',
-        ),
+        message: expect.stringContaining('regions: a cluster with several regions needs "pd", which is missing'),
         hint: expect.stringContaining('"pd": { "addr": '),
       }),
     );
@@ -142,9 +125,7 @@ describe('a workdir that begins with ~', () => {
 
   it('lies in the home directory', () => {
     const home = newHome();
-    const file = fileWith(
-      goForm([1], { store_work_dir_template: '~/s{id}', pd: { addr: 'a:2', work_dir: '~/pd' } }),
-    );
+    const file = fileWith(goForm([1], { store_work_dir_template: '~/s{id}', pd: { addr: 'a:2', work_dir: '~/pd' } }));
     expect(readStoreConfig(file, 1, 'host').workdir).toBe(join(home, 's1'));
     expect(readPdConfig(file, 1, 'host', undefined).workdir).toBe(join(home, 'pd'));
     expect(['~old/a', './~/a'].map((path) => expandWorkdir(path))).toEqual(['~old/a', './~/a']);
@@ -163,10 +144,7 @@ describe('a workdir that begins with ~', () => {
 
 describe('nokv config validate', () => {
   async function warningsOf(content: string | object): Promise<string> {
-    const { status, stdout, stderr } = await runInProcess(ConfigValidate, [
-      '--config',
-      fileWith(content),
-    ]);
+    const { status, stdout, stderr } = await runInProcess(ConfigValidate, ['--config', fileWith(content)]);
     expect([status, stdout]).toEqual([0, expect.stringContaining('is fine')]);
     return stderr;
   }
@@ -181,9 +159,7 @@ describe('nokv config validate', () => {
     const shown = async (stores: object[]): Promise<string> =>
       (await runInProcess(ConfigValidate, ['--config', fileWith({ stores })], true)).stdout;
     expect(await shown([one, two])).toContain('is fine');
-    expect(await shown([one, { ...two, work_dir: one.work_dir }])).toMatch(
-      /json\s+has\s+1\s+warning/,
-    );
+    expect(await shown([one, { ...two, work_dir: one.work_dir }])).toMatch(/json\s+has\s+1\s+warning/);
   });
 
   it('has one note on the fields without effect', async () => {
@@ -195,23 +171,14 @@ describe('nokv config validate', () => {
   });
 
   it.each([
-    [
-      `{"stores": [],\n"stores": [${JSON.stringify(one)}]}`,
-      'only the last value counts (line 2, column 1)',
-    ],
+    [`{"stores": [],\n"stores": [${JSON.stringify(one)}]}`, 'only the last value counts (line 2, column 1)'],
     [`{"stores": [\n${STORE}]}`, 'stores[0]: it has no workdir'],
-    [
-      { stores: [one, { ...two, work_dir: './no-such-a' }] },
-      'its workdir is also that of stores[0]',
-    ],
+    [{ stores: [one, { ...two, work_dir: './no-such-a' }] }, 'its workdir is also that of stores[0]'],
     [
       { stores: [one, { ...two, listen_addr: 'localhost:1' }] },
       'stores[1].listen_addr: its port is also used by stores[0].addr',
     ],
-    [
-      { stores: [one, { ...two, work_dir: 'no-such-a/two' }] },
-      'its workdir holds that of stores[1]',
-    ],
+    [{ stores: [one, { ...two, work_dir: 'no-such-a/two' }] }, 'its workdir holds that of stores[1]'],
     [{ stores: [{ ...one, listen_addr: '0.0.0.0:1' }] }, 'needs a secret or TLS'],
     [{ stores: [{ ...one, metrics_addr: '0.0.0.0:9' }] }, 'needs TLS or --let-everybody-in'],
     [{ stores: [{ ...one, addr: '0.0.0.0:1' }] }, 'cannot connect to a wildcard'],

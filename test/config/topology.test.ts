@@ -1,15 +1,14 @@
 import { describe, expect, it } from 'vitest';
 import { NokvError } from '../../src/base/errors.js';
-import { regionsOf, resolvePd, resolveStore, type Topology } from '../../src/config/topology.js';
 import { parseTopology } from '../../src/config/topology-parse.js';
+import { regionsOf, resolvePd, resolveStore, type Topology } from '../../src/config/topology.js';
 
 const FILE = 'raft_config.json';
 const stores = [1, 2, 3].map((id) => ({ store_id: id, addr: `127.0.0.1:${20_170 + id}` }));
 const peers = [{ store_id: 1 }];
 const pd = { addr: '127.0.0.1:20270' };
 
-const parse = (value: unknown): Topology =>
-  parseTopology(new TextEncoder().encode(JSON.stringify(value)), FILE);
+const parse = (value: unknown): Topology => parseTopology(new TextEncoder().encode(JSON.stringify(value)), FILE);
 
 /** Parses a valid topology in which `fields` override the defaults. */
 const parseWith = (fields: object): Topology => parse({ cluster_id: 'c', stores, ...fields });
@@ -51,9 +50,7 @@ describe('regions of a topology', () => {
     const whole = { regionId: 1, start: undefined, end: undefined, members: [1, 2, 3] };
     expect(regionsOf(parseWith({}))).toEqual([whole]);
     expect(regionsOf(parseWith({ regions: [] }))).toEqual([whole]);
-    expect(regionsOf(parseWith({ regions: [{ id: 1, peers }] }))).toEqual([
-      { ...whole, members: [1] },
-    ]);
+    expect(regionsOf(parseWith({ regions: [{ id: 1, peers }] }))).toEqual([{ ...whole, members: [1] }]);
   });
 
   it('may be listed in any order, and have arbitrary bytes in their keys', () => {
@@ -161,11 +158,7 @@ describe('regions of a topology', () => {
       'regions[1].id',
       'it must be greater than 0',
     ],
-    [
-      [['', 'c\\d']],
-      'regions[0]',
-      'a single region must cover all keys: leave out start_key and end_key',
-    ],
+    [[['', 'c\\d']], 'regions[0]', 'a single region must cover all keys: leave out start_key and end_key'],
     [
       [
         ['', 'c\\d'],
@@ -183,36 +176,21 @@ describe('regions of a topology', () => {
       'it has more than 65535 bytes',
     ],
     [[['', '', 2]], 'regions[0].id', 'a single region must have the id 1'],
-  ] as [[string, string, number?][], string, string][])(
-    '%j is refused at %s: %s',
-    (ranges, place, reason) => {
-      expect(refusalOf({ pd, regions: ranges.map(region) })).toBe(at(place, reason));
-    },
-  );
+  ] as [[string, string, number?][], string, string][])('%j is refused at %s: %s', (ranges, place, reason) => {
+    expect(refusalOf({ pd, regions: ranges.map(region) })).toBe(at(place, reason));
+  });
 
   it.each([
     [{ id: 2, start_key: 'c', peers: [] }, 'regions[1].peers', 'it is empty'],
     [{ id: 2, start_key: 'c' }, 'regions[1]', '"peers" is missing'],
-    [
-      { id: 2, start_key: 'c', peers: [{ store_id: 4 }] },
-      'regions[1].peers[0].store_id',
-      'there is no store 4',
-    ],
-    [
-      { id: 2, start_key: 'c', peers: [...peers, ...peers] },
-      'regions[1].peers[1].store_id',
-      '1 is used twice',
-    ],
+    [{ id: 2, start_key: 'c', peers: [{ store_id: 4 }] }, 'regions[1].peers[0].store_id', 'there is no store 4'],
+    [{ id: 2, start_key: 'c', peers: [...peers, ...peers] }, 'regions[1].peers[1].store_id', '1 is used twice'],
     [
       { id: 2, start_key: 'c', peers, leader_store_id: 2 },
       'regions[1].leader_store_id',
       'store 2 is not among the peers',
     ],
-    [
-      { id: 2, startkey: 'c', peers },
-      'regions[1].startkey',
-      'there is no such field; did you mean "start_key"',
-    ],
+    [{ id: 2, startkey: 'c', peers }, 'regions[1].startkey', 'there is no such field; did you mean "start_key"'],
   ])('%j is refused at %s: %s', (second, place, reason) => {
     const regions = [{ id: 1, end_key: 'c', peers }, second];
     expect(refusalOf({ pd, regions })).toBe(at(place, reason));
@@ -226,12 +204,8 @@ describe('the control plane of a topology', () => {
     const docker = { docker_addr: 'pd:2379', docker_work_dir: '/pd', http_addr: '127.0.0.1:2380' };
     const one = parseWith({ pd: { ...pd, ...docker, work_dir: './pd' } });
     const [address, http] = [pd.addr, docker.http_addr];
-    expect(resolvePd(one, 'host')).toEqual([
-      { id: 1, address, listen: address, workdir: './pd', http },
-    ]);
-    expect(resolvePd(one, 'docker')).toEqual([
-      { id: 1, address: 'pd:2379', listen: 'pd:2379', workdir: '/pd', http },
-    ]);
+    expect(resolvePd(one, 'host')).toEqual([{ id: 1, address, listen: address, workdir: './pd', http }]);
+    expect(resolvePd(one, 'docker')).toEqual([{ id: 1, address: 'pd:2379', listen: 'pd:2379', workdir: '/pd', http }]);
     const three = parseWith({ pd: { members: [5, 1, 3].map(member) } });
     expect(resolvePd(three, 'host').map(({ id }) => id)).toEqual([5, 1, 3]);
     expect(resolvePd(parseWith({}), 'host')).toEqual([]);
@@ -245,11 +219,7 @@ describe('the control plane of a topology', () => {
     [{ members: [{ id: 1 }] }, 'pd.members[0]', '"addr" is missing'],
     [{ members: {} }, 'pd.members', 'it must be a list'],
     [{ ...pd, members: [member(1)] }, 'pd.addr', 'with "members", set it on each member'],
-    [
-      { work_dir: 'x', members: [member(1)] },
-      'pd.work_dir',
-      'with "members", set it on each member',
-    ],
+    [{ work_dir: 'x', members: [member(1)] }, 'pd.work_dir', 'with "members", set it on each member'],
     [
       { members: [member(1), { id: 2, addr: '127.0.0.1:20271' }, member(3)] },
       'pd.members[1].addr',
@@ -286,11 +256,7 @@ describe('stores of a topology', () => {
       'stores[1].addr',
       '127.0.0.1:20171 is also used by stores[0].addr',
     ],
-    [
-      { cluster_id: 'a b' },
-      'cluster_id',
-      'it must be 1 to 64 printable ASCII characters without spaces',
-    ],
+    [{ cluster_id: 'a b' }, 'cluster_id', 'it must be 1 to 64 printable ASCII characters without spaces'],
     [{ regions: null }, 'regions', 'it must be a list'],
     [{ pd: [] }, 'pd', 'it must be an object'],
   ])('%j is refused at %s: %s', (fields, place, reason) => {

@@ -1,4 +1,5 @@
 /** The file of `nokv user export` keeps its bytes, and survives what editors and shells do to text. */
+
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
@@ -8,8 +9,7 @@ import { suiteDirectory } from '../env/temp-directory.js';
 
 const directory = suiteDirectory();
 const PATH = join(directory, 'users.json');
-const TEXT =
-  '{"nokv_users":"AQcAAAAA","sha256":"43908108061484de5248e6ca7914c882af016f3f894a65326b45a6b9ffedc710"}\n';
+const TEXT = '{"nokv_users":"AQcAAAAA","sha256":"43908108061484de5248e6ca7914c882af016f3f894a65326b45a6b9ffedc710"}\n';
 
 it('has the released format', () => {
   writeUsersFile(PATH, { ...EMPTY_CATALOG, revision: 7 });
@@ -34,8 +34,6 @@ it.each([TEXT.replace('":"', '":"A'), TEXT.slice(0, -10), 'null', 'a-secret'])(
     writeFileSync(PATH, text);
     const message = `Cannot read the users: ${PATH} is not an intact export`;
     expect(() => readUsersFile(PATH)).toThrow(expect.objectContaining({ message }));
-    expect(() => readUsersFile(PATH)).not.toThrow(
-      expect.objectContaining({ cause: expect.anything() as unknown }),
-    );
+    expect(() => readUsersFile(PATH)).not.toThrow(expect.objectContaining({ cause: expect.anything() as unknown }));
   },
 );

@@ -1,4 +1,8 @@
-/** The part of the conformance suite for `add`, `min`, `max`, versions and `keepExpiry`. The keys lie in different regions. */
+/**
+ * The part of the conformance suite for `add`, `min`, `max`, versions and `keepExpiry`. The keys lie in different
+ * regions.
+ */
+
 import { expect } from 'vitest';
 import type { DatabaseTransaction } from '../../src/api/database.js';
 import type { Shape } from './shapes.js';
@@ -12,9 +16,7 @@ const conflict = (reason: string) => ({ code: 'NOKV_CONFLICT', details: { reason
 export function testAtomicOperations(test: Test): void {
   test('returns the new number, in each encoding of numbers', async ({ db, bytes }) => {
     expect(await db.add('a', 100)).toBe(100);
-    expect([await db.min('a', 7), await db.max('a', 3), await db.max('h', -0.5)]).toEqual([
-      7, 7, -0.5,
-    ]);
+    expect([await db.min('a', 7), await db.max('a', 3), await db.max('h', -0.5)]).toEqual([7, 7, -0.5]);
     const packed = db.collection<string, number>('jobs', {
       keyEncoding: 'utf8',
       valueEncoding: 'msgpack',
@@ -59,10 +61,7 @@ export function testAtomicOperations(test: Test): void {
 
   test('shows a transaction its own operations, which then conflict', async ({ db }) => {
     await db.batch(['a', 'c'].map((key) => ({ type: 'put', key, value: 10 })));
-    const [byGet, byScan] = [
-      db.begin({ isolation: 'snapshot' }),
-      db.begin({ isolation: 'snapshot' }),
-    ];
+    const [byGet, byScan] = [db.begin({ isolation: 'snapshot' }), db.begin({ isolation: 'snapshot' })];
     for (const txn of [byGet, byScan]) {
       txn.del('c');
       for (const key of ['a', 'c', 'h']) txn.add(key, 1);
@@ -70,8 +69,7 @@ export function testAtomicOperations(test: Test): void {
     expect(await byGet.getMany(['a', 'c', 'h'])).toEqual([11, 1, 1]);
     expect((await byScan.scan().take(9)).map(({ value }) => value)).toEqual([11, 1, 1]);
     await db.add('a', 1);
-    for (const txn of [byGet, byScan])
-      await expect(txn.commit()).rejects.toMatchObject(conflict('write'));
+    for (const txn of [byGet, byScan]) await expect(txn.commit()).rejects.toMatchObject(conflict('write'));
   });
 
   test('writes only at the version that was read', async ({ db }) => {
@@ -83,8 +81,7 @@ export function testAtomicOperations(test: Test): void {
         { type: 'del', key: 'a', ifVersion },
         { type: 'put', key: 'z', value: 2 },
       ]);
-    for (const stale of [first, undefined])
-      await expect(both(stale)).rejects.toMatchObject(conflict('condition'));
+    for (const stale of [first, undefined]) await expect(both(stale)).rejects.toMatchObject(conflict('condition'));
     await both((await db.view(async (txn) => txn.getEntry('a')))?.version);
     expect(await db.getMany(['a', 'z'])).toEqual([undefined, 2]);
   });
@@ -109,8 +106,7 @@ export function testAtomicOperations(test: Test): void {
     await db.batch([{ type: 'put', key: 'h', value: 3, ...expiry }]);
     await db.update((txn) => txn.put('p', 3, expiry));
     await db.add('z', 3, expiry);
-    for (const key of 'ahpz')
-      expect(await db.getEntry(key)).toMatchObject({ value: 3, expiresAt: 0 });
+    for (const key of 'ahpz') expect(await db.getEntry(key)).toMatchObject({ value: 3, expiresAt: 0 });
   });
 
   testExpiryDuringTransactions(test);
@@ -151,11 +147,7 @@ const UPDATES: Readonly<Record<string, Step>> = {
 };
 
 function testExpiryDuringTransactions(test: Test): void {
-  const levels = [
-    { isolation: 'serializable' },
-    { isolation: 'snapshot' },
-    { detectConflicts: false },
-  ] as const;
+  const levels = [{ isolation: 'serializable' }, { isolation: 'snapshot' }, { detectConflicts: false }] as const;
   for (const level of levels) {
     const title = `brings back no row that was read and has expired, with ${JSON.stringify(level)}`;
     test(title, async ({ db, advance }) => {
@@ -175,18 +167,14 @@ function testExpiryDuringTransactions(test: Test): void {
       });
       expect(await db.count()).toBe(cases.length);
       await advance(600);
-      for (const txn of transactions)
-        await txn
-          .commit()
-          .catch((error: unknown) => expect(error).toMatchObject({ code: 'NOKV_CONFLICT' }));
+      for (const txn of transactions) {
+        await txn.commit().catch((error: unknown) => expect(error).toMatchObject({ code: 'NOKV_CONFLICT' }));
+      }
       expect(await db.scan({ lt: 'z' }).take(99)).toEqual([]);
     });
   }
 
-  test('commits in spite of an expired row that it has not both read and updated', async ({
-    db,
-    advance,
-  }) => {
+  test('commits in spite of an expired row that it has not both read and updated', async ({ db, advance }) => {
     await db.batch(['a', 'c', 'h'].map((key) => ({ type: 'put', key, value: 5, ttlMs: 500 })));
     const txn = db.begin({ isolation: 'snapshot' });
     expect(await txn.getMany(['c', 'h'])).toEqual([5, 5]);

@@ -1,15 +1,11 @@
 /**
- * One suite for the embedded database and the client of a cluster: code with `await` and `for await` runs on both. A store starts empty.
+ * One suite for the embedded database and the client of a cluster: code with `await` and `for await` runs on both. A
+ * store starts empty.
  */
+
 import { describe, expect, it } from 'vitest';
-import type {
-  BatchInput,
-  DeleteOptions,
-  Key,
-  PutOptions,
-  Value,
-} from '../../src/requests/types.js';
 import type { ScanOptions } from '../../src/engine/requests.js';
+import type { BatchInput, DeleteOptions, Key, PutOptions, Value } from '../../src/requests/types.js';
 
 type Maybe<T> = T | Promise<T>;
 type Pair = { readonly key: Uint8Array; readonly value: Uint8Array };
@@ -52,9 +48,7 @@ export function describeAwaitedStore(name: string, open: () => Promise<OpenedSto
     });
 
   describe(`${name}, as a store that is awaited`, () => {
-    test('returns the last value that was put, and nothing for a deleted key', async ({
-      store,
-    }) => {
+    test('returns the last value that was put, and nothing for a deleted key', async ({ store }) => {
       expect(await store.get('a')).toBeUndefined();
       await store.put('a', '1');
       await store.put(Buffer.from([0, 1, 255]), Buffer.from([0, 255]));
@@ -78,19 +72,14 @@ export function describeAwaitedStore(name: string, open: () => Promise<OpenedSto
         { type: 'put', key: 'a', value: '2' },
       ]);
       expect(await rowsOf(store.scan())).toEqual(['a=2']);
-      const bad = [
-        { type: 'put', key: 'b', value: '1' } as const,
-        { type: 'put', key: '' } as never,
-      ];
+      const bad = [{ type: 'put', key: 'b', value: '1' } as const, { type: 'put', key: '' } as never];
       await expect(store.batch(bad)).rejects.toThrow();
       expect(await rowsOf(store.scan())).toEqual(['a=2']);
       await store.batch([]);
     });
 
     test('scans by prefix and bounds, in both directions, up to a limit', async ({ store }) => {
-      const keys = ['a', 'b', 'ba', 'bb', 'c', '\xff', 'b\0'].map((key) =>
-        Buffer.from(key, 'latin1'),
-      );
+      const keys = ['a', 'b', 'ba', 'bb', 'c', '\xff', 'b\0'].map((key) => Buffer.from(key, 'latin1'));
       for (const key of keys) await store.put(key, 'v');
       const scanned = async (options: ScanOptions): Promise<string> =>
         (await rowsOf(store.scan(options))).map((row) => row.slice(0, -2)).join(' ');
@@ -140,11 +129,7 @@ export function describeAwaitedStore(name: string, open: () => Promise<OpenedSto
       const absent = { ifValue: undefined };
       await store.put('a', '1', absent);
       await store.put('b', '1', { ...absent, ifAbsent: true });
-      for (const options of [
-        absent,
-        { ...absent, ifAbsent: true },
-        { ...absent, ifAbsent: false },
-      ]) {
+      for (const options of [absent, { ...absent, ifAbsent: true }, { ...absent, ifAbsent: false }]) {
         await expect(store.put('a', '2', options)).rejects.toMatchObject(UNMET);
         await expect(store.del('a', options)).rejects.toMatchObject(UNMET);
         const batch = store.batch([{ type: 'del', key: 'b', ...options }]);
@@ -196,9 +181,7 @@ export function describeAwaitedStore(name: string, open: () => Promise<OpenedSto
     test('refuses invalid arguments', async ({ store }) => {
       await expect(store.put('x'.repeat(65_536), 'v')).rejects.toThrow(RangeError);
       await expect(store.put('a', 5 as never)).rejects.toThrow(TypeError);
-      await expect(store.put('a', 'v', { ttl: 5 } as never)).rejects.toThrow(
-        /did you mean "ttlMs"/,
-      );
+      await expect(store.put('a', 'v', { ttl: 5 } as never)).rejects.toThrow(/did you mean "ttlMs"/);
       await expect(store.put('a', 'v', { ttlMs: -1 })).rejects.toThrow(RangeError);
       await expect((async () => store.get('\ud800'))()).rejects.toThrow(TypeError);
       await expect((async () => rowsOf(store.scan({ limit: -1 })))()).rejects.toThrow(RangeError);

@@ -1,8 +1,9 @@
 /** Tests every guarantee of the public API on every kind of machine. */
+
 import { beforeEach, describe, expect, it } from 'vitest';
 import type { Db } from '../../src/engine/db.js';
-import type { Key, Value } from '../../src/requests/types.js';
 import type { OpenOptions } from '../../src/engine/options.js';
+import type { Key, Value } from '../../src/requests/types.js';
 import { rowsOf, text } from '../engine/db-fixture.js';
 import { type Machine, MACHINES } from './machines.js';
 
@@ -254,8 +255,7 @@ describe.each(MACHINES)('on %s', (_name, makeMachine) => {
     it('seeks within its bounds, and is invalid outside of them', () => {
       const iterator = db.iterator({ gte: 'b', lt: 'f' });
       expect(iterator.valid).toBe(false);
-      const at = (isThere: boolean): string | undefined =>
-        isThere ? text(iterator.key) : undefined;
+      const at = (isThere: boolean): string | undefined => (isThere ? text(iterator.key) : undefined);
       expect(at(iterator.seek('a'))).toBe('b');
       expect(at(iterator.seek('c'))).toBe('d');
       expect(at(iterator.seek('e'))).toBeUndefined();
@@ -286,9 +286,7 @@ describe.each(MACHINES)('on %s', (_name, makeMachine) => {
       expect(rowsOf(db.scan())).toEqual(['a=new']);
       snapshot.close();
       snapshot.close();
-      expect(() => db.get('a', { snapshot })).toThrow(
-        expect.objectContaining({ code: 'NOKV_CLOSED' }),
-      );
+      expect(() => db.get('a', { snapshot })).toThrow(expect.objectContaining({ code: 'NOKV_CLOSED' }));
     });
 
     it('judges expiry by the time it was made', async () => {
@@ -321,15 +319,12 @@ describe.each(MACHINES)('on %s', (_name, makeMachine) => {
       }
     });
 
-    it.each([
-      { ttlMs: 0 },
-      { ttlMs: -1 },
-      { ttlMs: 1.5 },
-      { expiresAt: -1 },
-      { ttlMs: 1, expiresAt: 1 },
-    ])('%j is refused', async (options) => {
-      await expect(db.put('key', 'value', options)).rejects.toThrow(RangeError);
-    });
+    it.each([{ ttlMs: 0 }, { ttlMs: -1 }, { ttlMs: 1.5 }, { expiresAt: -1 }, { ttlMs: 1, expiresAt: 1 }])(
+      '%j is refused',
+      async (options) => {
+        await expect(db.put('key', 'value', options)).rejects.toThrow(RangeError);
+      },
+    );
   });
 
   describe('versions', () => {
@@ -441,16 +436,14 @@ describe.each(MACHINES)('on %s', (_name, makeMachine) => {
       });
     });
 
-    it.each([
-      { memtableBytes: 1 },
-      { memtable: 'tree' },
-      { cacheBytes: '1' },
-      { valueLogGcRatio: 1 },
-    ])('the option %j is refused', async (options) => {
-      await expect(machine.open(options as OpenOptions, 'other')).rejects.toMatchObject({
-        code: 'NOKV_INVALID',
-      });
-    });
+    it.each([{ memtableBytes: 1 }, { memtable: 'tree' }, { cacheBytes: '1' }, { valueLogGcRatio: 1 }])(
+      'the option %j is refused',
+      async (options) => {
+        await expect(machine.open(options as OpenOptions, 'other')).rejects.toMatchObject({
+          code: 'NOKV_INVALID',
+        });
+      },
+    );
 
     it('says whether the database was to be there', async () => {
       await expect(machine.open({ createIfMissing: false }, 'other')).rejects.toMatchObject({
@@ -486,9 +479,7 @@ describe.each(MACHINES)('on %s', (_name, makeMachine) => {
       for (const [key, size] of Object.entries(sizes)) await db.put(key, 'v'.repeat(size));
       await db.put('lock', 'v', { columnFamily: 'lock' });
       await db.flush();
-      const separated = [...db.storedEntries()]
-        .filter((entry) => entry.isSeparated)
-        .map((entry) => text(entry.key));
+      const separated = [...db.storedEntries()].filter((entry) => entry.isSeparated).map((entry) => text(entry.key));
       expect(separated).toEqual(['big2', 'large', 'lock']);
       for (const [key, size] of Object.entries(sizes)) expect(get(key)).toBe('v'.repeat(size));
       expect(text(db.get('lock', { columnFamily: 'lock' }))).toBe('v');

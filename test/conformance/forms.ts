@@ -1,7 +1,8 @@
 /**
- * The forms in which a program can use a database, and the faults that a test can inject into each of them. Every form runs in a
- * deterministic simulation, whose time passes only within `settled`.
+ * The forms in which a program can use a database, and the faults that a test can inject into each of them. Every form
+ * runs in a deterministic simulation, whose time passes only within `settled`.
  */
+
 import type { Database } from '../../src/api/database.js';
 // `open` loads this module on its first use, and simulated time would not wait for that.
 import '../../src/api/member-db.js';
@@ -20,12 +21,7 @@ import type { SimulatedCluster } from '../support/simulated-cluster.js';
 import { SimulatedWorld } from '../support/simulated-world.js';
 import { startMachine, startStores } from './machines.js';
 
-export type FormName =
-  | 'one process'
-  | 'a shared handle'
-  | 'the owner'
-  | 'another member'
-  | 'a cluster';
+export type FormName = 'one process' | 'a shared handle' | 'the owner' | 'another member' | 'a cluster';
 
 export interface FormOptions {
   /** The options of an embedded database. */
@@ -62,10 +58,7 @@ export abstract class Form {
   /** Another program on the same data. It has a process of its own if the form has several processes. */
   other!: Database;
   /** The process of each open database. */
-  protected readonly programs = new Map<
-    Database,
-    { readonly process: SimProcess; readonly env: Env }
-  >();
+  protected readonly programs = new Map<Database, { readonly process: SimProcess; readonly env: Env }>();
 
   /** Resolves after `ms` of simulated time. */
   readonly advance = (ms: number): Promise<void> => this.world.nap(ms);
@@ -155,7 +148,8 @@ export class EmbeddedForm extends Form {
     const sharer = this.#name === 'a shared handle' ? this.#programOf(this.db) : undefined;
     const program = sharer ?? this.#machine.start('program');
     if (sharer === undefined) this.#tables.set(program, new Map());
-    // The library keeps one table of shared databases per thread. With that table, all simulated processes would be a single member.
+    // The library keeps one table of shared databases per thread. With that table, all simulated processes would be a
+    // single member.
     const key = Symbol.for(`nokv.shared ${PACKAGE_VERSION}`);
     const real: unknown = Reflect.get(globalThis, key);
     Reflect.set(globalThis, key, this.#tables.get(program));
@@ -186,8 +180,7 @@ export class EmbeddedForm extends Form {
       void this.other.transaction(
         async (txn) => {
           txn.put('hot', 'slow');
-          if (++attempts === 1)
-            return this.advance(BEFORE_STALL_MS - 50).then(() => this.db.put('hot', 'rival'));
+          if (++attempts === 1) return this.advance(BEFORE_STALL_MS - 50).then(() => this.db.put('hot', 'rival'));
           reserved();
           await this.advance(STALL_MS);
         },
@@ -233,10 +226,7 @@ export class ClusterForm extends Form {
   async startNodes(): Promise<void> {
     const { world } = this;
     const stores = world.storeIds.filter((id) => !world.nodes.has(id));
-    await Promise.all([
-      ...stores.map((id) => world.startStore(id)),
-      ...(world.pd ? [] : [world.startPd()]),
-    ]);
+    await Promise.all([...stores.map((id) => world.startStore(id)), ...(world.pd ? [] : [world.startPd()])]);
   }
 
   async join(options: object = {}): Promise<Database> {
@@ -255,7 +245,8 @@ export class ClusterForm extends Form {
     for (const db of this.programs.keys()) this.kill(db);
     for (const node of [...this.world.storeIds, 'pd'] as const) {
       const machine = this.world.machine(node);
-      // Without a boot id, the Raft log refuses garbage before whole records, because it could be bit rot (docs/reference/platforms.md).
+      // Without a boot id, the Raft log refuses garbage before whole records, because it could be bit rot
+      // (docs/reference/platforms.md).
       const fill = machine.disk.bootId === '' ? ({ fill: 'zeros' } as const) : {};
       if (policy !== undefined) machine.die({ kind: 'power', policy: { ...policy, ...fill } });
       this.world.kill(node);

@@ -1,4 +1,8 @@
-/** The part of the conformance suite for `find`, `live` and filtered counts in key order. test/lists has the tests for indexes. */
+/**
+ * The part of the conformance suite for `find`, `live` and filtered counts in key order. test/lists has the tests for
+ * indexes.
+ */
+
 import { expect } from 'vitest';
 import type { Database, DatabaseRows } from '../../src/api/database.js';
 import type { LiveList, Query } from '../../src/lists/types.js';
@@ -16,8 +20,7 @@ const fill = (db: DatabaseRows<string, number>, keys: Iterable<string> = LETTERS
   db.batch(Array.from(keys, (key, value) => ({ type: 'put', key, value })));
 const keysIn = ({ rows }: { readonly rows: readonly { readonly key: string }[] }): string =>
   rows.map(({ key }) => key).join('');
-const nextOf = async (list: LiveList<string, number>): Promise<string> =>
-  keysIn((await list.next()).value!);
+const nextOf = async (list: LiveList<string, number>): Promise<string> => keysIn((await list.next()).value!);
 const manyKeys = (count: number): string[] =>
   Array.from({ length: count }, (_, i) => `${LETTERS[i % 7]}${10_000 + i}`).sort();
 
@@ -46,11 +49,12 @@ export function testFind(test: Test): void {
 
   test('equals page without a filter, and shares its cursors', async ({ db }) => {
     await fill(db);
-    for (const options of [{ limit: 3 }, { limit: 7 }, { limit: 2, keysOnly: true, reverse: true }])
+    for (const options of [{ limit: 3 }, { limit: 7 }, { limit: 2, keysOnly: true, reverse: true }]) {
       expect(await db.find(options)).toEqual({
         ...(await db.page(options)),
         examined: options.limit,
       });
+    }
     const { cursor } = await db.page({ limit: 3 });
     expect(keysIn(await db.find({ filter: isEven, cursor }))).toBe('pz');
     await expect(db.find({ cursor, reverse: true })).rejects.toMatchObject(INVALID);
@@ -136,9 +140,7 @@ export function testFilters(test: Test): void {
     const filter = (value: Uint8Array): boolean => value[0]! > 0x70;
     const { rows } = await bytes.find({ filter, reuse: true } as object);
     expect(rows.map(({ value }) => Buffer.from(value).toString())).toEqual(['u', 'z']);
-    expect([await bytes.count({ filter }), await bytes.count({ filter: undefined })]).toEqual([
-      2, 7,
-    ]);
+    expect([await bytes.count({ filter }), await bytes.count({ filter: undefined })]).toEqual([2, 7]);
   });
 
   test('refuses bad options, and a filter that returns a promise', async ({ db }) => {
@@ -157,8 +159,9 @@ export function testFilters(test: Test): void {
       await expect((async () => db.live(options).next())()).rejects.toMatchObject(INVALID);
     }
     await expect(db.find(null as never)).rejects.toMatchObject(INVALID);
-    for (const name of ['cursor', 'snapshot', 'maxRead'])
+    for (const name of ['cursor', 'snapshot', 'maxRead']) {
       expect(() => db.live({ [name]: 1 })).toThrow(`unknown name "${name}"`);
+    }
   });
 
   test('fails with the error of its filter, and with the reason of its signal', async ({ db }) => {
@@ -217,10 +220,7 @@ export function testLive(test: Test): void {
     expect((await waiting).done).toBe(true);
   });
 
-  test('drops a row when it expires, also after its expiry has changed', async ({
-    db,
-    advance,
-  }) => {
+  test('drops a row when it expires, also after its expiry has changed', async ({ db, advance }) => {
     await fill(db, 'cp');
     await db.put('a', 0, { ttlMs: 25_000 });
     const list = db.live({ limit: 2 });

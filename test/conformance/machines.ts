@@ -1,31 +1,30 @@
 /**
- * Creates every machine that the conformance suite runs on. The forms of forms.ts run in a simulated world. The tests of the engine's own
- * calls use MACHINES, whose clocks they move by hand, so that they also run on the real disk.
+ * Creates every machine that the conformance suite runs on. The forms of forms.ts run in a simulated world. The tests
+ * of the engine's own calls use MACHINES, whose clocks they move by hand, so that they also run on the real disk.
  */
+
 import { join } from 'node:path';
 import type { Clock, Env } from '../../src/base/env.js';
-import { forbidHostSyncs } from '../support/host-syncs.js';
 import { type Db, openDb } from '../../src/engine/db.js';
 import { startJob } from '../../src/engine/jobs.js';
 import type { OpenOptions } from '../../src/engine/options.js';
-import { SimExecutor } from '../../src/sim/env/sim-executor.js';
-import type { SimPlatform } from '../../src/sim/env/mem-fs.js';
-import { SharedMachine } from '../../src/sim/world/shared-machine.js';
 import { createNodeEnv } from '../../src/env/node-env.js';
+import type { SimPlatform } from '../../src/sim/env/mem-fs.js';
+import { SimExecutor } from '../../src/sim/env/sim-executor.js';
+import { SharedMachine } from '../../src/sim/world/shared-machine.js';
 import { createDbEnv } from '../engine/db-fixture.js';
 import { temporaryDirectory } from '../env/temp-directory.js';
 import { LocalMachine } from '../members/local-machine.js';
+import { keyIf } from '../support/encryption.js';
+import { forbidHostSyncs } from '../support/host-syncs.js';
 import { SimulatedCluster, timesOf } from '../support/simulated-cluster.js';
 import { regionsCutAt, type SimulatedWorld } from '../support/simulated-world.js';
-import { keyIf } from '../support/encryption.js';
 
 const SYNC_US_MAX = 2000;
 
 /** Returns the machine of an embedded database, on which any number of processes share one disk. */
-export const startMachine = (
-  { world, net }: SimulatedWorld,
-  platform?: SimPlatform,
-): SharedMachine => new SharedMachine(world, net, SYNC_US_MAX, platform);
+export const startMachine = ({ world, net }: SimulatedWorld, platform?: SimPlatform): SharedMachine =>
+  new SharedMachine(world, net, SYNC_US_MAX, platform);
 
 /** Starts PD and the stores, each of which has a replica of every region. */
 export function startStores(
@@ -80,8 +79,7 @@ function simulatedMachine(isEncrypted = false): Machine {
 function sharedMachine(): Machine {
   const machine = new LocalMachine();
   return {
-    open: async (options, directory) =>
-      (await machine.settled(machine.open(options, directory), 0)).db,
+    open: async (options, directory) => (await machine.settled(machine.open(options, directory), 0)).db,
     advance: (ms) => machine.clock.advance(ms),
     nowMs: () => machine.clock.nowMs(),
   };
@@ -104,8 +102,7 @@ function realMachine(): Machine {
     return { ...env, clock, executor: new SimExecutor(startJob, { clock, fs, log }) };
   };
   return {
-    open: (options, directory = 'db') =>
-      openDb(makeEnv(), join(root, directory), { ...keyIf(false), ...options }),
+    open: (options, directory = 'db') => openDb(makeEnv(), join(root, directory), { ...keyIf(false), ...options }),
     advance: (ms) => {
       offsetMs += ms;
     },

@@ -1,4 +1,5 @@
 /** The part of the conformance suite for `modify` of plain handles. */
+
 import { expect, expectTypeOf, vi } from 'vitest';
 import type { Db } from '../../src/api/open.js';
 import type { TypedClient } from '../../src/client/index.js';
@@ -10,9 +11,7 @@ type Test = (title: string, body: (shape: Shape) => Promise<void>) => void;
 const increment = (n: number): number => n + 1;
 
 export function testModify(test: Test): void {
-  test('changes a row of a database or collection, and leaves an absent row absent', async ({
-    db,
-  }) => {
+  test('changes a row of a database or collection, and leaves an absent row absent', async ({ db }) => {
     for (const rows of [db, db.collection('jobs')]) {
       const fn = vi.fn(increment);
       expect(await rows.modify('a', fn, { ttlMs: 9000 })).toBeUndefined();
@@ -50,10 +49,7 @@ export function testModify(test: Test): void {
     expect(await expiryAfter({ expiresAt: 0 })).toBe(0);
   });
 
-  test('revives no row that expires or is deleted while its function runs', async ({
-    db,
-    advance,
-  }) => {
+  test('revives no row that expires or is deleted while its function runs', async ({ db, advance }) => {
     await db.put('a', 1, { ttlMs: 1000 });
     const slow = vi.fn(() => advance(2000).then(() => 2));
     await db.modify('a', slow);
@@ -63,10 +59,7 @@ export function testModify(test: Test): void {
     expect(await db.count()).toBe(0);
   });
 
-  test('runs again after a conflict, within its retries and its timeout', async ({
-    db,
-    advance,
-  }) => {
+  test('runs again after a conflict, within its retries and its timeout', async ({ db, advance }) => {
     const overtaken = async (n: number): Promise<number> => {
       if (n === 1) await db.put('a', 10);
       return n + 1;
@@ -98,13 +91,9 @@ export function testModify(test: Test): void {
     expect(await after(rows.put('a', 10, { durability: 'disk' }))).toBe(11);
     expect(await after(rows.add('a', 10))).toBe(22);
     expect(await after(rows.put('a', 0, { ifAbsent: true }).catch(() => undefined))).toBe(23);
-    expect(
-      await after(rows.batch(['a', 'z'].map((key) => ({ type: 'put', key, value: 30 })))),
-    ).toBe(31);
+    expect(await after(rows.batch(['a', 'z'].map((key) => ({ type: 'put', key, value: 30 }))))).toBe(31);
     expect(await after(rows.del('a'))).toBeUndefined();
-    expect(
-      await after(Promise.all([rows.put('a', 1), rows.deleteRange('a', 'b')])),
-    ).toBeUndefined();
+    expect(await after(Promise.all([rows.put('a', 1), rows.deleteRange('a', 'b')]))).toBeUndefined();
     expect(await after(Promise.all([rows.clear(), rows.put('a', 40)]))).toBe(41);
     expect(await after(rows.clear())).toBeUndefined();
     expect(await rows.count()).toBe(0);
@@ -119,11 +108,7 @@ export function testModify(test: Test): void {
       expect(await txn.modify!('absent', () => expect.fail('the row is absent'))).toBeUndefined();
       expect([await txn.get('a'), await db.get('a')]).toEqual([2, 1]);
     });
-    expect([await db.get('a'), await jobs.get('a'), await db.has('absent')]).toEqual([
-      2,
-      15,
-      false,
-    ]);
+    expect([await db.get('a'), await jobs.get('a'), await db.has('absent')]).toEqual([2, 15, false]);
     await bytes.transaction(async (txn) => {
       const key = Buffer.from('b');
       const call = txn.modify!(key, (value) => `${value.length}2`);
@@ -143,13 +128,9 @@ export function testModify(test: Test): void {
     await expect(attempt(2)).rejects.toThrow(/pass a function/);
     await expect(attempt(() => undefined)).rejects.toThrow(/returned undefined/);
     await expect(attempt(() => Promise.reject(new Error('own')))).rejects.toThrow('own');
-    for (const options of [
-      null,
-      { retries: 1 },
-      { durability: 'disk' },
-      { ttlMs: 1, expiresAt: 1 },
-    ])
+    for (const options of [null, { retries: 1 }, { durability: 'disk' }, { ttlMs: 1, expiresAt: 1 }]) {
       await expect(attempt(increment, options)).rejects.toMatchObject({ code: 'NOKV_INVALID' });
+    }
     expect(await attempt(increment)).toBe(2);
     await txn.commit();
     await expect(attempt(increment)).rejects.toMatchObject({ code: 'NOKV_TXN_DONE' });
@@ -171,13 +152,7 @@ export function testModify(test: Test): void {
     await expect(db.modify('a', 2 as never)).rejects.toThrow(/pass a function/);
     await expect(db.modify(1 as never, increment)).rejects.toThrow(TypeError);
     const ofExpiry = [{ ttl: 1 }, { ttlMs: 0 }, { ttlMs: 1, expiresAt: 1 }];
-    for (const options of [
-      null,
-      ...ofExpiry,
-      { retries: -1 },
-      { timeoutMs: -1 },
-      { durability: 1 },
-    ]) {
+    for (const options of [null, ...ofExpiry, { retries: -1 }, { timeoutMs: -1 }, { durability: 1 }]) {
       const call = db.modify('absent', increment, options as never);
       await expect(call).rejects.toMatchObject({ code: 'NOKV_INVALID' });
     }
@@ -190,9 +165,7 @@ interface Ticket {
 }
 
 /** Only the compiler checks this function: a literal keeps its type, also on a union of handles. */
-export async function closeTicket(
-  db: Db<string, Ticket> | TypedClient<string, Ticket>,
-): Promise<Ticket | undefined> {
+export async function closeTicket(db: Db<string, Ticket> | TypedClient<string, Ticket>): Promise<Ticket | undefined> {
   await db.modify('a', (ticket) => ({ ...ticket, status: 'open' }), { ttlMs: 1 });
   await db.begin().modify('a', (ticket) => ({ ...ticket, status: 'open' }), { ttlMs: 1 });
   return db.modify('a', (ticket) => ({ ...ticket, status: 'closed' }));

@@ -1,4 +1,5 @@
 /** The part of the conformance suite for `page` and `endOf`. The keys lie in different regions. */
+
 import { expect } from 'vitest';
 import type { Database, DatabaseRows, DatabaseScan } from '../../src/api/database.js';
 import { endOf } from '../../src/base/prefix-end.js';
@@ -18,8 +19,7 @@ const TUPLES = { keyEncoding: 'ordered', valueEncoding: 'json' } as const;
 const fill = (db: Rows, keys: Iterable<string> = LETTERS): Promise<void> =>
   db.batch(Array.from(keys, (key) => ({ type: 'put', key, value: 1 })));
 const keysIn = <K>(rows: readonly { readonly key: K }[]): K[] => rows.map(({ key }) => key);
-const keysOf = async <K>(scan: DatabaseScan<K, unknown>): Promise<K[]> =>
-  keysIn(await scan.take(Infinity));
+const keysOf = async <K>(scan: DatabaseScan<K, unknown>): Promise<K[]> => keysIn(await scan.take(Infinity));
 /** An embedded database throws where a cluster rejects. */
 const refuses = (call: () => unknown, reason: string): Promise<void> =>
   expect((async () => await call())()).rejects.toMatchObject({
@@ -58,26 +58,20 @@ export function testPages(test: Test): void {
   });
 
   test('pages through bytes, from the empty key to the longest', async ({ bytes }) => {
-    const keys = [[], [0], [0, 1], [255], Array<number>(65_535).fill(255)].map((key) =>
-      Uint8Array.from(key),
-    );
+    const keys = [[], [0], [0, 1], [255], Array<number>(65_535).fill(255)].map((key) => Uint8Array.from(key));
     await bytes.batch(keys.map((key) => ({ type: 'put', key, value: '1' })));
     for (const reverse of [false, true]) {
       let cursor: string | undefined;
       for (const key of reverse ? keys.toReversed() : keys) {
         const page = await bytes.page({ limit: 1, keysOnly: true, reverse, cursor });
-        expect(page.rows.map((row) => [Buffer.compare(row.key, key), row.value.length])).toEqual([
-          [0, 0],
-        ]);
+        expect(page.rows.map((row) => [Buffer.compare(row.key, key), row.value.length])).toEqual([[0, 0]]);
         cursor = page.cursor;
       }
       expect(cursor).toBeUndefined();
     }
   });
 
-  test('takes encodings, and neither decodes the extra row nor encodes a key again', async ({
-    db,
-  }) => {
+  test('takes encodings, and neither decodes the extra row nor encodes a key again', async ({ db }) => {
     await fill(db, 'ach');
     await db.put('m', '{', { valueEncoding: 'utf8' });
     const keyEncoding = {
@@ -120,25 +114,22 @@ export function testCursors(test: Test): void {
     const jobs = db.collection('jobs');
     await fill(jobs);
     const { cursor = '' } = await jobs.page({ limit: 1 });
-    for (const other of [db, db.collection('jobz'), jobs.collection('jobs')])
+    for (const other of [db, db.collection('jobz'), jobs.collection('jobs')]) {
       await refuses(() => other.page({ cursor }), 'another collection');
+    }
     await refuses(() => jobs.page({ cursor, columnFamily: 'lock' }), 'another collection');
     await refuses(() => jobs.page({ cursor, reverse: true }), 'other direction');
     await refuses(() => jobs.page({ cursor: cursor.slice(0, -1) }), 'malformed');
-    for (const limit of [0, 1.5, 10_001, Infinity, NaN, '5' as never])
+    for (const limit of [0, 1.5, 10_001, Infinity, NaN, '5' as never]) {
       await refuses(() => jobs.page({ limit }), 'limit must be an integer from 1 to 10000');
+    }
     await refuses(() => jobs.page({ offset: 1 } as never), 'unknown name "offset"');
     await refuses(() => jobs.page(null as never), 'must be an object');
   });
 
   test('keeps every cursor within the range', async ({ db }) => {
     await fill(db);
-    const ranges = [
-      { gt: 'h', lt: 'p' },
-      { gte: 'm', lte: 'm' },
-      { prefix: 'm' },
-      { gt: endOf('h'), lt: endOf('m') },
-    ];
+    const ranges = [{ gt: 'h', lt: 'p' }, { gte: 'm', lte: 'm' }, { prefix: 'm' }, { gt: endOf('h'), lt: endOf('m') }];
     for (const reverse of [false, true]) {
       const { cursor: before } = await db.page({ limit: 1, reverse });
       const { cursor: after } = await db.page({ limit: 6, reverse });
@@ -157,8 +148,7 @@ export function testCursors(test: Test): void {
     for (const rows of [db, db.collection('jobs')]) {
       const model = new Set(Array.from({ length: 40 }, () => randomKey(prng)));
       await fill(rows, model);
-      for (let round = 0; round < repetitions(6, 16); round++)
-        await compareWithModel(rows, model, prng);
+      for (let round = 0; round < repetitions(6, 16); round++) await compareWithModel(rows, model, prng);
     }
   });
 }
@@ -190,16 +180,12 @@ async function compareWithModel(rows: Rows, model: Set<string>, prng: Prng): Pro
   expect(scanned).toEqual(list(model));
   expect((await pagesOf(rows, { ...order, limit: 5 })).replaceAll('|', '')).toBe(scanned.join(''));
   let [cursor, last]: (string | undefined)[] = [];
-  const isAhead = (key: string): boolean =>
-    last === undefined || (order.reverse ? key < last : key > last);
+  const isAhead = (key: string): boolean => last === undefined || (order.reverse ? key < last : key > last);
   do {
     const limit = 1 + prng.below(8);
     const rest = list(model).filter(isAhead);
     const page: Page<string, number> = await rows.page({ ...order, limit, cursor });
-    expect([keysIn(page.rows), page.cursor !== undefined]).toEqual([
-      rest.slice(0, limit),
-      rest.length > limit,
-    ]);
+    expect([keysIn(page.rows), page.cursor !== undefined]).toEqual([rest.slice(0, limit), rest.length > limit]);
     [cursor, last] = [page.cursor, page.rows.at(-1)?.key];
     const [gone, added] = [prng.chance(1, 2) ? (last ?? 'a') : randomKey(prng), randomKey(prng)];
     await rows.batch([
@@ -220,9 +206,7 @@ export function testPrefixEnds(test: Test): void {
     expect((await watch.next()).value).toMatchObject({ key: ['31x', Infinity] });
     await watch.return();
     expect((await keysOf(sales.scan(early))).map(([day]) => day)).toEqual(['30', '31']);
-    expect([await sales.count({ lt: early.lte }), await sales.count({ gte: late.gt })]).toEqual([
-      2, 1,
-    ]);
+    expect([await sales.count({ lt: early.lte }), await sales.count({ gte: late.gt })]).toEqual([2, 1]);
     expect((await sales.estimate({ gt: endOf(['32']) })).rows).toBe(0);
     expect(await sales.view((txn) => keysOf(txn.scan(late)))).toEqual([['31x', Infinity]]);
     await sales.clear(early);
@@ -243,9 +227,7 @@ export function testPrefixEnds(test: Test): void {
       expect(await bytes.count({ lt: end })).toBe(before);
       expect(await keysOf(bytes.scan({ lte: end, reverse: true }))).toHaveLength(before);
       expect(await keysOf(bytes.scan({ gte: end }))).toHaveLength(keys.length - before);
-      expect((await bytes.page({ gt: end, reverse: true })).rows).toHaveLength(
-        keys.length - before,
-      );
+      expect((await bytes.page({ gt: end, reverse: true })).rows).toHaveLength(keys.length - before);
     }
     await refuses(() => bytes.clear({ gt: endOf('') }), 'no key can lie in this range');
   });
@@ -254,9 +236,7 @@ export function testPrefixEnds(test: Test): void {
     const [jobs, later] = [db.collection('jobs'), db.collection('later')];
     for (const rows of [db, jobs, later]) await fill(rows);
     for (const rows of [db, jobs]) {
-      expect([await rows.count({ lt: endOf('') }), await rows.count({ gt: endOf('') })]).toEqual([
-        7, 0,
-      ]);
+      expect([await rows.count({ lt: endOf('') }), await rows.count({ gt: endOf('') })]).toEqual([7, 0]);
       await rows.clear({ lt: endOf('') });
     }
     expect(await db.collections()).toEqual(['later']);
@@ -272,10 +252,7 @@ export function testPrefixEnds(test: Test): void {
       using scan = rows.scan();
       await refuses(() => scan.seek(end), reason);
     }
-    await refuses(
-      () => db.put(end, 1, { keyEncoding: 'msgpack' }),
-      `key endOf('a') as msgpack: ${reason}`,
-    );
+    await refuses(() => db.put(end, 1, { keyEncoding: 'msgpack' }), `key endOf('a') as msgpack: ${reason}`);
     await refuses(() => db.count({ lt: ['a', end], keyEncoding: 'ordered' }), reason);
     await refuses(() => db.put([end], 1, { keyEncoding: 'json' }), reason);
     await refuses(() => `log:${end}`, reason);

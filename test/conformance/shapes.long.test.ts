@@ -1,4 +1,8 @@
-/** The conformance suite of the `Database` interface. Every test runs on an embedded database and on two simulated clusters. */
+/**
+ * The conformance suite of the `Database` interface. Every test runs on an embedded database and on two simulated
+ * clusters.
+ */
+
 import { beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import type { DatabaseRows, DatabaseScan, DatabaseTransaction } from '../../src/api/database.js';
 import { Prng } from '../../src/base/prng.js';
@@ -74,10 +78,7 @@ function testEncodings(test: Test): void {
     for (const n of [1, 2, 10, 20]) await bytes.put(['n', n], n, TUPLES);
     await bytes.del(['n', 1], { ...TUPLES, ifValue: 1 });
     await bytes.deleteRange(['n', 2], ['n', 10], TUPLES);
-    expect([await bytes.has(['n', 2], TUPLES), await bytes.has(['n', 10], TUPLES)]).toEqual([
-      false,
-      true,
-    ]);
+    expect([await bytes.has(['n', 2], TUPLES), await bytes.has(['n', 10], TUPLES)]).toEqual([false, true]);
     expect(await bytes.count({ prefix: ['n'], ...TUPLES })).toBe(2);
     expect(await bytes.estimate({ prefix: ['other'], ...TUPLES })).toMatchObject({ rows: 0 });
     await bytes.clear({ prefix: ['n'], ...TUPLES });
@@ -158,10 +159,7 @@ function testSeek(test: Test): void {
     txn.deleteRange('m', 'm1200');
     txn.put('m1100!', 1);
     txn.del('a1007');
-    const changed = [
-      ...all.filter((key) => (key < 'm' || key >= 'm1200') && key !== 'a1007'),
-      'm1100!',
-    ];
+    const changed = [...all.filter((key) => (key < 'm' || key >= 'm1200') && key !== 'a1007'), 'm1100!'];
     for (let round = 0; round < 24; round++) {
       const [reverse, limit] = [random.chance(1, 2), random.chance(1, 3) ? 130 : Infinity];
       const inRange = (round % 2 === 0 ? all : changed).filter((key) => key < 'z1100').sort();

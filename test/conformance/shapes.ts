@@ -1,15 +1,12 @@
 /** Gives the tests of the `Database` interface one database without encodings, and one with them, in each form. */
-import type { Database } from '../../src/api/database.js';
-import {
-  ENCODINGS,
-  type Form,
-  type FormName,
-  startClusterForm,
-  startEmbedded,
-  storedKey,
-} from './forms.js';
 
-/** The tests of a shape share its databases, which are emptied before each test. The two may or may not have the same rows. */
+import type { Database } from '../../src/api/database.js';
+import { ENCODINGS, type Form, type FormName, startClusterForm, startEmbedded, storedKey } from './forms.js';
+
+/**
+ * The tests of a shape share its databases, which are emptied before each test. The two may or may not have the same
+ * rows.
+ */
 export interface Shape {
   readonly bytes: Database;
   readonly db: Database<string, number>;

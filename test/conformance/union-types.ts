@@ -1,9 +1,8 @@
 /**
- * Programs that choose their shape at run time, and so call the methods of a union of an embedded database and a client. Only the type
- * check reads this file. It also covers the types of collections and batches on each shape.
+ * Programs that choose their shape at run time, and so call the methods of a union of an embedded database and a
+ * client. Only the type check reads this file. It also covers the types of collections and batches on each shape.
  */
-import { endOf } from '../../src/index.js';
-import type { Database, DatabaseOperation, Db, KeyRange, Page, Reader } from '../../src/index.js';
+
 import type {
   ClusterClient,
   ClusterCollection,
@@ -11,6 +10,8 @@ import type {
   TypedBatchInput,
   TypedClient,
 } from '../../src/client/index.js';
+import { endOf } from '../../src/index.js';
+import type { Database, DatabaseOperation, Db, KeyRange, Page, Reader } from '../../src/index.js';
 
 export async function onBytes(db: Db | ClusterClient): Promise<unknown[]> {
   await db.put('a', 'b', { ttlMs: 5 });
@@ -32,9 +33,7 @@ export async function onBytes(db: Db | ClusterClient): Promise<unknown[]> {
   return [value, reads, others, txn.has('a'), txn.getMany(['a']), db.watch(), txn.commit()];
 }
 
-export async function onTypedRows(
-  db: Db<string, number> | TypedClient<string, number>,
-): Promise<unknown[]> {
+export async function onTypedRows(db: Db<string, number> | TypedClient<string, number>): Promise<unknown[]> {
   await db.put('a', 1);
   await db.del('a');
   await db.batch([

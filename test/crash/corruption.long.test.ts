@@ -1,22 +1,18 @@
 /**
- * Corrupts one byte, one length or one file of a small workdir in every possible way. It tests a sample unless TEST_DEPTH is large, as in
- * npm run test:corruption. Opening and reading the workdir must return exactly what was written, or throw a NokvError that names a file.
- * It must never return a wrong value, lose data silently, hang, or throw another error.
+ * Corrupts one byte, one length or one file of a small workdir in every possible way. It tests a sample unless
+ * TEST_DEPTH is large, as in npm run test:corruption. Opening and reading the workdir must return exactly what was
+ * written, or throw a NokvError that names a file. It must never return a wrong value, lose data silently, hang, or
+ * throw another error.
  */
+
 import { describe, expect, it } from 'vitest';
 import { NokvError } from '../../src/base/errors.js';
 import type { Db } from '../../src/engine/db.js';
 import type { MemFs } from '../../src/sim/env/mem-fs.js';
-import { SEED, stride } from '../support/depth.js';
 import { filesBelow } from '../engine/db-fixture.js';
+import { SEED, stride } from '../support/depth.js';
 import { type Damage, damages, type Ending, smallWorkdir, TINY, type Workdir } from './damage.js';
-import {
-  checkPointReads,
-  type Content,
-  namesFile,
-  readContent,
-  readContentAsync,
-} from './history.js';
+import { checkPointReads, type Content, namesFile, readContent, readContentAsync } from './history.js';
 import { sampler } from './sampler.js';
 import { abandon, openOn, WORKDIR } from './simulation.js';
 
@@ -26,10 +22,12 @@ type Verdict = 'right' | 'refused' | 'tail lost';
 const CACHE_BYTES = 262_144;
 
 const isRefusal = (error: unknown): boolean => error instanceof NokvError && namesFile(error);
-const reportsLostTail = ({ recovery }: Db): boolean =>
-  recovery.walTornBytes + recovery.walLostSegments > 0;
+const reportsLostTail = ({ recovery }: Db): boolean => recovery.walTornBytes + recovery.walLostSegments > 0;
 
-/** A scan ends at the first corrupt block, so only this check makes point reads meet it. Each must be right or be refused. */
+/**
+ * A scan ends at the first corrupt block, so only this check makes point reads meet it. Each must be right or be
+ * refused.
+ */
 function checkEachKey(db: Db, content: Content): void {
   for (const [key, value] of content) {
     try {
@@ -55,7 +53,8 @@ async function judge(
     const content = isAsync ? await readContentAsync(opened.db) : readContent(opened.db);
     const all = history.issued;
     if (history.match(content, { low: all, operations: all }) === all) return 'right';
-    // If the last segment is truncated between two records, it is indistinguishable from the result of an earlier crash.
+    // If the last segment is truncated between two records, it is indistinguishable from the result of an earlier
+    // crash.
     const isReported = reportsLostTail(opened.db) || isCut;
     if (ending === 'closed' || !isReported) {
       throw new Error(`silent: ${history.match(content, { low: all, operations: all })}`);
@@ -65,8 +64,7 @@ async function judge(
     return 'tail lost';
   } catch (error) {
     if (!isRefusal(error)) throw error;
-    if (opened !== undefined && !reportsLostTail(opened.db))
-      checkEachKey(opened.db, history.latest());
+    if (opened !== undefined && !reportsLostTail(opened.db)) checkEachKey(opened.db, history.latest());
     return 'refused';
   } finally {
     if (opened !== undefined) abandon(opened);

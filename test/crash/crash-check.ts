@@ -1,31 +1,33 @@
 /**
- * Checks the disk that a crash has left. The database must open, contain all promised writes, reopen with the same content, reuse no file
- * number, keep no file that the manifest does not list, and keep working.
+ * Checks the disk that a crash has left. The database must open, contain all promised writes, reopen with the same
+ * content, reuse no file number, keep no file that the manifest does not list, and keep working.
  *
- * Many crashes recover to the same disk. The checks after the first open depend only on that disk, so they run once for each.
+ * Many crashes recover to the same disk. The checks after the first open depend only on that disk, so they run once for
+ * each.
  */
+
 import { parseFileName, SET_ASIDE_SUFFIX } from '../../src/engine/files/file-names.js';
 import type { OpenOptions } from '../../src/engine/options.js';
 import { isKeptTail } from '../../src/engine/recovery/kept-tails.js';
 import type { MemFs } from '../../src/sim/env/mem-fs.js';
 import { filesBelow } from '../engine/db-fixture.js';
-import { type Content, type History, type Promised, readContent } from './history.js';
-import {
-  fingerprint,
-  highestFileNumber,
-  namedFiles,
-  abandon,
-  type Opened,
-  openOn,
-} from './simulation.js';
 import { expectNothingPlain } from '../support/encryption.js';
+import { type Content, type History, type Promised, readContent } from './history.js';
+import { fingerprint, highestFileNumber, namedFiles, abandon, type Opened, openOn } from './simulation.js';
 
-/** A disk that is checked later, because opening it takes event loop turns in which the crashed process must not run. */
+/**
+ * A disk that is checked later, because opening it takes event loop turns in which the crashed process must not run.
+ */
 export interface Crashed {
-  /** The files that the check of an earlier crash has rightly set aside. This crash may have interrupted the same recovery. */
+  /**
+   * The files that the check of an earlier crash has rightly set aside. This crash may have interrupted the same
+   * recovery.
+   */
   readonly acceptedAside?: readonly string[];
   readonly fs: MemFs;
-  /** True if the disk has lost writes although the machine has not rebooted, so that recovery may keep the end of a log. */
+  /**
+   * True if the disk has lost writes although the machine has not rebooted, so that recovery may keep the end of a log.
+   */
   readonly mayKeepTail?: boolean;
   readonly promised: Promised;
   readonly what: string;
@@ -75,12 +77,9 @@ export class CrashChecker {
         const isKnown = this.#isKnown.bind(this);
         await checkCrashed(crashed, this.#history, this.#options, isKnown);
       } catch (error) {
-        throw new Error(
-          `${crashed.what}: ${error instanceof Error ? error.message : String(error)}`,
-          {
-            cause: error,
-          },
-        );
+        throw new Error(`${crashed.what}: ${error instanceof Error ? error.message : String(error)}`, {
+          cause: error,
+        });
       }
     }
   }
@@ -94,8 +93,8 @@ export class CrashChecker {
 }
 
 /**
- * Opens and compares, crashes again, reopens and closes. Returns the number of recovered operations. `isKnown` returns true if the disk
- * that the first open left has already passed the later checks.
+ * Opens and compares, crashes again, reopens and closes. Returns the number of recovered operations. `isKnown` returns
+ * true if the disk that the first open left has already passed the later checks.
  */
 export async function checkCrashed(
   { fs, promised, acceptedAside = [], mayKeepTail = false }: Crashed,
@@ -110,8 +109,9 @@ export async function checkCrashed(
   if (opened.db.parts.env.encryption !== undefined) expectNothingPlain(fs);
   const found = history.match(readContent(opened.db), promised);
   if (typeof found === 'string') throw new Error(found);
-  if (fs.bootCount === 1 && !mayKeepTail && filesBelow(fs, '/db').some(isKeptTail))
+  if (fs.bootCount === 1 && !mayKeepTail && filesBelow(fs, '/db').some(isKeptTail)) {
     throw new Error('a tail was kept without a power loss');
+  }
   numbers.mustBeFresh(opened.db.recovery.isNew);
   const again = fs.killClone();
   abandon(opened);
@@ -120,7 +120,8 @@ export async function checkCrashed(
   const exactly = { low: found, operations: found };
   const content = readContent(second.db);
   mustMatch(history, content, exactly, 'opened twice');
-  // A flush may have been ahead of the writes that the WAL has kept. Its table is then their only copy, and recovery sets it aside.
+  // A flush may have been ahead of the writes that the WAL has kept. Its table is then their only copy, and recovery
+  // sets it aside.
   if (found < promised.operations) removeSetAside(again);
   // Recovery also keeps what a power loss has torn, and the files that this may name. A kill must leave no such file.
   const hasKeptTail = filesBelow(again, '/db').some(isKeptTail);
@@ -141,12 +142,7 @@ function mustMatch(history: History, content: Content, promised: Promised, when:
 }
 
 /** Writes, settles and closes. Only listed files may remain, and the next open must find a clean close. */
-async function goOn(
-  { db }: Opened,
-  fs: MemFs,
-  options: OpenOptions,
-  before: Content,
-): Promise<void> {
+async function goOn({ db }: Opened, fs: MemFs, options: OpenOptions, before: Content): Promise<void> {
   await db.put('after', 'crash');
   await db.put('later', Buffer.alloc(400, 'l'));
   await db.settle();

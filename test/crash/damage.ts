@@ -1,4 +1,5 @@
 /** Builds a small workdir with every kind of file, and enumerates every way to corrupt one byte or one file of it. */
+
 import type { OpenOptions } from '../../src/engine/options.js';
 import { KEEP_UNSYNCED } from '../../src/sim/env/mem-crash.js';
 import { MemFs } from '../../src/sim/env/mem-fs.js';
@@ -29,7 +30,10 @@ export interface Workdir {
 
 const bytes = (length: number, tag: string): Buffer => Buffer.alloc(length, tag);
 
-/** Builds tables of several blocks, range tombstones, two value-log buckets with plain and compressed values, and a non-empty log. */
+/**
+ * Builds tables of several blocks, range tombstones, two value-log buckets with plain and compressed values, and a
+ * non-empty log.
+ */
 export async function smallWorkdir(ending: Ending): Promise<Workdir> {
   const fs = new MemFs();
   const history = new History();
@@ -72,7 +76,10 @@ export interface Damage {
   readonly apply: (fs: MemFs) => void;
 }
 
-/** Yields every bit flip, every byte set to 0x00 and 0xff, every block zeroed, every truncation, appended bytes, and a missing file. */
+/**
+ * Yields every bit flip, every byte set to 0x00 and 0xff, every block zeroed, every truncation, appended bytes, and a
+ * missing file.
+ */
 export function* damages(fs: MemFs): Generator<Damage, void, void> {
   for (const path of filesBelow(fs, WORKDIR)) {
     const content = fs.readFile(path);

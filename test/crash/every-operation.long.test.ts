@@ -1,11 +1,13 @@
 /**
- * Crashes before every file operation of the reference workload, and after the last. A crash is a kill, or a power loss that drops, keeps
- * or mixes unsynced data. The power loss may also affect only the disk, which returns while the machine keeps running.
+ * Crashes before every file operation of the reference workload, and after the last. A crash is a kill, or a power loss
+ * that drops, keeps or mixes unsynced data. The power loss may also affect only the disk, which returns while the
+ * machine keeps running.
  *
- * The short depth crashes at a sample of the operations of each kind. TEST_DEPTH=100 runs the long workload of more than 2,000 file
- * operations. At each one it tries every order of up to three unsynced operations, as well as random power losses.
- * PART=2/8 takes every eighth operation, starting with the second.
+ * The short depth crashes at a sample of the operations of each kind. TEST_DEPTH=100 runs the long workload of more
+ * than 2,000 file operations. At each one it tries every order of up to three unsynced operations, as well as random
+ * power losses. PART=2/8 takes every eighth operation, starting with the second.
  */
+
 import { describe, expect, it } from 'vitest';
 import { Prng } from '../../src/base/prng.js';
 import type { Durability } from '../../src/engine/options.js';
@@ -13,14 +15,14 @@ import { KEEP_UNSYNCED, LOSE_UNSYNCED } from '../../src/sim/env/mem-crash.js';
 import { MemFs } from '../../src/sim/env/mem-fs.js';
 import type { MemOperation } from '../../src/sim/env/mem-operation.js';
 import { repetitions, SEED, stride } from '../support/depth.js';
+import { keyIf } from '../support/encryption.js';
+import { type PlatformName, PLATFORMS } from '../support/platforms.js';
 import { CrashChecker } from './crash-check.js';
 import { History } from './history.js';
 import { fewOperations } from './reorderings.js';
 import { sampler } from './sampler.js';
 import { openOn, SMALL } from './simulation.js';
 import { type Host, referenceSteps, ROUNDS_LONG, ROUNDS_SHORT, runSteps } from './workload.js';
-import { type PlatformName, PLATFORMS } from '../support/platforms.js';
-import { keyIf } from '../support/encryption.js';
 
 const IS_EXHAUSTIVE = repetitions(0, 1) >= 100;
 const STRIDE = stride(12, 1);
@@ -55,7 +57,10 @@ interface Run {
   readonly operations: readonly MemOperation[];
 }
 
-/** Runs the reference workload; `crash` may take copies of the disk before each operation of the sample with this number. */
+/**
+ * Runs the reference workload; `crash` may take copies of the disk before each operation of the sample with this
+ * number.
+ */
 async function runReference(
   { durability, platform, isEncrypted = false }: Variant,
   sample: number,
@@ -156,8 +161,7 @@ describe.each(VARIANTS.slice(0, repetitions(4, VARIANTS.length)))(
         image(LOSE_UNSYNCED, 'loses all');
         const seed = random.u32();
         image({ seed }, `has of seed ${seed}`);
-        if (random.chance(1, stride(16, 16)))
-          fewOperations(fs, random, IS_EXHAUSTIVE ? Infinity : 2, image);
+        if (random.chance(1, stride(16, 16))) fewOperations(fs, random, IS_EXHAUSTIVE ? Infinity : 2, image);
       });
       expect(run.checker.checked).toBeGreaterThan(CHECKED_MIN);
     });

@@ -1,7 +1,9 @@
 /**
- * Fails each disk call of a short workload in turn, or a sample of them below TEST_DEPTH=5. No acknowledged write may be lost, nothing
- * may hang, every error must be a NokvError that names a file, and a refused write must leave no trace.
+ * Fails each disk call of a short workload in turn, or a sample of them below TEST_DEPTH=5. No acknowledged write may
+ * be lost, nothing may hang, every error must be a NokvError that names a file, and a refused write must leave no
+ * trace.
  */
+
 import { describe, expect, it } from 'vitest';
 import { IoError, NokvError } from '../../src/base/errors.js';
 import { Prng } from '../../src/base/prng.js';
@@ -10,14 +12,14 @@ import { LOSE_UNSYNCED } from '../../src/sim/env/mem-crash.js';
 import type { FaultRule } from '../../src/sim/env/mem-faults.js';
 import { MemFs } from '../../src/sim/env/mem-fs.js';
 import { repetitions, stride } from '../support/depth.js';
+import { keyIf } from '../support/encryption.js';
+import { type PlatformName, PLATFORMS } from '../support/platforms.js';
 import { checkCrashed } from './crash-check.js';
 import { History, namesFile, readContent } from './history.js';
 import { patiently } from './patience.js';
 import { sampler } from './sampler.js';
 import { abandon, type Opened, openOn, SMALL, WORKDIR } from './simulation.js';
 import { faultSteps, type Host, runSteps } from './workload.js';
-import { type PlatformName, PLATFORMS } from '../support/platforms.js';
-import { keyIf } from '../support/encryption.js';
 
 interface Variant {
   readonly durability: Durability;
@@ -34,8 +36,8 @@ interface Outcome {
   readonly first: number;
   readonly last: number;
   /**
-   * True if a sync failed and the workdir was reopened on the same machine. The data that the kernel dropped is then still readable and
-   * appears synced, but is gone after a power loss. No program can detect this.
+   * True if a sync failed and the workdir was reopened on the same machine. The data that the kernel dropped is then
+   * still readable and appears synced, but is gone after a power loss. No program can detect this.
    */
   readonly isSyncLost: boolean;
 }
@@ -74,9 +76,7 @@ async function runWithFault(
         await patiently(opened.env.clock, 'close', opened.db.close());
         end();
       } catch (error) {
-        errors.push(
-          ...(error instanceof AggregateError ? (error.errors as Error[]) : [error as Error]),
-        );
+        errors.push(...(error instanceof AggregateError ? (error.errors as Error[]) : [error as Error]));
       }
       isSyncLost = errors.some((error) => isFailedSync(error));
       opened = await open();
@@ -141,35 +141,32 @@ describe.each(VARIANTS.slice(0, repetitions(3, VARIANTS.length)))(
   (variant) => {
     const { durability } = variant;
 
-    it.each(['EIO', 'ENOSPC'])(
-      'any single modification of the disk fails with %s',
-      async (errno) => {
-        const clean = await runWithFault(variant, undefined);
-        expect(clean.errors).toEqual([]);
-        const total = clean.last - clean.first;
-        expect(total).toBeGreaterThan(150);
-        const random = new Prng(durability.length * 100 + errno.length);
-        const struck = new Set<string>();
-        const isChosen = sampler(stride(24, 9), random.u32());
-        for (const { index, op } of clean.fs.operations()) {
-          const nth = index - clean.first;
-          if (nth < 1 || nth > total || !isChosen(op)) continue;
-          const applied = random.chance(1, 2);
-          const what = `operation ${nth}, ${applied ? 'applied' : 'not applied'}`;
-          try {
-            const outcome = await runWithFault(variant, { nth, errno, applied });
-            await checkOutcome(outcome, variant);
-            const operation = outcome.fs.operations().find((one) => one.index === index);
-            if (operation !== undefined) struck.add(operation.op);
-          } catch (error) {
-            throw new Error(`${what}: ${error instanceof Error ? error.message : String(error)}`, {
-              cause: error,
-            });
-          }
+    it.each(['EIO', 'ENOSPC'])('any single modification of the disk fails with %s', async (errno) => {
+      const clean = await runWithFault(variant, undefined);
+      expect(clean.errors).toEqual([]);
+      const total = clean.last - clean.first;
+      expect(total).toBeGreaterThan(150);
+      const random = new Prng(durability.length * 100 + errno.length);
+      const struck = new Set<string>();
+      const isChosen = sampler(stride(24, 9), random.u32());
+      for (const { index, op } of clean.fs.operations()) {
+        const nth = index - clean.first;
+        if (nth < 1 || nth > total || !isChosen(op)) continue;
+        const applied = random.chance(1, 2);
+        const what = `operation ${nth}, ${applied ? 'applied' : 'not applied'}`;
+        try {
+          const outcome = await runWithFault(variant, { nth, errno, applied });
+          await checkOutcome(outcome, variant);
+          const operation = outcome.fs.operations().find((one) => one.index === index);
+          if (operation !== undefined) struck.add(operation.op);
+        } catch (error) {
+          throw new Error(`${what}: ${error instanceof Error ? error.message : String(error)}`, {
+            cause: error,
+          });
         }
-        expect(struck.size).toBeGreaterThan(3);
-      },
-    );
+      }
+      expect(struck.size).toBeGreaterThan(3);
+    });
 
     it('any one read or open fails with EIO', async () => {
       const reading = ['open', 'read', 'list', 'stat'] as const;
@@ -184,12 +181,9 @@ describe.each(VARIANTS.slice(0, repetitions(3, VARIANTS.length)))(
         try {
           await checkOutcome(outcome, variant);
         } catch (error) {
-          throw new Error(
-            `read ${nth}: ${error instanceof Error ? error.message : String(error)}`,
-            {
-              cause: error,
-            },
-          );
+          throw new Error(`read ${nth}: ${error instanceof Error ? error.message : String(error)}`, {
+            cause: error,
+          });
         }
         if (outcome.errors.length === 0 && nth > 600) break;
       }
@@ -211,14 +205,8 @@ describe.each([false, true])('a full disk, encrypted %s', (isEncrypted) => {
       const refused: NokvError[] = [];
       for (let i = 0; i < 60; i++) {
         const key = `${'abv'[i % 3] as string}${i % 7}`;
-        const writes = [
-          { type: 'put', key, value: Buffer.alloc(40 + (i % 5) * 1500, key) },
-        ] as const;
-        const error = await patiently(
-          env.clock,
-          'write',
-          history.write(db, writes, i % 9 === 0 ? 'disk' : 'os'),
-        );
+        const writes = [{ type: 'put', key, value: Buffer.alloc(40 + (i % 5) * 1500, key) }] as const;
+        const error = await patiently(env.clock, 'write', history.write(db, writes, i % 9 === 0 ? 'disk' : 'os'));
         if (error !== undefined) refused.push(error);
       }
       expect(refused.length).toBeGreaterThan(5);
@@ -229,11 +217,7 @@ describe.each([false, true])('a full disk, encrypted %s', (isEncrypted) => {
       }
       const full = fs.killClone();
       full.setCapacity(undefined);
-      await checkCrashed(
-        { fs: full, promised: history.promisedAfterKill(), what: 'full' },
-        history,
-        options,
-      );
+      await checkCrashed({ fs: full, promised: history.promisedAfterKill(), what: 'full' }, history, options);
       fs.setCapacity(undefined);
       const written = await patiently(
         env.clock,
@@ -266,40 +250,37 @@ describe('a failed sync', () => {
     await db.close();
   });
 
-  it.each(['.wal', '.vlog'])(
-    'of a %s file stops all writes until the database is reopened',
-    async (ending) => {
-      const fs = new MemFs();
-      const history = new History();
-      const { db, env } = await openOn(fs, SMALL);
-      const put = (key: string, durability: Durability): Promise<NokvError | undefined> =>
-        patiently(
-          env.clock,
-          'write',
-          history.write(db, [{ type: 'put', key, value: Buffer.alloc(500, key) }], durability),
-        );
-      expect(await put('a', 'disk')).toBeUndefined();
-      expect(await put('v1', 'disk')).toBeUndefined();
-      fs.injectFault({ op: 'sync', path: ending, errno: 'EIO' });
-      const error = await put('v2', 'disk');
-      expect(error?.outcome).toBe('unknown');
-      expect(error?.cause).toBeInstanceOf(IoError);
-      for (const durability of ['os', 'disk'] as const) {
-        const later = await put('v3', durability);
-        expect(later?.code).toBe('NOKV_READ_ONLY');
-        expect(namesFile(later)).toBe(true);
-      }
-      expect(db.get('v2')).toBeUndefined();
-      expect(db.get('v1')).toHaveLength(500);
-      const cut = fs.crashClone(LOSE_UNSYNCED);
-      await expect(patiently(env.clock, 'close', db.close())).rejects.toThrow();
-      const what = 'power cut';
-      const promised = history.promisedAfterPowerLoss();
-      expect(promised.low).toBe(2);
-      await checkCrashed({ fs: cut, promised, what }, history, SMALL);
-      const { db: again } = await openOn(fs, SMALL);
-      await again.put('v3', 'later', { durability: 'disk' });
-      await again.close();
-    },
-  );
+  it.each(['.wal', '.vlog'])('of a %s file stops all writes until the database is reopened', async (ending) => {
+    const fs = new MemFs();
+    const history = new History();
+    const { db, env } = await openOn(fs, SMALL);
+    const put = (key: string, durability: Durability): Promise<NokvError | undefined> =>
+      patiently(
+        env.clock,
+        'write',
+        history.write(db, [{ type: 'put', key, value: Buffer.alloc(500, key) }], durability),
+      );
+    expect(await put('a', 'disk')).toBeUndefined();
+    expect(await put('v1', 'disk')).toBeUndefined();
+    fs.injectFault({ op: 'sync', path: ending, errno: 'EIO' });
+    const error = await put('v2', 'disk');
+    expect(error?.outcome).toBe('unknown');
+    expect(error?.cause).toBeInstanceOf(IoError);
+    for (const durability of ['os', 'disk'] as const) {
+      const later = await put('v3', durability);
+      expect(later?.code).toBe('NOKV_READ_ONLY');
+      expect(namesFile(later)).toBe(true);
+    }
+    expect(db.get('v2')).toBeUndefined();
+    expect(db.get('v1')).toHaveLength(500);
+    const cut = fs.crashClone(LOSE_UNSYNCED);
+    await expect(patiently(env.clock, 'close', db.close())).rejects.toThrow();
+    const what = 'power cut';
+    const promised = history.promisedAfterPowerLoss();
+    expect(promised.low).toBe(2);
+    await checkCrashed({ fs: cut, promised, what }, history, SMALL);
+    const { db: again } = await openOn(fs, SMALL);
+    await again.put('v3', 'later', { durability: 'disk' });
+    await again.close();
+  });
 });

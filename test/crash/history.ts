@@ -1,11 +1,12 @@
 /**
- * Records what was written and which writes were promised. Operations are written in the order in which they are issued, so the content
- * after a crash must equal that after some whole operation, at or after the last promised one.
+ * Records what was written and which writes were promised. Operations are written in the order in which they are
+ * issued, so the content after a crash must equal that after some whole operation, at or after the last promised one.
  */
-import type { Db } from '../../src/engine/db.js';
-import type { BatchInput } from '../../src/requests/types.js';
-import type { Durability } from '../../src/engine/options.js';
+
 import { hasCode, IoError, NokvError } from '../../src/base/errors.js';
+import type { Db } from '../../src/engine/db.js';
+import type { Durability } from '../../src/engine/options.js';
+import type { BatchInput } from '../../src/requests/types.js';
 
 /** Content of a database: values by key. */
 export type Content = ReadonlyMap<string, Buffer>;
@@ -65,11 +66,7 @@ export class History {
   }
 
   /** Issues one operation. Resolves when it is acknowledged, or with the error when it has failed. */
-  async write(
-    db: Db,
-    writes: readonly Write[],
-    durability: Durability,
-  ): Promise<NokvError | undefined> {
+  async write(db: Db, writes: readonly Write[], durability: Durability): Promise<NokvError | undefined> {
     const operation: Operation = { writes, status: 'pending' };
     const position = this.#operations.push(operation);
     try {
@@ -133,14 +130,13 @@ export class History {
   }
 
   /**
-   * Rewinds after a crash that left the content of `position`: later operations never happened, and earlier ones did. Those up to `durable`
-   * are durable, and the others become durable when the next open completes.
+   * Rewinds after a crash that left the content of `position`: later operations never happened, and earlier ones did.
+   * Those up to `durable` are durable, and the others become durable when the next open completes.
    */
   rewind(position: number, durable: number): void {
     this.#operations.length = position;
     for (const operation of this.#operations) {
-      if (operation.status === 'pending' || operation.status === 'unknown')
-        operation.status = 'acknowledged';
+      if (operation.status === 'pending' || operation.status === 'unknown') operation.status = 'acknowledged';
     }
     this.#acknowledged = position;
     this.#durable = durable;
@@ -150,8 +146,7 @@ export class History {
   /** Resolves the unknown outcomes, after a reopened database was found to contain `position` operations. */
   settle(position: number): void {
     this.#operations.forEach((operation, i) => {
-      if (operation.status === 'unknown')
-        operation.status = i < position ? 'acknowledged' : 'failed';
+      if (operation.status === 'unknown') operation.status = i < position ? 'acknowledged' : 'failed';
     });
     this.#forgetContents(0);
   }
@@ -201,8 +196,7 @@ function applied(content: Content, writes: readonly Write[]): Map<string, Buffer
     else if (write.type === 'del') next.delete(write.key);
     else for (const key of content.keys()) if (isCovered(key, write)) next.delete(key);
     // A range delete covers what earlier writes of the same batch put, too.
-    if (write.type === 'deleteRange')
-      for (const key of [...next.keys()]) if (isCovered(key, write)) next.delete(key);
+    if (write.type === 'deleteRange') for (const key of [...next.keys()]) if (isCovered(key, write)) next.delete(key);
   }
   return next;
 }
@@ -241,8 +235,9 @@ export function readContent(db: Db): Content {
 }
 
 /**
- * Reads a key in every way. `has` enters the key into the hash index of a resident table but not into the row cache, so the first `get`
- * uses that index, and the second one the row cache. @throws NokvError; Error if a read does not find `value`
+ * Reads a key in every way. `has` enters the key into the hash index of a resident table but not into the row cache, so
+ * the first `get` uses that index, and the second one the row cache. @throws NokvError; Error if a read does not find
+ * `value`
  */
 export function checkPointReads(db: Db, key: string, value: Buffer): void {
   const isRight = (got: Uint8Array | undefined): boolean => got !== undefined && value.equals(got);
@@ -259,13 +254,16 @@ export async function readContentAsync(db: Db): Promise<Content> {
   const values = await db.getManyAsync([...content.keys()]);
   for (const [i, [key, value]] of [...content].entries()) {
     const got = values[i];
-    if (got === undefined || Buffer.compare(got, value) !== 0)
+    if (got === undefined || Buffer.compare(got, value) !== 0) {
       throw new Error(`getManyAsync and scan differ at ${key}`);
+    }
   }
   return content;
 }
 
-/** True if an operator can act on the error: it is a NokvError that names a file of the workdir, directly or in a cause. */
+/**
+ * True if an operator can act on the error: it is a NokvError that names a file of the workdir, directly or in a cause.
+ */
 export function namesFile(error: unknown): boolean {
   let current: unknown = error;
   for (let depth = 0; depth < 8 && current instanceof Error; depth++) {

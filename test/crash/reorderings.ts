@@ -1,10 +1,11 @@
 /**
- * Enumerates power losses in which few operations are reordered: either up to three unsynced operations reach the disk, or all but up to
- * three do. Most recovery bugs need no more.
+ * Enumerates power losses in which few operations are reordered: either up to three unsynced operations reach the disk,
+ * or all but up to three do. Most recovery bugs need no more.
  *
- * An operation is a write, a truncation, or a change of a directory. Here it reaches the disk atomically, with all its sectors and its
- * change of size. The random power losses cover partial operations.
+ * An operation is a write, a truncation, or a change of a directory. Here it reaches the disk atomically, with all its
+ * sectors and its change of size. The random power losses cover partial operations.
  */
+
 import type { Prng } from '../../src/base/prng.js';
 import type { ChosenCrash, CrashPiece } from '../../src/sim/env/mem-crash.js';
 import type { MemFs } from '../../src/sim/env/mem-fs.js';
@@ -21,8 +22,8 @@ export interface Reordered {
 }
 
 /**
- * Calls `crash` with every policy that keeps one to three unsynced operations, and every one that loses them, as long as
- * there are at most `limit` of each; with a sample of `limit` otherwise.
+ * Calls `crash` with every policy that keeps one to three unsynced operations, and every one that loses them, as long
+ * as there are at most `limit` of each; with a sample of `limit` otherwise.
  */
 export function fewOperations(
   fs: MemFs,
@@ -48,7 +49,10 @@ export function fewOperations(
   return { operations: count, isComplete };
 }
 
-/** Numbers the unsynced operations. File changes have their stamps, and directory changes have negative numbers, in order. */
+/**
+ * Numbers the unsynced operations. File changes have their stamps, and directory changes have negative numbers, in
+ * order.
+ */
 function unsyncedOperations(fs: MemFs): number[] {
   const found = new Set<number>();
   fs.crashClone(
@@ -61,13 +65,10 @@ function unsyncedOperations(fs: MemFs): number[] {
 }
 
 /**
- * Returns a policy that leaves each piece in its newest state whose operation reached the disk. If `ask` is 'all', older states are queried
- * too.
+ * Returns a policy that leaves each piece in its newest state whose operation reached the disk. If `ask` is 'all',
+ * older states are queried too.
  */
-function withOperations(
-  isThere: (operation: number) => boolean,
-  ask: 'newest' | 'all' = 'newest',
-): ChosenCrash {
+function withOperations(isThere: (operation: number) => boolean, ask: 'newest' | 'all' = 'newest'): ChosenCrash {
   let changes = 0;
   const choose = ({ kind, stamps = [] }: CrashPiece): number => {
     if (kind === 'directory') return isThere(-++changes) ? 1 : 0;

@@ -3,8 +3,9 @@
  * workload passes through everything that changes files: rotation of logs and value logs, flush, compaction,
  * value-log collection, manifest rewrite, range deletes, close and reopen; shortly, or over and over.
  */
-import { Prng } from '../../src/base/prng.js';
+
 import { NokvError } from '../../src/base/errors.js';
+import { Prng } from '../../src/base/prng.js';
 import type { Db } from '../../src/engine/db.js';
 import type { Durability } from '../../src/engine/options.js';
 import type { History, Write } from './history.js';
@@ -124,18 +125,12 @@ export function referenceSteps(durability: Durability, rounds = ROUNDS_SHORT): S
     add(write(durability, [put('v3', 20_000)], [put('v1', 500)], [put('a5', 0)]));
     add(...sync, write(durability, [del('v2')], [range('c', 'd')]));
     if (round === 1) add({ step: 'reopen' });
-    add(
-      write(durability, [put('v4', 30_000)]),
-      write(durability, [put('v5', 25_000), put('a6', 60)]),
-    );
+    add(write(durability, [put('v4', 30_000)]), write(durability, [put('v5', 25_000), put('a6', 60)]));
     if (round === 1) add({ step: 'sync' });
     add(...sync);
     // Two of these fill the memtable: the log rotates by itself.
     add(write(durability, [put('b2', 28_000)]), write(durability, [put('b3', 24_000)]));
-    add(
-      write(durability, [put('v3', 400)]),
-      write(durability, [put('b4', 15_000)], [put('a7', 33)]),
-    );
+    add(write(durability, [put('v3', 400)]), write(durability, [put('b4', 15_000)], [put('a7', 33)]));
     add(...sync, { step: 'settle' });
     if (round % 4 === 3) {
       add({ step: 'collect' }, write(durability, [range('a', 'b')], [put('v9', 1200)]));
@@ -146,11 +141,7 @@ export function referenceSteps(durability: Durability, rounds = ROUNDS_SHORT): S
   add(write(durability, [del('v4')], [put('v6', 800)]), { step: 'flush' }, { step: 'collect' });
   add(write(durability, [put('a8', 8)], [put('v1', 600)]), { step: 'compact' });
   add(write(durability, [put('v7', 350)], [del('a7')]), { step: 'reopen' });
-  add(
-    write(durability, [put('v8', 310), put('a9', 9)]),
-    { step: 'sync' },
-    write(durability, [del('a1')]),
-  );
+  add(write(durability, [put('v8', 310), put('a9', 9)]), { step: 'sync' }, write(durability, [del('a1')]));
   return steps;
 }
 
@@ -206,8 +197,7 @@ function randomWrite(random: Prng, durability: Durability, put: MakePut): Step {
 }
 
 const KEYS = 24;
-const keyOf = (index: number): string =>
-  `${'abcv'[index % 4] as string}${String(index >> 2).padStart(2, '0')}`;
+const keyOf = (index: number): string => `${'abcv'[index % 4] as string}${String(index >> 2).padStart(2, '0')}`;
 
 function randomPart(random: Prng, put: MakePut): Write {
   const key = keyOf(random.below(KEYS));

@@ -7,7 +7,10 @@ const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
 const ALL = [1, 2, 3];
 const traffic = { reads: 0, writes: 9, readBytes: 0, writtenBytes: 900 };
 
-/** Region 1 ends at g and is healthy, 2 ends at m and has no leader, 3 ends at t and has a learner, and 4 is on unresponsive stores. */
+/**
+ * Region 1 ends at g and is healthy, 2 ends at m and has no leader, 3 ends at t and has a learner, and 4 is on
+ * unresponsive stores.
+ */
 const REPORT = reportRegions(
   statusesOf(
     [
@@ -29,11 +32,7 @@ const idsOf = (wanted: Parameters<typeof chooseRegions>[1]): readonly number[] =
 
 describe('the regions of a cluster', () => {
   it('can be selected by their problems', () => {
-    expect(REPORT.map(({ problems }) => problems)).toEqual([
-      [],
-      ['no-leader', 'down-peer'],
-      ['lagging'],
-    ]);
+    expect(REPORT.map(({ problems }) => problems)).toEqual([[], ['no-leader', 'down-peer'], ['lagging']]);
     expect(idsOf({ problems: ['no-leader'] })).toEqual([2]);
     expect(idsOf({ problems: ['lagging', 'down-peer'] })).toEqual([2, 3]);
     expect(idsOf({ problems: ['lagging'], id: 2 })).toEqual([]);

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
+import type { ClusterFlags } from '../../src/client/connect-to.js';
 import { diagnoseCluster } from '../../src/diagnose/checks/cluster-checks.js';
 import { ClusterSurveyor } from '../../src/diagnose/cluster-surveyor.js';
-import type { ClusterFlags } from '../../src/client/connect-to.js';
 import { SpreadingWorld } from '../pd/spreading-world.js';
 
 it('the doctor names each PD member that is down or hangs', async () => {

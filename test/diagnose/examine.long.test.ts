@@ -1,17 +1,21 @@
-/** What `nokv doctor --cluster` finds beyond the statuses: probes, alarms and gaps. The cluster runs on simulated machines. */
+/**
+ * What `nokv doctor --cluster` finds beyond the statuses: probes, alarms and gaps. The cluster runs on simulated
+ * machines.
+ */
+
 import { describe, expect, it } from 'vitest';
+import type { ClusterFlags } from '../../src/client/connect-to.js';
 import { diagnoseCluster } from '../../src/diagnose/checks/cluster-checks.js';
 import type { Finding } from '../../src/diagnose/checks/diagnosis.js';
 import { diagnoseProcess } from '../../src/diagnose/checks/process-checks.js';
-import { nodeStats } from '../../src/node/store/node-monitor.js';
-import { alarmTexts } from '../../src/rpc/messages/alarm-text.js';
-import type { ClusterFlags } from '../../src/client/connect-to.js';
+import { ClusterSurveyor } from '../../src/diagnose/cluster-surveyor.js';
 import { prometheusText } from '../../src/metrics/prometheus.js';
 import { healthOf, warningsOf } from '../../src/node/store/node-endpoint.js';
+import { nodeStats } from '../../src/node/store/node-monitor.js';
 import type { ClusterNode } from '../../src/node/store/node.js';
 import type { ClusterView } from '../../src/pd/dashboard/view-types.js';
 import { OVERLOADED } from '../../src/raftstore/responses.js';
-import { ClusterSurveyor } from '../../src/diagnose/cluster-surveyor.js';
+import { alarmTexts } from '../../src/rpc/messages/alarm-text.js';
 import { type SimulatedCluster, startCluster } from '../support/simulated-cluster.js';
 
 async function started(): Promise<SimulatedCluster> {
@@ -28,9 +32,7 @@ async function examine(world: SimulatedCluster): Promise<readonly Finding[]> {
 
 const idsOf = (findings: readonly Pick<Finding, 'id'>[]): string[] => findings.map(({ id }) => id);
 const leaderOf = (world: SimulatedCluster, regionId: number): ClusterNode =>
-  [...world.nodes.values()].find(
-    ({ regions }) => regions.peers.get(regionId)?.isLeader,
-  ) as ClusterNode;
+  [...world.nodes.values()].find(({ regions }) => regions.peers.get(regionId)?.isLeader) as ClusterNode;
 
 describe('the probes of the doctor', () => {
   it('commit one Raft entry in each region, and write no row', async () => {
@@ -40,12 +42,8 @@ describe('the probes of the doctor', () => {
     await examine(world);
     const before = state();
     expect(await examine(world)).toEqual([]);
-    expect(state().map((region) => region?.applied)).toEqual(
-      before.map((region) => (region?.applied ?? 0) + 1),
-    );
-    expect(state().map((region) => region?.maxVersion)).toEqual(
-      before.map((region) => region?.maxVersion),
-    );
+    expect(state().map((region) => region?.applied)).toEqual(before.map((region) => (region?.applied ?? 0) + 1));
+    expect(state().map((region) => region?.maxVersion)).toEqual(before.map((region) => region?.maxVersion));
   });
 
   it.each([
@@ -62,9 +60,7 @@ describe('the probes of the doctor', () => {
     expect(await examine(world)).toMatchObject([
       {
         id: 'probe-failed',
-        evidence: [
-          expect.stringContaining(`region 2 cannot be ${step} at store ${store.options.storeId}`),
-        ],
+        evidence: [expect.stringContaining(`region 2 cannot be ${step} at store ${store.options.storeId}`)],
         commands: ['nokv regions explain 2 --cluster a:1'],
       },
     ]);
@@ -84,8 +80,9 @@ describe('the probes of the doctor', () => {
 
   it('find keys without a region although every store answers', async () => {
     const world = await started();
-    for (const { regions } of world.nodes.values())
+    for (const { regions } of world.nodes.values()) {
       for (const peer of regions.peers.values()) if (peer.regionId === 2) regions.stopPeer(peer);
+    }
     expect((await examine(world)).find(({ id }) => id === 'keys-unserved')?.evidence).toEqual([
       'from m to the last key',
     ]);
@@ -113,9 +110,7 @@ describe('an alarm', () => {
       },
     ]);
     expect(healthOf(node)).toMatch(/^replica-mismatch: store 2 .*rows differ.*nokv regions verify/);
-    expect([healthOf(world.pd as ClusterNode), warningsOf(world.pd as ClusterNode).length]).toEqual(
-      ['', 1],
-    );
+    expect([healthOf(world.pd as ClusterNode), warningsOf(world.pd as ClusterNode).length]).toEqual(['', 1]);
     const stats = nodeStats(node);
     expect(prometheusText(stats)).toContain('nokv_alarm{kind="replica-mismatch"} 1\n');
     expect(prometheusText(stats)).toContain('nokv_alarm{kind="disk-full"} 0\n');
@@ -129,9 +124,7 @@ describe('an alarm', () => {
       alarmTexts,
     );
     expect(idsOf(process.findings)).toEqual(['replica-mismatch']);
-    const view = JSON.parse(
-      (await world.pd?.service.leadership?.view('cluster')) ?? '',
-    ) as ClusterView;
+    const view = JSON.parse((await world.pd?.service.leadership?.view('cluster')) ?? '') as ClusterView;
     expect(view.alarms).toMatchObject([
       { kind: 'replica-mismatch', help: expect.stringContaining('nokv regions verify') as string },
     ]);

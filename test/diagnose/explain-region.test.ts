@@ -1,18 +1,17 @@
 import { describe, expect, it } from 'vitest';
 import { MIB } from '../../src/base/limits.js';
-import { WAITS_TO_BE_ADDED } from '../../src/raftstore/region/bootstrap-agreement.js';
 import { timestampOf } from '../../src/base/time/timestamp.js';
+import { explainRegion } from '../../src/diagnose/explain-region.js';
+import { WAITS_TO_BE_ADDED } from '../../src/raftstore/region/bootstrap-agreement.js';
 import type { ReportedOperator } from '../../src/rpc/messages/pd.js';
 import type { NodeStatus, RegionStatus } from '../../src/rpc/messages/status.js';
-import { explainRegion } from '../../src/diagnose/explain-region.js';
 import { leaderStatus, regionStatus, statusesOf } from '../client/admin/node-statuses.js';
 
 const NOW_MS = 1_800_000_000_000;
 const KEYS = ['m', 't'] as const;
 const ALL = [1, 2, 3];
 
-const follower = (fields: Partial<RegionStatus> = {}): RegionStatus =>
-  regionStatus(3, KEYS, ALL, fields);
+const follower = (fields: Partial<RegionStatus> = {}): RegionStatus => regionStatus(3, KEYS, ALL, fields);
 const leader = (fields: Partial<RegionStatus> = {}): RegionStatus => ({
   ...leaderStatus(3, KEYS, ALL),
   ...fields,
@@ -49,9 +48,7 @@ const CASES: readonly [string, Nodes, readonly (string | RegExp)[]][] = [
   [
     'the same where another store has room',
     [[leader()], [follower()], undefined, []],
-    [
-      /^trouble: Store 3 at s3 .* > nokv regions replace-peer --region 3 --store 3 --new-store 4 --cluster s1$/,
-    ],
+    [/^trouble: Store 3 at s3 .* > nokv regions replace-peer --region 3 --store 3 --new-store 4 --cluster s1$/],
   ],
   [
     'no majority',
@@ -63,9 +60,7 @@ const CASES: readonly [string, Nodes, readonly (string | RegExp)[]][] = [
   [
     'an election',
     [[follower()], [follower()], undefined],
-    [
-      /^trouble: The region has no leader, but enough voters .* > nokv regions --region 3 --cluster s1$/,
-    ],
+    [/^trouble: The region has no leader, but enough voters .* > nokv regions --region 3 --cluster s1$/],
   ],
   [
     'a leader without contact to any follower',
@@ -90,11 +85,7 @@ const CASES: readonly [string, Nodes, readonly (string | RegExp)[]][] = [
   ],
   [
     'a learner',
-    [
-      [leader()],
-      [follower({ role: 'learner', problem: 'snapshot failed: no room' })],
-      [follower()],
-    ],
+    [[leader()], [follower({ role: 'learner', problem: 'snapshot failed: no room' })], [follower()]],
     [
       'note: Store 2 at s2 is receiving a Raft snapshot, and becomes a voter once it has caught up. The last attempt reported: snapshot failed: no room.',
     ],
@@ -119,11 +110,7 @@ const CASES: readonly [string, Nodes, readonly (string | RegExp)[]][] = [
     [[leader({ oldestLock: timestampOf(NOW_MS - 300_000) })], [follower()], [follower()]],
     [/^note: A transaction that began 5 min ago still has locks here/],
   ],
-  [
-    'a recent lock',
-    [[leader({ oldestLock: timestampOf(NOW_MS - 3000) })], [follower()], [follower()]],
-    [],
-  ],
+  ['a recent lock', [[leader({ oldestLock: timestampOf(NOW_MS - 3000) })], [follower()], [follower()]], []],
   [
     'its size',
     [[leader({ bytes: 300 * MIB })], [follower()], [follower()]],
@@ -137,9 +124,7 @@ const CASES: readonly [string, Nodes, readonly (string | RegExp)[]][] = [
   [
     'history of a migration',
     [[leader({ keepsHistory: true })], [follower()], [follower()]],
-    [
-      /^note: The region keeps all versions .* > nokv regions drop-history --region 3 --cluster s1$/,
-    ],
+    [/^note: The region keeps all versions .* > nokv regions drop-history --region 3 --cluster s1$/],
   ],
   [
     'a region that is not initialized',
@@ -148,11 +133,7 @@ const CASES: readonly [string, Nodes, readonly (string | RegExp)[]][] = [
   ],
   [
     'a first start',
-    [
-      [follower({ ...WAITS, problem: 'waiting for the other stores to bootstrap' })],
-      undefined,
-      undefined,
-    ],
+    [[follower({ ...WAITS, problem: 'waiting for the other stores to bootstrap' })], undefined, undefined],
     [
       'trouble: The region is not initialized: waiting for the other stores to bootstrap. All of its stores must be running for the first start.',
     ],

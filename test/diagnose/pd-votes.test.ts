@@ -1,4 +1,7 @@
-/** Every check from which an operator concludes that it may stop the next member of PD fails while a member cannot vote. */
+/**
+ * Every check from which an operator concludes that it may stop the next member of PD fails while a member cannot vote.
+ */
+
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { TimeoutError } from '../../src/base/errors.js';
 import { surveyProblem } from '../../src/cli/reports/survey-problem.js';
@@ -113,10 +116,7 @@ it('a PD of two members is not healthy', async () => {
   const env = await world.settled(world.startPd({ member: 2, isJoining: true, addresses }));
   await world.settled(joinPd(world.members.get(2)!, 2, addresses, { env }));
   await world.pass(2_500);
-  expect(await verdictsOf(world)).toEqual([
-    ['PD has two members, and needs both'],
-    'control plane short of voters',
-  ]);
+  expect(await verdictsOf(world)).toEqual([['PD has two members, and needs both'], 'control plane short of voters']);
 });
 
 it('a PD that lists its stores, but then fails to list its members, is not healthy', async () => {

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import { PD_REGION, pdStoreId } from '../../src/rpc/pd-region.js';
+import { healthProblem } from '../../src/diagnose/readiness.js';
 import { WAITS_TO_BE_ADDED } from '../../src/raftstore/region/bootstrap-agreement.js';
 import type { NodeStatus, RegionStatus } from '../../src/rpc/messages/status.js';
-import { healthProblem } from '../../src/diagnose/readiness.js';
+import { PD_REGION, pdStoreId } from '../../src/rpc/pd-region.js';
 import { leaderStatus, regionStatus, statusesOf } from '../client/admin/node-statuses.js';
 
 const ALL = ['', ''] as const;

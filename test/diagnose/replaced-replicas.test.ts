@@ -1,4 +1,8 @@
-/** `nokv cluster health` waits for the replacement of a lost replica, but not for the changes that PD makes to a healthy region. */
+/**
+ * `nokv cluster health` waits for the replacement of a lost replica, but not for the changes that PD makes to a healthy
+ * region.
+ */
+
 import { expect, it, onTestFinished } from 'vitest';
 import { surveyProblem } from '../../src/cli/reports/survey-problem.js';
 import type { ClusterFlags } from '../../src/client/connect-to.js';
@@ -30,29 +34,23 @@ const untilLearnerOn = (world: SimulatedCluster, storeId: number): Promise<unkno
     return region?.state === 'live' && region.members.learners.includes(region.peerId);
   });
 
-it.each([[[1]], [[1, 2]]])(
-  'a cluster of the stores %j is healthy while it grows',
-  async (stores) => {
-    const world = await startCluster({ stores, pd: { schedule: {} } });
-    holdPromotions();
-    await world.join(3);
-    await untilLearnerOn(world, 3);
-    expect(await healthOf(world)).toBe('');
-  },
-);
+it.each([[[1]], [[1, 2]]])('a cluster of the stores %j is healthy while it grows', async (stores) => {
+  const world = await startCluster({ stores, pd: { schedule: {} } });
+  holdPromotions();
+  await world.join(3);
+  await untilLearnerOn(world, 3);
+  expect(await healthOf(world)).toBe('');
+});
 
-it.each([[[1]], [[1, 2]]])(
-  'a region on the stores %j is healthy while PD moves it',
-  async (stores) => {
-    const world = await startCluster({ stores, pd: { schedule: { replicas: stores.length } } });
-    holdPromotions();
-    await world.join(3);
-    await world.pass(2_500);
-    await world.settled(world.admin().stores({ kind: 'stores', step: 'drain', storeId: 1 }));
-    await untilLearnerOn(world, 3);
-    expect(await healthOf(world)).toBe('');
-  },
-);
+it.each([[[1]], [[1, 2]]])('a region on the stores %j is healthy while PD moves it', async (stores) => {
+  const world = await startCluster({ stores, pd: { schedule: { replicas: stores.length } } });
+  holdPromotions();
+  await world.join(3);
+  await world.pass(2_500);
+  await world.settled(world.admin().stores({ kind: 'stores', step: 'drain', storeId: 1 }));
+  await untilLearnerOn(world, 3);
+  expect(await healthOf(world)).toBe('');
+});
 
 it('a region is degraded until the replacement of a lost replica can vote', async () => {
   const world = await startCluster({ stores: [1, 2, 3], pd: { schedule: {} } });

@@ -1,7 +1,9 @@
 /**
- * Runs each example of the API reference with an empty `db`, and compares its output with the comments after `console.log`. Embedded
- * examples use the built package, which has real worker threads. The others use a simulated cluster, whatever address they name.
+ * Runs each example of the API reference with an empty `db`, and compares its output with the comments after
+ * `console.log`. Embedded examples use the built package, which has real worker threads. The others use a simulated
+ * cluster, whatever address they name.
  */
+
 import { mkdtempSync, rmSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
@@ -51,9 +53,7 @@ async function runOnCluster(code: string): Promise<string[]> {
       super(bytes, options);
     }
   }
-  return cluster.settled(
-    run(code, db, () => ({ connect, endOf, hasCode, ClusterLevel: SimulatedLevel })),
-  );
+  return cluster.settled(run(code, db, () => ({ connect, endOf, hasCode, ClusterLevel: SimulatedLevel })));
 }
 
 /** If one call prints several lines, its comment separates them with commas. */

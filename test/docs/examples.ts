@@ -1,11 +1,13 @@
 /**
  * Turns the `js` and `ts` blocks of a page into programs, and runs them.
  *
- * - A block with an `import` starts a program. The blocks after it continue that program, each in a scope inside the previous one.
+ * - A block with an `import` starts a program. The blocks after it continue that program, each in a scope inside the
+ *   previous one.
  * - The programs of a page run one after another in one directory, so a later one sees what an earlier one has stored.
  * - A program with a `ts` block is TypeScript. embedded-guides.long.built.test.ts also compiles it.
  * - A comment after `console.log(...);` states the output. If the call runs several times, commas separate its lines.
  */
+
 import { mkdirSync, mkdtempSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { transformSync } from 'esbuild';
@@ -43,14 +45,10 @@ export function programsOf(page: string): string[] {
   return programs.map(programOf).filter((program) => !IMPORTS_OTHER_STORE.test(program));
 }
 
-const needsCluster = (program: string): boolean =>
-  program.includes(ADDRESS) || program.includes('connect(');
+const needsCluster = (program: string): boolean => program.includes(ADDRESS) || program.includes('connect(');
 
 function examplesWhere(isWanted: (program: string) => boolean): [string, string[]][] {
-  const pages = EXAMPLE_PAGES.map((page): [string, string[]] => [
-    page,
-    programsOf(page).filter(isWanted),
-  ]);
+  const pages = EXAMPLE_PAGES.map((page): [string, string[]] => [page, programsOf(page).filter(isWanted)]);
   return pages.filter(([, programs]) => programs.length > 0);
 }
 
@@ -65,14 +63,16 @@ export function onCluster(program: string, address: string): string {
   return `import { connect } from 'nokv/client';\n${connected}`;
 }
 
-/** Creates a project that can import the built package, keyv and zod. Returns a function that adds an empty directory to it. */
+/**
+ * Creates a project that can import the built package, keyv and zod. Returns a function that adds an empty directory to
+ * it.
+ */
 export function exampleProject(): () => string {
   const project = suiteDirectory();
   const modules = join(project, 'node_modules');
   mkdirSync(modules);
   symlinkSync(ROOT, join(modules, 'nokv'));
-  for (const name of ['keyv', 'zod', '@types'])
-    symlinkSync(join(ROOT, 'node_modules', name), join(modules, name));
+  for (const name of ['keyv', 'zod', '@types']) symlinkSync(join(ROOT, 'node_modules', name), join(modules, name));
   return () => mkdtempSync(join(project, 'page-'));
 }
 

@@ -1,4 +1,8 @@
-/** Runs the examples of the guides on one shared cluster, and their terminal sessions. examples.ts says how a page becomes programs. */
+/**
+ * Runs the examples of the guides on one shared cluster, and their terminal sessions. examples.ts says how a page
+ * becomes programs.
+ */
+
 import { spawnSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -7,14 +11,7 @@ import { connect } from '../../src/client/index.js';
 import { startSmallCluster } from '../commands/support/small-cluster.js';
 import { cleanEnv, RUN_JS } from '../commands/support/spawn.js';
 import { hasPosix } from '../support/requires.js';
-import {
-  checkProgram,
-  CLUSTER_EXAMPLES,
-  exampleProject,
-  GUIDES,
-  onCluster,
-  programsOf,
-} from './examples.js';
+import { checkProgram, CLUSTER_EXAMPLES, exampleProject, GUIDES, onCluster, programsOf } from './examples.js';
 import { blocksOf, patternOf, read } from './markdown.js';
 
 const RECIPES = GUIDES.filter((page) => page.startsWith('docs/guides/recipes/'));
@@ -31,10 +28,7 @@ const ON_BOTH_SHAPES = [
   'docs/guides/watch.md',
   'docs/reference/guarantees.md',
   ...RECIPES,
-].map((page): [string, string[]] => [
-  page,
-  programsOf(page).filter((program) => program.includes("open('./data'")),
-]);
+].map((page): [string, string[]] => [page, programsOf(page).filter((program) => program.includes("open('./data'"))]);
 
 const newDirectory = exampleProject();
 const { address } = await startSmallCluster();
@@ -70,9 +64,7 @@ describe('the function `follow` of the watch guide', () => {
     await db.close();`;
 
   it('builds the copy again when the history is gone', () => {
-    const definition = blocksOf('docs/guides/watch.md').find(({ code }) =>
-      code.includes('async function follow'),
-    );
+    const definition = blocksOf('docs/guides/watch.md').find(({ code }) => code.includes('async function follow'));
     const resume = `${definition?.code}
       const [prices, copy, stop] = [db.collection('prices'), db.collection('copy'), new AbortController()];
       await db.put('other', 1);

@@ -1,4 +1,5 @@
 /** Reads the Markdown pages of the checkout. */
+
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { ROOT } from '../commands/support/spawn.js';
@@ -22,10 +23,12 @@ export const PAGES: readonly string[] = [
 
 export const read = (page: string): string => readFileSync(join(ROOT, page), 'utf8');
 
-/** Returns the fenced blocks of a page, or those before the heading `end`, without the indentation of an enclosing list item. */
+/**
+ * Returns the fenced blocks of a page, or those before the heading `end`, without the indentation of an enclosing list
+ * item.
+ */
 export function blocksOf(page: string, end?: string): CodeBlock[] {
-  const [text = '', rest] =
-    end === undefined ? [read(page), ''] : read(page).split(`\n## ${end}\n`);
+  const [text = '', rest] = end === undefined ? [read(page), ''] : read(page).split(`\n## ${end}\n`);
   if (rest === undefined) throw new Error(`${page} has no heading "${end}"`);
   return Array.from(text.matchAll(FENCED), ([, indent = '', language = '', code = '']) => ({
     language,

@@ -1,4 +1,5 @@
 /** Static checks of all pages: code blocks are tagged, commands can be pasted, and links reach their headings. */
+
 import { dirname, join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { blocksOf, PAGES, proseOf, read } from './markdown.js';
@@ -15,7 +16,10 @@ const { commands } = JSON.parse(read('oclif.manifest.json')) as {
 };
 const { scripts } = JSON.parse(read('package.json')) as { scripts: Record<string, string> };
 
-/** Returns the problems of a `nokv` command line. Prose shows up as surplus arguments, and an old flag name as an unknown flag. */
+/**
+ * Returns the problems of a `nokv` command line. Prose shows up as surplus arguments, and an old flag name as an
+ * unknown flag.
+ */
 function problemsOfNokv(words: readonly string[]): string[] {
   if (words[0]?.startsWith('-')) return [];
   const length = words.slice(0, 2).join(':') in commands ? 2 : 1;
@@ -41,9 +45,7 @@ function problemsOfNokv(words: readonly string[]): string[] {
 }
 
 function problemsOf(line: string): string[] {
-  const code = line
-    .replaceAll(/"[^"]*"|'[^']*'|(^|\s)#.*/g, (text) => (/^["']/.test(text) ? 'QUOTED' : ''))
-    .trim();
+  const code = line.replaceAll(/"[^"]*"|'[^']*'|(^|\s)#.*/g, (text) => (/^["']/.test(text) ? 'QUOTED' : '')).trim();
   if (/ {2}|^\$ /.test(code)) return ['prose or a prompt'];
   return code.split(/[|&;]/).flatMap((part) => {
     const [, nokv] = /^ *(?:\w+=\S+ )*(?:npx )?nokv ([^<>]*)/.exec(part) ?? [];
@@ -100,8 +102,7 @@ describe('every page', () => {
     const broken = PAGES.flatMap((page) =>
       [...proseOf(page).matchAll(/\]\(([\w./-]*)#([^)]+)\)/g)]
         .filter(
-          ([, path, anchor = '']) =>
-            !anchors.get(path ? join(dirname(page), path) : join(page))?.includes(anchor),
+          ([, path, anchor = '']) => !anchors.get(path ? join(dirname(page), path) : join(page))?.includes(anchor),
         )
         .map(([link]) => `${page}: ${link}`),
     );
@@ -110,13 +111,9 @@ describe('every page', () => {
 
   it('is listed in the table of contents', () => {
     const linksOf = (index: string): string[] =>
-      Array.from(read(index).matchAll(/\]\(([\w./-]+)\)/g), ([, path = '']) =>
-        join(dirname(index), path),
-      );
+      Array.from(read(index).matchAll(/\]\(([\w./-]+)\)/g), ([, path = '']) => join(dirname(index), path));
     const listed = ['docs/README.md', 'docs/internals/formats/README.md'].flatMap(linksOf);
-    const missing = PAGES.filter(
-      (page) => /^docs\/(?!README)/.test(page) && !listed.includes(join(page)),
-    );
+    const missing = PAGES.filter((page) => /^docs\/(?!README)/.test(page) && !listed.includes(join(page)));
     expect(missing).toEqual([]);
   });
 });

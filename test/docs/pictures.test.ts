@@ -1,4 +1,5 @@
 /** Checks the pictures of the design pages, and holds the picture of the layers against the import rules. */
+
 import { readdirSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
@@ -16,9 +17,7 @@ const COLUMNS_MAX = 100;
 
 /** Returns the folders in the picture of the layers, lowest first: from the bottom row up, and from left to right. */
 function drawnLayers(): string[] {
-  const picture = blocksOf('docs/internals/architecture.md').find(({ code }) =>
-    code.includes('| Foundations'),
-  );
+  const picture = blocksOf('docs/internals/architecture.md').find(({ code }) => code.includes('| Foundations'));
   const rows = Array.from(picture?.code.matchAll(/^ \|[^|]+\|([^|]+)\|$/gm) ?? []);
   return rows.reverse().flatMap(([, folders = '']) => folders.trim().split(/ +/));
 }
@@ -31,8 +30,7 @@ function importableFrom(layer: string, layers: readonly string[]): string[] {
   const matches = (pattern: string, name: string): boolean =>
     new RegExp(pattern).test(name.endsWith('.ts') ? `src/${name}` : `src/${name}/file.ts`);
   const rule = forbidden.find(
-    ({ comment, from }) =>
-      comment === 'A folder imports only lower layers.' && matches(from.path, layer),
+    ({ comment, from }) => comment === 'A folder imports only lower layers.' && matches(from.path, layer),
   );
   return layers.filter((other) => rule !== undefined && matches(rule.to.pathNot, other));
 }

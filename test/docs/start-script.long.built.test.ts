@@ -1,4 +1,5 @@
 /** Runs the start script of the backup page as it is written, with a real application. */
+
 import { existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { expect, it } from 'vitest';
@@ -47,8 +48,9 @@ it.runIf(hasPosix())('begins empty only when told to, and only if there is no ba
   loseWorkdir();
   expect(await start('backups', 'yes')).toBe('3 rows');
   loseWorkdir();
-  for (const name of readdirSync(at('backups')))
+  for (const name of readdirSync(at('backups'))) {
     if (name.endsWith('.backup')) writeFileSync(join(at('backups'), name), 'junk');
+  }
   expect(await start('backups', 'yes')).toBe('status 6');
   expect(existsSync(join(workdir, 'CURRENT'))).toBe(false);
 });

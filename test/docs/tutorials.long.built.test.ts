@@ -4,10 +4,12 @@
  * - A `js`, `ts` or `jsonc` block is saved under the file name in its first line.
  * - A `sh` block runs in `sh -e`, and its exported variables carry over to the next block.
  * - A `text` block after a `sh` block is the expected output, in which `...` matches any text.
- * - A `sh` block that says "keeps running" is a server. The next block starts once the server has printed its expected output.
+ * - A `sh` block that says "keeps running" is a server. The next block starts once the server has printed its expected
+ *   output.
  *
  * The lines that install or test the package are compared with package.json instead.
  */
+
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, mkdirSync, mkdtempSync, symlinkSync, writeFileSync } from 'node:fs';
@@ -74,11 +76,13 @@ const manifest = JSON.parse(read('package.json')) as {
   scripts: Record<string, string>;
 };
 const project = new Project();
-for (const name of ['ioredis', 'zod'])
+for (const name of ['ioredis', 'zod']) {
   symlinkSync(join(ROOT, 'node_modules', name), join(project.path, 'node_modules', name));
+}
 reserveDefaultPorts();
 
-// This npx starts the installed command directly. The real one is slow, and would ask the registry if the command were missing.
+// This npx starts the installed command directly. The real one is slow, and would ask the registry if the command were
+// missing.
 const bin = join(project.path, 'bin');
 mkdirSync(bin);
 symlinkSync(join(project.installed, manifest.bin.nokv), join(bin, 'nokv'));
@@ -118,8 +122,9 @@ async function follow({ page, end }: Tutorial): Promise<number> {
   const blocks = blocksOf(page, end);
   let outputs = 0;
   for (const [i, { language, code }] of blocks.entries()) {
-    if (language === 'js' || language === 'ts' || language === 'jsonc')
+    if (language === 'js' || language === 'ts' || language === 'jsonc') {
       writeFileSync(join(cwd, /^\/\/ (\S+)/.exec(code)?.[1] ?? ''), code);
+    }
     if (language !== 'sh') continue;
     const run = start(code.replaceAll(SETUP_LINE, ''), cwd);
     if (!code.includes('keeps running')) {
@@ -137,7 +142,8 @@ async function follow({ page, end }: Tutorial): Promise<number> {
 for (const tutorial of TUTORIALS) {
   const { page, ports, outputs, programs } = tutorial;
   it.runIf(hasPosix() && programs.every(hasProgram))(`${page} works as written`, async () => {
-    // The pages name the default ports. If a developer's own server has one of them, the commands must not reach that server.
+    // The pages name the default ports. If a developer's own server has one of them, the commands must not reach that
+    // server.
     for (const port of ports) expect(await isFree(port), `port ${port} is free`).toBe(true);
     expect(await follow(tutorial)).toBe(outputs);
   });
@@ -164,7 +170,5 @@ it('has install and test lines that match package.json', () => {
     'npm install zod tsx typescript',
   ]);
   // `npm ci` builds through the prepare script.
-  expect(Object.keys(manifest.scripts)).toEqual(
-    expect.arrayContaining(['prepare', 'test', 'test:long']),
-  );
+  expect(Object.keys(manifest.scripts)).toEqual(expect.arrayContaining(['prepare', 'test', 'test:long']));
 });

@@ -1,4 +1,5 @@
 /** A value whose objects cannot fit into the heap gives an error, and any other value is decoded. */
+
 import v8 from 'node:v8';
 import { afterAll, describe, expect, it, vi } from 'vitest';
 import { MIB } from '../../src/base/limits.js';
@@ -11,10 +12,12 @@ getHeapStatistics.mockReturnValue({ heap_size_limit: 8 * MIB } as v8.HeapInfo);
 afterAll(() => getHeapStatistics.mockRestore());
 
 const COUNT = 1000;
-const listOf = (item: (i: number) => unknown, length = COUNT): unknown[] =>
-  Array.from({ length }, (_, i) => item(i));
+const listOf = (item: (i: number) => unknown, length = COUNT): unknown[] => Array.from({ length }, (_, i) => item(i));
 
-/** Items of a list, with the heap that V8 takes for each after JSON.parse and after msgpackr. 0 means that JSON has no such value. */
+/**
+ * Items of a list, with the heap that V8 takes for each after JSON.parse and after msgpackr. 0 means that JSON has no
+ * such value.
+ */
 const ITEMS: readonly (readonly [string, (i: number) => unknown, number, number])[] = [
   ['numbers', (i) => i + 0.5, 8, 8],
   ['empty objects', () => ({}), 64, 64],
@@ -52,8 +55,7 @@ describe('the size of a decoded value', () => {
 
 describe.each(['json', 'msgpack'] as const)('a value in %s', (valueEncoding) => {
   const format = BYTE_ROWS.with({ valueEncoding });
-  const roundTrip = (value: unknown): unknown =>
-    format.valueFrom(Buffer.from(format.valueOf(value, 'k')), 'k');
+  const roundTrip = (value: unknown): unknown => format.valueFrom(Buffer.from(format.valueOf(value, 'k')), 'k');
 
   it('is refused by name if it cannot fit into the heap', () => {
     expect(() => roundTrip(listOf(() => ({}), 140_000))).toThrow(

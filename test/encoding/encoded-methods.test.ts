@@ -1,4 +1,5 @@
 /** The overrides that send a call with encodings to a view. */
+
 import { expect, it } from 'vitest';
 import { overrideEncodedMethods } from '../../src/encoding/encoded-methods.js';
 

@@ -3,8 +3,7 @@ import { pack, unpack } from 'msgpackr';
 import { describe, expect, it } from 'vitest';
 import { coderOf, type Encoding } from '../../src/encoding/encoding.js';
 
-const bytesOf = (bytes: Uint8Array | string): Uint8Array =>
-  typeof bytes === 'string' ? Buffer.from(bytes) : bytes;
+const bytesOf = (bytes: Uint8Array | string): Uint8Array => (typeof bytes === 'string' ? Buffer.from(bytes) : bytes);
 const roundTrip = (encoding: Encoding, value: unknown): unknown => {
   const coder = coderOf(encoding, 'valueEncoding');
   return coder.decode(Uint8Array.from(bytesOf(coder.encode(value))));
@@ -61,14 +60,7 @@ describe('msgpack', () => {
   });
 
   it('round-trips every other kind of typed array', () => {
-    const integers = [
-      Int8Array,
-      Uint8ClampedArray,
-      Int16Array,
-      Uint16Array,
-      Int32Array,
-      Uint32Array,
-    ];
+    const integers = [Int8Array, Uint8ClampedArray, Int16Array, Uint16Array, Int32Array, Uint32Array];
     const kinds = [...integers, Float32Array, Float64Array, BigInt64Array, BigUint64Array];
     const arrays = kinds.map((Kind) => new Kind(2));
     expect(roundTrip('msgpack', arrays)).toStrictEqual(arrays);
@@ -129,21 +121,14 @@ describe('msgpack', () => {
 
   it('refuses arrays that announce more elements than the input holds, before it allocates them', () => {
     const { encode, decode } = coderOf('msgpack', 'valueEncoding');
-    for (const hex of [
-      'dd00ffffff'.repeat(20),
-      `dc0300${'dc0200'.repeat(300)}`,
-      '82a161c401dda162d47300dd7fffffff',
-    ])
+    for (const hex of ['dd00ffffff'.repeat(20), `dc0300${'dc0200'.repeat(300)}`, '82a161c401dda162d47300dd7fffffff']) {
       expect(() => decode(Buffer.from(hex, 'hex'))).toThrow('more elements than it has bytes');
+    }
     // Every type of value may contain the bytes that begin an array.
     const marks = Uint8Array.from({ length: 70_000 }, (_, i) => (i % 2 === 0 ? 0xdd : 0xff));
     const sizes = [1, 2, 4, 8, 15, 300, 70_000];
     const parts = [
-      ...sizes.flatMap((size) => [
-        marks.slice(0, size),
-        new Int8Array(marks.slice(0, size)),
-        '\u0750'.repeat(size),
-      ]),
+      ...sizes.flatMap((size) => [marks.slice(0, size), new Int8Array(marks.slice(0, size)), '\u0750'.repeat(size)]),
       ...[
         0xdd,
         0xdddd,
@@ -155,11 +140,7 @@ describe('msgpack', () => {
         0xddddddddddddddddn,
         new Date(0xdddddddd * 1000),
       ],
-      ...[
-        new Set(Array.from({ length: 20 }, (_, i) => i)),
-        new Map([[0xdd, 1]]),
-        Array<number>(70_000).fill(0),
-      ],
+      ...[new Set(Array.from({ length: 20 }, (_, i) => i)), new Map([[0xdd, 1]]), Array<number>(70_000).fill(0)],
     ];
     const stored = Buffer.from(bytesOf(encode(parts)));
     expect(stored.equals(bytesOf(encode(decode(stored))))).toBe(true);
@@ -171,8 +152,7 @@ describe('msgpack', () => {
     for (let end = 0; end < whole.length; end++) {
       expect(() => decode(whole.subarray(0, end))).toThrow();
     }
-    for (const text of ['{"a":1}', 'hello', '\u00c1'])
-      expect(() => decode(Buffer.from(text))).toThrow();
+    for (const text of ['{"a":1}', 'hello', '\u00c1']) expect(() => decode(Buffer.from(text))).toThrow();
     expect(() => decode(Uint8Array.of(0xc1))).toThrow('no MessagePack');
   });
 });
@@ -194,9 +174,7 @@ describe('json and utf8', () => {
     const { decode } = coderOf('utf8', 'valueEncoding');
     expect(() => decode(Uint8Array.of(0x61, 0xff))).toThrow('not UTF-8');
     expect(roundTrip('utf8', '\uFFFD\uFEFF')).toBe('\uFFFD\uFEFF');
-    expect(() => coderOf('json', 'valueEncoding').decode(Uint8Array.of(0x22, 0xff, 0x22))).toThrow(
-      'not UTF-8',
-    );
+    expect(() => coderOf('json', 'valueEncoding').decode(Uint8Array.of(0x22, 0xff, 0x22))).toThrow('not UTF-8');
   });
 });
 

@@ -1,4 +1,5 @@
 /** Tests which values count as lost under each encoding. */
+
 import { Readable } from 'node:stream';
 import { runInNewContext } from 'node:vm';
 import { expect, it } from 'vitest';

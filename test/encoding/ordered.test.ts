@@ -38,26 +38,7 @@ function compare(a: OrderedKey, b: OrderedKey): number {
 }
 
 const NUMBERS = [
-  ...[
-    0,
-    1,
-    2,
-    3,
-    7,
-    63,
-    64,
-    65,
-    127,
-    128,
-    255,
-    256,
-    1000,
-    65_535,
-    65_536,
-    2 ** 31,
-    2 ** 32,
-    2 ** 52,
-  ],
+  ...[0, 1, 2, 3, 7, 63, 64, 65, 127, 128, 255, 256, 1000, 65_535, 65_536, 2 ** 31, 2 ** 32, 2 ** 52],
   ...[2 ** 53 - 1, 2 ** 53, 2 ** 53 + 2, 2 ** 63, 2 ** 64, 2 ** 65, 1e21, 1e300, Number.MAX_VALUE],
   ...[0.1, 0.5, 0.25, 0.3, 1 / 3, 1.5, 1e-7, 1e-300, 2 ** -1022, 2 ** -1023, 2 ** -1074, Infinity],
   ...[3 * 2 ** -1074, Math.PI, 1_766_483_469_000],
@@ -83,12 +64,8 @@ const TEXTS = [
   '😀',
   '\uFFFD',
 ];
-const BYTES = [[], [0], [0, 0], [1], [2], [3], [4], [255], [255, 255], [2, 3]].map((bytes) =>
-  Uint8Array.from(bytes),
-);
-const DATES = [0, 1, -1, 1_766_483_469_123, -62_135_596_800_000, 8.64e15, -8.64e15].map(
-  (ms) => new Date(ms),
-);
+const BYTES = [[], [0], [0, 0], [1], [2], [3], [4], [255], [255, 255], [2, 3]].map((bytes) => Uint8Array.from(bytes));
+const DATES = [0, 1, -1, 1_766_483_469_123, -62_135_596_800_000, 8.64e15, -8.64e15].map((ms) => new Date(ms));
 
 function draw(random: Prng, depth = 0): OrderedKey {
   const of = <T>(values: readonly T[]): T => values[random.below(values.length)] as T;
@@ -136,28 +113,23 @@ describe('ordered keys', () => {
     }
   });
 
-  it.each([5, 6])(
-    'begin with the key of a tuple exactly when their tuples do (seed %i)',
-    (seed) => {
-      const random = new Prng(seed);
-      const draws = (): OrderedKey[] =>
-        Array.from({ length: random.below(3) }, () => draw(random, 3));
-      const begins = draws()
-        .map(() => draws())
-        .concat([[], ['a'], ['a', 7], [''], [1], [1n]]);
-      const isSame = (a: OrderedKey, b: OrderedKey | undefined): boolean =>
-        b !== undefined && compare(a, b) === 0;
-      for (const begin of begins) {
-        const prefix = Buffer.from(encodeOrdered(begin));
-        for (let i = 0; i < 300; i++) {
-          const tuple = random.chance(1, 2) ? [...begin, ...draws()] : draws();
-          const key = Buffer.from(encodeOrdered(tuple));
-          const isPrefix = key.subarray(0, prefix.length).equals(prefix);
-          expect(isPrefix).toBe(begin.every((element, at) => isSame(element, tuple[at])));
-        }
+  it.each([5, 6])('begin with the key of a tuple exactly when their tuples do (seed %i)', (seed) => {
+    const random = new Prng(seed);
+    const draws = (): OrderedKey[] => Array.from({ length: random.below(3) }, () => draw(random, 3));
+    const begins = draws()
+      .map(() => draws())
+      .concat([[], ['a'], ['a', 7], [''], [1], [1n]]);
+    const isSame = (a: OrderedKey, b: OrderedKey | undefined): boolean => b !== undefined && compare(a, b) === 0;
+    for (const begin of begins) {
+      const prefix = Buffer.from(encodeOrdered(begin));
+      for (let i = 0; i < 300; i++) {
+        const tuple = random.chance(1, 2) ? [...begin, ...draws()] : draws();
+        const key = Buffer.from(encodeOrdered(tuple));
+        const isPrefix = key.subarray(0, prefix.length).equals(prefix);
+        expect(isPrefix).toBe(begin.every((element, at) => isSame(element, tuple[at])));
       }
-    },
-  );
+    }
+  });
 
   it('have the bytes of docs/internals/formats/ordered-key.md', () => {
     expect(hex(null)).toBe('04');
@@ -174,13 +146,7 @@ describe('ordered keys', () => {
   });
 
   it('preserve the type of numbers', () => {
-    expect(decodeOrdered(encodeOrdered([7, 7n, -0, 2 ** 64, 2n ** 64n]))).toEqual([
-      7,
-      7n,
-      0,
-      2 ** 64,
-      2n ** 64n,
-    ]);
+    expect(decodeOrdered(encodeOrdered([7, 7n, -0, 2 ** 64, 2n ** 64n]))).toEqual([7, 7n, 0, 2 ** 64, 2n ** 64n]);
   });
 
   it('contain no bytes 0 and 1, which take two bytes when stored, and never begin like a collection key', () => {
@@ -229,9 +195,7 @@ describe('ordered keys', () => {
         errors++;
         continue;
       }
-      expect(Buffer.from(encodeOrdered(value)).toString('hex')).toBe(
-        Buffer.from(bytes).toString('hex'),
-      );
+      expect(Buffer.from(encodeOrdered(value)).toString('hex')).toBe(Buffer.from(bytes).toString('hex'));
     }
     expect(errors).toBeGreaterThan(count / 20);
   });

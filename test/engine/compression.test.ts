@@ -1,4 +1,5 @@
 /** A new database compresses its tables and its value log, and no call of the API can tell. */
+
 import { describe, expect, it } from 'vitest';
 import { type Db, openDb } from '../../src/api/open.js';
 import { restoreWith } from '../../src/backup/restore/restore-workdir.js';
@@ -20,8 +21,7 @@ const VALUE_BYTES = KEYS.reduce((sum, _, i) => sum + valueOf(i).length, 0);
 const fill = (db: Pick<Db, 'batch'>): Promise<void> =>
   db.batch(KEYS.map((key, i) => ({ type: 'put', key, value: valueOf(i) })));
 const tablesOf = (db: Db) => [...db.parts.tree.current.tables()];
-const storedValueBytes = (db: Db): number =>
-  tablesOf(db).reduce((sum, { meta }) => sum + valueLogBytes(meta), 0);
+const storedValueBytes = (db: Db): number => tablesOf(db).reduce((sum, { meta }) => sum + valueLogBytes(meta), 0);
 
 async function filled(options: OpenOptions = {}): Promise<{ db: Db; env: SimEnv }> {
   const env = createDbEnv();
@@ -84,24 +84,19 @@ describe('a new database', () => {
     ['lz4', 'none', true],
     ['none', 'lz4', true],
     ['none', 'none', false],
-  ] as const)(
-    'collects values that were written with %s under the option %s',
-    async (before, after, isCompressed) => {
-      const { db: first, env } = await filled({ compression: before });
-      await fill(first);
-      await first.close();
-      const db = await openDb(createDbEnv(2, env.fs), WORKDIR, { compression: after });
-      await db.compact();
-      await db.collectValueLog({ ratio: 0.1 });
-      expect(
-        [...db.parts.tree.current.version.valueLog.values()].map(({ bucket }) => bucket),
-      ).toEqual([1]);
-      expect(storedValueBytes(db) < VALUE_BYTES / 20).toBe(isCompressed);
-      expectRows(db);
-      await db.close();
-      expect((await checkWorkdir(env, WORKDIR)).findings).toEqual([]);
-    },
-  );
+  ] as const)('collects values that were written with %s under the option %s', async (before, after, isCompressed) => {
+    const { db: first, env } = await filled({ compression: before });
+    await fill(first);
+    await first.close();
+    const db = await openDb(createDbEnv(2, env.fs), WORKDIR, { compression: after });
+    await db.compact();
+    await db.collectValueLog({ ratio: 0.1 });
+    expect([...db.parts.tree.current.version.valueLog.values()].map(({ bucket }) => bucket)).toEqual([1]);
+    expect(storedValueBytes(db) < VALUE_BYTES / 20).toBe(isCompressed);
+    expectRows(db);
+    await db.close();
+    expect((await checkWorkdir(env, WORKDIR)).findings).toEqual([]);
+  });
 
   it('keeps to the table size when a compaction rewrites its tables without compression', async () => {
     const options = { tableBytes: 16_384, valueThreshold: 1 << 20 };

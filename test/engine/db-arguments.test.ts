@@ -1,4 +1,5 @@
 /** Wrong arguments of calls: refused with an error that names what is wrong, and nothing is written. */
+
 import { describe, expect, it } from 'vitest';
 import { type Db, openDb } from '../../src/engine/db.js';
 import type { OpenOptions } from '../../src/engine/options.js';
@@ -33,18 +34,10 @@ describe('Db', () => {
     ['put', ['k', 'v', { columnFamily: 'system' }], '"system": there is no such family'],
     ['del', ['k', { columnFamily: 'system' }], 'there is no such family'],
     ['deleteRange', ['a', 'b', { columnFamily: 'system' }], 'there is no such family'],
-    [
-      'batch',
-      [[{ type: 'put', key: 'k', value: 'v', columnFamily: 'system' }]],
-      'there is no such family',
-    ],
+    ['batch', [[{ type: 'put', key: 'k', value: 'v', columnFamily: 'system' }]], 'there is no such family'],
     ['del', ['k', { durabilty: 'disk' }], 'unknown name "durabilty"; did you mean "durability"?'],
     ['del', ['k', { durability: true }], 'durability must be os or disk, not true'],
-    [
-      'deleteRange',
-      ['a', 'b', { versions: 1 }],
-      'unknown name "versions"; did you mean "version"?',
-    ],
+    ['deleteRange', ['a', 'b', { versions: 1 }], 'unknown name "versions"; did you mean "version"?'],
     ['put', ['\ud800', 'v'], 'Cannot use key: it has half of a surrogate pair'],
     ['put', ['k', 'v\udfff'], 'Cannot use value: it has half of a surrogate pair'],
     ['del', ['k\ud83d'], 'Cannot use key: it has half of a surrogate pair'],
@@ -173,16 +166,10 @@ describe('a snapshot, or an iterator, that was closed', () => {
 
 describe('openDb', () => {
   it.each([
-    [
-      { valuePolicies: [{ prefx: 'a', strategy: 'inline' }] },
-      '"valuePolicies[0].prefx"; did you mean "prefix"?',
-    ],
+    [{ valuePolicies: [{ prefx: 'a', strategy: 'inline' }] }, '"valuePolicies[0].prefx"; did you mean "prefix"?'],
     [{ valuePolicies: [null] }, '"valuePolicies[0]" must be a rule'],
     [{ valuePolicies: [{ strategy: 'inline', prefix: 5 }] }, '"valuePolicies[0].prefix" must be'],
-    [
-      { valuePolicies: [{ strategy: 'inline', columnFamily: 'x' }] },
-      '"valuePolicies[0].columnFamily"',
-    ],
+    [{ valuePolicies: [{ strategy: 'inline', columnFamily: 'x' }] }, '"valuePolicies[0].columnFamily"'],
     [null, 'The options must be an object'],
   ])('refuses the options %j', async (options, message) => {
     const env = createDbEnv();
@@ -195,16 +182,8 @@ describe('openDb', () => {
   it.each([
     ['valuePolicies[0].prefix', asText, [{ prefix: 'a\ud800', ...offload }]],
     ['valuePolicies[0].prefix', 'at most 65535 bytes long', [{ prefix: long, ...offload }]],
-    [
-      'valuePolicies[0].prefix',
-      'at most 65535 bytes long',
-      [{ prefix: Buffer.from(long), ...offload }],
-    ],
-    [
-      'valuePolicies[0].prefix',
-      'at most 65535 bytes long',
-      [{ prefix: 'ä'.repeat(40_000), ...offload }],
-    ],
+    ['valuePolicies[0].prefix', 'at most 65535 bytes long', [{ prefix: Buffer.from(long), ...offload }]],
+    ['valuePolicies[0].prefix', 'at most 65535 bytes long', [{ prefix: 'ä'.repeat(40_000), ...offload }]],
     ['valuePolicies[0]', 'a rule with some of', withHole({ prefix: 'a', ...offload })],
     ['prefixFilters[0].prefix', asText, [{ prefix: '\udc00', length: 5 }]],
     ['prefixFilters[0].prefix', 'at most 65535 bytes long', [{ prefix: long, delimiter: '/' }]],
@@ -225,32 +204,29 @@ describe('openDb', () => {
     await after.db.close();
   });
 
-  it.each([false, true])(
-    'lets go of everything when it fails late, readOnly %s',
-    async (readOnly) => {
-      const before = await openSim();
-      await before.db.put('k', 'v');
-      await before.db.flush();
-      await before.db.close();
-      const { fs, clock } = before.env;
-      let isLate = false;
-      const trace = (): void => {
-        isLate = true;
-      };
-      const policy = {
-        strategy: 'inline' as const,
-        get prefix(): string {
-          if (isLate) throw new Error('too late');
-          return 'a';
-        },
-      };
-      const env = { ...createDbEnv(2, fs, { clock }), trace };
-      const opening = openDb(env, WORKDIR, { readOnly, valuePolicies: [policy] });
-      await expect(opening).rejects.toThrow('too late');
-      expect(fs.openFiles).toBe(0);
-      const { db } = await reopen(before);
-      expect(rowsOf(db.scan())).toEqual(['k=v']);
-      await db.close();
-    },
-  );
+  it.each([false, true])('lets go of everything when it fails late, readOnly %s', async (readOnly) => {
+    const before = await openSim();
+    await before.db.put('k', 'v');
+    await before.db.flush();
+    await before.db.close();
+    const { fs, clock } = before.env;
+    let isLate = false;
+    const trace = (): void => {
+      isLate = true;
+    };
+    const policy = {
+      strategy: 'inline' as const,
+      get prefix(): string {
+        if (isLate) throw new Error('too late');
+        return 'a';
+      },
+    };
+    const env = { ...createDbEnv(2, fs, { clock }), trace };
+    const opening = openDb(env, WORKDIR, { readOnly, valuePolicies: [policy] });
+    await expect(opening).rejects.toThrow('too late');
+    expect(fs.openFiles).toBe(0);
+    const { db } = await reopen(before);
+    expect(rowsOf(db.scan())).toEqual(['k=v']);
+    await db.close();
+  });
 });

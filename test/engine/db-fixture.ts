@@ -1,14 +1,18 @@
 /** A database on a simulated machine, for tests that look at it from outside. */
+
 import { type Db, openDb } from '../../src/engine/db.js';
 import { startJob } from '../../src/engine/jobs.js';
 import type { OpenOptions } from '../../src/engine/options.js';
-import type { StepPolicy } from '../../src/sim/env/sim-executor.js';
 import type { MemFs } from '../../src/sim/env/mem-fs.js';
 import { createSimEnv, type SimEnv, type SimEnvOptions } from '../../src/sim/env/sim-env.js';
+import type { StepPolicy } from '../../src/sim/env/sim-executor.js';
 
 export const WORKDIR = '/db';
 
-/** Tests fill values with repeated bytes and rely on their size in the files, so the fixtures compress only if a test asks for it. */
+/**
+ * Tests fill values with repeated bytes and rely on their size in the files, so the fixtures compress only if a test
+ * asks for it.
+ */
 export const UNCOMPRESSED = { compression: 'none' } as const;
 
 /** Room for little: a few KiB rotate a memtable, make tables and value-log segments. */
@@ -29,8 +33,8 @@ export interface OpenedDb {
 }
 
 /**
- * Returns a simulated process that can run the engine's background jobs. Without `fs`, its disk is empty. Closing a database closes its
- * executor, so each open needs a new environment on the same disk.
+ * Returns a simulated process that can run the engine's background jobs. Without `fs`, its disk is empty. Closing a
+ * database closes its executor, so each open needs a new environment on the same disk.
  */
 export function createDbEnv(seed = 1, fs?: MemFs, options: SimEnvOptions = {}): SimEnv {
   return createSimEnv(seed, fs, { startJob, ...options });
@@ -48,7 +52,9 @@ export function openSim(options?: OpenOptions, envOptions?: SimEnvOptions): Prom
   return openIn(createDbEnv(1, undefined, envOptions), options);
 }
 
-/** Each process must draw other random numbers than its predecessors, as a real one does, or it would repeat their ids. */
+/**
+ * Each process must draw other random numbers than its predecessors, as a real one does, or it would repeat their ids.
+ */
 const nextProcess = (env: OpenedDb['env'], disk: OpenedDb['env']['fs']) =>
   createDbEnv(env.random.u32(), disk, { clock: env.clock });
 

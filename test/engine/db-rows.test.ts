@@ -1,4 +1,5 @@
 /** The row cache behind `get`: whatever is cached, a read sees what a read without a cache would. */
+
 import { describe, expect, it } from 'vitest';
 import { openSim, reopen, text, TINY } from './db-fixture.js';
 import { openForTest } from './open-for-test.js';
@@ -20,8 +21,7 @@ describe('Db.get with rows cached', () => {
     const { db } = await openForTest(TINY);
     for (const key of ['a', 'b', 'c', 'd']) await db.put(key, value('1'));
     await db.flush();
-    const read = (): (string | undefined)[] =>
-      db.getMany(['a', 'b', 'c', 'd']).map((found) => text(found)?.[0]);
+    const read = (): (string | undefined)[] => db.getMany(['a', 'b', 'c', 'd']).map((found) => text(found)?.[0]);
     expect(read()).toEqual(['1', '1', '1', '1']);
     await db.put('a', value('2'));
     expect(read()).toEqual(['2', '1', '1', '1']);

@@ -1,4 +1,5 @@
 /** The empty key is a key like any other, in every part that has keys; test/conformance has the plain calls. */
+
 import { describe, expect, it } from 'vitest';
 import { openDb } from '../../src/engine/db.js';
 import { TableWriter } from '../../src/engine/external/table-writer.js';
@@ -13,8 +14,7 @@ describe('the empty key', () => {
     for (const key of ['', '\0', 'a']) await db.put(key, 'v');
     for (const move of [undefined, 'flush', 'compact'] as const) {
       if (move !== undefined) await db[move]();
-      const keys = (options: object): (string | undefined)[] =>
-        Array.from(db.scan(options), ({ key }) => text(key));
+      const keys = (options: object): (string | undefined)[] => Array.from(db.scan(options), ({ key }) => text(key));
       expect(keys({ gte: '' })).toEqual(['', '\0', 'a']);
       expect(keys({ gt: '' })).toEqual(['\0', 'a']);
       expect(keys({ lte: '' })).toEqual(['']);

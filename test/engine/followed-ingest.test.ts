@@ -1,11 +1,12 @@
 /** A tailer always shows a consistent state of the database, also if tables are ingested while it refreshes. */
+
 import { describe, expect, it } from 'vitest';
 import { type Db, openDb } from '../../src/engine/db.js';
 import { TableWriter } from '../../src/engine/external/table-writer.js';
 import { walName } from '../../src/engine/files/file-names.js';
-import { RUN_MANUALLY } from '../../src/sim/env/sim-executor.js';
 import type { MemFs } from '../../src/sim/env/mem-fs.js';
 import type { SimEnv } from '../../src/sim/env/sim-env.js';
+import { RUN_MANUALLY } from '../../src/sim/env/sim-executor.js';
 import { createDbEnv, FLUSH_MANUALLY, openSim, rowsOf, TINY, WORKDIR } from './db-fixture.js';
 
 async function ingest(db: Db, env: SimEnv, key: string): Promise<void> {

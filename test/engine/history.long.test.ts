@@ -1,17 +1,18 @@
 /**
- * Tests the history of a cluster database. Every version from the safe point on stays readable through flushes and compactions, and the
- * space of older versions is reclaimed.
+ * Tests the history of a cluster database. Every version from the safe point on stays readable through flushes and
+ * compactions, and the space of older versions is reclaimed.
  */
+
 import { describe, expect, it } from 'vitest';
-import { Prng } from '../../src/base/prng.js';
 import { SEQ_MAX } from '../../src/base/limits.js';
+import { Prng } from '../../src/base/prng.js';
 import type { BatchOperation } from '../../src/engine/batch.js';
-import { type ClusterDb, openClusterDb } from '../../src/engine/region/cluster-db.js';
 import { openDb } from '../../src/engine/db.js';
 import { KIND_DELETE, KIND_PUT, NO_EXPIRY } from '../../src/engine/entry.js';
+import { writeMode } from '../../src/engine/files/mode-file.js';
 import { listWorkdir } from '../../src/engine/inspect/workdir-files.js';
 import { FAMILY_DEFAULT } from '../../src/engine/key.js';
-import { writeMode } from '../../src/engine/files/mode-file.js';
+import { type ClusterDb, openClusterDb } from '../../src/engine/region/cluster-db.js';
 import type { SimEnv } from '../../src/sim/env/sim-env.js';
 import { repetitions } from '../support/depth.js';
 import { utf8 } from '../support/utf8.js';
@@ -132,9 +133,7 @@ class History {
     const between = Array.from({ length: 4 }, () => safePoint + random.below(now - safePoint + 1));
     for (const version of [safePoint, ...between, now]) {
       const atMs = version - EPOCH;
-      const found = KEYS.map((key) =>
-        text(db.reader.get(FAMILY_DEFAULT, utf8(key), atMs, version)),
-      );
+      const found = KEYS.map((key) => text(db.reader.get(FAMILY_DEFAULT, utf8(key), atMs, version)));
       const wanted = KEYS.map((key) => this.model.read(key, version, atMs));
       expect(found, `${what}, version ${version - EPOCH}`).toEqual(wanted);
     }
@@ -182,9 +181,7 @@ describe('a cluster database over an embedded one', () => {
       history.moveTo(now);
       await db.db.compact();
       history.check(db, `seed ${seed}, end`);
-      const live = KEYS.filter(
-        (key) => history.model.read(key, SEQ_MAX, now - EPOCH) !== undefined,
-      );
+      const live = KEYS.filter((key) => history.model.read(key, SEQ_MAX, now - EPOCH) !== undefined);
       expect(db.db.stats().entries, `seed ${seed}`).toBe(live.length);
       await db.db.close();
     }
@@ -204,8 +201,7 @@ describe('a cluster database over an embedded one', () => {
       await db.db.commit([{ kind: KIND_PUT, family, key, value, expiresAt, version }], 'os');
     };
     for (let round = 0; round < 6; round++) {
-      for (let i = 0; i < 400; i++)
-        await put(round, i, i % 10 === 1 ? env.clock.nowMs() + 5000 : 0);
+      for (let i = 0; i < 400; i++) await put(round, i, i % 10 === 1 ? env.clock.nowMs() + 5000 : 0);
       env.clock.advance(100);
     }
     const rest = async (): Promise<void> => {
@@ -243,10 +239,7 @@ describe('a cluster database over an embedded one', () => {
     env.fs.makeDirectory(WORKDIR);
     writeMode(env.fs, WORKDIR, { mode: 'cluster' });
     const db = await openClusterDb(env, WORKDIR, { valueThreshold: 1024 });
-    const write = async (
-      kind: typeof KIND_PUT | typeof KIND_DELETE,
-      name: string,
-    ): Promise<void> => {
+    const write = async (kind: typeof KIND_PUT | typeof KIND_DELETE, name: string): Promise<void> => {
       const value = new Uint8Array(kind === KIND_PUT ? 100_000 : 0);
       const [key, family, version] = [utf8(name), FAMILY_DEFAULT, EPOCH + env.clock.nowMs()];
       await db.db.commit([{ kind, family, key, value, expiresAt: 0, version }], 'os');

@@ -1,7 +1,8 @@
 /**
- * An ingest may have an unknown outcome, or may be reported as failed although it is durable. It must never shadow a write that was
- * acknowledged after it.
+ * An ingest may have an unknown outcome, or may be reported as failed although it is durable. It must never shadow a
+ * write that was acknowledged after it.
  */
+
 import { expect, it } from 'vitest';
 import type { NokvError } from '../../src/base/errors.js';
 import { TableWriter } from '../../src/engine/external/table-writer.js';
@@ -53,8 +54,7 @@ async function bothPending(
 }> {
   fs.syncMode = 'manual';
   const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
-  const onManifest = (): PendingSync[] =>
-    fs.pendingSyncs.filter(({ path }) => path.includes('MANIFEST'));
+  const onManifest = (): PendingSync[] => fs.pendingSyncs.filter(({ path }) => path.includes('MANIFEST'));
   let hasEdit = false;
   fs.onOperation = ({ op, path }) => {
     hasEdit ||= op === 'write' && path.includes('MANIFEST');

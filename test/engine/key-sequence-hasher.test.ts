@@ -12,8 +12,9 @@ describe('KeySequenceHasher', () => {
       const key = Uint8Array.from([...last.subarray(0, random.below(last.length + 1)), ...tail]);
       const shared = sharedPrefixLength(last, 0, last.length, key, 0, key.length);
       hasher.next(Uint8Array.from([7, ...key]), 1, key.length, shared);
-      for (const length of [key.length, random.below(key.length)])
+      for (const length of [key.length, random.below(key.length)]) {
         expect(hasher.hashOf(length)).toBe(hashEncodedKey(key, 0, length));
+      }
       last = key;
     }
   });

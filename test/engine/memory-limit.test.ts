@@ -1,4 +1,5 @@
 /** The default sizes, the memtable budget and the index cache of databases that share a thread with a memory limit. */
+
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { openDb as openApi } from '../../src/api/open.js';
 import { GIB, KIB, MIB } from '../../src/base/limits.js';
@@ -109,13 +110,8 @@ describe('the default sizes', () => {
     await using first = await openApi(env, WORKDIR, { shared: true });
     await using nominal = await openApi(env, WORKDIR, { shared: true, cacheBytes: 64 * MIB });
     await using effective = await openApi(env, WORKDIR, { ...first.options });
-    expect([nominal.options.cacheBytes, effective.options.cacheBytes]).toEqual([
-      16 * MIB,
-      16 * MIB,
-    ]);
-    await expect(openApi(env, WORKDIR, { shared: true, cacheBytes: MIB })).rejects.toThrow(
-      'another "cacheBytes"',
-    );
+    expect([nominal.options.cacheBytes, effective.options.cacheBytes]).toEqual([16 * MIB, 16 * MIB]);
+    await expect(openApi(env, WORKDIR, { shared: true, cacheBytes: MIB })).rejects.toThrow('another "cacheBytes"');
   });
 
   it.each([
@@ -280,13 +276,10 @@ describe('the default index cache', () => {
   it('is one for all databases of a thread, unless they set its size', async () => {
     const thread = new Thread(SMALL);
     // Long keys and small blocks make an index of about 1.5 MiB.
-    const keyOf = (i: number): string =>
-      `${i >> 1}`.padStart(5, '0').padEnd(1000, 'k') + String(i & 1);
+    const keyOf = (i: number): string => `${i >> 1}`.padStart(5, '0').padEnd(1000, 'k') + String(i & 1);
     const load = async (options: OpenOptions): Promise<Db> => {
       const { db } = await thread.open({ blockBytes: 256, ...options });
-      await db.batch(
-        Array.from({ length: 3000 }, (_, i) => ({ type: 'put', key: keyOf(i), value: 'v' })),
-      );
+      await db.batch(Array.from({ length: 3000 }, (_, i) => ({ type: 'put', key: keyOf(i), value: 'v' })));
       await db.flush();
       expect(text(db.get(keyOf(7)))).toBe('v');
       return db;
@@ -306,8 +299,7 @@ describe('the default index cache', () => {
   it('warns once for all of its databases, and names their joint need', async () => {
     const thread = new Thread(SMALL);
     const all: OpenedDb[] = [];
-    const keyOf = (i: number): string =>
-      `${i >> 1}`.padStart(5, '0').padEnd(1000, 'k') + String(i & 1);
+    const keyOf = (i: number): string => `${i >> 1}`.padStart(5, '0').padEnd(1000, 'k') + String(i & 1);
     for (let i = 0; i < 4; i++) {
       const opened = await thread.open({ blockBytes: 256, cacheBytes: 0 });
       await opened.db.batch(puts(3000, 1).map((put, row) => ({ ...put, key: keyOf(row) })));

@@ -1,4 +1,5 @@
 /** Entries as plain values, and the obvious way to read them: the model of iterator and compaction tests. */
+
 import { compareArrays } from '../../src/base/bytes/bytes.js';
 import { Prng } from '../../src/base/prng.js';
 import { KIND_DELETE, KIND_PUT, NO_EXPIRY } from '../../src/engine/entry.js';
@@ -125,8 +126,7 @@ export function randomHistory(
       version,
       seq,
       kind: isDelete ? KIND_DELETE : KIND_PUT,
-      expiresAt:
-        !isDelete && shape.expires && random.chance(1, 3) ? 1 + random.below(100) : NO_EXPIRY,
+      expiresAt: !isDelete && shape.expires && random.chance(1, 3) ? 1 + random.below(100) : NO_EXPIRY,
       value: isDelete ? new Uint8Array(0) : Buffer.from(`v${seq}`),
     });
   }
@@ -163,7 +163,5 @@ export function previousKeyAt(entries: readonly Keyed[], at: number): number {
 
 /** Returns what a backward pass shows: the newest entry of each key, in descending order of the keys. */
 export function newestBackwards<T extends Keyed>(entries: readonly T[]): T[] {
-  return entries
-    .filter(({ key }, i) => i === 0 || compareArrays(entries[i - 1]!.key, key) !== 0)
-    .reverse();
+  return entries.filter(({ key }, i) => i === 0 || compareArrays(entries[i - 1]!.key, key) !== 0).reverse();
 }

@@ -1,4 +1,8 @@
-/** Opens databases that are closed when the running test has finished. Drivers import db-fixture.ts without vitest, so this is a file of its own. */
+/**
+ * Opens databases that are closed when the running test has finished. Drivers import db-fixture.ts without vitest, so
+ * this is a file of its own.
+ */
+
 import { onTestFinished } from 'vitest';
 import { openSim } from './db-fixture.js';
 
@@ -6,7 +10,10 @@ interface Opened {
   readonly db: { close(): Promise<void> };
 }
 
-/** Wraps a function that opens a database, so that the database is closed after the test. The test fails if the close fails. */
+/**
+ * Wraps a function that opens a database, so that the database is closed after the test. The test fails if the close
+ * fails.
+ */
 export function closingAfterTest<Args extends unknown[], Result extends Opened>(
   open: (...args: Args) => Promise<Result>,
 ): (...args: Args) => Promise<Result> {

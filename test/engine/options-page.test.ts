@@ -1,4 +1,5 @@
 /** docs/reference/options.md against OPTION_RULES. */
+
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { formatBytes, formatCount } from '../../src/base/text/units.js';
@@ -20,8 +21,7 @@ function cellsOf(rule: (typeof OPTION_RULES)[keyof typeof OPTION_RULES]): string
     case 'prefixes':
       return ['none', 'rules'];
     case 'number': {
-      const text = (value: number): string =>
-        rule.isBytes ? bytesText(value) : formatCount(value);
+      const text = (value: number): string => (rule.isBytes ? bytesText(value) : formatCount(value));
       return [text(rule.initial), `${text(rule.min)} to ${text(rule.max)}`];
     }
   }
@@ -36,12 +36,8 @@ describe('docs/reference/options.md', () => {
   });
 
   it('has no option that is not there', () => {
-    const names = [...page.matchAll(/^\| `(\w+)` \| .+ \| .+ \| .+ \|$/gm)].map(
-      (match) => match[1],
-    );
+    const names = [...page.matchAll(/^\| `(\w+)` \| .+ \| .+ \| .+ \|$/gm)].map((match) => match[1]);
     // The key has no rule, because it stays out of the resolved options.
-    expect(names.filter((name) => name === undefined || !(name in OPTION_RULES))).toEqual([
-      'encryptionKey',
-    ]);
+    expect(names.filter((name) => name === undefined || !(name in OPTION_RULES))).toEqual(['encryptionKey']);
   });
 });

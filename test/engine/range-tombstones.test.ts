@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { compareArrays } from '../../src/base/bytes/bytes.js';
-import type { Prng } from '../../src/base/prng.js';
 import { SEQ_MAX } from '../../src/base/limits.js';
+import type { Prng } from '../../src/base/prng.js';
 import { type RangeTombstone, RangeTombstones } from '../../src/engine/range-tombstones.js';
 import { repetitions } from '../support/depth.js';
 import { forSeeds, isCovered, keyName, keyOf, type ModelEntry } from './model-entry.js';
@@ -39,15 +39,7 @@ function expectSame(random: Prng, tested: RangeTombstones, list: readonly RangeT
     const seqMax = random.chance(1, 3) ? SEQ_MAX : random.below(20);
     const versionMax = random.chance(1, 3) ? SEQ_MAX : random.below(20);
     const padded = Uint8Array.of(9, 9, ...entry.key, 9);
-    const covered = tested.covers(
-      padded,
-      2,
-      entry.key.length,
-      entry.version,
-      entry.seq,
-      seqMax,
-      versionMax,
-    );
+    const covered = tested.covers(padded, 2, entry.key.length, entry.version, entry.seq, seqMax, versionMax);
     expect(covered).toBe(isCovered(entry, list, { seqMax, versionMax }));
   }
 }
@@ -84,8 +76,7 @@ describe('RangeTombstones', () => {
       const [lower, upper] = bounds.sort(compareArrays) as [Uint8Array, Uint8Array];
       const meets = (t: RangeTombstone): boolean =>
         compareArrays(t.lower, upper) < 0 && compareArrays(lower, t.upper) < 0;
-      if (compareArrays(lower, upper) < 0)
-        expect(tested.overlaps(lower, upper)).toBe(list.some(meets));
+      if (compareArrays(lower, upper) < 0) expect(tested.overlaps(lower, upper)).toBe(list.some(meets));
     });
   });
 
@@ -130,9 +121,7 @@ describe('RangeTombstones', () => {
   });
 
   it('does not cover an entry of its own version and sequence number', () => {
-    const tested = new RangeTombstones([
-      { lower: keyOf('a'), upper: keyOf('z'), version: 5, seq: 5 },
-    ]);
+    const tested = new RangeTombstones([{ lower: keyOf('a'), upper: keyOf('z'), version: 5, seq: 5 }]);
     const key = keyOf('b');
     expect(tested.covers(key, 0, key.length, 5, 5, SEQ_MAX, SEQ_MAX)).toBe(false);
     expect(tested.covers(key, 0, key.length, 5, 4, SEQ_MAX, SEQ_MAX)).toBe(true);
@@ -146,13 +135,8 @@ describe('RangeTombstones', () => {
         const piece = random.below(walk.pieces);
         const { lower } = walk.range(piece);
         walk.moveTo(piece);
-        const found = Array.from({ length: walk.count }, (_, at) => [
-          walk.version(at),
-          walk.seq(at),
-        ]);
-        const holding = list.filter(
-          (t) => compareArrays(t.lower, lower) <= 0 && compareArrays(lower, t.upper) < 0,
-        );
+        const found = Array.from({ length: walk.count }, (_, at) => [walk.version(at), walk.seq(at)]);
+        const holding = list.filter((t) => compareArrays(t.lower, lower) <= 0 && compareArrays(lower, t.upper) < 0);
         const newestFirst = holding.sort((a, b) => b.version - a.version || b.seq - a.seq);
         expect(found).toEqual(newestFirst.map(({ version, seq }) => [version, seq]));
       }

@@ -1,4 +1,8 @@
-/** Generates random ranges and rows for the tests of range operations, and computes the expected results with a sorted map. */
+/**
+ * Generates random ranges and rows for the tests of range operations, and computes the expected results with a sorted
+ * map.
+ */
+
 import type { Prng } from '../../src/base/prng.js';
 import type { RangeOptions } from '../../src/engine/key-range.js';
 import { text } from './db-fixture.js';
@@ -24,8 +28,8 @@ export function drawRange(random: Prng): RangeOptions {
 
 /** Is the key in the range? By the words of its bounds. */
 export function isIn(key: string, range: RangeOptions): boolean {
-  const [prefix, gte, gt, lte, lt] = [range.prefix, range.gte, range.gt, range.lte, range.lt].map(
-    (bound) => (bound === undefined ? undefined : text(bound as Uint8Array)),
+  const [prefix, gte, gt, lte, lt] = [range.prefix, range.gte, range.gt, range.lte, range.lt].map((bound) =>
+    bound === undefined ? undefined : text(bound as Uint8Array),
   );
   return (
     (prefix === undefined || key.startsWith(prefix)) &&

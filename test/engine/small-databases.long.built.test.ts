@@ -1,4 +1,5 @@
 /** Measures the memory and threads of a small database, and what it leaks. It runs the build in a separate process. */
+
 import { pathToFileURL } from 'node:url';
 import { expect, it } from 'vitest';
 import { ROOT, runNode } from '../commands/support/spawn.js';
@@ -111,7 +112,10 @@ it('tenants that update their rows stay within the memory of a small container',
   expect(peak).toBeLessThan(512);
 });
 
-/** Imports 400 MB in a container of 1 GiB, beside a database of `otherRows` rows of 1 KB. Returns the peak of resident memory in MiB. */
+/**
+ * Imports 400 MB in a container of 1 GiB, beside a database of `otherRows` rows of 1 KB. Returns the peak of resident
+ * memory in MiB.
+ */
 const peakOfImport = (otherRows: number): number =>
   measure(`
     process.constrainedMemory = () => 2 ** 30;

@@ -1,10 +1,11 @@
 /** A database keeps working when an application or its test suite changes the process around it. */
-import { buildSync } from 'esbuild';
+
 import { cpSync, renameSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { createContext, runInContext, runInNewContext } from 'node:vm';
+import { buildSync } from 'esbuild';
 import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import type { Db } from '../../src/engine/db.js';
 import type { OpenOptions } from '../../src/engine/options.js';
@@ -29,14 +30,7 @@ describe('replaced timers', () => {
 
   it('do not stop a database, and let keys expire', async () => {
     vi.useFakeTimers({
-      toFake: [
-        'setTimeout',
-        'setInterval',
-        'setImmediate',
-        'queueMicrotask',
-        'Date',
-        'performance',
-      ],
+      toFake: ['setTimeout', 'setInterval', 'setImmediate', 'queueMicrotask', 'Date', 'performance'],
     });
     const db = await openBuilt();
     const rows = Array.from({ length: 600 }, (_, i) => ({ type: 'put', key: `k${i}`, value: 'v' }));

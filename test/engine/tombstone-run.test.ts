@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { compareArrays } from '../../src/base/bytes/bytes.js';
-import type { Prng } from '../../src/base/prng.js';
 import { SEQ_MAX } from '../../src/base/limits.js';
+import type { Prng } from '../../src/base/prng.js';
 import { type RangeTombstone, RangeTombstones } from '../../src/engine/range-tombstones.js';
 import type { TableMeta } from '../../src/engine/table-meta.js';
 import { OverlappingTables, TombstoneRun } from '../../src/engine/tombstone-run.js';
@@ -101,8 +101,9 @@ describe('TombstoneRun', () => {
       const upper = random.chance(1, 4) ? undefined : high;
       const all = new RangeTombstones(tables.flatMap((table) => table.list));
       expect([...new TombstoneRun(tables).clip(lower, upper)]).toEqual([...all.clip(lower, upper)]);
-      if (lower !== undefined && upper !== undefined && compareArrays(lower, upper) < 0)
+      if (lower !== undefined && upper !== undefined && compareArrays(lower, upper) < 0) {
         expect(new TombstoneRun(tables).overlaps(lower, upper)).toBe(all.overlaps(lower, upper));
+      }
     });
   });
 

@@ -1,4 +1,8 @@
-/** The built library in a process whose thread pool stays blocked, by open calls on a FIFO, until the database is closed. */
+/**
+ * The built library in a process whose thread pool stays blocked, by open calls on a FIFO, until the database is
+ * closed.
+ */
+
 import { execFile } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';

@@ -1,4 +1,7 @@
-/** Real processes whose thread pool stays blocked until their syncs have ended. Each process must also end by itself. */
+/**
+ * Real processes whose thread pool stays blocked until their syncs have ended. Each process must also end by itself.
+ */
+
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { describe, expect, it } from 'vitest';
@@ -17,11 +20,7 @@ describe.runIf(hasPosix('FIFOs'))('a blocked thread pool', () => {
     ['is not looked for by a server that only syncs', 'requests of a server', 5],
     ['delays no sync of a server whose own reads have blocked it', 'reads of a server', 'synced'],
   ])('%s', async (_, scenario, expected: unknown) => {
-    const args = [
-      bundleFixture('blocked-pool', temporaryDirectory()),
-      scenario,
-      temporaryDirectory(),
-    ];
+    const args = [bundleFixture('blocked-pool', temporaryDirectory()), scenario, temporaryDirectory()];
     const env = { ...process.env, UV_THREADPOOL_SIZE: '4' };
     const { stdout, stderr } = await promisify(execFile)(process.execPath, args, { env });
     expect([JSON.parse(stdout), stderr]).toEqual([expected, '']);

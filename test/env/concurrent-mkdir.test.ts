@@ -1,4 +1,8 @@
-/** Another process creates the same directories between two system calls, as when several programs first open one path together. */
+/**
+ * Another process creates the same directories between two system calls, as when several programs first open one path
+ * together.
+ */
+
 import { chownSync, readdirSync, writeFileSync } from 'node:fs';
 import type * as Calls from 'node:fs';
 import { join } from 'node:path';
@@ -24,20 +28,15 @@ vi.mock('node:fs', async (original) => {
   };
 });
 
-const CASES = ['a', 'a/b', 'a/b/c'].flatMap((path) =>
-  [1, 2, 3, 4].map((calls) => ({ path, calls })),
-);
+const CASES = ['a', 'a/b', 'a/b/c'].flatMap((path) => [1, 2, 3, 4].map((calls) => ({ path, calls })));
 
-it.each(CASES)(
-  'creates a/b/c if another process creates $path after call $calls',
-  ({ path, calls }) => {
-    const [fs, root] = [new NodeFs(), temporaryDirectory()];
-    Object.assign(rival, { calls, path: join(root, path) });
-    fs.makeDirectory(join(root, 'a/b/c'));
-    expect(rival.calls).toBeLessThanOrEqual(0);
-    expect(fs.stat(join(root, 'a/b/c'))?.isDirectory).toBe(true);
-  },
-);
+it.each(CASES)('creates a/b/c if another process creates $path after call $calls', ({ path, calls }) => {
+  const [fs, root] = [new NodeFs(), temporaryDirectory()];
+  Object.assign(rival, { calls, path: join(root, path) });
+  fs.makeDirectory(join(root, 'a/b/c'));
+  expect(rival.calls).toBeLessThanOrEqual(0);
+  expect(fs.stat(join(root, 'a/b/c'))?.isDirectory).toBe(true);
+});
 
 it.runIf(hasOptional('root', process.getuid?.() === 0))(
   "lets root create a directory in a user's workdir, if another process creates and fills it before the draft is renamed",

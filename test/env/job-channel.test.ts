@@ -7,7 +7,9 @@ interface TestJob {
   readonly isOfSeries: boolean;
 }
 
-/** A worker whose jobs take a given number of steps. `collections` says for each collection whether a job was running. */
+/**
+ * A worker whose jobs take a given number of steps. `collections` says for each collection whether a job was running.
+ */
 function startWorker() {
   const collections: boolean[] = [];
   const moved: unknown[] = [];

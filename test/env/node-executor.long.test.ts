@@ -1,4 +1,5 @@
 /** NodeExecutor with real worker threads. */
+
 import { readFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
@@ -7,8 +8,8 @@ import type { ResourceLimits } from 'node:worker_threads';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { CorruptionError, NokvError } from '../../src/base/errors.js';
 import { NodeExecutor } from '../../src/env/workers/node-executor.js';
-import { RecordingLog } from '../../src/sim/env/sim-env.js';
 import { workerCode } from '../../src/env/workers/worker-code.js';
+import { RecordingLog } from '../../src/sim/env/sim-env.js';
 import { thrownBy } from '../support/outcomes.js';
 import { bundleFixture } from './fixtures/bundle.js';
 import type { TestJob } from './fixtures/job-worker.js';
@@ -75,9 +76,7 @@ describe('NodeExecutor', () => {
 
   it('rejects a job that cannot be cloned, and keeps working', async () => {
     const { run, executor } = start();
-    await expect(executor.run('flush', { kind: 'sum', values: () => 1 })).rejects.toThrow(
-      /could not be cloned/,
-    );
+    await expect(executor.run('flush', { kind: 'sum', values: () => 1 })).rejects.toThrow(/could not be cloned/);
     expect(await run('flush', { kind: 'sum', values: [1] })).toBe(1);
   });
 

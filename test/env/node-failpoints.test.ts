@@ -14,8 +14,7 @@ it('acts at every hit of a named failpoint, or only at the Nth', () => {
   };
   const failpoints = new NodeFailpoints('before-commit=log, after-commit=sleep(1)@2', log);
   for (let i = 0; i < 3; i++) {
-    for (const point of ['before-prewrite', 'before-commit', 'after-commit'] as const)
-      failpoints.hit(point);
+    for (const point of ['before-prewrite', 'before-commit', 'after-commit'] as const) failpoints.hit(point);
   }
   expect(lines).toEqual([
     'before-commit log 1',

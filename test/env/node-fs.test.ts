@@ -1,12 +1,13 @@
 /** NodeFs: the meaning of each call on the real disk, and errors as IoError. */
+
 import { mkdirSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { IoError } from '../../src/base/errors.js';
 import { NodeFs } from '../../src/env/node-fs.js';
 import { expectError, thrownBy } from '../support/outcomes.js';
-import { temporaryDirectory } from './temp-directory.js';
 import { hasLinux, hasPosix } from '../support/requires.js';
+import { temporaryDirectory } from './temp-directory.js';
 
 function errnoFrom(call: () => unknown): string {
   const error = thrownBy(call);
@@ -177,9 +178,11 @@ describe('NodeFs directories', () => {
     () => {
       const fs = new NodeFs();
       const directory = temporaryDirectory();
-      const [file, symlink, to] = ['file', 'symlink', 'to'].map((name) =>
-        join(directory, name),
-      ) as [string, string, string];
+      const [file, symlink, to] = ['file', 'symlink', 'to'].map((name) => join(directory, name)) as [
+        string,
+        string,
+        string,
+      ];
       writeFileSync(file, 'content');
       symlinkSync(file, symlink);
       expect(errnoFrom(() => fs.link(symlink, to))).toBe('ENOTSUP');

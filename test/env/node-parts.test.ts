@@ -1,13 +1,14 @@
 /** NodeClock, NodeRandom, NodeLog, createNodeHost, createNodeEnv. */
+
 import { spawnSync } from 'node:child_process';
 import { existsSync, readdirSync } from 'node:fs';
 import { describe, expect, it, vi } from 'vitest';
 import { NodeClock } from '../../src/env/node-clock.js';
 import { createNodeEnv } from '../../src/env/node-env.js';
-import { NodeRandom } from '../../src/env/node-random.js';
 import { createNodeHost } from '../../src/env/node-host.js';
 import { NodeLog } from '../../src/env/node-log.js';
 import { NodeMemory } from '../../src/env/node-memory.js';
+import { NodeRandom } from '../../src/env/node-random.js';
 import { bundleFixture } from './fixtures/bundle.js';
 import { temporaryDirectory } from './temp-directory.js';
 
@@ -111,9 +112,7 @@ describe('NodeLog', () => {
     broken = false;
     log.write('error', 'c');
     log.write('error', 'd');
-    expect(
-      lines.map((line) => (JSON.parse(line) as { droppedLines?: number }).droppedLines),
-    ).toEqual([2, undefined]);
+    expect(lines.map((line) => (JSON.parse(line) as { droppedLines?: number }).droppedLines)).toEqual([2, undefined]);
   });
 });
 
@@ -122,8 +121,7 @@ describe('createNodeHost', () => {
     const host = createNodeHost();
     expect(host.pid).toBe(process.pid);
     expect(host.name).not.toBe('');
-    if (existsSync('/proc/sys/kernel/random/boot_id'))
-      expect(host.bootId).toMatch(/^[\x21-\x7e]{1,64}$/);
+    if (existsSync('/proc/sys/kernel/random/boot_id')) expect(host.bootId).toMatch(/^[\x21-\x7e]{1,64}$/);
     expect(createNodeHost()).toEqual(host);
   });
 });

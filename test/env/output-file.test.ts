@@ -3,8 +3,8 @@ import { dirname, join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { failureOf } from '../../src/cli/command/failure.js';
 import { OutputFile } from '../../src/env/output-file.js';
-import { temporaryDirectory } from './temp-directory.js';
 import { hasFile } from '../support/requires.js';
+import { temporaryDirectory } from './temp-directory.js';
 
 describe('OutputFile', () => {
   it('takes the name when it is whole; what had it keeps it until then', async () => {

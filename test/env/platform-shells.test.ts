@@ -1,4 +1,5 @@
 /** The quoting of suggested commands for PowerShell and cmd.exe. */
+
 import { expect, it } from 'vitest';
 import { windowsWord } from '../../src/env/platform/shells.js';
 

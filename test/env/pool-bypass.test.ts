@@ -1,4 +1,5 @@
 /** The decisions of PoolBypass, with a simulated pool of four threads, simulated spare threads and fake timers. */
+
 import { EventEmitter } from 'node:events';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { PoolBypass } from '../../src/env/pool-bypass.js';
@@ -74,10 +75,9 @@ afterEach(() => {
 async function run(chains: number, length: number, isRapid = false): Promise<number> {
   let [next, endMs] = [0, Infinity];
   const chain = async (): Promise<void> => {
-    for (let i = 0; i < length; i++)
-      await new Promise((callback) =>
-        bypass.run({ name: 'fdatasync', args: [next++], callback }, isRapid),
-      );
+    for (let i = 0; i < length; i++) {
+      await new Promise((callback) => bypass.run({ name: 'fdatasync', args: [next++], callback }, isRapid));
+    }
     endMs = Date.now();
   };
   await Promise.all([...Array.from({ length: chains }, chain), vi.runAllTimersAsync()]);

@@ -1,4 +1,5 @@
 /** An Env with the real disk, whose background jobs and calls to backup directories run in the calling thread. */
+
 import { type Env, SILENT_LOG } from '../../src/base/env.js';
 import { startJob } from '../../src/engine/jobs.js';
 import { createNodeEnv } from '../../src/env/node-env.js';

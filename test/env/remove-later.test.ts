@@ -1,12 +1,13 @@
 /** A removal in the background must not reach a directory that has taken the place of the workdir. */
+
 import { pbkdf2 } from 'node:crypto';
 import { mkdirSync, readdirSync, realpathSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { expect, it } from 'vitest';
 import { createNodeEnv } from '../../src/env/node-env.js';
-import { temporaryDirectory } from './temp-directory.js';
 import { hasPosix } from '../support/requires.js';
+import { temporaryDirectory } from './temp-directory.js';
 
 it.runIf(hasPosix('renaming a folder with open files'))(
   'removes no file of a restored copy, while the thread pool is busy',

@@ -17,22 +17,17 @@ async function evaluateInThread(expression: string, nodeOptions: string): Promis
 test('a thread skips every form of preload, and keeps the other flags', async () => {
   const preloads = String.raw`-r a --require=b "--require" "c \" -d"  --import e --loader=f --experimental-loader g`;
   const flags = `--conditions x ${preloads} --no-deprecation`;
-  expect(await evaluateInThread('process.env.NODE_OPTIONS', flags)).toBe(
-    '--conditions x --no-deprecation',
-  );
+  expect(await evaluateInThread('process.env.NODE_OPTIONS', flags)).toBe('--conditions x --no-deprecation');
 });
 
-test.each(['', '--title=app'])(
-  "a thread runs Yarn's preload beside the flags '%s'",
-  async (flags) => {
-    const project = join(temporaryDirectory(), 'my project');
-    mkdirSync(project);
-    const file = join(project, '.pnp.cjs');
-    writeFileSync(file, 'globalThis.hasYarn = true');
-    const nodeOptions = `--require ${JSON.stringify(file)} --require missing-agent ${flags}`;
-    expect(await evaluateInThread('globalThis.hasYarn', nodeOptions)).toBe(true);
-  },
-);
+test.each(['', '--title=app'])("a thread runs Yarn's preload beside the flags '%s'", async (flags) => {
+  const project = join(temporaryDirectory(), 'my project');
+  mkdirSync(project);
+  const file = join(project, '.pnp.cjs');
+  writeFileSync(file, 'globalThis.hasYarn = true');
+  const nodeOptions = `--require ${JSON.stringify(file)} --require missing-agent ${flags}`;
+  expect(await evaluateInThread('globalThis.hasYarn', nodeOptions)).toBe(true);
+});
 
 test.each([
   { execArgv: '-r agent --tls-min-v1.3 --title=app --dns-result-order ipv4first', nodeOptions: '' },

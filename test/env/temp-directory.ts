@@ -1,4 +1,8 @@
-/** Temporary directories on the real disk. Hooks run in reverse order, so a directory outlives whatever is set up after it. */
+/**
+ * Temporary directories on the real disk. Hooks run in reverse order, so a directory outlives whatever is set up after
+ * it.
+ */
+
 import { mkdtempSync, realpathSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -11,7 +15,8 @@ export const temporaryDirectory = (): string => directoryUntil(onTestFinished);
 export const suiteDirectory = (): string => directoryUntil(afterAll);
 
 function directoryUntil(onEnd: (remove: () => void) => void): string {
-  // NoKV reports resolved paths. The temporary directory lies behind a link on macOS, and may have a short name on Windows.
+  // NoKV reports resolved paths. The temporary directory lies behind a link on macOS, and may have a short name on
+  // Windows.
   const path = realpathSync.native(mkdtempSync(join(tmpdir(), 'nokv-test-')));
   onEnd(() => rmSync(path, { recursive: true, force: true, maxRetries: 3 }));
   return path;

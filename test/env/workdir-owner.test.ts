@@ -1,4 +1,8 @@
-/** What root creates in the workdir of a service user. The tests change the effective ids of their process to act as that user. */
+/**
+ * What root creates in the workdir of a service user. The tests change the effective ids of their process to act as
+ * that user.
+ */
+
 import type * as Fs from 'node:fs';
 import {
   chmodSync,
@@ -111,9 +115,7 @@ function accessAt(path: string): number[] {
 }
 
 const treeOf = (directory: string): string[] =>
-  readdirSync(directory, { recursive: true, encoding: 'utf8' }).map((name) =>
-    join(directory, name),
-  );
+  readdirSync(directory, { recursive: true, encoding: 'utf8' }).map((name) => join(directory, name));
 
 /** Writes every kind of file: logs, tables, value-log segments, the change history and an ingested table. */
 async function useFully(workdir: string, input: string, key: string): Promise<void> {
@@ -149,15 +151,7 @@ describe.runIf(hasOptional('root', process.getuid?.() === 0) && hasLinux())('roo
     hooks.afterCreation = undefined;
     expect([...obstacles]).toEqual([]);
     expect([...created]).toEqual(
-      expect.arrayContaining([
-        'LOCK',
-        'CURRENT',
-        'N.wal',
-        'N.sst',
-        'N.vlog',
-        'bucket-N',
-        'changes',
-      ]),
+      expect.arrayContaining(['LOCK', 'CURRENT', 'N.wal', 'N.sst', 'N.vlog', 'bucket-N', 'changes']),
     );
     expect(new Set(treeOf(workdir).map((path) => accessAt(path).slice(0, 2).join()))).toEqual(
       new Set([`${uid},${gid}`]),
@@ -259,7 +253,9 @@ describe.runIf(hasOptional('root', process.getuid?.() === 0) && hasLinux())('roo
   });
 });
 
-/** Returns the first entry that the service may not read and write, apart from the drafts that it only has to delete. */
+/**
+ * Returns the first entry that the service may not read and write, apart from the drafts that it only has to delete.
+ */
 function firstUnusable(workdir: string): string | undefined {
   return treeOf(workdir).find((path) => {
     if (basename(path).startsWith(DRAFT_PREFIX) || path.endsWith('.tmp')) return false;

@@ -19,9 +19,7 @@ describe('garbageCollection', () => {
     const kept = new Uint8Array(20 * MIB);
     collect();
     // V8 may free them in the background.
-    await expect
-      .poll(() => process.memoryUsage().arrayBuffers)
-      .toBeLessThan(before + kept.length + 4 * MIB);
+    await expect.poll(() => process.memoryUsage().arrayBuffers).toBeLessThan(before + kept.length + 4 * MIB);
     expect(process.memoryUsage().arrayBuffers).toBeGreaterThanOrEqual(kept.length);
   });
 

@@ -1,4 +1,8 @@
-/** Runs the Fastify and BullMQ examples as their READMEs describe. In the checkout, `import 'nokv'` resolves to the build. */
+/**
+ * Runs the Fastify and BullMQ examples as their READMEs describe. In the checkout, `import 'nokv'` resolves to the
+ * build.
+ */
+
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { NokvProcess } from '../commands/support/nokv-process.js';

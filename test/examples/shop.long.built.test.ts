@@ -1,4 +1,8 @@
-/** Follows examples/shop/README.md: the shop runs before and after a migration. The backup of each shape is restored into the other. */
+/**
+ * Follows examples/shop/README.md: the shop runs before and after a migration. The backup of each shape is restored
+ * into the other.
+ */
+
 import { cpSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
@@ -25,7 +29,10 @@ function runCode(code: string, ...args: string[]): string {
   return run('program.mjs', ...args);
 }
 
-/** Returns what the shop reads in a workdir or a cluster. It checks the indexes first, because `openShop` would build missing ones. */
+/**
+ * Returns what the shop reads in a workdir or a cluster. It checks the indexes first, because `openShop` would build
+ * missing ones.
+ */
 function stateOf(place: string): unknown {
   const code = `import { open } from 'nokv';
     import { connect } from 'nokv/client';
@@ -60,14 +67,13 @@ it('runs embedded, is migrated, runs again unchanged, and is restored into both 
   cpSync(join(ROOT, 'examples/shop'), project, { recursive: true });
   mkdirSync(join(project, 'node_modules'));
   symlinkSync(ROOT, join(project, 'node_modules', 'nokv'));
-  const [firstDay, secondDay] = [...page.matchAll(/^```text\n(.*?)^```$/gms)].map(
-    ([, text]) => text,
-  );
+  const [firstDay, secondDay] = [...page.matchAll(/^```text\n(.*?)^```$/gms)].map(([, text]) => text);
   const [workdir, restored] = [join(project, 'demo', 'shop'), join(project, 'restored')];
   const [firstBackup, secondBackup] = [join(project, 'backup-1'), join(project, 'backup-2')];
   expect(run('main.mjs')).toBe(firstDay);
   nokvData('backup', 'create', '--workdir', workdir, '--to', firstBackup);
-  // The Level adapter stores an entry beside the shop's rows, which both adapters read through their own connections below.
+  // The Level adapter stores an entry beside the shop's rows, which both adapters read through their own connections
+  // below.
   runCode(
     `import { Level } from 'nokv/level';
     const db = new Level('./demo/shop');

@@ -1,4 +1,8 @@
-/** No argument or option of a public call crashes the client or harms the cluster. Vitest fails the file on an unhandled rejection. */
+/**
+ * No argument or option of a public call crashes the client or harms the cluster. Vitest fails the file on an unhandled
+ * rejection.
+ */
+
 import { describe, expect, it } from 'vitest';
 import { NokvError } from '../../src/base/errors.js';
 import { KEY_BYTES_MAX } from '../../src/base/limits.js';
@@ -6,27 +10,8 @@ import type { ClusterClient, ClusterTransaction } from '../../src/client/index.j
 import { ExtremeWorld, LAYOUTS } from './extreme-world.js';
 import { MANY, variantsOf } from './variants.js';
 
-const NUMBERS = [
-  -1,
-  0,
-  0.5,
-  1,
-  2 ** 31,
-  2 ** 32,
-  2 ** 52,
-  2 ** 53 - 1,
-  2 ** 53,
-  1e300,
-  Infinity,
-  NaN,
-];
-const TEXTS = [
-  '',
-  '\u{10ffff}',
-  '\ud800',
-  '\0'.repeat(KEY_BYTES_MAX),
-  'k'.repeat(KEY_BYTES_MAX + 1),
-];
+const NUMBERS = [-1, 0, 0.5, 1, 2 ** 31, 2 ** 32, 2 ** 52, 2 ** 53 - 1, 2 ** 53, 1e300, Infinity, NaN];
+const TEXTS = ['', '\u{10ffff}', '\ud800', '\0'.repeat(KEY_BYTES_MAX), 'k'.repeat(KEY_BYTES_MAX + 1)];
 const WRONG_TYPES = [undefined, null, 1n, '1', {}];
 
 function extremesOf(value: unknown, name: string): readonly unknown[] {
@@ -41,17 +26,9 @@ function extremesOf(value: unknown, name: string): readonly unknown[] {
 const invoke = (target: object, method: string, args: readonly unknown[]): unknown =>
   (target as Record<string, (...all: unknown[]) => unknown>)[method]?.(...args);
 
-type Sample = readonly [
-  name: string,
-  run: (db: ClusterClient, args: unknown[]) => unknown,
-  args: unknown[],
-];
+type Sample = readonly [name: string, run: (db: ClusterClient, args: unknown[]) => unknown, args: unknown[]];
 
-const direct = (method: string, ...args: unknown[]): Sample => [
-  method,
-  (db, all) => invoke(db, method, all),
-  args,
-];
+const direct = (method: string, ...args: unknown[]): Sample => [method, (db, all) => invoke(db, method, all), args];
 
 /** The transaction reads and writes in both regions around the call, so that it commits in two phases. */
 const inTransaction = (method: string, ...args: unknown[]): Sample => [
@@ -73,8 +50,7 @@ const readAndWrite = async (transaction: ClusterTransaction): Promise<void> =>
 
 /** Reads a scan to its end. */
 async function drained(result: unknown): Promise<void> {
-  if (typeof result === 'object' && result !== null && 'take' in result)
-    await invoke(result, 'take', [Infinity]);
+  if (typeof result === 'object' && result !== null && 'take' in result) await invoke(result, 'take', [Infinity]);
 }
 
 /** Waits for the next change of a watcher, for one second at most. */
@@ -107,11 +83,7 @@ function samplesOf(world: ExtremeWorld): readonly Sample[] {
     direct('transaction', readAndWrite, { retries: 1, ...begin }),
     direct('update', readAndWrite, begin),
     direct('view', (transaction: ClusterTransaction) => transaction.get('d')),
-    [
-      'begin',
-      (db, [options]) => db.begin(options as object).commit(),
-      [{ readOnly: false, ...begin }],
-    ],
+    ['begin', (db, [options]) => db.begin(options as object).commit(), [{ readOnly: false, ...begin }]],
     ['scan.take', (db, all) => invoke(db.scan(), 'take', all), [1]],
     ['scan.seek', (db, all) => invoke(db.scan(), 'seek', all), ['d']],
     ['watch', (db, [options]) => watchOnce(world, db, options), [{ after: 'c1', ...range }]],
@@ -132,10 +104,7 @@ function samplesOf(world: ExtremeWorld): readonly Sample[] {
 /** True for a refusal of bad input. A timeout means that the call has got stuck. */
 function isRefusal(error: unknown): boolean {
   if (error instanceof NokvError) return error.code !== 'NOKV_TIMEOUT' && error.code !== 'NOKV_IO';
-  return (
-    (error instanceof TypeError || error instanceof RangeError) &&
-    !/call stack|varint/.test(error.message)
-  );
+  return (error instanceof TypeError || error instanceof RangeError) && !/call stack|varint/.test(error.message);
 }
 
 describe.each(LAYOUTS)('a client of $name', ({ cuts }) => {
@@ -197,8 +166,7 @@ describe.each(LAYOUTS)('a client of $name', ({ cuts }) => {
   it('keeps its place in a scan after a page of an odd size', async () => {
     const { world, db } = await connected();
     const scan = db.scan();
-    for (const size of [-1, NaN])
-      await expect(world.settled(scan.page(size))).rejects.toThrow(RangeError);
+    for (const size of [-1, NaN]) await expect(world.settled(scan.page(size))).rejects.toThrow(RangeError);
     expect(await world.settled(scan.page(1.5))).toHaveLength(1);
     expect(await world.settled(scan.take(5))).toHaveLength(1);
   });

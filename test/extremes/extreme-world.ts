@@ -1,9 +1,12 @@
 /** A simulated cluster, and the check that extreme input has not harmed it. */
+
 import { expect } from 'vitest';
 import { wallMsOf } from '../../src/base/time/timestamp.js';
 import { SimulatedCluster } from '../support/simulated-cluster.js';
 
-/** The cluster time may be this far ahead of the wall clock, because a store accepts timestamps of the next few seconds. */
+/**
+ * The cluster time may be this far ahead of the wall clock, because a store accepts timestamps of the next few seconds.
+ */
 const AHEAD_MS_MAX = 60_000;
 
 export const LAYOUTS = [

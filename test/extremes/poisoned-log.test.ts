@@ -1,20 +1,21 @@
-/** Leaders of earlier releases logged entries from unchecked requests. A store that finds one in its log keeps running. */
+/**
+ * Leaders of earlier releases logged entries from unchecked requests. A store that finds one in its log keeps running.
+ */
+
 import { describe, expect, it } from 'vitest';
 import { KEY_BYTES_MAX } from '../../src/base/limits.js';
+import { wallMsOf } from '../../src/base/time/timestamp.js';
 import { KIND_PUT } from '../../src/engine/entry.js';
 import { FAMILY_DEFAULT, FAMILY_SYSTEM, commitRecordsOf } from '../../src/engine/key.js';
+import type { Peer } from '../../src/raftstore/peer.js';
 import { encodeRegionEntry, type RegionEntry } from '../../src/raftstore/region/entry.js';
 import { STORE_KEY } from '../../src/raftstore/region/store-rows.js';
-import { wallMsOf } from '../../src/base/time/timestamp.js';
-import type { Peer } from '../../src/raftstore/peer.js';
 import { ExtremeWorld } from './extreme-world.js';
 
 const LAST_VERSION = Number.MAX_SAFE_INTEGER;
 
 const commitRecord = (family: number, key: Uint8Array, version: number): Partial<RegionEntry> => ({
-  operations: [
-    { kind: KIND_PUT, family, key, value: Uint8Array.of(1, 1, 0), expiresAt: 0, version },
-  ],
+  operations: [{ kind: KIND_PUT, family, key, value: Uint8Array.of(1, 1, 0), expiresAt: 0, version }],
 });
 
 /** Writes a row, logs the entry past all checks, and restarts every store. */

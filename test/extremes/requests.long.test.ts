@@ -1,47 +1,40 @@
-/** No request stops a store or PD, or moves the cluster time: every field of every RPC gets extreme values, over the real codec. */
+/**
+ * No request stops a store or PD, or moves the cluster time: every field of every RPC gets extreme values, over the
+ * real codec.
+ */
+
 import { describe, expect, it } from 'vitest';
 import { KEY_BYTES_MAX } from '../../src/base/limits.js';
-import { FAMILY_DEFAULT, FAMILY_SYSTEM, locksOf } from '../../src/engine/key.js';
 import { timestampOf } from '../../src/base/time/timestamp.js';
+import { FAMILY_DEFAULT, FAMILY_SYSTEM, locksOf } from '../../src/engine/key.js';
 import { addressOf } from '../../src/rpc/address.js';
 import type { Call, Request, RpcResponse } from '../../src/rpc/messages/calls.js';
 import type { PrewriteCall, ResolveCall } from '../../src/rpc/messages/txn.js';
 import { ClientConnection } from '../../src/rpc/net/client-connection.js';
 import { TurnOutbox } from '../../src/rpc/net/turn-outbox.js';
-import { IS_FULL } from '../support/depth.js';
 import { requestFor } from '../rpc/request-for.js';
 import { samplesAt } from '../rpc/sample-calls.js';
+import { IS_FULL } from '../support/depth.js';
 import { ExtremeWorld, LAYOUTS } from './extreme-world.js';
 import { MANY, variantsOf } from './variants.js';
 
 const PD_ADDRESS = '10.0.1.1:20170';
 const NUMBERS = [0, 1, 2 ** 31, 2 ** 32, 2 ** 52, 2 ** 53 - 2, 2 ** 53 - 1];
 /** The commit record of a primary key lies in the family two above its own. */
-const FAMILIES = [
-  0,
-  locksOf(FAMILY_DEFAULT),
-  FAMILY_DEFAULT - 1,
-  FAMILY_SYSTEM - 2,
-  FAMILY_SYSTEM,
-  255,
-];
-/** The empty key and the high key invert a range when they are its bounds. Zero bytes take twice their size in the engine. */
-const KEYS = [
-  Buffer.of(),
-  Buffer.of(255),
-  Buffer.alloc(KEY_BYTES_MAX),
-  Buffer.alloc(KEY_BYTES_MAX + 1),
-];
+const FAMILIES = [0, locksOf(FAMILY_DEFAULT), FAMILY_DEFAULT - 1, FAMILY_SYSTEM - 2, FAMILY_SYSTEM, 255];
+/**
+ * The empty key and the high key invert a range when they are its bounds. Zero bytes take twice their size in the
+ * engine.
+ */
+const KEYS = [Buffer.of(), Buffer.of(255), Buffer.alloc(KEY_BYTES_MAX), Buffer.alloc(KEY_BYTES_MAX + 1)];
 /** Strings that the wire encodes as a number. */
 const ENUMS = new Set(['kind', 'type', 'step', 'role', 'isolation', 'format', 'update']);
 
 function extremesOf(value: unknown, name: string): readonly unknown[] {
   if (typeof value === 'number') return name === 'family' ? FAMILIES : NUMBERS;
   if (typeof value === 'boolean') return [!value];
-  if (typeof value === 'string')
-    return ENUMS.has(name) ? [] : ['', '__proto__', 'x'.repeat(70_000)];
-  if (value instanceof Uint8Array)
-    return name === 'start' || name === 'end' ? [...KEYS, undefined] : KEYS;
+  if (typeof value === 'string') return ENUMS.has(name) ? [] : ['', '__proto__', 'x'.repeat(70_000)];
+  if (value instanceof Uint8Array) return name === 'start' || name === 'end' ? [...KEYS, undefined] : KEYS;
   if (!Array.isArray(value) || value.length === 0) return [];
   return [[], Array<unknown>(MANY).fill(value[0])];
 }
@@ -67,10 +60,12 @@ class RequestWorld extends ExtremeWorld {
     return this.addresses[(leaders[0]?.[0] ?? 1) - 1] as string;
   }
 
-  /** Sends a request to the leader. A step of two-phase commit gets the other steps around it, so that it has an effect and leaves no lock. */
+  /**
+   * Sends a request to the leader. A step of two-phase commit gets the other steps around it, so that it has an effect
+   * and leaves no lock.
+   */
   async sendInPlace(request: Request, sample: Request): Promise<RpcResponse> {
-    const send = (call: Call): Promise<RpcResponse> =>
-      this.send(this.leaderAddress, { ...sample, call });
+    const send = (call: Call): Promise<RpcResponse> => this.send(this.leaderAddress, { ...sample, call });
     const step = ({ transaction }: PrewriteCall | ResolveCall, version: number): Call => {
       const key = Buffer.from('d');
       return {
@@ -93,8 +88,9 @@ class RequestWorld extends ExtremeWorld {
       });
     }
     const answer = await this.send(this.leaderAddress, request);
-    if (call.kind === 'prewrite' && answer.outcome === 'done')
+    if (call.kind === 'prewrite' && answer.outcome === 'done') {
       await send(step(call, timestampOf(this.env.clock.nowMs())));
+    }
     if (sample.call.kind === 'resolve') await send(step(sample.call, 0));
     return answer;
   }
@@ -145,7 +141,9 @@ const PD_KINDS: readonly Call['kind'][] = [
 /** The wire counts these in microseconds, so the largest numbers cannot be sent. */
 const UNSENDABLE = /\.(sentMs|sinceMs) = \d{16}/;
 
-/** Sends every variant of the samples of a kind. A timestamp must be current, so each variant is cut from a new sample. */
+/**
+ * Sends every variant of the samples of a kind. A timestamp must be current, so each variant is cut from a new sample.
+ */
 async function sendVariants(
   world: RequestWorld,
   kind: Call['kind'],
@@ -159,13 +157,9 @@ async function sendVariants(
       if (!sendsLongLists && name.endsWith(`${MANY} items`)) continue;
       const sample = world.requestOf(kind, index);
       const request = apply(isForPd ? { ...sample, regionId: 0 } : sample);
-      const sending = isForPd
-        ? world.send(PD_ADDRESS, request)
-        : world.sendInPlace(request, sample);
+      const sending = isForPd ? world.send(PD_ADDRESS, request) : world.sendInPlace(request, sample);
       // The codec refuses a cluster record that is out of range, which closes the connection.
-      const answer = await (name.startsWith('.call.merge.')
-        ? sending.catch(() => undefined)
-        : sending);
+      const answer = await (name.startsWith('.call.merge.') ? sending.catch(() => undefined) : sending);
       const where = `${kind}[${index}]${name}`;
       // A handler that throws is answered with NOKV_IO.
       expect(answer?.failure?.code, where).not.toBe('NOKV_IO');
@@ -178,15 +172,12 @@ async function sendVariants(
 }
 
 describe.each(LAYOUTS)('a store of $name', ({ cuts }) => {
-  it.each(KINDS.filter((kind) => kind !== 'report'))(
-    'survives extreme values in every field of %s',
-    async (kind) => {
-      const world = await new RequestWorld({ cuts }).start();
-      await world.expectServing();
-      // Long lists cost the most time, so the short depth sends them in one layout only.
-      await sendVariants(world, kind, false, IS_FULL || cuts.length > 0);
-    },
-  );
+  it.each(KINDS.filter((kind) => kind !== 'report'))('survives extreme values in every field of %s', async (kind) => {
+    const world = await new RequestWorld({ cuts }).start();
+    await world.expectServing();
+    // Long lists cost the most time, so the short depth sends them in one layout only.
+    await sendVariants(world, kind, false, IS_FULL || cuts.length > 0);
+  });
 });
 
 it('a leader refuses locks that would not fit a frame to its followers', async () => {

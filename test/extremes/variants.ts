@@ -23,10 +23,7 @@ export function* variantsOf<T>(
   for (const [key, field] of Object.entries(value)) {
     for (const { name, apply } of variantsOf<unknown>(field, extremesOf, `${path}.${key}`)) {
       const replace = (sample: T): T => {
-        const copy = (Array.isArray(sample) ? [...(sample as unknown[])] : { ...sample }) as Record<
-          string,
-          unknown
-        >;
+        const copy = (Array.isArray(sample) ? [...(sample as unknown[])] : { ...sample }) as Record<string, unknown>;
         copy[key] = apply(copy[key]);
         return copy as T;
       };

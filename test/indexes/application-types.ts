@@ -1,7 +1,9 @@
 /**
- * The types of an application with schemas. Nothing runs this file. The type check reads it, and package/defined-types.long.built.test.ts
- * compiles it against the package, with declaration output. That test expects the text after each directive in the compiler's message.
+ * The types of an application with schemas. Nothing runs this file. The type check reads it, and
+ * package/defined-types.long.built.test.ts compiles it against the package, with declaration output. That test expects
+ * the text after each directive in the compiler's message.
  */
+
 import { type } from 'arktype';
 import * as v from 'valibot';
 import { z } from 'zod';
@@ -45,14 +47,10 @@ export async function tracker(db: Database, id: string) {
   const byTag = await tickets.index('tag', { fields: ['tags', 'createdAt'], each: 'tags' });
   const byClosed = await tickets.index('closed', { fields: ['closedAt'], sparse: true });
 
-  typeOf(await tickets.modify(id, (ticket) => ({ ...ticket, status: 'closed' }))).is<
-    Ticket | undefined
-  >(true);
-  await tickets.modify(
-    id,
-    async (ticket) => ({ ...ticket, status: 'closed', tags: [`${await users.count()}`] }),
-    { ttlMs: 5 },
-  );
+  typeOf(await tickets.modify(id, (ticket) => ({ ...ticket, status: 'closed' }))).is<Ticket | undefined>(true);
+  await tickets.modify(id, async (ticket) => ({ ...ticket, status: 'closed', tags: [`${await users.count()}`] }), {
+    ttlMs: 5,
+  });
   typeOf(await byTag.count({ prefix: ['bug'] })).is<number>(true);
   await db.transaction(async (txn) => {
     const author = await txn.in(byEmail).get(['Ada@Example.com']);
@@ -69,8 +67,9 @@ export async function tracker(db: Database, id: string) {
     txn.in(tickets).put(id, { ...draft, author: 'a' });
   });
   const snapshot = await db.snapshot();
-  for await (const { value } of byClosed.scan({ lt: [new Date(0)], limit: 5, snapshot }))
+  for await (const { value } of byClosed.scan({ lt: [new Date(0)], limit: 5, snapshot })) {
     typeOf(value).is<Ticket>(true);
+  }
   tickets satisfies DefinedCollection<string, Ticket>;
   byTag satisfies Index<string, Ticket, readonly [string, Date]>;
   return {
@@ -83,11 +82,7 @@ export async function tracker(db: Database, id: string) {
   };
 }
 
-export async function timing(
-  db: Db,
-  client: ClusterClient,
-  typed: TypedClient<string, number>,
-): Promise<void> {
+export async function timing(db: Db, client: ClusterClient, typed: TypedClient<string, number>): Promise<void> {
   const local = await db.define('users', { schema: User });
   const byRole = await local.index('role', { fields: ['role'] });
   typeOf(db.begin().in(local).get('a')).is<User | undefined>(true);
@@ -113,14 +108,11 @@ export async function otherSchemas(db: Db): Promise<void> {
 }
 
 export async function keys(db: Db): Promise<void> {
-  const keyOf = <K, V, I>(rows: DefinedCollection<K, V, 'sync', I>) =>
-    typeOf(rows.page().rows.map((row) => row.key));
+  const keyOf = <K, V, I>(rows: DefinedCollection<K, V, 'sync', I>) => typeOf(rows.page().rows.map((row) => row.key));
   keyOf(await db.define('a')).is<string[]>(true);
   keyOf(await db.define<number, User>('a')).is<number[]>(true);
   keyOf(await db.define<number, User>('a', { schema: User })).is<number[]>(true);
-  keyOf(await db.define<Uuid, typeof User>('a', { schema: User, keyEncoding: 'utf8' })).is<Uuid[]>(
-    true,
-  );
+  keyOf(await db.define<Uuid, typeof User>('a', { schema: User, keyEncoding: 'utf8' })).is<Uuid[]>(true);
   keyOf(await db.define<UserId, User>('a', { keyEncoding: 'utf8' })).is<UserId[]>(true);
   const numbered = await db.define<number, typeof User>('a', { schema: User });
   await numbered.put(1, { email: 'a' });
@@ -161,18 +153,14 @@ export async function nestedCalls(
     { durability: 'disk' },
   );
   const users = db.collection('users');
-  await db.batch([
-    { type: 'put', in: users, key: 'a', value: logged({ email: 'a', role: 'admin' }) },
-  ]);
+  await db.batch([{ type: 'put', in: users, key: 'a', value: logged({ email: 'a', role: 'admin' }) }]);
   await either.batch([{ type: 'put', key: 'a', value: logged({ email: 'a', role: 'admin' }) }], {
     durability: 'disk',
   });
 }
 
 export const takenBy = (error: unknown): string | number | undefined =>
-  error instanceof DuplicateError && error.details.index.startsWith('email')
-    ? error.details.existingKey
-    : undefined;
+  error instanceof DuplicateError && error.details.index.startsWith('email') ? error.details.existingKey : undefined;
 
 export const refusedPaths = (error: unknown): string[] =>
   error instanceof SchemaError ? error.details.issues.map(({ path }) => path) : [];

@@ -1,4 +1,5 @@
 /** Tests what the failure of a mixed batch means for the batches that wait for its unique values. */
+
 import { expect, it } from 'vitest';
 import { TimeoutError } from '../../src/base/errors.js';
 import { ClaimOrder } from '../../src/indexes/cluster/claim-order.js';

@@ -1,15 +1,11 @@
 /** Tests the guarantees of defined collections on every form of database. */
+
 import { beforeAll, describe, expect, it } from 'vitest';
 import { DuplicateError } from '../../src/base/errors.js';
 import { INDEXES_MAX } from '../../src/base/limits.js';
 import { Prng } from '../../src/base/prng.js';
 import { CollectionKeys } from '../../src/indexes/collection-keys.js';
-import {
-  definedPaths,
-  markForRebuild,
-  openDefined,
-  openIndex,
-} from '../../src/indexes/tools/tools.js';
+import { definedPaths, markForRebuild, openDefined, openIndex } from '../../src/indexes/tools/tools.js';
 import { rejectionOf, succeeds } from '../support/outcomes.js';
 import { replaceMethod } from '../support/patch.js';
 import {
@@ -75,10 +71,7 @@ describe.each(FORMS)('on %s', (_name, start) => {
     const byFirst = await users.index('first', { fields: ['tags.0' as 'email'] });
     const [tagged, untagged] = [{ tags: ['x'] } as User, { tags: [] } as User];
     await Promise.all([users.put('a', tagged), users.put('b', untagged)]);
-    expect([await byFirst.get(['x']), await byFirst.get([null])]).toMatchObject([
-      { key: 'a' },
-      { key: 'b' },
-    ]);
+    expect([await byFirst.get(['x']), await byFirst.get([null])]).toMatchObject([{ key: 'a' }, { key: 'b' }]);
     const byName = users.index('name', { fields: ['tags.name' as 'email'], unique: true });
     expect(await rejectionOf(byName)).toMatchObject({
       code: 'NOKV_ENCODING',
@@ -107,16 +100,15 @@ describe.each(FORMS)('on %s', (_name, start) => {
     expect([keysOf(second), second.cursor]).toEqual([[keyAt(7)], undefined]);
     const range = { gt: ['c0'], lte: ['c2', 2], reverse: true } as const;
     expect(keysOf(await byCity.page(range))).toEqual([2, 7, 4, 1].map(keyAt));
-    expect(keysOf(await byCity.page({ prefix: ['c2'], cursor: first.cursor }))).toEqual(
-      [2, 5, 8].map(keyAt),
-    );
+    expect(keysOf(await byCity.page({ prefix: ['c2'], cursor: first.cursor }))).toEqual([2, 5, 8].map(keyAt));
     expect(await failure(() => byEmail.page({ cursor: first.cursor }))).toMatchObject({
       code: 'NOKV_INVALID',
     });
-    for (const wrong of ['4@x', [], [undefined], [new Date(NaN)], [1n], ['a', 'b']])
+    for (const wrong of ['4@x', [], [undefined], [new Date(NaN)], [1n], ['a', 'b']]) {
       expect(await failure(() => byEmail.get(wrong as never))).toMatchObject({
         code: 'NOKV_INVALID',
       });
+    }
     expect(keysOf(await users.page({ limit: 1, reverse: true }))).toEqual([keyAt(8)]);
   });
 
@@ -135,9 +127,7 @@ describe.each(FORMS)('on %s', (_name, start) => {
       users.put('e', { email: 'z' }, { expiresAt: 1 }),
       users.put('f', { email: 'z' }),
     ]);
-    expect(
-      results.map((result): unknown => (result.status === 'rejected' ? result.reason : 'ok')),
-    ).toMatchObject([
+    expect(results.map((result): unknown => (result.status === 'rejected' ? result.reason : 'ok'))).toMatchObject([
       'ok',
       {
         code: 'NOKV_DUPLICATE',
@@ -160,9 +150,7 @@ describe.each(FORMS)('on %s', (_name, start) => {
     expect(await failure(() => users.del('a', { ifVersion }))).toMatchObject({
       code: 'NOKV_CONFLICT',
     });
-    const twins = ['g', 'h'].map(
-      (key) => ({ type: 'put', key, value: { email: 'twin' } }) as const,
-    );
+    const twins = ['g', 'h'].map((key) => ({ type: 'put', key, value: { email: 'twin' } }) as const);
     const duplicate = await failure(() => users.batch(twins));
     expect(duplicate).toMatchObject({ code: 'NOKV_DUPLICATE', name: 'NokvError' });
     expect(duplicate).toBeInstanceOf(DuplicateError);
@@ -199,10 +187,7 @@ describe.each(FORMS)('on %s', (_name, start) => {
     await expectIndexesToMatch(users);
     await users.collection('archive').put('a', {});
     await (await db.collection('shop').define('orders', ENCODINGS)).put('o1', 5);
-    expect([await db.collections(), await users.collections()]).toEqual([
-      ['shop', 'users'],
-      ['archive'],
-    ]);
+    expect([await db.collections(), await users.collections()]).toEqual([['shop', 'users'], ['archive']]);
     expect(await db.collection('shop').collections()).toEqual(['orders']);
     expect(await definedPaths(db)).toEqual([['shop', 'orders'], ['users']]);
     expect(await (await openDefined(db, ['shop', 'orders']))?.get('o1')).toBe(5);
@@ -244,7 +229,10 @@ describe.each(FORMS)('on %s', (_name, start) => {
     await expectIndexesToMatch(users);
   });
 
-  /** Commits a claim of an address after an index was created, or the address was claimed, behind its snapshot. Counts the winners. */
+  /**
+   * Commits a claim of an address after an index was created, or the address was claimed, behind its snapshot. Counts
+   * the winners.
+   */
   async function claimsAround(users: Users, isIndexNew: boolean): Promise<number> {
     const rival = await defineUsers(form.other);
     if (!isIndexNew) await users.index('email', EMAIL);
@@ -273,23 +261,13 @@ describe.each(FORMS)('on %s', (_name, start) => {
     expect(await claimsAround(await defineUsers(db), true).finally(undo)).toBe(1);
   });
 
-  test('keeps indexes equal to a scan through writes, TTLs, backfills and drops', async ({
-    db,
-    other,
-    advance,
-  }) => {
+  test('keeps indexes equal to a scan through writes, TTLs, backfills and drops', async ({ db, other, advance }) => {
     const [users, old] = [await defineUsers(db), await defineUsers(other)];
     await users.index('email', EMAIL);
     const random = new Prng(7);
-    const changes = [
-      () => users.index('city', CITY),
-      () => users.rebuild(),
-      () => users.dropIndex('city'),
-    ];
+    const changes = [() => users.index('city', CITY), () => users.rebuild(), () => users.dropIndex('city')];
     for (let round = 0; round < 7; round++) {
-      const writes = Array.from({ length: 12 }, (_, i) =>
-        writeAtRandom(i % 2 ? users : old, random),
-      );
+      const writes = Array.from({ length: 12 }, (_, i) => writeAtRandom(i % 2 ? users : old, random));
       await Promise.all([changes[round % 3]?.(), ...writes]);
       await advance(400);
       if (round % 3 !== 2) await expectIndexesToMatch(users);
@@ -300,17 +278,13 @@ describe.each(FORMS)('on %s', (_name, start) => {
     const users = await defineUsers(db);
     await putUsers(users, 250);
     await expect(users.index('email', { ...EMAIL, ...stoppingEarly() })).rejects.toThrow('stopped');
-    expect(await users.indexes()).toEqual([
-      { name: 'email', ...EMAIL, state: 'building', backfilledRows: 200 },
-    ]);
+    expect(await users.indexes()).toEqual([{ name: 'email', ...EMAIL, state: 'building', backfilledRows: 200 }]);
     const unfinished = await openIndex((await openDefined(db, ['users']))!, 'email');
     expect(await failure(() => unfinished.get(['1@x']))).toMatchObject({ code: 'NOKV_CHANGED' });
     await users.put(keyAt(1), { email: 'moved' });
     await users.del(keyAt(240));
     const seen: number[] = [];
-    await (
-      await defineUsers(other)
-    ).index('email', { ...EMAIL, onProgress: ({ rows }) => seen.push(rows) });
+    await (await defineUsers(other)).index('email', { ...EMAIL, onProgress: ({ rows }) => seen.push(rows) });
     expect(seen).toEqual([249]);
     await expectIndexesToMatch(users);
   });
@@ -319,8 +293,7 @@ describe.each(FORMS)('on %s', (_name, start) => {
     const users = await defineUsers(db);
     await users.index('email', EMAIL);
     await putUsers(users, 201);
-    for (let i = 0; i < 2; i++)
-      await expect(users.rebuild(stoppingEarly())).rejects.toThrow('stopped');
+    for (let i = 0; i < 2; i++) await expect(users.rebuild(stoppingEarly())).rejects.toThrow('stopped');
     expect(await rejectionOf(users.put('z', userAt(200)))).toMatchObject({
       code: 'NOKV_DUPLICATE',
     });
@@ -328,9 +301,7 @@ describe.each(FORMS)('on %s', (_name, start) => {
     expect(await db.count()).toBe(2 * 201 + 1);
   });
 
-  test('drops a new index that meets duplicates, and leaves no entries of a dropped one', async ({
-    db,
-  }) => {
+  test('drops a new index that meets duplicates, and leaves no entries of a dropped one', async ({ db }) => {
     const users = await defineUsers(db);
     await putUsers(users, 210);
     await users.put('z', userAt(3));
@@ -366,10 +337,7 @@ describe.each(FORMS)('on %s', (_name, start) => {
   test('finds and repairs what raw writes have broken', async ({ db }) => {
     const { users, byEmail } = await withIndexes();
     await putUsers(users, 3);
-    await db.put(
-      storedKey(['users', '\0r'], keyAt(1)),
-      JSON.stringify({ ...userAt(1), email: '2@x' }),
-    );
+    await db.put(storedKey(['users', '\0r'], keyAt(1)), JSON.stringify({ ...userAt(1), email: '2@x' }));
     expect(await failure(() => byEmail.get(['1@x']))).toMatchObject({ code: 'NOKV_CORRUPTION' });
     expect(await users.check()).toMatchObject({
       isConsistent: false,
@@ -380,9 +348,7 @@ describe.each(FORMS)('on %s', (_name, start) => {
     });
     expect(await markForRebuild(db, [{ start: undefined, end: storedKey(['a']) }])).toEqual([]);
     const touched = { start: storedKey(['users', '\0r']), end: undefined };
-    expect(await markForRebuild(db, [touched])).toEqual([
-      { path: ['users'], indexes: ['email', 'city'] },
-    ]);
+    expect(await markForRebuild(db, [touched])).toEqual([{ path: ['users'], indexes: ['email', 'city'] }]);
     expect(await failure(() => byEmail.get(['0@x']))).toMatchObject({ code: 'NOKV_UNHEALTHY' });
     expect(await rejectionOf(users.rebuild())).toMatchObject({ code: 'NOKV_DUPLICATE' });
     expect((await users.indexes()).map(({ state }) => state)).toEqual(['rebuilding', 'ready']);

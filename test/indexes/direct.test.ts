@@ -1,26 +1,19 @@
 /** Compares the embedded reads and writes that need no transaction with those in a transaction. */
+
 import { describe, expect, it } from 'vitest';
 import { openDb } from '../../src/api/open.js';
 import type { NokvError } from '../../src/base/errors.js';
 import { Prng } from '../../src/base/prng.js';
 import type { StoredEntry } from '../../src/engine/read/entry-scan.js';
-import type { RowEntry } from '../../src/requests/types.js';
+import { CollectionWriteQueue } from '../../src/indexes/cluster/collection-write-queue.js';
 import type { DefinedRows } from '../../src/indexes/defined-rows.js';
 import { IndexedRowWriter } from '../../src/indexes/write/row-writer.js';
-import { CollectionWriteQueue } from '../../src/indexes/cluster/collection-write-queue.js';
 import { WRITE_NAMES, writeOf } from '../../src/indexes/write/writes.js';
-import { repetitions } from '../support/depth.js';
+import type { RowEntry } from '../../src/requests/types.js';
 import { newEnv } from '../api/fixture.js';
+import { repetitions } from '../support/depth.js';
 import { rejectionOf } from '../support/outcomes.js';
-import {
-  CITY,
-  defineUsers,
-  EMAIL,
-  expectIndexesToMatch,
-  keyAt,
-  type User,
-  type Users,
-} from './fixture.js';
+import { CITY, defineUsers, EMAIL, expectIndexesToMatch, keyAt, type User, type Users } from './fixture.js';
 
 const keysOf = (users: Users): DefinedRows['keys'] => (users as unknown as DefinedRows).keys;
 
@@ -32,10 +25,12 @@ async function start(options: { valueThreshold?: number; hotKeyWriteLimit?: numb
   return { env, db, users, byEmail, byCity };
 }
 
-/** Starts up to six calls at once, and returns their error codes. The keys include long ones, and bytes that need escapes. */
+/**
+ * Starts up to six calls at once, and returns their error codes. The keys include long ones, and bytes that need
+ * escapes.
+ */
 function writeGroup(users: Users, random: Prng, nowMs: number): Promise<unknown[]> {
-  const key = (): string =>
-    keyAt(random.below(8)) + (['\0é', 'k'.repeat(200)][random.below(3)] ?? '');
+  const key = (): string => keyAt(random.below(8)) + (['\0é', 'k'.repeat(200)][random.below(3)] ?? '');
   const value = (): User => ({
     ...(random.chance(3, 4) && { email: `${random.below(20)}@x` }),
     ...(random.chance(3, 4) && { address: { city: `c${random.below(3)}` } }),
@@ -53,25 +48,24 @@ function writeGroup(users: Users, random: Prng, nowMs: number): Promise<unknown[
     () => users.put(key(), value(), options()),
     () => users.put(keyAt(0), value(), options()),
     () => users.del(key()),
-    () =>
-      users.batch([1, 2].map(() => ({ type: 'put', key: key(), value: value(), ...options() }))),
+    () => users.batch([1, 2].map(() => ({ type: 'put', key: key(), value: value(), ...options() }))),
   ];
   return Promise.all(
     Array.from({ length: 1 + random.below(6) }, () =>
-      (calls[random.below(calls.length)] as () => Promise<void>)().catch(
-        (error: unknown) => (error as NokvError).code,
-      ),
+      (calls[random.below(calls.length)] as () => Promise<void>)().catch((error: unknown) => (error as NokvError).code),
     ),
   );
 }
 
-/** Returns the newest entry of each key, including deletes. A transaction stores only that of a key which a group writes twice. */
+/**
+ * Returns the newest entry of each key, including deletes. A transaction stores only that of a key which a group writes
+ * twice.
+ */
 function newestEntries(db: { storedEntries(): Iterable<StoredEntry> }): string[] {
   const newest = new Map<string, string>();
   for (const { key, kind, expiresAt, value = [] } of db.storedEntries()) {
     const name = Buffer.from(key).toString('hex');
-    if (!newest.has(name))
-      newest.set(name, `${name} ${kind} ${expiresAt} ${Buffer.from(value).toString('hex')}`);
+    if (!newest.has(name)) newest.set(name, `${name} ${kind} ${expiresAt} ${Buffer.from(value).toString('hex')}`);
   }
   return [...newest.values()];
 }
@@ -99,9 +93,7 @@ describe('a write without a transaction', () => {
     };
     const [direct, general] = [await run(true), await run(false)];
     expect([direct.transactions, general.transactions >= groups]).toEqual([0, true]);
-    expect(new Set(direct.results)).toEqual(
-      new Set([undefined, 'NOKV_DUPLICATE', 'NOKV_CONFLICT']),
-    );
+    expect(new Set(direct.results)).toEqual(new Set([undefined, 'NOKV_DUPLICATE', 'NOKV_CONFLICT']));
     expect(direct.results).toEqual(general.results);
     expect(direct.stored).toEqual(general.stored);
   });
@@ -136,10 +128,7 @@ describe('a write without a transaction', () => {
     expect(db.parts.writeQueueOrThrow('test').waiting).toBe(1);
     resume();
     await Promise.all([transaction, put]);
-    expect([byEmail.get(['transaction']), (await byEmail.get(['last']))?.key]).toEqual([
-      undefined,
-      'a',
-    ]);
+    expect([byEmail.get(['transaction']), (await byEmail.get(['last']))?.key]).toEqual([undefined, 'a']);
     await expectIndexesToMatch(users);
   });
 
@@ -160,8 +149,9 @@ describe('a write without a transaction', () => {
     await db.clear();
     let hasTurned = false;
     void env.clock.nextTurn().then(() => (hasTurned = true));
-    for (let i = 0; i < 100; i++)
+    for (let i = 0; i < 100; i++) {
       expect(await rejectionOf(users.put('a', {}))).toMatchObject({ code: 'NOKV_NOT_FOUND' });
+    }
     expect(hasTurned).toBe(true);
   });
 });
@@ -224,9 +214,7 @@ describe('a writer', () => {
         expect(await new IndexedRowWriter(keys, transaction).apply([[write]])).toEqual([undefined]);
         return rounds;
       });
-    expect([await secondRoundsOf({ email: 'x' }), await secondRoundsOf({ email: 'y' })]).toEqual([
-      0, 0,
-    ]);
+    expect([await secondRoundsOf({ email: 'x' }), await secondRoundsOf({ email: 'y' })]).toEqual([0, 0]);
     await (await defineUsers(db)).index('joined', { fields: ['joined'], unique: true });
     expect(await secondRoundsOf({ email: 'z', joined: 1 })).toBe(1);
     await expectIndexesToMatch(users);

@@ -1,4 +1,5 @@
 /** Tests where defined collections meet outages, clocks, unusual values, and calls that run at the same time. */
+
 import { beforeAll, describe, expect, it } from 'vitest';
 import { openDb } from '../../src/api/open.js';
 import { newEnv } from '../api/fixture.js';
@@ -92,9 +93,7 @@ describe.each(FORMS)('on %s', (_name, start) => {
     });
   });
 
-  test('frees the claim of a row that a transaction puts with a past expiry time', async ({
-    db,
-  }) => {
+  test('frees the claim of a row that a transaction puts with a past expiry time', async ({ db }) => {
     const users = await defineUsers(db);
     const byEmail = await users.index('email', EMAIL);
     await users.transaction((txn) => {
@@ -102,10 +101,7 @@ describe.each(FORMS)('on %s', (_name, start) => {
       txn.put('b', { email: 'x' });
       txn.put('a', { email: 'y' }, { keepExpiry: true });
     });
-    expect([await byEmail.get(['x']), await byEmail.get(['y'])]).toMatchObject([
-      { key: 'b' },
-      { key: 'a' },
-    ]);
+    expect([await byEmail.get(['x']), await byEmail.get(['y'])]).toMatchObject([{ key: 'b' }, { key: 'a' }]);
     expect(await users.check()).toMatchObject({ isConsistent: true });
   });
 
@@ -146,8 +142,9 @@ describe.each(FORMS)('on %s', (_name, start) => {
     expect(await rejectionOf(rows.put('z', { n: 0 }))).toMatchObject({ code: 'NOKV_DUPLICATE' });
     const users = await defineUsers(db);
     await users.index('email', EMAIL);
-    for (const put of [() => rows.put('z', { n: NaN }), () => users.put('z', { email: '\ud800' })])
+    for (const put of [() => rows.put('z', { n: NaN }), () => users.put('z', { email: '\ud800' })]) {
       expect(await rejectionOf(put())).toMatchObject({ code: 'NOKV_ENCODING', outcome: 'none' });
+    }
   });
 });
 
@@ -221,7 +218,6 @@ describe('a cluster', () => {
     void db.close().then(() => (isClosed = true));
     await world.settled(world.nap(2500));
     expect([errors.length, isClosed]).toEqual([calls.length, true]);
-    for (const error of errors)
-      expect(error).toMatchObject({ code: 'NOKV_TIMEOUT', outcome: 'none' });
+    for (const error of errors) expect(error).toMatchObject({ code: 'NOKV_TIMEOUT', outcome: 'none' });
   });
 });

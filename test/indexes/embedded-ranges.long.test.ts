@@ -1,4 +1,5 @@
 /** What scans, counts, range deletes and drops cost and leave behind in an embedded database. */
+
 import { expect, it, vi } from 'vitest';
 import type { Database } from '../../src/api/database.js';
 import { openBytes } from '../../src/api/open-bytes.js';
@@ -11,16 +12,7 @@ import { newEnv } from '../api/fixture.js';
 import { createDbEnv } from '../engine/db-fixture.js';
 import { LocalMachine } from '../members/local-machine.js';
 import { rejectionOf } from '../support/outcomes.js';
-import {
-  defineUsers,
-  EMAIL,
-  ENCODINGS,
-  keyAt,
-  putUsers,
-  storedKey,
-  type User,
-  userAt,
-} from './fixture.js';
+import { defineUsers, EMAIL, ENCODINGS, keyAt, putUsers, storedKey, type User, userAt } from './fixture.js';
 
 async function filled(count: number) {
   const env = newEnv();
@@ -46,9 +38,7 @@ it('releases the snapshot and the tables of a scan or a count on every exit', as
   await users.dropIndex('email');
   expect(() => byEmail.scan()).toThrow('dropped');
   await expect(byEmail.count()).rejects.toThrow('dropped');
-  expect([(created.mock.contexts[0] as SnapshotRegistry).count, db.parts.holds.size]).toEqual([
-    0, 0,
-  ]);
+  expect([(created.mock.contexts[0] as SnapshotRegistry).count, db.parts.holds.size]).toEqual([0, 0]);
 });
 
 it('counts without reading rows, and lets the event loop run', async () => {
@@ -91,15 +81,9 @@ it.each([
 
 it('deletes a range through an owner of version 1', async () => {
   const { env } = Object.assign(new LocalMachine(), { version: 1 }).start();
-  const users = await defineUsers(
-    (await openBytes(env, '/db', { multiProcess: true })) as unknown as Database,
-  );
+  const users = await defineUsers((await openBytes(env, '/db', { multiProcess: true })) as unknown as Database);
   await users.index('email', EMAIL);
-  await Promise.all([
-    putUsers(users, 5),
-    users.deleteRange(keyAt(1), 'z'),
-    users.put('v', userAt(2)),
-  ]);
+  await Promise.all([putUsers(users, 5), users.deleteRange(keyAt(1), 'z'), users.put('v', userAt(2))]);
   expect(await users.check()).toMatchObject({ isConsistent: true, rows: 2 });
 });
 
@@ -108,9 +92,7 @@ it('finishes a drop after a crash at any operation of the disk', async () => {
   await db.sync();
   const disks: (typeof env.fs)[] = [];
   env.fs.onOperation = () =>
-    void disks.push(
-      disks.length % 2 ? env.fs.killClone() : env.fs.crashClone({ seed: disks.length }),
-    );
+    void disks.push(disks.length % 2 ? env.fs.killClone() : env.fs.crashClone({ seed: disks.length }));
   await users.drop();
   env.fs.onOperation = undefined;
   const states = new Set<string>();

@@ -1,13 +1,14 @@
 /** Tests defined collections under crashes, stalls and splits, and for programs that may only read. */
+
 import { describe, expect, it } from 'vitest';
 import { openDb } from '../../src/api/open.js';
 import { grantPrefix } from '../../src/auth/catalog-edits.js';
 import { Prng } from '../../src/base/prng.js';
 import { classifyKey } from '../../src/indexes/tools/tools.js';
-import { seeds } from '../support/depth.js';
 import { newEnv } from '../api/fixture.js';
 import { createDbEnv } from '../engine/db-fixture.js';
 import { SecuredWorld } from '../node/access/secured-world.js';
+import { seeds } from '../support/depth.js';
 import { rejectionOf } from '../support/outcomes.js';
 import {
   CITY,
@@ -30,9 +31,7 @@ describe('an embedded database', () => {
     await db.sync();
     const disks: (typeof env.fs)[] = [];
     const onProgress = (): void =>
-      void disks.push(
-        disks.length % 2 ? env.fs.killClone() : env.fs.crashClone({ seed: disks.length }),
-      );
+      void disks.push(disks.length % 2 ? env.fs.killClone() : env.fs.crashClone({ seed: disks.length }));
     const users = await defineUsers(db, { adopt: true, onProgress });
     await users.index('email', { ...EMAIL, onProgress });
     await users.rebuild({ onProgress });
@@ -83,22 +82,17 @@ describe('an embedded database', () => {
     await using reader = await openDb(env, '/db', { readOnly: true });
     const users = await reader.define<string, User>('users', ENCODINGS);
     const byEmail = await users.index('email', EMAIL);
-    expect([users.get('a')?.email, byEmail.get(['x'])?.key, byEmail.page().rows.length]).toEqual([
-      'x',
-      'a',
-      1,
-    ]);
+    expect([users.get('a')?.email, byEmail.get(['x'])?.key, byEmail.page().rows.length]).toEqual(['x', 'a', 1]);
     expect(await users.check()).toMatchObject({ isConsistent: true });
     for (const write of [
       () => users.put('b', {}),
       () => users.index('city', CITY),
       () => reader.define('new', ENCODINGS),
-    ])
+    ]) {
       expect(await rejectionOf(write())).toMatchObject({ code: 'NOKV_READ_ONLY' });
+    }
     const kinds = [...reader.scan()].map(({ key }) => classifyKey(key));
-    expect(kinds).toMatchObject(
-      ['entry', 'row', 'definition'].map((kind) => ({ kind, path: ['users'] })),
-    );
+    expect(kinds).toMatchObject(['entry', 'row', 'definition'].map((kind) => ({ kind, path: ['users'] })));
     expect(classifyKey(storedKey(['users'], 'a'))).toBeUndefined();
   });
 });
@@ -117,9 +111,7 @@ describe('a cluster', () => {
         () => users.rebuild(),
       ];
       for (const event of events) {
-        const writes = Array.from({ length: 12 }, (_, i) =>
-          writeAtRandom(i % 2 ? users : old, random),
-        );
+        const writes = Array.from({ length: 12 }, (_, i) => writeAtRandom(i % 2 ? users : old, random));
         await Promise.all([event(), ...writes]);
       }
       await expectIndexesToMatch(users);

@@ -1,9 +1,10 @@
 /** The forms of database on which defined collections must behave alike, and the data that their tests share. */
+
 import { expect } from 'vitest';
 import type { Database, DefinedCollection } from '../../src/api/database.js';
 import type { Index } from '../../src/api/defined.js';
-import type { Prng } from '../../src/base/prng.js';
 import { hasCode } from '../../src/base/errors.js';
+import type { Prng } from '../../src/base/prng.js';
 import {
   type ClusterForm,
   ENCODINGS,
@@ -65,9 +66,7 @@ export function putUsers(
   count: number,
   valueAt = userAt,
 ): Promise<void> {
-  return rows.batch(
-    Array.from({ length: count }, (_, i) => ({ type: 'put', key: keyAt(i), value: valueAt(i) })),
-  );
+  return rows.batch(Array.from({ length: count }, (_, i) => ({ type: 'put', key: keyAt(i), value: valueAt(i) })));
 }
 
 /** Starts one random write of 30 keys, which compete for 20 addresses. Only a duplicate may fail. */
@@ -120,10 +119,7 @@ export async function expectIndexesToMatch(users: Users): Promise<void> {
       expect((await txn.in(index).page({ limit: 10_000 })).rows).toEqual(sorted);
     };
     await expectOrder(byEmail, ({ email }) => email ?? '');
-    await expectOrder(
-      byCity,
-      ({ address, joined }) => `${address?.city ?? ''} ${keyAt(joined ?? 0)}`,
-    );
+    await expectOrder(byCity, ({ address, joined }) => `${address?.city ?? ''} ${keyAt(joined ?? 0)}`);
     const emails = rows.flatMap(({ value }) => value.email ?? []);
     expect(new Set(emails).size).toBe(emails.length);
   });

@@ -1,4 +1,8 @@
-/** The real build of release 0.7.0 refuses a collection whose indexes it cannot maintain, and accepts it again after their drop. */
+/**
+ * The real build of release 0.7.0 refuses a collection whose indexes it cannot maintain, and accepts it again after
+ * their drop.
+ */
+
 import { spawn, spawnSync } from 'node:child_process';
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
@@ -87,8 +91,9 @@ for (const role of ['the owner', 'a member']) {
         `users.index('m', { fields: ['m'] })`,
         'byN.get([1])',
         'define()',
-      ])
+      ]) {
         await old.expect(code, 'NOKV_FORMAT');
+      }
       await old.expect(`users.get('a').n`, '1');
       await current.expect(`users.${duplicate}`, 'NOKV_DUPLICATE');
       await current.expect(`users.put('a', { n: 1, tags: ['ada', 'y', 'z'] })`);
@@ -105,11 +110,7 @@ it.runIf(hasReleaseToRun('0.7.0'))(
   DRIVER_TIMEOUT,
   async () => {
     const home = temporaryDirectory();
-    const [workdir, file, tables] = [
-      join(home, 'db'),
-      join(home, 'all.jsonl'),
-      join(home, 'tables'),
-    ];
+    const [workdir, file, tables] = [join(home, 'db'), join(home, 'all.jsonl'), join(home, 'tables')];
     const nokv = (...args: string[]) =>
       spawnSync(process.execPath, ['bin/run.js', ...args, '--workdir', workdir, '--json'], {
         cwd: released(),
@@ -136,8 +137,9 @@ it.runIf(hasReleaseToRun('0.7.0'))(
           .filter((name) => name.endsWith('.sst'))
           .map((name) => join(tables, name)),
       ],
-    ])
+    ]) {
       expect(nokv(...args).stdout, args.join(' ')).toContain('NOKV_FORMAT');
+    }
     await inProgram(CHECK, 'true,1,2');
   },
 );

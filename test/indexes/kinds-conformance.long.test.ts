@@ -1,11 +1,12 @@
 /** Tests the index options `ignoreCase`, `each` and `sparse` on every form of database. */
+
 import { beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import type { DefinedCollection } from '../../src/api/database.js';
 import { Prng } from '../../src/base/prng.js';
 import type { DefinedRows } from '../../src/indexes/defined-rows.js';
-import { IndexedRowWriter } from '../../src/indexes/write/row-writer.js';
 import { StoredWriter } from '../../src/indexes/tools/stored-writer.js';
 import { markCollection } from '../../src/indexes/tools/tools.js';
+import { IndexedRowWriter } from '../../src/indexes/write/row-writer.js';
 import { pick } from '../../src/sim/pick.js';
 import { startClusterForm, startEmbedded } from '../conformance/forms.js';
 import { IS_FULL, repetitions, SEED } from '../support/depth.js';
@@ -21,14 +22,10 @@ const DUPLICATE = { code: 'NOKV_DUPLICATE' };
 
 const define = ({ db }: Form): Promise<Rows> => db.define<string, unknown>('users', ENCODINGS);
 const failure = (call: () => unknown): Promise<unknown> => rejectionOf((async () => call())());
-const keysOf = ({ rows }: { rows: { key: string }[] }): string =>
-  rows.map(({ key }) => key).join('');
-const tagsOf = (length: number, prefix = ''): string[] =>
-  Array.from({ length }, (_, i) => `${prefix}${i}`);
+const keysOf = ({ rows }: { rows: { key: string }[] }): string => rows.map(({ key }) => key).join('');
+const tagsOf = (length: number, prefix = ''): string[] => Array.from({ length }, (_, i) => `${prefix}${i}`);
 const putAll = (rows: Rows, values: object): Promise<void> =>
-  rows.batch(
-    Object.entries(values).map(([key, value]: [string, unknown]) => ({ type: 'put', key, value })),
-  );
+  rows.batch(Object.entries(values).map(([key, value]: [string, unknown]) => ({ type: 'put', key, value })));
 
 describe.each(FORMS)('on %s', (_name, start) => {
   let form: Form;
@@ -108,16 +105,9 @@ describe.each(FORMS)('on %s', (_name, start) => {
     const format = async (): Promise<string> =>
       text((await form.db.get(storedKey(['users', '\0z'], 'def')))!).slice(0, 11);
     const fields = ['a', 'b'] as const;
-    for (const bad of [
-      { ignoreCase: true },
-      { ignoreCase: ['c'] },
-      { each: ['a'] },
-      { each: null },
-      { sparse: 1 },
-    ])
-      await expect(rows.index('bad', { fields, ...(bad as object) })).rejects.toThrow(
-        `${Object.keys(bad)[0]} must be`,
-      );
+    for (const bad of [{ ignoreCase: true }, { ignoreCase: ['c'] }, { each: ['a'] }, { each: null }, { sparse: 1 }]) {
+      await expect(rows.index('bad', { fields, ...(bad as object) })).rejects.toThrow(`${Object.keys(bad)[0]} must be`);
+    }
     const plain = await rows.index('plain', { fields, ignoreCase: [], sparse: false });
     expect([Object.keys(plain).includes('sparse'), await format()]).toEqual([false, '{"format":1']);
     const options = { fields, ignoreCase: fields, each: 'a', sparse: true } as const;
@@ -129,14 +119,15 @@ describe.each(FORMS)('on %s', (_name, start) => {
       { name: 'new', ...common, ...options },
     ]);
     await rows.index('new', { ...options, ignoreCase: ['b', 'a'] });
-    for (const other of [{ ignoreCase: ['a'] }, { each: 'b' }, { sparse: false }] as object[])
+    for (const other of [{ ignoreCase: ['a'] }, { each: 'b' }, { sparse: false }] as object[]) {
       await expect(rows.index('new', { ...options, ...other })).rejects.toThrow('other options');
+    }
     expect(await format()).toBe('{"format":2');
     await rows.dropIndex('new');
     await putAll(rows, { a: { a: 'x' }, b: { a: 'X' } });
-    expect(
-      await rejectionOf(rows.index('new', { fields: ['a'], unique: true, ignoreCase: ['a'] })),
-    ).toMatchObject(DUPLICATE);
+    expect(await rejectionOf(rows.index('new', { fields: ['a'], unique: true, ignoreCase: ['a'] }))).toMatchObject(
+      DUPLICATE,
+    );
     expect(await format()).toBe('{"format":1');
     await rows.index('new', { fields });
     expect(await failure(() => index.page())).toMatchObject({ code: 'NOKV_NOT_FOUND' });
@@ -147,9 +138,7 @@ describe.each(FORMS)('on %s', (_name, start) => {
     await putAll(rows, { a: { at: new Date(1000) }, b: { at: new Date(2000) }, c: { at: null } });
     expect(await index.get([new Date(2000)])).toMatchObject({ key: 'b' });
     expect(keysOf(await index.page({ lt: [new Date(2000)] }))).toBe('a');
-    expect(String(await failure(() => index.get([new Date(NaN)])))).toContain(
-      '"at" is an invalid date',
-    );
+    expect(String(await failure(() => index.get([new Date(NaN)])))).toContain('"at" is an invalid date');
   });
 });
 
@@ -165,64 +154,61 @@ interface Tagged {
   readonly org: string | null;
 }
 
-it.each(COMBINATIONS)(
-  '%j agrees with a model while it is ready, stale and rebuilt',
-  async (options) => {
-    const form = await startEmbedded('one process');
-    const random = new Prng(SEED);
-    const tag = (): string | null => pick<string | null>(random, null, ...'aAbBcdef'.split(''));
-    const draw = (): [string, Tagged] => [
-      String(random.below(6)),
-      {
-        tags: options.each ? Array.from({ length: random.below(4) }, tag) : tag(),
-        org: pick(random, null, 'o', 'o', 'O'),
-      },
-    ];
-    // An entry is three characters: the tag, the organization and the key. A space stands for null.
-    const entriesIn = (model: Map<string, Tagged>): string[] => {
-      const fold = (one: string | null) => (options.ignoreCase ? one?.toLowerCase() : one) ?? ' ';
-      const all = [...model].flatMap(([key, { tags, org }]) =>
-        [tags].flat().map((one) => fold(one) + (org ?? ' ') + key),
-      );
-      return [...new Set(all)].filter((entry) => !options.sparse || !entry.includes(' ')).sort();
+it.each(COMBINATIONS)('%j agrees with a model while it is ready, stale and rebuilt', async (options) => {
+  const form = await startEmbedded('one process');
+  const random = new Prng(SEED);
+  const tag = (): string | null => pick<string | null>(random, null, ...'aAbBcdef'.split(''));
+  const draw = (): [string, Tagged] => [
+    String(random.below(6)),
+    {
+      tags: options.each ? Array.from({ length: random.below(4) }, tag) : tag(),
+      org: pick(random, null, 'o', 'o', 'O'),
+    },
+  ];
+  // An entry is three characters: the tag, the organization and the key. A space stands for null.
+  const entriesIn = (model: Map<string, Tagged>): string[] => {
+    const fold = (one: string | null) => (options.ignoreCase ? one?.toLowerCase() : one) ?? ' ';
+    const all = [...model].flatMap(([key, { tags, org }]) =>
+      [tags].flat().map((one) => fold(one) + (org ?? ' ') + key),
+    );
+    return [...new Set(all)].filter((entry) => !options.sparse || !entry.includes(' ')).sort();
+  };
+  const scenario = async (): Promise<void> => {
+    const rows = await define(form);
+    await rows.index('before', { fields: ['org'], sparse: true });
+    const index = await rows.index('tags', { fields: ['tags', 'org'], ...(options as object) });
+    await rows.index('after', { fields: ['org'] });
+    let model = new Map<string, Tagged>();
+    const write = async (): Promise<void> => {
+      const changes = Array.from({ length: 1 + random.below(2) }, draw);
+      const next = new Map([...model, ...changes]);
+      const claims = entriesIn(next)
+        .filter((entry) => !entry.includes(' '))
+        .map((entry) => entry.slice(0, 2));
+      const isRefused = options.unique && new Set(claims).size < claims.length;
+      if (!isRefused) model = next;
+      const error = await rejectionOf(putAll(rows, Object.fromEntries(changes)));
+      expect(error).toEqual(isRefused ? expect.objectContaining(DUPLICATE) : undefined);
     };
-    const scenario = async (): Promise<void> => {
-      const rows = await define(form);
-      await rows.index('before', { fields: ['org'], sparse: true });
-      const index = await rows.index('tags', { fields: ['tags', 'org'], ...(options as object) });
-      await rows.index('after', { fields: ['org'] });
-      let model = new Map<string, Tagged>();
-      const write = async (): Promise<void> => {
-        const changes = Array.from({ length: 1 + random.below(2) }, draw);
-        const next = new Map([...model, ...changes]);
-        const claims = entriesIn(next)
-          .filter((entry) => !entry.includes(' '))
-          .map((entry) => entry.slice(0, 2));
-        const isRefused = options.unique && new Set(claims).size < claims.length;
-        if (!isRefused) model = next;
-        const error = await rejectionOf(putAll(rows, Object.fromEntries(changes)));
-        expect(error).toEqual(isRefused ? expect.objectContaining(DUPLICATE) : undefined);
-      };
-      for (const isStale of [false, true, false]) {
-        if (isStale) {
-          await markCollection(form.db, ['users']);
-          await form.db.clear({ prefix: storedKey(['users', '\0i2']) });
-        }
-        for (let i = 0; i < repetitions(8, 80); i++) await Promise.all([write(), write(), write()]);
-        if (isStale) await rows.rebuild();
-        expect(keysOf(await index.page())).toBe(
-          entriesIn(model)
-            .map((entry) => entry[2])
-            .join(''),
-        );
-        expect(await rows.check()).toMatchObject({ isConsistent: true });
-        // This leaves the later indexes with two ids.
-        if (isStale) await rejectionOf(rows.rebuild(stoppingEarly()));
+    for (const isStale of [false, true, false]) {
+      if (isStale) {
+        await markCollection(form.db, ['users']);
+        await form.db.clear({ prefix: storedKey(['users', '\0i2']) });
       }
-    };
-    await form.settled(scenario());
-  },
-);
+      for (let i = 0; i < repetitions(8, 80); i++) await Promise.all([write(), write(), write()]);
+      if (isStale) await rows.rebuild();
+      expect(keysOf(await index.page())).toBe(
+        entriesIn(model)
+          .map((entry) => entry[2])
+          .join(''),
+      );
+      expect(await rows.check()).toMatchObject({ isConsistent: true });
+      // This leaves the later indexes with two ids.
+      if (isStale) await rejectionOf(rows.rebuild(stoppingEarly()));
+    }
+  };
+  await form.settled(scenario());
+});
 
 const oneStore = (): Promise<Form> => startClusterForm({ stores: [1] });
 

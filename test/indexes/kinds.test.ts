@@ -1,12 +1,9 @@
 /** The stored forms of `ignoreCase`, `each` and `sparse`: the folding table, and format 2 of the definition. */
+
 import { createHash } from 'node:crypto';
 import { expect, it } from 'vitest';
 import { folded } from '../../src/indexes/format/case-folding.js';
-import {
-  decodeDefinition,
-  type Definition,
-  encodeDefinition,
-} from '../../src/indexes/format/definition.js';
+import { decodeDefinition, type Definition, encodeDefinition } from '../../src/indexes/format/definition.js';
 import { thrownBy } from '../support/outcomes.js';
 
 it('folds exactly the mappings C and S of Unicode 17.0.0, and never changes a folded character', () => {
@@ -41,9 +38,7 @@ const definitionWith = (own: object, ofIndex: object): Definition => ({
   keyEncoding: 'utf8',
   valueEncoding: 'json',
   nextId: 2,
-  indexes: [
-    { name: 'a', fields: ['a'], unique: false, id: 1, state: 'ready', sparse: true, ...ofIndex },
-  ],
+  indexes: [{ name: 'a', fields: ['a'], unique: false, id: 1, state: 'ready', sparse: true, ...ofIndex }],
   garbage: [],
   isAdopting: false,
   ...own,
@@ -63,8 +58,6 @@ it.each([
 
 it('carries all known properties into format 2, and no others', () => {
   const [own, ofIndex] = [{ failedIds: [7] }, { previousId: 5, healthyRebuildId: 1 }];
-  const bytes = encodeDefinition(
-    definitionWith({ format: 1, note: 1, ...own }, { note: 1, ...ofIndex }),
-  );
+  const bytes = encodeDefinition(definitionWith({ format: 1, note: 1, ...own }, { note: 1, ...ofIndex }));
   expect(decodeDefinition(bytes, 'c')).toEqual(definitionWith(own, ofIndex));
 });

@@ -1,4 +1,5 @@
 /** Tests the batches that write to several defined collections, or to defined and plain ones. */
+
 import { beforeAll, describe, expect, it } from 'vitest';
 import type { Database } from '../../src/api/database.js';
 import { openBytes } from '../../src/api/open-bytes.js';
@@ -15,10 +16,7 @@ async function withOlderOwner(): Promise<Subject> {
 }
 
 async function open(db: Database) {
-  const [users, events] = [
-    await defineUsers(db),
-    await db.define<string, User>('events', ENCODINGS),
-  ];
+  const [users, events] = [await defineUsers(db), await db.define<string, User>('events', ENCODINGS)];
   const plain = db.collection<string, number>('plain', ENCODINGS);
   const signUp = (key: string, email: string, token = key): Promise<void> =>
     db.batch([
@@ -31,9 +29,7 @@ async function open(db: Database) {
 }
 
 const codesOf = async (calls: Promise<unknown>[]): Promise<string[]> =>
-  (await Promise.allSettled(calls)).map((one) =>
-    one.status === 'fulfilled' ? 'ok' : (one.reason as NokvError).code,
-  );
+  (await Promise.allSettled(calls)).map((one) => (one.status === 'fulfilled' ? 'ok' : (one.reason as NokvError).code));
 
 describe.each<readonly [string, () => Promise<Subject>]>([
   ...FORMS,
@@ -43,10 +39,7 @@ describe.each<readonly [string, () => Promise<Subject>]>([
   beforeAll(async () => {
     form = await start();
   });
-  const test = (
-    name: string,
-    body: (opened: Awaited<ReturnType<typeof open>>) => Promise<void>,
-  ): void =>
+  const test = (name: string, body: (opened: Awaited<ReturnType<typeof open>>) => Promise<void>): void =>
     it(name, async () => {
       const opened = await form.settled(form.db.clear().then(() => open(form.db)));
       await form.settled(body(opened));
@@ -62,12 +55,9 @@ describe.each<readonly [string, () => Promise<Subject>]>([
       collection: 'plain',
       details: { reason: 'condition' },
     });
-    expect([
-      await users.count(),
-      await events.count(),
-      await plain.count(),
-      await plain.get('count'),
-    ]).toEqual([1, 2, 3, 2]);
+    expect([await users.count(), await events.count(), await plain.count(), await plain.get('count')]).toEqual([
+      1, 2, 3, 2,
+    ]);
   });
 
   test('keeps the order of batches that share only a unique value', async ({ signUp, byEmail }) => {
@@ -84,16 +74,8 @@ describe.each<readonly [string, () => Promise<Subject>]>([
     signUp,
     byEmail,
   }) => {
-    await Promise.all([
-      signUp('a', 'x'),
-      signUp('b', 'y'),
-      plain.put('t', 1, { ttlMs: 3_600_000 }),
-    ]);
-    const [again, before, bytes] = [
-      await defineUsers(db),
-      (await plain.getEntry('t'))!,
-      Buffer.from('raw'),
-    ];
+    await Promise.all([signUp('a', 'x'), signUp('b', 'y'), plain.put('t', 1, { ttlMs: 3_600_000 })]);
+    const [again, before, bytes] = [await defineUsers(db), (await plain.getEntry('t'))!, Buffer.from('raw')];
     const written = db.batch([
       { type: 'put', in: users, key: 'a', value: { email: 'y' }, ifValue: { email: 'x' } },
       { type: 'deleteRange', in: plain, start: 'a', end: 'd' },
@@ -110,25 +92,10 @@ describe.each<readonly [string, () => Promise<Subject>]>([
     expect(Buffer.from((await db.get('raw'))!).toString()).toBe('raw');
   });
 
-  test('keeps its place between the clears of all its collections', async ({
-    db,
-    users,
-    events,
-    signUp,
-  }) => {
-    const calls = [
-      signUp('a', 'x'),
-      users.clear(),
-      signUp('b', 'x'),
-      events.clear(),
-      signUp('c', 'y'),
-      users.del('c'),
-    ];
+  test('keeps its place between the clears of all its collections', async ({ db, users, events, signUp }) => {
+    const calls = [signUp('a', 'x'), users.clear(), signUp('b', 'x'), events.clear(), signUp('c', 'y'), users.del('c')];
     await db.sync();
-    expect([(await users.page()).rows, (await events.page()).rows]).toMatchObject([
-      [{ key: 'b' }],
-      [{ key: 'c' }],
-    ]);
+    expect([(await users.page()).rows, (await events.page()).rows]).toMatchObject([[{ key: 'b' }], [{ key: 'c' }]]);
     await Promise.all(calls);
   });
 
@@ -143,9 +110,7 @@ describe.each<readonly [string, () => Promise<Subject>]>([
       { type: 'del', in: events, key: 'k', keyEncoding: 'ordered' },
       { type: 'deleteRange', start: 'a', end: Buffer.alloc(3, 0xff) },
     ]) {
-      const [code] = await codesOf([
-        db.batch([{ type: 'put', in: users, key: 'a', value: {} }, bad as never]),
-      ]);
+      const [code] = await codesOf([db.batch([{ type: 'put', in: users, key: 'a', value: {} }, bad as never])]);
       expect(code).toMatch(/^NOKV_(INVALID|ENCODING)$/);
     }
     expect(await users.count()).toBe(0);

@@ -1,8 +1,12 @@
-/** The conformance of the scans, counts and snapshots of an index, and of `deleteRange` and `drop`, on every form of database. */
+/**
+ * The conformance of the scans, counts and snapshots of an index, and of `deleteRange` and `drop`, on every form of
+ * database.
+ */
+
 import { beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { hasCode } from '../../src/base/errors.js';
-import { STEP_KEYS } from '../../src/indexes/maintenance/clear.js';
 import type { DefinedRows } from '../../src/indexes/defined-rows.js';
+import { STEP_KEYS } from '../../src/indexes/maintenance/clear.js';
 import { startClusterForm } from '../conformance/forms.js';
 import { rejectionOf } from '../support/outcomes.js';
 import { wrapMethod } from '../support/patch.js';
@@ -60,19 +64,12 @@ describe.each(FORMS)('on %s', (name, start) => {
 
   test('a scan and a count agree with a page', async () => {
     const { users, byCity } = await filled(120);
-    const ranges = [
-      {},
-      { prefix: ['c1'] },
-      { gt: ['c0'], lte: ['c2', 8] },
-      { gte: ['c2'], lt: ['c1'] },
-    ] as const;
+    const ranges = [{}, { prefix: ['c1'] }, { gt: ['c0'], lte: ['c2', 8] }, { gte: ['c2'], lt: ['c1'] }] as const;
     const counts = [];
     for (const range of ranges) {
       const { rows } = await byCity.page({ ...range, limit: 999 });
       expect(await all(byCity.scan(range))).toEqual(rows);
-      expect(await byCity.scan({ ...range, reverse: true, limit: 7 }).take(9)).toEqual(
-        rows.toReversed().slice(0, 7),
-      );
+      expect(await byCity.scan({ ...range, reverse: true, limit: 7 }).take(9)).toEqual(rows.toReversed().slice(0, 7));
       expect(await users.view((txn) => txn.in(byCity).count(range))).toBe(rows.length);
       counts.push(await byCity.count(range));
     }
@@ -81,10 +78,7 @@ describe.each(FORMS)('on %s', (name, start) => {
     const [first, more] = await Promise.all([scan.next(), scan.take(2)]);
     expect(keysOf([first!, ...more])).toEqual([0, 3, 6].map(keyAt));
     scan.close();
-    expect([await scan.next(), await byCity.scan({ limit: 0 }).next()]).toEqual([
-      undefined,
-      undefined,
-    ]);
+    expect([await scan.next(), await byCity.scan({ limit: 0 }).next()]).toEqual([undefined, undefined]);
   });
 
   test('a scan and a count see the entries of every kind of index', async ({ db }) => {
@@ -107,9 +101,7 @@ describe.each(FORMS)('on %s', (name, start) => {
     const { users, byEmail } = await filled(3);
     await db.del(storedKey(['users', '\0r'], keyAt(0)));
     await db.put(storedKey(['users', '\0r'], keyAt(1)), 'no JSON');
-    expect([await byEmail.count(), await users.view((txn) => txn.in(byEmail).count())]).toEqual([
-      3, 3,
-    ]);
+    expect([await byEmail.count(), await users.view((txn) => txn.in(byEmail).count())]).toEqual([3, 3]);
     using scan = byEmail.scan();
     expect(await failure(() => scan.next())).toMatchObject({ code: 'NOKV_CORRUPTION' });
     expect(await failure(() => scan.next())).toMatchObject({ code: 'NOKV_ENCODING' });
@@ -133,19 +125,15 @@ describe.each(FORMS)('on %s', (name, start) => {
       (options: object) => byEmail.count(options),
       async (options: object) => (await all(byEmail.scan(options))).length,
     ];
-    expect(await Promise.all(reads.map(async (read) => read(at)))).toMatchObject([
-      { key: keyAt(1) },
-      3,
-      3,
-      3,
-    ]);
+    expect(await Promise.all(reads.map(async (read) => read(at)))).toMatchObject([{ key: keyAt(1) }, 3, 3, 3]);
     expect(at.snapshot.isOpen).toBe(true);
     at.snapshot.close();
     for (const read of reads) {
       expect(await failure(() => read({ snapshot: undefined }))).toMatchObject(NOT_FOUND);
       expect(await failure(() => read(at))).toMatchObject({ code: 'NOKV_CLOSED' });
-      for (const bad of [{ snapshot: {} }, { snapshot: null }, { keysOnly: true }])
+      for (const bad of [{ snapshot: {} }, { snapshot: null }, { keysOnly: true }]) {
         expect(await failure(() => read(bad))).toBeInstanceOf(TypeError);
+      }
     }
   });
 
@@ -153,17 +141,11 @@ describe.each(FORMS)('on %s', (name, start) => {
     const { users, byEmail } = await filled(3);
     expect(() => byEmail.scan({ limit: -1 })).toThrow(RangeError);
     expect(() => byEmail.scan({ prefix: 'a' as never })).toThrow('pass an array');
-    await expect(
-      byEmail.count({}, { signal: AbortSignal.abort(new Error('stopped')) }),
-    ).rejects.toThrow('stopped');
+    await expect(byEmail.count({}, { signal: AbortSignal.abort(new Error('stopped')) })).rejects.toThrow('stopped');
     await expect(users.deleteRange('z', 'a')).rejects.toThrow('start must sort before end');
     await expect(users.deleteRange('a', undefined as never)).rejects.toThrow(TypeError);
-    await expect(users.deleteRange('a', 'z', { ifAbsent: true } as never)).rejects.toThrow(
-      'unknown name',
-    );
-    await expect((users as unknown as DefinedRows).drop('email')).rejects.toThrow(
-      'takes no arguments',
-    );
+    await expect(users.deleteRange('a', 'z', { ifAbsent: true } as never)).rejects.toThrow('unknown name');
+    await expect((users as unknown as DefinedRows).drop('email')).rejects.toThrow('takes no arguments');
     expect(await users.count()).toBe(3);
   });
 
@@ -225,20 +207,13 @@ describe.each(FORMS)('on %s', (name, start) => {
     expect(await plain.count()).toBe(3);
   });
 
-  test('a drop leaves only the nested collections, and has its place among the writes', async ({
-    db,
-  }) => {
+  test('a drop leaves only the nested collections, and has its place among the writes', async ({ db }) => {
     const { users } = await filled(210);
     await rejectionOf(users.rebuild(stoppingEarly()));
     await users.collection('notes').put('a', {});
     await (await users.define('inner', ENCODINGS)).put('a', {});
     const calls = [users.put('a', {}), users.drop(), users.put('b', {}), users.drop()];
-    expect(await Promise.all(calls.map(rejectionOf))).toMatchObject([
-      undefined,
-      undefined,
-      NOT_FOUND,
-      undefined,
-    ]);
+    expect(await Promise.all(calls.map(rejectionOf))).toMatchObject([undefined, undefined, NOT_FOUND, undefined]);
     expect([await db.count(), await users.collections()]).toEqual([3, ['inner', 'notes']]);
   });
 
@@ -246,22 +221,15 @@ describe.each(FORMS)('on %s', (name, start) => {
     const { users } = await filled(210);
     const theirs = await defineUsers(other);
     const write = async (): Promise<void> => {
-      for (let i = 0; ; i++)
-        await theirs.put(keyAt(i % 9), userAt(1000 + i)).then(() => advance(1));
+      for (let i = 0; ; i++) await theirs.put(keyAt(i % 9), userAt(1000 + i)).then(() => advance(1));
     };
-    const ends = Promise.all(
-      [write(), theirs.index('joined', { fields: ['joined'] })].map(rejectionOf),
-    );
+    const ends = Promise.all([write(), theirs.index('joined', { fields: ['joined'] })].map(rejectionOf));
     await users.drop();
-    expect(
-      (await ends).filter((end) => end !== undefined && !hasCode(end, 'NOKV_NOT_FOUND')),
-    ).toEqual([]);
+    expect((await ends).filter((end) => end !== undefined && !hasCode(end, 'NOKV_NOT_FOUND'))).toEqual([]);
     expect(await db.count()).toBe(0);
   });
 
-  test('in a later definition, an old cursor is a position, and a handle needs the same encodings', async ({
-    db,
-  }) => {
+  test('in a later definition, an old cursor is a position, and a handle needs the same encodings', async ({ db }) => {
     const { users, byEmail } = await filled(3);
     const { cursor } = await byEmail.page({ limit: 1 });
     await users.drop();
@@ -309,9 +277,7 @@ describe.each(FORMS)('on %s', (name, start) => {
     });
   }
 
-  test('a paused dropIndex spares an imported copy, which has the same generation', async ({
-    db,
-  }) => {
+  test('a paused dropIndex spares an imported copy, which has the same generation', async ({ db }) => {
     const { users } = await filled(3);
     const copy = await all(db.scan());
     beforeTransaction(users, 2, async () => {
@@ -329,9 +295,7 @@ describe.each(FORMS)('on %s', (name, start) => {
   if (name !== 'an embedded database') return;
   test('a drop deletes a whole step of entries that belong to no row', async ({ db }) => {
     const { users } = await filled(1);
-    const keys = Array.from({ length: STEP_KEYS - 1 }, (_, i) =>
-      storedKey(['users', '\0i9'], keyAt(i)),
-    );
+    const keys = Array.from({ length: STEP_KEYS - 1 }, (_, i) => storedKey(['users', '\0i9'], keyAt(i)));
     await db.batch(keys.map((key) => ({ type: 'put', key, value: '' })));
     await users.drop();
     expect(await db.count()).toBe(0);

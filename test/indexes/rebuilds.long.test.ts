@@ -1,10 +1,11 @@
 /** Tests the reads and writes of indexes that are stale or have an unfinished backfill. */
+
 import { beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import type { Database } from '../../src/api/database.js';
 import { openDb } from '../../src/api/open.js';
-import { ClaimFilter } from '../../src/indexes/write/claim-filter.js';
 import type { DefinedRows } from '../../src/indexes/defined-rows.js';
 import { markCollection } from '../../src/indexes/tools/tools.js';
+import { ClaimFilter } from '../../src/indexes/write/claim-filter.js';
 import { newEnv } from '../api/fixture.js';
 import {
   CITY,
@@ -59,22 +60,17 @@ describe.each(FORMS.filter(([name]) => name !== 'a shared handle'))('on %s', (_n
     await expect(users.put('a', userAt(0))).rejects.toMatchObject({
       details: { existingKey: keyAt(0) },
     });
-    await expect(users.transaction((txn) => txn.put('a', userAt(1)))).rejects.toMatchObject(
-      DUPLICATE,
-    );
+    await expect(users.transaction((txn) => txn.put('a', userAt(1)))).rejects.toMatchObject(DUPLICATE);
     const put = (key: string, i: number) => ({ type: 'put', key, value: userAt(i) }) as const;
     await expect(users.batch([put('a', 0), put(keyAt(0), 0)])).rejects.toMatchObject(DUPLICATE);
     await expect(users.batch([put('a', 7), put('b', 7)])).rejects.toMatchObject(DUPLICATE);
     await users.batch([put(keyAt(0), 1), put(keyAt(1), 0)]);
-    const handOver = [
-      users.del(keyAt(2)),
-      users.put('a', userAt(2)),
-      users.put(keyAt(2), userAt(2)),
-    ];
+    const handOver = [users.del(keyAt(2)), users.put('a', userAt(2)), users.put(keyAt(2), userAt(2))];
     expect(await outcomesOf(handOver)).toEqual(['ok', 'ok', DUPLICATE.code]);
     const race = await outcomesOf([users.put('b', userAt(8)), rival.put('c', userAt(8))]);
     expect(race.sort()).toEqual([DUPLICATE.code, 'ok']);
-    // The second mark leaves the bytes of the definition as they are. The entry of the old address now names a row that lacks it.
+    // The second mark leaves the bytes of the definition as they are. The entry of the old address now names a row that
+    // lacks it.
     await putRaw(db, 'a', userAt(9));
     await markCollection(db, ['users']);
     await expect(users.put('d', userAt(9))).rejects.toMatchObject(DUPLICATE);
@@ -83,9 +79,7 @@ describe.each(FORMS.filter(([name]) => name !== 'a shared handle'))('on %s', (_n
     await expectIndexesToMatch(users);
   });
 
-  test('a stale index costs one pass for all new values, and none for other writes', async ({
-    db,
-  }) => {
+  test('a stale index costs one pass for all new values, and none for other writes', async ({ db }) => {
     const users = await staleUsers(db, 10);
     const visits = vi.spyOn(ClaimFilter.prototype, 'add');
     onTestFinished(() => visits.mockRestore());
@@ -107,9 +101,7 @@ describe.each(FORMS.filter(([name]) => name !== 'a shared handle'))('on %s', (_n
     expect(visits).toHaveBeenCalledTimes(0);
   });
 
-  test('the rebuild of a stale index serves no reads, and finds a duplicate that was edited', async ({
-    db,
-  }) => {
+  test('the rebuild of a stale index serves no reads, and finds a duplicate that was edited', async ({ db }) => {
     const users = await staleUsers(db, 201);
     const byEmail = await users.index('email', EMAIL);
     await putRaw(db, 'z', userAt(0));
@@ -166,16 +158,11 @@ describe.each(FORMS.filter(([name]) => name !== 'a shared handle'))('on %s', (_n
     expect([seen, (await byEmail.get(['z']))?.key]).toEqual([[201], 'z']);
   });
 
-  test('workers that declare one index do its work once, also if the first stops', async ({
-    db,
-    other,
-  }) => {
+  test('workers that declare one index do its work once, also if the first stops', async ({ db, other }) => {
     const workers = [await defineUsers(db), await defineUsers(other), await defineUsers(other)];
     await putUsers(workers[0]!, 1400);
     const decodes = workers.map((users) => vi.spyOn(keysOf(users).format, 'valueFrom'));
-    const calls = workers.map((users, i) =>
-      users.index('email', { ...EMAIL, ...(i === 0 && stoppingEarly()) }),
-    );
+    const calls = workers.map((users, i) => users.index('email', { ...EMAIL, ...(i === 0 && stoppingEarly()) }));
     expect((await outcomesOf(calls)).slice(1)).toEqual(['ok', 'ok']);
     const decoded = [...new Set(decodes)].reduce((sum, { mock }) => sum + mock.calls.length, 0);
     for (const spy of decodes) spy.mockRestore();
@@ -184,13 +171,9 @@ describe.each(FORMS.filter(([name]) => name !== 'a shared handle'))('on %s', (_n
     expect(await db.count()).toBe(2 * 1400 + 1);
   });
 
-  test('a program that starts does not wait for the running rebuild of healthy indexes', async ({
-    db,
-    other,
-  }) => {
+  test('a program that starts does not wait for the running rebuild of healthy indexes', async ({ db, other }) => {
     const [users, late] = [await defineUsers(db), await defineUsers(other)];
-    const declare = (one: Users) =>
-      Promise.all([one.index('email', EMAIL), one.index('city', CITY)]);
+    const declare = (one: Users) => Promise.all([one.index('email', EMAIL), one.index('city', CITY)]);
     await declare(users);
     await putUsers(users, 2000);
     const stop = new AbortController();
@@ -270,9 +253,7 @@ describe('an embedded database', () => {
 
   it('finishes concurrent declarations while the clock stands still', async () => {
     const { users } = await cancelledRebuild();
-    await outcomesOf(
-      [stoppingEarly(), {}, {}].map((options) => users.index('email', { ...EMAIL, ...options })),
-    );
+    await outcomesOf([stoppingEarly(), {}, {}].map((options) => users.index('email', { ...EMAIL, ...options })));
     expect(await users.indexes()).toMatchObject([{ state: 'ready' }]);
   });
 });

@@ -1,4 +1,8 @@
-/** Tests what a refused write tells the application on every form of database: its line in the stack, and the lost field or the reason. */
+/**
+ * Tests what a refused write tells the application on every form of database: its line in the stack, and the lost field
+ * or the reason.
+ */
+
 import { beforeAll, describe, expect, it } from 'vitest';
 import { z } from 'zod';
 import { rejectionOf } from '../support/outcomes.js';
@@ -9,7 +13,9 @@ const ABSENT = { ifAbsent: true } as const;
 
 type Calls = Record<string, () => unknown>;
 
-/** Returns the errors of the calls by their names. Each call is awaited by a function whose name the stack must have. */
+/**
+ * Returns the errors of the calls by their names. Each call is awaited by a function whose name the stack must have.
+ */
 async function errorsOf(calls: Calls): Promise<[string, Error & { code: string }][]> {
   const errors: [string, Error & { code: string }][] = [];
   for (const [name, call] of Object.entries(calls)) {
@@ -188,8 +194,9 @@ describe.each(FORMS)('on %s', (_name, start) => {
           transaction: () => rows.transaction((txn) => txn.put('a', value)),
           modify: () => rows.modify('a', (row) => ({ ...row, list: value.list })),
         });
-        for (const [name, error] of errors)
+        for (const [name, error] of errors) {
           expect(error, name).toMatchObject({ code: 'NOKV_INVALID', details: { field: 'list.1' } });
+        }
         expect(await rows.get('a')).toEqual(before);
       }
       const bare = await db.define(`rows${i}`, { valueEncoding });

@@ -1,13 +1,17 @@
-/** The runs in which an embedded database queues its writes to defined collections. test/conformance has the guarantees that they keep. */
+/**
+ * The runs in which an embedded database queues its writes to defined collections. test/conformance has the guarantees
+ * that they keep.
+ */
+
 import { describe, expect, it } from 'vitest';
 import type { Database } from '../../src/api/database.js';
 import type { ByteDb } from '../../src/api/db.js';
 import { openBytes } from '../../src/api/open-bytes.js';
 import type { NokvError } from '../../src/base/errors.js';
 import { MIB } from '../../src/base/limits.js';
+import { CollectionWriteQueue } from '../../src/indexes/cluster/collection-write-queue.js';
 import type { DefinedRows } from '../../src/indexes/defined-rows.js';
 import { markCollection } from '../../src/indexes/tools/tools.js';
-import { CollectionWriteQueue } from '../../src/indexes/cluster/collection-write-queue.js';
 import { WRITE_NAMES, writeOf } from '../../src/indexes/write/writes.js';
 import { LocalMachine } from '../members/local-machine.js';
 import { killOwner } from '../members/owner-death.js';
@@ -74,16 +78,8 @@ describe.each([
     ]);
     expect(codes.join(' ')).toBe('NOKV_CONFLICT ok ok NOKV_DUPLICATE ok ok ok ok ok');
     await expect(unmet).rejects.toMatchObject({ userKey: 'z', collection: 'users' });
-    const rows = await Promise.all([
-      events.getEntry('e'),
-      plain.getEntry('p'),
-      users.getEntry('b'),
-    ]);
-    expect(rows.toSorted((a, b) => a!.version - b!.version).map((row) => row!.value)).toEqual([
-      {},
-      2,
-      { email: 'x' },
-    ]);
+    const rows = await Promise.all([events.getEntry('e'), plain.getEntry('p'), users.getEntry('b')]);
+    expect(rows.toSorted((a, b) => a!.version - b!.version).map((row) => row!.value)).toEqual([{}, 2, { email: 'x' }]);
     await expectIndexesToMatch(users);
   });
 
@@ -94,17 +90,12 @@ describe.each([
     expect(await codesOf(calls)).toEqual(['NOKV_NOT_FOUND', 'ok', 'ok', 'NOKV_NOT_FOUND']);
   });
 
-  it.each(['os', 'disk'])(
-    'reads a separated value that is not visible yet, with durability %s',
-    async (durability) => {
-      const { users, plain } = await start(version, { valueThreshold: 64, durability });
-      const email = (i: number) => String(i).repeat(200);
-      await Promise.all(
-        range(5).flatMap((i) => [users.put('a', { email: email(i) }), plain.add('n', 1)]),
-      );
-      await expectIndexesToMatch(users);
-    },
-  );
+  it.each(['os', 'disk'])('reads a separated value that is not visible yet, with durability %s', async (durability) => {
+    const { users, plain } = await start(version, { valueThreshold: 64, durability });
+    const email = (i: number) => String(i).repeat(200);
+    await Promise.all(range(5).flatMap((i) => [users.put('a', { email: email(i) }), plain.add('n', 1)]));
+    await expectIndexesToMatch(users);
+  });
 
   it('checks a stale unique index against the rows that are not visible yet', async () => {
     const { db, users, plain } = await start(version, { durability: 'disk' });
@@ -125,9 +116,7 @@ describe.each([
     const { machine, db, events, plain } = await start(version);
     const lock = await db.lock('job', { ttlMs: 3000 });
     let done = 0;
-    const burst = range(12_000).map((i) =>
-      (i % 2 ? plain : events).put(keyAt(i), {}).then(() => done++),
-    );
+    const burst = range(12_000).map((i) => (i % 2 ? plain : events).put(keyAt(i), {}).then(() => done++));
     // A row takes 0.3 ms, so the burst outlasts the lease.
     for (let timed = 0; timed < burst.length; await machine.clock.nextTurn()) {
       machine.clock.advance(Math.floor(0.3 * (done - timed)));
@@ -149,16 +138,9 @@ describe.each([
       behind: events.put('w', {}),
       transaction: users.transaction((txn) => txn.in(events).put(keyAt(3998), {})),
     };
-    await Promise.all(
-      Object.entries(calls).map(([name, call]) => call.then(() => ended.push(name))),
-    );
+    await Promise.all(Object.entries(calls).map(([name, call]) => call.then(() => ended.push(name))));
     expect(ended.slice(0, 2).sort()).toEqual(['lock', 'outside']);
-    expect((await events.page()).rows.map(({ key }) => key)).toEqual([
-      keyAt(3998),
-      keyAt(3999),
-      'v',
-      'w',
-    ]);
+    expect((await events.page()).rows.map(({ key }) => key)).toEqual([keyAt(3998), keyAt(3999), 'v', 'w']);
   });
 
   it('runs the function of a transaction without retries only once, after a clear', async () => {
@@ -174,21 +156,18 @@ describe.each([
     expect(seen).toEqual([false]);
   });
 
-  it.each([true, false])(
-    "waits for a clear in a function's own commit to disk (awaited: %s)",
-    async (isAwaited) => {
-      const { events, plain } = await start(version);
-      await putUsers(events, 2000);
-      const clearing = events.clear();
-      await plain.transaction((txn) => {
-        txn.put('done', 1);
-        const committed = txn.commit({ durability: 'disk' });
-        return isAwaited ? committed : undefined;
-      });
-      expect(await events.count()).toBe(0);
-      await clearing;
-    },
-  );
+  it.each([true, false])("waits for a clear in a function's own commit to disk (awaited: %s)", async (isAwaited) => {
+    const { events, plain } = await start(version);
+    await putUsers(events, 2000);
+    const clearing = events.clear();
+    await plain.transaction((txn) => {
+      txn.put('done', 1);
+      const committed = txn.commit({ durability: 'disk' });
+      return isAwaited ? committed : undefined;
+    });
+    expect(await events.count()).toBe(0);
+    await clearing;
+  });
 
   it('lets a put take a unique value that an earlier clear frees, and closes after both', async () => {
     const { machine, db, users } = await start(version);
@@ -200,9 +179,7 @@ describe.each([
       users.put('w', userAt(499), { durability: 'disk' }),
       db.close(),
     ]);
-    expect((await (await join(machine, {})).users.page()).rows).toEqual([
-      { key: 'w', value: userAt(499) },
-    ]);
+    expect((await (await join(machine, {})).users.page()).rows).toEqual([{ key: 'w', value: userAt(499) }]);
   });
 
   it.each([false, true])(
@@ -233,49 +210,29 @@ describe.each([
     await expect(machine.settled(plain.put('large', 'x'.repeat(17 * MIB)))).rejects.toThrow();
     machine.fs.setCapacity(4 * MIB - machine.fs.freeBytes('/db')! + MIB / 4);
     const calls = [users.del(keyAt(0)), users.put('b', {}), plain.del('p'), plain.put('q', 1)];
-    expect(await machine.settled(codesOf(calls))).toEqual([
-      'ok',
-      'NOKV_NO_SPACE',
-      'ok',
-      'NOKV_NO_SPACE',
-    ]);
+    expect(await machine.settled(codesOf(calls))).toEqual(['ok', 'NOKV_NO_SPACE', 'ok', 'NOKV_NO_SPACE']);
     await expectIndexesToMatch(users);
   });
 });
 
 describe('the write queue', () => {
-  it.each(['flush', 'settle'] as const)(
-    'lets %s pass no pause, and counts no stall for it',
-    async (call) => {
-      const { db, events } = await start();
-      const burst = range(6000).map((i) => events.put(keyAt(i), {}));
-      await db[call]();
-      expect([events.has(keyAt(5999)), db.parts.writeQueueOrThrow('test').counters.stalls]).toEqual(
-        [true, 0],
-      );
-      await Promise.all(burst);
-    },
-  );
+  it.each(['flush', 'settle'] as const)('lets %s pass no pause, and counts no stall for it', async (call) => {
+    const { db, events } = await start();
+    const burst = range(6000).map((i) => events.put(keyAt(i), {}));
+    await db[call]();
+    expect([events.has(keyAt(5999)), db.parts.writeQueueOrThrow('test').counters.stalls]).toEqual([true, 0]);
+    await Promise.all(burst);
+  });
 
   it('derives a run again if a group that it has read fails', async () => {
     const options = { valueThreshold: 64, valueLogFileBytes: 65_536, compression: 'none' } as const;
     const { machine, users, plain } = await start(undefined, options);
     await plain.put('earlier', 'e'.repeat(200));
-    const first = [
-      users.put('a', { email: 'x' }),
-      plain.add('n', 1),
-      plain.put('large', 'l'.repeat(70_000)),
-    ];
+    const first = [users.put('a', { email: 'x' }), plain.add('n', 1), plain.put('large', 'l'.repeat(70_000))];
     machine.fs.injectFault({ errno: 'EIO', times: 1 });
     // The value-log segment is full, so the open group is written after the run has read its row.
     const second = [users.put('a', { email: 'x' }), users.del('b')];
-    expect(await codesOf([...first, ...second])).toEqual([
-      'NOKV_IO',
-      'NOKV_IO',
-      'NOKV_IO',
-      'ok',
-      'ok',
-    ]);
+    expect(await codesOf([...first, ...second])).toEqual(['NOKV_IO', 'NOKV_IO', 'NOKV_IO', 'ok', 'ok']);
     await expectIndexesToMatch(users);
   });
 });
@@ -284,32 +241,29 @@ it.each([
   [2, 2],
   [2, 1],
   [1, 2],
-])(
-  'runs keep their results and their order if an owner of version %i yields to one of %i',
-  async (before, after) => {
-    const { machine, program: host } = await start(before);
-    const { program, users, plain } = await join(machine, { multiProcess: true });
-    const round = (i: number) => [
-      users.put(keyAt(i), { email: 'x' }, { ifAbsent: true }),
-      users.put('rival', { email: 'x' }),
-      plain.put('n', 10 * i),
-      users.put(keyAt(i), {}),
-      plain.add('n', 1),
-    ];
-    program.end!.isDeaf = true;
-    const unanswered = codesOf(round(1));
-    await machine.quiet();
-    program.end!.other.isDeaf = true;
-    const unread = codesOf([...round(2), ...round(3)]);
-    await machine.quiet();
-    machine.version = after;
-    await killOwner(machine, host, [host, program]);
-    const codes = (await machine.settled(Promise.all([unanswered, unread]))).flat();
-    expect(codes).toEqual(range(3).flatMap(() => ['ok', 'NOKV_DUPLICATE', 'ok', 'ok', 'ok']));
-    expect(plain.get('n')).toBe(31);
-    await expectIndexesToMatch(users);
-  },
-);
+])('runs keep their results and their order if an owner of version %i yields to one of %i', async (before, after) => {
+  const { machine, program: host } = await start(before);
+  const { program, users, plain } = await join(machine, { multiProcess: true });
+  const round = (i: number) => [
+    users.put(keyAt(i), { email: 'x' }, { ifAbsent: true }),
+    users.put('rival', { email: 'x' }),
+    plain.put('n', 10 * i),
+    users.put(keyAt(i), {}),
+    plain.add('n', 1),
+  ];
+  program.end!.isDeaf = true;
+  const unanswered = codesOf(round(1));
+  await machine.quiet();
+  program.end!.other.isDeaf = true;
+  const unread = codesOf([...round(2), ...round(3)]);
+  await machine.quiet();
+  machine.version = after;
+  await killOwner(machine, host, [host, program]);
+  const codes = (await machine.settled(Promise.all([unanswered, unread]))).flat();
+  expect(codes).toEqual(range(3).flatMap(() => ['ok', 'NOKV_DUPLICATE', 'ok', 'ok', 'ok']));
+  expect(plain.get('n')).toBe(31);
+  await expectIndexesToMatch(users);
+});
 
 it('the queue of a cluster client refuses only the calls that would exhaust the memory', async () => {
   const { program, events } = await start();
@@ -318,8 +272,7 @@ it('the queue of a cluster client refuses only the calls that would exhaust the 
   });
   const [{ keys }, queue] = [events as unknown as DefinedRows, new CollectionWriteQueue()];
   const accepted = async (count: number, value: string) => {
-    const put = async (i: number) =>
-      queue.write(keys, [writeOf(keys, keyAt(i), value, undefined, WRITE_NAMES.put)]);
+    const put = async (i: number) => queue.write(keys, [writeOf(keys, keyAt(i), value, undefined, WRITE_NAMES.put)]);
     const codes = await codesOf(range(count).map(put));
     expect(new Set(codes)).toEqual(new Set(['ok', 'NOKV_BUSY']));
     return codes.indexOf('NOKV_BUSY');

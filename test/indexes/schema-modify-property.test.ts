@@ -1,4 +1,8 @@
-/** Tests with random deterministic schemas that a `modify` which resolves leaves no computed field that contradicts its changed input. */
+/**
+ * Tests with random deterministic schemas that a `modify` which resolves leaves no computed field that contradicts its
+ * changed input.
+ */
+
 import { expect, it } from 'vitest';
 import { z } from 'zod';
 import { Prng } from '../../src/base/prng.js';
@@ -39,8 +43,7 @@ interface Plan {
 }
 
 const pick = <T>(random: Prng, choices: readonly T[]): T => choices[random.below(choices.length)]!;
-const scaled = ({ fate }: Input, value: number): number =>
-  fate === 'scaled' ? 100 * value : value;
+const scaled = ({ fate }: Input, value: number): number => (fate === 'scaled' ? 100 * value : value);
 
 function planOf(random: Prng): Plan {
   const inputs = Array.from('abc', (name) => ({
@@ -73,11 +76,12 @@ function outputOf({ inputs, computed }: Plan, given: Fields): Fields {
 
 function schemaOf(plan: Plan): z.ZodType {
   const shape: Record<string, z.ZodType<number | undefined>> = {};
-  for (const { name, presence } of plan.inputs)
+  for (const { name, presence } of plan.inputs) {
     shape[name] = presence === 'required' ? z.number() : z.number().optional();
-  for (const { name, declared } of plan.computed)
-    if (declared !== 'not')
-      shape[name] = declared === 'required' ? z.number() : z.number().optional();
+  }
+  for (const { name, declared } of plan.computed) {
+    if (declared !== 'not') shape[name] = declared === 'required' ? z.number() : z.number().optional();
+  }
   const fields = z.object(shape).transform((given) => outputOf(plan, given));
   if (plan.place === 'top') return fields;
   return z.object({ part: plan.place === 'object' ? fields : z.array(fields) });
@@ -102,9 +106,7 @@ it('leaves no computed field that contradicts its changed input', async () => {
     const [original, drawn] = [randomInputs(random, plan, 3), randomInputs(random, plan, 2)];
     const stored = outputOf(plan, original);
     // A value that equals the stored one counts as unchanged, and not as new input.
-    const change = Object.fromEntries(
-      Object.entries(drawn).filter(([name, value]) => value !== stored[name]),
-    );
+    const change = Object.fromEntries(Object.entries(drawn).filter(([name, value]) => value !== stored[name]));
     await (await db.define('rows')).put('k', rowOf(plan, stored));
     const rows = await db.define('rows', { schema: schemaOf(plan) });
     const context = JSON.stringify({ plan, original, stored, change });
@@ -116,10 +118,7 @@ it('leaves no computed field that contradicts its changed input', async () => {
       counts.refused++;
       return;
     }
-    const [actual, expected] = [
-      fieldsOf(plan, await rows.get('k')),
-      outputOf(plan, { ...original, ...change }),
-    ];
+    const [actual, expected] = [fieldsOf(plan, await rows.get('k')), outputOf(plan, { ...original, ...change })];
     for (const { name, from } of plan.computed) {
       // No write can compute a field from an earlier input that the row has not stored.
       const isLost = from.some(

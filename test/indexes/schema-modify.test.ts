@@ -1,4 +1,5 @@
 /** Tests the rules by which `modify` applies a schema to a row that is partly stored and partly new. */
+
 import { type } from 'arktype';
 import * as v from 'valibot';
 import { beforeAll, describe, expect, it } from 'vitest';
@@ -37,21 +38,13 @@ function modified<R>(
 }
 
 const set = (fields: object) => (row: object) => ({ ...row, ...fields });
-const [n, name, cents] = [
-  z.number(),
-  z.string().trim().toLowerCase(),
-  z.number().transform((x) => 100 * x),
-];
+const [n, name, cents] = [z.number(), z.string().trim().toLowerCase(), z.number().transform((x) => 100 * x)];
 let ticks = 0;
 const salted = z.string().transform((text) => `${text}#${ticks++}`);
-const slugged = (more = {}) =>
-  z.object({ name, ...more }).transform((row) => ({ ...row, slug: `/${row.name}` }));
+const slugged = (more = {}) => z.object({ name, ...more }).transform((row) => ({ ...row, slug: `/${row.name}` }));
 const totalled = z.object({ cents, n }).transform((row) => ({ ...row, total: row.cents * row.n }));
 const split = z.object({ n, list: z.string().transform((text) => text.split(',')) });
-const union = z.discriminatedUnion('is', [
-  z.object({ is: z.literal('open'), n }),
-  z.object({ is: z.literal('done') }),
-]);
+const union = z.discriminatedUnion('is', [z.object({ is: z.literal('open'), n }), z.object({ is: z.literal('done') })]);
 const priced = z.object({ cents, n });
 const compared = priced.transform((row) => ({ ...row, over: row.cents > row.n }));
 const capped = priced.transform((row) => ({ ...row, n: Math.min(row.n, row.cents) }));
@@ -116,26 +109,21 @@ describe('fields', () => {
   });
 
   it('sees changes in place, by the function and by the schema', async () => {
-    const doubling = z
-      .any()
-      .transform((row: { n: number }) => Object.assign(row, { n: 2 * row.n }));
-    const result = await modified(
-      doubling,
-      { n: 2, at: new Date(1), bytes: Uint8Array.of(1) },
-      (row) => {
-        row.at.setTime((row.bytes[0] = 2));
-        return row;
-      },
-    );
+    const doubling = z.any().transform((row: { n: number }) => Object.assign(row, { n: 2 * row.n }));
+    const result = await modified(doubling, { n: 2, at: new Date(1), bytes: Uint8Array.of(1) }, (row) => {
+      row.at.setTime((row.bytes[0] = 2));
+      return row;
+    });
     expect(result).toEqual({ n: 2, at: new Date(2), bytes: Uint8Array.of(2) });
   });
 
   it('treats __proto__ and constructor as ordinary names', async () => {
     const stored = JSON.parse('{"n":1,"__proto__":{"x":1},"constructor":2}') as object;
-    for (const fn of [set({ n: 2 }), () => ({ n: 2 })])
+    for (const fn of [set({ n: 2 }), () => ({ n: 2 })]) {
       expect(JSON.stringify(await modified(z.object({ n }), stored, fn, 'json'))).toBe(
         '{"n":2,"__proto__":{"x":1},"constructor":2}',
       );
+    }
   });
 
   it('gives the schema a date only where it refuses the text of json', async () => {
@@ -163,13 +151,9 @@ describe('computed fields', () => {
   const defaulted = hashing(text.optional(), salt);
   const taxed = (more = {}) =>
     z.object({ n, tax: n, ...more }).transform((row) => ({ ...row, total: row.n + row.tax }));
-  const freeOfCharge = z
-    .object({ price: n.default(0) })
-    .transform(({ price }) => ({ cents: 100 * price }));
+  const freeOfCharge = z.object({ price: n.default(0) }).transform(({ price }) => ({ cents: 100 * price }));
   const counted = z.object({ tag: text }).transform(({ tag }) => ({ counts: { [tag]: 1 } }));
-  const stamped = z
-    .object({ n, password: text })
-    .transform((row) => ({ ...row, hash: salt(row.password) }));
+  const stamped = z.object({ n, password: text }).transform((row) => ({ ...row, hash: salt(row.password) }));
   const unsalted = hashing(text, (given) => `${given}#`);
   const transforming = z.object({ n, salted, a: cents, b: cents.default(0) });
   const transformed = { salted: 'x#', a: 100, b: 100 };
@@ -207,17 +191,13 @@ describe('computed fields', () => {
     // Beside an enum, a field that follows no tested value cannot be told from a computed one.
     const roles = /catch|constant/.test(title) ? [text] : [text, z.enum(['user', 'admin'])];
     for (const role of roles)
-      expect(await modified(z.object({ role, field }), { field: value }, set({ role: 'user' }))).toEqual({ field: value, role: 'user' });
+      {expect(await modified(z.object({ role, field }), { field: value }, set({ role: 'user' }))).toEqual({ field: value, role: 'user' });}
   });
 
   it('ignores no dropped input of which a field uses only a part', async () => {
     const paid = z.object({ card: text }).transform(({ card }) => ({ last4: card.slice(-4) }));
-    expect(await modified(paid, { last4: '1111' }, set({ card: '55559999' }))).toBe(
-      'refused: last4',
-    );
-    const listed = z
-      .object({ items: z.array(text) })
-      .transform(({ items }) => ({ count: items.length }));
+    expect(await modified(paid, { last4: '1111' }, set({ card: '55559999' }))).toBe('refused: last4');
+    const listed = z.object({ items: z.array(text) }).transform(({ items }) => ({ count: items.length }));
     expect(await modified(listed, { count: 1 }, set({ items: ['a', 'b'] }))).toBe('refused: count');
   });
 
@@ -241,9 +221,7 @@ describe('computed fields', () => {
     const limited = z
       .object({ cents, limit: n })
       .transform((row) => ({ cents: row.cents, over: row.cents > row.limit }));
-    expect(await modified(limited, { cents: 200, over: true }, set({ limit: 300 }))).toBe(
-      'refused: over',
-    );
+    expect(await modified(limited, { cents: 200, over: true }, set({ limit: 300 }))).toBe('refused: over');
   });
 
   it('keeps no comparison that the second transform of a changed field has hidden', async () => {
@@ -318,14 +296,12 @@ describe('dates and bytes', () => {
     ['several forms', z.object({ n, at: z.tuple([parsed, z.date(), z.instanceof(Buffer)]) }), [noon, noon, Buffer.of(1)]],
   ])('converts for a schema that takes %s', async (_title, schema, at) => {
     for (const encoding of ['msgpack', 'json'] as const)
-      expect(await modified(schema, asStored({ n: 1, at }, encoding), set({ n: 2 }), encoding)).toEqual(asStored({ n: 2, at }, encoding));
+      {expect(await modified(schema, asStored({ n: 1, at }, encoding), set({ n: 2 }), encoding)).toEqual(asStored({ n: 2, at }, encoding));}
   });
 
   it('takes a new date in either form, and names another invalid field', async () => {
-    const change = (fields: object) =>
-      modified(z.object({ at: parsed, n }), { n: 1, at: noon }, set(fields));
-    for (const at of [midnight, midnight.toISOString()])
-      expect(await change({ at })).toEqual({ n: 1, at: midnight });
+    const change = (fields: object) => modified(z.object({ at: parsed, n }), { n: 1, at: noon }, set(fields));
+    for (const at of [midnight, midnight.toISOString()]) expect(await change({ at })).toEqual({ n: 1, at: midnight });
     expect(await change({ n: 'a' })).toBe('refused: n');
     expect(await change({ at: new Date(Number.NaN) })).toBe('refused: at');
   });
@@ -373,16 +349,12 @@ describe('lists', () => {
         ]);
       }
       const result = await modified(z.array(item), stored, () => pairs.map(([given]) => given));
-      expect(result, JSON.stringify({ stored, pairs })).toEqual(
-        pairs.map(([, expected]) => expected),
-      );
+      expect(result, JSON.stringify({ stored, pairs })).toEqual(pairs.map(([, expected]) => expected));
     }
   });
 
   it('gives no element the unknown fields of another', async () => {
-    expect(await modified(z.array(item), [a, b], () => [a, { id: 3, cents: 3, n: 0 }])).toBe(
-      'refused: 1.x',
-    );
+    expect(await modified(z.array(item), [a, b], () => [a, { id: 3, cents: 3, n: 0 }])).toBe('refused: 1.x');
   });
 
   it('runs the schema a fixed number of times if every element loses a field', async () => {
@@ -459,15 +431,10 @@ describe('lists', () => {
 
 describe('a caught error', () => {
   const schema = z.object({ cents, error: z.unknown() });
-  const failure = (code: unknown) =>
-    Object.assign(new Error('refused'), { code, errno: -111, retry: () => undefined });
+  const failure = (code: unknown) => Object.assign(new Error('refused'), { code, errno: -111, retry: () => undefined });
 
   it('is stored with its code, also if only the code changes', async () => {
-    const row = await modified(
-      schema,
-      { cents: 100, error: failure('A') },
-      set({ error: failure('B') }),
-    );
+    const row = await modified(schema, { cents: 100, error: failure('A') }, set({ error: failure('B') }));
     expect(row).toMatchObject({ cents: 100, error: { message: 'refused', code: 'B' } });
   });
 
@@ -480,11 +447,7 @@ describe('a caught error', () => {
   });
 
   it('is stored without a code that the encoding would refuse', async () => {
-    const row = await modified(
-      schema,
-      { cents: 100, error: null },
-      set({ error: failure(Symbol()) }),
-    );
+    const row = await modified(schema, { cents: 100, error: null }, set({ error: failure(Symbol()) }));
     expect(row).toEqual({ cents: 100, error: new Error('refused', { cause: undefined }) });
   });
 });
@@ -524,9 +487,7 @@ describe('a time that the schema sets to now', () => {
     const schema = z
       .object({ ttlMs: n.default(60_000) })
       .transform((row) => ({ expiresAt: new Date(form.env.clock.nowMs() + row.ttlMs) }));
-    expect(await modified(schema, { expiresAt: new Date(5) }, set({ ttlMs }))).toBe(
-      'refused: expiresAt',
-    );
+    expect(await modified(schema, { expiresAt: new Date(5) }, set({ ttlMs }))).toBe('refused: expiresAt');
   });
 
   it.each<[z.ZodType, unknown, (input: never) => number]>([
@@ -545,8 +506,6 @@ describe('a time that the schema sets to now', () => {
     const schema = z
       .object({ plan: z.enum(['free', 'pro']) })
       .transform((row) => ({ quota: row.plan === 'pro' ? 9 : 1, at: form.env.clock.nowMs() }));
-    expect(await modified(schema, { at: 5, quota: 1 }, set({ plan: 'pro' }))).toBe(
-      'refused: quota',
-    );
+    expect(await modified(schema, { at: 5, quota: 1 }, set({ plan: 'pro' }))).toBe('refused: quota');
   });
 });

@@ -1,4 +1,5 @@
 /** Tests schemas and the default encodings on every form of database. */
+
 import { type } from 'arktype';
 import * as v from 'valibot';
 import { beforeAll, describe, expect, it } from 'vitest';
@@ -97,21 +98,23 @@ describe.each(FORMS)('on %s', (_name, start) => {
   }
 
   test('refuses what is no synchronous schema', async ({ db }) => {
-    for (const schema of [null, {}, () => 1, { '~standard': { version: 2, validate: () => 1 } }])
+    for (const schema of [null, {}, () => 1, { '~standard': { version: 2, validate: () => 1 } }]) {
       await expect(db.define('users', { schema } as never)).rejects.toThrow('a Standard Schema');
+    }
     await expect(db.define('users', z.object({}) as never)).rejects.toThrow('{ schema: User }');
     expect(await db.collections()).toEqual([]);
-    const put = async (schema: StandardSchema) =>
-      (await db.define('users', { schema })).put('a', {});
+    const put = async (schema: StandardSchema) => (await db.define('users', { schema })).put('a', {});
     const failing = () => Promise.reject(new Error('unhandled'));
     for (const schema of [
       z.any().refine(() => Promise.resolve(true)),
       v.pipeAsync(v.any(), v.checkAsync(failing)),
       custom(failing),
-    ])
+    ]) {
       await expect(put(schema)).rejects.toThrow('must be synchronous');
-    for (const result of [undefined, {}, { issues: 1, value: 1 }])
+    }
+    for (const result of [undefined, {}, { issues: 1, value: 1 }]) {
       await expect(put(custom(() => result))).rejects.toThrow('neither a value');
+    }
     for (const length of [0, 1000]) {
       const issues = Array.from({ length }, () => ({ message: 'no' }));
       await expect(put(custom(() => ({ issues })))).rejects.toMatchObject({
@@ -127,28 +130,22 @@ describe.each(FORMS)('on %s', (_name, start) => {
     expect((await rows.page()).rows).toMatchObject([-1, 2, 10].map(row));
   });
 
-  test('takes each missing encoding from the definition that wins a race', async ({
-    db,
-    other,
-  }) => {
+  test('takes each missing encoding from the definition that wins a race', async ({ db, other }) => {
     const [first, second] = await Promise.all([db.define('users', ENCODINGS), db.define('users')]);
     expect([first, second, await other.define('users', { keyEncoding: 'utf8' })]).toMatchObject([
       ENCODINGS,
       ENCODINGS,
       ENCODINGS,
     ]);
-    await expect(db.define('users', { valueEncoding: 'msgpack' })).rejects.toThrow(
-      'other encodings',
-    );
+    await expect(db.define('users', { valueEncoding: 'msgpack' })).rejects.toThrow('other encodings');
   });
 
   test('never guesses the encodings of an adoption', async ({ db }) => {
     await putUsers(db.collection('users', ENCODINGS), 201);
-    for (const given of [{}, { keyEncoding: 'utf8' }, { valueEncoding: 'json' }] as const)
+    for (const given of [{}, { keyEncoding: 'utf8' }, { valueEncoding: 'json' }] as const) {
       await expect(db.define('users', { adopt: true, ...given })).rejects.toThrow('needs both');
-    await expect(
-      db.define('users', { adopt: true, ...ENCODINGS, ...stoppingEarly() }),
-    ).rejects.toThrow('stopped');
+    }
+    await expect(db.define('users', { adopt: true, ...ENCODINGS, ...stoppingEarly() })).rejects.toThrow('stopped');
     expect(await (await db.define('users', { adopt: true })).get('u0200')).toMatchObject({
       joined: 200,
     });

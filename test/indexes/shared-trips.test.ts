@@ -1,4 +1,8 @@
-/** The commits and reads that the calls of a defined collection share on a cluster. round-trips.test.ts counts what they save. */
+/**
+ * The commits and reads that the calls of a defined collection share on a cluster. round-trips.test.ts counts what they
+ * save.
+ */
+
 import { expect, it } from 'vitest';
 import { intercept, refusal } from '../client/support/intercept.js';
 import { cluster, defineUsers, EMAIL, ENCODINGS, keyAt, putUsers, userAt } from './fixture.js';
@@ -37,20 +41,14 @@ it('commits the mixed batches between transactions side by side', async () => {
     await form.settled(Promise.all(calls));
     return form.nowMs() - fromMs;
   };
-  intercept((call, handle) =>
-    call.kind === 'prewrite' ? form.advance(200).then(handle) : handle(),
-  );
+  intercept((call, handle) => (call.kind === 'prewrite' ? form.advance(200).then(handle) : handle()));
   expect(await timeOf(IDS)).toBeLessThan(3 * (await timeOf([100])));
 });
 
 it('begins a transaction although the group of puts around it fails', async () => {
   const { form, users } = await start();
   intercept((call, handle) => (call.kind === 'prewrite' ? refusal('NOKV_REFUSED') : handle()));
-  const calls = [
-    users.put('a', userAt(1)),
-    users.transaction((txn) => txn.get('a')),
-    users.put('b', userAt(2)),
-  ];
+  const calls = [users.put('a', userAt(1)), users.transaction((txn) => txn.get('a')), users.put('b', userAt(2))];
   const results = await form.settled(Promise.allSettled(calls));
   expect(results.map(({ status }) => status)).toEqual(['rejected', 'fulfilled', 'rejected']);
 });
@@ -64,18 +62,13 @@ it('ends a group at a clear behind a transaction', async () => {
     users.put('b', userAt(2)),
   ];
   await form.settled(Promise.all(calls));
-  expect(await form.settled(Promise.resolve(users.getMany(['a', 'b'])))).toEqual([
-    undefined,
-    userAt(2),
-  ]);
+  expect(await form.settled(Promise.resolve(users.getMany(['a', 'b'])))).toEqual([undefined, userAt(2)]);
 });
 
 it('lets modify wait for the writes of its own collection only', async () => {
   const { form, users } = await start();
   const counters = await form.settled(form.db.define<string, number>('counters', ENCODINGS));
-  intercept((call, handle) =>
-    call.kind === 'prewrite' ? form.advance(2000).then(handle) : handle(),
-  );
+  intercept((call, handle) => (call.kind === 'prewrite' ? form.advance(2000).then(handle) : handle()));
   let isPut = false;
   const putting = users.put('a', userAt(1)).then(() => (isPut = true));
   void counters.put('n', 1);

@@ -1,4 +1,8 @@
-/** The table and the indexes of the differential test in SQLite, which enforces uniqueness and orders the results by itself. */
+/**
+ * The table and the indexes of the differential test in SQLite, which enforces uniqueness and orders the results by
+ * itself.
+ */
+
 import sqlite from 'node-sqlite3-wasm';
 
 export interface Ticket {
@@ -61,12 +65,11 @@ export class Oracle {
 
   /** Replaces or deletes rows atomically. Returns false, and changes nothing, if the result would have a duplicate. */
   write(writes: readonly (readonly [number, Ticket | undefined])[]): boolean {
-    this.exec(
-      `SAVEPOINT write; DELETE FROM tickets WHERE id IN (${writes.map(([id]) => id).join()})`,
-    );
+    this.exec(`SAVEPOINT write; DELETE FROM tickets WHERE id IN (${writes.map(([id]) => id).join()})`);
     try {
-      for (const [id, ticket] of new Map(writes))
+      for (const [id, ticket] of new Map(writes)) {
         if (ticket) this.exec(`INSERT INTO tickets VALUES (${id}, '${JSON.stringify(ticket)}')`);
+      }
       return true;
     } catch (error) {
       if (!String(error).includes('UNIQUE constraint failed')) throw error;

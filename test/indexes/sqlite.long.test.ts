@@ -1,4 +1,5 @@
 /** Runs seeded programs on a defined collection and on SQLite, and compares every result and every refusal. */
+
 import { describe, expect, it } from 'vitest';
 import { z } from 'zod';
 import type { Database, DatabaseTransaction, DefinedCollection } from '../../src/api/database.js';
@@ -8,15 +9,7 @@ import { Prng } from '../../src/base/prng.js';
 import { startClusterForm, startEmbedded } from '../conformance/forms.js';
 import { IS_FULL, seeds } from '../support/depth.js';
 import { type Form, storedKey } from './fixture.js';
-import {
-  type Bounds,
-  type Field,
-  Oracle,
-  type Shape,
-  SHAPES,
-  type Ticket,
-  type Tuple,
-} from './sqlite-oracle.js';
+import { type Bounds, type Field, Oracle, type Shape, SHAPES, type Ticket, type Tuple } from './sqlite-oracle.js';
 
 const STEPS = 60;
 const ALL = 1000;
@@ -47,8 +40,7 @@ async function isAccepted(call: () => unknown): Promise<boolean> {
   }
 }
 
-const plain = (rows: readonly { key: unknown; value: unknown }[]) =>
-  rows.map(({ key, value }) => ({ key, value }));
+const plain = (rows: readonly { key: unknown; value: unknown }[]) => rows.map(({ key, value }) => ({ key, value }));
 
 /** One of two programs that take turns. Both share the random numbers and the oracle. */
 class Program {
@@ -70,11 +62,9 @@ class Program {
   }
 
   async #index(shape: Shape): Promise<Index<number, Ticket, Tuple>> {
-    if (!this.#indexes.has(shape))
-      this.#indexes.set(
-        shape,
-        (await this.#tickets.index(shape.fields.join(), shape as never)) as never,
-      );
+    if (!this.#indexes.has(shape)) {
+      this.#indexes.set(shape, (await this.#tickets.index(shape.fields.join(), shape as never)) as never);
+    }
     return this.#indexes.get(shape)!;
   }
 
@@ -93,19 +83,13 @@ class Program {
   #fields(): Partial<Ticket> {
     const fields = Object.entries(VALUES).map(([name, values]) => {
       const one = () => this.#pick(values);
-      return [
-        name,
-        name === 'tags' ? this.#some(0, 4, one) : name === 'codes' ? this.#some(0, 2, one) : one(),
-      ];
+      return [name, name === 'tags' ? this.#some(0, 4, one) : name === 'codes' ? this.#some(0, 2, one) : one()];
     });
     return Object.fromEntries(fields.filter(() => this.#random.chance(2, 3))) as Partial<Ticket>;
   }
 
   #write(): [number, Ticket | undefined] {
-    return [
-      this.#key(),
-      this.#random.chance(1, 6) ? undefined : { tags: [], codes: [], ...this.#fields() },
-    ];
+    return [this.#key(), this.#random.chance(1, 6) ? undefined : { tags: [], codes: [], ...this.#fields() }];
   }
 
   async step(): Promise<void> {
@@ -122,9 +106,7 @@ class Program {
   async burst(): Promise<void> {
     const tickets = this.#tickets;
     const writes = this.#some(1, 5, () => this.#write());
-    const calls = writes.map(([key, value]) =>
-      isAccepted(() => (value ? tickets.put(key, value) : tickets.del(key))),
-    );
+    const calls = writes.map(([key, value]) => isAccepted(() => (value ? tickets.put(key, value) : tickets.del(key))));
     expect(await Promise.all(calls)).toEqual(writes.map((write) => this.#sql.write([write])));
   }
 
@@ -187,9 +169,11 @@ class Program {
     for (const kind of this.#some(3, 12, () =>
       this.#pick(['write', 'write', 'write', 'save', 'save', 'back', 'read']),
     )) {
-      if (kind === 'save') this.#sql.exec(`SAVEPOINT s${savepoints.push(txn.savepoint())}`);
-      else if (kind === 'back') rollBack();
-      else if (kind === 'read') {
+      if (kind === 'save') {
+        this.#sql.exec(`SAVEPOINT s${savepoints.push(txn.savepoint())}`);
+      } else if (kind === 'back') {
+        rollBack();
+      } else if (kind === 'read') {
         const [shape, index] = this.#pick([...this.#indexes]);
         await this.#read(shape, txn.in(index));
       } else {
@@ -211,26 +195,19 @@ class Program {
   async #read(shape: Shape, index: IndexReads<number, Ticket, Tuple>): Promise<void> {
     const tuple = (): Tuple => shape.fields.map((field) => this.#pick(VALUES[field]));
     const bounds: Bounds<Tuple> = {};
-    for (const names of [['prefix'], ['gte', 'gt'], ['lte', 'lt']] as const)
-      if (this.#random.chance(1, 3))
-        bounds[this.#pick<keyof Bounds<Tuple>>(names)] = tuple().slice(
-          0,
-          1 + this.#random.below(2),
-        );
-    const [reverse, limit, fields] = [
-      this.#random.chance(1, 2),
-      2 + this.#random.below(8),
-      tuple(),
-    ];
+    for (const names of [['prefix'], ['gte', 'gt'], ['lte', 'lt']] as const) {
+      if (this.#random.chance(1, 3)) {
+        bounds[this.#pick<keyof Bounds<Tuple>>(names)] = tuple().slice(0, 1 + this.#random.below(2));
+      }
+    }
+    const [reverse, limit, fields] = [this.#random.chance(1, 2), 2 + this.#random.below(8), tuple()];
     const range: object = { reverse, ...bounds };
     const query = JSON.stringify({ shape, range, limit, fields });
     const rows = this.#sql.range(shape, bounds);
     if (reverse) rows.reverse();
 
     expect(await index.count(bounds as object), query).toBe(rows.length);
-    expect(plain(await index.scan({ limit, ...range }).take(ALL)), query).toEqual(
-      rows.slice(0, limit),
-    );
+    expect(plain(await index.scan({ limit, ...range }).take(ALL)), query).toEqual(rows.slice(0, limit));
     const paged: unknown[] = [];
     let cursor: string | undefined;
     do {
@@ -240,9 +217,7 @@ class Program {
     } while (cursor !== undefined);
     expect(paged, query).toEqual(rows);
     const isVoid = shape.unique === true && fields.every((value) => value === null);
-    expect(await index.get(fields), query).toEqual(
-      isVoid ? undefined : this.#sql.range(shape, { prefix: fields })[0],
-    );
+    expect(await index.get(fields), query).toEqual(isVoid ? undefined : this.#sql.range(shape, { prefix: fields })[0]);
   }
 
   async drop(): Promise<void> {
@@ -272,12 +247,7 @@ const cuts = ['\0i3', '\0r', '\0z'].map((part) => storedKey(['tickets', part]));
 describe.each([
   ['an embedded database', 0, seeds(2, 30), () => startEmbedded('one process')],
   ['the owner and a member', 1, seeds(1, 20), () => startEmbedded('another member')],
-  [
-    'a cluster',
-    2,
-    seeds(1, 6),
-    () => startClusterForm({ cuts, stores: IS_FULL ? [1, 2, 3] : [1] }),
-  ],
+  ['a cluster', 2, seeds(1, 6), () => startClusterForm({ cuts, stores: IS_FULL ? [1, 2, 3] : [1] })],
 ] as const)('on %s', (_name, offset, own, start) => {
   it.each(own)('agrees with SQLite, seed %i', async (seed) => {
     const form = await start();

@@ -1,4 +1,5 @@
 /** Tests that the transactions of a defined collection neither repeat work nor wait without need. */
+
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { openDb } from '../../src/api/open.js';
 import { WriteBuffer } from '../../src/client/txn/write-buffer.js';
@@ -11,10 +12,7 @@ async function upsert(users: Users): Promise<void> {
   await users.transaction(async (txn) => {
     for (let i = 0; i < 20; i++) {
       const n = i % 10;
-      const found = [
-        await txn.in(byEmail).get([`${n}@x`]),
-        await txn.in(byCity).get([`c${n % 3}`, n]),
-      ];
+      const found = [await txn.in(byEmail).get([`${n}@x`]), await txn.in(byCity).get([`c${n % 3}`, n])];
       for (const row of found) expect(row?.key).toBe(i === n ? undefined : keyAt(n));
       txn.put(keyAt(n), userAt(n));
     }
@@ -39,28 +37,25 @@ it('a lookup on a cluster does not take the list of all writes of its transactio
   expect(lists.mock.calls.length).toBeLessThan(5);
 });
 
-it.each(['their rows', 'the definition'])(
-  'retries on different rows overlap after a change of %s',
-  async (changed) => {
-    const { db, other, settled, advance } = await cluster();
-    const [users, rival] = [await settled(defineUsers(db)), await settled(defineUsers(other))];
-    let [running, most] = [0, 0];
-    const update = (key: string): Promise<void> => {
-      let attempts = 0;
-      return users.transaction(async (txn) => {
-        txn.put(key, { email: key });
-        await txn.get(key);
-        if (++attempts === 1) {
-          await advance(50);
-          await (changed === 'their rows' ? rival.put(key, {}) : rival.index('email', EMAIL));
-          return advance(200);
-        }
-        most = Math.max(most, ++running);
-        await advance(300);
-        running--;
-      });
-    };
-    await settled(Promise.all(['a', 'b', 'c', 'd'].map(update)));
-    expect(most).toBe(4);
-  },
-);
+it.each(['their rows', 'the definition'])('retries on different rows overlap after a change of %s', async (changed) => {
+  const { db, other, settled, advance } = await cluster();
+  const [users, rival] = [await settled(defineUsers(db)), await settled(defineUsers(other))];
+  let [running, most] = [0, 0];
+  const update = (key: string): Promise<void> => {
+    let attempts = 0;
+    return users.transaction(async (txn) => {
+      txn.put(key, { email: key });
+      await txn.get(key);
+      if (++attempts === 1) {
+        await advance(50);
+        await (changed === 'their rows' ? rival.put(key, {}) : rival.index('email', EMAIL));
+        return advance(200);
+      }
+      most = Math.max(most, ++running);
+      await advance(300);
+      running--;
+    });
+  };
+  await settled(Promise.all(['a', 'b', 'c', 'd'].map(update)));
+  expect(most).toBe(4);
+});

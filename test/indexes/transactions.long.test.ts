@@ -1,4 +1,8 @@
-/** Tests defined collections in the transactions of a database: with savepoints, at both isolation levels, and under a lock. */
+/**
+ * Tests defined collections in the transactions of a database: with savepoints, at both isolation levels, and under a
+ * lock.
+ */
+
 import { beforeAll, describe, expect, it } from 'vitest';
 import type { Database } from '../../src/api/database.js';
 import type { Db } from '../../src/api/open.js';
@@ -8,16 +12,7 @@ import { markCollection } from '../../src/indexes/tools/tools.js';
 import { pick } from '../../src/sim/pick.js';
 import { startEmbedded } from '../conformance/forms.js';
 import { IS_FULL, seeds } from '../support/depth.js';
-import {
-  defineUsers,
-  EMAIL,
-  ENCODINGS,
-  type Form,
-  FORMS,
-  keyAt,
-  putUsers,
-  type User,
-} from './fixture.js';
+import { defineUsers, EMAIL, ENCODINGS, type Form, FORMS, keyAt, putUsers, type User } from './fixture.js';
 
 const DUPLICATE = { code: 'NOKV_DUPLICATE' };
 const HOUR_MS = 3_600_000;
@@ -35,12 +30,7 @@ interface Model {
 }
 
 /** Runs one random transaction beside its model, and returns the model of the stored state. */
-async function playTransaction(
-  db: Database,
-  opened: Opened[],
-  before: Model,
-  random: Prng,
-): Promise<Model> {
+async function playTransaction(db: Database, opened: Opened[], before: Model, random: Prng): Promise<Model> {
   const txn = db.begin({ isolation: pick(random, 'snapshot', 'serializable') });
   const saved: { savepoint: ReturnType<typeof txn.savepoint>; model: Model }[] = [];
   let model = structuredClone(before);
@@ -74,15 +64,9 @@ async function playTransaction(
         model.count++;
         txn.in(db.collection('plain', ENCODINGS)).add('count', 1);
       } else if (kind === 'get') {
-        expect([(await txn.in(users).get(key))?.email, model.hasFailed]).toEqual([
-          table.get(key)?.email,
-          false,
-        ]);
+        expect([(await txn.in(users).get(key))?.email, model.hasFailed]).toEqual([table.get(key)?.email, false]);
       } else if (kind === 'find') {
-        expect([(await txn.in(byEmail).get([email]))?.key, model.hasFailed]).toEqual([
-          holder,
-          false,
-        ]);
+        expect([(await txn.in(byEmail).get([email]))?.key, model.hasFailed]).toEqual([holder, false]);
       } else if (kind === 'save') {
         saved.push({ savepoint: txn.savepoint(), model: structuredClone(model) });
       } else {
@@ -117,14 +101,11 @@ describe.each(FORMS)('on %s', (formName, start) => {
         for (const [i, { users }] of opened.entries()) {
           for (const key of [0, 1, 2].map(keyAt)) {
             const row = await users.getEntry(key);
-            expect(row && { ...row.value, expires: row.expiresAt > 0 }).toEqual(
-              model.tables[i]!.get(key),
-            );
+            expect(row && { ...row.value, expires: row.expiresAt > 0 }).toEqual(model.tables[i]!.get(key));
           }
         }
       }
-      for (const { users } of opened)
-        expect(await users.check()).toMatchObject({ isConsistent: true });
+      for (const { users } of opened) expect(await users.check()).toMatchObject({ isConsistent: true });
     });
   }
 
@@ -151,9 +132,7 @@ describe.each(FORMS)('on %s', (formName, start) => {
     txn.rollbackTo(txn.savepoint());
     txn.put('b', { email: 'x' });
     await txn.commit();
-    await expect(db.update((one) => one.in(users).put('c', { email: 'x' }))).rejects.toMatchObject(
-      DUPLICATE,
-    );
+    await expect(db.update((one) => one.in(users).put('c', { email: 'x' }))).rejects.toMatchObject(DUPLICATE);
   });
 
   test('refuses the settings that could corrupt an index, but reads with them', async ({ db }) => {
@@ -259,9 +238,7 @@ describe.each(FORMS)('on %s', (formName, start) => {
     await files.update((txn) => {
       const savepoint = txn.savepoint();
       for (let i = 0; i < 31; i++) txn.put('a', value);
-      expect(() => txn.put('a', value)).toThrow(
-        expect.objectContaining({ code: 'NOKV_TXN_TOO_LARGE' }),
-      );
+      expect(() => txn.put('a', value)).toThrow(expect.objectContaining({ code: 'NOKV_TXN_TOO_LARGE' }));
       txn.rollbackTo(savepoint);
       txn.put('a', 1);
     });
@@ -279,7 +256,5 @@ it('refuses custom versions, and the collections of another database', async () 
   await expect(txn.commit({ version: 99 })).rejects.toThrow('custom version');
   expect(() => foreign.begin().in(users)).toThrow('another database');
   expect(() => foreign.begin().in(byEmail)).toThrow('another database');
-  await expect(foreign.batch([{ type: 'del', in: users, key: 'a' }])).rejects.toThrow(
-    'another database',
-  );
+  await expect(foreign.batch([{ type: 'del', in: users, key: 'a' }])).rejects.toThrow('another database');
 });

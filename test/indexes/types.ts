@@ -1,4 +1,5 @@
 /** The types of defined collections and indexes. Only the type check reads this file. */
+
 import type { ClusterClient, TypedClient } from '../../src/client/index.js';
 import { type Database, type Db, type DefinedCollection, endOf } from '../../src/index.js';
 
@@ -62,23 +63,15 @@ export async function onTransactions(db: Db<string, number>): Promise<unknown[]>
     txn.in(counters).add('left', 1);
     return (txn.in(counters).get('left') ?? 0) + (txn.in(byEmail).get(['a'])?.value.joined ?? 0);
   });
-  const synchronous: (number | undefined)[] = [
-    users.get('a')?.joined,
-    byEmail.get(['a'])?.value.joined,
-  ];
+  const synchronous: (number | undefined)[] = [users.get('a')?.joined, byEmail.get(['a'])?.value.joined];
   const either: DefinedCollection<string, User> = users;
   return [total, synchronous, either, [...users.scan()]];
 }
 
-export async function onClients(
-  client: ClusterClient,
-  typed: TypedClient<string, number>,
-): Promise<unknown[]> {
+export async function onClients(client: ClusterClient, typed: TypedClient<string, number>): Promise<unknown[]> {
   const users = await client.define<string, User>('users', ENCODINGS);
   const later: Promise<User | undefined> = users.get('a');
-  const either: DefinedCollection<string, User> = await typed
-    .collection('a')
-    .define<string, User>('b', ENCODINGS);
+  const either: DefinedCollection<string, User> = await typed.collection('a').define<string, User>('b', ENCODINGS);
   client.begin().in(users);
   return [later, either];
 }

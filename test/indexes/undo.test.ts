@@ -1,4 +1,5 @@
 /** `nokv undo` keeps the indexes of defined collections right. */
+
 import { expect, it } from 'vitest';
 import { reachCluster } from '../../src/client/reach-cluster.js';
 import { type LeftKey, type UndoOptions, undoRange } from '../../src/cluster-backup/undo/undo.js';
@@ -53,41 +54,38 @@ const USERS = { path: ['users'], prefixOf: () => Promise.resolve(undefined) };
 it.each([
   ['the database', {}],
   ['a collection', { prefix: storedKey(['users']), collection: USERS }],
-])(
-  'an undo of %s swaps claims back, keeps expiry times and lists duplicates',
-  async (_, selection) => {
-    const { db, settled, undo, now, left, marked } = await stage();
-    const scenario = async (): Promise<void> => {
-      const users = await defineUsers(db);
-      await users.index('email', EMAIL);
-      await putUsers(users, 8);
-      await users.put(keyAt(2), userAt(2), { ttlMs: 3_600_000 });
-      const asOf = await now();
-      await users.batch([
-        { type: 'put', key: keyAt(0), value: userAt(1) },
-        { type: 'put', key: keyAt(1), value: userAt(0) },
-        ...[2, 3, 4, 5].map((i) => ({ type: 'del' as const, key: keyAt(i) })),
-        { type: 'put', key: 'z', value: userAt(3) },
-      ]);
-      await users.index('city', CITY);
-      const until = await now();
-      await users.put('later', userAt(4));
-      await users.put(keyAt(5), {});
-      await users.del(keyAt(5));
-      const counts = { restored: 4, deleted: 1, writtenLater: 1, refused: 1, examined: 9 };
-      for (const isDryRun of [true, false]) {
-        expect(await users.get('z')).toEqual(userAt(3));
-        expect(await undo({ ...selection, asOf, until, isDryRun })).toMatchObject(counts);
-        expect(left()).toEqual(['u0004 duplicate', 'u0005 written-later']);
-      }
-      expect(await users.getMany([0, 1, 2, 3].map(keyAt))).toEqual([0, 1, 2, 3].map(userAt));
-      expect((await users.getEntry(keyAt(2)))?.expiresAt).toBeGreaterThan(0);
-      await expectIndexesToMatch(users);
-      expect(marked).toEqual([]);
-    };
-    await settled(scenario());
-  },
-);
+])('an undo of %s swaps claims back, keeps expiry times and lists duplicates', async (_, selection) => {
+  const { db, settled, undo, now, left, marked } = await stage();
+  const scenario = async (): Promise<void> => {
+    const users = await defineUsers(db);
+    await users.index('email', EMAIL);
+    await putUsers(users, 8);
+    await users.put(keyAt(2), userAt(2), { ttlMs: 3_600_000 });
+    const asOf = await now();
+    await users.batch([
+      { type: 'put', key: keyAt(0), value: userAt(1) },
+      { type: 'put', key: keyAt(1), value: userAt(0) },
+      ...[2, 3, 4, 5].map((i) => ({ type: 'del' as const, key: keyAt(i) })),
+      { type: 'put', key: 'z', value: userAt(3) },
+    ]);
+    await users.index('city', CITY);
+    const until = await now();
+    await users.put('later', userAt(4));
+    await users.put(keyAt(5), {});
+    await users.del(keyAt(5));
+    const counts = { restored: 4, deleted: 1, writtenLater: 1, refused: 1, examined: 9 };
+    for (const isDryRun of [true, false]) {
+      expect(await users.get('z')).toEqual(userAt(3));
+      expect(await undo({ ...selection, asOf, until, isDryRun })).toMatchObject(counts);
+      expect(left()).toEqual(['u0004 duplicate', 'u0005 written-later']);
+    }
+    expect(await users.getMany([0, 1, 2, 3].map(keyAt))).toEqual([0, 1, 2, 3].map(userAt));
+    expect((await users.getEntry(keyAt(2)))?.expiresAt).toBeGreaterThan(0);
+    await expectIndexesToMatch(users);
+    expect(marked).toEqual([]);
+  };
+  await settled(scenario());
+});
 
 it('restores a deleted definition and rebuilds its indexes, and leaves an adopted collection alone', async () => {
   const { db, settled, undo, now, left, marked } = await stage();
@@ -123,10 +121,8 @@ it('keeps the mark of an index whose rebuild meets a duplicate, and undoes a swa
     expect(marked).toEqual([{ path: ['users'], indexes: ['email'] }]);
     expect(await users.indexes()).toMatchObject([{ state: 'stale' }, { state: 'ready' }]);
     const asOf = await now();
-    for (const i of [0, 1])
-      await db.put(storedKey(['users', '\0r'], keyAt(i)), JSON.stringify(userAt(1 - i)));
-    for (const isDryRun of [true, false])
-      expect(await undo({ asOf, isDryRun })).toMatchObject({ restored: 2 });
+    for (const i of [0, 1]) await db.put(storedKey(['users', '\0r'], keyAt(i)), JSON.stringify(userAt(1 - i)));
+    for (const isDryRun of [true, false]) expect(await undo({ asOf, isDryRun })).toMatchObject({ restored: 2 });
     expect([left(), await users.get(keyAt(0))]).toEqual([[], userAt(0)]);
   };
   await settled(scenario());

@@ -1,4 +1,5 @@
 /** The adapters on a simulated cluster. test/level/suite.long.test.ts has the rest of `ClusterLevel`. */
+
 import { expect, it } from 'vitest';
 import { KeyvNokv } from '../../src/keyv/index.js';
 import { ClusterLevel } from '../../src/level/index.js';
@@ -6,9 +7,7 @@ import { startCluster } from '../support/simulated-cluster.js';
 import { loadPackage } from './packages.js';
 
 type Cache = Omit<KeyvNokv, 'opts'>;
-const { Keyv } = await loadPackage<{ Keyv: new (store: KeyvNokv, options: object) => Cache }>(
-  'keyv',
-);
+const { Keyv } = await loadPackage<{ Keyv: new (store: KeyvNokv, options: object) => Cache }>('keyv');
 
 it('stores the namespaces of keyv in several regions, and keeps the order of its writes', async () => {
   const world = await startCluster({ cuts: ['pages:m'], stores: [1] });

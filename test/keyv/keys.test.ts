@@ -1,10 +1,11 @@
 /** An adapter that opens no workdir refuses a key, instead of storing the rows without it. */
+
 import { expect, it } from 'vitest';
 import { openDb } from '../../src/api/open.js';
 import { KeyvNokv } from '../../src/keyv/keyv-nokv.js';
 import { ClusterLevel } from '../../src/level/cluster-level.js';
-import { KEY } from '../support/encryption.js';
 import { createDbEnv } from '../engine/db-fixture.js';
+import { KEY } from '../support/encryption.js';
 
 it('KeyvNokv takes a key beside an open database only if that is encrypted', async () => {
   await using plain = await openDb(createDbEnv(), '/db', { encryptionKey: false });

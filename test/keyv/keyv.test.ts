@@ -1,4 +1,5 @@
 /** Tests behaviour that keyv's users rely on, beyond keyv's own suite. */
+
 import { EventEmitter } from 'node:events';
 import { describe, expect, it } from 'vitest';
 import { openDb } from '../../src/api/open.js';
@@ -7,14 +8,11 @@ import { newEnv, openBytes } from '../api/fixture.js';
 import { loadPackage } from './packages.js';
 
 type Cache = Omit<KeyvNokv, 'opts'>;
-const { Keyv } = await loadPackage<{ Keyv: new (store: KeyvNokv, options?: object) => Cache }>(
-  'keyv',
-);
+const { Keyv } = await loadPackage<{ Keyv: new (store: KeyvNokv, options?: object) => Cache }>('keyv');
 
 it('keeps namespaces apart without key prefixes', async () => {
   await using db = await openBytes();
-  const cacheOf = (namespace: string): Cache =>
-    new Keyv(new KeyvNokv(db), { namespace, useKeyPrefix: false });
+  const cacheOf = (namespace: string): Cache => new Keyv(new KeyvNokv(db), { namespace, useKeyPrefix: false });
   const [users, others] = [cacheOf('users'), cacheOf('users2')];
   await users.set('k', 1);
   await users.set('users:k', 2);
@@ -108,15 +106,12 @@ it('deletes a key whose write is still in flight', async () => {
   expect(await store.get('k')).toBeUndefined();
 });
 
-it.each([Number.MAX_SAFE_INTEGER, Number.MAX_VALUE, Infinity])(
-  'accepts a ttl of %d',
-  async (ttl) => {
-    await using db = await openBytes();
-    const store = new KeyvNokv(db);
-    await store.set('k', 'v', ttl);
-    expect(await store.get('k')).toBe('v');
-  },
-);
+it.each([Number.MAX_SAFE_INTEGER, Number.MAX_VALUE, Infinity])('accepts a ttl of %d', async (ttl) => {
+  await using db = await openBytes();
+  const store = new KeyvNokv(db);
+  await store.set('k', 'v', ttl);
+  expect(await store.get('k')).toBe('v');
+});
 
 it('refuses `has` once its shared handle is closed, although another handle is open', async () => {
   const env = newEnv();

@@ -1,4 +1,5 @@
 /** The test suite of keyv 5, all of it, on our adapter; and what of it is about stores under keyv 4. */
+
 import * as vitest from 'vitest';
 import { KeyvNokv } from '../../src/keyv/index.js';
 import { suiteDirectory } from '../env/temp-directory.js';

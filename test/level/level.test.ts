@@ -1,4 +1,5 @@
 /** Tests behaviour that programs written for classic-level rely on, beyond the suite of abstract-level. */
+
 import { existsSync, readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
@@ -71,22 +72,19 @@ it('a chained batch copies a buffer that the caller uses again', async () => {
   await db.close();
 });
 
-it.each([true, false])(
-  'destroy removes the history of watchers; other file: %s',
-  async (hasOther) => {
-    const location = join(temporaryDirectory(), 'db');
-    const db = new Level(location);
-    await db.open();
-    db.nokv.watch();
-    await db.put('secret', 'x');
-    await db.nokv.flush();
-    await db.close();
-    if (hasOther) writeFileSync(join(location, 'changes', 'notes.txt'), '');
-    await Level.destroy(location);
-    if (hasOther) expect(readdirSync(join(location, 'changes'))).toEqual(['notes.txt']);
-    else expect(existsSync(location)).toBe(false);
-  },
-);
+it.each([true, false])('destroy removes the history of watchers; other file: %s', async (hasOther) => {
+  const location = join(temporaryDirectory(), 'db');
+  const db = new Level(location);
+  await db.open();
+  db.nokv.watch();
+  await db.put('secret', 'x');
+  await db.nokv.flush();
+  await db.close();
+  if (hasOther) writeFileSync(join(location, 'changes', 'notes.txt'), '');
+  await Level.destroy(location);
+  if (hasOther) expect(readdirSync(join(location, 'changes'))).toEqual(['notes.txt']);
+  else expect(existsSync(location)).toBe(false);
+});
 
 it('destroy removes the files that an open has set aside', async () => {
   const location = join(temporaryDirectory(), 'db');
@@ -95,12 +93,12 @@ it('destroy removes the files that an open has set aside', async () => {
     await db.open();
     await db.close();
     // The usual name is taken, so the next open must choose a numbered one.
-    for (const name of ['00900.sst', '00900.sst.set-aside'])
-      writeFileSync(join(location, name), 'rows');
+    for (const name of ['00900.sst', '00900.sst.set-aside']) writeFileSync(join(location, name), 'rows');
   }
   expect(readdirSync(location).filter((name) => name.endsWith('.set-aside'))).toHaveLength(2);
-  for (const log of ['MANIFEST-000001', '00002.wal'])
+  for (const log of ['MANIFEST-000001', '00002.wal']) {
     writeFileSync(join(location, `${log}.128-0a1b2c3d.set-aside`), 'tail');
+  }
   await Level.destroy(location);
   expect(existsSync(location)).toBe(false);
 });

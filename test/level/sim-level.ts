@@ -1,7 +1,8 @@
 /** A `Level` on an in-memory disk, which persists for the next instance with the same location. */
+
 import type { Env } from '../../src/base/env.js';
-import type { MemFs } from '../../src/sim/env/mem-fs.js';
 import { Level, type LevelOpenOptions } from '../../src/level/index.js';
+import type { MemFs } from '../../src/sim/env/mem-fs.js';
 import { createDbEnv } from '../engine/db-fixture.js';
 import { LocalMachine } from '../members/local-machine.js';
 
@@ -20,7 +21,10 @@ export class SimLevel<K = string, V = string> extends Level<K, V> {
 /** The machine of all instances of `MemberLevel`. */
 export const machine = new LocalMachine();
 
-/** A `Level` with the option `multiProcess`. Its hooks do not see the option, because the suite of abstract-level compares theirs. */
+/**
+ * A `Level` with the option `multiProcess`. Its hooks do not see the option, because the suite of abstract-level
+ * compares theirs.
+ */
 export class MemberLevel<K = string, V = string> extends Level<K, V> {
   override _open(options: LevelOpenOptions): Promise<void> {
     return super._open({ ...options, multiProcess: true });

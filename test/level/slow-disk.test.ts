@@ -1,4 +1,5 @@
 /** The Level and keyv adapters on a slow disk. */
+
 import { describe, expect, it } from 'vitest';
 import type { Db } from '../../src/api/open.js';
 import { KeyvNokv } from '../../src/keyv/index.js';
@@ -46,12 +47,7 @@ describe('a Level', () => {
     const level = await filledLevel('/slow');
     const fs = await slowDiskOf(level.nokv);
     const held = new HeldReads(fs);
-    const reads = [
-      level.get('k10'),
-      level.getMany(['k11', 'k']),
-      level.has('k12'),
-      level.hasMany(['k']),
-    ];
+    const reads = [level.get('k10'), level.getMany(['k11', 'k']), level.has('k12'), level.hasMany(['k'])];
     await level.batch(KEYS.map((key) => ({ type: 'del', key })));
     const closed = level.close();
     expect(fs.blockingReads).toBe(0);
@@ -75,8 +71,9 @@ describe('a Level', () => {
   it('reports a failed read with the code of abstract-level', async () => {
     const level = await filledLevel('/failing');
     (await slowDiskOf(level.nokv)).injectFault({ op: 'read', errno: 'EIO', times: Infinity });
-    for (const read of [() => level.get('k10'), () => level.has('k10'), () => level.keys().all()])
+    for (const read of [() => level.get('k10'), () => level.has('k10'), () => level.keys().all()]) {
       await expect(read()).rejects.toMatchObject({ code: 'LEVEL_IO_ERROR' });
+    }
     await level.close();
   });
 });
@@ -88,13 +85,7 @@ describe('the keyv adapter', () => {
     await store.set('a', 'old');
     const fs = await slowDiskOf(level.nokv);
     const held = new HeldReads(fs);
-    const calls = [
-      store.get('a'),
-      store.getMany(['a']),
-      store.has('a'),
-      store.delete('a'),
-      store.set('a', 'new'),
-    ];
+    const calls = [store.get('a'), store.getMany(['a']), store.has('a'), store.delete('a'), store.set('a', 'new')];
     await nextTurn();
     await held.release();
     expect(await Promise.all(calls)).toEqual(['old', ['old'], true, true, true]);

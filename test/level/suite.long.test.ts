@@ -1,4 +1,7 @@
-/** Runs the complete test suite of abstract-level, which is written for tape. Each of its tests becomes one vitest test. */
+/**
+ * Runs the complete test suite of abstract-level, which is written for tape. Each of its tests becomes one vitest test.
+ */
+
 import { isDeepStrictEqual } from 'node:util';
 import suite from 'abstract-level/test/index.js';
 import tape from 'tape';
@@ -7,7 +10,10 @@ import { ClusterLevel, type LevelOptions } from '../../src/level/index.js';
 import { startCluster, timesOf } from '../support/simulated-cluster.js';
 import { MemberLevel, SimLevel } from './sim-level.js';
 
-/** Lets Node confirm that two values are equal, because tape's comparison would take half of the time. tape still judges all others. */
+/**
+ * Lets Node confirm that two values are equal, because tape's comparison would take half of the time. tape still judges
+ * all others.
+ */
 function speedUpComparisons(test: tape.Test): void {
   const compare = test.same.bind(test);
   test.same = (actual: unknown, expected: unknown, message?: string) =>
@@ -35,7 +41,10 @@ function expectPassed(report: string): void {
   expect(report, report).not.toMatch(/^not ok /m);
 }
 
-/** Adds a test to `names`. The suite ends by repeating itself on a sublevel, which would only test abstract-level's own code again. */
+/**
+ * Adds a test to `names`. The suite ends by repeating itself on a sublevel, which would only test abstract-level's own
+ * code again.
+ */
 function isRepetition(names: string[], name: string): boolean {
   return names.push(name) > 1 && names.includes(names[0] as string, 1);
 }
@@ -78,7 +87,6 @@ describe('abstract-level on a cluster', async () => {
         expectPassed(report);
       });
     },
-    factory: (options?: LevelOptions<string, string>) =>
-      new ClusterLevel(client.collection(`db${count++}`), options),
+    factory: (options?: LevelOptions<string, string>) => new ClusterLevel(client.collection(`db${count++}`), options),
   });
 });

@@ -1,4 +1,8 @@
-/** `find` and filtered counts on indexes and defined collections, and what they cost. test/conformance/lists.ts covers the options. */
+/**
+ * `find` and filtered counts on indexes and defined collections, and what they cost. test/conformance/lists.ts covers
+ * the options.
+ */
+
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { openDb } from '../../src/api/open.js';
 import { ClusterScan } from '../../src/client/cluster-scan.js';
@@ -19,20 +23,14 @@ describe.each(FORMS)('on %s', (_name, start) => {
     const query = { prefix: ['bo'], filter: isOpen, reverse: true, limit: 2 } as const;
     const first = await byOwner.find(query);
     const second = await byOwner.find({ ...query, cursor: first.cursor });
-    expect([keysIn(first), first.examined, keysIn(second), second.examined]).toEqual([
-      't8 t6',
-      4,
-      't4 t2',
-      4,
-    ]);
-    expect(first.cursor).toBe(
-      (await byOwner.page({ prefix: ['bo'], reverse: true, limit: 4 })).cursor,
-    );
-    for (const limit of [3, 10])
+    expect([keysIn(first), first.examined, keysIn(second), second.examined]).toEqual(['t8 t6', 4, 't4 t2', 4]);
+    expect(first.cursor).toBe((await byOwner.page({ prefix: ['bo'], reverse: true, limit: 4 })).cursor);
+    for (const limit of [3, 10]) {
       expect(await byOwner.find({ limit })).toEqual({
         ...(await byOwner.page({ limit })),
         examined: limit,
       });
+    }
     expect(await byOwner.find({ filter: isOpen, maxRead: 2 })).toMatchObject({
       rows: [{ key: 't0' }],
       cursor: (await byOwner.page({ limit: 2 })).cursor,
@@ -44,34 +42,28 @@ describe.each(FORMS)('on %s', (_name, start) => {
       tickets.count({ filter: isOpen }),
     ];
     expect(await Promise.all(counts)).toEqual([5, 10, 5]);
-    await expect(byOwner.count({ filter: isOpen, limit: 1 } as object)).rejects.toThrow(
-      'unknown name "limit"',
-    );
+    await expect(byOwner.count({ filter: isOpen, limit: 1 } as object)).rejects.toThrow('unknown name "limit"');
   });
 
-  testOn(
-    start,
-    'reads a snapshot, and the writes of a transaction',
-    async ({ byOwner, tickets }) => {
-      const snapshot = await tickets.snapshot();
-      await tickets.put('t0', { owner: 'bo' });
-      expect(keysIn(await byOwner.find({ filter: isOpen, limit: 1, snapshot }))).toBe('t0');
-      expect(await byOwner.count({ filter: isOpen, snapshot })).toBe(5);
-      // The old row must not have entered the row cache.
-      expect(await tickets.get('t0')).toEqual({ owner: 'bo' });
-      snapshot.close();
-      await expect(byOwner.find({ snapshot })).rejects.toMatchObject({ code: 'NOKV_CLOSED' });
-      await tickets.transaction(async (txn) => {
-        txn.put('t1', { owner: 'al', isOpen: true });
-        txn.del('t2');
-        const finding = txn.in(byOwner).find({ filter: isOpen, limit: 3 });
-        txn.del('t6');
-        expect(keysIn(await finding)).toBe('t1 t4 t6');
-        expect(keysIn(await txn.find({ filter: isOpen }))).toBe('t1 t4 t8');
-        expect(await txn.in(byOwner).count({ filter: isOpen })).toBe(3);
-      });
-    },
-  );
+  testOn(start, 'reads a snapshot, and the writes of a transaction', async ({ byOwner, tickets }) => {
+    const snapshot = await tickets.snapshot();
+    await tickets.put('t0', { owner: 'bo' });
+    expect(keysIn(await byOwner.find({ filter: isOpen, limit: 1, snapshot }))).toBe('t0');
+    expect(await byOwner.count({ filter: isOpen, snapshot })).toBe(5);
+    // The old row must not have entered the row cache.
+    expect(await tickets.get('t0')).toEqual({ owner: 'bo' });
+    snapshot.close();
+    await expect(byOwner.find({ snapshot })).rejects.toMatchObject({ code: 'NOKV_CLOSED' });
+    await tickets.transaction(async (txn) => {
+      txn.put('t1', { owner: 'al', isOpen: true });
+      txn.del('t2');
+      const finding = txn.in(byOwner).find({ filter: isOpen, limit: 3 });
+      txn.del('t6');
+      expect(keysIn(await finding)).toBe('t1 t4 t6');
+      expect(keysIn(await txn.find({ filter: isOpen }))).toBe('t1 t4 t8');
+      expect(await txn.in(byOwner).count({ filter: isOpen })).toBe(3);
+    });
+  });
 
   testOn(start, 'counts a rejected row as read', async ({ byOwner, tickets, others }) => {
     const txn = tickets.begin();
@@ -141,8 +133,7 @@ describe('an embedded find', () => {
     let [examined, isRunning] = [0, true];
     const rowsByTurn: number[] = [];
     const watchTurns = async (): Promise<void> => {
-      for (; isRunning; examined = 0)
-        await env.clock.nextTurn().then(() => rowsByTurn.push(examined));
+      for (; isRunning; examined = 0) await env.clock.nextTurn().then(() => rowsByTurn.push(examined));
     };
     const watching = watchTurns();
     const filter = (): boolean => ++examined < 0;
@@ -171,9 +162,7 @@ describe('an embedded find', () => {
       await expect(listed.count({ filter })).rejects.toThrow('bad filter');
       await expect(listed.live({ filter }).next()).rejects.toThrow('bad filter');
     }
-    expect([db.parts.holds.size, db.parts.snapshots.count, db.lockEvents.feeds.size]).toEqual([
-      0, 0, 0,
-    ]);
+    expect([db.parts.holds.size, db.parts.snapshots.count, db.lockEvents.feeds.size]).toEqual([0, 0, 0]);
   });
 });
 
@@ -207,8 +196,7 @@ it('fetches smaller chunks of large rows from a cluster', async () => {
   const run = async (): Promise<void> => {
     const rows = await form.db.define<string, { n: number; text: string }>('rows', ENCODINGS);
     const byN = await rows.index('n', { fields: ['n'] });
-    for (const { key, value } of putsOf(16, (n) => ({ n, text: 'x'.repeat(1_000_000) })))
-      await rows.put(key, value);
+    for (const { key, value } of putsOf(16, (n) => ({ n, text: 'x'.repeat(1_000_000) }))) await rows.put(key, value);
     const sizes = vi.spyOn(ClusterScan.prototype, 'setPageRows');
     onTestFinished(() => sizes.mockRestore());
     for (const listed of [rows, byN]) {

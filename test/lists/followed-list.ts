@@ -1,9 +1,11 @@
 /**
  * Consumes one live list, and checks its states against the history of the model.
  *
- * Every state must be the first page of one version of the rows, must not be older than the state before it, and must differ from that
- * state. A list may skip versions. The test adds a version before it starts the write, because a list can see a write before the writer.
+ * Every state must be the first page of one version of the rows, must not be older than the state before it, and must
+ * differ from that state. A list may skip versions. The test adds a version before it starts the write, because a list
+ * can see a write before the writer.
  */
+
 import { isDeepStrictEqual } from 'node:util';
 import { expect } from 'vitest';
 import { firstPageOf, plain, type Query, type Row, type Rows } from './list-model.js';
@@ -50,10 +52,7 @@ export class FollowedList {
     });
   }
 
-  async #consume(
-    live: (signal: AbortSignal) => AsyncIterable<State>,
-    pause: () => unknown,
-  ): Promise<void> {
+  async #consume(live: (signal: AbortSignal) => AsyncIterable<State>, pause: () => unknown): Promise<void> {
     for await (const state of live(this.#controller.signal)) {
       this.#check(state);
       await pause();
@@ -70,17 +69,13 @@ export class FollowedList {
   }
 
   #check({ rows, cursor }: State): void {
-    expect([rows, cursor], `${this.#name} has repeated a state`).not.toEqual([
-      this.#shown,
-      this.#cursor,
-    ]);
+    expect([rows, cursor], `${this.#name} has repeated a state`).not.toEqual([this.#shown, this.#cursor]);
     const state = plain(rows);
     const later = this.#history.slice(this.#version);
     const skipped = later.findIndex((version) => isStateOf(version, this.#query, state));
-    if (skipped < 0)
-      expect(state, `${this.#name} has a state of no version since its last`).toStrictEqual(
-        this.#newest,
-      );
+    if (skipped < 0) {
+      expect(state, `${this.#name} has a state of no version since its last`).toStrictEqual(this.#newest);
+    }
     this.#version += skipped;
     this.#shown = rows;
     this.#cursor = cursor;
@@ -89,13 +84,12 @@ export class FollowedList {
 
   /** True if the list shows the newest version, or has failed. */
   get isDone(): boolean {
-    return (
-      this.#failure !== undefined ||
-      isDeepStrictEqual(this.#shown && plain(this.#shown), this.#newest)
-    );
+    return this.#failure !== undefined || isDeepStrictEqual(this.#shown && plain(this.#shown), this.#newest);
   }
 
-  /** This does not advance the list's version. If a row has come and gone, a running read may still show it afterwards. */
+  /**
+   * This does not advance the list's version. If a row has come and gone, a running read may still show it afterwards.
+   */
   expectNewest(): void {
     if (this.#failure !== undefined) throw this.#failure as Error;
     expect(this.#shown && plain(this.#shown), `${this.#name} is stale`).toEqual(this.#newest);

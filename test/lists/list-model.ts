@@ -1,7 +1,9 @@
 /**
- * The model of `find` and `live`: random rows and queries, and the result of a query over a map of rows. It shares no code with the
- * product. The values are few, so that ties are common, and they include text that UTF-8 and UTF-16 sort differently.
+ * The model of `find` and `live`: random rows and queries, and the result of a query over a map of rows. It shares no
+ * code with the product. The values are few, so that ties are common, and they include text that UTF-8 and UTF-16 sort
+ * differently.
  */
+
 import type { Prng } from '../../src/base/prng.js';
 
 type Scalar = string | number | Date | null;
@@ -74,8 +76,7 @@ const VALUES: Record<Field, Tuple> = {
   code: [null, ...KEYS],
 };
 
-export const pick = <T>(random: Prng, choices: readonly T[]): T =>
-  choices[random.below(choices.length)] as T;
+export const pick = <T>(random: Prng, choices: readonly T[]): T => choices[random.below(choices.length)] as T;
 export const some = <T>(random: Prng, min: number, max: number, make: () => T): T[] =>
   Array.from({ length: min + random.below(max - min + 1) }, make);
 
@@ -94,11 +95,8 @@ export function randomTicket(random: Prng, key: string): Ticket {
 
 export function randomQuery(random: Prng, index: IndexShape | undefined): Query {
   const boundOf = (name: Bound): string | Tuple => {
-    if (index === undefined)
-      return pick(random, name === 'prefix' && random.chance(3, 4) ? LETTERS : KEYS);
-    return index.fields
-      .map((field) => pick(random, VALUES[field]))
-      .slice(0, random.chance(3, 4) ? 1 : 2);
+    if (index === undefined) return pick(random, name === 'prefix' && random.chance(3, 4) ? LETTERS : KEYS);
+    return index.fields.map((field) => pick(random, VALUES[field])).slice(0, random.chance(3, 4) ? 1 : 2);
   };
   const names = ([['prefix'], ['gte', 'gt'], ['lte', 'lt']] as const)
     .filter(() => random.chance(1, 4))
@@ -116,8 +114,7 @@ export function randomQuery(random: Prng, index: IndexShape | undefined): Query 
 function compareValues(a: Scalar, b: Scalar): number {
   if (a === null || b === null) return Number(a !== null) - Number(b !== null);
   if (typeof a === 'number') return a - (b as number);
-  const bytesOf = (value: Scalar) =>
-    Buffer.from(value instanceof Date ? value.toISOString() : String(value));
+  const bytesOf = (value: Scalar) => Buffer.from(value instanceof Date ? value.toISOString() : String(value));
   return Buffer.compare(bytesOf(a), bytesOf(b));
 }
 
@@ -142,30 +139,23 @@ function isInRange({ index, bounds }: Query, { key, position }: Entry): boolean 
   return Object.entries(bounds).every(([name, bound]) => {
     if (typeof bound === 'string' && name === 'prefix') return key.startsWith(bound);
     const order = compare(position, typeof bound === 'string' ? [bound] : folded(index!, bound));
-    return { prefix: order === 0, gte: order >= 0, gt: order > 0, lte: order <= 0, lt: order < 0 }[
-      name
-    ];
+    return { prefix: order === 0, gte: order >= 0, gt: order > 0, lte: order <= 0, lt: order < 0 }[name];
   });
 }
 
 /** Returns the entries in the range of a query, in its order, without regard to its filter and limit. */
 export function entriesOf(rows: Rows, query: Query): Entry[] {
   return [...rows]
-    .flatMap(([key, value]) =>
-      positionsOf(query.index, key, value).map((position) => ({ key, value, position })),
-    )
+    .flatMap(([key, value]) => positionsOf(query.index, key, value).map((position) => ({ key, value, position })))
     .filter((entry) => isInRange(query, entry))
     .sort((a, b) => compare(a.position, b.position) * (query.reverse ? -1 : 1));
 }
 
-export const isMatch = (query: Query, { key, value }: Row): boolean =>
-  FILTERS[query.filter]?.(value, key) ?? true;
+export const isMatch = (query: Query, { key, value }: Row): boolean => FILTERS[query.filter]?.(value, key) ?? true;
 export const matchesOf = (rows: Rows, query: Query): Entry[] =>
   entriesOf(rows, query).filter((entry) => isMatch(query, entry));
-export const plain = (rows: readonly Row[]): Row[] =>
-  rows.map(({ key, value }) => ({ key, value }));
-export const firstPageOf = (rows: Rows, query: Query): Row[] =>
-  plain(matchesOf(rows, query).slice(0, query.limit));
+export const plain = (rows: readonly Row[]): Row[] => rows.map(({ key, value }) => ({ key, value }));
+export const firstPageOf = (rows: Rows, query: Query): Row[] => plain(matchesOf(rows, query).slice(0, query.limit));
 
 /** Returns the options of `find` and `live` for a query. */
 export function optionsOf({ bounds, filter, reverse, limit }: Query): object {

@@ -1,4 +1,8 @@
-/** When a live list reads again and when it ends, in every form. test/conformance/lists.ts covers the common cases in key order. */
+/**
+ * When a live list reads again and when it ends, in every form. test/conformance/lists.ts covers the common cases in
+ * key order.
+ */
+
 import { describe, expect, it } from 'vitest';
 import { openDb } from '../../src/api/open.js';
 import { TableWriter } from '../../src/engine/external/table-writer.js';
@@ -6,13 +10,7 @@ import { CHANGES_DIRECTORY } from '../../src/engine/files/file-names.js';
 import type { Db } from '../../src/index.js';
 import { newEnv } from '../api/fixture.js';
 import { intercept, refusal } from '../client/support/intercept.js';
-import {
-  ENCODINGS,
-  type Form,
-  startClusterForm,
-  startEmbedded,
-  storedKey,
-} from '../conformance/forms.js';
+import { ENCODINGS, type Form, startClusterForm, startEmbedded, storedKey } from '../conformance/forms.js';
 import { countReads, FORMS, isOpen, keysIn, nextOf, testOn, type Ticket } from './tickets.js';
 
 const OPEN = { owner: 'bo', isOpen: true };
@@ -77,9 +75,7 @@ function testChanges(start: () => Promise<Form>): void {
     start,
     'that arrives during a read is judged against the result of that read',
     async ({ form, tickets, others }) => {
-      await tickets.batch(
-        Array.from({ length: 3500 }, (_, i) => ({ type: 'put', key: `v${i}`, value: {} })),
-      );
+      await tickets.batch(Array.from({ length: 3500 }, (_, i) => ({ type: 'put', key: `v${i}`, value: {} })));
       let deleting: Promise<void> | undefined;
       // The row is deleted as soon as the read has seen it enter, and the read then continues for several chunks.
       const filter = (ticket: Ticket, key: string): boolean => {
@@ -97,28 +93,24 @@ function testChanges(start: () => Promise<Form>): void {
     },
   );
 
-  testOn(
-    start,
-    'is not needed for an expiry, a clear or a rebuild',
-    async ({ form, byOwner, others }) => {
-      await others.put('t1', OPEN, { ttlMs: 3000 });
-      const list = byOwner.live({ filter: isOpen, limit: 2 });
-      expect([await nextOf(list), await nextOf(list)]).toEqual(['t0 t1', 't0 t2']);
-      await others.rebuild();
-      await form.advance(1000);
-      // The rows are the same, but the rebuild has invalidated the cursor of the last state.
-      const { cursor } = (await list.next()).value!;
-      expect(keysIn(await byOwner.find({ filter: isOpen, cursor }))).toBe('t4 t6 t8');
-      let next = nextOf(list);
-      await others.put('t1', OPEN);
-      expect(await next).toBe('t0 t1');
-      next = nextOf(list);
-      await others.put('t0', OPEN, { ttlMs: 3000 });
-      expect(await next).toBe('t1 t2');
-      await others.clear();
-      expect(await nextOf(list)).toBe('');
-    },
-  );
+  testOn(start, 'is not needed for an expiry, a clear or a rebuild', async ({ form, byOwner, others }) => {
+    await others.put('t1', OPEN, { ttlMs: 3000 });
+    const list = byOwner.live({ filter: isOpen, limit: 2 });
+    expect([await nextOf(list), await nextOf(list)]).toEqual(['t0 t1', 't0 t2']);
+    await others.rebuild();
+    await form.advance(1000);
+    // The rows are the same, but the rebuild has invalidated the cursor of the last state.
+    const { cursor } = (await list.next()).value!;
+    expect(keysIn(await byOwner.find({ filter: isOpen, cursor }))).toBe('t4 t6 t8');
+    let next = nextOf(list);
+    await others.put('t1', OPEN);
+    expect(await next).toBe('t0 t1');
+    next = nextOf(list);
+    await others.put('t0', OPEN, { ttlMs: 3000 });
+    expect(await next).toBe('t1 t2');
+    await others.clear();
+    expect(await nextOf(list)).toBe('');
+  });
 
   testOn(start, 'arrives after a failover', async ({ form, tickets, byOwner }) => {
     const list = byOwner.live({ filter: isOpen, limit: 2 });
@@ -130,52 +122,40 @@ function testChanges(start: () => Promise<Form>): void {
     expect(await next).toBe('t0 t1');
   });
 
-  testOn(
-    start,
-    'is compared with the stored rows, which the consumer cannot alter',
-    async ({ byOwner, others }) => {
-      const list = byOwner.live({ limit: 1 });
-      const { rows } = (await list.next()).value!;
-      Object.assign(rows[0]!.value, { isOpen: false });
-      await others.put('t0', { owner: 'bo', isOpen: false });
-      expect(await nextOf(list)).toBe('t0');
-    },
-  );
+  testOn(start, 'is compared with the stored rows, which the consumer cannot alter', async ({ byOwner, others }) => {
+    const list = byOwner.live({ limit: 1 });
+    const { rows } = (await list.next()).value!;
+    Object.assign(rows[0]!.value, { isOpen: false });
+    await others.put('t0', { owner: 'bo', isOpen: false });
+    expect(await nextOf(list)).toBe('t0');
+  });
 }
 
 function testOrder(start: () => Promise<Form>): void {
-  testOn(
-    start,
-    'is that of its bytes, in which an emoji follows U+FF5E',
-    async ({ byOwner, others }) => {
-      await others.put('a', { owner: '😀' });
-      const list = byOwner.live({ gt: ['z'], limit: 1 });
-      expect(await nextOf(list)).toBe('a');
-      await others.put('b', { owner: '\uff5e' });
-      expect(await nextOf(list)).toBe('b');
-    },
-  );
+  testOn(start, 'is that of its bytes, in which an emoji follows U+FF5E', async ({ byOwner, others }) => {
+    await others.put('a', { owner: '😀' });
+    const list = byOwner.live({ gt: ['z'], limit: 1 });
+    expect(await nextOf(list)).toBe('a');
+    await others.put('b', { owner: '\uff5e' });
+    expect(await nextOf(list)).toBe('b');
+  });
 
-  testOn(
-    start,
-    'respects ignoreCase, each, sparse and dates under json',
-    async ({ tickets, others }) => {
-      const options = {
-        fields: ['tags', 'due'],
-        each: 'tags',
-        ignoreCase: ['tags'],
-        sparse: true,
-      } as const;
-      const byTag = await tickets.index('tags', options);
-      const list = byTag.live({ prefix: ['BUG'], lt: ['bug', new Date(2000)] });
-      expect(await nextOf(list)).toBe('');
-      const next = nextOf(list);
-      await others.put('a', { tags: ['bug'] });
-      await others.put('b', { tags: ['bug'], due: new Date(3000) });
-      await others.put('c', { tags: ['ui', 'Bug'], due: new Date(1000) });
-      expect(await next).toBe('c');
-    },
-  );
+  testOn(start, 'respects ignoreCase, each, sparse and dates under json', async ({ tickets, others }) => {
+    const options = {
+      fields: ['tags', 'due'],
+      each: 'tags',
+      ignoreCase: ['tags'],
+      sparse: true,
+    } as const;
+    const byTag = await tickets.index('tags', options);
+    const list = byTag.live({ prefix: ['BUG'], lt: ['bug', new Date(2000)] });
+    expect(await nextOf(list)).toBe('');
+    const next = nextOf(list);
+    await others.put('a', { tags: ['bug'] });
+    await others.put('b', { tags: ['bug'], due: new Date(3000) });
+    await others.put('c', { tags: ['ui', 'Bug'], due: new Date(1000) });
+    expect(await next).toBe('c');
+  });
 }
 
 function testEnds(start: () => Promise<Form>): void {
@@ -184,9 +164,7 @@ function testEnds(start: () => Promise<Form>): void {
     'comes only to the lists that a bad filter or a bad row affects',
     async ({ form, tickets, byOwner, others }) => {
       // Even an error that a read would retry must end the list if it comes from the filter.
-      const error = await tickets
-        .put('t0', OPEN, { ifAbsent: true })
-        .catch((thrown: unknown) => thrown);
+      const error = await tickets.put('t0', OPEN, { ifAbsent: true }).catch((thrown: unknown) => thrown);
       Object.assign(error as object, { retryable: true });
       const filter = (_: Ticket, key: string): boolean => {
         if (key === 'u') throw error;
@@ -218,22 +196,18 @@ function testEnds(start: () => Promise<Form>): void {
     expect(() => byOwner.live({ prefix: 'bo' as never })).toThrow(TypeError);
   });
 
-  testOn(
-    start,
-    'comes when its collection is defined again with other encodings',
-    async ({ form, tickets }) => {
-      const list = tickets.live({ prefix: 'n' });
-      await list.next();
-      await tickets.drop();
-      const numbers = await form.db.define<string, number>('tickets', {
-        ...ENCODINGS,
-        valueEncoding: 'msgpack',
-      });
-      // These bytes are also the JSON text of 1.
-      await numbers.put('n', 49);
-      await expect(list.next()).rejects.toThrow('defined again with other encodings');
-    },
-  );
+  testOn(start, 'comes when its collection is defined again with other encodings', async ({ form, tickets }) => {
+    const list = tickets.live({ prefix: 'n' });
+    await list.next();
+    await tickets.drop();
+    const numbers = await form.db.define<string, number>('tickets', {
+      ...ENCODINGS,
+      valueEncoding: 'msgpack',
+    });
+    // These bytes are also the JSON text of 1.
+    await numbers.put('n', 49);
+    await expect(list.next()).rejects.toThrow('defined again with other encodings');
+  });
 
   testOn(start, 'comes with close, without an error', async ({ form, tickets, byOwner }) => {
     const lists = [tickets.live(), byOwner.live()];
@@ -289,8 +263,7 @@ describe.each(['one process', 'another member'] as const)('in %s', (name) => {
         ? fs.list(`/db/${CHANGES_DIRECTORY}`).filter((file) => file.endsWith('.wal'))
         : [];
     const overwrite = async (): Promise<void> => {
-      for (let i = 0; i < 3; i++)
-        await form.other.put('a', 'b').then(() => (form.other as Db).flush());
+      for (let i = 0; i < 3; i++) await form.other.put('a', 'b').then(() => (form.other as Db).flush());
       // The owner of a shared database always keeps a short history.
       await form.advance(200_000);
     };

@@ -1,10 +1,14 @@
 /** Measures what ended live lists leave behind. It runs the build in a separate process. */
+
 import { pathToFileURL } from 'node:url';
 import { expect, it } from 'vitest';
 import { ROOT, runNode } from '../commands/support/spawn.js';
 import { temporaryDirectory } from '../env/temp-directory.js';
 
-/** The lists end with `break`, with a signal of their own and with an error. Those that break share a signal that never aborts. */
+/**
+ * The lists end with `break`, with a signal of their own and with an error. Those that break share a signal that never
+ * aborts.
+ */
 const SCRIPT = `
   const { open } = await import(process.argv[1]);
   const db = await open(process.argv[2], { multiProcess: process.argv[3] === 'true' });
@@ -44,17 +48,14 @@ const SCRIPT = `
   await db.close();
 `;
 
-it.each([false, true])(
-  'a thousand ended lists leave no memory behind (multiProcess: %s)',
-  (multiProcess) => {
-    const library = pathToFileURL(`${ROOT}/dist/index.js`).href;
-    const args = [SCRIPT, library, temporaryDirectory(), String(multiProcess)];
-    const { stdout, stderr } = runNode(['--expose-gc', '--input-type=module', '--eval', ...args]);
-    // Node would also warn here if each list added its own listener to the shared signal.
-    expect(stderr).toBe('');
-    const { alive, bytesPerList } = JSON.parse(stdout) as { alive: number; bytesPerList: number };
-    expect(alive).toBe(0);
-    // The compiler's output accounts for a few bytes. A list that stayed reachable would hold several thousand.
-    expect(bytesPerList).toBeLessThan(150);
-  },
-);
+it.each([false, true])('a thousand ended lists leave no memory behind (multiProcess: %s)', (multiProcess) => {
+  const library = pathToFileURL(`${ROOT}/dist/index.js`).href;
+  const args = [SCRIPT, library, temporaryDirectory(), String(multiProcess)];
+  const { stdout, stderr } = runNode(['--expose-gc', '--input-type=module', '--eval', ...args]);
+  // Node would also warn here if each list added its own listener to the shared signal.
+  expect(stderr).toBe('');
+  const { alive, bytesPerList } = JSON.parse(stdout) as { alive: number; bytesPerList: number };
+  expect(alive).toBe(0);
+  // The compiler's output accounts for a few bytes. A list that stayed reachable would hold several thousand.
+  expect(bytesPerList).toBeLessThan(150);
+});

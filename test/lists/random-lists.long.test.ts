@@ -1,7 +1,9 @@
 /**
  * Compares the pages, counts and live states of random queries with list-model.ts, while two programs write.
- * The queries read a database, a plain collection, a defined collection and its indexes. Owners and leaders die meanwhile.
+ * The queries read a database, a plain collection, a defined collection and its indexes. Owners and leaders die
+ * meanwhile.
  */
+
 import { crc32 } from 'node:zlib';
 import { describe, expect, it } from 'vitest';
 import type { Database, DatabaseTransaction } from '../../src/api/database.js';
@@ -65,11 +67,10 @@ type Encodings = { readonly keyEncoding: 'utf8'; readonly valueEncoding: 'json' 
 async function handlesOf(db: Database, kind: Kind, encodings: Encodings) {
   const indexes = new Map<IndexShape | undefined, unknown>();
   const defined = kind === 'defined' ? await db.define('tickets', encodings) : undefined;
-  if (defined)
-    for (const shape of INDEXES)
-      indexes.set(shape, await defined.index(shape.fields.join(), shape as never));
-  const table = (defined ??
-    (kind === 'database' ? db : db.collection('plain'))) as unknown as Table;
+  if (defined) {
+    for (const shape of INDEXES) indexes.set(shape, await defined.index(shape.fields.join(), shape as never));
+  }
+  const table = (defined ?? (kind === 'database' ? db : db.collection('plain'))) as unknown as Table;
   return {
     db,
     table,
@@ -83,11 +84,7 @@ async function handlesOf(db: Database, kind: Kind, encodings: Encodings) {
 type Handles = Awaited<ReturnType<typeof handlesOf>>;
 
 const applied = (rows: Rows, writes: readonly Write[]): Rows =>
-  new Map(
-    [...new Map([...rows, ...writes])].filter(
-      (row): row is [string, Ticket] => row[1] !== undefined,
-    ),
-  );
+  new Map([...new Map([...rows, ...writes])].filter((row): row is [string, Ticket] => row[1] !== undefined));
 
 class Run {
   /** The number of live states that the run has checked. */
@@ -111,15 +108,7 @@ class Run {
     this.#reader = await handlesOf(this.#form.db, this.#kind, this.#encodings);
     this.#other = await handlesOf(this.#form.other, this.#kind, this.#encodings);
     await this.refill();
-    const rare = [
-      'failOver',
-      'expire',
-      'outage',
-      'clear',
-      'rebuild',
-      'expire',
-      'failOver',
-    ] as const;
+    const rare = ['failOver', 'expire', 'outage', 'clear', 'rebuild', 'expire', 'failOver'] as const;
     for (let step = 0; step < steps; step++) {
       while (this.#lists.length < LISTS) this.#follow();
       // The rare steps take turns, so that every seed has each of them.
@@ -149,16 +138,8 @@ class Run {
   #follow(): void {
     const [query, random] = [this.#query(), this.#random];
     const pauseMs = random.chance(1, 4) ? random.below(200) : 0;
-    const live = (signal: AbortSignal) =>
-      this.#reader.sourceOf(query).live({ signal, ...optionsOf(query) });
-    this.#lists.push(
-      new FollowedList(
-        query,
-        this.#history,
-        live,
-        () => pauseMs > 0 && this.#form.advance(pauseMs),
-      ),
-    );
+    const live = (signal: AbortSignal) => this.#reader.sourceOf(query).live({ signal, ...optionsOf(query) });
+    this.#lists.push(new FollowedList(query, this.#history, live, () => pauseMs > 0 && this.#form.advance(pauseMs)));
   }
 
   async #end(at: number): Promise<void> {
@@ -171,8 +152,9 @@ class Run {
   async #catchUp(): Promise<void> {
     // A list can equal the newest version by chance while it still reads an older one.
     await this.#form.advance(20);
-    for (let ms = 5; ms < CATCH_UP_MS && !this.#lists.every((list) => list.isDone); ms *= 2)
+    for (let ms = 5; ms < CATCH_UP_MS && !this.#lists.every((list) => list.isDone); ms *= 2) {
       await this.#form.advance(ms);
+    }
     for (const list of this.#lists) list.expectNewest();
   }
 
@@ -186,40 +168,31 @@ class Run {
   #randomWrite(key = pick(this.#random, KEYS)): Write {
     const [random, old] = [this.#random, this.#rows.get(key)];
     const fresh = randomTicket(random, key);
-    return [
-      key,
-      pick(random, [undefined, fresh, fresh, fresh, old && { ...old, score: fresh.score }, old]),
-    ];
+    return [key, pick(random, [undefined, fresh, fresh, fresh, old && { ...old, score: fresh.score }, old])];
   }
 
-  async #write(
-    writes: readonly Write[],
-    { table } = this.#writer,
-    expiry: object = {},
-  ): Promise<void> {
+  async #write(writes: readonly Write[], { table } = this.#writer, expiry: object = {}): Promise<void> {
     this.#history.push({
       rows: applied(
         this.#rows,
         writes.map((write) => this.#stored(write)),
       ),
     });
-    if (this.#random.chance(1, 4))
+    if (this.#random.chance(1, 4)) {
       return table.transaction((txn) => {
-        for (const [key, value] of writes)
+        for (const [key, value] of writes) {
           if (value) txn.put(key, value, expiry);
           else txn.del(key);
+        }
       });
+    }
     await table.batch(
-      writes.map(([key, value]) =>
-        value ? { type: 'put', key, value, ...expiry } : { type: 'del', key },
-      ),
+      writes.map(([key, value]) => (value ? { type: 'put', key, value, ...expiry } : { type: 'del', key })),
     );
   }
 
   refill(): Promise<void> {
-    return this.#write(
-      KEYS.filter((key) => !this.#rows.has(key)).map((key) => this.#randomWrite(key)),
-    );
+    return this.#write(KEYS.filter((key) => !this.#rows.has(key)).map((key) => this.#randomWrite(key)));
   }
 
   async writes(writer?: Handles): Promise<void> {
@@ -241,7 +214,9 @@ class Run {
     await this.refill();
   }
 
-  /** Two groups of rows expire one after the other. Half of the rows keep their value, so only their expiry time is new. */
+  /**
+   * Two groups of rows expire one after the other. Half of the rows keep their value, so only their expiry time is new.
+   */
   async expire(): Promise<void> {
     const random = this.#random;
     const keys = KEYS.filter(() => random.chance(1, 4));
@@ -260,8 +235,7 @@ class Run {
           group.map((key) => [key, undefined]),
         ),
       });
-      while (group.length > 0 && (await this.#reader.table.has(group[0]!)))
-        await this.#form.advance(250);
+      while (group.length > 0 && (await this.#reader.table.has(group[0]!))) await this.#form.advance(250);
     }
     await this.#catchUp();
     await this.refill();
@@ -274,9 +248,7 @@ class Run {
       ['b', 'e0'],
       ['d', 'g'],
     ] as const);
-    const leaving = new Map(
-      [...this.#rows].filter(([key]) => compare([key], [gte]) >= 0 && compare([key], [lt]) < 0),
-    );
+    const leaving = new Map([...this.#rows].filter(([key]) => compare([key], [gte]) >= 0 && compare([key], [lt]) < 0));
     const rows = new Map([...this.#rows].filter(([key]) => !leaving.has(key)));
     this.#history.push({ rows, leaving }, { rows });
     await this.#writer.table.clear({ gte, lt });
@@ -295,18 +267,23 @@ class Run {
     if (form instanceof ClusterForm) {
       const leaders = form.world.peers.filter((peer) => peer.isLeader);
       form.world.kill(form.world.leader(pick(this.#random, leaders).regionId));
-    } else form.failOver();
+    } else {
+      form.failOver();
+    }
     await this.#checkPages(this.#query(), this.#reader.sourceOf);
     await this.writes(this.#reader);
     await this.#catchUp();
-    if (form instanceof ClusterForm) await form.startNodes();
-    else if (form.other !== form.db) {
+    if (form instanceof ClusterForm) {
+      await form.startNodes();
+    } else if (form.other !== form.db) {
       form.other = await form.join();
       this.#other = await handlesOf(form.other, this.#kind, this.#encodings);
     }
   }
 
-  /** All stores are down for longer than the timeout of a read, and the lists that open meanwhile must wait for them. */
+  /**
+   * All stores are down for longer than the timeout of a read, and the lists that open meanwhile must wait for them.
+   */
   async outage(): Promise<void> {
     const form = this.#form;
     await this.writes();
@@ -334,9 +311,7 @@ class Run {
     snapshot.close();
 
     const viewed = this.#rows;
-    await table.view((txn) =>
-      this.#checkPages(this.#query(), (own) => sourceIn(txn, own), { rows: viewed }),
-    );
+    await table.view((txn) => this.#checkPages(this.#query(), (own) => sourceIn(txn, own), { rows: viewed }));
 
     const own = some(this.#random, 1, 6, () => this.#randomWrite());
     const rows = applied(
@@ -345,9 +320,10 @@ class Run {
     );
     this.#history.push({ rows });
     await table.transaction(async (txn) => {
-      for (const [key, value] of own)
+      for (const [key, value] of own) {
         if (value) txn.put(key, value);
         else txn.del(key);
+      }
       await this.#checkPages(this.#query(), (one) => sourceIn(txn, one), { rows });
     });
   }
@@ -356,50 +332,42 @@ class Run {
   async #checkPages(
     query: Query,
     sourceOf: (query: Query) => Source,
-    {
-      rows,
-      between,
-      ...options
-    }: { rows?: Rows; between?: () => Promise<void>; snapshot?: unknown } = {},
+    { rows, between, ...options }: { rows?: Rows; between?: () => Promise<void>; snapshot?: unknown } = {},
   ): Promise<void> {
     const [source, name] = [sourceOf(query), JSON.stringify(query)];
     let [cursor, last]: [string | undefined, Entry | undefined] = [undefined, undefined];
     for (let pages = 0; pages < 6; pages++) {
-      const isAfter = ({ position }: Entry) =>
-        !last || compare(position, last.position) * (query.reverse ? -1 : 1) > 0;
+      const isAfter = ({ position }: Entry) => !last || compare(position, last.position) * (query.reverse ? -1 : 1) > 0;
       const rest = matchesOf(rows ?? this.#rows, query).filter(isAfter);
       // `find` and `page` take each other's cursors.
       const call = query.filter === 'none' && this.#random.chance(1, 3) ? 'page' : 'find';
       const page: Result = await source[call]({ cursor, ...optionsOf(query), ...options });
       expect(plain(page.rows), name).toEqual(plain(rest.slice(0, query.limit)));
       // A full page may have a cursor although no match follows.
-      if (rest.length !== query.limit)
-        expect(page.cursor !== undefined, name).toBe(rest.length > query.limit);
+      if (rest.length !== query.limit) expect(page.cursor !== undefined, name).toBe(rest.length > query.limit);
       if (page.cursor === undefined) return;
       [cursor, last] = [page.cursor, rest[query.limit - 1]];
       if (this.#random.chance(1, 2)) await between?.();
     }
   }
 
-  /** With `maxRead`, each page holds the matches among the rows that it has examined, and the pages together cover the range. */
+  /**
+   * With `maxRead`, each page holds the matches among the rows that it has examined, and the pages together cover the
+   * range.
+   */
   async #checkBoundedPages(query: Query): Promise<void> {
     const maxRead = pick(this.#random, [3, 7, 20]);
     const name = JSON.stringify({ maxRead, ...query });
     const rest = entriesOf(this.#rows, query);
     let cursor: string | undefined;
     do {
-      const page = await this.#reader
-        .sourceOf(query)
-        .find({ cursor, maxRead, ...optionsOf(query) });
+      const page = await this.#reader.sourceOf(query).find({ cursor, maxRead, ...optionsOf(query) });
       const matches = rest
         .slice(0, maxRead)
         .filter((entry) => isMatch(query, entry))
         .slice(0, query.limit);
       expect(plain(page.rows), name).toEqual(plain(matches));
-      const passed = rest.splice(
-        0,
-        matches.length === query.limit ? rest.indexOf(matches.at(-1)!) + 1 : maxRead,
-      );
+      const passed = rest.splice(0, matches.length === query.limit ? rest.indexOf(matches.at(-1)!) + 1 : maxRead);
       expect(page.examined, name).toBeGreaterThanOrEqual(passed.length);
       expect(page.examined, name).toBeLessThanOrEqual(maxRead);
       cursor = page.cursor;
@@ -425,9 +393,7 @@ const CUTS = [
 async function start(name: FormName, encodings: Encodings): Promise<Form> {
   if (name !== 'a cluster') return startEmbedded(name, { open: encodings as object });
   const form = await startClusterForm({ cuts: CUTS });
-  [form.db, form.other] = await form.settled(
-    Promise.all([form.join(encodings), form.join(encodings)]),
-  );
+  [form.db, form.other] = await form.settled(Promise.all([form.join(encodings), form.join(encodings)]));
   return form;
 }
 

@@ -1,17 +1,12 @@
 /** A defined collection with an index, on which the tests of lists run in every form. */
+
 import { it, onTestFinished, vi } from 'vitest';
 import type { Database, DefinedCollection } from '../../src/api/database.js';
 import type { Index } from '../../src/api/defined.js';
 import { ScanSource } from '../../src/api/scan-source.js';
 import { ChunkSource } from '../../src/lists/chunk-source.js';
 import type { LiveList } from '../../src/lists/types.js';
-import {
-  ENCODINGS,
-  type Form,
-  startClusterForm,
-  startEmbedded,
-  storedKey,
-} from '../conformance/forms.js';
+import { ENCODINGS, type Form, startClusterForm, startEmbedded, storedKey } from '../conformance/forms.js';
 
 export interface Ticket {
   readonly owner?: string;
@@ -28,9 +23,7 @@ export interface Desk {
   readonly others: DefinedCollection<string, Ticket>;
 }
 
-const CUTS = [['\0r'], ['\0r', 't5'], ['\0z']].map(([part, key]) =>
-  storedKey(['tickets', part!], key),
-);
+const CUTS = [['\0r'], ['\0r', 't5'], ['\0z']].map(([part, key]) => storedKey(['tickets', part!], key));
 
 export const FORMS: readonly (readonly [string, () => Promise<Form>])[] = [
   ['an embedded database', () => startEmbedded('one process')],
@@ -42,18 +35,12 @@ export const FORMS: readonly (readonly [string, () => Promise<Form>])[] = [
 export const isOpen = (ticket: Ticket): boolean => ticket.isOpen === true;
 export const keysIn = ({ rows }: { readonly rows: readonly { readonly key: string }[] }): string =>
   rows.map(({ key }) => key).join(' ');
-export const nextOf = async (list: LiveList<string, unknown>): Promise<string> =>
-  keysIn((await list.next()).value!);
+export const nextOf = async (list: LiveList<string, unknown>): Promise<string> => keysIn((await list.next()).value!);
 
-const ticketsOf = (db: Database): Promise<Desk['tickets']> =>
-  db.define<string, Ticket>('tickets', ENCODINGS);
+const ticketsOf = (db: Database): Promise<Desk['tickets']> => db.define<string, Ticket>('tickets', ENCODINGS);
 
 /** Defines a test that begins with the tickets t0 to t9 of `bo`, of which the even ones are open. */
-export function testOn(
-  start: () => Promise<Form>,
-  title: string,
-  body: (desk: Desk) => Promise<void>,
-): void {
+export function testOn(start: () => Promise<Form>, title: string, body: (desk: Desk) => Promise<void>): void {
   it(title, async () => {
     const form = await start();
     const run = async (): Promise<void> => {

@@ -1,4 +1,5 @@
 /** The types of `find`, `live` and filtered counts. Only the type check reads this file. */
+
 import type { ClusterClient, TypedClient } from '../../src/client/index.js';
 import type {
   Database,

@@ -1,4 +1,8 @@
-/** A transaction that reserves a hot key stalls the write queue of an embedded database. Renewals must not wait in that queue. */
+/**
+ * A transaction that reserves a hot key stalls the write queue of an embedded database. Renewals must not wait in that
+ * queue.
+ */
+
 import { expect, it } from 'vitest';
 import { openDb } from '../../src/api/open.js';
 import { ENGINE, SimulatedWorld } from '../support/simulated-world.js';

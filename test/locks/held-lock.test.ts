@@ -1,4 +1,8 @@
-/** A holder counts its lease from the time at which it sent the write, because the store may have applied the write at once. */
+/**
+ * A holder counts its lease from the time at which it sent the write, because the store may have applied the write at
+ * once.
+ */
+
 import { describe, expect, it, vi } from 'vitest';
 import { Contender, type Grant } from '../../src/locks/contender.js';
 import { HeldLock } from '../../src/locks/held-lock.js';

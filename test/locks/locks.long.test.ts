@@ -1,4 +1,8 @@
-/** Locks and elections, in an embedded database and on a cluster with several regions. The simulator's scenario `locks` adds faults. */
+/**
+ * Locks and elections, in an embedded database and on a cluster with several regions. The simulator's scenario `locks`
+ * adds faults.
+ */
+
 import { getEventListeners } from 'node:events';
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { type Db, openDb } from '../../src/api/open.js';
@@ -46,37 +50,35 @@ describe.each([
       await site.world.settled(play(site));
     });
 
-  scene(
-    'serve waiters in order, without polling, and let no newcomer pass them',
-    async ({ world, db }) => {
-      const first = await db.lock('job');
-      const served: number[] = [];
-      const tokens = [first.token];
-      const waiters: Promise<void>[] = [];
-      for (let i = 0; i < 4; i++) {
-        const waiting = db.lock('job').then((lock) => {
-          served.push(i);
-          tokens.push(lock.token);
-          return lock.unlock();
-        });
-        waiters.push(waiting);
-        await world.nap(30);
-      }
-      expect(await db.tryLock('job')).toBeUndefined();
-      const releasedUs = world.world.nowUs;
-      await first.unlock();
-      const last = await db.lock('job');
-      await Promise.all(waiters);
-      expect(served).toEqual([0, 1, 2, 3]);
-      for (const [i, token] of [...tokens.slice(1), last.token].entries())
-        expect(token).toBeGreaterThan(tokens[i] as number);
-      // This is simulated time. The first poll would come after a second.
-      expect(world.world.nowUs - releasedUs).toBeLessThan(500_000);
-      expect(first.signal.reason).toMatchObject({ ...LOST, details: { reason: 'released' } });
-      await first.unlock();
-      expect(await db.tryLock('job')).toBeUndefined();
-    },
-  );
+  scene('serve waiters in order, without polling, and let no newcomer pass them', async ({ world, db }) => {
+    const first = await db.lock('job');
+    const served: number[] = [];
+    const tokens = [first.token];
+    const waiters: Promise<void>[] = [];
+    for (let i = 0; i < 4; i++) {
+      const waiting = db.lock('job').then((lock) => {
+        served.push(i);
+        tokens.push(lock.token);
+        return lock.unlock();
+      });
+      waiters.push(waiting);
+      await world.nap(30);
+    }
+    expect(await db.tryLock('job')).toBeUndefined();
+    const releasedUs = world.world.nowUs;
+    await first.unlock();
+    const last = await db.lock('job');
+    await Promise.all(waiters);
+    expect(served).toEqual([0, 1, 2, 3]);
+    for (const [i, token] of [...tokens.slice(1), last.token].entries()) {
+      expect(token).toBeGreaterThan(tokens[i] as number);
+    }
+    // This is simulated time. The first poll would come after a second.
+    expect(world.world.nowUs - releasedUs).toBeLessThan(500_000);
+    expect(first.signal.reason).toMatchObject({ ...LOST, details: { reason: 'released' } });
+    await first.unlock();
+    expect(await db.tryLock('job')).toBeUndefined();
+  });
 
   scene('have one holder at a time when many callers arrive together', async ({ world, db }) => {
     let holders = 0;
@@ -113,9 +115,7 @@ describe.each([
     const reads = vi.spyOn(LockRows.prototype, 'read');
     const controller = new AbortController();
     const { signal } = controller;
-    const waiters = Promise.allSettled(
-      Array.from({ length: 300 }, () => db.lock('job', { signal })),
-    );
+    const waiters = Promise.allSettled(Array.from({ length: 300 }, () => db.lock('job', { signal })));
     await world.nap(1200);
     expect(reads.mock.calls.length).toBeLessThan(5);
     expect(getEventListeners(signal, 'abort')).toHaveLength(1);
@@ -212,9 +212,7 @@ it('aborts the signal of a holder that is cut off before the next holder starts'
   const [cutOff, other] = [await world.connect(), await world.connect()];
   const old = await world.settled(cutOff.lock('job', { ttlMs: 600 }));
   for (const store of [1, 2, 3]) world.net.link('10.0.2.1', `10.0.0.${store}`).cut();
-  const next = await world.settled(
-    other.lock('job').then(({ token }) => [token > old.token, old.signal.aborted]),
-  );
+  const next = await world.settled(other.lock('job').then(({ token }) => [token > old.token, old.signal.aborted]));
   expect(next).toEqual([true, true]);
 });
 
@@ -243,7 +241,10 @@ it('serves clients in turn, keeps the place of a call that aborts, and frees tha
 });
 
 describe('close during an acquisition', () => {
-  /** Closes the database `turns` microtasks after the write has started or ended. Resolves to true if the caller got the lock. */
+  /**
+   * Closes the database `turns` microtasks after the write has started or ended. Resolves to true if the caller got the
+   * lock.
+   */
   async function acquire(db: Site['bytes'], isWritten: boolean, turns: number): Promise<boolean> {
     const { take } = LockRows.prototype;
     let closing: Promise<void> | undefined;
@@ -293,8 +294,9 @@ it('stops waiting when the cluster refuses the login', async () => {
   const denied = new NokvError('NOKV_DENIED', 'wrong password');
   vi.spyOn(Nodes.prototype, 'refusal', 'get').mockReturnValue(denied);
   for (const store of [1, 2, 3]) world.kill(store);
-  for (const call of [() => client.lock('job'), () => client.election('job').observe().next()])
+  for (const call of [() => client.lock('job'), () => client.election('job').observe().next()]) {
     await expect(world.settled<unknown>(call(), 1000)).rejects.toThrow('wrong password');
+  }
 });
 
 it('makes an embedded database keep no change history', async () => {
@@ -415,14 +417,9 @@ it('refuses invalid arguments and foreign rows', async () => {
     [() => bytes.lock('job', { signal: {} as AbortSignal }), /AbortSignal/],
     [() => bytes.election('job').campaign(7 as unknown as string), /must be a string/],
     [() => bytes.election('job').campaign('v'.repeat(65_537)), /more than 65536 bytes/],
-    [
-      async () =>
-        (await bytes.lock('job')).transaction(() => 0, { isolation: 'snapshot' } as object),
-      /unknown name/,
-    ],
+    [async () => (await bytes.lock('job')).transaction(() => 0, { isolation: 'snapshot' } as object), /unknown name/],
   ];
-  for (const [call, message] of refusals)
-    await expect(world.settled(call())).rejects.toThrow(message);
+  for (const [call, message] of refusals) await expect(world.settled(call())).rejects.toThrow(message);
   for (const value of ['text', 'null', '{"token":-1,"ticket":0}']) {
     await world.settled(bytes.put(keyOf('taken', 'h'), value, { columnFamily: 'lock' }));
     await expect(world.settled(bytes.lock('taken'))).rejects.toMatchObject({

@@ -1,20 +1,12 @@
 /**
- * A small in-memory disk for the log tests. Files are byte arrays. Every call can be made to fail, and a write can be made short. The disk
- * tracks what was synced, so `afterPowerLoss` can keep only synced content and directory entries.
+ * A small in-memory disk for the log tests. Files are byte arrays. Every call can be made to fail, and a write can be
+ * made short. The disk tracks what was synced, so `afterPowerLoss` can keep only synced content and directory entries.
  */
+
 import type { DirectoryLock, FileStat, Fs, FsFile, OpenMode } from '../../src/base/env.js';
 import { IoError } from '../../src/base/errors.js';
 
-export type FakeOp =
-  | 'open'
-  | 'read'
-  | 'write'
-  | 'truncate'
-  | 'sync'
-  | 'syncdir'
-  | 'rename'
-  | 'link'
-  | 'remove';
+export type FakeOp = 'open' | 'read' | 'write' | 'truncate' | 'sync' | 'syncdir' | 'rename' | 'link' | 'remove';
 
 interface Inode {
   bytes: Uint8Array;

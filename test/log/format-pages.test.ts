@@ -1,5 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
+import { runBlocking } from '../../src/base/files/sync-steps.js';
 import { encodeKey, FAMILY_DEFAULT, FAMILY_LOCK } from '../../src/engine/key.js';
 import { ManifestLog } from '../../src/engine/manifest/manifest-log.js';
 import { ValueLogWriter } from '../../src/engine/vlog/writer.js';
@@ -7,7 +8,6 @@ import { WalWriter } from '../../src/engine/wal/writer.js';
 import { createSimEnv } from '../../src/sim/env/sim-env.js';
 import { appendBatch, WAL_PATH } from '../engine/wal/wal-files.js';
 import { FakeFs } from './fake-fs.js';
-import { runBlocking } from '../../src/base/files/sync-steps.js';
 
 const BOOT = 'boot-a';
 
@@ -21,9 +21,7 @@ function hex(bytes: Uint8Array): string {
 
 /** The bytes of the first dump on a page that starts like this; `*` stands for lines like the one before. */
 function dumpOn(text: string, firstBytes: string): string {
-  const block =
-    text.split(/```(?:text)?/).find((part) => part.trimStart().startsWith(`0  ${firstBytes}`)) ??
-    '';
+  const block = text.split(/```(?:text)?/).find((part) => part.trimStart().startsWith(`0  ${firstBytes}`)) ?? '';
   const bytes: string[] = [];
   for (const line of block.trim().split('\n')) {
     const match = /^\s*(\d+)  ((?:[0-9a-f]{2} ?)+)/.exec(line);

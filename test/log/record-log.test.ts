@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import { FORMAT_VERSION } from '../../src/log/format-version.js';
 import { viewOf } from '../../src/base/bytes/codec.js';
 import { crc32, crc32Of } from '../../src/base/bytes/crc32.js';
 import { CorruptionError, FormatError } from '../../src/base/errors.js';
 import { Prng } from '../../src/base/prng.js';
+import { FORMAT_VERSION } from '../../src/log/format-version.js';
 import { recordHeaderCrc } from '../../src/log/record-log-crc.js';
 import {
   decodeLogHeader,
@@ -36,12 +36,7 @@ describe('recordHeaderCrc', () => {
     for (let i = 0; i < 2000; i++) {
       random.fill(bytes);
       const chain = i === 0 ? 0 : random.u32();
-      const words = [0, 4, 8, 12].map((at) => view.getUint32(at, true)) as [
-        number,
-        number,
-        number,
-        number,
-      ];
+      const words = [0, 4, 8, 12].map((at) => view.getUint32(at, true)) as [number, number, number, number];
       expect(recordHeaderCrc(...words, chain)).toBe(crc32Of(bytes, chain));
     }
   });
@@ -63,13 +58,9 @@ describe('encodeLogHeader', () => {
   });
 
   it('refuses a boot id or identity that would not come back', () => {
-    expect(() => encodeLogHeader(MAGIC_WAL, { ...INIT, bootId: 'x'.repeat(65) })).toThrow(
-      'boot id',
-    );
+    expect(() => encodeLogHeader(MAGIC_WAL, { ...INIT, bootId: 'x'.repeat(65) })).toThrow('boot id');
     expect(() => encodeLogHeader(MAGIC_WAL, { ...INIT, bootId: 'a b' })).toThrow('boot id');
-    expect(() => encodeLogHeader(MAGIC_WAL, { ...INIT, identity: 'ABCDEF0123456789' })).toThrow(
-      'identity',
-    );
+    expect(() => encodeLogHeader(MAGIC_WAL, { ...INIT, identity: 'ABCDEF0123456789' })).toThrow('identity');
     expect(() => encodeLogHeader(MAGIC_WAL, { ...INIT, fileNumber: 0 })).toThrow('file number');
   });
 });
@@ -102,8 +93,7 @@ describe('decodeLogHeader', () => {
       bytes[10] = type;
       return resign(bytes);
     };
-    const typeOf = (bytes: Uint8Array): number =>
-      decodeLogHeader(bytes, bytes.length, MAGIC_WAL, 'f').checksumType;
+    const typeOf = (bytes: Uint8Array): number => decodeLogHeader(bytes, bytes.length, MAGIC_WAL, 'f').checksumType;
     expect([typeOf(typed(1, 1)), typeOf(typed(2, 1)), typeOf(typed(3, 1))]).toEqual([1, 1, 1]);
     expect(typeOf(typed(3, 2))).toBe(2);
     expect(() => typeOf(typed(2, 2))).toThrow(CorruptionError);
@@ -128,26 +118,18 @@ describe('decodeLogHeader', () => {
     ] as const) {
       const bad = encodeLogHeader(MAGIC_WAL, INIT);
       bad[at] = value;
-      expect(() => decodeLogHeader(resign(bad), bad.length, MAGIC_WAL, 'f'), `byte ${at}`).toThrow(
-        CorruptionError,
-      );
+      expect(() => decodeLogHeader(resign(bad), bad.length, MAGIC_WAL, 'f'), `byte ${at}`).toThrow(CorruptionError);
     }
     const orphan = encodeLogHeader(MAGIC_WAL, { ...INIT, continues: undefined });
     orphan[108] = 1;
-    expect(() => decodeLogHeader(resign(orphan), orphan.length, MAGIC_WAL, 'f')).toThrow(
-      CorruptionError,
-    );
+    expect(() => decodeLogHeader(resign(orphan), orphan.length, MAGIC_WAL, 'f')).toThrow(CorruptionError);
   });
 });
 
 describe('RecordScanner', () => {
   it('finds nothing, cleanly, in a file that is only its header', () => {
     const bytes = encodeLogHeader(MAGIC_WAL, INIT);
-    const scanner = scanRecords(
-      bytes,
-      bytes.length,
-      decodeLogHeader(bytes, bytes.length, MAGIC_WAL, 'f'),
-    );
+    const scanner = scanRecords(bytes, bytes.length, decodeLogHeader(bytes, bytes.length, MAGIC_WAL, 'f'));
     expect(scanner.next()).toBe(false);
     expect(scanner.next()).toBe(false);
     expect(scanner).toMatchObject({ scanEnd: 'clean', end: LOG_HEADER_BYTES, count: 0 });

@@ -3,12 +3,7 @@ import { viewOf } from '../../src/base/bytes/codec.js';
 import { ClosedError, IoError, ReadOnlyError } from '../../src/base/errors.js';
 import { Prng } from '../../src/base/prng.js';
 import { createLogFile, RecordLogWriter } from '../../src/log/record-log-writer.js';
-import {
-  decodeLogHeader,
-  LOG_HEADER_BYTES,
-  MAGIC_WAL,
-  scanRecords,
-} from '../../src/log/record-log.js';
+import { decodeLogHeader, LOG_HEADER_BYTES, MAGIC_WAL, scanRecords } from '../../src/log/record-log.js';
 import { repetitions } from '../support/depth.js';
 import { thrownBy } from '../support/outcomes.js';
 import { FakeFs } from './fake-fs.js';
@@ -33,19 +28,10 @@ function append(writer: RecordLogWriter, length: number, fill: number, type = 1)
 /** [type, length, first byte, syncedThrough] of every record; throws on anything but a clean end. */
 function recordsOf(fs: FakeFs): number[][] {
   const bytes = fs.bytesOf('d/log');
-  const scanner = scanRecords(
-    bytes,
-    bytes.length,
-    decodeLogHeader(bytes, bytes.length, MAGIC_WAL, 'd/log'),
-  );
+  const scanner = scanRecords(bytes, bytes.length, decodeLogHeader(bytes, bytes.length, MAGIC_WAL, 'd/log'));
   const rows = [];
   while (scanner.next()) {
-    rows.push([
-      scanner.type,
-      scanner.payloadLength,
-      bytes[scanner.payloadStart] ?? -1,
-      scanner.syncedThrough,
-    ]);
+    rows.push([scanner.type, scanner.payloadLength, bytes[scanner.payloadStart] ?? -1, scanner.syncedThrough]);
   }
   expect(scanner.scanEnd).toBe('clean');
   return rows;
@@ -106,22 +92,19 @@ describe('RecordLogWriter', () => {
     expect(recordsOf(fs)).toHaveLength(1);
   });
 
-  it.each(['truncate', 'sync'])(
-    'latches with outcome unknown when the %s after a failed write fails',
-    async (call) => {
-      const { fs, writer } = newLog();
-      let writes = 0;
-      fs.shorten = () => 7;
-      fs.fault = (op) => ((op === 'write' && ++writes === 2) || op === call ? 'EIO' : undefined);
-      const error = await writer.syncCut(thrownBy(() => append(writer, 10, 1)));
-      expect(error).toMatchObject({ code: 'NOKV_IO', outcome: 'unknown' });
-      fs.fault = () => undefined;
-      expect(() => append(writer, 10, 1)).toThrow(ReadOnlyError);
-      await expect(writer.sync()).rejects.toThrow(ReadOnlyError);
-      expect(() => writer.syncBlocking()).toThrow(ReadOnlyError);
-      expect(writer.failure).toBeInstanceOf(IoError);
-    },
-  );
+  it.each(['truncate', 'sync'])('latches with outcome unknown when the %s after a failed write fails', async (call) => {
+    const { fs, writer } = newLog();
+    let writes = 0;
+    fs.shorten = () => 7;
+    fs.fault = (op) => ((op === 'write' && ++writes === 2) || op === call ? 'EIO' : undefined);
+    const error = await writer.syncCut(thrownBy(() => append(writer, 10, 1)));
+    expect(error).toMatchObject({ code: 'NOKV_IO', outcome: 'unknown' });
+    fs.fault = () => undefined;
+    expect(() => append(writer, 10, 1)).toThrow(ReadOnlyError);
+    await expect(writer.sync()).rejects.toThrow(ReadOnlyError);
+    expect(() => writer.syncBlocking()).toThrow(ReadOnlyError);
+    expect(writer.failure).toBeInstanceOf(IoError);
+  });
 
   it('latches permanently after a failed sync of either form', async () => {
     for (const isBlocking of [true, false]) {
@@ -230,12 +213,7 @@ describe('RecordLogWriter', () => {
       fs.fault = (op) => (op === 'write' && random.chance(1, 6) ? 'EIO' : undefined);
       for (let step = 0; step < 200; step++) {
         if (random.chance(1, 5)) writer.syncBlocking();
-        const row = [
-          1 + random.below(4),
-          1 + random.below(90),
-          random.below(256),
-          writer.syncedBytes,
-        ];
+        const row = [1 + random.below(4), 1 + random.below(90), random.below(256), writer.syncedBytes];
         try {
           append(writer, row[1] as number, row[2] as number, row[0]);
           expected.push(row);

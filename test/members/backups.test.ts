@@ -19,10 +19,9 @@ async function twoMembers(options = TINY) {
   const host = await machine.settled(machine.open(options));
   const guest = await machine.settled(machine.open(options));
   const fill = async (name: string): Promise<void> => {
-    for (let i = 0; i < 40; i++)
-      await machine.settled(
-        guest.db.put(`k${i}`, Buffer.alloc(i % 4 === 0 ? 40 * KIB : 900, name)),
-      );
+    for (let i = 0; i < 40; i++) {
+      await machine.settled(guest.db.put(`k${i}`, Buffer.alloc(i % 4 === 0 ? 40 * KIB : 900, name)));
+    }
   };
   return { machine, host, guest, fill };
 }
@@ -73,9 +72,7 @@ describe('the backup and the export of a member', () => {
     let isEdited = false;
     const killing = new Promise<void>((resolve) => {
       machine.fs.onOperation = ({ op, path }, phase) => {
-        isEdited ||=
-          path.includes('ingest-') ||
-          (op === 'link' && /\d\.sst$/.test(path) && !path.includes('staged'));
+        isEdited ||= path.includes('ingest-') || (op === 'link' && /\d\.sst$/.test(path) && !path.includes('staged'));
         if (!isEdited || phase !== 'before' || !path.endsWith('LOCK.head')) return;
         machine.fs.onOperation = undefined;
         resolve(killOwner(machine, host, [host, guest]));
@@ -119,8 +116,7 @@ describe('the backup follower of a member', () => {
     expect(guest.isKeptAlive).toBe(false);
     void guest.db.put('last', 'before close');
     await machine.settled(guest.db.close());
-    for (const [at, rows] of states)
-      expect(await restoredAt(machine, at)).toEqual({ rows, receipts: 0 });
+    for (const [at, rows] of states) expect(await restoredAt(machine, at)).toEqual({ rows, receipts: 0 });
     expect((await restoredAt(machine, 'latest')).rows).toEqual(rowsOf(host.db));
     // The time of the write that was not logged before the owner's death is unknown.
     const { windows } = await coveredWindows(host.env, await openTarget(host.env, TARGET));
@@ -131,9 +127,7 @@ describe('the backup follower of a member', () => {
     const { machine, host, guest } = await twoMembers();
     const first = await machine.settled(guest.db.followBackup(TARGET));
     const refused = async (target: string): Promise<void> =>
-      expect(machine.settled(host.db.followBackup(target))).rejects.toThrow(
-        'already has a follower',
-      );
+      expect(machine.settled(host.db.followBackup(target))).rejects.toThrow('already has a follower');
     await refused(TARGET);
     await machine.settled(first.checkpoint());
     host.stopOwner?.();
@@ -142,9 +136,7 @@ describe('the backup follower of a member', () => {
     await machine.settled(first.stop());
     const second = await machine.settled(host.db.followBackup(TARGET));
     await host.db.put('c', '3');
-    expect(
-      (await restoredAt(machine, await machine.settled(second.checkpoint()))).rows,
-    ).toHaveLength(3);
+    expect((await restoredAt(machine, await machine.settled(second.checkpoint()))).rows).toHaveLength(3);
     expect(second.stats()).toMatchObject({ gaps: 0, fullBackups: 0 });
 
     // The member dies: its connection ends, and it never runs again.
@@ -163,9 +155,7 @@ describe('the backup follower of a member', () => {
     const follower = await machine.settled(guest.db.followBackup(TARGET));
     await machine.settled(follower.checkpoint());
     const value = Buffer.alloc(KIB, 'v');
-    await host.db.batch(
-      Array.from({ length: 1024 }, (_, i) => ({ type: 'put', key: `k${i}`, value })),
-    );
+    await host.db.batch(Array.from({ length: 1024 }, (_, i) => ({ type: 'put', key: `k${i}`, value })));
     const { handler } = guest.end!;
     const onData = handler.onData.bind(handler);
     handler.onData = (bytes) => {

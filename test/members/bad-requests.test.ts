@@ -110,10 +110,7 @@ type Peer = Awaited<ReturnType<typeof connect>>;
 
 test.each<[string, (peer: Peer) => unknown]>([
   ['an unknown message', ({ channel }) => channel.begin(99)],
-  [
-    'an unknown call',
-    ({ channel }) => channel.begin(KIND_CALL).raw(Buffer.from('\x01\x08toString')),
-  ],
+  ['an unknown call', ({ channel }) => channel.begin(KIND_CALL).raw(Buffer.from('\x01\x08toString'))],
   ['a truncated write', ({ channel }) => write(channel, { rest: [] })],
   ['a slot beyond the limit', ({ channel }) => write(channel, { slot: SLOTS_MAX })],
   ['an unknown flag', ({ channel }) => write(channel, { flags: 64 })],
@@ -123,23 +120,14 @@ test.each<[string, (peer: Peer) => unknown]>([
   ['a delete with a value', ({ channel }) => write(channel, { kind: KIND_DELETE })],
   ['a range that leaves its family', ({ channel }) => write(channel, { kind: KIND_RANGE_DELETE })],
   ['a TTL without an expiry time', ({ channel }) => write(channel, { rest: [2, 5, 0] })],
-  [
-    'an urgent atomic run',
-    ({ channel }) => writeRun(channel, { flags: FLAG_RUN | FLAG_ATOMIC | 2 }),
-  ],
+  ['an urgent atomic run', ({ channel }) => writeRun(channel, { flags: FLAG_RUN | FLAG_ATOMIC | 2 })],
   ['an urgent run', ({ channel }) => writeRun(channel, { flags: FLAG_RUN | 2 })],
   ['a run with an unknown collection', ({ channel }) => writeRun(channel, { number: 2 })],
   ['a run with a bad description', ({ channel }) => writeRun(channel, { description: '[1' })],
-  [
-    'a run with a bad encoding',
-    ({ channel }) => writeRun(channel, { description: USERS.replace('json', 'utf8') }),
-  ],
+  ['a run with a bad encoding', ({ channel }) => writeRun(channel, { description: USERS.replace('json', 'utf8') })],
   ['a run with too few rows', ({ channel }) => writeRun(channel, { rows: 2 })],
   ['a run with too many rows', ({ channel }) => writeRun(channel, { rows: 0 })],
-  [
-    'a run with a foreign row',
-    ({ channel }) => writeRun(channel, { key: storedKey(['other', '\0r'], 'a') }),
-  ],
+  ['a run with a foreign row', ({ channel }) => writeRun(channel, { key: storedKey(['other', '\0r'], 'a') })],
   ['a frame beyond the limit', ({ end }) => end.write(Buffer.alloc(8, 0xff))],
   ['a wrong checksum', ({ end }) => end.write(Uint8Array.of(2, 0, 0, 0, 1, 0, 0, 0, 4, 1))],
 ])('%s closes only its own connection, and writes nothing', async (_name, send) => {

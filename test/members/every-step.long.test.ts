@@ -6,10 +6,10 @@ import { stride } from '../support/depth.js';
 import { patch } from '../support/patch.js';
 import { type Death, dieAtStep } from './every-step.js';
 
-/** Lets the owner die at a sample of its steps. Returns the steps of the first run with a violation, or else the sample. */
-async function dieAtEveryStep(
-  death: Death,
-): Promise<{ steps: string[]; violation?: Violation | undefined }> {
+/**
+ * Lets the owner die at a sample of its steps. Returns the steps of the first run with a violation, or else the sample.
+ */
+async function dieAtEveryStep(death: Death): Promise<{ steps: string[]; violation?: Violation | undefined }> {
   const whole = await dieAtStep(Infinity, death);
   if (whole.violation !== undefined) return whole;
   const isChosen = sampler(stride(10, 1));
@@ -24,17 +24,15 @@ async function dieAtEveryStep(
   return { steps };
 }
 
-it.each(['kill', 'power'] as const)(
-  'keeps every guarantee, at whichever step the owner dies: %s',
-  async (death) => {
-    const { steps, violation } = await dieAtEveryStep(death);
-    expect(violation, `at step ${steps.length}`).toBeUndefined();
-    for (const kind of [/^write .*\.wal$/, /^sync .*\.wal$/, /^write .*head$/, /^a message$/])
-      expect(steps).toContainEqual(expect.stringMatching(kind));
-    // The second owner has recovered the database.
-    expect(steps.filter((step) => step.startsWith('listen'))).toHaveLength(2);
-  },
-);
+it.each(['kill', 'power'] as const)('keeps every guarantee, at whichever step the owner dies: %s', async (death) => {
+  const { steps, violation } = await dieAtEveryStep(death);
+  expect(violation, `at step ${steps.length}`).toBeUndefined();
+  for (const kind of [/^write .*\.wal$/, /^sync .*\.wal$/, /^write .*head$/, /^a message$/]) {
+    expect(steps).toContainEqual(expect.stringMatching(kind));
+  }
+  // The second owner has recovered the database.
+  expect(steps.filter((step) => step.startsWith('listen'))).toHaveLength(2);
+});
 
 it('finds a write that applies twice when receipts are disabled', async () => {
   const undo = patch(

@@ -1,4 +1,5 @@
 /** A small fixed program of the simulator's scenario `members`, in which the owner dies at a chosen step. */
+
 import { LOSE_UNSYNCED } from '../../src/sim/env/mem-crash.js';
 import { ENGINE } from '../../src/sim/nodes/workdir.js';
 import { runSeed, type SimRun } from '../../src/sim/run.js';
@@ -14,8 +15,9 @@ export type Death = 'kill' | 'power';
 const WRITERS = 2;
 
 /**
- * The first member creates the database and becomes the host. The second runs every workload once, and then again while the host closes,
- * so the steps include a clean close and a recovery. Returns the steps up to the one that the owner did not live to take.
+ * The first member creates the database and becomes the host. The second runs every workload once, and then again while
+ * the host closes, so the steps include a clean close and a recovery. Returns the steps up to the one that the owner
+ * did not live to take.
  */
 export async function dieAtStep(
   step: number,
@@ -33,7 +35,8 @@ export async function dieAtStep(
         if (user.slot === 0) return;
         // The definition of a collection and its indexes adds many steps.
         const workloads = all.filter((one) => IS_FULL || !(one instanceof DefinedPipelines));
-        // These transfers share a snapshot, so a new owner must not accept one whose rival the previous owner has committed.
+        // These transfers share a snapshot, so a new owner must not accept one whose rival the previous owner has
+        // committed.
         const rivals = [new MemberBank(), new MemberBank()];
         await Promise.all([...workloads, ...rivals].map((workload) => workload.step(user)));
         if (hasClosed) return;

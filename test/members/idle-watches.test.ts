@@ -1,4 +1,5 @@
 /** The watches of a member while their ranges have no changes. */
+
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { RequestWriter } from '../../src/members/member/request-writer.js';
 import { take } from '../engine/watch/watch-fixture.js';

@@ -1,4 +1,5 @@
 /** Workdirs inside a Git repository, in real processes. */
+
 import { execFileSync } from 'node:child_process';
 import {
   copyFileSync,
@@ -108,33 +109,30 @@ describe.runIf(hasLinux('sockets and inode numbers') && hasProgram('git'))('in a
     expect(readdirSync(workdir)).toEqual(before);
   });
 
-  it.each(['deleted', 'replaced'])(
-    'all members see new writes after the head is %s',
-    async (how) => {
-      const workdir = temporaryDirectory();
-      const head = join(workdir, 'LOCK.head');
-      const lose = (): void => {
-        if (how === 'deleted') return rmSync(head);
-        copyFileSync(head, `${head}.copy`);
-        renameSync(`${head}.copy`, head);
-      };
-      const [first, late, reader] = [
-        await MemberProcess.open(workdir),
-        new MemberProcess(workdir),
-        new MemberProcess(workdir),
-      ];
-      await Promise.all([late.run('0'), reader.run('0')]);
-      lose();
-      await late.run('open()');
-      await late.run(`db.put('n', 1)`);
-      for (const member of [late, first]) expect(await member.run(`db.get('n')`)).toBe(1);
-      lose();
-      await reader.run('open({ readOnly: true })');
-      await first.run(`db.put('n', 2)`);
-      for (const member of [late, first]) expect(await member.run(`db.get('n')`)).toBe(2);
-      await expect.poll(() => reader.run(`db.get('n')`), { timeout: 30_000 }).toBe(2);
-    },
-  );
+  it.each(['deleted', 'replaced'])('all members see new writes after the head is %s', async (how) => {
+    const workdir = temporaryDirectory();
+    const head = join(workdir, 'LOCK.head');
+    const lose = (): void => {
+      if (how === 'deleted') return rmSync(head);
+      copyFileSync(head, `${head}.copy`);
+      renameSync(`${head}.copy`, head);
+    };
+    const [first, late, reader] = [
+      await MemberProcess.open(workdir),
+      new MemberProcess(workdir),
+      new MemberProcess(workdir),
+    ];
+    await Promise.all([late.run('0'), reader.run('0')]);
+    lose();
+    await late.run('open()');
+    await late.run(`db.put('n', 1)`);
+    for (const member of [late, first]) expect(await member.run(`db.get('n')`)).toBe(1);
+    lose();
+    await reader.run('open({ readOnly: true })');
+    await first.run(`db.put('n', 2)`);
+    for (const member of [late, first]) expect(await member.run(`db.get('n')`)).toBe(2);
+    await expect.poll(() => reader.run(`db.get('n')`), { timeout: 30_000 }).toBe(2);
+  });
 
   it('a new member is refused while an earlier one holds the rows of lost files', async () => {
     const workdir = temporaryDirectory();

@@ -22,8 +22,7 @@ async function twoMembers() {
   const machine = new LocalMachine();
   const host = await machine.settled(machine.open(OPTIONS));
   const guest = await machine.settled(machine.open(OPTIONS));
-  const leftOver = (): string[] =>
-    machine.fs.list('/db').filter((name) => /staged|set-aside/.test(name));
+  const leftOver = (): string[] => machine.fs.list('/db').filter((name) => /staged|set-aside/.test(name));
   const untilStaged = async (): Promise<void> => {
     while (leftOver().length === 0) await machine.clock.nextTurn();
     await machine.quiet();
@@ -93,10 +92,7 @@ describe('the ingest of a member', () => {
       expect(result.seq).toBe(guest.db.getEntry('a')?.version);
       await machine.settled(guest.db.put('b', 'later'), 50);
       const seen = [(await watch.next()).value, (await machine.settled(watch.next())).value];
-      expect(seen.map((change) => change?.type === 'put' && text(change.value))).toEqual([
-        'in',
-        'later',
-      ]);
+      expect(seen.map((change) => change?.type === 'put' && text(change.value))).toEqual(['in', 'later']);
       expect(leftOver()).toEqual([]);
     }
   });
@@ -127,9 +123,7 @@ describe('the ingest of a member', () => {
     const { machine, guest, leftOver } = await twoMembers();
     guest.end!.isDeaf = guest.end!.other.isDeaf = true;
     const path = await build(guest.env, '/in', 'a');
-    await expect(
-      machine.settled(guest.db.ingest([path], { move: true }), 500),
-    ).rejects.toMatchObject({
+    await expect(machine.settled(guest.db.ingest([path], { move: true }), 500)).rejects.toMatchObject({
       code: 'NOKV_TIMEOUT',
       outcome: 'unknown',
     });

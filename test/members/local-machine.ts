@@ -1,20 +1,15 @@
 /**
- * Several members on one simulated disk, in this thread. Connections deliver in a later turn of the real event loop, so a test need not
- * drive them, and time passes only when the test advances the clock.
+ * Several members on one simulated disk, in this thread. Connections deliver in a later turn of the real event loop, so
+ * a test need not drive them, and time passes only when the test advances the clock.
  */
+
 import { setImmediate } from 'node:timers';
 import type { ByteDb } from '../../src/api/db.js';
 import { openBytes } from '../../src/api/open-bytes.js';
-import type {
-  Connection,
-  ConnectionHandler,
-  Env,
-  MemberSite,
-  OwnerSite,
-} from '../../src/base/env.js';
-import { ThreadMemory } from '../../src/base/thread-memory.js';
+import type { Connection, ConnectionHandler, Env, MemberSite, OwnerSite } from '../../src/base/env.js';
 import { errorToPlain, IoError } from '../../src/base/errors.js';
 import { HEAD_NAME } from '../../src/base/member-site.js';
+import { ThreadMemory } from '../../src/base/thread-memory.js';
 import type { OpenOptions } from '../../src/engine/options.js';
 import { runOwner } from '../../src/members/owner/owner.js';
 import type { MemFs } from '../../src/sim/env/mem-fs.js';
@@ -46,8 +41,9 @@ export class End implements Connection {
 
   deliverSoon(): void {
     setImmediate(() => {
-      while (this.#input.length > 0 && !this.isPaused && !this.isDeaf && !this.isClosed)
+      while (this.#input.length > 0 && !this.isPaused && !this.isDeaf && !this.isClosed) {
         this.handler.onData(this.#input.shift()!);
+      }
       if (this.other.isClosed && !this.isClosed && !this.isDeaf) this.destroy();
     });
   }
@@ -119,11 +115,7 @@ export class LocalMachine {
     return process;
   }
 
-  async open(
-    options: OpenOptions = {},
-    workdir = '/db',
-    memoryBytes?: number,
-  ): Promise<Process & { db: ByteDb }> {
+  async open(options: OpenOptions = {}, workdir = '/db', memoryBytes?: number): Promise<Process & { db: ByteDb }> {
     const process = this.start(memoryBytes);
     const db = await openBytes(process.env, workdir, { multiProcess: true, ...options });
     return Object.assign(process, { db });

@@ -1,4 +1,8 @@
-/** A real process in which a test opens a database with `multiProcess`. It runs fixtures/member-process.cjs, and ends with the test. */
+/**
+ * A real process in which a test opens a database with `multiProcess`. It runs fixtures/member-process.cjs, and ends
+ * with the test.
+ */
+
 import { type ChildProcessWithoutNullStreams, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { cpSync, readFileSync } from 'node:fs';
@@ -24,12 +28,16 @@ export interface ProcessOptions {
 
 export type Installation = Required<Pick<ProcessOptions, 'installed' | 'command'>>;
 
-/** Copies the library and the fixture to where every user can read them. The library also looks for the addon beside the main program. */
+/**
+ * Copies the library and the fixture to where every user can read them. The library also looks for the addon beside the
+ * main program.
+ */
 export function install({ hasAddon }: { readonly hasAddon: boolean }): Installation {
   const installed = suiteDirectory();
   const addon = hasAddon ? ['node_modules/fs-native-extensions'] : [];
-  for (const name of ['entry', 'dist/node', ...addon])
+  for (const name of ['entry', 'dist/node', ...addon]) {
     cpSync(join(ROOT, name), join(installed, name), { recursive: true });
+  }
   const program = join(installed, 'member.cjs');
   cpSync(MEMBER_PROGRAM, program);
   spawnSync('chmod', ['-R', 'a+rX', installed]);
@@ -72,7 +80,10 @@ export class MemberProcess {
     return member;
   }
 
-  /** Evaluates an expression, which may use `await`. Expressions begin in the order of the calls, and do not wait for each other. */
+  /**
+   * Evaluates an expression, which may use `await`. Expressions begin in the order of the calls, and do not wait for
+   * each other.
+   */
   async run(code: string): Promise<unknown> {
     const id = ++this.#lastId;
     this.child.stdin.write(`${JSON.stringify({ id, code })}\n`);
@@ -110,7 +121,10 @@ export function ownerPid(workdir: string): number {
   return (JSON.parse(readFileSync(join(workdir, 'LOCK'), 'utf8')) as { pid: number }).pid;
 }
 
-/** Returns an expression that starts `count` increments of the key `n`, each in a request of its own, and does not wait for them. */
+/**
+ * Returns an expression that starts `count` increments of the key `n`, each in a request of its own, and does not wait
+ * for them.
+ */
 export const startAdds = (count: number): string => `{
   length: await (async () => {
     globalThis.adds = [];

@@ -1,4 +1,8 @@
-/** The handshake of the owner's named pipe, on a simulated disk and network. A stranger may read the workdir, but not write it. */
+/**
+ * The handshake of the owner's named pipe, on a simulated disk and network. A stranger may read the workdir, but not
+ * write it.
+ */
+
 import { describe, expect, it } from 'vitest';
 import type { Connection, ConnectionHandler } from '../../src/base/env.js';
 import { IoError } from '../../src/base/errors.js';

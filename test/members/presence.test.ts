@@ -1,4 +1,5 @@
 /** What proves the end of a member or an owner on the real machine. Sockets follow the rules of BSD here. */
+
 import { readdirSync, realpathSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it, vi } from 'vitest';

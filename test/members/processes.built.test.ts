@@ -1,4 +1,5 @@
 /** Members in real processes, which come and go. The long tier has the rarer cases, and those that need root. */
+
 import { once } from 'node:events';
 import { closeSync, linkSync, openSync, readdirSync, statSync } from 'node:fs';
 import { connect } from 'node:net';

@@ -1,4 +1,7 @@
-/** Members in threads, in other runtimes and in unusual workdirs. users.long.built.test.ts has the cases that need root. */
+/**
+ * Members in threads, in other runtimes and in unusual workdirs. users.long.built.test.ts has the cases that need root.
+ */
+
 import { once } from 'node:events';
 import { linkSync, lstatSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
@@ -20,10 +23,7 @@ describe.runIf(hasLinux())('members in real processes', () => {
   it('run in the workers of node:cluster', async () => {
     const args = [join(import.meta.dirname, 'fixtures', 'cluster.cjs'), ROOT, temporaryDirectory()];
     const run = await runAsync(process.execPath, args);
-    expect([JSON.parse(outputOf(run)), run.stderr]).toEqual([
-      { sums: numbers(1, 600), stored: 600 },
-      '',
-    ]);
+    expect([JSON.parse(outputOf(run)), run.stderr]).toEqual([{ sums: numbers(1, 600), stored: 600 }, '']);
   });
 
   it('take over from an owner that calls process.exit', async () => {
@@ -104,9 +104,7 @@ describe.runIf(hasLinux())('members in real processes', () => {
     outputOf(await runAsync('cp', ['-al', `${workdir}/.`, copy]));
     const member = await MemberProcess.open(workdir);
     expect([await member.run(`db.add('n', 1)`), ownerPid(workdir)]).toEqual([1, owner.child.pid]);
-    await expect(once(connect(join(copy, 'LOCK.owner')), 'connect')).rejects.toThrow(
-      'ECONNREFUSED',
-    );
+    await expect(once(connect(join(copy, 'LOCK.owner')), 'connect')).rejects.toThrow('ECONNREFUSED');
   });
 
   it('join an owner whose socket has been deleted', async () => {

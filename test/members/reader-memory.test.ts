@@ -1,4 +1,5 @@
 /** A reader must recycle its arenas, because the garbage collector lets dropped ones pile up. */
+
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import type { ByteDb } from '../../src/api/db.js';
 import { KIB } from '../../src/base/limits.js';

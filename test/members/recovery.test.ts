@@ -34,11 +34,7 @@ test('an owner whose sync has failed makes way when any process opens the databa
   await machine.settled(other.db.close().catch(() => undefined));
   const { db } = await machine.settled(machine.open());
   await machine.settled(Promise.all([db.put('reopened', '1'), host.db.put('host', '1')]));
-  expect(rowsOf(host.db.scan()).filter((row) => row !== 'doubt=1')).toEqual([
-    'before=1',
-    'host=1',
-    'reopened=1',
-  ]);
+  expect(rowsOf(host.db.scan()).filter((row) => row !== 'doubt=1')).toEqual(['before=1', 'host=1', 'reopened=1']);
 });
 
 describe('a read-only member that has fallen behind the head', () => {
@@ -64,8 +60,7 @@ describe('a read-only member whose workdir was created again', () => {
     for (let i = 0; i < 20; i++) await first.db.put('old', '1');
     const { db } = await machine.open({ readOnly: true });
     await machine.settled(first.db.close());
-    for (const path of machine.fs.paths())
-      if (machine.fs.stat(path)?.isFile === true) machine.fs.remove(path);
+    for (const path of machine.fs.paths()) if (machine.fs.stat(path)?.isFile === true) machine.fs.remove(path);
 
     const second = await machine.open();
     await second.db.put('a', '1');

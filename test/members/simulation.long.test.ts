@@ -10,8 +10,9 @@ it('members keep their guarantees under all faults', async () => {
   const settings = { scenario: 'members', seed, seeds, faults: FAULT_KINDS, stormMs: 20_000 };
   const { failure, counts } = await runSeeds(settings);
   expect(failure).toBeUndefined();
-  for (const name of ['kills', 'powerCuts', 'freezes', 'resets', 'slowDisks'] as const)
+  for (const name of ['kills', 'powerCuts', 'freezes', 'resets', 'slowDisks'] as const) {
     expect(counts[name], name).toBeGreaterThan(0);
+  }
   expect(counts.owners).toBeGreaterThan(2.5 * seeds);
   expect(counts.operations).toBeGreaterThan(500 * seeds);
 });

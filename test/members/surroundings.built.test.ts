@@ -1,9 +1,10 @@
 /** Members on the real machine: a faked clock, a deleted current directory, and the probe of the lock. */
+
 import { realpathSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
-import { takeDirectoryLock } from '../env/fixtures/lock-site.js';
 import { isHolderAlive } from '../../src/env/members/holder-probe.js';
 import { createNodeHost } from '../../src/env/node-host.js';
+import { takeDirectoryLock } from '../env/fixtures/lock-site.js';
 import { temporaryDirectory } from '../env/temp-directory.js';
 import { hasPosix } from '../support/requires.js';
 import { MemberProcess } from './member-process.js';

@@ -1,4 +1,5 @@
 /** Which members start a thread after the loss of the owner, and when. */
+
 import { expect, test } from 'vitest';
 import { KIB } from '../../src/base/limits.js';
 import { LocalMachine } from './local-machine.js';

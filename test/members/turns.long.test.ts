@@ -21,15 +21,9 @@ interface Counters extends Rows {
   transaction(fn: (txn: Rows) => unknown, options?: { retries: number }): Promise<unknown>;
 }
 
-const times = <T>(length: number, make: (i: number) => T): T[] =>
-  Array.from({ length }, (_, i) => make(i));
+const times = <T>(length: number, make: (i: number) => T): T[] => Array.from({ length }, (_, i) => make(i));
 
-function increment(
-  rows: Counters,
-  key: string,
-  meanwhile?: (txn: Rows) => unknown,
-  retries = 10,
-): Promise<unknown> {
+function increment(rows: Counters, key: string, meanwhile?: (txn: Rows) => unknown, retries = 10): Promise<unknown> {
   return rows.transaction(
     async (txn) => {
       const n = txn.get(key)?.n ?? 0;
@@ -42,11 +36,7 @@ function increment(
 
 async function countersOf(db: ByteDb, kind: string): Promise<Counters> {
   if (kind === 'plain') return db.collection('counters', ENCODINGS) as unknown as Counters;
-  const rows = (await db.define('counters', ENCODINGS)) as DefinedCollection<
-    string,
-    { n: number },
-    'sync'
-  >;
+  const rows = (await db.define('counters', ENCODINGS)) as DefinedCollection<string, { n: number }, 'sync'>;
   await rows.index('n', { fields: ['n'] });
   return rows;
 }
@@ -71,9 +61,7 @@ async function withStoppedGuest(kind?: string) {
   const all = await twoMembers(kind);
   const { rows, end } = all.guest;
   let attempts = 0;
-  const waiting = times(20, () =>
-    increment(rows, 'hot', () => (end!.isDeaf ||= ++attempts === 21)),
-  );
+  const waiting = times(20, () => increment(rows, 'hot', () => (end!.isDeaf ||= ++attempts === 21)));
   await all.machine.quiet();
   expect(end!.isDeaf).toBe(true);
   return { waiting, ...all };
@@ -82,11 +70,8 @@ async function withStoppedGuest(kind?: string) {
 /** Runs transactions that each read all of `keys` rows, and write one of the last twelve. */
 async function shareQuota(kind: string, keys: number, retries: number): Promise<void> {
   const { machine, host, guest } = await twoMembers(kind);
-  const sum = (txn: Rows): number =>
-    times(keys, (i) => txn.get(`k${i}`)?.n ?? 0).reduce((a, b) => a + b);
-  const calls = times(24, (i) =>
-    increment((i < 12 ? host : guest).rows, `k${keys - 1 - (i % 12)}`, sum, retries),
-  );
+  const sum = (txn: Rows): number => times(keys, (i) => txn.get(`k${i}`)?.n ?? 0).reduce((a, b) => a + b);
+  const calls = times(24, (i) => increment((i < 12 ? host : guest).rows, `k${keys - 1 - (i % 12)}`, sum, retries));
   await machine.settled(Promise.all(calls), 1);
   expect(sum(host.rows)).toBe(24);
 }
@@ -151,26 +136,21 @@ test('a transaction waits for one lease of a stopped member that has many places
   expect(await msOf(increment(host.rows, 'hot'))).toBeLessThan(2 * LEASE_MS);
 });
 
-test.each([1, MANY])(
-  'transactions that wait for %i keys do not hold back the writes of their member',
-  async (keys) => {
-    const { machine, host, guest } = await twoMembers();
-    let resume!: () => void;
-    const paused = new Promise<void>((resolve) => (resume = resolve));
-    let attempts = 0;
-    const holders = times(2 * keys, (i) =>
-      increment(host.rows, `k${i % keys}`, () => ++attempts > 2 * keys && paused),
-    );
-    await machine.quiet();
-    const waiting = times(MANY, (i) => increment(guest.rows, `k${i % keys}`));
-    await machine.quiet();
-    const put = guest.db.put('unrelated', '');
-    await machine.quiet();
-    expect(host.db.has('unrelated')).toBe(true);
-    resume();
-    await Promise.all([put, ...holders, ...waiting]);
-  },
-);
+test.each([1, MANY])('transactions that wait for %i keys do not hold back the writes of their member', async (keys) => {
+  const { machine, host, guest } = await twoMembers();
+  let resume!: () => void;
+  const paused = new Promise<void>((resolve) => (resume = resolve));
+  let attempts = 0;
+  const holders = times(2 * keys, (i) => increment(host.rows, `k${i % keys}`, () => ++attempts > 2 * keys && paused));
+  await machine.quiet();
+  const waiting = times(MANY, (i) => increment(guest.rows, `k${i % keys}`));
+  await machine.quiet();
+  const put = guest.db.put('unrelated', '');
+  await machine.quiet();
+  expect(host.db.has('unrelated')).toBe(true);
+  resume();
+  await Promise.all([put, ...holders, ...waiting]);
+});
 
 test('a transaction that has lost its turn in a pause queues again at once', async () => {
   const { machine, host, guest } = await twoMembers();
@@ -216,9 +196,7 @@ test.each(['their rows', 'the definition'])(
 test('a function that hangs loses its place in its member', async () => {
   const { msOf, guest } = await twoMembers();
   let attempts = 0;
-  const calls = times(3, () =>
-    increment(guest.rows, 'hot', () => ++attempts === 4 && new Promise(() => undefined)),
-  );
+  const calls = times(3, () => increment(guest.rows, 'hot', () => ++attempts === 4 && new Promise(() => undefined)));
   expect(await msOf(Promise.race(calls.slice(1)))).toBeLessThan(2 * LEASE_MS);
 });
 

@@ -1,22 +1,17 @@
 /** Members of different users, and in containers. The tests need root. */
+
 import { spawnSync } from 'node:child_process';
 import { chmodSync, chownSync, lstatSync, mkdirSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { temporaryDirectory } from '../env/temp-directory.js';
 import { hasLinux, hasOptional } from '../support/requires.js';
-import {
-  install,
-  type Installation,
-  MemberProcess,
-  type ProcessOptions,
-} from './member-process.js';
+import { install, type Installation, MemberProcess, type ProcessOptions } from './member-process.js';
 
 const [SERVICE, COLLEAGUE, STRANGER, APP] = [1234, 2345, 3456, 4567];
 const UNSHARE = ['--pid', '--net', '--ipc', '--mount', '--fork', '--kill-child', '--mount-proc'];
 
-const hasNamespaces = (): boolean =>
-  hasOptional('namespaces', spawnSync('unshare', [...UNSHARE, 'true']).status === 0);
+const hasNamespaces = (): boolean => hasOptional('namespaces', spawnSync('unshare', [...UNSHARE, 'true']).status === 0);
 
 function workdirOf(uid: number, gid: number, mode: number): string {
   const base = temporaryDirectory();
@@ -32,9 +27,7 @@ function workdirOf(uid: number, gid: number, mode: number): string {
 function socketsIn(workdir: string): string[] {
   const names = readdirSync(workdir).filter((name) => /^LOCK\.(owner|member-)/.test(name));
   const found = names.map((name) => lstatSync(join(workdir, name)));
-  return [
-    ...new Set(found.map(({ uid, gid, mode }) => `${uid}:${gid} ${(mode & 0o777).toString(8)}`)),
-  ];
+  return [...new Set(found.map(({ uid, gid, mode }) => `${uid}:${gid} ${(mode & 0o777).toString(8)}`))];
 }
 
 const ADD = `[await db.add('n', 1), db.get('n')]`;
@@ -125,15 +118,7 @@ describe.runIf(hasLinux() && hasOptional('root', process.geteuid?.() === 0))('me
     /** `setup` is a shell command that runs in the container first. */
     const contained = (options: Installation, setup = 'true'): ProcessOptions => ({
       ...options,
-      command: [
-        'unshare',
-        ...UNSHARE,
-        'sh',
-        '-c',
-        `${setup} && exec "$@"`,
-        'sh',
-        ...options.command,
-      ],
+      command: ['unshare', ...UNSHARE, 'sh', '-c', `${setup} && exec "$@"`, 'sh', ...options.command],
     });
 
     it.each([

@@ -21,7 +21,10 @@ function track(promise: Promise<unknown>): { isDone: boolean } {
   return state;
 }
 
-/** Starts a transaction that loses its first attempt to `rival`, and runs `inTurn` in its second one, which has reserved the key "hot". */
+/**
+ * Starts a transaction that loses its first attempt to `rival`, and runs `inTurn` in its second one, which has reserved
+ * the key "hot".
+ */
 function contended(db: ByteDb, rival: ByteDb, inTurn: () => Promise<unknown>) {
   let attempts = 0;
   const done = db.transaction(async (txn) => {
@@ -90,9 +93,7 @@ describe('a write whose response is lost', () => {
   }
 
   test('is answered from its receipt, and not applied again', async () => {
-    const { db, result } = await withLostResponses((db) =>
-      Promise.all([db.add('n', 1), db.add('n', 10)]),
-    );
+    const { db, result } = await withLostResponses((db) => Promise.all([db.add('n', 1), db.add('n', 10)]));
     expect([result, await db.add('n', 0)]).toEqual([[1, 11], 11]);
   });
 
@@ -115,10 +116,7 @@ describe('a write whose response is lost', () => {
 
   test('stays refused, although a later write has made its condition true', async () => {
     const { db, result } = await withLostResponses((db) =>
-      Promise.all([
-        db.put('a', 'second', { ifValue: 'first' }).catch((error: unknown) => error),
-        db.put('a', 'first'),
-      ]),
+      Promise.all([db.put('a', 'second', { ifValue: 'first' }).catch((error: unknown) => error), db.put('a', 'first')]),
     );
     expect([result[0], text(db.get('a'))]).toMatchObject([{ code: 'NOKV_CONFLICT' }, 'first']);
   });
@@ -192,44 +190,38 @@ describe('members whose options disagree', () => {
 test.each([
   [0, 0],
   [1, 31_000],
-])(
-  'beside %i other members, the values of deleted rows can be freed after %i ms',
-  async (others, ms) => {
-    const machine = new LocalMachine();
-    const { db, env } = await machine.open(TINY);
-    if (others > 0) await machine.open(TINY);
-    for (let i = 0; i < 40; i++) await db.put(`key${i}`, Buffer.alloc(20_000, i));
-    await db.clear();
-    await machine.settled(db.compact());
-    await machine.clock.run(ms);
-    if (ms > 0) await machine.settled(db.collectValueLog());
-    const segments = filesBelow(env.fs, '/db').filter((path) => path.endsWith('.vlog'));
-    expect(segments.length).toBeLessThanOrEqual(1);
-  },
-);
+])('beside %i other members, the values of deleted rows can be freed after %i ms', async (others, ms) => {
+  const machine = new LocalMachine();
+  const { db, env } = await machine.open(TINY);
+  if (others > 0) await machine.open(TINY);
+  for (let i = 0; i < 40; i++) await db.put(`key${i}`, Buffer.alloc(20_000, i));
+  await db.clear();
+  await machine.settled(db.compact());
+  await machine.clock.run(ms);
+  if (ms > 0) await machine.settled(db.collectValueLog());
+  const segments = filesBelow(env.fs, '/db').filter((path) => path.endsWith('.vlog'));
+  expect(segments.length).toBeLessThanOrEqual(1);
+});
 
-test.each([false, true])(
-  'compact keeps the history for a new watch (takeover: %s)',
-  async (isNew) => {
-    const machine = new LocalMachine();
-    const host = await machine.open(TINY);
-    const [{ db }, other] = [await machine.open(TINY), await machine.open(TINY)];
-    const ends = [other.end!, other.end!.other];
-    for (const end of ends) end.isDeaf = true;
-    const watch = other.db.watch();
-    if (isNew) await machine.settled(host.db.close().then(() => db.sync()));
-    for (let i = 0; i < 40; i++) await db.put(`key${i}`, Buffer.alloc(20_000, i));
-    await db.clear();
-    await machine.settled(db.compact());
-    for (const end of ends) {
-      end.isDeaf = false;
-      end.deliverSoon();
-    }
-    expect((await machine.settled(watch.next())).value).toMatchObject({
-      key: new TextEncoder().encode('key0'),
-    });
-  },
-);
+test.each([false, true])('compact keeps the history for a new watch (takeover: %s)', async (isNew) => {
+  const machine = new LocalMachine();
+  const host = await machine.open(TINY);
+  const [{ db }, other] = [await machine.open(TINY), await machine.open(TINY)];
+  const ends = [other.end!, other.end!.other];
+  for (const end of ends) end.isDeaf = true;
+  const watch = other.db.watch();
+  if (isNew) await machine.settled(host.db.close().then(() => db.sync()));
+  for (let i = 0; i < 40; i++) await db.put(`key${i}`, Buffer.alloc(20_000, i));
+  await db.clear();
+  await machine.settled(db.compact());
+  for (const end of ends) {
+    end.isDeaf = false;
+    end.deliverSoon();
+  }
+  expect((await machine.settled(watch.next())).value).toMatchObject({
+    key: new TextEncoder().encode('key0'),
+  });
+});
 
 test('a takeover repeats the write that a defined write waits for at an owner of version 1', async () => {
   const machine = new LocalMachine();

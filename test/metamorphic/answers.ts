@@ -1,8 +1,9 @@
 /** Answers to steps as text: how keys and values become it, how two are compared, how one is shown. */
+
+import { FAMILY_DEFAULT, FAMILY_LOCK } from '../../src/engine/key.js';
 import type { DbIterator } from '../../src/engine/read/db-iterator.js';
 import type { StoredEntry } from '../../src/engine/read/entry-scan.js';
 import type { Row } from '../../src/engine/read/row.js';
-import { FAMILY_DEFAULT, FAMILY_LOCK } from '../../src/engine/key.js';
 import type { ModelFamily } from '../support/model.js';
 import type { Move } from './program.js';
 

@@ -2,6 +2,7 @@
  * Runs many programs under many option sets, and describes the first failure: the shrunk program, the
  * options, and the command that repeats it.
  */
+
 import { shorten } from './answers.js';
 import { type Failure, runProgram } from './db-run.js';
 import { generateProgram, type Step, type WriteSpec } from './program.js';
@@ -38,12 +39,7 @@ export async function checkPrograms(
   for (let i = 0; i < settings.programs; i++) {
     const program = generateProgram(settings.seed + i, settings.operations);
     for (let run = settings.firstOption; run < settings.firstOption + settings.options; run++) {
-      const failure = await runProgram(
-        program,
-        run,
-        (step) => onStep(program.seed, run, step),
-        settings.isMember,
-      );
+      const failure = await runProgram(program, run, (step) => onStep(program.seed, run, step), settings.isMember);
       if (failure === undefined) continue;
       return describeFailure(settings, program.seed, program.steps, run, failure, onStep);
     }

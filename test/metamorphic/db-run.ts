@@ -1,16 +1,14 @@
 /**
- * Runs a program on a database in a simulated environment, and compares every result with the expected one. Jobs advance between the steps,
- * in slices that the run's seed determines. Only the program advances wall time.
+ * Runs a program on a database in a simulated environment, and compares every result with the expected one. Jobs
+ * advance between the steps, in slices that the run's seed determines. Only the program advances wall time.
  *
- * The buffers that are passed to writes or returned by reads are overwritten as soon as the contract allows. This exposes a database that
- * retains or shares them.
+ * The buffers that are passed to writes or returned by reads are overwritten as soon as the contract allows. This
+ * exposes a database that retains or shares them.
  */
+
 import type { Prng } from '../../src/base/prng.js';
 import { Prng as Random } from '../../src/base/prng.js';
-import { forbidHostSyncs } from '../support/host-syncs.js';
 import { type Db, openDb } from '../../src/engine/db.js';
-import type { ReadOptions } from '../../src/engine/requests.js';
-import type { BatchInput } from '../../src/requests/types.js';
 import { TableWriter } from '../../src/engine/external/table-writer.js';
 import { startJob } from '../../src/engine/jobs.js';
 import { FAMILY_SYSTEM } from '../../src/engine/key.js';
@@ -19,23 +17,19 @@ import type { DbIterator } from '../../src/engine/read/db-iterator.js';
 import { OwnedRows, type Row } from '../../src/engine/read/row.js';
 import type { Scan } from '../../src/engine/read/scan.js';
 import type { Snapshot } from '../../src/engine/read/snapshot.js';
-import { randomSteps } from '../../src/sim/env/sim-executor.js';
+import type { ReadOptions } from '../../src/engine/requests.js';
+import type { BatchInput } from '../../src/requests/types.js';
 import type { MemFs } from '../../src/sim/env/mem-fs.js';
 import { SIM_START_MS, SimClock } from '../../src/sim/env/sim-clock.js';
 import { createSimEnv, type SimEnv } from '../../src/sim/env/sim-env.js';
+import { randomSteps } from '../../src/sim/env/sim-executor.js';
+import { forbidHostSyncs } from '../support/host-syncs.js';
 import { MODEL_FAMILIES } from '../support/model.js';
 import { type Answer, keyOf, moved, textOf, textOfRows, textOfStored } from './answers.js';
 import { type Burst, DbTransactions } from './db-transactions.js';
 import { ModelRun } from './model-run.js';
 import { drawOptions, hasShortHistory, SKIP_HOOKS } from './option-sets.js';
-import {
-  type Program,
-  type ReadSpec,
-  type ScanSpec,
-  type Step,
-  valueText,
-  type WriteSpec,
-} from './program.js';
+import { type Program, type ReadSpec, type ScanSpec, type Step, valueText, type WriteSpec } from './program.js';
 import { MemberProcess } from './through-member.js';
 import { isTransactionStep } from './transaction-steps.js';
 
@@ -68,8 +62,8 @@ class ProgramClock extends SimClock {
 }
 
 /**
- * Runs the program with option set `run`, and calls `onStep` before each step. With `isMember`, it opens the database with `multiProcess`.
- * Returns undefined if all results were as expected.
+ * Runs the program with option set `run`, and calls `onStep` before each step. With `isMember`, it opens the database
+ * with `multiProcess`. Returns undefined if all results were as expected.
  */
 export async function runProgram(
   program: Program,
@@ -167,8 +161,7 @@ class DbRun {
 
   /** Scans everything, so that the next steps meet known dead ranges. */
   learnDeadRanges(reverse: boolean): void {
-    for (const columnFamily of MODEL_FAMILIES)
-      Array.from(this.#db.scan({ columnFamily, reverse, keysOnly: true }));
+    for (const columnFamily of MODEL_FAMILIES) Array.from(this.#db.scan({ columnFamily, reverse, keysOnly: true }));
   }
 
   /** Stops all activity of this run. */
@@ -263,15 +256,7 @@ class DbRun {
     step: Extract<
       Step,
       {
-        op:
-          | 'get'
-          | 'has'
-          | 'getMany'
-          | 'scan'
-          | 'readScan'
-          | 'moveIterator'
-          | 'storedEntries'
-          | 'checkAll';
+        op: 'get' | 'has' | 'getMany' | 'scan' | 'readScan' | 'moveIterator' | 'storedEntries' | 'checkAll';
       }
     >,
   ): Promise<Answer> {
@@ -331,8 +316,9 @@ class DbRun {
       const options = { columnFamily: write.family };
       if (write.type === 'deleteRange') {
         writer.deleteRange(keyOf(write.start), keyOf(write.end), options);
-      } else if (write.type === 'del') writer.del(keyOf(write.key), options);
-      else {
+      } else if (write.type === 'del') {
+        writer.del(keyOf(write.key), options);
+      } else {
         const value = Buffer.from(valueText(write.value), 'latin1');
         writer.put(keyOf(write.key), value, { ...options, ...this.#expiry(write) });
         value.fill(0xdb);
@@ -405,9 +391,7 @@ class DbRun {
   #scan(spec: ScanSpec, reuse = false): Scan | undefined {
     const read = this.#read(spec);
     if (read === undefined) return undefined;
-    const bounds = Object.entries(spec.range).map(
-      ([name, key]) => [name, keyOf(key as string)] as const,
-    );
+    const bounds = Object.entries(spec.range).map(([name, key]) => [name, keyOf(key as string)] as const);
     return this.#db.scan({
       ...read,
       ...Object.fromEntries(bounds),
@@ -421,17 +405,12 @@ class DbRun {
   #iterator(spec: ScanSpec): DbIterator | undefined {
     const read = this.#read(spec);
     if (read === undefined) return undefined;
-    const bounds = Object.entries(spec.range).map(
-      ([name, key]) => [name, keyOf(key as string)] as const,
-    );
+    const bounds = Object.entries(spec.range).map(([name, key]) => [name, keyOf(key as string)] as const);
     return this.#db.iterator({ ...read, ...Object.fromEntries(bounds) });
   }
 
   /** Records the durability of acknowledged writes that the model has not seen yet. */
-  #noteDurable(
-    writes: readonly { version: number }[],
-    durability = this.#options.durability,
-  ): undefined {
+  #noteDurable(writes: readonly { version: number }[], durability = this.#options.durability): undefined {
     if (durability === 'disk') this.#durableSeq = this.#model.seqAfter(writes);
     return undefined;
   }
@@ -496,10 +475,7 @@ class DbRun {
   }
 
   async #follow(
-    step: Extract<
-      Step,
-      { op: 'openReader' | 'refreshReader' | 'readReader' | 'checkReader' | 'closeReader' }
-    >,
+    step: Extract<Step, { op: 'openReader' | 'refreshReader' | 'readReader' | 'checkReader' | 'closeReader' }>,
   ): Promise<Answer> {
     if (step.op === 'openReader') {
       await this.#reader?.close();
@@ -573,9 +549,7 @@ class DbRun {
   }
 
   /** Runs the calls that precede a crash. `promised` is the number of writes that must survive it. */
-  async #crash(
-    step: Extract<Step, { op: 'reopen' }>,
-  ): Promise<{ promised: number; order: string | null }> {
+  async #crash(step: Extract<Step, { op: 'reopen' }>): Promise<{ promised: number; order: string | null }> {
     const { how, turns } = step;
     if (how === 'power') {
       await this.#settle(this.#db.sync(), 'sync');
@@ -610,12 +584,14 @@ class DbRun {
       simulation: SKIP_HOOKS,
     };
     forbidHostSyncs(this.#env.fs);
-    const opened =
-      this.#member?.open(WORKDIR, this.#options) ?? openDb(this.#env, WORKDIR, this.#options);
+    const opened = this.#member?.open(WORKDIR, this.#options) ?? openDb(this.#env, WORKDIR, this.#options);
     this.#db = await this.#settle(opened, 'open');
   }
 
-  /** The clock is corrected before the first read, and the background work must have dropped nothing that is still live then. */
+  /**
+   * The clock is corrected before the first read, and the background work must have dropped nothing that is still live
+   * then.
+   */
   async #openWithFastClock(disk: MemFs): Promise<void> {
     this.#leadMs = 3_000_000;
     await this.#open(disk);

@@ -1,9 +1,10 @@
 /** The database's side of steps on transactions: model-transactions.ts says what the answers are. */
+
 import { ConflictError, ReadOnlyError } from '../../src/base/errors.js';
 import type { Db } from '../../src/engine/db.js';
-import type { DbIterator } from '../../src/engine/read/db-iterator.js';
 import { KIND_DELETE, KIND_PUT } from '../../src/engine/entry.js';
 import type { Durability } from '../../src/engine/options.js';
+import type { DbIterator } from '../../src/engine/read/db-iterator.js';
 import type { Row } from '../../src/engine/read/row.js';
 import type { Transaction } from '../../src/engine/txn/transaction.js';
 import type { Savepoint } from '../../src/engine/txn/write-set.js';
@@ -130,8 +131,9 @@ export class DbTransactions {
         return undefined;
       }
       const key = keyOf(write.key);
-      if (write.type === 'del') transaction.del(key, options);
-      else {
+      if (write.type === 'del') {
+        transaction.del(key, options);
+      } else {
         const value = Buffer.from(valueText(write.value), 'latin1');
         transaction.put(key, value, { ...options, ...this.#host.expiry(write) });
         value.fill(0xdb); // copied

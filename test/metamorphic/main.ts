@@ -4,6 +4,7 @@
  * A database that spins in microtasks stops this thread, and with it every timer: a second thread
  * watches the progress, and ends the process when there is none.
  */
+
 import { parseArgs } from 'node:util';
 import { Worker } from 'node:worker_threads';
 import { checkPrograms, type MetaSettings } from './check-programs.js';

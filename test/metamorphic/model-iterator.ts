@@ -1,4 +1,5 @@
 /** A positioned iterator over rows that were copied when it was opened: what DbIterator promises, plainly. */
+
 import type { ModelRow } from '../support/model.js';
 import type { Move } from './program.js';
 

@@ -1,7 +1,8 @@
 /**
- * Computes the expected result of every step of a program. The model runs in lockstep with the database, because a crash may leave one of
- * several states, and both continue from the one that was recovered.
+ * Computes the expected result of every step of a program. The model runs in lockstep with the database, because a
+ * crash may leave one of several states, and both continue from the one that was recovered.
  */
+
 import { SIM_START_MS } from '../../src/sim/env/sim-clock.js';
 import {
   Model,
@@ -37,7 +38,9 @@ export class ModelRun {
   /** The sequence number up to which the read-only process sees, or undefined if there is no such process. */
   #readerSeq: number | undefined;
 
-  /** Through a member, the sequence numbers that receipts have taken since the last open. The database's run adds them. */
+  /**
+   * Through a member, the sequence numbers that receipts have taken since the last open. The database's run adds them.
+   */
   readonly receipts = new Set<number>();
   readonly isMember: boolean;
 
@@ -100,9 +103,7 @@ export class ModelRun {
     }
   }
 
-  #answer(
-    step: Exclude<Step, TransactionStep | { op: 'race' | 'reopen' | 'storedEntries' }>,
-  ): Answer {
+  #answer(step: Exclude<Step, TransactionStep | { op: 'race' | 'reopen' | 'storedEntries' }>): Answer {
     const model = this.#model;
     switch (step.op) {
       case 'write':
@@ -157,9 +158,7 @@ export class ModelRun {
     }
   }
 
-  #query(
-    step: Extract<Step, { op: 'get' | 'has' | 'getMany' | 'scan' | 'readScan' | 'moveIterator' }>,
-  ): Answer {
+  #query(step: Extract<Step, { op: 'get' | 'has' | 'getMany' | 'scan' | 'readScan' | 'moveIterator' }>): Answer {
     const model = this.#model;
     if (step.op === 'moveIterator') {
       const iterator = this.#iterators.get(step.slot);
@@ -180,12 +179,12 @@ export class ModelRun {
     return keys.map((key) => model.get(key, read) ?? null);
   }
 
-  /** The reader sees the writes that were acknowledged at its last open or refresh, except for rows that have expired by now. */
+  /**
+   * The reader sees the writes that were acknowledged at its last open or refresh, except for rows that have expired by
+   * now.
+   */
   #reader(
-    step: Extract<
-      Step,
-      { op: 'openReader' | 'refreshReader' | 'readReader' | 'checkReader' | 'closeReader' }
-    >,
+    step: Extract<Step, { op: 'openReader' | 'refreshReader' | 'readReader' | 'checkReader' | 'closeReader' }>,
   ): Answer {
     const model = this.#model;
     if (step.op === 'openReader') this.#readerSeq = model.seq;
@@ -209,12 +208,11 @@ export class ModelRun {
   }
 
   /**
-   * Each result must reflect a prefix of the calls. The prefix includes all calls that were acknowledged by then, and all that an earlier
-   * result showed. A result consists of the number of acknowledged calls, followed by the values.
+   * Each result must reflect a prefix of the calls. The prefix includes all calls that were acknowledged by then, and
+   * all that an earlier result showed. A result consists of the number of acknowledged calls, followed by the values.
    */
   #race({ calls, keys, family }: RaceStep): Judge {
-    const read = (): (string | null)[] =>
-      keys.map((key) => this.#model.get(key, { family }) ?? null);
+    const read = (): (string | null)[] => keys.map((key) => this.#model.get(key, { family }) ?? null);
     const states = [read()];
     for (const writes of calls) {
       this.#write(writes);
@@ -239,8 +237,8 @@ export class ModelRun {
   }
 
   /**
-   * The result consists of the lowest sequence number that must survive, the recovered one, the batch that was being committed, and all
-   * rows.
+   * The result consists of the lowest sequence number that must survive, the recovered one, the batch that was being
+   * committed, and all rows.
    */
   #reopen({ calls, how, commit }: ReopenStep): Judge {
     return ([low, seq, order, ...content] = []) => {
@@ -268,8 +266,8 @@ export class ModelRun {
   }
 
   /**
-   * Checks that the entries are sorted, that each was written (an expired one may have become a delete), and that none is missing that a
-   * reader could see.
+   * Checks that the entries are sorted, that each was written (an expired one may have become a delete), and that none
+   * is missing that a reader could see.
    */
   #judgeStored(answer: Answer = []): string | undefined {
     const model = this.#model;
@@ -355,8 +353,7 @@ type Stored = ReturnType<typeof storedOf>;
 
 /** Orders entries by family and key, and then newest first. */
 function isBefore(a: Stored, b: Stored): boolean {
-  if (a.family !== b.family)
-    return MODEL_FAMILIES.indexOf(a.family) < MODEL_FAMILIES.indexOf(b.family);
+  if (a.family !== b.family) return MODEL_FAMILIES.indexOf(a.family) < MODEL_FAMILIES.indexOf(b.family);
   if (a.key !== b.key) return a.key < b.key;
   return a.version > b.version || (a.version === b.version && a.seq > b.seq);
 }

@@ -1,7 +1,8 @@
 /**
- * A simple model of a transaction. It overlays the transaction's writes on a snapshot of the model, records everything that the transaction
- * reads, and decides whether a later write by another caller prevents the commit.
+ * A simple model of a transaction. It overlays the transaction's writes on a snapshot of the model, records everything
+ * that the transaction reads, and decides whether a later write by another caller prevents the commit.
  */
+
 import type { Isolation } from '../../src/engine/txn/transaction.js';
 import type {
   Model,
@@ -108,8 +109,11 @@ export class ModelTransaction {
     const last = shown.at(-1);
     if (shown.length < limit || limit < 0 || last === undefined) {
       this.noteRead({ family, start, end });
-    } else if (isReverse) this.noteRead({ family, start: last.key, end });
-    else this.noteRead({ family, start, end: `${last.key}\0` });
+    } else if (isReverse) {
+      this.noteRead({ family, start: last.key, end });
+    } else {
+      this.noteRead({ family, start, end: `${last.key}\0` });
+    }
     return shown;
   }
 
@@ -256,10 +260,7 @@ function pointName(family: ModelFamily, key: string): string {
   return `${family} ${key}`;
 }
 
-function holds(
-  span: ModelSpan,
-  at: { readonly family: ModelFamily; readonly key: string },
-): boolean {
+function holds(span: ModelSpan, at: { readonly family: ModelFamily; readonly key: string }): boolean {
   if (span.family !== at.family || at.key < span.start) return false;
   return span.end === undefined || at.key < span.end;
 }

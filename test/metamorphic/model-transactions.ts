@@ -1,7 +1,8 @@
 /**
- * Runs transaction steps on the model. It predicts which transactions commit, and accepts the database's result where both outcomes are
- * allowed.
+ * Runs transaction steps on the model. It predicts which transactions commit, and accepts the database's result where
+ * both outcomes are allowed.
  */
+
 import type { Model, ModelSnapshot, ModelWrite } from '../support/model.js';
 import { type Answer, differenceOf } from './answers.js';
 import { type Forecast, ModelTransaction, ModelTransactionIterator } from './model-transaction.js';
@@ -45,8 +46,8 @@ export class ModelTransactions {
   }
 
   /**
-   * Applies a commit that was in flight during a crash, so its result was never seen. `order` is the order in which the database wrote the
-   * batch.
+   * Applies a commit that was in flight during a crash, so its result was never seen. `order` is the order in which the
+   * database wrote the batch.
    */
   commitBlindly(slot: number, order: string): string | undefined {
     const transaction = this.#open.get(slot) as ModelTransaction;
@@ -66,10 +67,7 @@ export class ModelTransactions {
     return differenceOf(answer, expected);
   }
 
-  #answer(
-    step: Exclude<TransactionStep, { op: 'beginTxn' | 'commitTxns' }>,
-    transaction: ModelTransaction,
-  ): Answer {
+  #answer(step: Exclude<TransactionStep, { op: 'beginTxn' | 'commitTxns' }>, transaction: ModelTransaction): Answer {
     switch (step.op) {
       case 'writeTxn':
         if (transaction.options.isReadOnly) return ['NOKV_READ_ONLY'];
@@ -86,11 +84,7 @@ export class ModelTransactions {
       }
       case 'openTxnIterator':
         transaction.iterator?.noteReads();
-        transaction.iterator = new ModelTransactionIterator(
-          transaction,
-          step.scan.family,
-          step.scan.range,
-        );
+        transaction.iterator = new ModelTransactionIterator(transaction, step.scan.family, step.scan.range);
         return undefined;
       case 'moveTxnIterator': {
         const { iterator } = transaction;
@@ -110,7 +104,10 @@ export class ModelTransactions {
     }
   }
 
-  /** The result consists of the number of calls that were acknowledged at begin, and the transaction's read sequence number. */
+  /**
+   * The result consists of the number of calls that were acknowledged at begin, and the transaction's read sequence
+   * number.
+   */
   #begin(step: StepOf<'beginTxn'>, answer: Answer): string | undefined {
     const { model } = this.#host;
     const [acknowledged, seq] = (answer ?? []).map(Number) as [number, number];
@@ -127,8 +124,8 @@ export class ModelTransactions {
   }
 
   /**
-   * For each slot, the result has the transaction's outcome, the last sequence number of its writes, and its batch in write order. A slot
-   * without a transaction has three nulls.
+   * For each slot, the result has the transaction's outcome, the last sequence number of its writes, and its batch in
+   * write order. A slot without a transaction has three nulls.
    */
   #commit(step: StepOf<'commitTxns'>, answer: Answer = []): string | undefined {
     for (let i = 0; i < Math.max(step.calls.length, step.slots.length); i++) {
@@ -148,21 +145,13 @@ export class ModelTransactions {
     return undefined;
   }
 
-  #end(
-    transaction: ModelTransaction,
-    end: string | null,
-    seq: number,
-    order: string,
-  ): string | undefined {
+  #end(transaction: ModelTransaction, end: string | null, seq: number, order: string): string | undefined {
     const forecast = transaction.forecast();
     if (end !== 'committed') {
       if (end !== 'conflict' && end !== 'history') return 'neither committed nor in conflict';
-      return end === 'conflict' && forecast === 'commit'
-        ? 'no write conflicted with it'
-        : undefined;
+      return end === 'conflict' && forecast === 'commit' ? 'no write conflicted with it' : undefined;
     }
-    if (forecast === 'conflict')
-      return `a conflicting write came after ${transaction.snapshot.seq}`;
+    if (forecast === 'conflict') return `a conflicting write came after ${transaction.snapshot.seq}`;
     const batch = inOrder(transaction.batch(), order);
     if (typeof batch === 'string') return batch;
     if (batch.length === 0) return seq === 0 ? undefined : `its number is ${seq} without a write`;

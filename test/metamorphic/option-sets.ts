@@ -1,7 +1,8 @@
 /** Option sets for programs: small limits, so that a short program rotates, flushes, compacts and collects. */
+
+import { KIB, MIB } from '../../src/base/limits.js';
 import { Prng } from '../../src/base/prng.js';
 import type { OpenOptions } from '../../src/engine/options.js';
-import { KIB, MIB } from '../../src/base/limits.js';
 import { SkipHooks } from '../engine/read/skip-hooks.js';
 
 /** Programs have few keys, so their scans would otherwise never skip a dead range. */
@@ -16,9 +17,7 @@ export function drawOptions(seed: number, run: number, opening: number): OpenOpt
   const oneOf = <T>(...choices: T[]): T => choices[random.below(choices.length)] as T;
   const l0CompactionTrigger = oneOf(1, 2, 4);
   const autoCompaction = random.chance(7, 8);
-  const l0SlowdownTrigger = autoCompaction
-    ? Math.max(2, l0CompactionTrigger + oneOf(0, 1, 8))
-    : 999;
+  const l0SlowdownTrigger = autoCompaction ? Math.max(2, l0CompactionTrigger + oneOf(0, 1, 8)) : 999;
   return {
     durability: oneOf('os', 'os', 'disk'),
     memtable: oneOf('art', 'skiplist'),

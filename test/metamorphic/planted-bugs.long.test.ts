@@ -1,7 +1,8 @@
 /**
- * Proves that the random programs find bugs. A method of the engine or of the simulated disk is replaced by a wrong one, and some
- * program must notice within a few seeds.
+ * Proves that the random programs find bugs. A method of the engine or of the simulated disk is replaced by a wrong
+ * one, and some program must notice within a few seeds.
  */
+
 import { describe, expect, it } from 'vitest';
 import { SEQ_MAX } from '../../src/base/limits.js';
 import { RowCache } from '../../src/engine/cache/row-cache.js';

@@ -1,11 +1,12 @@
 /**
- * Generates random programs, each a list of steps drawn from a seed. A step is plain, self-contained data. One that names a closed snapshot
- * or scan does nothing, so the program stays valid if any steps are dropped (shrink.ts).
+ * Generates random programs, each a list of steps drawn from a seed. A step is plain, self-contained data. One that
+ * names a closed snapshot or scan does nothing, so the program stays valid if any steps are dropped (shrink.ts).
  *
- * There are few keys, so that they collide. They share prefixes and contain the bytes 0, 1 and 0xff, and one may be empty. Managed versions
- * stay in one family of the program, because a key is either managed or not. Each program draws its own frequency for each kind of step
- * (swarm testing), because many bugs appear only if some operation is absent.
+ * There are few keys, so that they collide. They share prefixes and contain the bytes 0, 1 and 0xff, and one may be
+ * empty. Managed versions stay in one family of the program, because a key is either managed or not. Each program draws
+ * its own frequency for each kind of step (swarm testing), because many bugs appear only if some operation is absent.
  */
+
 import { Prng } from '../../src/base/prng.js';
 import type { Durability } from '../../src/engine/options.js';
 import { MODEL_FAMILIES, type ModelFamily, type ModelRange } from '../support/model.js';
@@ -59,7 +60,10 @@ export interface ScanSpec extends ReadSpec {
 }
 
 export type Maintenance = 'flush' | 'compact' | 'collect' | 'sync';
-/** 'power' is a power loss after a sync. 'cut' is one without a sync, which may lose a suffix of the writes that were not durable. */
+/**
+ * 'power' is a power loss after a sync. 'cut' is one without a sync, which may lose a suffix of the writes that were
+ * not durable.
+ */
 export type Reopening = 'close' | 'kill' | 'power' | 'cut';
 
 /** A move of an iterator. Only seeks use `key`. */
@@ -76,13 +80,19 @@ export type Step =
       readonly writes: readonly WriteSpec[];
       readonly durability?: Durability;
     }
-  /** Issues calls without waiting between them. A list with one element is a single write, and any other list is a batch. */
+  /**
+   * Issues calls without waiting between them. A list with one element is a single write, and any other list is a
+   * batch.
+   */
   | {
       readonly op: 'burst';
       readonly calls: readonly (readonly WriteSpec[])[];
       readonly durability?: Durability;
     }
-  /** Ingests ordinary writes of one family. Each key occurs once, and a range delete precedes the keys at and after its start. */
+  /**
+   * Ingests ordinary writes of one family. Each key occurs once, and a range delete precedes the keys at and after its
+   * start.
+   */
   | {
       readonly op: 'ingest';
       readonly writes: readonly WriteSpec[];
@@ -135,7 +145,10 @@ export type Step =
       readonly op: 'reopen';
       readonly how: Reopening;
       readonly isChanged: boolean;
-      /** The slot of a transaction that is committing at the crash, or -1. `calls` have then been in flight for `turns` turns. */
+      /**
+       * The slot of a transaction that is committing at the crash, or -1. `calls` have then been in flight for `turns`
+       * turns.
+       */
       readonly commit: number;
       readonly calls: readonly (readonly WriteSpec[])[];
       readonly turns: number;
@@ -187,8 +200,8 @@ export function generateProgram(seed: number, operations: number): Program {
 const ALPHABET = ['\0', '\x01', '\x02', '\xff', '\xfe', 'a', 'b', 'c'];
 
 /**
- * In a program with 64 KiB keys, one key in this many is huge, and fewer in a long program. Each costs as much as a thousand other keys, so
- * at the same share a program of 10,000 steps would spend nine tenths of its time on them.
+ * In a program with 64 KiB keys, one key in this many is huge, and fewer in a long program. Each costs as much as a
+ * thousand other keys, so at the same share a program of 10,000 steps would spend nine tenths of its time on them.
  */
 const HUGE_ONE_IN = 100;
 /** A program with at most this many steps has the full share of huge keys. */
@@ -260,7 +273,10 @@ class Generator {
   readonly #valueSizeMax: number;
   readonly #hasExpiry: boolean;
   #valueId: number;
-  /** The planned steps of a transaction. Few other steps come between them, because a long-lived transaction never commits. */
+  /**
+   * The planned steps of a transaction. Few other steps come between them, because a long-lived transaction never
+   * commits.
+   */
   readonly #soon: Step[];
   /** The family of the transaction that is being planned. */
   #familyOfPlan: ModelFamily | undefined;
@@ -377,8 +393,8 @@ class Generator {
   }
 
   /**
-   * Plans a transaction that begins now, or after the one that is already planned. `end` is its commit. It mostly stays in one family, so
-   * that it reads its own writes.
+   * Plans a transaction that begins now, or after the one that is already planned. `end` is its commit. It mostly stays
+   * in one family, so that it reads its own writes.
    */
   #transaction(slot: number, end: Step): Step {
     this.#soon.push(this.#transactionStep('beginTxn', slot));
@@ -441,9 +457,7 @@ class Generator {
         return { op, slot, back: random.below(3) };
       case 'commitTxns': {
         const isAlone = random.chance(1, 2);
-        const slots = isAlone
-          ? [slot]
-          : Array.from({ length: TXN_SLOTS }, (_, i) => (slot + i) % TXN_SLOTS);
+        const slots = isAlone ? [slot] : Array.from({ length: TXN_SLOTS }, (_, i) => (slot + i) % TXN_SLOTS);
         const calls = random.chance(1, 3) ? this.#calls() : [];
         return { op, slots, calls, ...this.#durability() };
       }
@@ -463,9 +477,7 @@ class Generator {
   #race(): Step {
     const calls = this.#calls();
     const family = this.#family();
-    const written = calls
-      .flat()
-      .flatMap((write) => (write.type === 'deleteRange' ? [] : [write.key]));
+    const written = calls.flat().flatMap((write) => (write.type === 'deleteRange' ? [] : [write.key]));
     const keys = Array.from({ length: 1 + this.#random.below(5) }, () =>
       written.length > 0 && this.#random.chance(3, 4) ? this.#oneOf(written) : this.#key(),
     );
@@ -598,8 +610,7 @@ class Generator {
   }
 
   #key(): string {
-    if (this.#hugeKeys.length > 0 && this.#random.chance(1, this.#hugeOneIn))
-      return this.#oneOf(this.#hugeKeys);
+    if (this.#hugeKeys.length > 0 && this.#random.chance(1, this.#hugeOneIn)) return this.#oneOf(this.#hugeKeys);
     return this.#oneOf(this.#keys);
   }
 

@@ -2,6 +2,7 @@
  * Makes a failing program small: drops runs of steps, long ones first, then calls and writes inside the
  * steps that are left, as long as the rest still fails. Any failure counts, not only the first one met.
  */
+
 import type { Step } from './program.js';
 
 /** Runs a program; undefined when it passes. */
@@ -51,11 +52,7 @@ async function dropParts(
   attempt: (candidate: readonly Step[]) => Promise<boolean>,
 ): Promise<void> {
   for (let i = current().length - 1; i >= 0; i--) {
-    for (
-      let size = Math.ceil(partCount(current()[i]) / 2);
-      size >= 1;
-      size = Math.floor(size / 2)
-    ) {
+    for (let size = Math.ceil(partCount(current()[i]) / 2); size >= 1; size = Math.floor(size / 2)) {
       for (let at = partCount(current()[i]) - size; at >= 0; at -= size) {
         const step = current()[i];
         if (step === undefined) break;

@@ -1,10 +1,14 @@
-/** Opens the database of a program as a member (`multiProcess`), and tells the model which sequence numbers the owner's receipts take. */
+/**
+ * Opens the database of a program as a member (`multiProcess`), and tells the model which sequence numbers the owner's
+ * receipts take.
+ */
+
+import { openMember } from '../../src/api/member-db.js';
 import type { Db } from '../../src/engine/db.js';
 import { entryKeyLength, entryKeyStart, entrySeq } from '../../src/engine/entry.js';
 import type { OpenOptions } from '../../src/engine/options.js';
 import { isReceiptKey } from '../../src/engine/receipt-keys.js';
 import { BatchScanner, WAL_BATCH } from '../../src/engine/wal/format.js';
-import { openMember } from '../../src/api/member-db.js';
 import { decodeLogHeader, hasLogHeader, MAGIC_WAL, scanRecords } from '../../src/log/record-log.js';
 import type { MemFs } from '../../src/sim/env/mem-fs.js';
 import type { SimEnv, SimEnvOptions } from '../../src/sim/env/sim-env.js';
@@ -16,19 +20,13 @@ export class MemberProcess {
   readonly #machine: LocalMachine;
 
   /** Adds the sequence number of every receipt that reaches a WAL segment to `receipts`. */
-  constructor(
-    seed: number,
-    disk: MemFs | undefined,
-    options: SimEnvOptions,
-    receipts: Set<number>,
-  ) {
+  constructor(seed: number, disk: MemFs | undefined, options: SimEnvOptions, receipts: Set<number>) {
     this.#machine = new LocalMachine(disk, options, seed);
     this.env = this.#machine.start().env;
     const { fs } = this.#machine;
     fs.onOperation = ({ op, path, offset }, when) => {
       if (op !== 'write' || when !== 'after' || !path.endsWith('.wal')) return;
-      for (const seq of receiptsIn(fs.peek(path) ?? new Uint8Array(), path, offset))
-        receipts.add(seq);
+      for (const seq of receiptsIn(fs.peek(path) ?? new Uint8Array(), path, offset)) receipts.add(seq);
     };
   }
 
@@ -55,8 +53,10 @@ function* receiptsIn(bytes: Uint8Array, path: string, offset: number): Generator
   while (records.next()) {
     if (records.type !== WAL_BATCH || records.end <= offset) continue;
     batch.reset(records.payloadStart, records.payloadLength);
-    while (batch.next())
-      if (isReceiptKey(bytes, entryKeyStart(view, batch.at), entryKeyLength(view, batch.at)))
+    while (batch.next()) {
+      if (isReceiptKey(bytes, entryKeyStart(view, batch.at), entryKeyLength(view, batch.at))) {
         yield entrySeq(view, batch.at);
+      }
+    }
   }
 }

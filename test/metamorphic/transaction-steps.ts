@@ -1,4 +1,5 @@
 /** The steps of transactions. A step that names an empty slot does nothing (program.ts). */
+
 import type { Durability } from '../../src/engine/options.js';
 import type { Isolation } from '../../src/engine/txn/transaction.js';
 import type { ModelFamily } from '../support/model.js';
@@ -6,8 +7,8 @@ import type { Move, ScanSpec, WriteSpec } from './program.js';
 
 export type TransactionStep =
   /**
-   * Begins after `calls` have been in flight for `turns` turns, and sees only what is visible by then. Rolls back the slot's old
-   * transaction.
+   * Begins after `calls` have been in flight for `turns` turns, and sees only what is visible by then. Rolls back the
+   * slot's old transaction.
    */
   | {
       readonly op: 'beginTxn';

@@ -1,11 +1,11 @@
+import { readFileSync } from 'node:fs';
 import { createServer, get } from 'node:http';
+import { get as getSecurely } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { describe, expect, it, onTestFinished } from 'vitest';
+import { PACKAGE_VERSION } from '../../src/base/version.js';
 import { fetchExpvar } from '../../src/cli/io/expvar.js';
 import type { Db } from '../../src/engine/db.js';
-import { readFileSync } from 'node:fs';
-import { get as getSecurely } from 'node:https';
-import { PACKAGE_VERSION } from '../../src/base/version.js';
 import { type MetricsServer, startMetricsServer } from '../../src/metrics/metrics-server.js';
 import { openSim, TINY } from '../engine/db-fixture.js';
 
@@ -33,10 +33,7 @@ function statusOf(port: number, target: string): Promise<number | undefined> {
 describe('startMetricsServer', () => {
   it('answers /debug/vars with cmdline, memstats and the stats object', async () => {
     const { db, server } = await served();
-    const vars = (await (await fetch(`${server.url}/debug/vars`)).json()) as Record<
-      string,
-      unknown
-    >;
+    const vars = (await (await fetch(`${server.url}/debug/vars`)).json()) as Record<string, unknown>;
     expect(Object.keys(vars)).toEqual(['cmdline', 'memstats', 'NoKV.Stats', 'NoKV.Version']);
     expect(vars).toMatchObject({ 'NoKV.Version': PACKAGE_VERSION });
     expect(vars['NoKV.Stats']).toMatchObject({ entries: db.stats().entries });
@@ -50,18 +47,12 @@ describe('startMetricsServer', () => {
     [{ host: '' }, 'host must be a name or an address'],
     [null, 'they must be an object'],
   ])('refuses the options %j', async (options, message) => {
-    await expect(startMetricsServer({ stats: () => ({}) }, options as object)).rejects.toThrow(
-      message,
-    );
+    await expect(startMetricsServer({ stats: () => ({}) }, options as object)).rejects.toThrow(message);
   });
 
   it('is what --expvar reads, however its address is written', async () => {
     const { server } = await served();
-    for (const address of [
-      `127.0.0.1:${server.port}`,
-      `${server.url}/`,
-      `${server.url}/debug/vars/`,
-    ]) {
+    for (const address of [`127.0.0.1:${server.port}`, `${server.url}/`, `${server.url}/debug/vars/`]) {
       expect(await fetchExpvar(address)).toMatchObject({ entries: 1 });
     }
   });
@@ -98,9 +89,9 @@ describe('startMetricsServer', () => {
 
   it('takes a CPU profile and a heap snapshot', async () => {
     const { server } = await served();
-    const profile = (await (
-      await fetch(`${server.url}/debug/pprof/profile?seconds=0.05`)
-    ).json()) as { nodes: unknown[] };
+    const profile = (await (await fetch(`${server.url}/debug/pprof/profile?seconds=0.05`)).json()) as {
+      nodes: unknown[];
+    };
     expect(profile.nodes.length).toBeGreaterThan(0);
     const heap = await (await fetch(`${server.url}/debug/pprof/heap`)).text();
     expect(heap.slice(0, 20)).toContain('{"snapshot"');
@@ -147,9 +138,7 @@ describe('startMetricsServer', () => {
 });
 
 it('serves TLS to clients that have a certificate', async () => {
-  const [cert, key] = ['cert', 'key'].map((name) =>
-    readFileSync(`test/support/tls/${name}.pem`),
-  ) as [Buffer, Buffer];
+  const [cert, key] = ['cert', 'key'].map((name) => readFileSync(`test/support/tls/${name}.pem`)) as [Buffer, Buffer];
   const source = { stats: () => ({}), health: () => '' };
   const secured = await startMetricsServer(source, {}, { cert, key, ca: cert });
   const statusWith = (own: object): Promise<number | string> =>

@@ -58,9 +58,7 @@ describe('prometheusText', () => {
 
   it('has an alert rule and a row in the manual for each kind of alarm', () => {
     const rules = readFileSync('monitoring/nokv-rules.yml', 'utf8');
-    const alerted = [...rules.matchAll(/nokv_alarm\{kind=~?"(.+?)"/g)].flatMap(([, kinds = '']) =>
-      kinds.split('|'),
-    );
+    const alerted = [...rules.matchAll(/nokv_alarm\{kind=~?"(.+?)"/g)].flatMap(([, kinds = '']) => kinds.split('|'));
     expect(new Set(alerted)).toEqual(new Set(ALARM_KINDS));
     const page = readFileSync('docs/operations/self-healing.md', 'utf8');
     expect(ALARM_KINDS.filter((kind) => !page.includes(`| [\`${kind}\`](`))).toEqual([]);
@@ -85,9 +83,7 @@ describe('the names that were released first', () => {
     const { db } = await openSim(TINY);
     const text = releasedText(db.stats());
     await db.close();
-    const typeOf = new Map(
-      [...text.matchAll(/^# TYPE nokv_(\w+) (\w+)$/gm)].map(([, name, type]) => [name, type]),
-    );
+    const typeOf = new Map([...text.matchAll(/^# TYPE nokv_(\w+) (\w+)$/gm)].map(([, name, type]) => [name, type]));
     for (const name of [
       'txns_started',
       'txns_committed',
@@ -108,8 +104,9 @@ describe('the names that were released first', () => {
       'lsm_level_bytes_out',
       'value_log_gc_gc_runs',
       'value_log_gc_bytes_moved',
-    ])
+    ]) {
       expect([name, typeOf.get(name)]).toEqual([name, 'counter']);
+    }
     for (const name of [
       'txns_active',
       'txn_active_read_only',
@@ -122,14 +119,13 @@ describe('the names that were released first', () => {
       'value_log_gc_gc_active',
       'value_log_gc_gc_scheduled',
       'value_log_gc_gc_parallelism',
-    ])
+    ]) {
       expect([name, typeOf.get(name)]).toEqual([name, 'gauge']);
+    }
   });
 
   it('omits strings and unknown values, and converts camel case to snake case', () => {
     const text = releasedText({ a: null, b: 'x', isOn: true, cache: { hitsL0: 3 } });
-    expect(text).toBe(
-      '# TYPE nokv_is_on gauge\nnokv_is_on 1\n# TYPE nokv_cache_hits_l0 gauge\nnokv_cache_hits_l0 3\n',
-    );
+    expect(text).toBe('# TYPE nokv_is_on gauge\nnokv_is_on 1\n# TYPE nokv_cache_hits_l0 gauge\nnokv_cache_hits_l0 3\n');
   });
 });

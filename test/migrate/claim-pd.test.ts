@@ -1,4 +1,5 @@
 /** The claim of a migration on a simulated PD of three members. */
+
 import { expect, it, onTestFinished } from 'vitest';
 import { checkClaim, claimPd } from '../../src/migrate/claim-pd.js';
 import { PdService } from '../../src/pd/pd-service.js';
@@ -29,14 +30,10 @@ it.each(['no fault', 'a lost response', 'a failover'])(
         return new Promise<never>(() => undefined);
       }),
     );
-    const race = (): Promise<string[]> =>
-      world.settled(Promise.all([claim(world, 11), claim(world, 22)]));
+    const race = (): Promise<string[]> => world.settled(Promise.all([claim(world, 11), claim(world, 22)]));
     const ends = await race();
     expect(isDue).toBe(false);
-    expect([...ends].sort()).toEqual([
-      expect.stringContaining('another migration has claimed it'),
-      'granted',
-    ]);
+    expect([...ends].sort()).toEqual([expect.stringContaining('another migration has claimed it'), 'granted']);
     expect(await race()).toEqual(ends);
   },
 );
@@ -45,11 +42,7 @@ it('a check claims nothing, and refuses a PD that is too old or taken', async ()
   const world = await startPd();
   const check = (version: number): Promise<void> =>
     world.settled(
-      checkClaim(
-        world.clientEnv(),
-        { addresses: [world.address('pd')] },
-        { ...newClusterRecord(11), version },
-      ),
+      checkClaim(world.clientEnv(), { addresses: [world.address('pd')] }, { ...newClusterRecord(11), version }),
     );
   await check(CLUSTER_VERSION_MAX);
   await expect(check(CLUSTER_VERSION_MAX + 1)).rejects.toThrow('too old');

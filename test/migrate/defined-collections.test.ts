@@ -1,4 +1,5 @@
 /** A defined collection stays consistent when its database becomes a store of a cluster, and when it comes back. */
+
 import { expect, it } from 'vitest';
 import { openDb } from '../../src/api/open.js';
 import {
@@ -15,10 +16,7 @@ import { again, during, ENGINE, envOn, migrate, rollBack, WORKDIR } from './stan
 
 it('keeps the rows, the entries and the definition', async () => {
   const env = envOn(1);
-  const withUsers = async (
-    readOnly: boolean,
-    work: (users: Users) => Promise<void>,
-  ): Promise<void> => {
+  const withUsers = async (readOnly: boolean, work: (users: Users) => Promise<void>): Promise<void> => {
     const db = await openDb(again(env), WORKDIR, { ...ENGINE, readOnly });
     await work(await defineUsers(db));
     await db.close();

@@ -1,28 +1,27 @@
 import { describe, expect, it } from 'vitest';
 import { Prng } from '../../src/base/prng.js';
-import { type ClusterDb, openClusterDb } from '../../src/engine/region/cluster-db.js';
 import { type Db, openDb } from '../../src/engine/db.js';
 import { EMPTY_KEY_PLACES } from '../../src/engine/digest/empty-key.js';
+import { sumOfFamilies } from '../../src/engine/digest/family-totals.js';
 import { digestText, type RowTotals } from '../../src/engine/digest/row-digest.js';
 import { KIND_PUT } from '../../src/engine/entry.js';
-import { FAMILY_SYSTEM } from '../../src/engine/key.js';
 import { writeMode } from '../../src/engine/files/mode-file.js';
+import { FAMILY_SYSTEM } from '../../src/engine/key.js';
+import { type ClusterDb, openClusterDb } from '../../src/engine/region/cluster-db.js';
+import { digestDatabase } from '../../src/migrate/digest-database.js';
+import { EMPTY_KEY } from '../../src/redis/backend/embedded/layout.js';
 import { SYSTEM_FAMILY } from '../../src/requests/families.js';
 import type { SimEnv } from '../../src/sim/env/sim-env.js';
-import { digestDatabase } from '../../src/migrate/digest-database.js';
-import { sumOfFamilies } from '../../src/engine/digest/family-totals.js';
-import { EMPTY_KEY } from '../../src/redis/backend/embedded/layout.js';
-import { repetitions } from '../support/depth.js';
 import { createDbEnv, killAndReopen, openSim, reopen, WORKDIR } from '../engine/db-fixture.js';
-import { naiveDigest, OPTIONS, writeAnything } from './digest-fixture.js';
 import { carry } from '../engine/region/exported-tables.js';
+import { repetitions } from '../support/depth.js';
+import { naiveDigest, OPTIONS, writeAnything } from './digest-fixture.js';
 
 async function totalOf(db: Db, atMs: number): Promise<RowTotals> {
   return sumOfFamilies(await digestDatabase(db, atMs, () => Promise.resolve()));
 }
 
-const digestOf = async (db: Db, atMs: number): Promise<string> =>
-  digestText(await totalOf(db, atMs));
+const digestOf = async (db: Db, atMs: number): Promise<string> => digestText(await totalOf(db, atMs));
 
 describe('the digest of a database', () => {
   it('depends only on its live rows, not on shadowed versions', async () => {

@@ -1,6 +1,7 @@
 /** Databases with a bit of everything, and the digest of their rows by the letter of its definition. */
-import type { Prng } from '../../src/base/prng.js';
+
 import { slowXxh64 } from '../../src/base/bytes/xxh64.js';
+import type { Prng } from '../../src/base/prng.js';
 import type { Db } from '../../src/engine/db.js';
 import { encodeKey, FAMILY_DEFAULT, FAMILY_LOCK, FAMILY_WRITE } from '../../src/engine/key.js';
 import { TINY } from '../engine/db-fixture.js';
@@ -16,16 +17,10 @@ const FAMILY_NAMES = ['default', 'lock', 'write'] as const;
 /** Some with bytes that an encoded key writes in another way. */
 const KEYS = Array.from({ length: 60 }, (_, i) => `k${i % 4 === 0 ? '\0\x01' : ''}${i + 10}`);
 
-export const valueOf = (random: Prng): string =>
-  String(random.u32()).repeat(random.chance(1, 4) ? 40 : 1);
+export const valueOf = (random: Prng): string => String(random.u32()).repeat(random.chance(1, 4) ? 40 : 1);
 
 /** Ordinary writes and such with versions, deletes of keys and ranges, rows that expire. */
-export async function writeAnything(
-  db: Db,
-  random: Prng,
-  count: number,
-  isManaged: boolean,
-): Promise<void> {
+export async function writeAnything(db: Db, random: Prng, count: number, isManaged: boolean): Promise<void> {
   for (let i = 0; i < count; i++) {
     const key = KEYS[random.below(KEYS.length)] as string;
     const columnFamily = FAMILY_NAMES[random.below(3)] as (typeof FAMILY_NAMES)[number];
@@ -46,8 +41,7 @@ export function naiveDigest(db: Db, atMs: number, emptyKey?: string): string {
     numbers.setBigUint64(0, BigInt(version), true);
     numbers.setBigUint64(8, BigInt(expiresAt), true);
     const row = Buffer.concat([new Uint8Array(numbers.buffer), key]);
-    const half = (seed: number): number =>
-      slowXxh64(row, 0, row.length, slowXxh64(value, 0, value.length, seed));
+    const half = (seed: number): number => slowXxh64(row, 0, row.length, slowXxh64(value, 0, value.length, seed));
     low = (low + half(1)) % 2 ** 32;
     high = (high + half(2)) % 2 ** 32;
   };

@@ -1,12 +1,16 @@
-/** Versions that an application numbered itself stay readable when its database becomes a cluster, until an operator agrees. */
+/**
+ * Versions that an application numbered itself stay readable when its database becomes a cluster, until an operator
+ * agrees.
+ */
+
 import { describe, expect, it } from 'vitest';
 import { Prng } from '../../src/base/prng.js';
+import { timestampOf } from '../../src/base/time/timestamp.js';
 import { type Db, openDb } from '../../src/engine/db.js';
-import type { SimEnv } from '../../src/sim/env/sim-env.js';
 import type { OpenedStore } from '../../src/raftstore/lifecycle/open-store.js';
 import type { Call, RpcResponse } from '../../src/rpc/messages/calls.js';
 import type { Pd, SafePoints, StoresReport } from '../../src/rpc/messages/pd.js';
-import { timestampOf } from '../../src/base/time/timestamp.js';
+import type { SimEnv } from '../../src/sim/env/sim-env.js';
 import {
   again,
   during,
@@ -49,11 +53,7 @@ async function historyIn(env: SimEnv): Promise<string[]> {
 }
 
 /** Serves the workdir for half an hour, while every row is overwritten repeatedly and the files are compacted. */
-async function serveLong(
-  env: SimEnv,
-  work?: (opened: OpenedStore) => Promise<void>,
-  pd?: Pd,
-): Promise<void> {
+async function serveLong(env: SimEnv, work?: (opened: OpenedStore) => Promise<void>, pd?: Pd): Promise<void> {
   const opened = await serve(env, pd, TICK_MS);
   for (let round = 0; round < 3; round++) {
     for (const key of KEYS) await put(env, opened, `m${key}`, `overwritten ${round}`);

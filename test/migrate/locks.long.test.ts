@@ -1,4 +1,5 @@
 /** Whatever reads the workdir of a store without running the store sees whole transactions. */
+
 import { expect, it } from 'vitest';
 import type { Env } from '../../src/base/env.js';
 import { type Db, openDb } from '../../src/engine/db.js';
@@ -11,16 +12,13 @@ import { text } from '../support/utf8.js';
 const HOST = '10.0.0.1';
 const WHOLE = 'a=new b=old h=new j=old z=new';
 
-const rowsOf = (db: Db): string =>
-  Array.from(db.scan(), ({ key, value }) => `${text(key)}=${text(value)}`).join(' ');
+const rowsOf = (db: Db): string => Array.from(db.scan(), ({ key, value }) => `${text(key)}=${text(value)}`).join(' ');
 
 /** One store has all regions. `leaveLocks` leaves an acknowledged transaction and an uncommitted one. */
 async function stage() {
   const world = await startCluster({ cuts: ['g', 't'], stores: [1] });
   const db = await world.connect();
-  await world.settled(
-    db.batch(['a', 'b', 'h', 'i', 'j'].map((key) => ({ type: 'put', key, value: 'old' }))),
-  );
+  await world.settled(db.batch(['a', 'b', 'h', 'i', 'j'].map((key) => ({ type: 'put', key, value: 'old' }))));
   await world.pass(1000);
   const begin = await halfCommitter(world, () => 1);
   const leaveLocks = async (): Promise<void> => {
@@ -30,7 +28,9 @@ async function stage() {
   return { world, db, leaveLocks };
 }
 
-/** Kills the store, and returns the Env of the next process on its machine. Several databases can close its executor. */
+/**
+ * Kills the store, and returns the Env of the next process on its machine. Several databases can close its executor.
+ */
 function afterKill(world: SimulatedCluster): Env {
   world.kill(1);
   const { env } = world.machineAt(HOST).start();

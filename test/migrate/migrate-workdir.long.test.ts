@@ -1,15 +1,16 @@
 /** A standalone workdir becomes a replica in place, and then a standalone database again. */
+
 import { describe, expect, it } from 'vitest';
 import { Prng } from '../../src/base/prng.js';
 import { openDb } from '../../src/engine/db.js';
 import { readMode } from '../../src/engine/files/mode-file.js';
+import { adoptClusterId } from '../../src/migrate/init.js';
+import { rollBackWorkdir } from '../../src/migrate/migrate-workdir.js';
+import { encodeNumberRow, TIME_OFFSET_KEY } from '../../src/raftstore/region/store-rows.js';
+import { systemPut } from '../../src/raftstore/system-rows.js';
 import { LOSE_UNSYNCED } from '../../src/sim/env/mem-crash.js';
 import type { MemFs } from '../../src/sim/env/mem-fs.js';
 import type { SimEnv } from '../../src/sim/env/sim-env.js';
-import { encodeNumberRow, TIME_OFFSET_KEY } from '../../src/raftstore/region/store-rows.js';
-import { systemPut } from '../../src/raftstore/system-rows.js';
-import { adoptClusterId } from '../../src/migrate/init.js';
-import { rollBackWorkdir } from '../../src/migrate/migrate-workdir.js';
 import { sampler } from '../crash/sampler.js';
 import { IS_FULL, repetitions, stride } from '../support/depth.js';
 import {
@@ -89,8 +90,7 @@ describe('a migration that is killed', () => {
     env.fs.onOperation = ({ index, op, path }, when): void => {
       if (when === 'before') return;
       const isMode = path.includes('MODE.json');
-      if (isMode || isChosen(op))
-        disks.push(index % 2 === 0 ? env.fs.killClone() : env.fs.crashClone({ seed: index }));
+      if (isMode || isChosen(op)) disks.push(index % 2 === 0 ? env.fs.killClone() : env.fs.crashClone({ seed: index }));
       // The mode file has changed, but other writes since the last sync may be lost.
       if (isMode) {
         const count = op === 'rename' ? repetitions(8, 8) : repetitions(0, 8);
@@ -102,8 +102,7 @@ describe('a migration that is killed', () => {
   }
 
   it('takes the id of its PD from any point, but only in place of a drawn id that was never served', async () => {
-    const adopt = (env: SimEnv): Promise<void> =>
-      during(env, adoptClusterId(again(env), WORKDIR, 'test'));
+    const adopt = (env: SimEnv): Promise<void> => during(env, adoptClusterId(again(env), WORKDIR, 'test'));
     const [drawn, chosen] = [await standalone(5), await standalone(5)];
     await migrate(chosen, { ...MEMBER, clusterId: 'chosen' });
     await expect(adopt(chosen)).rejects.toMatchObject({ code: 'NOKV_REFUSED' });

@@ -1,25 +1,16 @@
 /** Workdirs that older releases wrote become replicas and then databases again, without losing data. */
+
 import { describe, expect, it } from 'vitest';
+import { runWhole } from '../../src/base/time/sliced-work.js';
 import { type Db, openDb } from '../../src/engine/db.js';
 import { FAMILY_DEFAULT, FAMILY_LOCK, FAMILY_WRITE } from '../../src/engine/key.js';
-import { REPLICATED_SYSTEM_FAMILY, SYSTEM_FAMILY } from '../../src/requests/families.js';
-import type { SimEnv } from '../../src/sim/env/sim-env.js';
-import { runWhole } from '../../src/base/time/sliced-work.js';
+import { initWorkdir, rollBackWorkdir } from '../../src/migrate/migrate-workdir.js';
 import { planMigration } from '../../src/migrate/plan.js';
 import type { OpenedStore } from '../../src/raftstore/lifecycle/open-store.js';
-import { initWorkdir, rollBackWorkdir } from '../../src/migrate/migrate-workdir.js';
+import { REPLICATED_SYSTEM_FAMILY, SYSTEM_FAMILY } from '../../src/requests/families.js';
+import type { SimEnv } from '../../src/sim/env/sim-env.js';
 import { diskOf } from '../engine/golden/golden-disk.js';
-import {
-  contentOf,
-  during,
-  envOn,
-  FAMILIES,
-  lineOf,
-  MEMBER,
-  put,
-  serve,
-  WORKDIR,
-} from './standalone-db.js';
+import { contentOf, during, envOn, FAMILIES, lineOf, MEMBER, put, serve, WORKDIR } from './standalone-db.js';
 
 const VERSIONS = [10, 15, 20, 999, 1000, 1999, 2000, 2499, 2500, 2999, 3000, 4000, 5000];
 const NO_FACTS = { holder: undefined, obstacle: undefined, owner: undefined, findings: undefined };

@@ -1,16 +1,17 @@
 /** planMigration names every blocker and how to fix it, and does not change the disk. */
+
 import { describe, expect, it } from 'vitest';
 import { crc32 } from '../../src/base/bytes/crc32.js';
 import { IoError } from '../../src/base/errors.js';
 import { MIB } from '../../src/base/limits.js';
 import { shellWord } from '../../src/base/text/shell-word.js';
+import { runWhole } from '../../src/base/time/sliced-work.js';
 import { openDb } from '../../src/engine/db.js';
 import { writeMode } from '../../src/engine/files/mode-file.js';
+import { FORMAT_VERSION } from '../../src/log/format-version.js';
+import { type Plan, type PlanFacts, planMigration } from '../../src/migrate/plan.js';
 import type { MemFs } from '../../src/sim/env/mem-fs.js';
 import type { SimEnv } from '../../src/sim/env/sim-env.js';
-import { FORMAT_VERSION } from '../../src/log/format-version.js';
-import { runWhole } from '../../src/base/time/sliced-work.js';
-import { type Plan, type PlanFacts, planMigration } from '../../src/migrate/plan.js';
 import { createDbEnv } from '../engine/db-fixture.js';
 import { createFile } from '../support/files.js';
 
@@ -93,23 +94,11 @@ describe('planMigration', () => {
     ['a missing CURRENT', (fs) => fs.remove(pathOf(fs, 'CURRENT')), REPAIR],
     ['a missing table', (fs) => fs.remove(pathOf(fs, '.sst')), REPAIR],
     ['a missing log', (fs) => fs.remove(pathOf(fs, '.wal')), REPAIR],
-    [
-      'the end of a table',
-      (fs) => change(fs, pathOf(fs, '.sst'), (all) => all.subarray(9)),
-      REPAIR,
-    ],
-    [
-      'a missing value log',
-      (fs) => fs.remove(pathOf(fs, '.vlog', `${WORKDIR}/vlog/bucket-000`)),
-      REPAIR,
-    ],
+    ['the end of a table', (fs) => change(fs, pathOf(fs, '.sst'), (all) => all.subarray(9)), REPAIR],
+    ['a missing value log', (fs) => fs.remove(pathOf(fs, '.vlog', `${WORKDIR}/vlog/bucket-000`)), REPAIR],
     ['a newer log', (fs) => change(fs, pathOf(fs, '.wal'), newer), 'use the version of nokv that'],
     ['a newer manifest', (fs) => change(fs, pathOf(fs, 'MANIFEST'), newer), 'newer'],
-    [
-      'an older manifest',
-      (fs) => change(fs, pathOf(fs, 'MANIFEST'), older),
-      'unknown format version',
-    ],
+    ['an older manifest', (fs) => change(fs, pathOf(fs, 'MANIFEST'), older), 'unknown format version'],
     ['a small disk', (fs) => fs.setCapacity(100_000), 'free some space'],
     [
       'a MODE.json in UTF-16',
@@ -146,23 +135,18 @@ describe('planMigration', () => {
     ['the WAL', 100, false],
     ['the value log', 100, true],
     ['a table', 32 * MIB, true],
-  ])(
-    'warns of a value that is too large for a write, in %s',
-    async (_, valueThreshold, isFlushed) => {
-      const env = createDbEnv();
-      const db = await openDb(env, WORKDIR, { valueThreshold });
-      await db.put('a', 'v'.repeat(500));
-      await db.put('large', new Uint8Array(16 * MIB));
-      if (isFlushed) await db.flush();
-      await db.close();
-      expect(plan(createDbEnv(2, env.fs))).toMatchObject({
-        eligible: true,
-        warnings: [
-          expect.stringContaining('limit of 16 MiB, such as 16.0 MiB under the key large'),
-        ],
-      });
-    },
-  );
+  ])('warns of a value that is too large for a write, in %s', async (_, valueThreshold, isFlushed) => {
+    const env = createDbEnv();
+    const db = await openDb(env, WORKDIR, { valueThreshold });
+    await db.put('a', 'v'.repeat(500));
+    await db.put('large', new Uint8Array(16 * MIB));
+    if (isFlushed) await db.flush();
+    await db.close();
+    expect(plan(createDbEnv(2, env.fs))).toMatchObject({
+      eligible: true,
+      warnings: [expect.stringContaining('limit of 16 MiB, such as 16.0 MiB under the key large')],
+    });
+  });
 
   it('relies on the host for the lock holder and the permissions of the directory', async () => {
     const env = await filled();

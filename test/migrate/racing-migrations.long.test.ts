@@ -1,4 +1,5 @@
 /** Two migrations onto one empty PD, with real nodes in this process. */
+
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { SILENT_LOG } from '../../src/base/env.js';

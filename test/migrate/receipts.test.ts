@@ -1,4 +1,5 @@
 /** The receipts of a database that several processes have shared do not become part of a cluster. */
+
 import { expect, it } from 'vitest';
 import { openDb } from '../../src/engine/db.js';
 import { RECEIPT_PREFIX } from '../../src/engine/receipt-keys.js';

@@ -1,12 +1,13 @@
 /** `migrate rollback` of a store whose cluster has several regions. */
+
 import { expect, it } from 'vitest';
-import { openClusterDb } from '../../src/engine/region/cluster-db.js';
 import { readMode, STANDALONE } from '../../src/engine/files/mode-file.js';
-import { storedTimeOffset } from '../../src/raftstore/time/clock-exchange.js';
-import { openStore } from '../../src/raftstore/lifecycle/open-store.js';
-import type { SimEnv } from '../../src/sim/env/sim-env.js';
-import { silentTransport } from '../../src/rpc/net/silent-transport.js';
+import { openClusterDb } from '../../src/engine/region/cluster-db.js';
 import { rollBackWorkdir } from '../../src/migrate/migrate-workdir.js';
+import { openStore } from '../../src/raftstore/lifecycle/open-store.js';
+import { storedTimeOffset } from '../../src/raftstore/time/clock-exchange.js';
+import { silentTransport } from '../../src/rpc/net/silent-transport.js';
+import type { SimEnv } from '../../src/sim/env/sim-env.js';
 import { during, envOn, WORKDIR } from './standalone-db.js';
 
 const BORDERS = [undefined, Buffer.from('h'), Buffer.from('p'), undefined];
@@ -59,9 +60,6 @@ it('rolls back a store that has all regions', async () => {
 it('drops the time offset, which would make the time of a later migration leap', async () => {
   const env = await storeWith([1, 1, 1], 86_400_000);
   await rollBack(env);
-  const db = await during(
-    env,
-    openClusterDb(envOn(3, env.fs, env.clock), WORKDIR, {}, [STANDALONE]),
-  );
+  const db = await during(env, openClusterDb(envOn(3, env.fs, env.clock), WORKDIR, {}, [STANDALONE]));
   expect(storedTimeOffset(db)).toBe(0);
 });

@@ -1,18 +1,19 @@
 /** Builds an application's workdir with every kind of row on a simulated disk, and the node that serves it later. */
+
 import type { Prng } from '../../src/base/prng.js';
 import { type Db, openDb } from '../../src/engine/db.js';
 import type { FamilyName } from '../../src/engine/options.js';
 import type { ReplicaIds } from '../../src/migrate/init.js';
 import { initWorkdir, rollBackWorkdir } from '../../src/migrate/migrate-workdir.js';
+import { openStore, type OpenedStore } from '../../src/raftstore/lifecycle/open-store.js';
+import type { Pd } from '../../src/rpc/messages/pd.js';
+import { silentTransport } from '../../src/rpc/net/silent-transport.js';
 import type { MemFs } from '../../src/sim/env/mem-fs.js';
 import { SimClock } from '../../src/sim/env/sim-clock.js';
 import type { SimEnv } from '../../src/sim/env/sim-env.js';
-import type { Pd } from '../../src/rpc/messages/pd.js';
-import { silentTransport } from '../../src/rpc/net/silent-transport.js';
-import { openStore, type OpenedStore } from '../../src/raftstore/lifecycle/open-store.js';
 import type { StoredRow } from '../../src/transfer/rows/row-store.js';
-import { putCall } from '../raftstore/store-group.js';
 import { createDbEnv, TINY } from '../engine/db-fixture.js';
+import { putCall } from '../raftstore/store-group.js';
 import { requestFor } from '../rpc/request-for.js';
 
 export const WORKDIR = '/db';
@@ -25,16 +26,19 @@ export function envOn(seed: number, fs?: MemFs, clock = new SimClock()): SimEnv 
   return createDbEnv(seed, fs, { clock });
 }
 
-export const valueOf = (random: Prng): string =>
-  String(random.u32()).repeat(random.chance(1, 4) ? 40 : 1);
+export const valueOf = (random: Prng): string => String(random.u32()).repeat(random.chance(1, 4) ? 40 : 1);
 
-/** Writes, deletes, range deletes, expiry, values in the value log, in all families, and versions of the application's own. */
+/**
+ * Writes, deletes, range deletes, expiry, values in the value log, in all families, and versions of the application's
+ * own.
+ */
 export async function fill(db: Db, random: Prng, count: number): Promise<void> {
   for (let i = 0; i < count; i++) {
     const key = KEYS[random.below(KEYS.length)] as string;
     const columnFamily = FAMILIES[random.below(3)] as FamilyName;
-    if (random.chance(1, 6)) await db.del(key, { columnFamily });
-    else if (random.chance(1, 10)) {
+    if (random.chance(1, 6)) {
+      await db.del(key, { columnFamily });
+    } else if (random.chance(1, 10)) {
       await db.put(`m${key}`, valueOf(random), { columnFamily, version: 1000 + i });
     } else {
       const expiry = random.chance(1, 8) ? { ttlMs: 1000 + random.below(100_000) } : {};
@@ -108,13 +112,7 @@ export function serve(env: SimEnv, pd?: Pd, tickMs = 10): Promise<OpenedStore> {
 /** A write has a name that no other one has. */
 let lastNumber = 0;
 
-export async function put(
-  env: SimEnv,
-  { store }: OpenedStore,
-  key: string,
-  value: string,
-  ttlMs = 0,
-): Promise<void> {
+export async function put(env: SimEnv, { store }: OpenedStore, key: string, value: string, ttlMs = 0): Promise<void> {
   const call = putCall(key, value, ttlMs);
   for (;;) {
     const command = {

@@ -1,4 +1,5 @@
 /** The advice of `nokv migrate status` after a crash. */
+
 import { expect, it } from 'vitest';
 import { PREPARING, SEEDED, writeMode } from '../../src/engine/files/mode-file.js';
 import { createNodeEnv } from '../../src/env/node-env.js';

@@ -1,19 +1,20 @@
 /** The identity, the version and the default isolation of whole clusters on simulated machines. */
+
 import { beforeEach, describe, expect, it, vi } from 'vitest';
 import { PACKAGE_VERSION } from '../../src/base/version.js';
+import type { ClusterAdmin } from '../../src/client/admin/cluster-admin.js';
 import type { ClusterClient } from '../../src/client/index.js';
 import { FAMILY_DEFAULT, FAMILY_SYSTEM } from '../../src/engine/key.js';
-import { CHUNKED_PREFIX, encodeHead } from '../../src/redis/keyspace/head.js';
-import { ELEMENT_ROWS } from '../../src/redis/keyspace/row-keys.js';
+import type { ClusterNode, NodeOptions } from '../../src/node/store/node.js';
 import type { InitialRegion } from '../../src/raftstore/region/initial-regions.js';
 import { STORE_KEY } from '../../src/raftstore/region/store-rows.js';
+import { newCollectionId } from '../../src/redis/keyspace/element-keys.js';
+import { CHUNKED_PREFIX, encodeHead } from '../../src/redis/keyspace/head.js';
+import { ELEMENT_ROWS } from '../../src/redis/keyspace/row-keys.js';
 import type * as Records from '../../src/rpc/messages/cluster-record.js';
 import type * as Greeting from '../../src/rpc/net/handshake.js';
-import type { ClusterAdmin } from '../../src/client/admin/cluster-admin.js';
-import type { ClusterNode, NodeOptions } from '../../src/node/store/node.js';
 import { PORT, SimulatedCluster, timesOf } from '../support/simulated-cluster.js';
 import { SimulatedWorld } from '../support/simulated-world.js';
-import { newCollectionId } from '../../src/redis/keyspace/element-keys.js';
 
 /** The head of a local collection beside a key, or without one of a far collection. */
 function headWithRows(type: 'hash' | 'set', beside?: Uint8Array): Uint8Array {
@@ -40,8 +41,7 @@ vi.mock('../../src/rpc/net/handshake.js', async (original) => {
   const readHello: typeof greeting.readHello = (fields) => {
     const hello = greeting.readHello(fields);
     const isOld =
-      past.oldStores.has(hello.storeId) ||
-      (hello.wantedStoreId !== 0 && past.oldStores.has(hello.wantedStoreId));
+      past.oldStores.has(hello.storeId) || (hello.wantedStoreId !== 0 && past.oldStores.has(hello.wantedStoreId));
     return isOld ? { ...hello, versionMax: 3 } : hello;
   };
   return { ...greeting, readHello };
@@ -235,11 +235,7 @@ it('a PD that is rebuilt from empty disks learns the record from the stores', as
 
 it('the members of an empty PD choose the same one of two clusters that call it', async () => {
   const world = new SimulatedWorld(4);
-  const [pd, a, b] = [
-    new Cluster(world, 1, 0, 3),
-    new Cluster(world, 2, 1, 0),
-    new Cluster(world, 3, 1, 0),
-  ];
+  const [pd, a, b] = [new Cluster(world, 1, 0, 3), new Cluster(world, 2, 1, 0), new Cluster(world, 3, 1, 0)];
   const options = { pd: pd.pdList, isFirstStart: true };
   await world.settled(Promise.all([a.startStore(1, options), b.startStore(1, options)]));
   const { identity } = await (await pd.start()).agreed();
@@ -253,8 +249,7 @@ it('add-peer takes an empty store, and refuses one of another cluster', async ()
   const world = new SimulatedWorld(5);
   const ours = await new Cluster(world, 1, 1, 0).start();
   const other = await new Cluster(world, 2, 2, 0).start();
-  const add = (addr: string) =>
-    ours.command((admin) => admin.addPeer({ region: 1, store: 2, addr, wait: 9000 }));
+  const add = (addr: string) => ours.command((admin) => admin.addPeer({ region: 1, store: 2, addr, wait: 9000 }));
   await expect(add(other.address(2))).rejects.toThrow('belongs to another cluster');
   const stores = [{ storeId: 2, address: ours.address(2) }];
   await world.settled(ours.startStore(2, { clusterId: '', isJoining: true, stores }));
@@ -334,9 +329,7 @@ describe('the cluster version', () => {
     expect(nodes().map(storeRowFormat)).toEqual([1, 1, 1, 1]);
     expect(nodes().map(workdirFormat)).toEqual([4, 4, 4, 4]);
     expect(nodes().some((node) => node.cluster.allows(2))).toBe(false);
-    await expect(cluster.command((admin) => admin.setHistory(60_000))).rejects.toThrow(
-      'needs cluster version 2',
-    );
+    await expect(cluster.command((admin) => admin.setHistory(60_000))).rejects.toThrow('needs cluster version 2');
 
     await raise();
     expect(nodes().map(storeRowFormat)).toEqual([2, 2, 2, 2]);
@@ -357,8 +350,7 @@ describe('the cluster version', () => {
     const cluster = await new Cluster(new SimulatedWorld(9), 1, 1, 1).start();
     await cluster.agreed();
     // A node raises its format after it has stored the record.
-    const formats = () =>
-      [...cluster.nodes.values(), ...cluster.members.values()].map(workdirFormat);
+    const formats = () => [...cluster.nodes.values(), ...cluster.members.values()].map(workdirFormat);
     await cluster.until(() => formats().every((format) => format > 4), 1000);
     expect(formats()).toEqual([5, 5]);
   });

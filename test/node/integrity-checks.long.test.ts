@@ -1,4 +1,5 @@
 /** The scrub and the comparison of replicas in a whole cluster, up to the repair that they start. */
+
 import { describe, expect, it } from 'vitest';
 import { KIND_DELETE, KIND_PUT } from '../../src/engine/entry.js';
 import { FAMILY_DEFAULT } from '../../src/engine/key.js';
@@ -18,8 +19,7 @@ async function started(): Promise<SimulatedCluster> {
 }
 
 const nodesOf = (world: SimulatedCluster): ClusterNode[] => [...world.nodes.values()];
-const valueOn = ({ db }: ClusterNode): string =>
-  Buffer.from(db.reader.get(FAMILY_DEFAULT, KEY, 1) ?? []).toString();
+const valueOn = ({ db }: ClusterNode): string => Buffer.from(db.reader.get(FAMILY_DEFAULT, KEY, 1) ?? []).toString();
 const alarmsOf = (world: SimulatedCluster): string[] =>
   nodesOf(world).flatMap(({ store, regions }) =>
     regions.alarms.list.map(({ kind, regionId }) => `${store.options.storeId} ${kind} ${regionId}`),
@@ -37,9 +37,7 @@ function diverge(world: SimulatedCluster, { db }: ClusterNode, value: string): P
     expiresAt: 0,
     version,
   };
-  return world.settled(
-    db.db.commit([{ ...row, kind: value === '' ? KIND_DELETE : KIND_PUT }], 'os'),
-  );
+  return world.settled(db.db.commit([{ ...row, kind: value === '' ? KIND_DELETE : KIND_PUT }], 'os'));
 }
 
 describe('the comparison of replicas', () => {
@@ -48,19 +46,12 @@ describe('the comparison of replicas', () => {
     ['a leader that lacks a row', true, ''],
   ])('replaces %s, and no other replica', async (_, isLeader, value) => {
     const world = await started();
-    const odd = nodesOf(world).find(
-      ({ regions }) => regions.peers.get(2)?.isLeader === isLeader,
-    ) as ClusterNode;
+    const odd = nodesOf(world).find(({ regions }) => regions.peers.get(2)?.isLeader === isLeader) as ClusterNode;
     await diverge(world, odd, value);
-    await world.until(
-      () => alarmsOf(world).includes(`${odd.store.options.storeId} replica-mismatch 2`),
-      5_000,
-    );
+    await world.until(() => alarmsOf(world).includes(`${odd.store.options.storeId} replica-mismatch 2`), 5_000);
     await world.until(() => alarmsOf(world).length === 0, 20_000);
     expect(nodesOf(world).map(valueOn)).toEqual(['right', 'right', 'right']);
-    expect(countOf(world, 'mismatches')).toEqual(
-      nodesOf(world).map((node) => Number(node === odd)),
-    );
+    expect(countOf(world, 'mismatches')).toEqual(nodesOf(world).map((node) => Number(node === odd)));
   });
 
   it('replaces nothing while no majority agrees', async () => {
@@ -73,10 +64,7 @@ describe('the comparison of replicas', () => {
         .filter((alarm) => alarm.includes('replica'))
         .sort(),
     ).toEqual(['1 replica-mismatch 2', '2 replica-mismatch 2']);
-    expect([1, 2].map((id) => valueOn(world.nodes.get(id) as ClusterNode))).toEqual([
-      'wrong',
-      'right',
-    ]);
+    expect([1, 2].map((id) => valueOn(world.nodes.get(id) as ClusterNode))).toEqual(['wrong', 'right']);
     await world.restart(3);
     await world.until(() => alarmsOf(world).length === 0, 20_000);
     expect(nodesOf(world).map(valueOn)).toEqual(['right', 'right', 'right']);
@@ -85,17 +73,11 @@ describe('the comparison of replicas', () => {
   it('leaves hibernating regions asleep', async () => {
     const world = await started();
     const isAsleep = (): boolean =>
-      nodesOf(world).every(({ store }) =>
-        [...store.peers].every((peer) => peer.hibernateUntilMs > 0),
-      );
+      nodesOf(world).every(({ store }) => [...store.peers].every((peer) => peer.hibernateUntilMs > 0));
     await world.until(isAsleep, 10_000);
     const before = countOf(world, 'regions');
     await world.world.run(2_200, () => !isAsleep());
-    expect(countOf(world, 'regions').map((count, i) => count - (before[i] ?? 0) >= 4)).toEqual([
-      true,
-      true,
-      true,
-    ]);
+    expect(countOf(world, 'regions').map((count, i) => count - (before[i] ?? 0) >= 4)).toEqual([true, true, true]);
   });
 });
 

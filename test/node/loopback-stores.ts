@@ -1,6 +1,7 @@
 /** Stores in this process, on the real disk and on free loopback ports. */
-import { onTestFinished } from 'vitest';
+
 import { join } from 'node:path';
+import { onTestFinished } from 'vitest';
 import { SILENT_LOG } from '../../src/base/env.js';
 import { createNodeEnv } from '../../src/env/node-env.js';
 import { type ClusterNode, type NodeOptions, startNode } from '../../src/node/store/node.js';

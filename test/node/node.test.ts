@@ -1,14 +1,14 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
+import { SILENT_LOG } from '../../src/base/env.js';
 import { FAMILY_DEFAULT } from '../../src/engine/key.js';
 import { createNodeEnv } from '../../src/env/node-env.js';
-import { SILENT_LOG } from '../../src/base/env.js';
-import type { Call, RpcResponse } from '../../src/rpc/messages/calls.js';
 import { startNode } from '../../src/node/store/node.js';
+import type { Call, RpcResponse } from '../../src/rpc/messages/calls.js';
 import { suiteDirectory } from '../env/temp-directory.js';
-import { freePort } from '../support/ports.js';
 import { requestFor } from '../rpc/request-for.js';
+import { freePort } from '../support/ports.js';
 import { utf8 } from '../support/utf8.js';
 import { startThreeStores } from './loopback-stores.js';
 

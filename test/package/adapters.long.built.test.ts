@@ -1,7 +1,10 @@
-/** `nokv/level` and `nokv/keyv` in a project that has nokv alone, and in one with the packages that they are made for. */
-import { build } from 'esbuild';
+/**
+ * `nokv/level` and `nokv/keyv` in a project that has nokv alone, and in one with the packages that they are made for.
+ */
+
 import { cpSync } from 'node:fs';
 import { join } from 'node:path';
+import { build } from 'esbuild';
 import { describe, expect, it } from 'vitest';
 import { ROOT, runNode } from '../commands/support/spawn.js';
 import { Project } from './project.js';
@@ -20,16 +23,13 @@ main(process.argv[2]);
 const alone = new Project();
 
 describe('nokv/level, without any other package', () => {
-  it.each(['esm', 'cjs'] as const)(
-    'runs when esbuild put all of it into one file, as %s',
-    async (format) => {
-      const entry = alone.write('level.mjs', LEVEL);
-      const outfile = join(alone.path, `bundled-${format}.${format === 'esm' ? 'mjs' : 'cjs'}`);
-      await build({ entryPoints: [entry], outfile, format, bundle: true, platform: 'node' });
-      const run = alone.node(outfile, join(alone.path, format));
-      expect(run).toEqual({ status: 0, stdout: '!pets!rex 4\n', stderr: '' });
-    },
-  );
+  it.each(['esm', 'cjs'] as const)('runs when esbuild put all of it into one file, as %s', async (format) => {
+    const entry = alone.write('level.mjs', LEVEL);
+    const outfile = join(alone.path, `bundled-${format}.${format === 'esm' ? 'mjs' : 'cjs'}`);
+    await build({ entryPoints: [entry], outfile, format, bundle: true, platform: 'node' });
+    const run = alone.node(outfile, join(alone.path, format));
+    expect(run).toEqual({ status: 0, stdout: '!pets!rex 4\n', stderr: '' });
+  });
 
   it('has types that know the encodings', () => {
     alone.write('globals.d.ts', 'interface AbortSignal {}');

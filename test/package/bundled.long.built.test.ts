@@ -1,13 +1,17 @@
 /** Applications that a bundler made into one file, with nothing beside it: the worker's code must be in it. */
-import { build as buildWithEsbuild } from 'esbuild';
+
 import { renameSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
+import { build as buildWithEsbuild } from 'esbuild';
 import { build as buildWithVite } from 'vite';
 import { describe, expect, it } from 'vitest';
 import { Project } from './project.js';
 
-/** Writes more than a memtable holds, so that workers flush, and closes, which flushes, too. The second open starts an owner's thread. */
+/**
+ * Writes more than a memtable holds, so that workers flush, and closes, which flushes, too. The second open starts an
+ * owner's thread.
+ */
 const APPLICATION = `
 import { open, NokvError } from 'nokv';
 async function main(workdir) {
@@ -81,7 +85,8 @@ async function filesFrom(contents: string, conditions: string[]): Promise<string
   return Object.keys(metafile.inputs).map((file) => join(project.path, file));
 }
 
-// Nitro resolves an import with the condition `module`, and copies the files that it reaches from there without that condition.
+// Nitro resolves an import with the condition `module`, and copies the files that it reaches from there without that
+// condition.
 it.each(['nokv', 'nokv/client', 'nokv/config', 'nokv/keyv', 'nokv/level'])(
   'a build like that of Nuxt copies the file that Node loads for %s',
   async (name) => {

@@ -1,7 +1,8 @@
 /**
- * The programs of docs/guides/coming-from, before and after their port. better-sqlite3 needs a compiler, so its own side runs only where
- * BETTER_SQLITE3 names the directory of that package.
+ * The programs of docs/guides/coming-from, before and after their port. better-sqlite3 needs a compiler, so its own
+ * side runs only where BETTER_SQLITE3 names the directory of that package.
  */
+
 import { mkdtempSync, readFileSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeAll, describe, expect, it } from 'vitest';
@@ -27,8 +28,7 @@ describe.each([
   ['keyv', 'keyv', installed('keyv')],
 ])('coming from %s', (title, name, path) => {
   const page = readFileSync(join(project.installed, `docs/guides/coming-from/${title}.md`), 'utf8');
-  const block = (language: string, text = page): string =>
-    text.split(`\`\`\`${language}\n`)[1]?.split('```')[0] ?? '';
+  const block = (language: string, text = page): string => text.split(`\`\`\`${language}\n`)[1]?.split('```')[0] ?? '';
   const linesWith = (marks: RegExp): string[] =>
     block('diff')
       .split('\n')
@@ -50,14 +50,11 @@ describe.each([
     expect(outputOf(after.join('\n'), newDirectory())).toBe(block('text'));
   });
 
-  it.runIf(hasOptional(name, path !== undefined))(
-    'prints the same before the port, and moves its rows',
-    () => {
-      const directory = newDirectory();
-      expect(outputOf(before.join('\n'), directory)).toBe(block('text'));
-      const mover = block('js', page.slice(page.indexOf('## Move the data')));
-      const moved = /console\.log\(.*\); \/\/ (.*\n)/.exec(mover)?.[1];
-      if (moved !== undefined) expect(outputOf(mover, directory)).toBe(moved);
-    },
-  );
+  it.runIf(hasOptional(name, path !== undefined))('prints the same before the port, and moves its rows', () => {
+    const directory = newDirectory();
+    expect(outputOf(before.join('\n'), directory)).toBe(block('text'));
+    const mover = block('js', page.slice(page.indexOf('## Move the data')));
+    const moved = /console\.log\(.*\); \/\/ (.*\n)/.exec(mover)?.[1];
+    if (moved !== undefined) expect(outputOf(mover, directory)).toBe(moved);
+  });
 });

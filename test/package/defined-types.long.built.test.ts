@@ -1,4 +1,8 @@
-/** Compiles a typed application against the installed package, with declaration output, and reads the messages for its mistakes. */
+/**
+ * Compiles a typed application against the installed package, with declaration output, and reads the messages for its
+ * mistakes.
+ */
+
 import { readFileSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
@@ -21,13 +25,7 @@ const COMMON = [
 ];
 const HANDLES = {
   nokv: [...COMMON, 'Db<K, V>', 'Transaction<K, V>', 'Reader<K, V>', 'Stats', 'Env', 'TableWriter'],
-  'nokv/client': [
-    ...COMMON,
-    'ClusterClient',
-    'ClusterTransaction',
-    'TypedClient<K, V>',
-    'TypedTransaction<K, V>',
-  ],
+  'nokv/client': [...COMMON, 'ClusterClient', 'ClusterTransaction', 'TypedClient<K, V>', 'TypedTransaction<K, V>'],
 };
 
 /** Returns a module whose declarations must spell the signatures of all members of these types. */
@@ -37,19 +35,14 @@ declare function membersOf<T>(): { [P in keyof T]: T[P] };
 ${types.map((type, i) => `export const members${i} = <K, V>() => membersOf<entry.${type}>();`).join('\n')}`;
 
 const project = new Project();
-for (const name of ['zod', 'valibot', 'arktype'])
-  symlinkSync(
-    join(ROOT, 'node_modules', name),
-    join(project.path, 'node_modules', name),
-    'junction',
-  );
+for (const name of ['zod', 'valibot', 'arktype']) {
+  symlinkSync(join(ROOT, 'node_modules', name), join(project.path, 'node_modules', name), 'junction');
+}
 const files = [
   project.write('globals.d.ts', 'interface AbortSignal {} interface URL {}'),
   project.write('application.mts', APPLICATION),
   project.write('mistakes.mts', APPLICATION.replaceAll(DIRECTIVE, '// ')),
-  ...Object.entries(HANDLES).map(([entry, types], i) =>
-    project.write(`members${i}.mts`, spelling(entry, types)),
-  ),
+  ...Object.entries(HANDLES).map(([entry, types], i) => project.write(`members${i}.mts`, spelling(entry, types))),
 ];
 const compilerOptions = {
   strict: true,
@@ -67,17 +60,12 @@ project.write('tsconfig.json', JSON.stringify({ compilerOptions, files }));
 it.each(['typescript7', ...(IS_FULL ? ['typescript54', 'typescript'] : [])])(
   '%s refuses only the mistakes, and explains each',
   (compiler) => {
-    const { stdout } = project.node(
-      join(ROOT, 'node_modules', compiler, 'bin/tsc'),
-      '--pretty',
-      'false',
-    );
+    const { stdout } = project.node(join(ROOT, 'node_modules', compiler, 'bin/tsc'), '--pretty', 'false');
     const messages = stdout.trim().split(/\n(?=\S)/);
     const expected = APPLICATION.split('\n').flatMap((line) => line.split(DIRECTIVE).slice(1));
     expect(messages).toEqual(expected.map((text): unknown => expect.stringContaining(text)));
-    // The usual results have exported names, so an application's declarations do not depend on the layout of the package.
-    expect(readFileSync(join(project.path, 'out/application.d.mts'), 'utf8')).not.toContain(
-      'internal-types',
-    );
+    // The usual results have exported names, so an application's declarations do not depend on the layout of the
+    // package.
+    expect(readFileSync(join(project.path, 'out/application.d.mts'), 'utf8')).not.toContain('internal-types');
   },
 );

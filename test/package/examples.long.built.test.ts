@@ -1,7 +1,9 @@
 /**
- * Runs the examples of the API overview in a project that has nokv installed. A comment after `console.log` states the expected
- * output. The examples of a page build on each other: the first is the top level, and each later one has its own scope.
+ * Runs the examples of the API overview in a project that has nokv installed. A comment after `console.log` states the
+ * expected output. The examples of a page build on each other: the first is the top level, and each later one has its
+ * own scope.
  */
+
 import { readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';

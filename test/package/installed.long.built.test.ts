@@ -1,4 +1,8 @@
-/** Installs the package in a third-party project, loads it in every way, compiles against it, and runs it without its build. */
+/**
+ * Installs the package in a third-party project, loads it in every way, compiles against it, and runs it without its
+ * build.
+ */
+
 import { existsSync, readdirSync, readFileSync, renameSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { describe, expect, it } from 'vitest';
@@ -26,9 +30,7 @@ const pathsOf = (target: string | Targets): string[] =>
   typeof target === 'string' ? [target] : Object.values(target).flatMap(pathsOf);
 
 const project = new Project();
-const manifest = JSON.parse(
-  readFileSync(join(project.installed, 'package.json'), 'utf8'),
-) as Manifest;
+const manifest = JSON.parse(readFileSync(join(project.installed, 'package.json'), 'utf8')) as Manifest;
 /** The names that programs import: 'nokv' and its subpaths. */
 const entries = Object.entries(manifest.exports)
   .filter(([name, target]) => typeof target === 'object' && !name.endsWith('*'))
@@ -53,12 +55,7 @@ describe('package.json', () => {
 
 describe('the package', () => {
   it('has the same files in these tests as npm packs', async () => {
-    const run = await runAsync(
-      'npm',
-      ['pack', '--dry-run', '--json', '--ignore-scripts'],
-      {},
-      ROOT,
-    );
+    const run = await runAsync('npm', ['pack', '--dry-run', '--json', '--ignore-scripts'], {}, ROOT);
     const [packed] = Object.values(JSON.parse(outputOf(run)) as Record<string, Packed>);
     expect(packedFiles().sort()).toEqual(packed?.files.map(({ path }) => path).sort());
   });
@@ -89,11 +86,8 @@ describe('the package', () => {
       .filter((name) => name.endsWith('.md'))
       .flatMap((page) => {
         const text = readFileSync(join(project.installed, page), 'utf8');
-        const links = [...text.matchAll(/\]\((?!https?:|#)([^)#\s]+)/g)].map(
-          ([, target = '']) => target,
-        );
-        const isBroken = (target: string): boolean =>
-          !existsSync(join(project.installed, dirname(page), target));
+        const links = [...text.matchAll(/\]\((?!https?:|#)([^)#\s]+)/g)].map(([, target = '']) => target);
+        const isBroken = (target: string): boolean => !existsSync(join(project.installed, dirname(page), target));
         return links.filter(isBroken).map((target) => `${page} -> ${target}`);
       });
     expect(broken).toEqual([]);
@@ -153,10 +147,7 @@ describe('types', () => {
   const types = 'import type { Db, LogFields, LogLevel } from "nokv";';
   project.write('module.mts', program(`import { ${names} } from 'nokv'; ${types}`));
   project.write('common.cts', program(`import { ${names} } from 'nokv'; ${types}`));
-  project.write(
-    'required.cts',
-    program(`import nokv = require('nokv'); const { ${names} } = nokv; ${types}`),
-  );
+  project.write('required.cts', program(`import nokv = require('nokv'); const { ${names} } = nokv; ${types}`));
 
   const imports = entries.map((name, i) => `import type * as entry${i} from '${name}';`);
   const uses = entries.map((_name, i) => `export type Entry${i} = typeof entry${i};`);
@@ -189,12 +180,7 @@ describe('types', () => {
     const modules = ['module.mts', 'common.cts', 'entries.mts', 'typed.mts', 'released.mts'];
     const files = ['globals.d.ts', ...modules, ...required];
     const config = project.write('tsconfig.json', JSON.stringify({ compilerOptions, files }));
-    const run = runNode([
-      ...V8_FLAGS,
-      join(ROOT, 'node_modules', compiler, 'bin/tsc'),
-      '-p',
-      config,
-    ]);
+    const run = runNode([...V8_FLAGS, join(ROOT, 'node_modules', compiler, 'bin/tsc'), '-p', config]);
     expect(run).toEqual({ status: 0, stdout: '', stderr: '' });
   });
 });

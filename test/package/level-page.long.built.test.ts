@@ -1,4 +1,5 @@
 /** Runs the program of docs/guides/coming-from/classic-level.md that copies a LevelDB database. */
+
 import { readFileSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
@@ -8,10 +9,7 @@ import { Project } from './project.js';
 const project = new Project();
 const name = join('node_modules', 'classic-level');
 symlinkSync(join(ROOT, name), join(project.path, name));
-const page = readFileSync(
-  join(project.installed, 'docs/guides/coming-from/classic-level.md'),
-  'utf8',
-);
+const page = readFileSync(join(project.installed, 'docs/guides/coming-from/classic-level.md'), 'utf8');
 const examples = [...page.matchAll(/^```js\n(.*?)^```$/gms)].map(([, code = '']) => code);
 
 function run(code: string): string {

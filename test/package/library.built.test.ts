@@ -1,4 +1,8 @@
-/** What the library for bundlers contains, and what it loads when. start-up.long.built.test.ts covers the build for Node. */
+/**
+ * What the library for bundlers contains, and what it loads when. start-up.long.built.test.ts covers the build for
+ * Node.
+ */
+
 import { readFileSync } from 'node:fs';
 import { join, posix } from 'node:path';
 import ts from 'typescript';
@@ -28,9 +32,7 @@ function modulesFrom(file: string, onDemand: boolean): string[] {
 }
 
 const contains = (files: readonly string[], pattern: RegExp): boolean =>
-  files
-    .filter((name) => name.endsWith('.js'))
-    .some((name) => pattern.test(readFileSync(join(ROOT, name), 'utf8')));
+  files.filter((name) => name.endsWith('.js')).some((name) => pattern.test(readFileSync(join(ROOT, name), 'utf8')));
 
 const hasToml = (files: readonly string[]): boolean => contains(files, /Invalid TOML document/);
 
@@ -38,20 +40,18 @@ const hasToml = (files: readonly string[]): boolean => contains(files, /Invalid 
 const sourcesOf = (files: readonly string[]): string[] =>
   files
     .filter((name) => name.endsWith('.js'))
-    .flatMap(
-      (name) => readFileSync(join(ROOT, name), 'utf8').match(/(?<=^\/\/ src\/)\S+$/gm) ?? [],
-    );
+    .flatMap((name) => readFileSync(join(ROOT, name), 'utf8').match(/(?<=^\/\/ src\/)\S+$/gm) ?? []);
 
 /** The folders below `src` that the embedded database consists of. */
-const EMBEDDED =
-  /^(requests|index\.ts$|(api|backup|base|encoding|engine|env|locks|lists|indexes|paging|views|log)\/)/;
+const EMBEDDED = /^(requests|index\.ts$|(api|backup|base|encoding|engine|env|locks|lists|indexes|paging|views|log)\/)/;
 /** The files in those folders that concern a cluster or the Redis gateway. */
 const OF_CLUSTER = /^(engine\/region|env\/(net|x509))\/|cluster|raft|redis|lua|script-tools/;
 /** Those of them that an embedded database needs too. */
 const SHARED_WITH_CLUSTER = [
   // `listBackups` and `restoreBackup` read the backups of a cluster.
   'backup/cluster-backup.ts',
-  // A read-only `open` of a store's workdir, and its synchronous `refresh`, decide the stored locks and refuse lost ranges.
+  // A read-only `open` of a store's workdir, and its synchronous `refresh`, decide the stored locks and refuse lost
+  // ranges.
   'engine/region/changes-since.ts',
   'engine/region/lock-overlay.ts',
   'engine/region/lost-ranges-row.ts',
@@ -76,17 +76,12 @@ describe('the library', () => {
   it('loads the AWS SDK only on demand, and without any code for instance metadata', () => {
     const file = 'dist/index.js';
     const [atOnce, ever] = [modulesFrom(file, false), modulesFrom(file, true)];
-    expect([atOnce, ever].map((files) => contains(files, /AWS4-HMAC-SHA256/))).toEqual([
-      false,
-      true,
-    ]);
+    expect([atOnce, ever].map((files) => contains(files, /AWS4-HMAC-SHA256/))).toEqual([false, true]);
     expect(contains(ever, /169\.254\.|fd00:ec2|AWS_CONTAINER_CREDENTIALS/)).toBe(false);
   });
 
   it('loads nothing but itself and Node: no package, no terminal', () => {
-    const foreign = modulesFrom('dist/index.js', true).filter(
-      (name) => !/^(dist\/|node:)/.test(name),
-    );
+    const foreign = modulesFrom('dist/index.js', true).filter((name) => !/^(dist\/|node:)/.test(name));
     expect(foreign).toEqual([]);
   });
 
@@ -97,10 +92,7 @@ describe('the library', () => {
   });
 
   it('loads servers and TOML only on demand', () => {
-    const [atOnce, ever] = [
-      modulesFrom('dist/index.js', false),
-      modulesFrom('dist/index.js', true),
-    ];
+    const [atOnce, ever] = [modulesFrom('dist/index.js', false), modulesFrom('dist/index.js', true)];
     expect([atOnce, ever].map((files) => files.includes('node:http'))).toEqual([false, true]);
     expect([atOnce, ever].map(hasToml)).toEqual([false, true]);
   });

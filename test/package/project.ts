@@ -2,6 +2,7 @@
  * A project outside the checkout that has nokv installed: the files that npm would pack, and no other package. Node's
  * NODE_PATH and the folders above lead to none, either.
  */
+
 import { cpSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { ROOT, type Run, runNode } from '../commands/support/spawn.js';
@@ -37,8 +38,8 @@ export class Project {
 const ALWAYS_PACKED = ['LICENSE', 'README.md', 'package.json'];
 
 /**
- * Returns the files that `npm pack` would include. The build must already exist. Even a dry run of npm compresses the package, which takes
- * seconds, so only installed.long.built.test.ts runs npm, and compares the two lists.
+ * Returns the files that `npm pack` would include. The build must already exist. Even a dry run of npm compresses the
+ * package, which takes seconds, so only installed.long.built.test.ts runs npm, and compares the two lists.
  */
 export function packedFiles(): string[] {
   const { files } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8')) as {

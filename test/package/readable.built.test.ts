@@ -1,4 +1,5 @@
 /** What an uncaught error and a debugger show of the code that Node runs. */
+
 import { readFileSync } from 'node:fs';
 import { SourceMap, type SourceMapPayload, type SourceMapping } from 'node:module';
 import { join } from 'node:path';

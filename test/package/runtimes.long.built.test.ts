@@ -1,15 +1,13 @@
-/** Runs programs with the installed package on Bun and Deno. docs/reference/platforms.md says what is supported there. */
+/**
+ * Runs programs with the installed package on Bun and Deno. docs/reference/platforms.md says what is supported there.
+ */
+
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { runAsync } from '../commands/support/spawn.js';
 import { blocksOf } from '../docs/markdown.js';
-import {
-  GOLDEN_KEYS,
-  goldenFilesOf,
-  LOGGED_ROWS,
-  WORKDIR_ROWS,
-} from '../engine/golden/encrypted-files.js';
+import { GOLDEN_KEYS, goldenFilesOf, LOGGED_ROWS, WORKDIR_ROWS } from '../engine/golden/encrypted-files.js';
 import { temporaryDirectory } from '../env/temp-directory.js';
 import { OneNodeCluster } from '../redis/backend/cluster/cluster-fixture.js';
 import { hasProgram } from '../support/requires.js';
@@ -105,7 +103,10 @@ describe.each([
   if (!hasProgram(runtime)) return;
   project.write('package.json', '{ "dependencies": { "nokv": "*" } }');
 
-  /** Runs a program in a directory of its own, and returns its output. The program must exit by itself, without a warning. */
+  /**
+   * Runs a program in a directory of its own, and returns its output. The program must exit by itself, without a
+   * warning.
+   */
   async function run(name: string, code: string, ...args: string[]): Promise<string> {
     const folder = `${runtime}-${name}`;
     const cwd = join(project.path, folder);
@@ -134,10 +135,7 @@ describe.each([
         writeFileSync(join(base, place, name), content);
       }
     }
-    expect(JSON.parse(await run('encrypted', ENCRYPTED, base))).toEqual([
-      WORKDIR_ROWS,
-      LOGGED_ROWS,
-    ]);
+    expect(JSON.parse(await run('encrypted', ENCRYPTED, base))).toEqual([WORKDIR_ROWS, LOGGED_ROWS]);
   });
 
   it('runs the cluster client', async () => {

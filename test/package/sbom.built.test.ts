@@ -1,4 +1,5 @@
 /** The bill of materials names exactly the packages that the build contains. */
+
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
@@ -10,8 +11,7 @@ interface Package {
 }
 
 const textOf = (path: string): string => readFileSync(join(ROOT, path), 'utf8');
-const packageAt = (folder: string): Package =>
-  JSON.parse(textOf(`${folder}/package.json`)) as Package;
+const packageAt = (folder: string): Package => JSON.parse(textOf(`${folder}/package.json`)) as Package;
 const labelOf = ({ name, version }: Package): string => `${name} ${version}`;
 
 const { components, ...header } = JSON.parse(textOf('dist/nokv.cdx.json')) as {
@@ -45,18 +45,14 @@ it('is reproducible: it has no timestamp, and its packages are sorted', () => {
 });
 
 it('lists every version of each package in the chunks that Node runs', () => {
-  const folders = new Set(
-    textOf('dist/chunks.json').match(/(?<=")(node_modules\/(@[^/]+\/)?[^/]+\/)+/g),
-  );
+  const folders = new Set(textOf('dist/chunks.json').match(/(?<=")(node_modules\/(@[^/]+\/)?[^/]+\/)+/g));
   expect(folders.size).toBeGreaterThan(50);
   const bundled = [...folders].map(packageAt).map(labelOf);
   expect(bundled.filter((label) => !listed.includes(label))).toEqual([]);
 });
 
 it('lists the AWS SDK, which is bundled separately, with the scope encoded in its package URL', () => {
-  expect(components).toContainEqual(
-    apacheComponent('node_modules/@aws-sdk/client-s3', '%40aws-sdk/client-s3'),
-  );
+  expect(components).toContainEqual(apacheComponent('node_modules/@aws-sdk/client-s3', '%40aws-sdk/client-s3'));
 });
 
 it('omits development tools, native add-ons and the packages that the build replaces', () => {

@@ -1,4 +1,7 @@
-/** What Node loads from dist/node for the library and for commands. Loading is most of the time until the first read. */
+/**
+ * What Node loads from dist/node for the library and for commands. Loading is most of the time until the first read.
+ */
+
 import { readFileSync, statSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { describe, expect, it } from 'vitest';
@@ -8,18 +11,15 @@ import { temporaryDirectory } from '../env/temp-directory.js';
 
 const FOLDER = join(ROOT, 'dist/node');
 /** The source files in each chunk. */
-const SOURCES = JSON.parse(readFileSync(join(ROOT, 'dist/chunks.json'), 'utf8')) as Record<
-  string,
-  string[]
->;
+const SOURCES = JSON.parse(readFileSync(join(ROOT, 'dist/chunks.json'), 'utf8')) as Record<string, string[]>;
 
 /** The parts of the library that a short command gets only by asking for them. */
 const OPTIONAL =
   /^src\/(backup\/(?!backups)|locks\/(?!local-events)|engine\/(external\/|copy\/|watch\/watcher|shared\/reader)|client|rpc|raft|redis)/;
 
 /**
- * Answers the probe of the thread pool at once (src/env/pool-bypass.ts). On a busy machine, the pool may not get a core in time, and the
- * library then starts a spare thread by design.
+ * Answers the probe of the thread pool at once (src/env/pool-bypass.ts). On a busy machine, the pool may not get a core
+ * in time, and the library then starts a spare thread by design.
  */
 const PROMPT_POOL = `{
   const fs = require('node:fs');
@@ -27,19 +27,15 @@ const PROMPT_POOL = `{
   fs.fstat = (fd, ...rest) => (fd === 2 ** 31 - 1 ? process.nextTick(rest.at(-1)) : fstat(fd, ...rest));
 }`;
 
-/** Runs a script, and returns the CommonJS files that it has loaded, the source files in them, and the number of threads started. */
-function loadedBy(
-  script: string,
-  ...args: string[]
-): { files: string[]; sources: string[]; threads: number } {
+/**
+ * Runs a script, and returns the CommonJS files that it has loaded, the source files in them, and the number of threads
+ * started.
+ */
+function loadedBy(script: string, ...args: string[]): { files: string[]; sources: string[]; threads: number } {
   const report = `let threads = 0;
     process.on('worker', () => threads++);
     process.on('exit', () => console.error(JSON.stringify({ files: Object.keys(require.cache), threads })));`;
-  const { status, stderr } = runNode(
-    ['--eval', `${PROMPT_POOL}\n${report}\n${script}`, ...args],
-    {},
-    { cwd: ROOT },
-  );
+  const { status, stderr } = runNode(['--eval', `${PROMPT_POOL}\n${report}\n${script}`, ...args], {}, { cwd: ROOT });
   expect([status, stderr]).toEqual([0, expect.stringMatching(/^\{/)]);
   const { files, threads } = JSON.parse(stderr) as { files: string[]; threads: number };
   return { files, threads, sources: files.flatMap((file) => SOURCES[basename(file)] ?? []) };
@@ -71,19 +67,13 @@ describe('the library', () => {
     expect(files.filter((file) => file.startsWith(FOLDER)).length).toBeLessThanOrEqual(25);
     expect(kibOf(files)).toBeLessThan(1780);
     // The fallback to the package's own loader would add a dozen files.
-    const ofPackages = files
-      .filter((file) => file.includes('node_modules'))
-      .map((file) => basename(file));
+    const ofPackages = files.filter((file) => file.includes('node_modules')).map((file) => basename(file));
     expect(ofPackages).toEqual(['package.json', 'fs-native-extensions.node']);
   });
 
   it('loads backups, watches and locks at once, because the package may be replaced while the application runs', () => {
     expect(loadedBy(`require('./entry/index.cjs')`).sources).toEqual(
-      expect.arrayContaining([
-        'src/backup/create-backup.ts',
-        'src/engine/watch/watcher.ts',
-        'src/locks/lock.ts',
-      ]),
+      expect.arrayContaining(['src/backup/create-backup.ts', 'src/engine/watch/watcher.ts', 'src/locks/lock.ts']),
     );
   });
 
@@ -106,9 +96,7 @@ describe('the library', () => {
         /^src\/(members\/|env\/members\/|api\/member-db)/.test(path),
       );
     expect(membersIn(USE)).toEqual([]);
-    expect(membersIn(USE.replace('{ value', '{ multiProcess: true, value'))).toContain(
-      'src/env/members/owner-code.ts',
-    );
+    expect(membersIn(USE.replace('{ value', '{ multiProcess: true, value'))).toContain('src/env/members/owner-code.ts');
   });
 
   it('loads no code of the cluster client for `multiProcess`', () => {
@@ -152,9 +140,7 @@ describe('the library', () => {
       return db.close();
     })`;
     const { stdout } = runNode(['--eval', script, temporaryDirectory()], {}, { cwd: ROOT });
-    expect(stdout).toMatch(
-      /at checkKeyLength\d* .*\n.*#encodeString .*\n.*at \w*KeyBuffer\.encode /,
-    );
+    expect(stdout).toMatch(/at checkKeyLength\d* .*\n.*#encodeString .*\n.*at \w*KeyBuffer\.encode /);
   });
 
   it('has no code of the command line in any entry point', () => {
@@ -168,14 +154,7 @@ describe('the command line', () => {
   it('gets a key without the code of servers, clusters and optional features', () => {
     const workdir = temporaryDirectory();
     loadedBy(USE, workdir);
-    const { files, sources, threads } = loadedBy(
-      `import('./bin/run.js')`,
-      'nokv',
-      'get',
-      'key',
-      '--workdir',
-      workdir,
-    );
+    const { files, sources, threads } = loadedBy(`import('./bin/run.js')`, 'nokv', 'get', 'key', '--workdir', workdir);
     expect(sources.filter((path) => OPTIONAL.test(path))).toEqual([]);
     expect([files.length < 35, kibOf(files) < 1715, threads]).toEqual([true, true, 0]);
   });
@@ -183,9 +162,7 @@ describe('the command line', () => {
   it('starts a server with the code of backups, but without that of encryption', () => {
     const { sources } = loadedBy(`import('./dist/bundle/commands/serve.js')`);
     expect(sources).toContain('src/backup/create-backup.ts');
-    expect(sources.filter((path) => /^src\/(base\/crypto|backup\/sealed)\//.test(path))).toEqual(
-      [],
-    );
+    expect(sources.filter((path) => /^src\/(base\/crypto|backup\/sealed)\//.test(path))).toEqual([]);
   });
 
   it('loads the code of indexes only for a defined collection', () => {
@@ -214,18 +191,14 @@ describe('the command line', () => {
 
   it('loads TOML and the AWS SDK only on demand', () => {
     const commands = ['put', 'compact', 'bench/ycsb', 'backup/list'];
-    const { sources } = loadedBy(
-      commands.map((name) => `import('./dist/bundle/commands/${name}.js');`).join(''),
-    );
+    const { sources } = loadedBy(commands.map((name) => `import('./dist/bundle/commands/${name}.js');`).join(''));
     expect(sources).toContain('src/commands/backup/list.ts');
     expect(sources.filter((path) => /smol-toml|s3\/sdk/.test(path))).toEqual([]);
   });
 
   it('loads all features when a server starts, because the package may be replaced while it runs', () => {
     const { sources } = loadedBy(`import('./dist/bundle/commands/serve.js')`);
-    expect(sources).toEqual(
-      expect.arrayContaining(['src/engine/external/ingest.ts', 'src/backup/create-backup.ts']),
-    );
+    expect(sources).toEqual(expect.arrayContaining(['src/engine/external/ingest.ts', 'src/backup/create-backup.ts']));
   });
 });
 
@@ -234,9 +207,7 @@ it('can load every chunk, and has no code for instance metadata', () => {
   const loaded = loadedBy(`for (const file of ${JSON.stringify(files)}) require(file);`);
   expect(loaded.sources).toContain('src/env/s3/sdk.ts');
   const pattern = /169\.254\.|fd00:ec2|AWS_CONTAINER_CREDENTIALS/;
-  expect(
-    files.filter((file) => pattern.test(readFileSync(file, 'utf8').replaceAll('\\\n', ''))),
-  ).toEqual([]);
+  expect(files.filter((file) => pattern.test(readFileSync(file, 'utf8').replaceAll('\\\n', '')))).toEqual([]);
 });
 
 it.each(['src/node/redis/worker-threads.ts', 'src/bench/reader-threads.ts'])(

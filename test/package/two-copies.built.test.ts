@@ -1,7 +1,8 @@
 /**
- * A process with two copies of the library, as a development server has: here the build for bundlers, and the one for Node. The process
- * also lacks the globals that Jest's jsdom environment lacks.
+ * A process with two copies of the library, as a development server has: here the build for bundlers, and the one for
+ * Node. The process also lacks the globals that Jest's jsdom environment lacks.
  */
+
 import { pathToFileURL } from 'node:url';
 import { expect, it } from 'vitest';
 import { ROOT, runNode } from '../commands/support/spawn.js';
@@ -52,12 +53,6 @@ await (await two.open(workdir)).close();
 `;
 
 it('shares databases, error classes and bounds between the copies', () => {
-  const run = runNode([
-    '--input-type=module',
-    '--eval',
-    PROGRAM,
-    pathToFileURL(ROOT).href,
-    temporaryDirectory(),
-  ]);
+  const run = runNode(['--input-type=module', '--eval', PROGRAM, pathToFileURL(ROOT).href, temporaryDirectory()]);
   expect(run).toEqual({ status: 0, stdout: '', stderr: '' });
 });

@@ -1,12 +1,12 @@
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { diagnoseCluster } from '../../src/diagnose/checks/cluster-checks.js';
 import type { TypedClient } from '../../src/client/index.js';
 import { reachCluster } from '../../src/client/reach-cluster.js';
+import { diagnoseCluster } from '../../src/diagnose/checks/cluster-checks.js';
+import { clusterSurvey } from '../../src/diagnose/cluster-survey.js';
 import { Registry } from '../../src/pd/registry.js';
 import { ALL_KEYS } from '../../src/redis/backend.js';
 import { ClusterBackend } from '../../src/redis/backend/cluster/cluster-backend.js';
 import { callOnce } from '../../src/rpc/net/call-once.js';
-import { clusterSurvey } from '../../src/diagnose/cluster-survey.js';
 import { patch } from '../support/patch.js';
 import { TimeWorld } from './time-world.js';
 
@@ -157,8 +157,7 @@ describe.each([
     const env = world.clientEnv();
     const redis = new ClusterBackend(env, await world.settled(reachCluster(env, world.addresses)));
     const redisLeadMs = async (): Promise<number> =>
-      (await world.settled(Promise.resolve(redis.update(ALL_KEYS, (view) => view.nowMs)))) -
-      world.nowMs;
+      (await world.settled(Promise.resolve(redis.update(ALL_KEYS, (view) => view.nowMs)))) - world.nowMs;
     world.jumpClocks(world.all, DAY_MS);
     await world.pass(2_500);
     await world.settled(db.put('a', '1'));
@@ -208,16 +207,13 @@ describe('a region whose voters started before PD with clocks that are ahead', (
     return { world, db, restartPd, readBoth };
   }
 
-  it.each(['before', 'after'])(
-    'keeps a row expired that it reported %s the return of PD',
-    async (when) => {
-      const { world, db, restartPd, readBoth } = await startAhead([ALL, ALL], [1, 2], 150_000);
-      if (when === 'after') await restartPd();
-      expect(await world.settled(db.get('a'))).toBeUndefined();
-      if (when === 'before') await restartPd();
-      expect(await readBoth()).toEqual([undefined, undefined]);
-    },
-  );
+  it.each(['before', 'after'])('keeps a row expired that it reported %s the return of PD', async (when) => {
+    const { world, db, restartPd, readBoth } = await startAhead([ALL, ALL], [1, 2], 150_000);
+    if (when === 'after') await restartPd();
+    expect(await world.settled(db.get('a'))).toBeUndefined();
+    if (when === 'before') await restartPd();
+    expect(await readBoth()).toEqual([undefined, undefined]);
+  });
 
   it('leaves the time of other regions alone when its single voter is joined by a second', async () => {
     const { world, db, restartPd, readBoth } = await startAhead([[1], [2, 3]], [1], 150_000);
@@ -256,15 +252,12 @@ describe('a region whose voters started before PD with clocks that are ahead', (
   it.each([
     ['it has a single voter', [[1], [2]], [1], 150_000],
     ['its lead exceeds a day', [[1, 2], [3]], [1, 2], 2 * DAY_MS],
-  ])(
-    'serves on and leaves the time of other regions alone if %s',
-    async (_, homes, stores, aheadMs) => {
-      const { world, db, restartPd, readBoth } = await startAhead(homes, stores, aheadMs);
-      await restartPd();
-      await world.settled(db.put('a', 'new'));
-      expect(await readBoth()).toEqual(['new', 'valid']);
-    },
-  );
+  ])('serves on and leaves the time of other regions alone if %s', async (_, homes, stores, aheadMs) => {
+    const { world, db, restartPd, readBoth } = await startAhead(homes, stores, aheadMs);
+    await restartPd();
+    await world.settled(db.put('a', 'new'));
+    expect(await readBoth()).toEqual(['new', 'valid']);
+  });
 });
 
 it('a region with one replica takes the time from PD when its store restarts with a wrong clock', async () => {
@@ -326,9 +319,7 @@ it('ignores the clock of a single PD member that has stored no routes yet', asyn
   const route = { regionId: 0, rangeVersion: 0, term: 0 };
   const request = { ...route, leftMs: 1000, requestId: undefined, call };
   const caller = { clusterId: '', storeId: 0, wantedStoreId: 0, tls: undefined, secret: undefined };
-  const response = await world.settled(
-    callOnce(world.clientEnv(), world.address('pd'), caller, request),
-  );
+  const response = await world.settled(callOnce(world.clientEnv(), world.address('pd'), caller, request));
   expect(response.failure?.message).toMatch(/confirmed the time/);
   await world.restart(...ALL);
   await expectWallTime(world, db);

@@ -42,8 +42,7 @@ const THREE = [1, 2, 3].map((storeId) => ({
   storeId,
   role: 'voter' as const,
 }));
-const viewAt = (registry: Registry, nowMs: number): ClusterSnapshot =>
-  snapshotOf(registry, new Set(), nowMs);
+const viewAt = (registry: Registry, nowMs: number): ClusterSnapshot => snapshotOf(registry, new Set(), nowMs);
 
 it('considers no replica lost because of an old report, even after its silence was reset', () => {
   const registry = new Registry([], 0);
@@ -61,16 +60,13 @@ it('does not count a reporting store as silent because its address is a wildcard
   const stores = [{ storeId: 1, address: '0.0.0.0:20170' }];
   const report = { ...statusOf(1, [{ ...regionOf(1, '', ''), members: THREE }]), stores };
   for (const nowMs of [0, 60_000]) registry.applyReport(report, nowMs);
-  expect(viewAt(registry, 60_000).stores.map(({ silentMs }) => silentMs)).toEqual([
-    0, 60_000, 60_000,
-  ]);
+  expect(viewAt(registry, 60_000).stores.map(({ silentMs }) => silentMs)).toEqual([0, 60_000, 60_000]);
 });
 
 it('marks a region as stale when its leader is silent or has stopped reporting it', () => {
   const registry = new Registry([], 0);
   registry.applyReport(statusOf(1, [regionOf(1, '', '')]), 1_000);
-  const isStaleAt = (nowMs: number): boolean | undefined =>
-    viewAt(registry, nowMs).regions[0]?.isStale;
+  const isStaleAt = (nowMs: number): boolean | undefined => viewAt(registry, nowMs).regions[0]?.isStale;
   expect([isStaleAt(2_000), isStaleAt(12_000)]).toEqual([false, true]);
   registry.applyReport(statusOf(1, []), 2_000);
   expect(isStaleAt(2_000)).toBe(true);

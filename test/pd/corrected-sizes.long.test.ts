@@ -13,10 +13,7 @@ it('after an upgrade has corrected the sizes of regions, the cluster settles wit
     engine,
   }).start();
   const put = (prefix: string, length: number, bytes: number) =>
-    Array.from(
-      { length },
-      (_, i) => ({ type: 'put', key: `${prefix}${i}`, value: 'x'.repeat(bytes) }) as const,
-    );
+    Array.from({ length }, (_, i) => ({ type: 'put', key: `${prefix}${i}`, value: 'x'.repeat(bytes) }) as const);
   // A store that never samples its tables reports the sizes of an earlier release.
   for (const { db } of world.nodes.values()) db.endSampling();
   await withUnsampledTables(async () => {
@@ -35,9 +32,9 @@ it('after an upgrade has corrected the sizes of regions, the cluster settles wit
   const peers = new Map<number, Map<number, number>>();
   const watch = async (seconds: number): Promise<number> => {
     for (let second = 0; second < seconds; second++) {
-      for (const { regionId, region, isLeader } of world.peers)
-        if (isLeader)
-          peers.set(regionId, new Map([...(peers.get(regionId) ?? []), ...region.stores]));
+      for (const { regionId, region, isLeader } of world.peers) {
+        if (isLeader) peers.set(regionId, new Map([...(peers.get(regionId) ?? []), ...region.stores]));
+      }
       await world.pass(1000);
     }
     return [...peers.values()].reduce((sum, { size }) => sum + size, 0);

@@ -9,14 +9,9 @@ it('PD merges no region while its store only guesses where the large values lie'
     { mergeMs: 10_000, regionsMin: 2, mergeBytes: 512 * KIB },
   ).start();
   const put = (prefix: string, length: number, bytes: number) =>
-    Array.from(
-      { length },
-      (_, i) => ({ type: 'put', key: `${prefix}${i}`, value: 'x'.repeat(bytes) }) as const,
-    );
+    Array.from({ length }, (_, i) => ({ type: 'put', key: `${prefix}${i}`, value: 'x'.repeat(bytes) }) as const);
   const starts = (): string[] =>
-    [...world.nodes.get(1)!.store.peers]
-      .map(({ region }) => Buffer.from(region.start ?? []).toString())
-      .sort();
+    [...world.nodes.get(1)!.store.peers].map(({ region }) => Buffer.from(region.start ?? []).toString()).sort();
   // The stores stay in the state that follows a start, when they have not read their old tables yet.
   for (const { db } of world.nodes.values()) db.endSampling();
   await withUnsampledTables(async () => {

@@ -1,4 +1,5 @@
 /** The assertions of PD fire when one of its invariants is broken. */
+
 import { expect, it } from 'vitest';
 import { type KnownRoute, Routes } from '../../src/pd/routes.js';
 import { assertSafePointsAdvance } from '../../src/pd/safe-points.js';

@@ -1,4 +1,5 @@
 /** PD with more regions than one scheduling round or one turn of the event loop handles. */
+
 import { describe, expect, it } from 'vitest';
 import { Prng } from '../../src/base/prng.js';
 import type { ClusterView } from '../../src/pd/dashboard/view-types.js';
@@ -24,23 +25,15 @@ function regionOn(i: number, storeIds: readonly number[]): RegionStatus {
 
 /** Store 9 is silent. It holds a replica of the last region only. */
 function reportAll(registry: Registry, nowMs: number, stores: readonly number[]): void {
-  const regions = Array.from({ length: COUNT }, (_, i) =>
-    regionOn(i, [1, 2, i === COUNT - 1 ? 9 : 3]),
-  );
+  const regions = Array.from({ length: COUNT }, (_, i) => regionOn(i, [1, 2, i === COUNT - 1 ? 9 : 3]));
   for (const id of stores) {
-    const own = regions.map((one) =>
-      id === 1 ? one : { ...one, peerId: id, role: 'follower' as const },
-    );
+    const own = regions.map((one) => (id === 1 ? one : { ...one, peerId: id, role: 'follower' as const }));
     registry.applyReport(statusOf(id, id === 4 ? [] : own), nowMs);
   }
 }
 
 describe('the patrol of the schedulers', () => {
-  function operatorsAfter(
-    rounds: number,
-    stores: readonly number[],
-    drained: readonly number[] = [],
-  ) {
+  function operatorsAfter(rounds: number, stores: readonly number[], drained: readonly number[] = []) {
     const registry = new Registry([], 0);
     registry.applyReport(statusOf(9, []), 0);
     reportAll(registry, 5_000, stores);
@@ -97,9 +90,7 @@ it('keeps the totals of the routing table exact through splits, merges and moves
 it('persists the routes in small writes, repeats a failed one, and then writes only changes', async () => {
   const registry = new Registry([], 0);
   reportAll(registry, 0, [1, 2, 3]);
-  await expect(
-    registry.persistNext(() => Promise.reject(new Error('no quorum'))),
-  ).rejects.toThrow();
+  await expect(registry.persistNext(() => Promise.reject(new Error('no quorum')))).rejects.toThrow();
   const stored = new Map<string, PdRow>();
   const write = (rows: readonly PdRow[]): Promise<void> => {
     expect(rows.length).toBeLessThan(200);

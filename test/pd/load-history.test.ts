@@ -1,4 +1,5 @@
 /** Tests PD's history of the stores' load, with a clock that the test moves. */
+
 import { describe, expect, it } from 'vitest';
 import { LoadHistory, STORES_MAX, TEXTS_MAX } from '../../src/pd/dashboard/load-history.js';
 import { SLOT_MS, SLOTS_MAX } from '../../src/pd/dashboard/store-history.js';
@@ -10,10 +11,7 @@ import { regionOf, statusOf } from './reports.js';
 const TOTALS = { rows: 7, bytes: 900 };
 /** The bucket from 1.024 to 2.048 ms. */
 const BUCKET = 7;
-const inBucket = (count: number, bucket = BUCKET): number[] => [
-  ...Array<number>(bucket).fill(0),
-  count,
-];
+const inBucket = (count: number, bucket = BUCKET): number[] => [...Array<number>(bucket).fill(0), count];
 
 class Recorder {
   ms = 123_456;
@@ -56,15 +54,14 @@ describe('the history of the load', () => {
       writeMs: [null, null, null, null, null],
       diskBytes: [5000, 5000, null, null, 5000],
     });
-    expect(events).toEqual([
-      { slot: 4, kind: 'alarm', count: 1, texts: ['store 1 has restarted'] },
-    ]);
+    expect(events).toEqual([{ slot: 4, kind: 'alarm', count: 1, texts: ['store 1 has restarted'] }]);
   });
 
   it('does not take a delayed report for a restart', async () => {
     const recorder = new Recorder();
-    for (const uptimeMs of [61_000, 60_000, 62_000])
+    for (const uptimeMs of [61_000, 60_000, 62_000]) {
       recorder.report({ load: { uptimeMs, diskBytes: 0, reads: [uptimeMs], writes: [] } });
+    }
     recorder.ms += SLOT_MS;
     expect(await recorder.view()).toMatchObject({ events: [], stores: [{ requests: [1000] }] });
   });

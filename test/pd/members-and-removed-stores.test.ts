@@ -1,4 +1,7 @@
-/** What a node's flags name is only a starting point: PD's other members are learned, and removed stores are ignored. */
+/**
+ * What a node's flags name is only a starting point: PD's other members are learned, and removed stores are ignored.
+ */
+
 import { describe, expect, it } from 'vitest';
 import { succeeds } from '../support/outcomes.js';
 import { SpreadingWorld } from './spreading-world.js';

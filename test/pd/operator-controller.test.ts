@@ -1,4 +1,5 @@
 /** How PD follows an operator that the stores do not complete at once. */
+
 import { describe, expect, it } from 'vitest';
 import { NokvError } from '../../src/base/errors.js';
 import { OperatorController, type StoreCaller } from '../../src/pd/operator-controller.js';
@@ -42,7 +43,10 @@ describe('a learner whose snapshot is slow', () => {
   const HOUR_MS = 3_600_000;
   const STEP_MS = 5000;
 
-  /** Reports the learner for an hour. Returns the time at which PD orders its removal. With `isMoved`, PD's operator has added it. */
+  /**
+   * Reports the learner for an hour. Returns the time at which PD orders its removal. With `isMoved`, PD's operator has
+   * added it.
+   */
   async function removalMs(
     isMoved: boolean,
     snapshotsAt: (nowMs: number) => SnapshotStatus[],
@@ -75,9 +79,7 @@ describe('a learner whose snapshot is slow', () => {
   }
 
   it.each([true, false])('stays while the snapshot advances; moved by PD: %s', async (isMoved) => {
-    expect(
-      await removalMs(isMoved, (sentBytes) => [snapshotStatus({ sentBytes })]),
-    ).toBeUndefined();
+    expect(await removalMs(isMoved, (sentBytes) => [snapshotStatus({ sentBytes })])).toBeUndefined();
   });
 
   it('stays while the snapshot waits for another one that advances', async () => {
@@ -92,9 +94,7 @@ describe('a learner whose snapshot is slow', () => {
     [true, 300_000],
     [false, 1_800_000],
   ])('is removed once the snapshot has stalled; moved by PD: %s', async (isMoved, limitMs) => {
-    const snapshotsAt = (nowMs: number) => [
-      snapshotStatus({ sentBytes: Math.min(nowMs, 600_000) }),
-    ];
+    const snapshotsAt = (nowMs: number) => [snapshotStatus({ sentBytes: Math.min(nowMs, 600_000) })];
     expect(await removalMs(isMoved, snapshotsAt)).toBe(600_000 + limitMs + STEP_MS);
   });
 

@@ -1,7 +1,7 @@
 import { expect, it, vi } from 'vitest';
-import { createSimEnv } from '../../src/sim/env/sim-env.js';
 import { PdIdentity } from '../../src/pd/pd-identity.js';
 import { BLANK_RECORD } from '../../src/rpc/messages/cluster-record.js';
+import { createSimEnv } from '../../src/sim/env/sim-env.js';
 
 it('a PD with routes takes its identity only from a store that has one of their peers', async () => {
   const cluster = { record: BLANK_RECORD, merge: vi.fn() };
@@ -35,12 +35,7 @@ it('checks a store of an older release without walking through all routes', asyn
     },
   };
   const store = { storeId: 1, protocol: 3, record: BLANK_RECORD };
-  await pd.admit(
-    1,
-    store,
-    { storeId: 1, regions: [{ regionId: 1, members }] } as never,
-    known as never,
-  );
+  await pd.admit(1, store, { storeId: 1, regions: [{ regionId: 1, members }] } as never, known as never);
   expect(routes).not.toHaveBeenCalled();
   pd.close();
 });

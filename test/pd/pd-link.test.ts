@@ -39,8 +39,7 @@ describe('PdLink', () => {
     await world.pass(100);
   });
 
-  const callsTo = (service: FakeService): Request['call'][] =>
-    service.requests.map(({ request }) => request.call);
+  const callsTo = (service: FakeService): Request['call'][] => service.requests.map(({ request }) => request.call);
 
   it('batches the callers of one event loop turn into one request, and sends another for later callers', async () => {
     const given = [link.timestamps(2, 0), link.timestamps(3, 70), link.timestamps(1, 50)];

@@ -1,9 +1,9 @@
 import { describe, expect, it, vi } from 'vitest';
-import { PD_REGION, pdStoreId } from '../../src/rpc/pd-region.js';
-import { Registry } from '../../src/pd/registry.js';
 import { timestampOf } from '../../src/base/time/timestamp.js';
+import { Registry } from '../../src/pd/registry.js';
 import type { Call, RpcResponse } from '../../src/rpc/messages/calls.js';
 import type { NodeStatus } from '../../src/rpc/messages/status.js';
+import { PD_REGION, pdStoreId } from '../../src/rpc/pd-region.js';
 import { requestFor } from '../rpc/request-for.js';
 import { PdWorld } from './pd-world.js';
 import { regionOf, statusOf } from './reports.js';
@@ -11,13 +11,7 @@ import { regionOf, statusOf } from './reports.js';
 const LEFT = regionOf(1, '', 'm');
 const RIGHT = regionOf(2, 'm', '');
 
-function ask(
-  pd: PdWorld,
-  member: number,
-  call: Call,
-  regionId = 0,
-  term = 0,
-): Promise<RpcResponse> {
+function ask(pd: PdWorld, member: number, call: Call, regionId = 0, term = 0): Promise<RpcResponse> {
   const request = requestFor(call, { regionId, term });
   const service = pd.members.get(member)?.service;
   if (service === undefined) throw new Error(`member ${member} does not run`);
@@ -59,13 +53,10 @@ describe('PdService', () => {
       Array.from({ length: 5_000 }, (_, i) => regionOf(i + 1, key(i), key(i + 1))),
     );
     const { service } = pd.members.get(1)!;
-    const handle = (call: Call): Promise<RpcResponse> =>
-      service.handle(requestFor(call, { regionId: 0 }), () => false);
+    const handle = (call: Call): Promise<RpcResponse> => service.handle(requestFor(call, { regionId: 0 }), () => false);
     const replaced = { ...statusOf(2, []), regions: { length: 1, slice: vi.fn(() => []) } };
     const statuses = [large, replaced, { ...statusOf(2, []), freeBytes: 7 }];
-    const reports = Promise.all(
-      statuses.map((status) => handle({ kind: 'report', status, oldest: 0 })),
-    );
+    const reports = Promise.all(statuses.map((status) => handle({ kind: 'report', status, oldest: 0 })));
     const { registry } = service.leadership!;
     const routesAtTimestamp = handle({ kind: 'timestamp', count: 1, above: 0, oldest: 0 }).then(
       () => registry.routes.length,

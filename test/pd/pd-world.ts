@@ -1,4 +1,5 @@
 /** Runs PD on simulated machines, with clients that request timestamps and a record of the responses. */
+
 import { startJob } from '../../src/engine/jobs.js';
 import { joinPd } from '../../src/node/pd/serve-pd.js';
 import { PdLink } from '../../src/pd/link/pd-link.js';
@@ -12,15 +13,12 @@ export class PdWorld extends SimulatedCluster {
   readonly judge = new TimestampJudge();
   #clients = 0;
 
-  constructor(
-    seed: number,
-    pdSize = 3,
-    machineOf: (member: number) => MachineOptions = () => ({}),
-  ) {
+  constructor(seed: number, pdSize = 3, machineOf: (member: number) => MachineOptions = () => ({})) {
     // This world has no stores whose reports PD could wait for.
     super({ seed, stores: [], pdSize, pd: { servesWithoutReports: true } });
-    for (const member of this.pdIds)
+    for (const member of this.pdIds) {
       this.machineAt(this.pdHost(member), { startJob, ...machineOf(member) }, `pd-${member}`);
+    }
   }
 
   /** The simulated wall-clock time. */
@@ -42,12 +40,7 @@ export class PdWorld extends SimulatedCluster {
   crash(member: number, afterMs: number, powerSeed?: number): void {
     if (!this.pdMachine(member).isRunning) return;
     this.killPd(member, powerSeed);
-    this.world.at(
-      this.world.nowUs + afterMs * 1000,
-      undefined,
-      0,
-      () => void this.startPd({ member }),
-    );
+    this.world.at(this.world.nowUs + afterMs * 1000, undefined, 0, () => void this.startPd({ member }));
   }
 
   /** Partitions a member from the other members. Clients can still reach it. */

@@ -44,7 +44,9 @@ function disturb(pd: PdWorld, random: Prng): void {
   }
 }
 
-/** Cuts the power of the only member and restarts it with its clock a day behind. Returns how far timestamps advanced. */
+/**
+ * Cuts the power of the only member and restarts it with its clock a day behind. Returns how far timestamps advanced.
+ */
 async function setBack(pd: PdWorld): Promise<number> {
   await pd.start();
   const client = pd.client(undefined, 3000);
@@ -110,8 +112,7 @@ describe('PD timestamps', () => {
       isOver = true;
       await pd.settled(Promise.all(asking));
       expect(pd.judge.problem).toBe('');
-      for (const client of clients.slice(0, 2))
-        expect(await pd.settled(pd.ask(client))).toBeDefined();
+      for (const client of clients.slice(0, 2)) expect(await pd.settled(pd.ask(client))).toBeDefined();
       expect(pd.judge.count).toBeGreaterThan(20_000);
       expect(pd.term).toBeGreaterThan(5);
     },

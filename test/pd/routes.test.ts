@@ -37,11 +37,7 @@ describe('Routes', () => {
   });
 
   it('reflect a split, whichever of the two regions reports first', () => {
-    const [whole, left, right] = [
-      regionOf(1, '', ''),
-      regionOf(1, '', 'm', 2),
-      regionOf(2, 'm', '', 2),
-    ];
+    const [whole, left, right] = [regionOf(1, '', ''), regionOf(1, '', 'm', 2), regionOf(2, 'm', '', 2)];
     expect(shown(routesOf(whole, left, right))).toEqual(['1 -m', '2 m-']);
     const routes = routesOf(whole, right);
     expect(shown(routes)).toEqual(['2 m-']);

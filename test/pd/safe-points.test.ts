@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
+import { timestampOf } from '../../src/base/time/timestamp.js';
 import { type KnownRoute, Routes } from '../../src/pd/routes.js';
 import { nextSafePoints } from '../../src/pd/safe-points.js';
-import { timestampOf } from '../../src/base/time/timestamp.js';
 import type { RegionStatus } from '../../src/rpc/messages/status.js';
 import { regionOf } from './reports.js';
 
@@ -38,15 +38,7 @@ describe('nextSafePoints', () => {
       ago(15) - 1,
       0,
     ],
-    [
-      'never goes back',
-      { safePoint: ago(10), released: 0 },
-      { oldestRead: ago(30) },
-      {},
-      {},
-      ago(10),
-      0,
-    ],
+    ['never goes back', { safePoint: ago(10), released: 0 }, { oldestRead: ago(30) }, {}, {}, ago(10), 0],
     [
       'waits for an operator while a region keeps all history',
       { safePoint: 0, released: 0 },
@@ -57,43 +49,11 @@ describe('nextSafePoints', () => {
       0,
     ],
     // These cases advance the released point.
-    [
-      'is released when all regions have it',
-      set,
-      oldest,
-      at(ago(11)),
-      at(ago(11)),
-      ago(10),
-      ago(11),
-    ],
+    ['is released when all regions have it', set, oldest, at(ago(11)), at(ago(11)), ago(10), ago(11)],
     ['is not released earlier', set, oldest, at(ago(11)), at(ago(20)), ago(10), ago(20)],
-    [
-      'is not released past a remaining lock',
-      set,
-      oldest,
-      at(ago(11)),
-      at(ago(11), ago(20)),
-      ago(10),
-      ago(20),
-    ],
-    [
-      'is released up to the oldest lock',
-      set,
-      oldest,
-      at(ago(11)),
-      at(ago(11), ago(15)),
-      ago(10),
-      ago(15) - 1,
-    ],
-    [
-      'younger locks do not matter',
-      set,
-      oldest,
-      at(ago(11), ago(1)),
-      at(ago(11)),
-      ago(10),
-      ago(11),
-    ],
+    ['is not released past a remaining lock', set, oldest, at(ago(11)), at(ago(11), ago(20)), ago(10), ago(20)],
+    ['is released up to the oldest lock', set, oldest, at(ago(11)), at(ago(11), ago(15)), ago(10), ago(15) - 1],
+    ['younger locks do not matter', set, oldest, at(ago(11), ago(1)), at(ago(11)), ago(10), ago(11)],
   ] as const)('%s', (_name, present, { oldestRead }, left, right, safePoint, released) => {
     const facts = { nowMs: NOW_MS, oldestRead, routes: regions(left, right), isComplete: true };
     expect(nextSafePoints(present, facts)).toEqual({ safePoint, released });

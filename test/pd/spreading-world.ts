@@ -1,8 +1,9 @@
 /** A simulated cluster in which PD moves regions while stores join, fail and leave. */
-import type { ScheduleOptions } from '../../src/pd/schedule/snapshot.js';
-import type { StoresReport } from '../../src/rpc/messages/pd.js';
+
 import { LIST_STORES } from '../../src/client/admin/stores.js';
 import type { NodeOptions } from '../../src/node/store/node.js';
+import type { ScheduleOptions } from '../../src/pd/schedule/snapshot.js';
+import type { StoresReport } from '../../src/rpc/messages/pd.js';
 import { type ClusterOptions, SimulatedCluster, timesOf } from '../support/simulated-cluster.js';
 
 export const DEAD_MS = 20_000;

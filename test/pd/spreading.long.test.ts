@@ -1,4 +1,5 @@
 /** PD moves regions automatically, without disturbing clients. */
+
 import { expect, it } from 'vitest';
 import { DEAD_MS, SpreadingWorld } from './spreading-world.js';
 
@@ -150,11 +151,8 @@ it('rebuilds the empty replicas of a dead store without a wait for each', async 
   ).start();
   world.kill(3);
   const { regions } = world.nodes.get(4)!;
-  await world.until(() =>
-    [...regions.peers.values()].some(({ region }) => region.state === 'live'),
-  );
-  const isRepaired = (): boolean =>
-    [...world.voters().values()].filter((ids) => ids.join() === '1,2,4').length === 12;
+  await world.until(() => [...regions.peers.values()].some(({ region }) => region.state === 'live'));
+  const isRepaired = (): boolean => [...world.voters().values()].filter((ids) => ids.join() === '1,2,4').length === 12;
   // This is simulated time, from the first snapshot on. One repeated pull per region would take eleven seconds.
   expect(await world.until(isRepaired)).toBeLessThan(2_000);
 });

@@ -1,4 +1,5 @@
 /** A simulated cluster whose clocks a test can set, and whose nodes it can restart in any order. */
+
 import { connectWithEnv, type TypedClient } from '../../src/client/index.js';
 import type { PdMemberOptions } from '../../src/node/pd/member.js';
 import { WORLD_START_MS } from '../../src/sim/world/world.js';

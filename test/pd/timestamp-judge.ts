@@ -1,6 +1,7 @@
 /**
- * Checks the guarantees of timestamps: none is issued twice, and each is greater than all that clients had received before it was
- * requested. The check is incremental, and keeps only the timestamps that a pending response could repeat.
+ * Checks the guarantees of timestamps: none is issued twice, and each is greater than all that clients had received
+ * before it was requested. The check is incremental, and keeps only the timestamps that a pending response could
+ * repeat.
  */
 
 /** A pending request. */

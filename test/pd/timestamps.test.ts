@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { SIM_START_MS, SimClock } from '../../src/sim/env/sim-clock.js';
-import { Timestamps, TIMESTAMPS_MAX } from '../../src/pd/tso/timestamps.js';
 import { timestampOf } from '../../src/base/time/timestamp.js';
+import { Timestamps, TIMESTAMPS_MAX } from '../../src/pd/tso/timestamps.js';
+import { SIM_START_MS, SimClock } from '../../src/sim/env/sim-clock.js';
 
 const HOUR_MS = 3_600_000;
 const one = { count: 1, above: 0 };
@@ -13,8 +13,7 @@ function begin(clock = new SimClock(), until = 0): Timestamps {
   return timestamps;
 }
 
-const raise = (timestamps: Timestamps, count = 1e7): void =>
-  timestamps.raised(timestamps.boundFor(count));
+const raise = (timestamps: Timestamps, count = 1e7): void => timestamps.raised(timestamps.boundFor(count));
 
 describe('Timestamps', () => {
   it('follow the clock, and count within a millisecond', () => {
@@ -100,10 +99,7 @@ describe('Timestamps', () => {
     expect(timestamps.take(many)).toBeGreaterThan(0);
   });
 
-  it.each([0, -1, 1.5, TIMESTAMPS_MAX + 1, Number.NaN])(
-    'are refused for a count of %d',
-    (count) => {
-      expect(() => begin().take({ count, above: 0 })).toThrow(/count is out of range/);
-    },
-  );
+  it.each([0, -1, 1.5, TIMESTAMPS_MAX + 1, Number.NaN])('are refused for a count of %d', (count) => {
+    expect(() => begin().take({ count, above: 0 })).toThrow(/count is out of range/);
+  });
 });

@@ -1,11 +1,6 @@
 import { describe, expect, it } from 'vitest';
+import { type Measure, ROWS_MAX, SPAN_MS, TrafficHistory } from '../../src/pd/dashboard/traffic-history.js';
 import { Routes } from '../../src/pd/routes.js';
-import {
-  type Measure,
-  ROWS_MAX,
-  SPAN_MS,
-  TrafficHistory,
-} from '../../src/pd/dashboard/traffic-history.js';
 import { regionOf } from './reports.js';
 
 const text = new TextDecoder();
@@ -84,9 +79,7 @@ describe('TrafficHistory', () => {
     const history = new TrafficHistory(CLOCK);
     const keyOf = (i: number): string => (i === 0 ? '' : `${i}`.padStart(6, '0').padEnd(100, '-'));
     const many = (from: number): Routes =>
-      routesOf(
-        Object.fromEntries(Array.from({ length: 1000 }, (_, i) => [keyOf(i && i + from), 1])),
-      );
+      routesOf(Object.fromEntries(Array.from({ length: 1000 }, (_, i) => [keyOf(i && i + from), 1])));
     const [first, later] = [many(0), many(7)];
     for (let i = 0; i < 400; i++) {
       await history.sample((i < 100 ? first : later).all, i * SPAN_MS, WALL_MS + i * SPAN_MS);

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import { Registry } from '../../src/pd/registry.js';
 import { TrafficHistory } from '../../src/pd/dashboard/traffic-history.js';
 import type { ClusterView } from '../../src/pd/dashboard/view-types.js';
 import { clusterView, clusterViewJson, trafficView } from '../../src/pd/dashboard/views.js';
+import { Registry } from '../../src/pd/registry.js';
 import type { RegionStatus } from '../../src/rpc/messages/status.js';
 import { SimClock } from '../../src/sim/env/sim-clock.js';
 import { regionOf, snapshotStatus, statusOf } from './reports.js';
@@ -84,9 +84,7 @@ describe('the data of the PD web page', () => {
     const traffic = { writes: 0, reads: 1, writtenBytes: 1023, readBytes: 0 };
     registry.applyReport(statusOf(1, [{ ...regionOf(1, '', ''), traffic }]), 0);
     await history.sample(registry.routes, 0, WALL_MS);
-    const levelsOf = (name: string): readonly number[] => [
-      ...Buffer.from(trafficView(history, name).levels, 'base64'),
-    ];
+    const levelsOf = (name: string): readonly number[] => [...Buffer.from(trafficView(history, name).levels, 'base64')];
     expect(levelsOf('writtenBytes')).toEqual([60]);
     expect(levelsOf('reads')).toEqual([6]);
     expect(levelsOf('readBytes')).toEqual([0]);

@@ -1,4 +1,8 @@
-/** A migration continues in the home folder of an interrupted run, but not in that of a cluster which its workdir has left. */
+/**
+ * A migration continues in the home folder of an interrupted run, but not in that of a cluster which its workdir has
+ * left.
+ */
+
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
@@ -6,7 +10,10 @@ import { newTopology, TOPOLOGY_NAME, writeTopology } from '../../src/config/topo
 import { Playground } from '../../src/playground/playground.js';
 import { temporaryDirectory } from '../env/temp-directory.js';
 
-/** Creates the home folder of two stores that do not run. The first has a database. `stores` is the folder of their workdirs. */
+/**
+ * Creates the home folder of two stores that do not run. The first has a database. `stores` is the folder of their
+ * workdirs.
+ */
 function adoptedOnce(stores = '.') {
   const base = temporaryDirectory();
   const home = join(base, 'home');

@@ -1,4 +1,8 @@
-/** `nokv cluster up` checks the home folder before it takes the lock, so another command may change the folder during that check. */
+/**
+ * `nokv cluster up` checks the home folder before it takes the lock, so another command may change the folder during
+ * that check.
+ */
+
 import { mkdirSync, rmdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, onTestFinished, vi } from 'vitest';

@@ -1,4 +1,5 @@
 /** `nokv cluster down` deletes what the playground has created, and nothing else in its home folder. */
+
 import { existsSync, mkdirSync, readdirSync, rmdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { expect, it, onTestFinished, vi } from 'vitest';

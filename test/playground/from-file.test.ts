@@ -1,4 +1,5 @@
 /** `nokv cluster up --config` with real workdirs. No node process runs: each one is recorded, and has ended at once. */
+
 import { once } from 'node:events';
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
@@ -104,8 +105,7 @@ it('finishes a workdir that has only its mode file', async () => {
   await killedUp(async (storeId, place) => {
     await bootstrapStore(storeId, place);
     const { workdir } = place;
-    for (const name of readdirSync(workdir))
-      if (name !== 'MODE.json') rmSync(join(workdir, name), { recursive: true });
+    for (const name of readdirSync(workdir)) if (name !== 'MODE.json') rmSync(join(workdir, name), { recursive: true });
   });
   const nodes = (await up()).nodes();
   expect(nodes.filter(({ workdir }) => existsSync(join(workdir, 'raft')))).toHaveLength(3);
@@ -180,9 +180,7 @@ it('says what has changed in the file, and ignores changes without effect', asyn
   await up();
   const [old] = ports.splice(1, 1);
   write();
-  await expect(up()).rejects.toThrow(
-    `addr of store 2 was 127.0.0.1:${old} and is now 127.0.0.1:${ports[1]}`,
-  );
+  await expect(up()).rejects.toThrow(`addr of store 2 was 127.0.0.1:${old} and is now 127.0.0.1:${ports[1]}`);
 });
 
 it('never changes or deletes a file in the home folder', async () => {
@@ -227,9 +225,7 @@ it('reports a port in use, and accepts the corrected file', async () => {
   await once(server, 'listening');
   await expect(up()).rejects.toThrow(`stores[0].addr: 127.0.0.1:${ports.shift()} is in use`);
   write();
-  expect((await up()).stores.map(({ address }) => address)).toEqual(
-    ports.map((port) => `127.0.0.1:${port}`),
-  );
+  expect((await up()).stores.map(({ address }) => address)).toEqual(ports.map((port) => `127.0.0.1:${port}`));
 });
 
 it('refuses the address of another machine, and narrows a wildcard', async () => {
@@ -246,9 +242,7 @@ it('does not initialize an emptied store when the folder of the file is used as 
   rmSync(join(root, 'store-2'), { recursive: true });
   home = root;
   await expect(plainUp()).rejects.toThrow('No cluster has been created');
-  await expect(Playground.open(home).start('node-2')).rejects.toThrow(
-    'No cluster has been created',
-  );
+  await expect(Playground.open(home).start('node-2')).rejects.toThrow('No cluster has been created');
   expect(spawned.flat()).not.toContain('--init');
 });
 

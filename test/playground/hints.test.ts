@@ -1,4 +1,5 @@
 /** The commands that a local cluster suggests can be pasted into a shell. */
+
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
@@ -17,7 +18,7 @@ it('quotes a home whose path has a space', () => {
   });
   writeTopology(join(home, TOPOLOGY_NAME), topology);
   // Windows uses double quotes.
-  expect(
-    Playground.open(home).unhealthy('node-1 does not answer').hint.replaceAll('"', "'"),
-  ).toContain(`--home '${home}'`);
+  expect(Playground.open(home).unhealthy('node-1 does not answer').hint.replaceAll('"', "'")).toContain(
+    `--home '${home}'`,
+  );
 });

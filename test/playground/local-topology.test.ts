@@ -1,11 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import {
-  mustMatch,
-  newLocalTopology,
-  withOtherPorts,
-} from '../../src/playground/local-topology.js';
-import { pdMembersOf, regionsOf, type Topology } from '../../src/config/topology.js';
 import { parseTopology } from '../../src/config/topology-parse.js';
+import { pdMembersOf, regionsOf, type Topology } from '../../src/config/topology.js';
+import { mustMatch, newLocalTopology, withOtherPorts } from '../../src/playground/local-topology.js';
 
 const key = (text: string): Uint8Array => new TextEncoder().encode(text);
 
@@ -34,9 +30,7 @@ describe('the topology of a playground', () => {
 
   it('spreads three replicas of each region if PD manages them', async () => {
     const membersOf = async (pd: number): Promise<readonly (readonly number[])[]> =>
-      regionsOf(await newLocalTopology('/home', { nodes: 5, regions: 5, pd })).map(
-        ({ members }) => members,
-      );
+      regionsOf(await newLocalTopology('/home', { nodes: 5, regions: 5, pd })).map(({ members }) => members);
     const spread = await membersOf(1);
     expect(spread[0]).toEqual([1, 2, 3]);
     for (const store of [1, 2, 3, 4, 5]) {
@@ -57,9 +51,7 @@ describe('the topology of a playground', () => {
       [{ regions: 1 }, '3 regions'],
       [{ splitKeys: [key('a')] }, 'regions that begin at a b'],
     ] as const) {
-      expect(() => mustMatch('/home', topology, other)).toThrow(
-        `The cluster in /home has ${found}`,
-      );
+      expect(() => mustMatch('/home', topology, other)).toThrow(`The cluster in /home has ${found}`);
     }
     const old = { ...topology, pd: undefined } as unknown as Topology;
     expect(() => mustMatch('/home', old, { pd: 1 })).toThrow('has no control plane');

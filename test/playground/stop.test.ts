@@ -1,7 +1,10 @@
-/** Stopping a node on a system without signals and start times. This process plays the node, and no real signal is sent. */
+/**
+ * Stopping a node on a system without signals and start times. This process plays the node, and no real signal is sent.
+ */
+
+import { once } from 'node:events';
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { once } from 'node:events';
 import { beforeEach, expect, it, onTestFinished, vi } from 'vitest';
 import { InterruptSource } from '../../src/cli/command/interrupt.js';
 import { newTopology, TOPOLOGY_NAME, writeTopology } from '../../src/config/topology-file.js';
@@ -61,10 +64,7 @@ beforeEach(async () => {
   Object.assign(system, { hasPid: true, isLogOpen: true, signals: [] });
   const home = temporaryDirectory();
   const workdirTemplate = './node-{id}/data';
-  writeTopology(
-    join(home, TOPOLOGY_NAME),
-    newTopology({ nodes: 1, host: '127.0.0.1', ports: [1], workdirTemplate }),
-  );
+  writeTopology(join(home, TOPOLOGY_NAME), newTopology({ nodes: 1, host: '127.0.0.1', ports: [1], workdirTemplate }));
   cluster = Playground.open(home);
   await cluster.start();
   mkdirSync(at('data'));
@@ -85,26 +85,20 @@ it('asks through the stop file, which the next start removes', async () => {
   expect(existsSync(at('stop'))).toBe(false);
 });
 
-it.each([true, false])(
-  'kills a silent node that holds its lock (log open: %s)',
-  async (isLogOpen) => {
-    system.isLogOpen = isLogOpen;
-    skipSleeps();
-    holdLock();
-    expect(await cluster.stop(undefined, 0)).toEqual(['node-1']);
-    expect([state(), system.signals]).toEqual(['stopped', ['SIGKILL']]);
-  },
-);
+it.each([true, false])('kills a silent node that holds its lock (log open: %s)', async (isLogOpen) => {
+  system.isLogOpen = isLogOpen;
+  skipSleeps();
+  holdLock();
+  expect(await cluster.stop(undefined, 0)).toEqual(['node-1']);
+  expect([state(), system.signals]).toEqual(['stopped', ['SIGKILL']]);
+});
 
-it.each([true, false])(
-  'spares a stranger with the pid of a crashed node (kernel lock: %s)',
-  async (kernelLock) => {
-    system.isLogOpen = false;
-    leaveLockFile(kernelLock);
-    expect(await cluster.stop(undefined, 0)).toEqual([]);
-    expect([state(), system.signals]).toEqual(['dead', []]);
-  },
-);
+it.each([true, false])('spares a stranger with the pid of a crashed node (kernel lock: %s)', async (kernelLock) => {
+  system.isLogOpen = false;
+  leaveLockFile(kernelLock);
+  expect(await cluster.stop(undefined, 0)).toEqual([]);
+  expect([state(), system.signals]).toEqual(['dead', []]);
+});
 
 it('waits for a node that has released its lock when the grace ends', async () => {
   skipSleeps(() => (system.hasPid = false));

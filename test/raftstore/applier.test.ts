@@ -1,4 +1,5 @@
 /** The batches that the applier writes for committed entries. */
+
 import { describe, expect, it, vi } from 'vitest';
 import type { BatchOperation } from '../../src/engine/batch.js';
 import { FAMILY_DEFAULT } from '../../src/engine/key.js';
@@ -24,7 +25,10 @@ const writeAt = (version: number) => ({
   operations: [deletion(FAMILY_DEFAULT, utf8('a'), version)],
 });
 
-/** Applies entries of REGION in one batch, on a store that may also have the replica `source` and the uninitialized peer `waitingPeer`. */
+/**
+ * Applies entries of REGION in one batch, on a store that may also have the replica `source` and the uninitialized peer
+ * `waitingPeer`.
+ */
 async function apply(
   changes: readonly Partial<RegionEntry>[],
   { source, waitingPeer = 91 }: { source?: RegionMeta; waitingPeer?: number } = {},
@@ -37,16 +41,11 @@ async function apply(
     created: [] as RegionMeta[],
     merged: 0,
   };
-  const commit = async (
-    operations: readonly BatchOperation[],
-    durability: string,
-  ): Promise<void> => {
+  const commit = async (operations: readonly BatchOperation[], durability: string): Promise<void> => {
     await clock.nextTurn();
     // Nothing may become visible before the batch is written.
     expect([batch.region, batch.created, batch.merged]).toEqual([REGION, [], 0]);
-    batch.versions = operations
-      .filter(({ family }) => family === FAMILY_DEFAULT)
-      .map(({ version }) => version);
+    batch.versions = operations.filter(({ family }) => family === FAMILY_DEFAULT).map(({ version }) => version);
     batch.durability = durability;
   };
   const sourcePeer = source && { region: source };
@@ -73,8 +72,7 @@ async function apply(
     operations: [],
   };
   const entries = changes.map(
-    (change, i) =>
-      new Entry(ENTRY_NORMAL, 2, REGION.applied + 1 + i, encodeRegionEntry({ ...head, ...change })),
+    (change, i) => new Entry(ENTRY_NORMAL, 2, REGION.applied + 1 + i, encodeRegionEntry({ ...head, ...change })),
   );
   const applier = new Applier(host as unknown as ApplierHost);
   applier.add(peer as unknown as Peer, { entries } as unknown as Message, false);
@@ -112,18 +110,13 @@ describe('the applier', () => {
       writeAt(400),
     ]);
     expect(region).toMatchObject({ applied: 23, epochVersion: 5, maxVersion: 301 });
-    expect(created).toMatchObject([
-      { maxVersion: 300, safePoint: 60, parents: [{ regionId: 1, version: 300 }] },
-    ]);
+    expect(created).toMatchObject([{ maxVersion: 300, safePoint: 60, parents: [{ regionId: 1, version: 300 }] }]);
     expect([versions, durability]).toEqual([[300], 'disk']);
   });
 
-  it.each([0, 95])(
-    'does not start the new region of a split if the peer %i waits instead',
-    async (waitingPeer) => {
-      expect((await apply([{ split: SPLIT }], { waitingPeer })).created).toEqual([]);
-    },
-  );
+  it.each([0, 95])('does not start the new region of a split if the peer %i waits instead', async (waitingPeer) => {
+    expect((await apply([{ split: SPLIT }], { waitingPeer })).created).toEqual([]);
+  });
 
   const COMMIT = {
     merge: {
@@ -142,10 +135,7 @@ describe('the applier', () => {
   it.each([
     ['no source', {}],
     ['a source that is not prepared', { source: metaOf(2, 'm', '') }],
-    [
-      'a source from an earlier attempt',
-      { source: { ...SOURCE, dependsOn: { regionId: 1, version: 3, index: 15 } } },
-    ],
+    ['a source from an earlier attempt', { source: { ...SOURCE, dependsOn: { regionId: 1, version: 3, index: 15 } } }],
   ])('gives up the target of a merge on a store that has %s', async (_, store) => {
     expect(await apply([COMMIT], store)).toMatchObject({ region: { state: 'gone' }, merged: 0 });
   });

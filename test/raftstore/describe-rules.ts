@@ -1,7 +1,8 @@
 /** Tests that each safety rule holds, and that its scenario ends differently when the rule is switched off. */
+
 import { describe, expect, it, onTestFinished } from 'vitest';
-import type { Rule } from './txn/transaction-rules.js';
 import { TwoRegions } from './two-regions.js';
+import type { Rule } from './txn/transaction-rules.js';
 
 type Options = ConstructorParameters<typeof TwoRegions>[1];
 

@@ -1,4 +1,5 @@
 /** A store whose start fails must not keep running on its closed database. */
+
 import { expect, it, vi } from 'vitest';
 import { readMode, SEEDED, writeMode } from '../../src/engine/files/mode-file.js';
 import { RaftLogStore } from '../../src/raft/log/raft-log-store.js';
@@ -15,8 +16,7 @@ async function seeded() {
     addresses: new Map([[1, 'here']]),
     times: { tickMs: 10, electionTicks: 3, heartbeatTicks: 1 },
   };
-  const open = () =>
-    during(env, openStore(envOn(++seed, env.fs, env.clock), WORKDIR, options, silentTransport()));
+  const open = () => during(env, openStore(envOn(++seed, env.fs, env.clock), WORKDIR, options, silentTransport()));
   await during(env, (await open()).close());
   writeMode(env.fs, WORKDIR, {
     ...readMode(env.fs, WORKDIR),

@@ -1,15 +1,12 @@
 /** The assertions of the raftstore fire when a planted bug breaks an invariant, and the store then stops. */
+
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { AssertionError } from '../../src/base/assert.js';
+import type { UserRange } from '../../src/base/key-range.js';
 import { bootstrappedRegion } from '../../src/raftstore/lifecycle/initial-metadata.js';
 import { Peer } from '../../src/raftstore/peer.js';
-import type { UserRange } from '../../src/base/key-range.js';
 import type { RegionEntry } from '../../src/raftstore/region/entry.js';
-import {
-  assertAdvances,
-  assertDisjoint,
-  assertProposable,
-} from '../../src/raftstore/region/invariants.js';
+import { assertAdvances, assertDisjoint, assertProposable } from '../../src/raftstore/region/invariants.js';
 import type { RegionMeta } from '../../src/raftstore/region/metadata.js';
 import { SnapshotInstaller } from '../../src/raftstore/snapshot/install.js';
 import { Proposals } from '../../src/raftstore/write/proposals.js';
@@ -178,13 +175,9 @@ describe('a running store', () => {
     const leader = await two.leaderOf(1);
     const victim = IDS.find((id) => id !== leader) ?? 0;
     onTestFinished(
-      wrapMethod(
-        SnapshotInstaller.prototype,
-        'install',
-        function (original, peer, snapshot, paths, origin) {
-          return original.call(this, peer, { ...snapshot, confVersion: 0 }, paths, origin);
-        },
-      ),
+      wrapMethod(SnapshotInstaller.prototype, 'install', function (original, peer, snapshot, paths, origin) {
+        return original.call(this, peer, { ...snapshot, confVersion: 0 }, paths, origin);
+      }),
     );
     two.group.cutOff.add(victim);
     for (let i = 0; i < 30; i++) await two.write(`b${i}`, 'later'.padEnd(300, '.'));

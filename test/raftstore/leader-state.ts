@@ -1,7 +1,8 @@
 /**
- * The state on which a leader evaluates requests: an engine, the lock table and the entries in flight. There is no Raft group, so a test
- * chooses every version and time exactly, and decides when an entry is applied.
+ * The state on which a leader evaluates requests: an engine, the lock table and the entries in flight. There is no Raft
+ * group, so a test chooses every version and time exactly, and decides when an entry is applied.
  */
+
 import { timestampOf } from '../../src/base/time/timestamp.js';
 import { openDb } from '../../src/engine/db.js';
 import { writeMode } from '../../src/engine/files/mode-file.js';
@@ -135,10 +136,7 @@ export class LeaderState {
     const operations = this.proposals.operations();
     if (operations.length > 0) await this.db.db.commit(operations, 'os');
     for (const operation of operations) this.locks.apply(operation);
-    const maxVersion = Math.max(
-      this.region.maxVersion,
-      ...operations.map(({ version }) => version),
-    );
+    const maxVersion = Math.max(this.region.maxVersion, ...operations.map(({ version }) => version));
     this.change({ applied: this.region.applied + this.proposals.count, maxVersion });
     this.proposals.settle(this.region.applied, 2, () => 2);
   }

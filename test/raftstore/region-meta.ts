@@ -1,15 +1,11 @@
 /** Region metadata for tests that need no running store. */
+
 import { ConfState } from '../../src/raft/core/index.js';
 import { NONE_REFUSED, type RegionMeta } from '../../src/raftstore/region/metadata.js';
 import { utf8 } from '../support/utf8.js';
 
 /** Returns the metadata of a region on stores 1 to 3, with its own peer ids. */
-export function metaOf(
-  regionId: number,
-  start: string,
-  end: string,
-  more: Partial<RegionMeta> = {},
-): RegionMeta {
+export function metaOf(regionId: number, start: string, end: string, more: Partial<RegionMeta> = {}): RegionMeta {
   const ids = [1, 2, 3].map((store) => 10 * regionId + store);
   const row: RegionMeta = {
     regionId,

@@ -1,4 +1,5 @@
 /** Shows that each safety rule of splits and merges is necessary. */
+
 import { MERGE_RULES } from './admin/merge-rules.js';
 import { SPLIT_RULES } from './admin/split-rules.js';
 import { describeRules } from './describe-rules.js';

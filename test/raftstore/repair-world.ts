@@ -1,4 +1,5 @@
 /** A cluster on simulated machines whose stores lose their disks or come back from older images, with or without PD. */
+
 import type { ClusterAdmin } from '../../src/client/admin/cluster-admin.js';
 import type { Peer } from '../../src/raftstore/peer.js';
 import type { InitialRegion } from '../../src/raftstore/region/initial-regions.js';
@@ -68,10 +69,7 @@ export class RepairWorld extends SimulatedCluster {
     const region = this.leaderPeer(regionId)?.region;
     const votes = (storeId: number): boolean => {
       const own = this.peer(storeId, regionId)?.region;
-      return (
-        own?.applied === region?.applied &&
-        region?.members.voters.includes(own?.peerId ?? 0) === true
-      );
+      return own?.applied === region?.applied && region?.members.voters.includes(own?.peerId ?? 0) === true;
     };
     return region?.stores.size === stores.length && stores.every(votes);
   }

@@ -1,4 +1,5 @@
 /** A RowIndex finds the same ranges occupied before and after it has sorted its rows. */
+
 import { expect, it, vi } from 'vitest';
 import { RowIndex } from '../../src/raftstore/row-index.js';
 
@@ -16,16 +17,12 @@ it('finds a row of every range that has one, and loads the rows once', () => {
   const keyOf = (byte?: number) => (byte === undefined ? undefined : Uint8Array.of(byte));
   for (const family of [1, 0, 2, 3, 4]) {
     for (const [start, end] of bounds.flatMap((one) => bounds.map((other) => [one, other]))) {
-      const within = rows.filter(
-        ([own, byte]) => own === family && byte >= (start ?? 0) && byte < (end ?? 256),
-      );
+      const within = rows.filter(([own, byte]) => own === family && byte >= (start ?? 0) && byte < (end ?? 256));
       const range = { family, start: keyOf(start), end: keyOf(end) };
       const all = index.filter(range).map(({ key }) => key[0]);
       expect(all.sort()).toEqual(within.map(([, byte]) => byte).sort());
       const found = index.find(range);
-      expect(within.length === 0 ? [undefined] : within).toContainEqual(
-        found && [found.family, found.key[0]],
-      );
+      expect(within.length === 0 ? [undefined] : within).toContainEqual(found && [found.family, found.key[0]]);
     }
   }
   expect(load).toHaveBeenCalledOnce();

@@ -1,24 +1,24 @@
-/** Stores that share a clock and an in-memory network. A message arrives in the next turn, unless either store is cut off. */
-import type { OpenOptions } from '../../src/engine/options.js';
-import { FAMILY_DEFAULT } from '../../src/engine/key.js';
+/**
+ * Stores that share a clock and an in-memory network. A message arrives in the next turn, unless either store is cut
+ * off.
+ */
+
 import { startJob } from '../../src/engine/jobs.js';
-import type { ReadSnapshot } from '../../src/rpc/messages/kv.js';
-import type { MemFs } from '../../src/sim/env/mem-fs.js';
-import { SimClock } from '../../src/sim/env/sim-clock.js';
-import { createSimEnv, type RecordingLog } from '../../src/sim/env/sim-env.js';
+import { FAMILY_DEFAULT } from '../../src/engine/key.js';
+import type { OpenOptions } from '../../src/engine/options.js';
 import type { RaftLogOptions } from '../../src/raft/log/raft-log-store.js';
 import type { Evaluators } from '../../src/raftstore/execute/evaluator.js';
 import type { LogLimits } from '../../src/raftstore/lifecycle/log-budget.js';
-import {
-  type OpenedStore,
-  openStore,
-  type OpenStoreOptions,
-} from '../../src/raftstore/lifecycle/open-store.js';
+import { type OpenedStore, openStore, type OpenStoreOptions } from '../../src/raftstore/lifecycle/open-store.js';
 import type { InitialRegion } from '../../src/raftstore/region/initial-regions.js';
 import type { Call, RequestId, RpcResponse } from '../../src/rpc/messages/calls.js';
+import type { ReadSnapshot } from '../../src/rpc/messages/kv.js';
 import type { Pd } from '../../src/rpc/messages/pd.js';
 import type { PeerMessage } from '../../src/rpc/messages/peer.js';
 import type { Transport } from '../../src/rpc/services.js';
+import type { MemFs } from '../../src/sim/env/mem-fs.js';
+import { SimClock } from '../../src/sim/env/sim-clock.js';
+import { createSimEnv, type RecordingLog } from '../../src/sim/env/sim-env.js';
 import { UNCOMPRESSED } from '../engine/db-fixture.js';
 import { requestFor } from '../rpc/request-for.js';
 import { utf8 } from '../support/utf8.js';
@@ -133,8 +133,7 @@ export class StoreGroup {
       send: (to: number, note: PeerMessage): void => {
         if (this.#links.get(from)?.has(to) !== true) return;
         void this.clock.nextTurn().then(() => {
-          if (this.isLost(note, to) || this.cutOff.has(from) || this.cutOff.has(to) || life < 0)
-            return;
+          if (this.isLost(note, to) || this.cutOff.has(from) || this.cutOff.has(to) || life < 0) return;
           this.stores.get(to)?.store.receive(from, [note]);
         });
       },
@@ -149,10 +148,7 @@ export class StoreGroup {
     const disk = this.disks.get(storeId);
     if (opened === undefined || disk === undefined) return;
     this.stores.delete(storeId);
-    this.disks.set(
-      storeId,
-      powerSeed === undefined ? disk.killClone() : disk.crashClone({ seed: powerSeed }),
-    );
+    this.disks.set(storeId, powerSeed === undefined ? disk.killClone() : disk.crashClone({ seed: powerSeed }));
     opened.store.close();
   }
 

@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
 import { FAMILY_DEFAULT } from '../../src/engine/key.js';
-import { MemFs } from '../../src/sim/env/mem-fs.js';
-import { createSimEnv } from '../../src/sim/env/sim-env.js';
 import type { OpenedStore } from '../../src/raftstore/lifecycle/open-store.js';
 import type { Peer } from '../../src/raftstore/peer.js';
 import type { RpcResponse } from '../../src/rpc/messages/calls.js';
+import { MemFs } from '../../src/sim/env/mem-fs.js';
+import { createSimEnv } from '../../src/sim/env/sim-env.js';
 import { repetitions } from '../support/depth.js';
 import { utf8 } from '../support/utf8.js';
 import { IDS, putCall, startGroup, StoreGroup, TICK_MS } from './store-group.js';
@@ -51,8 +51,7 @@ describe('a group of stores', () => {
     expect(group.leader()?.store.options.storeId).not.toBe(first);
     await group.start(first);
     await group.put('a', '3');
-    const applied = () =>
-      [...group.stores.values()].map(({ store }) => [...store.peers][0]?.region.applied);
+    const applied = () => [...group.stores.values()].map(({ store }) => [...store.peers][0]?.region.applied);
     await group.until(() => new Set(applied()).size === 1);
   });
 
@@ -75,9 +74,7 @@ describe('a group of stores', () => {
     await group.put('x', 'x');
     const leader = group.leader();
     if (leader === undefined) throw new Error('no leader');
-    const answers = [1, 2, 3].map((n) =>
-      group.ask(leader, putCall('lock', String(n), 0, absent), group.name()),
-    );
+    const answers = [1, 2, 3].map((n) => group.ask(leader, putCall('lock', String(n), 0, absent), group.name()));
     await group.pass();
     const unmet = (await Promise.all(answers)).map(({ result }) =>
       result?.kind === 'write' ? result.unmet : 'no answer',
@@ -113,8 +110,7 @@ describe('a group of stores', () => {
     expect(answer.failure).toMatchObject({ code: 'NOKV_REFUSED', isRetryable: true });
     expect(answer.failure?.hint).not.toBe('');
     expect(group.logs.get(3)?.of('store cannot rejoin its region')).toHaveLength(1);
-    const named =
-      'ignoring an unknown peer: its store has lost its disk, or two stores have the same id';
+    const named = 'ignoring an unknown peer: its store has lost its disk, or two stores have the same id';
     expect(group.logs.get(1)?.of(named)).toHaveLength(1);
     expect(await group.get('a')).toBe('1');
   });
@@ -135,9 +131,7 @@ describe('a group of stores', () => {
     fs.makeDirectory('/store');
     fs.open('/store/notes.txt', 'create').close();
     group.disks.set(1, fs);
-    await expect(group.start(1, true)).rejects.toThrow(
-      'Cannot start in /store: it holds other files',
-    );
+    await expect(group.start(1, true)).rejects.toThrow('Cannot start in /store: it holds other files');
   });
 
   it('names the stores that a bootstrap is waiting for', async () => {

@@ -1,15 +1,16 @@
 /** Three stores with two regions that are split at "m", and a PD that a test can make unavailable. */
+
 import { rowName } from '../../src/base/rows/row-name.js';
-import { FAMILY_DEFAULT } from '../../src/engine/key.js';
 import { timestampOf, wallMsOf } from '../../src/base/time/timestamp.js';
+import { FAMILY_DEFAULT } from '../../src/engine/key.js';
+import type { OpenedStore } from '../../src/raftstore/lifecycle/open-store.js';
+import type { Peer } from '../../src/raftstore/peer.js';
 import type { JoinCall } from '../../src/rpc/messages/admin.js';
 import type { Call, Result, RpcResponse } from '../../src/rpc/messages/calls.js';
 import type { ReadSnapshot, RowOperation, Unchanged } from '../../src/rpc/messages/kv.js';
 import type { Pd, SafePoints, StoresReport } from '../../src/rpc/messages/pd.js';
 import type { NodeStatus } from '../../src/rpc/messages/status.js';
 import type { ResolveStep, TransactionId } from '../../src/rpc/messages/txn.js';
-import type { OpenedStore } from '../../src/raftstore/lifecycle/open-store.js';
-import type { Peer } from '../../src/raftstore/peer.js';
 import { utf8 } from '../support/utf8.js';
 import { type GroupOptions, IDS, StoreGroup } from './store-group.js';
 
@@ -154,9 +155,7 @@ export class TwoRegions {
   async join(storeId: number, regionId: number, from?: JoinCall['from']): Promise<number> {
     const opened = this.group.stores.get(storeId) as OpenedStore;
     const call = { kind: 'join', clusterId: 'test', from } as const;
-    const answer = await this.group.settled(
-      this.group.ask(opened, call, undefined, 2000, 0, regionId),
-    );
+    const answer = await this.group.settled(this.group.ask(opened, call, undefined, 2000, 0, regionId));
     if (answer.result?.kind !== 'status') throw new Error(answer.failure?.message);
     const { regions } = answer.result.status;
     return regions.find((one) => one.regionId === regionId)?.peerId ?? 0;
@@ -179,9 +178,7 @@ export class TwoRegions {
   async validate(id: TransactionId, key: string, version: number): Promise<string> {
     const { startTs: start } = id;
     const unchanged = [{ family, rows: { key: utf8(key) }, since: start, expiresAt: 0 }];
-    return endOf(
-      await this.ask(key, { kind: 'validate', unchanged, startTs: start, commitTs: version }),
-    );
+    return endOf(await this.ask(key, { kind: 'validate', unchanged, startTs: start, commitTs: version }));
   }
 
   /** Prewrites one key of a transaction. Returns the result, or an error code. */

@@ -1,14 +1,15 @@
 /**
- * The cases of the recovery matrix in which a workdir is corrupt, incomplete, foreign or in use. The workdir has tables, two value-log
- * buckets and a non-empty log. It was closed, was killed, or lost power.
+ * The cases of the recovery matrix in which a workdir is corrupt, incomplete, foreign or in use. The workdir has
+ * tables, two value-log buckets and a non-empty log. It was closed, was killed, or lost power.
  */
-import { crc32 } from '../../src/base/bytes/crc32.js';
+
 import { viewOf } from '../../src/base/bytes/codec.js';
-import { FORMAT_VERSION } from '../../src/log/format-version.js';
-import { LOG_HEADER_BYTES, RECORD_HEADER_BYTES } from '../../src/log/record-log.js';
+import { crc32 } from '../../src/base/bytes/crc32.js';
 import { EXTERNAL_FORMAT_VERSION, FOOTER_BYTES } from '../../src/engine/sst/format.js';
 import { VALUE_LOG_FORMAT_COMPRESSED } from '../../src/engine/vlog/format.js';
 import { readWalHeader } from '../../src/engine/wal/reader.js';
+import { FORMAT_VERSION } from '../../src/log/format-version.js';
+import { LOG_HEADER_BYTES, RECORD_HEADER_BYTES } from '../../src/log/record-log.js';
 import { MemFs } from '../../src/sim/env/mem-fs.js';
 import { type Ending, smallWorkdir, TINY, type Workdir } from '../crash/damage.js';
 import { History } from '../crash/history.js';

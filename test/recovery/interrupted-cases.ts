@@ -1,8 +1,9 @@
 /**
- * The cases of the recovery matrix in which an operation is interrupted. A crash comes before every file operation of a rotation, a flush,
- * a compaction, a value-log collection, a manifest rewrite with its swap of CURRENT, a close and an open. Each crash has three kinds: a
- * kill, a power loss that drops all unsynced data, and one that drops none.
+ * The cases of the recovery matrix in which an operation is interrupted. A crash comes before every file operation of a
+ * rotation, a flush, a compaction, a value-log collection, a manifest rewrite with its swap of CURRENT, a close and an
+ * open. Each crash has three kinds: a kill, a power loss that drops all unsynced data, and one that drops none.
  */
+
 import type { Db } from '../../src/engine/db.js';
 import type { OpenOptions } from '../../src/engine/options.js';
 import { KEEP_UNSYNCED, LOSE_UNSYNCED } from '../../src/sim/env/mem-crash.js';
@@ -47,8 +48,7 @@ const removes =
   (part: string) =>
   ({ op, path }: MemOperation): boolean =>
     op === 'remove' && path.includes(part);
-const renamesCurrent = ({ op, to }: MemOperation): boolean =>
-  op === 'rename' && to.endsWith('/CURRENT');
+const renamesCurrent = ({ op, to }: MemOperation): boolean => op === 'rename' && to.endsWith('/CURRENT');
 
 /** Writes two tables with values in the value log, and overwrites half of the values. */
 async function twoTables({ db, put }: Scene): Promise<void> {

@@ -1,4 +1,5 @@
 /** The recovery matrix: every state in which a workdir may be found, and the expected result of opening it. */
+
 import { damageCases } from './damage-cases.js';
 import { interruptedCases } from './interrupted-cases.js';
 import { type Verdict, verdictOf } from './verdict.js';

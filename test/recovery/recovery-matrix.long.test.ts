@@ -1,4 +1,5 @@
 /** The matrix that `npm run test:recovery` prints, one test a case. */
+
 import { describe, expect, it } from 'vitest';
 import { recoveryCases } from './matrix.js';
 

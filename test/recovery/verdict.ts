@@ -1,7 +1,8 @@
 /**
- * Summarizes the result of opening a workdir in one line: either what was recovered, or the code, file and offset of the refusal. Each case
- * of the recovery matrix expects one verdict, and any other is a deviation.
+ * Summarizes the result of opening a workdir in one line: either what was recovered, or the code, file and offset of
+ * the refusal. Each case of the recovery matrix expects one verdict, and any other is a deviation.
  */
+
 import { NokvError } from '../../src/base/errors.js';
 import type { OpenOptions } from '../../src/engine/options.js';
 import type { MemFs } from '../../src/sim/env/mem-fs.js';
@@ -67,12 +68,7 @@ export async function verdictOf(situation: Situation): Promise<Verdict> {
         isReported,
         isNew: report.isNew,
         orphans: report.orphansRemoved,
-      }) ??
-      (await goOn(
-        { ...situation, fs: untouched },
-        found,
-        isReported || report.manifestTornBytes > 0,
-      ));
+      }) ?? (await goOn({ ...situation, fs: untouched }, found, isReported || report.manifestTornBytes > 0));
     return { text, deviation };
   } catch (error) {
     if (opened !== undefined) abandon(opened);
@@ -131,18 +127,12 @@ async function goOn(
 function refusal(error: NokvError, expected: Expected, isAtRead: boolean): Verdict {
   const { file, path, offset } = error.details;
   const named = String(file ?? path ?? '').replace(`${WORKDIR}/`, '');
-  const where =
-    named === '' ? '' : `: ${named}${offset === undefined ? '' : ` at ${String(offset)}`}`;
+  const where = named === '' ? '' : `: ${named}${offset === undefined ? '' : ` at ${String(offset)}`}`;
   const text = `refused${isAtRead ? ' at the first read' : ''}: ${error.code}${where}`;
   return { text, deviation: deviationOfRefusal(error, expected, named, offset) };
 }
 
-function deviationOfRefusal(
-  error: NokvError,
-  expected: Expected,
-  named: string,
-  offset: unknown,
-): string | undefined {
+function deviationOfRefusal(error: NokvError, expected: Expected, named: string, offset: unknown): string | undefined {
   if (!('refused' in expected)) return `expected to open; ${error.message}`;
   if (error.code !== expected.refused) return `expected ${expected.refused}; ${error.message}`;
   if (expected.file !== undefined && named !== expected.file) return `expected ${expected.file}`;

@@ -1,22 +1,19 @@
 /** Tests which clients are admitted, and what a client may access after a failed SELECT. */
+
 import { describe, expect, it } from 'vitest';
 import type { Connection } from '../../src/base/env.js';
 import { isOfThisMachine } from '../../src/redis/session/admission.js';
 import { connectedGateway, GatewayFixture } from './gateway-fixture.js';
 
 describe('protected mode', () => {
-  it.each(['127.0.0.1:5', '127.3.2.1:65535', '[::1]:5', '[::ffff:127.0.0.1]:5', ''])(
-    '"%s" is local',
-    (address) => expect(isOfThisMachine(address)).toBe(true),
+  it.each(['127.0.0.1:5', '127.3.2.1:65535', '[::1]:5', '[::ffff:127.0.0.1]:5', ''])('"%s" is local', (address) =>
+    expect(isOfThisMachine(address)).toBe(true),
   );
 
-  it.each([
-    '10.0.0.1:5',
-    '[::ffff:10.0.0.1]:5',
-    '[fe80::1]:5',
-    '[2001:db8::127.0.0.1]:5',
-    '127.0.0.1',
-  ])('"%s" is not local', (address) => expect(isOfThisMachine(address)).toBe(false));
+  it.each(['10.0.0.1:5', '[::ffff:10.0.0.1]:5', '[fe80::1]:5', '[2001:db8::127.0.0.1]:5', '127.0.0.1'])(
+    '"%s" is not local',
+    (address) => expect(isOfThisMachine(address)).toBe(false),
+  );
 
   it('refuses remote clients while there is no password, and says what to do', async () => {
     const fixture = new GatewayFixture();
@@ -27,9 +24,7 @@ describe('protected mode', () => {
     expect(await fixture.ask(local, 'CONFIG SET protected-mode no')).toBe('+OK\r\n');
     expect(await fixture.ask(fixture.connect('10.0.0.1'), 'PING')).toBe('+PONG\r\n');
     expect(await fixture.ask(local, 'CONFIG SET protected-mode maybe')).toContain("'yes' or 'no'");
-    expect(await fixture.ask(local, 'CONFIG SET protected-mode yes requirepass secret')).toBe(
-      '+OK\r\n',
-    );
+    expect(await fixture.ask(local, 'CONFIG SET protected-mode yes requirepass secret')).toBe('+OK\r\n');
     expect(await fixture.ask(fixture.connect('10.0.0.1'), 'AUTH secret')).toBe('+OK\r\n');
   });
 });
@@ -91,23 +86,13 @@ describe('SELECT of a database that does not exist', () => {
   it('changes nothing if the argument is not a valid database number, as in Redis', async () => {
     const { fixture, client } = connectedGateway();
     for (const index of ['x', '-1', '1000000']) {
-      expect(await fixture.ask(client, `SELECT ${index}`, 'SET a 1')).toMatch(
-        /^-ERR .*\r\n\+OK\r\n$/,
-      );
+      expect(await fixture.ask(client, `SELECT ${index}`, 'SET a 1')).toMatch(/^-ERR .*\r\n\+OK\r\n$/);
     }
   });
 
   it('fails a transaction, and the commands after it', async () => {
     const { fixture, client } = connectedGateway();
-    const text = await fixture.ask(
-      client,
-      'SET a 1',
-      'MULTI',
-      'SELECT 23',
-      'DEL a',
-      'EXEC',
-      'DEL a',
-    );
+    const text = await fixture.ask(client, 'SET a 1', 'MULTI', 'SELECT 23', 'DEL a', 'EXEC', 'DEL a');
     const lines = text.split('\r\n');
     expect(lines[4]).toMatch(/^-EXECABORT/);
     expect(lines[5]).toMatch(ASTRAY);

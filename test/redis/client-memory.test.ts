@@ -23,9 +23,7 @@ describe('a gateway with little memory', () => {
 
   it('refuses a command with more arguments than its heap holds', async () => {
     const fixture = new GatewayFixture({ memory });
-    expect(await fixture.ask(fixture.connect(), '*5000')).toBe(
-      '-ERR Protocol error: invalid multibulk length\r\n',
-    );
+    expect(await fixture.ask(fixture.connect(), '*5000')).toBe('-ERR Protocol error: invalid multibulk length\r\n');
   });
 
   it('closes a client whose incomplete command has no room, and no other', async () => {

@@ -9,7 +9,5 @@ it.each([
   ['NOKV_IO', /^MISCONF (?!.*all the same)/, /^MISCONF .*this write may be stored all the same$/],
 ] as const)('the reply to %s gives the outcome', (code, none, unknown) => {
   expect(storeError(new NokvError(code, 'Cannot write', { outcome: 'none' })).text).toMatch(none);
-  expect(storeError(new NokvError(code, 'Cannot write', { outcome: 'unknown' })).text).toMatch(
-    unknown,
-  );
+  expect(storeError(new NokvError(code, 'Cannot write', { outcome: 'unknown' })).text).toMatch(unknown);
 });

@@ -1,4 +1,8 @@
-/** Hash fields that expire while time passes. The replies without passing time are in commands/transcripts/field-expiry.txt. */
+/**
+ * Hash fields that expire while time passes. The replies without passing time are in
+ * commands/transcripts/field-expiry.txt.
+ */
+
 import { describe, expect, it } from 'vitest';
 import type { Clock, Env } from '../../src/base/env.js';
 import { Prng } from '../../src/base/prng.js';
@@ -12,10 +16,10 @@ import { fieldDueKey, idOfRow } from '../../src/redis/keyspace/ownership.js';
 import { FIELD_DUE_ROWS } from '../../src/redis/keyspace/row-keys.js';
 import { repetitions, SEED } from '../support/depth.js';
 import { SimulatedCluster } from '../support/simulated-cluster.js';
-import { MemNet } from './mem-net.js';
 import { serve } from './backend/embedded/backend-fixture.js';
 import { FACTS } from './gateway-fixture.js';
 import { countRows, run } from './keyspace/keyspace-fixture.js';
+import { MemNet } from './mem-net.js';
 import { askBackend } from './rdb/sample-data.js';
 
 interface Stage {
@@ -73,9 +77,8 @@ async function startGateway({ env, backend, pass }: Stage): Promise<() => string
   gateway.start();
   await pass(200);
   return () =>
-    Array.from(
-      String(client.takeReceived()).matchAll(/@(\d+)__:(\w+)\r\n\$\d+\r\n(\w+)/g),
-      (match) => match.slice(1).join(' '),
+    Array.from(String(client.takeReceived()).matchAll(/@(\d+)__:(\w+)\r\n\$\d+\r\n(\w+)/g), (match) =>
+      match.slice(1).join(' '),
     );
 }
 
@@ -87,41 +90,39 @@ describe.each([
   ['a workdir', workdir],
   ['a cluster', cluster],
 ])('expiring fields on %s', (_, open) => {
-  it.each(['1', 'x'.repeat(65)])(
-    'are gone for every command before they are deleted',
-    async (value) => {
-      const stage = await open();
-      const ask = commandsOf(stage);
-      const names = namesOf(300);
-      await ask(`HSET h ${pairsOf(names)} stays ${value}`);
-      await ask(`HEXPIRE h 5 ${fieldsOf(names)}`);
-      await ask('HEXPIRE h 1000 FIELDS 1 stays');
-      await stage.pass(5100);
-      const both = `array "stays" "${value}"`;
-      for (const [line, reply] of [
-        ['HLEN h', '1'],
-        ['HGETALL h', both],
-        ['HSCAN h 0 COUNT 1000', `array "0" ${both}`],
-        ['HRANDFIELD h', '"stays"'],
-        ['HRANDFIELD h -1 WITHVALUES', both],
-        ['HMGET h f99', 'array nil'],
-        ['HTTL h FIELDS 1 f99', 'array -2'],
-        ['HPERSIST h FIELDS 1 f99', 'array -2'],
-        ['HEXPIRE h 9 FIELDS 1 f99', 'array -2'],
-        ['COPY h copy', '1'],
-        ['HGETALL copy', both],
-        ['HDEL h f99', '0'],
-        ['HSET h f98 2', '1'],
-        ['HSETNX h f97 2', '1'],
-        ['HINCRBY h f96 2', '2'],
-        ['HTTL h FIELDS 3 f98 f97 f96', 'array -1 -1 -1'],
-        ['HLEN h', '4'],
-      ] as const)
-        expect(await ask(line), line).toBe(reply);
-      const time = await ask('HPEXPIRETIME h FIELDS 1 stays');
-      expect(await ask('HPEXPIRETIME copy FIELDS 1 stays')).toBe(time);
-    },
-  );
+  it.each(['1', 'x'.repeat(65)])('are gone for every command before they are deleted', async (value) => {
+    const stage = await open();
+    const ask = commandsOf(stage);
+    const names = namesOf(300);
+    await ask(`HSET h ${pairsOf(names)} stays ${value}`);
+    await ask(`HEXPIRE h 5 ${fieldsOf(names)}`);
+    await ask('HEXPIRE h 1000 FIELDS 1 stays');
+    await stage.pass(5100);
+    const both = `array "stays" "${value}"`;
+    for (const [line, reply] of [
+      ['HLEN h', '1'],
+      ['HGETALL h', both],
+      ['HSCAN h 0 COUNT 1000', `array "0" ${both}`],
+      ['HRANDFIELD h', '"stays"'],
+      ['HRANDFIELD h -1 WITHVALUES', both],
+      ['HMGET h f99', 'array nil'],
+      ['HTTL h FIELDS 1 f99', 'array -2'],
+      ['HPERSIST h FIELDS 1 f99', 'array -2'],
+      ['HEXPIRE h 9 FIELDS 1 f99', 'array -2'],
+      ['COPY h copy', '1'],
+      ['HGETALL copy', both],
+      ['HDEL h f99', '0'],
+      ['HSET h f98 2', '1'],
+      ['HSETNX h f97 2', '1'],
+      ['HINCRBY h f96 2', '2'],
+      ['HTTL h FIELDS 3 f98 f97 f96', 'array -1 -1 -1'],
+      ['HLEN h', '4'],
+    ] as const) {
+      expect(await ask(line), line).toBe(reply);
+    }
+    const time = await ask('HPEXPIRETIME h FIELDS 1 stays');
+    expect(await ask('HPEXPIRETIME copy FIELDS 1 stays')).toBe(time);
+  });
 
   it('are deleted in the background, with events, and leave no due row', async () => {
     const stage = await open();
@@ -136,12 +137,7 @@ describe.each([
     await ask('DEL deleted');
     const events = await startGateway(stage);
     await stage.pass(9000);
-    expect(events()).toEqual([
-      '3 part hexpired',
-      '3 part hexpired',
-      '3 whole hexpired',
-      '3 whole del',
-    ]);
+    expect(events()).toEqual(['3 part hexpired', '3 part hexpired', '3 whole hexpired', '3 whole del']);
     expect([await ask('KEYS *'), await ask('HKEYS part')]).toEqual(['array "part"', 'array "a"']);
     expect(await stage.settled(countRows(stage.backend, FIELD_DUE_ROWS))).toBe(0);
   });
@@ -207,10 +203,7 @@ it('matches a model through random commands, long names and passing time', async
   await startGateway(stage);
   for (let step = 0; step < repetitions(300, 300); step++) {
     const nowMs = stage.env.clock.nowMs();
-    const names = Array.from(
-      { length: 1 + random.below(40) },
-      () => all[random.below(all.length)]!,
-    );
+    const names = Array.from({ length: 1 + random.below(40) }, () => all[random.below(all.length)]!);
     const lastMs = nowMs + random.below(300);
     const [line, after] = (
       [
@@ -222,8 +215,9 @@ it('matches a model through random commands, long names and passing time', async
       ] as const
     )[random.below(5)]!;
     await ask(line);
-    for (const name of line.startsWith('HDEL') ? names.slice(0, 5) : names)
+    for (const name of line.startsWith('HDEL') ? names.slice(0, 5) : names) {
       if (line.startsWith('HSET') || (model.get(name) ?? 0) >= nowMs) model.set(name, after);
+    }
     await stage.pass(random.below(30));
     const times = all
       .map((name) => model.get(name) ?? 0)

@@ -1,46 +1,23 @@
 /**
  * Clients that send anything, in any pieces, and read when they like, against a store that answers late. From seeds.
  */
+
 import { describe, expect, it } from 'vitest';
 import { Prng } from '../../src/base/prng.js';
 import { seeds } from '../support/depth.js';
-import type { MemClient } from './mem-net.js';
 import { GatewayFixture, request } from './gateway-fixture.js';
+import type { MemClient } from './mem-net.js';
 
 const CLIENTS = 4;
 const STEPS = 150;
 /** Socket buffer, one turn, and one large value: what one client may make the server hold for output. */
 const OUTPUT_MAX = 1024 * 1024;
 
-const WORDS = [
-  'GET',
-  'SET',
-  'INCR',
-  'DEL',
-  'MULTI',
-  'EXEC',
-  'DISCARD',
-  'WATCH',
-  'PING',
-  'HELLO',
-].concat(
+const WORDS = ['GET', 'SET', 'INCR', 'DEL', 'MULTI', 'EXEC', 'DISCARD', 'WATCH', 'PING', 'HELLO'].concat(
   ['CLIENT', 'CONFIG', 'COMMAND', 'INFO', 'SLOWLOG', 'AUTH', 'RESET', 'CRASH', 'HSET', 'OBJECT'],
   ['DEBUG', 'MEMORY', 'LATENCY', 'DBSIZE', 'SELECT', 'ECHO', 'WAIT', 'TIME', 'FUNCTION', 'SAVE'],
 );
-const ARGUMENTS = [
-  'a',
-  'b',
-  'c',
-  '1',
-  '-1',
-  '3',
-  'LIST',
-  'INFO',
-  'GET',
-  'SET',
-  'SETNAME',
-  'KILL',
-].concat([
+const ARGUMENTS = ['a', 'b', 'c', '1', '-1', '3', 'LIST', 'INFO', 'GET', 'SET', 'SETNAME', 'KILL'].concat([
   'ID',
   'REPLY',
   'SKIP',
@@ -62,8 +39,7 @@ function randomRequest(random: Prng): Buffer {
     random.fill(noise);
     return noise;
   }
-  if (random.chance(1, 20))
-    return request('SET', pick(['a', 'b']), Buffer.alloc(random.below(60_000)));
+  if (random.chance(1, 20)) return request('SET', pick(['a', 'b']), Buffer.alloc(random.below(60_000)));
   const args = Array.from({ length: random.below(4) }, () => pick(ARGUMENTS));
   return request(pick(WORDS), ...args);
 }

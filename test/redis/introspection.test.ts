@@ -1,4 +1,5 @@
 /** What the server says about itself, and how errors repeat the words of a client. */
+
 import { expect, it } from 'vitest';
 import { embedded } from './push/peers.js';
 
@@ -12,18 +13,13 @@ it.each([
   expect(await client.ask(command)).toContain(part);
 });
 
-it.each([
-  'ä',
-  'nope ä',
-  'CLIENT ä',
-  'CLIENT LIST TYPE ä',
-  'HELLO 3 ä',
-  'CONFIG SET ä 1',
-  'LATENCY GRAPH ä',
-])('the error of %s repeats UTF-8 unchanged', async (command) => {
-  const { client } = await embedded();
-  expect(Buffer.from(await client.ask(command), 'latin1').toString()).toContain("'ä'");
-});
+it.each(['ä', 'nope ä', 'CLIENT ä', 'CLIENT LIST TYPE ä', 'HELLO 3 ä', 'CONFIG SET ä 1', 'LATENCY GRAPH ä'])(
+  'the error of %s repeats UTF-8 unchanged',
+  async (command) => {
+    const { client } = await embedded();
+    expect(Buffer.from(await client.ask(command), 'latin1').toString()).toContain("'ä'");
+  },
+);
 
 it('an error shows other bytes as replacement characters', async () => {
   const { client } = await embedded();

@@ -1,4 +1,5 @@
 /** Reads that run in steps, on a workdir and on a cluster. The scenario `redis` of the simulator adds faults. */
+
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { SILENT_LOG } from '../../src/base/env.js';
 import { NokvError } from '../../src/base/errors.js';
@@ -38,11 +39,7 @@ const ORDERED = [
   ...['HGETALL h', 'HKEYS h', 'HVALS h', 'HGETALL compact', `HMGET h none ${NAMES}`],
   ...['SMEMBERS s', 'SMEMBERS ints', `SMISMEMBER t ${NAMES}`, `ZMSCORE z none ${NAMES}`],
   ...[`MGET h ${words((i) => `w${name(i)}`)}`, 'LRANGE l 0 -1', 'LRANGE l 7 -9'],
-  ...[
-    'ZRANGE lex 3 -2 WITHSCORES',
-    'ZREVRANGE lex 3 -2 WITHSCORES',
-    'ZRANGE lex 1 0 BYSCORE REV LIMIT 4 99',
-  ],
+  ...['ZRANGE lex 3 -2 WITHSCORES', 'ZREVRANGE lex 3 -2 WITHSCORES', 'ZRANGE lex 1 0 BYSCORE REV LIMIT 4 99'],
   ...[
     'ZRANGEBYSCORE lex 0 1 LIMIT 2 140',
     'ZREVRANGEBYSCORE lex 1 0',
@@ -56,12 +53,7 @@ const ORDERED = [
     'ZDIFF 3 z t few WITHSCORES',
   ],
   ...['SINTERCARD 2 s t', 'SINTERCARD 2 s t LIMIT 40', 'ZINTERCARD 2 z t'],
-  ...[
-    'SORT l DESC LIMIT 3 100',
-    'SORT_RO s ALPHA',
-    'SORT z BY w* GET # GET w*',
-    'SORT s BY w* ALPHA DESC',
-  ],
+  ...['SORT l DESC LIMIT 3 100', 'SORT_RO s ALPHA', 'SORT z BY w* GET # GET w*', 'SORT s BY w* ALPHA DESC'],
   ...['SORT l BY none DESC LIMIT 5 120', 'SORT s BY none DESC LIMIT 5 120', 'SORT lex'],
   ...['h', 'compact', 's', 'l', 'lex', 'x'].map((key) => `DUMP ${key}`),
 ];
@@ -89,8 +81,7 @@ async function inOneStep(client: Peer, command: string): Promise<string> {
 
 const env = createNodeEnv({ log: SILENT_LOG });
 const cluster = OneNodeCluster.forTests(undefined, ['m']);
-const onCluster = async (): Promise<Peers> =>
-  new Peers(env, await cluster.serve(), () => env.clock.nextTurn(), CONFIG);
+const onCluster = async (): Promise<Peers> => new Peers(env, await cluster.serve(), () => env.clock.nextTurn(), CONFIG);
 
 describe.each([
   ['a workdir', async () => (await embedded(CONFIG)).peers],
@@ -129,8 +120,7 @@ describe.each([
   it('a failure is an error before the first part, and closes the connection after it', async () => {
     const client = await (await start()).after(FILL_HASH);
     watchSteps((count) => {
-      if (count === 2 || count === 5)
-        throw new NokvError('NOKV_TIMEOUT', 'Cannot read', { hint: 'Wait' });
+      if (count === 2 || count === 5) throw new NokvError('NOKV_TIMEOUT', 'Cannot read', { hint: 'Wait' });
     });
     expect(await client.ask('HGETALL h', 'PING')).toMatch(/^CLUSTERDOWN .*, PONG$/);
     expect(await client.ask('HGETALL h')).toBe('closed');
@@ -148,11 +138,7 @@ describe.each([
 it('hides expired fields that are still stored, and stores a large SORT at once', async () => {
   const served = await embedded(CONFIG);
   const { client } = served;
-  await client.ask(
-    'DEBUG SET-ACTIVE-EXPIRE 0',
-    ...FILL,
-    `HPEXPIRE h 5 FIELDS 40 ${words(name, 40)}`,
-  );
+  await client.ask('DEBUG SET-ACTIVE-EXPIRE 0', ...FILL, `HPEXPIRE h 5 FIELDS 40 ${words(name, 40)}`);
   served.env.clock.advance(10);
   expect(await client.ask('HKEYS h')).toBe(`[${words((i) => name(i + 40), SIZE - 40)}]`);
   expect(await client.ask('DUMP h')).toBe(await inOneStep(client, 'DUMP h'));

@@ -1,15 +1,9 @@
 /**
- * An in-memory network for tests, in which the test plays the client. The test decides when bytes arrive and how they are split.
- * The server's output is buffered for a reader that may be slow.
+ * An in-memory network for tests, in which the test plays the client. The test decides when bytes arrive and how they
+ * are split. The server's output is buffered for a reader that may be slow.
  */
-import type {
-  Connection,
-  ConnectionHandler,
-  ListenAddress,
-  Listener,
-  Net,
-  TlsMaterial,
-} from '../../src/base/env.js';
+
+import type { Connection, ConnectionHandler, ListenAddress, Listener, Net, TlsMaterial } from '../../src/base/env.js';
 import { IoError } from '../../src/base/errors.js';
 
 /** The high-water mark of the write buffer, as in a Node socket. */
@@ -40,8 +34,8 @@ export class MemNet implements Net {
   }
 
   /**
-   * Connects a client, from the same machine unless `host` says otherwise. @throws IoError ECONNREFUSED if the address has no
-   * listener
+   * Connects a client, from the same machine unless `host` says otherwise. @throws IoError ECONNREFUSED if the address
+   * has no listener
    */
   connect(name: string, host = '127.0.0.1'): MemClient {
     const accept = this.#accepting.get(name);
@@ -72,11 +66,7 @@ export class MemClient implements Connection {
   /** Writes of the server so far. */
   writes = 0;
 
-  constructor(
-    remoteAddress: string,
-    localAddress: string,
-    accept: (connection: Connection) => ConnectionHandler,
-  ) {
+  constructor(remoteAddress: string, localAddress: string, accept: (connection: Connection) => ConnectionHandler) {
     this.remoteAddress = remoteAddress;
     this.localAddress = localAddress;
     this.#handler = accept(this);

@@ -1,7 +1,9 @@
 /**
- * A Backend over a Map, for tests of commands and of the gateway. Command closures run at once, and the test controls when the reply comes:
+ * A Backend over a Map, for tests of commands and of the gateway. Command closures run at once, and the test controls
+ * when the reply comes:
  * `commit` is called after every closure that changed something, and a promise that it returns delays the reply.
  */
+
 import { Prng } from '../../src/base/prng.js';
 import {
   ALL_KEYS,

@@ -1,4 +1,5 @@
 /** The commands and changed replies of Redis 7.2 and 7.4 that need a connection or a clock. */
+
 import { expect, it } from 'vitest';
 import { openDb } from '../../src/engine/db.js';
 import { LOSE_UNSYNCED } from '../../src/sim/env/mem-crash.js';

@@ -19,7 +19,5 @@ it('a client is served from its first key, also when the pass over its second ke
   await run(backend, 0, 'RPUSH', 'urgent', 'a');
   await run(backend, 0, 'RPUSH', 'later', 'b');
   const body = new PassOrder().next(waiter, bytes('later')).run;
-  expect(await backend.update([], (view) => body(new Keyspace(view, 0, 2)))).toEqual(
-    ['urgent', 'a'].map(bytes),
-  );
+  expect(await backend.update([], (view) => body(new Keyspace(view, 0, 2)))).toEqual(['urgent', 'a'].map(bytes));
 });

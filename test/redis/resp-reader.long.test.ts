@@ -37,9 +37,7 @@ function readQuickly(pieces: readonly Buffer[]): Outcome & { readonly quick: num
         commands.push(['GET', key.toString('latin1')]);
       }
       const isSet = reader.findSet();
-      const args = isSet
-        ? [Buffer.from('SET'), reader.foundKey(), reader.foundValue()]
-        : reader.next();
+      const args = isSet ? [Buffer.from('SET'), reader.foundKey(), reader.foundValue()] : reader.next();
       if (args === undefined) break;
       if (isSet) {
         reader.skipFound();
@@ -88,12 +86,7 @@ describe('RespReader', () => {
   it('parses a GET on the fast path like any other, wherever the input is split', () => {
     const gets = [request('GET', 'a'), request('GET', 'key\r\n'), request('GET', 'x'.repeat(1200))];
     const others = [request('GET', ''), request('SET', 'GET', 'a'), request('GEX', 'a')];
-    const stream = Buffer.concat([
-      ...gets,
-      ...others,
-      ...gets,
-      Buffer.from('*2\r\n$30\r\nGET\r\n'),
-    ]);
+    const stream = Buffer.concat([...gets, ...others, ...gets, Buffer.from('*2\r\n$30\r\nGET\r\n')]);
     const whole = readQuickly([stream]);
     expect(whole.quick).toBe(5);
     const usual = read([stream]);
@@ -186,10 +179,7 @@ describe('RespReader', () => {
   });
 
   it('ends a line at a NUL', () => {
-    expect(read([Buffer.from('ping a\0b c\r\n\0\r\nping\r\n')]).commands).toEqual([
-      ['ping', 'a'],
-      ['ping'],
-    ]);
+    expect(read([Buffer.from('ping a\0b c\r\n\0\r\nping\r\n')]).commands).toEqual([['ping', 'a'], ['ping']]);
   });
 
   it('reads nothing after a failure', () => {
@@ -244,9 +234,7 @@ function randomPiece(random: Prng): Buffer {
     case 2:
       return Buffer.from(`*1\r\n$${random.below(30) - 2}\r\nabc\r\n`);
     case 3:
-      return Buffer.from(
-        ['PING\r\n', 'get "a b"\n', "set 'x", '\r\n', '"\\x4"\r\n'][random.below(5)]!,
-      );
+      return Buffer.from(['PING\r\n', 'get "a b"\n', "set 'x", '\r\n', '"\\x4"\r\n'][random.below(5)]!);
     case 4:
       return Buffer.alloc(random.below(70_000), 'y');
     default: {

@@ -11,12 +11,7 @@ import {
   ReplySet,
   SimpleString,
 } from '../../src/redis/protocol/reply.js';
-import {
-  type ByteSink,
-  PASS_BYTES_MIN,
-  type Protocol,
-  RespWriter,
-} from '../../src/redis/protocol/resp-writer.js';
+import { type ByteSink, PASS_BYTES_MIN, type Protocol, RespWriter } from '../../src/redis/protocol/resp-writer.js';
 
 /** Takes everything at once, or keeps it waiting. */
 class Sink implements ByteSink {
@@ -75,12 +70,7 @@ describe('RespWriter', () => {
     ['false', false, ':0\r\n', '#f\r\n'],
     ['a double', new Double(1.5), '$3\r\n1.5\r\n', ',1.5\r\n'],
     ['infinity', new Double(-Infinity), '$4\r\n-inf\r\n', ',-inf\r\n'],
-    [
-      'an array',
-      [1, null, [OK]],
-      '*3\r\n:1\r\n$-1\r\n*1\r\n+OK\r\n',
-      '*3\r\n:1\r\n_\r\n*1\r\n+OK\r\n',
-    ],
+    ['an array', [1, null, [OK]], '*3\r\n:1\r\n$-1\r\n*1\r\n+OK\r\n', '*3\r\n:1\r\n_\r\n*1\r\n+OK\r\n'],
     ['a set', new ReplySet([1]), '*1\r\n:1\r\n', '~1\r\n:1\r\n'],
     ['a map', new ReplyMap([['a', 1]]), '*2\r\n$1\r\na\r\n:1\r\n', '%1\r\n$1\r\na\r\n:1\r\n'],
   ])('%s', (_name, reply, inResp2, inResp3) => {

@@ -1,10 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import {
-  connectedGateway,
-  GatewayFixture,
-  gatewayWithHeldCommits,
-  request,
-} from './gateway-fixture.js';
+import { connectedGateway, GatewayFixture, gatewayWithHeldCommits, request } from './gateway-fixture.js';
 
 /** The text of a bulk reply. */
 function bulkText(reply: string): string {
@@ -21,9 +16,7 @@ describe('CLIENT', () => {
     const lines = bulkText(await fixture.ask(first, 'CLIENT LIST'))
       .trimEnd()
       .split('\n');
-    expect(lines[0]).toMatch(
-      /^id=1 addr=127\.0\.0\.1:1 .* name=one .* multi=-1 .* cmd=client .* resp=2/,
-    );
+    expect(lines[0]).toMatch(/^id=1 addr=127\.0\.0\.1:1 .* name=one .* multi=-1 .* cmd=client .* resp=2/);
     expect(lines[1]).toMatch(/^id=2 addr=127\.0\.0\.1:2 .* flags=x .* multi=1 .* lib-name=lib/);
     // These are the fields of Redis 7.4.
     const names = lines[0]?.split(' ').map((field) => field.split('=', 1).join());
@@ -50,9 +43,7 @@ describe('CLIENT', () => {
     const second = fixture.connect();
     expect(await fixture.ask(first, 'CLIENT PAUSE 500 WRITE')).toBe('+OK\r\n');
     expect(await fixture.ask(first, 'GET a', 'SET a 1', 'GET a')).toBe('$-1\r\n');
-    expect(await fixture.ask(second, 'MULTI', 'GET a', 'EXEC')).toBe(
-      '+OK\r\n+QUEUED\r\n*1\r\n$-1\r\n',
-    );
+    expect(await fixture.ask(second, 'MULTI', 'GET a', 'EXEC')).toBe('+OK\r\n+QUEUED\r\n*1\r\n$-1\r\n');
     await fixture.env.clock.run(499);
     expect(first.takeReceived().toString()).toBe('');
     await fixture.env.clock.run(1);
@@ -127,9 +118,7 @@ describe('CONFIG', () => {
     expect(await fixture.ask(client, 'CONFIG GET append*')).toBe(
       '*4\r\n$11\r\nappendfsync\r\n$8\r\neverysec\r\n$10\r\nappendonly\r\n$3\r\nyes\r\n',
     );
-    expect(await fixture.ask(client, 'CONFIG GET SAVE nothing')).toBe(
-      '*2\r\n$4\r\nsave\r\n$0\r\n\r\n',
-    );
+    expect(await fixture.ask(client, 'CONFIG GET SAVE nothing')).toBe('*2\r\n$4\r\nsave\r\n$0\r\n\r\n');
   });
 
   it('SET appendfsync reaches the store', async () => {
@@ -163,9 +152,7 @@ describe('CONFIG', () => {
   it('RESETSTAT resets the statistics', async () => {
     const { fixture, client } = connectedGateway();
     await fixture.ask(client, 'GET a', 'NOPE', 'CONFIG RESETSTAT');
-    expect(bulkText(await fixture.ask(client, 'INFO commandstats errorstats'))).not.toContain(
-      'get',
-    );
+    expect(bulkText(await fixture.ask(client, 'INFO commandstats errorstats'))).not.toContain('get');
   });
 });
 
@@ -174,12 +161,7 @@ describe('INFO', () => {
     const { fixture, client } = connectedGateway();
     await fixture.ask(client, 'SET a 1');
     const text = bulkText(await fixture.ask(client, 'INFO'));
-    for (const line of [
-      'redis_version:7.4.7',
-      'redis_mode:standalone',
-      'loading:0',
-      'role:master',
-    ]) {
+    for (const line of ['redis_version:7.4.7', 'redis_mode:standalone', 'loading:0', 'role:master']) {
       expect(text.split('\r\n')).toContain(line);
     }
     expect(text).toContain('# Keyspace\r\ndb0:keys=1,');
@@ -308,17 +290,11 @@ describe('LATENCY', () => {
   it('HISTOGRAM reports the commands that were called, or those that are named', async () => {
     const { fixture, client } = connectedGateway();
     await fixture.ask(client, 'GET a', 'GET b', 'SET a 1');
-    const get =
-      '$3\r\nget\r\n*4\r\n$5\r\ncalls\r\n:2\r\n$14\r\nhistogram_usec\r\n*2\r\n:1\r\n:2\r\n';
-    const set =
-      '$3\r\nset\r\n*4\r\n$5\r\ncalls\r\n:1\r\n$14\r\nhistogram_usec\r\n*2\r\n:1\r\n:1\r\n';
+    const get = '$3\r\nget\r\n*4\r\n$5\r\ncalls\r\n:2\r\n$14\r\nhistogram_usec\r\n*2\r\n:1\r\n:2\r\n';
+    const set = '$3\r\nset\r\n*4\r\n$5\r\ncalls\r\n:1\r\n$14\r\nhistogram_usec\r\n*2\r\n:1\r\n:1\r\n';
     expect(await fixture.ask(client, 'LATENCY HISTOGRAM')).toBe(`*4\r\n${get}${set}`);
-    expect(await fixture.ask(client, 'LATENCY HISTOGRAM GET get nothing incr')).toBe(
-      `*2\r\n${get}`,
-    );
-    expect(await fixture.ask(client, 'CONFIG RESETSTAT', 'LATENCY HISTOGRAM get')).toBe(
-      '+OK\r\n*0\r\n',
-    );
+    expect(await fixture.ask(client, 'LATENCY HISTOGRAM GET get nothing incr')).toBe(`*2\r\n${get}`);
+    expect(await fixture.ask(client, 'CONFIG RESETSTAT', 'LATENCY HISTOGRAM get')).toBe('+OK\r\n*0\r\n');
   });
 
   it('GRAPH has no samples, as in Redis before there are any', async () => {
@@ -336,10 +312,7 @@ describe('queries about features that the gateway lacks', () => {
     ['ACL SETUSER joe', /^-ERR This gateway cannot store users/],
     ['MODULE LIST', '*0\r\n'],
     ['MODULE LOAD x', /^-ERR MODULE is not supported by nokv/],
-    [
-      'CLIENT CACHING yes',
-      /^-ERR CLIENT CACHING can be called only when the client is in tracking/,
-    ],
+    ['CLIENT CACHING yes', /^-ERR CLIENT CACHING can be called only when the client is in tracking/],
     ['CLIENT KILL TYPE foo', "-ERR Unknown client type 'foo'\r\n"],
     ['CLIENT LIST TYPE pubsub', '$0\r\n\r\n'],
     ['MEMORY USAGE k SAMPLES -1', '-ERR syntax error\r\n'],

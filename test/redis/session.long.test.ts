@@ -1,12 +1,7 @@
 import { describe, expect, it, vi } from 'vitest';
 import { IoError } from '../../src/base/errors.js';
+import { connectedGateway, GatewayFixture, gatewayWithHeldCommits, request } from './gateway-fixture.js';
 import type { MemClient } from './mem-net.js';
-import {
-  connectedGateway,
-  GatewayFixture,
-  gatewayWithHeldCommits,
-  request,
-} from './gateway-fixture.js';
 
 describe('HTTP', () => {
   it.each([
@@ -58,9 +53,7 @@ describe('order of replies', () => {
     const update = fixture.backend.update.bind(fixture.backend);
     let start = (): void => undefined;
     const started = new Promise<void>((resolve) => (start = resolve));
-    vi.spyOn(fixture.backend, 'update').mockImplementationOnce((keys, body) =>
-      started.then(() => update(keys, body)),
-    );
+    vi.spyOn(fixture.backend, 'update').mockImplementationOnce((keys, body) => started.then(() => update(keys, body)));
     expect(await fixture.ask(client, 'DBSIZE', 'SET a 1')).toBe('');
     expect(await fixture.ask(fixture.connect(), 'SET b 1', 'GET a')).toBe('+OK\r\n$-1\r\n');
     start();
@@ -97,9 +90,7 @@ describe('failures', () => {
 
   it('a bug in a command causes an error only for its own client', async () => {
     const { fixture, client } = connectedGateway();
-    expect(await fixture.ask(client, 'CRASH a', 'PING')).toMatch(
-      /^-ERR internal error.*\r\n\+PONG/,
-    );
+    expect(await fixture.ask(client, 'CRASH a', 'PING')).toMatch(/^-ERR internal error.*\r\n\+PONG/);
     expect(fixture.env.log.of('redis_defect')).toHaveLength(1);
   });
 
@@ -111,18 +102,14 @@ describe('failures', () => {
     expect(await fixture.ask(client, 'SYNC')).toMatch(
       /^-ERR 'sync' is not supported by nokv: a cluster replicates with Raft/,
     );
-    expect(await fixture.ask(client, 'GET')).toBe(
-      "-ERR wrong number of arguments for 'get' command\r\n",
-    );
+    expect(await fixture.ask(client, 'GET')).toBe("-ERR wrong number of arguments for 'get' command\r\n");
   });
 
   it('of the protocol are answered and end the connection', async () => {
     const { fixture, client } = connectedGateway();
     client.send('PING\r\n*1\r\n:3\r\nPING\r\n');
     await fixture.settled();
-    expect(client.takeReceived().toString()).toBe(
-      "+PONG\r\n-ERR Protocol error: expected '$', got ':'\r\n",
-    );
+    expect(client.takeReceived().toString()).toBe("+PONG\r\n-ERR Protocol error: expected '$', got ':'\r\n");
     expect(client.isEnded).toBe(true);
   });
 });
@@ -167,9 +154,7 @@ describe('back pressure', () => {
     await fixture.settled();
     expect(client.isReading).toBe(false);
     expect(fixture.gateway.outputBudget.bytes).toBeLessThan(200_000);
-    expect(await readAll(fixture, client)).toBe(
-      100_000 * '-NOAUTH Authentication required.\r\n'.length,
-    );
+    expect(await readAll(fixture, client)).toBe(100_000 * '-NOAUTH Authentication required.\r\n'.length);
   });
 
   it('when the reply memory is used up, the gateway stops reading from a client that holds much of it', async () => {
@@ -207,18 +192,15 @@ describe('back pressure', () => {
     expect(fixture.gateway.outputBudget.bytes).toBe(0);
   });
 
-  it.each(['', 'QUIT\r\n'])(
-    'a client that ends (%j) and reads nothing is disconnected too',
-    async (last) => {
-      const fixture = new GatewayFixture();
-      const client = await askWithoutReading(fixture, 400);
-      client.send(last);
-      client.sendEnd();
-      await fixture.env.clock.run(65_000);
-      expect(client.isClosed).toBe(true);
-      expect(fixture.gateway.outputBudget.bytes).toBe(0);
-    },
-  );
+  it.each(['', 'QUIT\r\n'])('a client that ends (%j) and reads nothing is disconnected too', async (last) => {
+    const fixture = new GatewayFixture();
+    const client = await askWithoutReading(fixture, 400);
+    client.send(last);
+    client.sendEnd();
+    await fixture.env.clock.run(65_000);
+    expect(client.isClosed).toBe(true);
+    expect(fixture.gateway.outputBudget.bytes).toBe(0);
+  });
 
   it('a client that has ended its side may read the rest slowly', async () => {
     const fixture = new GatewayFixture();
@@ -353,11 +335,7 @@ describe('AUTH', () => {
 
   it('may be part of HELLO', async () => {
     const { fixture, client } = connectedGateway({ password: 'secret' });
-    const text = await fixture.ask(
-      client,
-      'HELLO 2 AUTH default secret SETNAME me',
-      'CLIENT GETNAME',
-    );
+    const text = await fixture.ask(client, 'HELLO 2 AUTH default secret SETNAME me', 'CLIENT GETNAME');
     expect(text).toMatch(/^\*14\r\n\$6\r\nserver/);
     expect(text).toMatch(/\$2\r\nme\r\n$/);
   });

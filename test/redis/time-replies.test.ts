@@ -1,4 +1,5 @@
 /** rsmq names its messages by TIME, and delivers them in the order of these names. */
+
 import { expect, it } from 'vitest';
 import { embedded } from './push/peers.js';
 

@@ -1,11 +1,15 @@
-/** Commands that compute for long without reading many rows. The clocks advance with each reading, so the machine's speed does not matter. */
+/**
+ * Commands that compute for long without reading many rows. The clocks advance with each reading, so the machine's
+ * speed does not matter.
+ */
+
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { type Clock, SILENT_LOG } from '../../src/base/env.js';
 import { createNodeEnv } from '../../src/env/node-env.js';
 import { CompiledSelector } from '../../src/redis/acl/rights.js';
 import { READ, type Selector } from '../../src/redis/acl/rules.js';
-import { ClusterBackend } from '../../src/redis/backend/cluster/cluster-backend.js';
 import { Batch } from '../../src/redis/backend/cluster/batch.js';
+import { ClusterBackend } from '../../src/redis/backend/cluster/cluster-backend.js';
 import { SharedThread } from '../../src/redis/backend/cluster/shared-thread.js';
 import type { Workers } from '../../src/redis/backend/worker/worker-call.js';
 import { inlineWorkers } from '../../src/sim/nodes/gateway.js';
@@ -38,8 +42,9 @@ function steppedEnv() {
 }
 
 /**
- * Records the rounds of a store's thread. The returned function checks that the thread rested for 250 ms after each of at least two long
- * rounds. The sum of the sleeps would not do, because every reading of the clock by other code uses up a part of a rest.
+ * Records the rounds of a store's thread. The returned function checks that the thread rested for 250 ms after each of
+ * at least two long rounds. The sum of the sleeps would not do, because every reading of the clock by other code uses
+ * up a part of a rest.
  */
 function watchRests() {
   const rounds: { startMs: number; endMs: number }[] = [];
@@ -150,10 +155,8 @@ describe('on a cluster', () => {
     await client.ask(`SET k ${as(2000)}`);
     gateway.time.stepMs = 2;
     const script = `EVAL ${"redis.call('PING');".repeat(180)} 0`;
-    const pinned = (...commands: string[]) =>
-      client.ask('MULTI', 'OBJECT REFCOUNT k', ...commands, 'EXEC');
-    for (const alone of [script, 'LCS k k LEN'])
-      expect(await pinned(alone)).not.toContain('stopped');
+    const pinned = (...commands: string[]) => client.ask('MULTI', 'OBJECT REFCOUNT k', ...commands, 'EXEC');
+    for (const alone of [script, 'LCS k k LEN']) expect(await pinned(alone)).not.toContain('stopped');
     expect(await pinned(script, 'LCS k k LEN')).toContain('stopped');
     expect(await pinned('LCS k k LEN', script)).toContain('stopped');
   });
@@ -249,8 +252,7 @@ describe('a slow pattern', () => {
       keys,
       channels: new Set(),
     } satisfies Selector);
-    const mayRead = (length: number): boolean =>
-      selector.hasKey(Buffer.from(as(length)), 0, length, READ);
+    const mayRead = (length: number): boolean => selector.hasKey(Buffer.from(as(length)), 0, length, READ);
     expect([1010, 60_000, 1010].map(mayRead)).toEqual([true, false, true]);
   });
 });

@@ -1,14 +1,10 @@
 /** A few data commands for tests of the gateway alone, as the real ones are written. */
+
 import { COUNT_ALL, NO_EXPIRY } from '../../src/redis/backend.js';
 import type { DataCommand, KeyCommand } from '../../src/redis/command.js';
 import { OK, RedisError } from '../../src/redis/protocol/reply.js';
 
-function keyCommand(
-  name: string,
-  arity: number,
-  flag: 'write' | 'readonly',
-  run: KeyCommand['run'],
-): KeyCommand {
+function keyCommand(name: string, arity: number, flag: 'write' | 'readonly', run: KeyCommand['run']): KeyCommand {
   return {
     kind: 'keys',
     counting: COUNT_ALL,

@@ -55,17 +55,13 @@ describe('MULTI and EXEC', () => {
   it('connection commands reply in their positions', async () => {
     const { fixture, client } = connectedGateway();
     await fixture.ask(client, 'MULTI', 'PING', 'SET a 1', 'ECHO x', 'SELECT 0', 'DEBUG RELOAD');
-    expect(await fixture.ask(client, 'EXEC')).toBe(
-      '*5\r\n+PONG\r\n+OK\r\n$1\r\nx\r\n+OK\r\n+OK\r\n',
-    );
+    expect(await fixture.ask(client, 'EXEC')).toBe('*5\r\n+PONG\r\n+OK\r\n$1\r\nx\r\n+OK\r\n+OK\r\n');
   });
 
   it('DISCARD drops what was queued', async () => {
     const { fixture, client } = connectedGateway();
     await fixture.ask(client, 'MULTI', 'SET a 1');
-    expect(await fixture.ask(client, 'DISCARD', 'EXEC', 'GET a')).toBe(
-      '+OK\r\n-ERR EXEC without MULTI\r\n$-1\r\n',
-    );
+    expect(await fixture.ask(client, 'DISCARD', 'EXEC', 'GET a')).toBe('+OK\r\n-ERR EXEC without MULTI\r\n$-1\r\n');
   });
 
   it('an empty transaction is an empty array', async () => {
@@ -111,9 +107,7 @@ describe('WATCH', () => {
   it('an aborted transaction runs none of its commands', async () => {
     const { fixture, client } = connectedGateway();
     await fixture.ask(client, 'WATCH a', 'SET a 1', 'MULTI', 'CLIENT SETNAME me', 'SET b 1');
-    expect(await fixture.ask(client, 'EXEC', 'CLIENT GETNAME', 'GET b')).toBe(
-      '*-1\r\n$-1\r\n$-1\r\n',
-    );
+    expect(await fixture.ask(client, 'EXEC', 'CLIENT GETNAME', 'GET b')).toBe('*-1\r\n$-1\r\n$-1\r\n');
   });
 });
 

@@ -1,4 +1,5 @@
 /** The errors about malformed addresses. */
+
 import { inspect } from 'node:util';
 import { expect, it } from 'vitest';
 import { connect } from '../../src/client/index.js';

@@ -49,8 +49,9 @@ describe('admission control', () => {
     const admission = new Admission({ host: HOST }, {});
     const first = admission.admit(write, MIB, 1, 1);
     expect(fill(admission)).toBe(15);
-    for (const request of [getOf([KEY]), { ...write, call: COMMIT }])
+    for (const request of [getOf([KEY]), { ...write, call: COMMIT }]) {
       expect(admission.admit(request, 100, 1, 1)).toBeDefined();
+    }
     admission.release(first!);
     expect(fill(admission)).toBe(1);
     const repeated = { ...write, requestId: { ...write.requestId!, isRepeated: true } };
@@ -76,10 +77,7 @@ describe('admission control', () => {
 
   it('reports overload that lasts, and its end', () => {
     const reports: string[] = [];
-    const admission = new Admission(
-      { host: HOST },
-      { onOverload: (detail) => reports.push(detail) },
-    );
+    const admission = new Admission({ host: HOST }, { onOverload: (detail) => reports.push(detail) });
     for (let second = 1; second <= 20; second++) {
       if (second <= 10) fill(admission);
       admission.onSecond();
@@ -94,14 +92,9 @@ describe('a node with little memory', () => {
     const rpc = new RpcWorld(1);
     const service = new FakeService();
     service.reply = () => answerOf(0);
-    await rpc.serve(
-      withMemory(rpc.env(NODE), { heapBytes: 8 * MIB, totalBytes: GIB }),
-      NODE,
-      service,
-    );
+    await rpc.serve(withMemory(rpc.env(NODE), { heapBytes: 8 * MIB, totalBytes: GIB }), NODE, service);
     const connection = await rpc.connect(rpc.env('10.0.0.9'), NODE);
-    const get = (count: number) =>
-      rpc.settled(ask(connection, getOf(Array<Buffer>(count).fill(KEY))));
+    const get = (count: number) => rpc.settled(ask(connection, getOf(Array<Buffer>(count).fill(KEY))));
     expect(await get(8193)).toMatchObject({
       outcome: 'none',
       failure: { code: 'NOKV_INVALID', details: { limit: 8192 } },
@@ -143,8 +136,7 @@ describe('a node with little memory', () => {
     writeRequest(writer, 1, requestOf('k', MIB));
     // The header announces a frame for which the node sets 256 KiB aside.
     const [header] = writer.take();
-    for (let i = 0; i < 330; i++)
-      (await rpc.connect(client, NODE)).caller.channel.connection.write(header!);
+    for (let i = 0; i < 330; i++) (await rpc.connect(client, NODE)).caller.channel.connection.write(header!);
     await rpc.pass(50);
     expect(server.connections.clients).toBe((80 * MIB) / (256 * KIB));
   });
@@ -156,8 +148,7 @@ describe('a burst of connections', () => {
     const server = await rpc.serve(rpc.env(NODE), NODE, new FakeService());
     const env = rpc.env('10.0.0.9');
     const outbox = new TurnOutbox(env.clock);
-    const open = () =>
-      ClientConnection.open(env, outbox, { host: NODE, port: PORT }, ANONYMOUS, () => undefined);
+    const open = () => ClientConnection.open(env, outbox, { host: NODE, port: PORT }, ANONYMOUS, () => undefined);
     await rpc.settled(Promise.all(Array.from({ length: 2000 }, open)));
     expect(server.connections.clients).toBe(2000);
   });
@@ -170,17 +161,10 @@ describe('a store', () => {
     const { store } = group.leader()!;
     const budget = { bytesMax: 4 * MIB, bytes: 0 };
     const room = new UnsentResponses({ bufferedBytes: 0 }, budget);
-    const reads = Array.from({ length: 100 }, () =>
-      store.handle({ ...getOf([KEY]), room }, () => false),
-    );
+    const reads = Array.from({ length: 100 }, () => store.handle({ ...getOf([KEY]), room }, () => false));
     await group.pass();
-    const codes = (await Promise.all(reads)).map(
-      ({ outcome, failure }) => failure?.code ?? outcome,
-    );
-    expect(codes).toEqual([
-      ...Array<string>(11).fill('done'),
-      ...Array<string>(89).fill('NOKV_BUSY'),
-    ]);
+    const codes = (await Promise.all(reads)).map(({ outcome, failure }) => failure?.code ?? outcome);
+    expect(codes).toEqual([...Array<string>(11).fill('done'), ...Array<string>(89).fill('NOKV_BUSY')]);
     room.close();
     expect(budget.bytes).toBe(0);
   });
@@ -190,8 +174,9 @@ describe('a store', () => {
     await group.put('k', 'v');
     const { store } = group.leader()!;
     const outcomes: string[] = [];
-    for (const request of [getOf([KEY]), { ...requestOf('k'), requestId: group.name() }])
+    for (const request of [getOf([KEY]), { ...requestOf('k'), requestId: group.name() }]) {
       void store.handle(request, () => true).then(({ outcome }) => outcomes.push(outcome));
+    }
     await group.pass();
     expect(outcomes).toEqual(['none', 'none']);
     expect(await group.get('k')).toBe('v');

@@ -15,9 +15,6 @@ it('tells a PD member to give up its workdir only if its own data is bad', () =>
   expect(helpFor('disk-full')).toContain('disk space');
 });
 
-it.each(ALARM_KINDS)(
-  'suggests no command for a store or a data region to a PD member: %s',
-  (kind) => {
-    expect(helpFor(kind)).not.toMatch(/nokv (stores \w|regions)/);
-  },
-);
+it.each(ALARM_KINDS)('suggests no command for a store or a data region to a PD member: %s', (kind) => {
+  expect(helpFor(kind)).not.toMatch(/nokv (stores \w|regions)/);
+});

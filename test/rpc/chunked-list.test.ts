@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { ChunkedList } from '../../src/rpc/chunked-list.js';
 import { Prng } from '../../src/base/prng.js';
+import { ChunkedList } from '../../src/rpc/chunked-list.js';
 
 it('behaves like a sorted array while it grows to several chunks and shrinks to nothing', () => {
   const random = new Prng(1);

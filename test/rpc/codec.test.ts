@@ -1,18 +1,18 @@
 import { describe, expect, it } from 'vitest';
-import { crc32 } from '../../src/base/bytes/crc32.js';
 import { readU32, writeU32 } from '../../src/base/bytes/codec.js';
+import { crc32 } from '../../src/base/bytes/crc32.js';
 import { NokvError } from '../../src/base/errors.js';
 import { Prng } from '../../src/base/prng.js';
-import { readResponse, writeResponse } from '../../src/rpc/messages/response-codec.js';
+import { FRAME_BYTES_MAX_CALL, KIND_RESPONSE, KIND_REQUEST } from '../../src/rpc/format.js';
 import type { Request } from '../../src/rpc/messages/calls.js';
 import { FieldReader } from '../../src/rpc/messages/field-reader.js';
-import { FRAME_BYTES_MAX_CALL, KIND_RESPONSE, KIND_REQUEST } from '../../src/rpc/format.js';
-import { FrameReader } from '../../src/rpc/net/frame-reader.js';
-import { FrameWriter } from '../../src/rpc/net/frame-writer.js';
 import { readPeerMessage, writePeerMessage } from '../../src/rpc/messages/peer-codec.js';
 import { readRequest, writeRequest } from '../../src/rpc/messages/request-codec.js';
-import { repetitions, seeds } from '../support/depth.js';
+import { readResponse, writeResponse } from '../../src/rpc/messages/response-codec.js';
+import { FrameReader } from '../../src/rpc/net/frame-reader.js';
+import { FrameWriter } from '../../src/rpc/net/frame-writer.js';
 import { snapshotStatus, statusOf } from '../pd/reports.js';
+import { repetitions, seeds } from '../support/depth.js';
 import { RandomMessages } from './random-messages.js';
 
 /** Decodes all messages in its input, as a connection does. */
@@ -69,8 +69,9 @@ function drawn(seed: number, count: number): { bytes: Buffer; expected: unknown[
     if (which === 0) {
       const request = messages.request();
       // No column family has the byte 1, which marks a condition on a version.
-      for (const condition of 'conditions' in request.call ? request.call.conditions : [])
+      for (const condition of 'conditions' in request.call ? request.call.conditions : []) {
         if (condition.family === 1) Object.assign(condition, { family: 2 });
+      }
       writeRequest(writer, id, request);
       expected.push({ id, request });
     } else if (which === 1) {
@@ -146,31 +147,31 @@ describe('the message codec', () => {
       ] as const;
     const [writer, receiver] = [new FrameWriter(), new Receiver()];
     const answer = new RandomMessages(1).answer();
-    for (const result of resultsWith({ snapshots }))
+    for (const result of resultsWith({ snapshots })) {
       writeResponse(writer, 1, { ...answer, outcome: 'done', result }, protocol);
+    }
     receiver.add(Buffer.concat(writer.take()));
-    for (const [i, result] of resultsWith(protocol === 8 ? { snapshots } : {}).entries())
+    for (const [i, result] of resultsWith(protocol === 8 ? { snapshots } : {}).entries()) {
       expect(receiver.messages[i]).toHaveProperty('answer.result', result);
+    }
   });
 
-  it.each([7, 8])(
-    'carries the load and the lag of a log only from version 8 on: %i',
-    (protocol) => {
-      const load = { uptimeMs: 9, diskBytes: 2 ** 40, reads: [0, 5], writes: [] };
-      const callsWith = (status: object, survey: object) =>
-        [
-          { kind: 'report', status: { ...statusOf(1, []), ...status }, oldest: 0 },
-          { kind: 'survey', timestamp: 3, ...survey },
-        ] as const;
-      const calls = callsWith({ snapshots: [], load }, { logLagMs: 0 });
-      const [writer, receiver] = [new FrameWriter(), new Receiver()];
-      const request = new RandomMessages(1).request();
-      for (const call of calls) writeRequest(writer, 1, { ...request, call }, protocol);
-      receiver.add(Buffer.concat(writer.take()));
-      for (const [i, call] of (protocol === 8 ? calls : callsWith({}, {})).entries())
-        expect(receiver.messages[i]).toHaveProperty('request.call', call);
-    },
-  );
+  it.each([7, 8])('carries the load and the lag of a log only from version 8 on: %i', (protocol) => {
+    const load = { uptimeMs: 9, diskBytes: 2 ** 40, reads: [0, 5], writes: [] };
+    const callsWith = (status: object, survey: object) =>
+      [
+        { kind: 'report', status: { ...statusOf(1, []), ...status }, oldest: 0 },
+        { kind: 'survey', timestamp: 3, ...survey },
+      ] as const;
+    const calls = callsWith({ snapshots: [], load }, { logLagMs: 0 });
+    const [writer, receiver] = [new FrameWriter(), new Receiver()];
+    const request = new RandomMessages(1).request();
+    for (const call of calls) writeRequest(writer, 1, { ...request, call }, protocol);
+    receiver.add(Buffer.concat(writer.take()));
+    for (const [i, call] of (protocol === 8 ? calls : callsWith({}, {})).entries()) {
+      expect(receiver.messages[i]).toHaveProperty('request.call', call);
+    }
+  });
 
   it('leaves the clocks and alarms of a node out for protocol version 3', () => {
     const older = statusOf(1, []);
@@ -254,9 +255,7 @@ describe('the message codec', () => {
         lent.set(chunk);
         const isLent = frames.onlyCopies(lent, chunk.length);
         if (!isLent) {
-          const hasFrame = each.some(
-            ({ length }, i) => starts[i]! >= at && starts[i]! + length <= at + size,
-          );
+          const hasFrame = each.some(({ length }, i) => starts[i]! >= at && starts[i]! + length <= at + size);
           expect(hasFrame || starts.some((start) => at > start && at < start + 8)).toBe(true);
         }
         frames.add(isLent ? lent.subarray(0, chunk.length) : chunk);

@@ -59,8 +59,7 @@ describe('serveRpc', () => {
     const lines: unknown[] = [];
     const log = { write: (...line: unknown[]) => void lines.push(line) };
     await rpc.serve({ ...node, log }, ONE, service);
-    const call = (): Promise<unknown> =>
-      rpc.connect(client, ONE, { clusterId: 'c-2' }).catch(() => rpc.pass(1000));
+    const call = (): Promise<unknown> => rpc.connect(client, ONE, { clusterId: 'c-2' }).catch(() => rpc.pass(1000));
     for (let i = 0; i < 10; i++) await call();
     expect(lines).toHaveLength(1);
     await rpc.pass(60_000);
@@ -217,9 +216,7 @@ describe('PeerTransport', () => {
     };
   };
   const terms = (of: FakeService): number[] =>
-    of.notes.flatMap(({ notes }) =>
-      notes.map((note) => (note.kind === 'raft' ? note.envelope.message.term : 0)),
-    );
+    of.notes.flatMap(({ notes }) => notes.map((note) => (note.kind === 'raft' ? note.envelope.message.term : 0)));
   const stores = [ONE, TWO, THREE].map((host, i) => ({
     storeId: i + 1,
     address: `${host}:${PORT}`,

@@ -1,8 +1,8 @@
 import { readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
+import { writeRequest } from '../../src/rpc/messages/request-codec.js';
 import { writeResponse } from '../../src/rpc/messages/response-codec.js';
 import { FrameWriter } from '../../src/rpc/net/frame-writer.js';
-import { writeRequest } from '../../src/rpc/messages/request-codec.js';
 import { answerOf, requestOf } from './rpc-world.js';
 
 /** Formats bytes as the documentation does: offset, hexadecimal and text. */

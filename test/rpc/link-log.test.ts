@@ -15,8 +15,7 @@ it('logs a lasting failure once, and alternating ones once a minute', () => {
   const { link, clock, lines } = linkLog();
   for (let second = 0; second < 200; second++, clock.advance(1000)) link.failed('refused');
   expect(lines.splice(0)).toEqual(['refused']);
-  for (let second = 0; second < 100; second++, clock.advance(1000))
-    link.failed(second % 2 === 0 ? 'DNS' : 'TLS');
+  for (let second = 0; second < 100; second++, clock.advance(1000)) link.failed(second % 2 === 0 ? 'DNS' : 'TLS');
   expect(lines).toEqual(['DNS', 'TLS', 'DNS', 'TLS']);
 });
 

@@ -1,15 +1,11 @@
 /** Generates messages of every kind from a seed. Some fields have the extreme values of their ranges. */
+
 import { Prng } from '../../src/base/prng.js';
 import { ConfState, Entry, Message, NO_DATA, Snapshot } from '../../src/raft/core/index.js';
 import type { Call, Failure, Request, Result, RpcResponse } from '../../src/rpc/messages/calls.js';
 import type { ChangePosition, ChangesResult } from '../../src/rpc/messages/changes.js';
 import { type ClusterRecord, ISOLATIONS } from '../../src/rpc/messages/cluster-record.js';
-import type {
-  ReadSnapshot,
-  RowOperation,
-  Unchanged,
-  WriteCall,
-} from '../../src/rpc/messages/kv.js';
+import type { ReadSnapshot, RowOperation, Unchanged, WriteCall } from '../../src/rpc/messages/kv.js';
 import type { PeerMessage } from '../../src/rpc/messages/peer.js';
 import { REPLICA_STATES } from '../../src/rpc/messages/recover.js';
 import type { NodeStatus, RegionStatus } from '../../src/rpc/messages/status.js';
@@ -85,8 +81,7 @@ export class RandomMessages {
     const family = this.#random.below(256);
     if (this.#random.chance(1, 3)) return this.#clusterCall();
     if (this.#random.chance(1, 8)) return this.#bulkCall(family);
-    if (this.#random.chance(1, 30))
-      return { kind: 'access', offer: this.#maybe(() => this.#bytes()) };
+    if (this.#random.chance(1, 30)) return { kind: 'access', offer: this.#maybe(() => this.#bytes()) };
     switch (this.#random.below(4)) {
       case 0:
         return this.#random.chance(1, 2)
@@ -267,14 +262,7 @@ export class RandomMessages {
 
   #recoverCall(transaction: TransactionId): Call {
     const ids = (): number[] => this.#list(() => this.#int());
-    const step = this.#oneOf([
-      'survey',
-      'freeze',
-      'locks',
-      'outcomes',
-      'rebuild',
-      'identify',
-    ] as const);
+    const step = this.#oneOf(['survey', 'freeze', 'locks', 'outcomes', 'rebuild', 'identify'] as const);
     if (step === 'identify') return { kind: 'recover', step, identity: this.#int() };
     if (step === 'freeze') return { kind: 'recover', step, peerIds: ids() };
     if (step === 'outcomes') return { kind: 'recover', step, transactions: [transaction] };
@@ -372,12 +360,7 @@ export class RandomMessages {
     const alarms = this.#list(() => {
       return { kind: 'disk-full', regionId: this.#int(), detail: 'ENOSPC', ageMs: this.#int() };
     });
-    return this.#oneOf([
-      status,
-      { ...status, clock },
-      { ...status, alarms },
-      { ...status, clock, alarms },
-    ]);
+    return this.#oneOf([status, { ...status, clock }, { ...status, alarms }, { ...status, clock, alarms }]);
   }
 
   request(): Request {
@@ -408,15 +391,7 @@ export class RandomMessages {
         return { peerId: this.#int(), storeId: this.#int(), role };
       }),
       peerId: this.#int(),
-      role: this.#oneOf([
-        'leader',
-        'follower',
-        'candidate',
-        'learner',
-        'failed',
-        'waiting',
-        'removed',
-      ]),
+      role: this.#oneOf(['leader', 'follower', 'candidate', 'learner', 'failed', 'waiting', 'removed']),
       term: this.#int(),
       leaderStore: this.#int(),
       firstIndex: this.#int(),
@@ -584,8 +559,7 @@ export class RandomMessages {
   note(): PeerMessage {
     const regionId = this.#int();
     if (this.#random.chance(1, 4)) {
-      const pairs = (): Map<number, number> =>
-        new Map(this.#list(() => [this.#int(), this.#int()] as const));
+      const pairs = (): Map<number, number> => new Map(this.#list(() => [this.#int(), this.#int()] as const));
       const isStarted = this.#random.chance(1, 2);
       const kept = this.#maybe(pairs);
       const payload = { regionId, storeId: this.#int(), peerId: this.#int(), kept, isStarted };
@@ -605,8 +579,7 @@ export class RandomMessages {
       const payload = { regionId, term: this.#int(), index: this.#int() };
       return {
         kind: 'hibernate',
-        payload:
-          payload.term % 2 === 0 ? payload : { ...payload, floor: 1 + this.#random.below(1e9) },
+        payload: payload.term % 2 === 0 ? payload : { ...payload, floor: 1 + this.#random.below(1e9) },
       };
     }
     if (this.#random.chance(1, 12)) {

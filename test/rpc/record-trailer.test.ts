@@ -1,14 +1,11 @@
 /** The encryption rule reaches only the peers that can read it, and is stored only from cluster version 4 on. */
+
 import { expect, it } from 'vitest';
 import { decodeRecordRow, encodeRecordRow } from '../../src/raftstore/cluster/record-row.js';
 import { FRAME_HEADER_BYTES, MESSAGE_HEADER_BYTES } from '../../src/rpc/format.js';
-import {
-  checkRemote,
-  mergeRecords,
-  newClusterRecord,
-} from '../../src/rpc/messages/cluster-record.js';
-import { encryptionRuleOf, withEncryptionRule } from '../../src/rpc/messages/key-rule.js';
+import { checkRemote, mergeRecords, newClusterRecord } from '../../src/rpc/messages/cluster-record.js';
 import { FieldReader } from '../../src/rpc/messages/field-reader.js';
+import { encryptionRuleOf, withEncryptionRule } from '../../src/rpc/messages/key-rule.js';
 import { readRequest, writeRequest } from '../../src/rpc/messages/request-codec.js';
 import { readResponse, writeResponse } from '../../src/rpc/messages/response-codec.js';
 import { FrameWriter } from '../../src/rpc/net/frame-writer.js';
@@ -58,8 +55,7 @@ it('the row keeps its format until the cluster version is raised', () => {
 });
 
 it('a store only advances the rule, and an administrator overrules it', () => {
-  const merged = (a: typeof PLAIN, b: typeof PLAIN) =>
-    [mergeRecords(a, b), mergeRecords(b, a)].map(encryptionRuleOf);
+  const merged = (a: typeof PLAIN, b: typeof PLAIN) => [mergeRecords(a, b), mergeRecords(b, a)].map(encryptionRuleOf);
   expect(merged(PLAIN, RULED)).toEqual(['all', 'all']);
   expect(merged(withEncryptionRule(PLAIN, 'backups'), RULED)).toEqual(['all', 'all']);
   expect(merged(withEncryptionRule(PLAIN, 'unset', 1), RULED)).toEqual(['unset', 'unset']);

@@ -1,7 +1,9 @@
 /**
- * Compares what the encoders write with recorded-bytes.txt. Nodes of other releases read these bytes, so a recorded line must never
- * change with the source. A change of the samples or of RandomMessages needs a commit of its own, which records the file again with `-u`.
+ * Compares what the encoders write with recorded-bytes.txt. Nodes of other releases read these bytes, so a recorded
+ * line must never change with the source. A change of the samples or of RandomMessages needs a commit of its own, which
+ * records the file again with `-u`.
  */
+
 import { createHash } from 'node:crypto';
 import { expect, it } from 'vitest';
 import { decodeCatalog, encodeCatalog } from '../../src/auth/catalog-codec.js';
@@ -128,8 +130,7 @@ function rowLines(): string[] {
 
 it('messages and rows are encoded as they were recorded', async () => {
   const lines = [...callLines(), ...handshakeLines(), ...rowLines()];
-  for (let protocol = VERSION_MIN; protocol <= VERSION_MAX; protocol++)
-    lines.push(digestOf(protocol));
+  for (let protocol = VERSION_MIN; protocol <= VERSION_MAX; protocol++) lines.push(digestOf(protocol));
   await expect(`${lines.join('\n')}\n`).toMatchFileSnapshot('recorded-bytes.txt');
 });
 

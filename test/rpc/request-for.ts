@@ -1,4 +1,5 @@
 /** Wraps a call in a request, for tests that hand it to a store directly. */
+
 import type { Call, Request } from '../../src/rpc/messages/calls.js';
 
 /** By default the request is for region 1, checks neither epoch nor term, and times out after a second. */

@@ -1,13 +1,14 @@
 /** Machines of a simulated world that call each other, and a service that answers as a test says. */
+
 import type { Env, ListenAddress } from '../../src/base/env.js';
 import { sharedSecretOf } from '../../src/env/shared-secret.js';
 import type { Request, RpcResponse } from '../../src/rpc/messages/calls.js';
 import type { PeerMessage } from '../../src/rpc/messages/peer.js';
-import type { StoreService } from '../../src/rpc/services.js';
 import type { CallerIdentity } from '../../src/rpc/net/caller.js';
 import { type PendingRequest, ClientConnection } from '../../src/rpc/net/client-connection.js';
 import { type RpcServer, type RpcServerOptions, serveRpc } from '../../src/rpc/net/server.js';
 import { TurnOutbox } from '../../src/rpc/net/turn-outbox.js';
+import type { StoreService } from '../../src/rpc/services.js';
 import { Machine } from '../../src/sim/world/machine.js';
 import { SimulatedWorld } from '../support/simulated-world.js';
 import { requestFor } from './request-for.js';
@@ -33,12 +34,7 @@ export class RpcWorld extends SimulatedWorld {
     return machine.start().env;
   }
 
-  serve(
-    env: Env,
-    host: string,
-    service: StoreService,
-    options: Partial<RpcServerOptions> = {},
-  ): Promise<RpcServer> {
+  serve(env: Env, host: string, service: StoreService, options: Partial<RpcServerOptions> = {}): Promise<RpcServer> {
     const address: ListenAddress = { host, port: PORT };
     const all = { storeId: 1, allowEverybody: true, ...options };
     return this.settled(serveRpc(env, address, all, service));
@@ -52,9 +48,7 @@ export class RpcWorld extends SimulatedWorld {
   ): Promise<ClientConnection> {
     const all = { ...ANONYMOUS, ...identity };
     const address: ListenAddress = { host, port: PORT };
-    return this.settled(
-      ClientConnection.open(env, new TurnOutbox(env.clock), address, all, onGone),
-    );
+    return this.settled(ClientConnection.open(env, new TurnOutbox(env.clock), address, all, onGone));
   }
 }
 

@@ -1,4 +1,5 @@
 /** Valid calls of every kind. They write the key "d" and the range from "c" to "e", and read these and the key "f". */
+
 import { KEEP_EXPIRY } from '../../src/base/rows/row-update.js';
 import { FAMILY_DEFAULT } from '../../src/engine/key.js';
 import { ValueWriter } from '../../src/redis/backend/leader/value-codec.js';

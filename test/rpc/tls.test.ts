@@ -52,9 +52,7 @@ it('tells a store that has a certificate but no secret that it needs the secret'
   onTestFinished(() => server.close());
   const identity = { clusterId: '', storeId: 2, wantedStoreId: 1, tls, secret: undefined };
   const [outbox, address] = [new TurnOutbox(env.clock), { host, port: server.port }];
-  await expect(
-    ClientConnection.open(env, outbox, address, identity, () => undefined),
-  ).rejects.toMatchObject({
+  await expect(ClientConnection.open(env, outbox, address, identity, () => undefined)).rejects.toMatchObject({
     code: 'NOKV_REFUSED',
     message: 'Cannot connect: the node asks for a secret',
   });

@@ -1,4 +1,5 @@
 /** The tasks that run before a flush of the outbox. */
+
 import { expect, it } from 'vitest';
 import type { Clock } from '../../src/base/env.js';
 import { type Sender, TurnOutbox } from '../../src/rpc/net/turn-outbox.js';
@@ -9,8 +10,7 @@ function outboxOf() {
   const events: string[] = [];
   const clock = { nextTurn: () => ({ then: (run: () => void) => turns.push(run) }) };
   const outbox = new TurnOutbox(clock as unknown as Clock);
-  const send = (name: string): void =>
-    outbox.add({ compose: () => void events.push(name) } as unknown as Sender);
+  const send = (name: string): void => outbox.add({ compose: () => void events.push(name) } as unknown as Sender);
   return { outbox, turns, events, send };
 }
 

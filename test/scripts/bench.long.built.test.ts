@@ -1,9 +1,10 @@
 /** Runs the benchmarks of the engine at a tiny size and without Go, to see that they print their tables. */
+
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { IS_FULL } from '../support/depth.js';
 import { temporaryDirectory } from '../env/temp-directory.js';
+import { IS_FULL } from '../support/depth.js';
 import { findProgram, hasLinux, hasProgram } from '../support/requires.js';
 import { DRIVER_TIMEOUT, runProgram } from './run-driver.js';
 
@@ -14,17 +15,14 @@ async function tablesOf(line: string, ...more: string[]): Promise<Rows[]> {
   const [name, ...flags] = `${line} --rounds 1 --json`.split(' ');
   const lines = (await runProgram(`scripts/bench/${name}.mjs`, ...flags, ...more)).trim();
   const tables = lines.split('\n').map((text) => (JSON.parse(text) as { rows: Rows }).rows);
-  for (const row of tables.flatMap((rows) => Object.values(rows)))
-    expect(Object.values(row)).not.toContain(null);
+  for (const row of tables.flatMap((rows) => Object.values(rows))) expect(Object.values(row)).not.toContain(null);
   return tables;
 }
 
 describe.runIf(IS_FULL)('the benchmarks', DRIVER_TIMEOUT, () => {
   it('bench:rivals measures one thread and a reader', async () => {
     const size = '--records 400 --operations 400';
-    const [rows] = await tablesOf(
-      `rivals --without-go --only large --reads borrowed --readers 1 ${size}`,
-    );
+    const [rows] = await tablesOf(`rivals --without-go --only large --reads borrowed --readers 1 ${size}`);
     const row = { 'C, 4 KiB': expect.any(Number) };
     expect(rows).toEqual({ NoKV: row, 'NoKV, --readers 1': row });
   });
@@ -44,11 +42,7 @@ describe.runIf(IS_FULL)('the benchmarks', DRIVER_TIMEOUT, () => {
   it.runIf(hasLinux() && hasProgram('chromium'))(
     'bench:ui draws pages, searches all rows, and steps through the tree',
     async () => {
-      const [rows] = await tablesOf(
-        'ui --rows 3000 --tables 1',
-        '--chromium',
-        findProgram('chromium')!,
-      );
+      const [rows] = await tablesOf('ui --rows 3000 --tables 1', '--chromium', findProgram('chromium')!);
       expect(rows?.['3,000 rows']?.['next page, ms']).toBeGreaterThan(0);
       expect(Object.values(rows ?? {})[1]?.['step, ms']).toBeGreaterThan(0);
     },
@@ -84,8 +78,7 @@ describe.runIf(IS_FULL)('the benchmarks', DRIVER_TIMEOUT, () => {
   });
 
   it('bench:app-reads runs only the chosen workloads, reads first', async () => {
-    const line =
-      'app-reads --data orders --cache-mb 1 --engines classic-level --workloads put,scan';
+    const line = 'app-reads --data orders --cache-mb 1 --engines classic-level --workloads put,scan';
     const [rows = {}] = await tablesOf(line);
     expect(Object.keys(rows['classic-level'] ?? {})).toEqual(['disk MB', 'scan', 'put']);
   });
@@ -116,30 +109,15 @@ describe.runIf(IS_FULL)('the benchmarks', DRIVER_TIMEOUT, () => {
     ]);
   });
 
-  it.runIf(hasLinux())(
-    'bench:dead-rows reads the same rows in every engine and workload',
-    async () => {
-      const tables = await tablesOf(
-        'dead-rows --other-rows 100 --operations 200',
-        '--engines',
-        'NoKV,lmdb sync',
-      );
-      expect(tables.map((rows) => Object.keys(rows))).toEqual(Array(3).fill(['NoKV', 'lmdb sync']));
-    },
-  );
+  it.runIf(hasLinux())('bench:dead-rows reads the same rows in every engine and workload', async () => {
+    const tables = await tablesOf('dead-rows --other-rows 100 --operations 200', '--engines', 'NoKV,lmdb sync');
+    expect(tables.map((rows) => Object.keys(rows))).toEqual(Array(3).fill(['NoKV', 'lmdb sync']));
+  });
 
   it.runIf(hasLinux() && hasProgram('cc'))('bench:host delays syncs under every load', async () => {
     const tables = await tablesOf('host --engines NoKV,lmdb --percent 10 --sync-ms 20 --hashing');
     const [alone, both] = [['NoKV'], ['NoKV', 'lmdb']];
-    expect(tables.map((rows) => Object.keys(rows))).toEqual([
-      both,
-      alone,
-      alone,
-      alone,
-      both,
-      both,
-      both,
-    ]);
+    expect(tables.map((rows) => Object.keys(rows))).toEqual([both, alone, alone, alone, both, both, both]);
     expect(tables[5]?.['NoKV']?.['slowest request, ms']).toBeGreaterThanOrEqual(20);
     for (const rows of tables) expect(rows['NoKV']?.['peak memory, MiB']).toBeGreaterThan(0);
   });
@@ -153,8 +131,9 @@ describe.runIf(IS_FULL)('the benchmarks', DRIVER_TIMEOUT, () => {
   it('bench:encryption compares plain and encrypted databases', async () => {
     const [rows = {}] = await tablesOf('encryption --rows 2000');
     const columns = ['batch', 'scan', 'uniform get', 'cached get', 'put'];
-    for (const engine of ['NoKV', 'lmdb'])
+    for (const engine of ['NoKV', 'lmdb']) {
       expect(Object.keys(rows[`${engine}, encrypted / plain`] ?? {})).toEqual(columns);
+    }
   });
 
   it('bench:start-up measures both loaders and the command line', async () => {

@@ -2,8 +2,8 @@ import { rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { IS_FULL, repetitions } from '../support/depth.js';
 import { DiskImages } from '../../scripts/drivers/chaos/disk-images.js';
+import { IS_FULL, repetitions } from '../support/depth.js';
 import { hasOptional } from '../support/requires.js';
 import { DRIVER_TIMEOUT, runDriver } from './run-driver.js';
 

@@ -29,9 +29,7 @@ it.runIf(hasProgram('actionlint'))('the GitHub workflow passes actionlint', () =
   expect(result).toMatchObject({ status: 0, stdout: '' });
 });
 
-it
-  .runIf(hasLinux('.ci/run') && hasProgram('bash'))
-  .each(['--ful', 'engine', '--full engine engin', '--full #'])(
+it.runIf(hasLinux('.ci/run') && hasProgram('bash')).each(['--ful', 'engine', '--full engine engin', '--full #'])(
   '.ci/run %s is refused with the list of areas',
   (line) => {
     const result = spawnSync('bash', ['.ci/run', ...line.split(' ')], {

@@ -1,4 +1,5 @@
 /** Short runs of the drivers that kill, freeze and partition real stores and PD members. */
+
 import { describe, expect, it } from 'vitest';
 import { IS_FULL, repetitions } from '../support/depth.js';
 import { DRIVER_TIMEOUT, POSITIVE, reportOf } from './run-driver.js';

@@ -1,4 +1,5 @@
 /** Runs what `npm start` runs: scripts/setup.mjs and scripts/demo.mjs. */
+
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { cpSync, existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
@@ -16,8 +17,9 @@ function startDemo(cwd: string, variables: Record<string, string> = {}) {
   const args = [join(ROOT, 'scripts/demo.mjs'), '--records', '2000'];
   const child = spawn(process.execPath, args, { cwd, env: cleanEnv(variables), detached: true });
   const demo = { pid: child.pid!, output: '', ended: once(child, 'close') };
-  for (const stream of [child.stdout, child.stderr])
+  for (const stream of [child.stdout, child.stderr]) {
     stream.on('data', (text: Buffer) => (demo.output += text.toString()));
+  }
   return demo;
 }
 
@@ -26,8 +28,7 @@ function nodesOf(home: string): { state: string; address: string }[] {
   return (JSON.parse(stdout) as { data: { nodes: ReturnType<typeof nodesOf> } }).data.nodes;
 }
 
-const runningIn = (home: string): number =>
-  nodesOf(home).filter(({ state }) => state === 'running').length;
+const runningIn = (home: string): number => nodesOf(home).filter(({ state }) => state === 'running').length;
 
 it.runIf(hasPosix('process groups'))(
   'the demo stops its nodes after Ctrl-C, and runs again beside a cluster that it leaves alone',
@@ -60,8 +61,9 @@ it.runIf(hasPosix('a shell script as npm'))('the set-up installs only what is mi
     mkdirSync(dirname(join(root, path)), { recursive: true });
     writeFileSync(join(root, path), text, { mode: 0o755 });
   };
-  for (const name of ['setup.mjs', 'lib/nokv.mjs', 'lib/usage.mjs'])
+  for (const name of ['setup.mjs', 'lib/nokv.mjs', 'lib/usage.mjs']) {
     cpSync(join(ROOT, 'scripts', name), join(root, 'scripts', name));
+  }
   const packages = {
     '': {},
     'node_modules/a': { version: '2.0.0' },

@@ -1,4 +1,5 @@
 /** Short runs of the drivers that test the embedded engine with real processes and real files. */
+
 import { describe, expect, it } from 'vitest';
 import { IS_FULL, repetitions } from '../support/depth.js';
 import { DRIVER_TIMEOUT, reportOf } from './run-driver.js';
@@ -23,9 +24,7 @@ describe('the embedded engine', DRIVER_TIMEOUT, () => {
   it.each(IS_FULL ? ['', ' --value-log'] : [' --value-log'])(
     'stays within its space and memory in a soak%s',
     async (flag) => {
-      const report = await reportOf(
-        `soak --records 50000 --rounds 3 --file-mib 2 --followers 1${flag}`,
-      );
+      const report = await reportOf(`soak --records 50000 --rounds 3 --file-mib 2 --followers 1${flag}`);
       expect(report['violations']).toEqual([]);
       expect(report['follower_refreshes']).toBeGreaterThan(0);
     },

@@ -1,4 +1,7 @@
-/** Runs the recipes of docs/guides/frameworks.md in the real frameworks. The driver installs them from the npm registry. */
+/**
+ * Runs the recipes of docs/guides/frameworks.md in the real frameworks. The driver installs them from the npm registry.
+ */
+
 import { spawnSync } from 'node:child_process';
 import { describe, expect, it } from 'vitest';
 import { IS_FULL } from '../support/depth.js';

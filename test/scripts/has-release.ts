@@ -9,8 +9,8 @@ export function hasRelease(version: string): boolean {
 }
 
 /**
- * The condition of every test that builds or runs a release. The short depth runs only the latest one, so that CI does not grow with each
- * release. It opens the golden files of the others instead.
+ * The condition of every test that builds or runs a release. The short depth runs only the latest one, so that CI does
+ * not grow with each release. It opens the golden files of the others instead.
  */
 export const hasReleaseToRun = (version: string): boolean =>
   (IS_FULL || version === RELEASES[0].version) && hasRelease(version);

@@ -1,4 +1,5 @@
 /** A short run of the driver for several processes on one database. */
+
 import { describe, expect, it } from 'vitest';
 import { repetitions } from '../support/depth.js';
 import { hasLinux } from '../support/requires.js';

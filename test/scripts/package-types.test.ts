@@ -1,9 +1,8 @@
 /** The build keeps the paths below `nokv/internal-types` from changing unnoticed. */
+
 import { expect, it } from 'vitest';
 
-const { pathProblems } = (await import(
-  new URL('../../scripts/build/types.mjs', import.meta.url).href
-)) as {
+const { pathProblems } = (await import(new URL('../../scripts/build/types.mjs', import.meta.url).href)) as {
   pathProblems: (paths: string[], listText: string) => string[];
 };
 

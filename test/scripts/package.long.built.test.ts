@@ -6,12 +6,6 @@ import { DRIVER_TIMEOUT, runDriver } from './run-driver.js';
 reserveClusterPorts();
 
 // The driver installs these tools from the npm registry.
-it.runIf(IS_FULL)(
-  'the tarball works with bundlers, test runners and the tracker',
-  DRIVER_TIMEOUT,
-  async () => {
-    expect(await runDriver('package --without-git')).toContain(
-      'passed  vitest\npassed  examples/tracker',
-    );
-  },
-);
+it.runIf(IS_FULL)('the tarball works with bundlers, test runners and the tracker', DRIVER_TIMEOUT, async () => {
+  expect(await runDriver('package --without-git')).toContain('passed  vitest\npassed  examples/tracker');
+});

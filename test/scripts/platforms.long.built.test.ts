@@ -1,4 +1,8 @@
-/** Runs NoKV with the Windows build of Node under Wine, and in an imitation of macOS. docs/reference/platforms.md says what that proves. */
+/**
+ * Runs NoKV with the Windows build of Node under Wine, and in an imitation of macOS. docs/reference/platforms.md says
+ * what that proves.
+ */
+
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { describe, expect, it, vi } from 'vitest';
@@ -11,8 +15,7 @@ import { DRIVER_TIMEOUT, POSITIVE, reportOf, runDriver } from './run-driver.js';
 const TOUR = 'scripts/drivers/tour.mjs';
 const WINDOWS_NODE = process.env['WINDOWS_NODE'] ?? '';
 
-const hasWine = (): boolean =>
-  hasProgram('wine') && has('node.exe in WINDOWS_NODE', existsSync(WINDOWS_NODE));
+const hasWine = (): boolean => hasProgram('wine') && has('node.exe in WINDOWS_NODE', existsSync(WINDOWS_NODE));
 
 const wholeTourFlags = async (): Promise<string[]> => ['--ports', (await freePorts(7)).join()];
 
@@ -47,9 +50,7 @@ describe.runIf(hasLinux('Wine') && hasWine())('under Wine', DRIVER_TIMEOUT, () =
     });
 
     it('four members keep exact totals through 20 takeovers', async () => {
-      const report = await reportOf(
-        'wine --copy scripts/drivers/members.mjs --kills 20 --every 1 --rate 20',
-      );
+      const report = await reportOf('wine --copy scripts/drivers/members.mjs --kills 20 --every 1 --rate 20');
       expect(report).toMatchObject({ problem: '', pauses: { 'kill owner': { count: 20 } } });
     });
 
@@ -67,12 +68,7 @@ describe.runIf(hasLinux('the imitation'))('in an imitation of macOS', DRIVER_TIM
   it.runIf(IS_FULL)('the tour passes', async () => {
     const preload = JSON.stringify(join(ROOT, 'scripts/drivers/platforms/as-macos.cjs'));
     const args = [TOUR, ...(await wholeTourFlags())];
-    const run = await runAsync(
-      process.execPath,
-      args,
-      { NODE_OPTIONS: `--require ${preload}` },
-      ROOT,
-    );
+    const run = await runAsync(process.execPath, args, { NODE_OPTIONS: `--require ${preload}` }, ROOT);
     expect(outputOf(run)).toMatch(/on darwin\n.* passed, 0 failed/s);
   });
 });

@@ -1,4 +1,5 @@
 /** Checks that Windows and macOS can check out the project, install its packages and run its npm scripts. */
+
 import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -8,7 +9,10 @@ import { hasOptional } from '../support/requires.js';
 const ROOT = join(import.meta.dirname, '../..');
 const jsonOf = (file: string): unknown => JSON.parse(readFileSync(join(ROOT, file), 'utf8'));
 
-/** Windows reserves some characters and the names of devices, and drops a final dot. macOS may normalize letters outside of ASCII. */
+/**
+ * Windows reserves some characters and the names of devices, and drops a final dot. macOS may normalize letters outside
+ * of ASCII.
+ */
 const UNPORTABLE_PATH = /[^\w./@+-]|\.$|(^|\/)(con|prn|aux|nul|com\d|lpt\d)(\.|$)/i;
 /** cmd.exe has no single quotes, no `$`, no `;`, no assignment before a command, and none of the POSIX utilities. */
 const NEEDS_POSIX_SHELL = /['`$;]|(^|&& )(\w+=|\S*\/|(rm|cp|mv|cat|env|sh|bash) )/;
@@ -17,8 +21,7 @@ const listing = spawnSync('git', ['ls-files', '-z'], { cwd: ROOT, encoding: 'utf
 const files = listing.status === 0 ? listing.stdout.split('\0').filter(Boolean) : [];
 
 describe.runIf(hasOptional('a git checkout', files.length > 0))('tracked files and folders', () => {
-  const withParents = (file: string) =>
-    file.split('/').map((_, i, parts) => parts.slice(0, i + 1).join('/'));
+  const withParents = (file: string) => file.split('/').map((_, i, parts) => parts.slice(0, i + 1).join('/'));
   const paths = [...new Set(files.flatMap(withParents))];
 
   it('have names that every platform allows', () => {
@@ -41,8 +44,6 @@ it('the lock file has the optional packages of all platforms', () => {
     packages: Record<string, { optionalDependencies?: object }>;
   };
   const locked = new Set(Object.keys(packages).map((path) => path.split('node_modules/').at(-1)));
-  const optional = Object.values(packages).flatMap((one) =>
-    Object.keys(one.optionalDependencies ?? {}),
-  );
+  const optional = Object.values(packages).flatMap((one) => Object.keys(one.optionalDependencies ?? {}));
   expect(optional.filter((name) => !locked.has(name))).toEqual([]);
 });

@@ -1,7 +1,8 @@
 /** Short runs of the drivers that test the Redis gateway with real clients, and against a real Redis. */
+
 import { describe, expect, it } from 'vitest';
-import { IS_FULL, repetitions } from '../support/depth.js';
 import { hasRedis } from '../redis/commands/redis-process.js';
+import { IS_FULL, repetitions } from '../support/depth.js';
 import { hasOptional, hasProgram } from '../support/requires.js';
 import { DRIVER_TIMEOUT, POSITIVE, reportOf, runDriver } from './run-driver.js';
 
@@ -38,9 +39,7 @@ describe('gateways on a cluster whose leaders are killed', DRIVER_TIMEOUT, () =>
 describe('nokv redis', DRIVER_TIMEOUT, () => {
   it.runIf(hasRedis())('answers random commands as Redis does', async () => {
     const seeds = repetitions(10, 30);
-    expect(await runDriver(`redis-fuzz --seeds ${seeds}`)).toContain(
-      `${seeds} seeds with equal answers`,
-    );
+    expect(await runDriver(`redis-fuzz --seeds ${seeds}`)).toContain(`${seeds} seeds with equal answers`);
   });
 
   const suite = process.env['REDIS_SUITE'] ?? '';

@@ -1,4 +1,5 @@
 /** The rows about older releases in the table "Other writers" of docs/internals/indexes.md. */
+
 import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
 import { expect } from 'vitest';
@@ -49,7 +50,5 @@ export async function expectReleaseToKeepIndexes(commit: string): Promise<void> 
     await users.put('stray', '{}');
     await db.close();`;
   expect(node('--input-type=module', '-e', program, workdir)).toBe('0\n');
-  await expect(withUsers(workdir, () => Promise.resolve())).rejects.toThrow(
-    'a plain handle has written',
-  );
+  await expect(withUsers(workdir, () => Promise.resolve())).rejects.toThrow('a plain handle has written');
 }

@@ -1,4 +1,5 @@
 /** Compares the list of releases with the package, the manual and the git history. */
+
 import { execFileSync } from 'node:child_process';
 import { readdirSync } from 'node:fs';
 import { expect, it } from 'vitest';
@@ -29,8 +30,7 @@ it.each([
 });
 
 it('the table of versions lists the package and all releases', () => {
-  const [table = ''] =
-    /^\| Release \|[^]*?(?=\n\n)/m.exec(read('docs/operations/upgrading.md')) ?? [];
+  const [table = ''] = /^\| Release \|[^]*?(?=\n\n)/m.exec(read('docs/operations/upgrading.md')) ?? [];
   const rows = table
     .split('\n')
     .slice(2)

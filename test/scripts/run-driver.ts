@@ -1,4 +1,5 @@
 /** Runs a driver of scripts/drivers, or another program of this checkout, for a test of the long tier. */
+
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
@@ -14,7 +15,9 @@ export const DRIVER_TIMEOUT = { timeout: timeoutOf(900_000) };
 const INSTALLS = /\b(package|upgrade|compat|frameworks|wine)\.mjs$/;
 const extraCertificates = process.env['NODE_EXTRA_CA_CERTS'];
 
-/** Requires the exit status 0, which a driver withholds after a violation and after a run in which too little happened. */
+/**
+ * Requires the exit status 0, which a driver withholds after a violation and after a run in which too little happened.
+ */
 export async function runProgram(file: string, ...args: readonly string[]): Promise<string> {
   const flags = args[0] === 'sim' || file.includes('sim-bugs') ? V8_FLAGS : [];
   const child = spawn(process.execPath, [...flags, join(ROOT, file), ...args], {
@@ -34,7 +37,9 @@ export async function runProgram(file: string, ...args: readonly string[]): Prom
   return stdout;
 }
 
-/** Returns the output. `line` is the name of the driver and its flags; `more` holds arguments that may contain spaces. */
+/**
+ * Returns the output. `line` is the name of the driver and its flags; `more` holds arguments that may contain spaces.
+ */
 export function runDriver(line: string, ...more: readonly string[]): Promise<string> {
   const [name, ...flags] = line.split(' ');
   return runProgram(`scripts/drivers/${name}.mjs`, ...flags, ...more);

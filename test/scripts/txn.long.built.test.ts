@@ -1,8 +1,9 @@
 /** Short runs of `npm run test:txn`, with real processes and clients that are killed. */
+
 import { rmSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
-import { repetitions } from '../support/depth.js';
 import { runNode } from '../commands/support/spawn.js';
+import { repetitions } from '../support/depth.js';
 import { DRIVER_TIMEOUT, POSITIVE } from './run-driver.js';
 
 const SCRIPT = `${import.meta.dirname}/../../scripts/drivers/txn.mjs`;

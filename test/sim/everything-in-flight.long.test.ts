@@ -1,10 +1,12 @@
 /**
- * Runs writes, transactions, ingests, background jobs, followers and closes concurrently, across several restarts. Syncs complete late and
- * in any order, calls fail, and the process is killed or loses power, also during recovery.
+ * Runs writes, transactions, ingests, background jobs, followers and closes concurrently, across several restarts.
+ * Syncs complete late and in any order, calls fail, and the process is killed or loses power, also during recovery.
  * TRACE=file saves the writes and disk operations of the run that failed.
  */
+
 import { writeFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
+import { withKeys } from '../../src/base/encryption-keys/keys.js';
 import { Prng } from '../../src/base/prng.js';
 import { openDb } from '../../src/engine/db.js';
 import { checkWorkdir } from '../../src/engine/inspect/check-workdir.js';
@@ -13,13 +15,12 @@ import type { OpenOptions } from '../../src/engine/options.js';
 import { MemFs } from '../../src/sim/env/mem-fs.js';
 import { createSimEnv } from '../../src/sim/env/sim-env.js';
 import { abandon, fingerprint, namedFiles, openOn, SMALL, WORKDIR } from '../crash/simulation.js';
-import { IS_REPLAY, seeds } from '../support/depth.js';
 import { filesBelow } from '../engine/db-fixture.js';
+import { IS_REPLAY, seeds } from '../support/depth.js';
+import { keyOfSeed } from '../support/encryption.js';
 import { contentOf, differences } from './content.js';
 import { Ledger, pick } from './ledger.js';
 import { type Crash, type Ingested, MixedLife, type Plan } from './mixed-life.js';
-import { keyOfSeed } from '../support/encryption.js';
-import { withKeys } from '../../src/base/encryption-keys/keys.js';
 
 const SEEDS = seeds(8, 20);
 const TRACE = process.env['TRACE'];
@@ -52,11 +53,7 @@ function planOf(random: Prng, life: number): Plan {
     isKill,
     hasFollowers: random.chance(1, 2),
     end: pick(random, 'operation', 'operation', 'close', 'closed', 'now'),
-    crashAfter: isRecovery
-      ? 1 + random.below(25)
-      : random.chance(1, 4)
-        ? 100_000
-        : 30 + random.below(900),
+    crashAfter: isRecovery ? 1 + random.below(25) : random.chance(1, 4) ? 100_000 : 30 + random.below(900),
   };
 }
 
@@ -81,18 +78,12 @@ async function checkReaders(disk: MemFs, options: OpenOptions): Promise<void> {
 }
 
 /** Opens and compares, crashes again, reopens, writes and closes. Returns the number of recovered operations. */
-async function checkDisk(
-  disk: MemFs,
-  crash: Crash,
-  ledger: Ledger,
-  options: OpenOptions,
-): Promise<number> {
+async function checkDisk(disk: MemFs, crash: Crash, ledger: Ledger, options: OpenOptions): Promise<number> {
   const opened = await openOn(disk.clone(), options);
   const content = contentOf(opened.db);
   const found = ledger.match(content, crash.low, crash.high);
   if (typeof found === 'string') throw new Error(found);
-  if (crash.wasClosed)
-    expect(opened.db.recovery.wasCleanClose || opened.db.recovery.isNew).toBe(true);
+  if (crash.wasClosed) expect(opened.db.recovery.wasCleanClose || opened.db.recovery.isNew).toBe(true);
   const again = opened.env.fs.killClone();
   abandon(opened);
   const second = await openOn(again, options);
@@ -113,12 +104,7 @@ async function checkDisk(
 }
 
 /** Checks that the source files of an ingest still exist unless its rows were ingested. */
-function checkSources(
-  disk: MemFs,
-  ingests: readonly Ingested[],
-  found: number,
-  ledger: Ledger,
-): void {
+function checkSources(disk: MemFs, ingests: readonly Ingested[], found: number, ledger: Ledger): void {
   const content = ledger.contentAfter(found);
   for (const { files, position } of ingests) {
     if (position > 0 && position <= found) continue;
@@ -126,12 +112,12 @@ function checkSources(
     if (gone.length === 0) continue;
     // A later position may have the same content.
     let isLater = false;
-    for (let later = position; position > 0 && later <= ledger.issued; later++)
+    for (let later = position; position > 0 && later <= ledger.issued; later++) {
       if (differences(ledger.contentAfter(later), content).length === 0) isLater = true;
-    if (!isLater)
-      throw new Error(
-        `sources are gone without their rows: ${gone.join(' ')} of ${position}, found ${found}`,
-      );
+    }
+    if (!isLater) {
+      throw new Error(`sources are gone without their rows: ${gone.join(' ')} of ${position}, found ${found}`);
+    }
   }
 }
 

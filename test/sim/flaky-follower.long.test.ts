@@ -1,7 +1,9 @@
 /**
- * Runs a follower whose opens and reads sometimes fail, beside a writer whose log writes sometimes fail. The follower must always show a
- * state that the database had, and never an older one than it showed before or than a successful refresh guarantees.
+ * Runs a follower whose opens and reads sometimes fail, beside a writer whose log writes sometimes fail. The follower
+ * must always show a state that the database had, and never an older one than it showed before or than a successful
+ * refresh guarantees.
  */
+
 import { describe, expect, it } from 'vitest';
 import type { Env, FsFile, OpenMode } from '../../src/base/env.js';
 import { CorruptionError, IoError, NokvError } from '../../src/base/errors.js';
@@ -9,14 +11,14 @@ import { Prng } from '../../src/base/prng.js';
 import { type Db, openDb } from '../../src/engine/db.js';
 import { startJob } from '../../src/engine/jobs.js';
 import type { OpenOptions } from '../../src/engine/options.js';
-import { randomSteps } from '../../src/sim/env/sim-executor.js';
 import { MemFs } from '../../src/sim/env/mem-fs.js';
 import { createSimEnv } from '../../src/sim/env/sim-env.js';
+import { randomSteps } from '../../src/sim/env/sim-executor.js';
 import { History, readContent } from '../crash/history.js';
 import { abandon, openOn, SMALL, WORKDIR } from '../crash/simulation.js';
 import { seeds } from '../support/depth.js';
-import { randomWrites } from './random-writes.js';
 import { keyOfSeed } from '../support/encryption.js';
+import { randomWrites } from './random-writes.js';
 
 const SEEDS = seeds(6, 20);
 const STEPS = 120;

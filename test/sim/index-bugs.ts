@@ -1,4 +1,5 @@
 /** The rules of defined collections (docs/internals/indexes.md), each as the edit that removes it. */
+
 import type { KnownBug } from './known-bugs.js';
 
 function bug(name: string, file: string, search: string, replace: string): KnownBug {
@@ -19,12 +20,7 @@ export const INDEX_BUGS: readonly KnownBug[] = [
     'await putEntries(keys, index, step.rows, transaction);',
     'if (position?.rows !== limit) await putEntries(keys, index, step.rows, transaction);',
   ),
-  bug(
-    'the entries of a backfill never expire',
-    'maintenance/backfill.ts',
-    'fixedExpiry(row.expiresAt)',
-    'undefined',
-  ),
+  bug('the entries of a backfill never expire', 'maintenance/backfill.ts', 'fixedExpiry(row.expiresAt)', 'undefined'),
   bug(
     'writers do not maintain the previous entries of a rebuild',
     'write/row-writer.ts',

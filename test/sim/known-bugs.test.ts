@@ -1,4 +1,5 @@
 /** The table of known bugs must follow the source. After a change here, run `npm run test:sim-bugs`. */
+
 import { readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
 import { KNOWN_BUGS, withEdits } from './known-bugs.js';

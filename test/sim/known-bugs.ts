@@ -1,4 +1,8 @@
-/** Bugs that releases have had, each as the edits that put it back. `npm run test:sim-bugs` requires that the simulator finds them. */
+/**
+ * Bugs that releases have had, each as the edits that put it back. `npm run test:sim-bugs` requires that the simulator
+ * finds them.
+ */
+
 import type { Guarantee } from '../../src/sim/violation.js';
 import { INDEX_BUGS } from './index-bugs.js';
 import { LEADER_RULES } from './leader-rules.js';
@@ -33,7 +37,9 @@ const edit = (file: string, search: string, replace: string): Edit => ({
   replace,
 });
 
-/** A store that has not reached PD since its start refuses the timestamps of a primary commit as being in the future. */
+/**
+ * A store that has not reached PD since its start refuses the timestamps of a primary commit as being in the future.
+ */
 const REFUSE_VALID_TIMESTAMPS = edit(
   'raftstore/write/request-evaluator.ts',
   'timestamps?.isIssued(timestamp, order.nowMs()) === false',
@@ -42,18 +48,10 @@ const REFUSE_VALID_TIMESTAMPS = edit(
 );
 
 /** Backups notice no store that has gone back. The other proofs cover only a rollback of all stores. */
-const IGNORE_STORE_RUNS = edit(
-  'cluster-backup/store-witness.ts',
-  '!continues(report, known)',
-  'false',
-);
+const IGNORE_STORE_RUNS = edit('cluster-backup/store-witness.ts', '!continues(report, known)', 'false');
 
 /** The client gets every commitTs itself, as it does below cluster version 3. */
-const NO_COMMIT_ABOVE = edit(
-  'client/write/two-phase-commit.ts',
-  'host.mayCommitAbove() &&',
-  'false &&',
-);
+const NO_COMMIT_ABOVE = edit('client/write/two-phase-commit.ts', 'host.mayCommitAbove() &&', 'false &&');
 
 /** A conflict reaches the caller although an earlier attempt may have committed. */
 const REPORT_CONFLICTS_IN_DOUBT = edit(
@@ -62,8 +60,7 @@ const REPORT_CONFLICTS_IN_DOUBT = edit(
   "if (error.code === 'NOKV_TIMEOUT' || error.code === 'NOKV_CONFLICT') return Object.assign(error, { outcome: 'unknown' });",
 );
 
-const NO_RETRY_IN_DOUBT =
-  "assert(error.outcome === 'none', 'attempts: a commit in doubt is not repeated');";
+const NO_RETRY_IN_DOUBT = "assert(error.outcome === 'none', 'attempts: a commit in doubt is not repeated');";
 
 /** The leader executes every operator of PD, as long as a majority is left. */
 const TRUST_PD = edit(
@@ -98,22 +95,14 @@ export const KNOWN_BUGS: readonly KnownBug[] = [
     stormMs: 0,
     seed: 3,
     breaks: ['fresh-reads'],
-    edits: [
-      edit('raftstore/read/read-queue.ts', '<= (this.#latest?.issuedUpTo ?? 0)', '< Infinity'),
-    ],
+    edits: [edit('raftstore/read/read-queue.ts', '<= (this.#latest?.issuedUpTo ?? 0)', '< Infinity')],
   },
   {
     name: 'shared confirmation: a timestamp that arrives after the ReadIndex counts as covered',
     stormMs: 0,
     seed: 3,
     breaks: ['fresh-reads'],
-    edits: [
-      edit(
-        'raftstore/read/read-queue.ts',
-        '(this.#latest?.issuedUpTo ?? 0)',
-        'this.#host.issuedUpTo()',
-      ),
-    ],
+    edits: [edit('raftstore/read/read-queue.ts', '(this.#latest?.issuedUpTo ?? 0)', 'this.#host.issuedUpTo()')],
   },
   {
     name: 'client: the writes of a key do not wait for each other',
@@ -136,42 +125,28 @@ export const KNOWN_BUGS: readonly KnownBug[] = [
     scenario: 'redis',
     stormMs: 0,
     breaks: ['fresh-reads'],
-    edits: [
-      edit('redis/group/shared-settings.ts', 'Object.keys(row.gateways).length === 0', 'true'),
-    ],
+    edits: [edit('redis/group/shared-settings.ts', 'Object.keys(row.gateways).length === 0', 'true')],
   },
   {
     name: 'gateway: a repeated call keeps the pop of a client that has left',
     scenario: 'redis',
     stormMs: 0,
     breaks: ['outcomes'],
-    edits: [
-      edit(
-        'redis/backend/leader/leader-call.ts',
-        'first < 0 ? steps.length : first',
-        'steps.length',
-      ),
-    ],
+    edits: [edit('redis/backend/leader/leader-call.ts', 'first < 0 ? steps.length : first', 'steps.length')],
   },
   {
     name: 'gateway: a leader runs a pop that the network has delayed',
     scenario: 'redis',
     stormMs: 0,
     breaks: ['outcomes'],
-    edits: [
-      edit('redis/backend/leader/redis-evaluator.ts', 'this.#rows.nowMs > deadlineMs', 'false'),
-    ],
+    edits: [edit('redis/backend/leader/redis-evaluator.ts', 'this.#rows.nowMs > deadlineMs', 'false')],
   },
   {
     name: 'backup: the log joins two histories of a cluster that was rolled back',
     scenario: 'rollback',
     breaks: ['restored-whole'],
     edits: [
-      edit(
-        'cluster-backup/follow/history-marker.ts',
-        'if (counter < this.#proof.counter) throw',
-        'if (false) throw',
-      ),
+      edit('cluster-backup/follow/history-marker.ts', 'if (counter < this.#proof.counter) throw', 'if (false) throw'),
       IGNORE_STORE_RUNS,
     ],
   },
@@ -339,11 +314,7 @@ export const KNOWN_BUGS: readonly KnownBug[] = [
       REFUSE_VALID_TIMESTAMPS,
       REPORT_CONFLICTS_IN_DOUBT,
       // `db.transaction()` stays correct, so that only the Redis workload can find this bug.
-      edit(
-        'engine/txn/attempts.ts',
-        NO_RETRY_IN_DOUBT,
-        "if (error.outcome !== 'none') throw error;",
-      ),
+      edit('engine/txn/attempts.ts', NO_RETRY_IN_DOUBT, "if (error.outcome !== 'none') throw error;"),
       edit(
         'redis/backend/cluster/shared-snapshots.ts',
         "return isRefused && (error as NokvError).outcome === 'none';",
@@ -366,11 +337,7 @@ export const KNOWN_BUGS: readonly KnownBug[] = [
     name: 'a later page of a scan misses an acknowledged batch',
     breaks: ['fresh-reads'],
     edits: [
-      edit(
-        'raftstore/read/read-queue.ts',
-        'return lockAhead === undefined ? page : { lockAhead };',
-        'return page;',
-      ),
+      edit('raftstore/read/read-queue.ts', 'return lockAhead === undefined ? page : { lockAhead };', 'return page;'),
       edit(
         'raftstore/read/read-queue.ts',
         'if (!this.#host.reader.hasCommitAfterLock(family, keys, at.version)) return;',
@@ -382,28 +349,14 @@ export const KNOWN_BUGS: readonly KnownBug[] = [
     name: 'a client that was connected during a split reads old rows',
     breaks: ['fresh-reads', 'outcomes'],
     edits: [
-      edit(
-        'client/routing/region-calls.ts',
-        'const takesSnapshot = ',
-        'const takesSnapshot = false && ',
-      ),
-      edit(
-        'raftstore/admin/split.ts',
-        '{ split, closed: adminProposer.lastVersion + 1 }',
-        '{ split }',
-      ),
+      edit('client/routing/region-calls.ts', 'const takesSnapshot = ', 'const takesSnapshot = false && '),
+      edit('raftstore/admin/split.ts', '{ split, closed: adminProposer.lastVersion + 1 }', '{ split }'),
     ],
   },
   {
     name: 'transactions and later pages of scans read expired rows',
     breaks: ['fresh-reads'],
-    edits: [
-      edit(
-        'raftstore/read/region-reader.ts',
-        'Math.max(1, regionMs, leaderMs)',
-        'Math.max(1, regionMs)',
-      ),
-    ],
+    edits: [edit('raftstore/read/region-reader.ts', 'Math.max(1, regionMs, leaderMs)', 'Math.max(1, regionMs)')],
   },
   {
     name: 'the scan of an expired transaction ends as if it were complete',
@@ -498,11 +451,7 @@ export const KNOWN_BUGS: readonly KnownBug[] = [
     scenario: 'embedded-backup',
     breaks: ['restored-whole'],
     edits: [
-      edit(
-        'backup/history/newer-data.ts',
-        '!isOlder(one)',
-        '!isOlder(one) && isSameSource(one.source, chain.source)',
-      ),
+      edit('backup/history/newer-data.ts', '!isOlder(one)', '!isOlder(one) && isSameSource(one.source, chain.source)'),
     ],
   },
   {
@@ -528,10 +477,7 @@ export const KNOWN_BUGS: readonly KnownBug[] = [
   {
     name: 'membership: a move for a merge puts two replicas on one host',
     breaks: ['safe-changes'],
-    edits: [
-      TRUST_PD,
-      edit('pd/schedule/small-neighbours.ts', 'keepsHosts(plan, region, id, store)', 'true'),
-    ],
+    edits: [TRUST_PD, edit('pd/schedule/small-neighbours.ts', 'keepsHosts(plan, region, id, store)', 'true')],
   },
 ];
 

@@ -1,7 +1,8 @@
 /**
- * The rules of docs/internals/leader-execution.md, each as the edits that remove it. `npm run test:sim-bugs -- --only rule` requires that
- * the scenario `redis` fails without any one of them.
+ * The rules of docs/internals/leader-execution.md, each as the edits that remove it.
+ * `npm run test:sim-bugs -- --only rule` requires that the scenario `redis` fails without any one of them.
  */
+
 import type { Guarantee } from '../../src/sim/violation.js';
 import type { Edit, KnownBug } from './known-bugs.js';
 
@@ -44,7 +45,8 @@ export const LEADER_RULES: readonly KnownBug[] = [
     // The store's own assertion would stop it before the simulator's checkers see the effect.
     [WRITE_QUEUE, 'region.appliedTerm === this.#host.term,', 'true,'],
   ),
-  // The entry then gets a version from the past. Older snapshots show the write, and TTLs and the deadlines of pops use that time.
+  // The entry then gets a version from the past. Older snapshots show the write, and TTLs and the deadlines of pops use
+  // that time.
   inDrill(
     '1: a leader evaluates without a timestamp from PD',
     ['transactions', 'fresh-reads', 'outcomes'],
@@ -84,7 +86,8 @@ export const LEADER_RULES: readonly KnownBug[] = [
     'this.waitsFor ??= rules.blockerOfNewest({ family, key }, times.leaderMs);',
     '',
   ]),
-  // A large write that runs twice appends twice but adds its members once, which its reader reports as a partial transaction.
+  // A large write that runs twice appends twice but adds its members once, which its reader reports as a partial
+  // transaction.
   without(
     '4: a repeated call is evaluated again',
     [...WRONG_WRITES, 'transactions'],
@@ -121,20 +124,12 @@ export const LEADER_RULES: readonly KnownBug[] = [
   inDrill(
     '7: a command uses rows of another region',
     [...WRONG_WRITES, 'replicas-equal', 'store-runs'],
-    [
-      'raftstore/execute/call-rows.ts',
-      'if (!containsKey(this.#region, key)) throw UNAVAILABLE;',
-      '',
-    ],
+    ['raftstore/execute/call-rows.ts', 'if (!containsKey(this.#region, key)) throw UNAVAILABLE;', ''],
   ),
   inDrill(
     '7: the general path never reserves a busy key',
     ['progress'],
-    [
-      'client/write/contention.ts',
-      'return this.#hasLost && this.#host.calls.hasClusterVersion2;',
-      'return false;',
-    ],
+    ['client/write/contention.ts', 'return this.#hasLost && this.#host.calls.hasClusterVersion2;', 'return false;'],
   ),
   inDrill(
     '8: a script may hold the thread of the store',
@@ -144,21 +139,13 @@ export const LEADER_RULES: readonly KnownBug[] = [
   without(
     '9: the messages of an abandoned run are released',
     ['messages'],
-    [
-      'redis/remote/recorded-effects.ts',
-      'list: EffectValue[] = [];',
-      'list = globalThis.effects ??= [];',
-    ],
+    ['redis/remote/recorded-effects.ts', 'list: EffectValue[] = [];', 'list = globalThis.effects ??= [];'],
     ['redis/remote/program-runner.ts', '> 0, effects.list,', '> 0, effects.list.splice(0),'],
   ),
   without(
     '9: a blocked client is not registered at the leader',
     ['progress'],
-    [
-      'redis/blocking/wait-queues.ts',
-      'line.stopWatch = this.#relay?.watch(row, () => this.#onChange(line));',
-      '',
-    ],
+    ['redis/blocking/wait-queues.ts', 'line.stopWatch = this.#relay?.watch(row, () => this.#onChange(line));', ''],
   ),
   inDrill(
     '10: gateways and stores ignore the cluster version',

@@ -1,10 +1,11 @@
 /**
- * Like History (test/crash/history.ts), but for operations that are not a single call. Transactions and ingests get their position in the
- * write order when their turn comes, not when they are called. The ledger is frozen at the crash, so it ignores any outcome that the dead
- * process reports later.
+ * Like History (test/crash/history.ts), but for operations that are not a single call. Transactions and ingests get
+ * their position in the write order when their turn comes, not when they are called. The ledger is frozen at the crash,
+ * so it ignores any outcome that the dead process reports later.
  */
-import type { Prng } from '../../src/base/prng.js';
+
 import { NokvError } from '../../src/base/errors.js';
+import type { Prng } from '../../src/base/prng.js';
 import { isFailedWalWrite } from '../crash/history.js';
 import { type Content, differences } from './content.js';
 
@@ -57,7 +58,9 @@ export class Ledger {
     return this.#durable;
   }
 
-  /** Rewinds to the position that was recovered after a crash, of which `durable` is durable. The next run starts there. */
+  /**
+   * Rewinds to the position that was recovered after a crash, of which `durable` is durable. The next run starts there.
+   */
   rewind(position: number, durable: number): void {
     this.#operations.length = position;
     for (const operation of this.#operations) {
@@ -103,14 +106,12 @@ export class Ledger {
     // The outcome of a failed ingest or write to the WAL may be unknown, and yet other writes may follow it.
     const isSkippable = operation.what.startsWith('ingest') || isFailedWalWrite(error);
     if (this.#isFrozen) {
-      operation.mayHaveFailed =
-        operation.status === 'pending' && (isSkippable || error.outcome === 'none');
+      operation.mayHaveFailed = operation.status === 'pending' && (isSkippable || error.outcome === 'none');
       return;
     }
     operation.mayHaveFailed = isSkippable && error.outcome !== 'none';
     operation.status = error.outcome === 'none' ? 'failed' : 'unknown';
-    if (operation.status === 'failed')
-      this.#contents.length = Math.min(this.#contents.length, operation.position);
+    if (operation.status === 'failed') this.#contents.length = Math.min(this.#contents.length, operation.position);
   }
 
   /** Runs one operation, which gets its position now. */
@@ -189,13 +190,12 @@ export class Ledger {
     for (let position = low; position <= high; position++) {
       const texts = differences(this.contentAfter(position), found);
       if (texts.length === 0) return position;
-      if (texts.length < closest.count)
-        closest = { count: texts.length, position, text: texts.slice(0, 4).join('; ') };
+      if (texts.length < closest.count) closest = { count: texts.length, position, text: texts.slice(0, 4).join('; ') };
     }
     let elsewhere = '';
-    for (let position = 0; position <= this.issued; position++)
-      if (differences(this.contentAfter(position), found).length === 0)
-        elsewhere = `; it is that of ${position}`;
+    for (let position = 0; position <= this.issued; position++) {
+      if (differences(this.contentAfter(position), found).length === 0) elsewhere = `; it is that of ${position}`;
+    }
     return (
       `content matches none of the operations ${low} to ${high}; closest is ${closest.position}: ` +
       `${closest.text}${elsewhere}; next: ${this.#operations
@@ -208,10 +208,13 @@ export class Ledger {
 
 /** Yields all subsets of a few operations, or only the contiguous subsets of many. */
 function* choices(count: number): Generator<(i: number) => boolean> {
-  if (count <= 6) for (let bits = 1; bits < 1 << count; bits++) yield (i) => (bits >> i) % 2 === 1;
-  else
-    for (let start = 0; start < count; start++)
+  if (count <= 6) {
+    for (let bits = 1; bits < 1 << count; bits++) yield (i) => (bits >> i) % 2 === 1;
+  } else {
+    for (let start = 0; start < count; start++) {
       for (let end = count; end > start; end--) yield (i) => i >= start && i < end;
+    }
+  }
 }
 
 function applied(content: Content, changes: readonly Change[]): Map<string, Buffer> {
@@ -220,10 +223,11 @@ function applied(content: Content, changes: readonly Change[]): Map<string, Buff
     if (change.type === 'put') {
       if (change.isGone === true) next.delete(change.key);
       else next.set(change.key, change.value);
-    } else if (change.type === 'del') next.delete(change.key);
-    else
-      for (const key of [...next.keys()])
-        if (key >= change.start && key < change.end) next.delete(key);
+    } else if (change.type === 'del') {
+      next.delete(change.key);
+    } else {
+      for (const key of [...next.keys()]) if (key >= change.start && key < change.end) next.delete(key);
+    }
   }
   return next;
 }

@@ -1,15 +1,10 @@
 /** The rules that keep a database with `multiProcess` correct (src/members), each as the edit that removes it. */
+
 import { posix } from 'node:path';
 import type { Guarantee } from '../../src/sim/violation.js';
 import type { KnownBug } from './known-bugs.js';
 
-const WRONG_RESULTS: readonly Guarantee[] = [
-  'linearizable',
-  'transactions',
-  'outcomes',
-  'fresh-reads',
-  'client-order',
-];
+const WRONG_RESULTS: readonly Guarantee[] = ['linearizable', 'transactions', 'outcomes', 'fresh-reads', 'client-order'];
 
 function bug(
   name: string,

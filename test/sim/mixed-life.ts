@@ -1,8 +1,10 @@
 /**
- * One run of a database with all operations in flight at once: writes and batches with small and large values, transactions, ingests,
- * flushes, compactions, value-log collections and followers. Syncs complete late and in any order, and calls fail. The run ends with a
- * crash at a random operation, in a close, or in the next open. The seed determines everything.
+ * One run of a database with all operations in flight at once: writes and batches with small and large values,
+ * transactions, ingests, flushes, compactions, value-log collections and followers. Syncs complete late and in any
+ * order, and calls fail. The run ends with a crash at a random operation, in a close, or in the next open. The seed
+ * determines everything.
  */
+
 import { AsyncLocalStorage } from 'node:async_hooks';
 import type { Env } from '../../src/base/env.js';
 import { CorruptionError, NokvError } from '../../src/base/errors.js';
@@ -11,15 +13,15 @@ import { type Db, openDb } from '../../src/engine/db.js';
 import { TableWriter } from '../../src/engine/external/table-writer.js';
 import { startJob } from '../../src/engine/jobs.js';
 import type { OpenOptions } from '../../src/engine/options.js';
-import type { BatchInput } from '../../src/requests/types.js';
 import type { Snapshot } from '../../src/engine/read/snapshot.js';
 import type { Transaction } from '../../src/engine/txn/transaction.js';
 import { WriteQueue } from '../../src/engine/write/write-queue.js';
-import { randomSteps } from '../../src/sim/env/sim-executor.js';
+import type { BatchInput } from '../../src/requests/types.js';
 import type { CrashPolicy } from '../../src/sim/env/mem-crash.js';
 import type { MemFs } from '../../src/sim/env/mem-fs.js';
 import { SIM_START_MS, SimClock } from '../../src/sim/env/sim-clock.js';
 import { createSimEnv, type SimEnv } from '../../src/sim/env/sim-env.js';
+import { randomSteps } from '../../src/sim/env/sim-executor.js';
 import { WORKDIR } from '../crash/simulation.js';
 import { type Content, contentOf, differences } from './content.js';
 import { type Change, type Ledger, pick } from './ledger.js';
@@ -89,7 +91,10 @@ export class MixedLife {
   #isIngesting = 0;
   #stamp: number;
   #readers: { db: Db; low: number }[] = [];
-  /** Each follower's reads from the first that matched no position. They must match, in order, once the pending writes have outcomes. */
+  /**
+   * Each follower's reads from the first that matched no position. They must match, in order, once the pending writes
+   * have outcomes.
+   */
   readonly #unmatchedReads: {
     at: number;
     what: string;
@@ -100,14 +105,7 @@ export class MixedLife {
   #crashAt = Infinity;
   #env: SimEnv | undefined;
 
-  constructor(
-    random: Prng,
-    fs: MemFs,
-    ledger: Ledger,
-    options: OpenOptions,
-    plan: Plan,
-    stamp: number,
-  ) {
+  constructor(random: Prng, fs: MemFs, ledger: Ledger, options: OpenOptions, plan: Plan, stamp: number) {
     this.#random = random;
     this.#fs = fs;
     this.#ledger = ledger;
@@ -136,8 +134,9 @@ export class MixedLife {
     endOpen();
     await this.#work(db);
     if (this.crash !== undefined) return this.#end();
-    if (plan.end === 'now' || plan.end === 'operation') this.#crashNow(false);
-    else {
+    if (plan.end === 'now' || plan.end === 'operation') {
+      this.#crashNow(false);
+    } else {
       this.#crashAt = plan.end === 'close' ? fs.operationCount + 1 + random.below(40) : Infinity;
       this.#log('close');
       const end = this.#ledger.beginSync();
@@ -196,8 +195,7 @@ export class MixedLife {
     const { isKill } = this.#plan;
     // In an image, only the disk loses data, and the machine does not reboot.
     const isImage = this.#random.chance(1, 3);
-    const lossy = (): MemFs =>
-      isImage ? fs.imageClone(this.#policy) : fs.crashClone(this.#policy);
+    const lossy = (): MemFs => (isImage ? fs.imageClone(this.#policy) : fs.crashClone(this.#policy));
     const disk = isKill ? fs.killClone() : lossy();
     disk.syncMode = 'microtask';
     const { acknowledged, durable, issued } = this.#ledger;
@@ -218,11 +216,7 @@ export class MixedLife {
 
   async #work(db: Db): Promise<void> {
     const random = this.#random;
-    for (
-      let i = 0;
-      i < this.#plan.writes && this.crash === undefined && this.#failure === undefined;
-      i++
-    ) {
+    for (let i = 0; i < this.#plan.writes && this.crash === undefined && this.#failure === undefined; i++) {
       this.#maybeFail();
       this.#step(db);
       if (!random.chance(1, this.#plan.pace)) continue;
@@ -237,8 +231,7 @@ export class MixedLife {
     if (this.crash !== undefined) return;
     // Every refused write has received its error by now.
     if (this.#unchecked !== undefined) this.#checkNow(this.#unchecked);
-    for (const sync of [...this.#fs.pendingSyncs])
-      if (this.#random.chance(1, this.#slowness)) sync.complete();
+    for (const sync of [...this.#fs.pendingSyncs]) if (this.#random.chance(1, this.#slowness)) sync.complete();
     this.#clock.advance(this.#random.chance(1, 20) ? 600 : 2);
   }
 
@@ -283,8 +276,7 @@ export class MixedLife {
     else if (kind < 78) this.#ingest(db);
     else if (kind < 84) this.#quietly('flush', db.flush());
     else if (kind < 87) this.#quietly('compact', db.compact());
-    else if (kind < 90)
-      this.#quietly('collect', db.collectValueLog({ ratio: pick(random, 0.05, 0.3) }));
+    else if (kind < 90) this.#quietly('collect', db.collectValueLog({ ratio: pick(random, 0.05, 0.3) }));
     else if (kind < 95) this.#sync(db);
     else if (kind < 98) this.#snapshot(db);
     else this.#unchecked = db;
@@ -295,32 +287,20 @@ export class MixedLife {
     const count = random.chance(1, 4) ? pick(random, 2, 3, 5, 50) : 1;
     const changes: Change[] = [];
     const operations: BatchInput[] = [];
-    for (let i = 0; i < count; i++)
-      this.#drawChange(changes, operations, count > 10 ? 600 : 40_000);
+    for (let i = 0; i < count; i++) this.#drawChange(changes, operations, count > 10 ? 600 : 40_000);
     const durability = random.chance(1, 2) ? 'disk' : 'os';
     const [only] = operations;
     const call = (): Promise<void> => {
-      if (
-        operations.length > 1 ||
-        only === undefined ||
-        only.type === 'deleteRange' ||
-        random.chance(1, 4)
-      )
+      if (operations.length > 1 || only === undefined || only.type === 'deleteRange' || random.chance(1, 4)) {
         return db.batch(operations, { durability });
+      }
       const { type, key, ...rest } = only as BatchInput & { key: string; value?: Buffer };
       return type === 'put'
         ? db.put(key, (rest as { value: Buffer }).value, { ...without(rest, 'value'), durability })
         : db.del(key, { ...rest, durability });
     };
     this.#log(`write ${operations.length} ${durability}`);
-    this.#keep(
-      this.#ledger.run(
-        changes,
-        `write ${operations.length} ${durability}`,
-        durability === 'disk',
-        call,
-      ),
-    );
+    this.#keep(this.#ledger.run(changes, `write ${operations.length} ${durability}`, durability === 'disk', call));
   }
 
   #drawChange(changes: Change[], operations: BatchInput[], bytesMax: number): void {
@@ -390,8 +370,9 @@ export class MixedLife {
       }
       open.splice(at, 1);
       // A transaction without writes has nothing to check.
-      if (changes.length === 0 || random.chance(1, 6)) transaction.rollback();
-      else {
+      if (changes.length === 0 || random.chance(1, 6)) {
+        transaction.rollback();
+      } else {
         const durability = pick(random, 'os', 'disk');
         this.#log(`commit ${changes.length} ${durability}`);
         this.#keep(
@@ -487,10 +468,10 @@ export class MixedLife {
   #snapshot(db: Db): void {
     const random = this.#random;
     if (this.#snapshots.length > 0 && random.chance(1, 2)) {
-      const { snapshot, content } = this.#snapshots.splice(
-        random.below(this.#snapshots.length),
-        1,
-      )[0] as { snapshot: Snapshot; content: Content };
+      const { snapshot, content } = this.#snapshots.splice(random.below(this.#snapshots.length), 1)[0] as {
+        snapshot: Snapshot;
+        content: Content;
+      };
       const found = this.#tryRead(() => contentOf(db, snapshot));
       const texts = found === undefined ? [] : differences(content, found);
       if (texts.length > 0) throw new Error(`a snapshot changed: ${texts.slice(0, 3).join('; ')}`);
@@ -558,8 +539,9 @@ export class MixedLife {
         error instanceof CorruptionError ||
         this.#plan.faults === 'none' ||
         this.#plan.faults === 'writes'
-      )
+      ) {
         throw error;
+      }
     }
   }
 
@@ -574,8 +556,9 @@ export class MixedLife {
     }
     const isDeferred = this.#unmatchedReads.some((read) => read.at === at);
     const position = isDeferred ? undefined : this.#ledger.match(found, reader.low);
-    if (typeof position === 'number') reader.low = position;
-    else {
+    if (typeof position === 'number') {
+      reader.low = position;
+    } else {
       const { low } = reader;
       this.#unmatchedReads.push({
         at,
@@ -587,7 +570,10 @@ export class MixedLife {
     }
   }
 
-  /** A write that the WAL has refused is rejected only after the truncation is durable, and a follower may see later writes before that. */
+  /**
+   * A write that the WAL has refused is rejected only after the truncation is durable, and a follower may see later
+   * writes before that.
+   */
   checkUnmatchedReads(): void {
     const reached = new Map<number, number>();
     for (const { at, what, found, low, high } of this.#unmatchedReads) {

@@ -1,19 +1,20 @@
 /**
- * Runs random workloads with jobs in random slices, and crashes them at random operations by a kill or a power loss. Each history spans
- * several restarts of the database.
+ * Runs random workloads with jobs in random slices, and crashes them at random operations by a kill or a power loss.
+ * Each history spans several restarts of the database.
  */
+
 import { describe, expect, it } from 'vitest';
 import { Prng } from '../../src/base/prng.js';
 import type { OpenOptions } from '../../src/engine/options.js';
-import { randomSteps as randomSlices } from '../../src/sim/env/sim-executor.js';
 import type { CrashPolicy } from '../../src/sim/env/mem-crash.js';
 import { MemFs } from '../../src/sim/env/mem-fs.js';
+import { randomSteps as randomSlices } from '../../src/sim/env/sim-executor.js';
 import { checkCrashed } from '../crash/crash-check.js';
 import { History, readContent } from '../crash/history.js';
 import { abandon, type Opened, openOn, SMALL } from '../crash/simulation.js';
 import { type Host, randomSteps, runSteps } from '../crash/workload.js';
-import { seeds } from '../support/depth.js';
 import { filesBelow } from '../engine/db-fixture.js';
+import { seeds } from '../support/depth.js';
 import { keyOfSeed } from '../support/encryption.js';
 
 const SEEDS = seeds(10, 30);
@@ -70,12 +71,7 @@ function startPump(fs: MemFs, seed: number): () => void {
 }
 
 /** Runs until the crash, and returns the disk in that state. */
-async function live(
-  random: Prng,
-  fs: MemFs,
-  history: History,
-  options: OpenOptions,
-): Promise<Taken> {
+async function live(random: Prng, fs: MemFs, history: History, options: OpenOptions): Promise<Taken> {
   const durability = pick(random, 'os', 'disk');
   const isKill = random.chance(1, 2);
   const policy: CrashPolicy = { seed: random.u32(), tearPercent: random.below(2) * 30 };
@@ -100,8 +96,7 @@ async function live(
     if (when === 'before' && index === crashAt) taken = take();
   };
   const stopPump = random.chance(1, 2) ? startPump(fs, random.u32()) : () => undefined;
-  const open = (): Promise<Opened> =>
-    openOn(fs, { ...options, durability }, random.u32(), randomSlices(random.u32()));
+  const open = (): Promise<Opened> => openOn(fs, { ...options, durability }, random.u32(), randomSlices(random.u32()));
   const endOpen = history.beginSync();
   let opened = await open();
   endOpen();
@@ -151,9 +146,7 @@ async function runSeed(seed: number): Promise<void> {
         mayKeepTail: !isKill,
       };
       const found = await checkCrashed(crashed, history, { ...SMALL, ...key });
-      acceptedAside = filesBelow(crashed.fs.killClone(), '/db').filter((path) =>
-        path.endsWith('.set-aside'),
-      );
+      acceptedAside = filesBelow(crashed.fs.killClone(), '/db').filter((path) => path.endsWith('.set-aside'));
       history.rewind(found, isKill ? durable : found);
     } catch (error) {
       const what = `life ${life}, ${how}: ${error instanceof Error ? error.message : String(error)}`;

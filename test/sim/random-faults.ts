@@ -1,8 +1,9 @@
 /** Injects random disk faults, either into log writes or into any call. */
+
 import type { Prng } from '../../src/base/prng.js';
+import { RECORD_HEADER_BYTES } from '../../src/log/record-log.js';
 import type { MemFs } from '../../src/sim/env/mem-fs.js';
 import type { MemOperationName } from '../../src/sim/env/mem-operation.js';
-import { RECORD_HEADER_BYTES } from '../../src/log/record-log.js';
 import { WORKDIR } from '../crash/simulation.js';
 import { pick } from './ledger.js';
 
@@ -20,7 +21,10 @@ const OPERATIONS: readonly MemOperationName[] = [
   'mkdir',
 ];
 const PLACES = ['.wal', '.vlog', '.sst', 'MANIFEST', 'CURRENT', 'bucket-', WORKDIR];
-/** The value log is excluded, because values that a failed sync dropped look written until a power loss, even after a restart. */
+/**
+ * The value log is excluded, because values that a failed sync dropped look written until a power loss, even after a
+ * restart.
+ */
 const SYNCED_PLACES = ['.wal', '.sst', 'MANIFEST'];
 
 /** Makes one of the next log writes fail, or write only a part. */
@@ -30,7 +34,8 @@ export function failWrite(fs: MemFs, random: Prng): void {
     path: pick(random, '.wal', '.wal', '.vlog', 'MANIFEST'),
     errno: pick(random, 'ENOSPC', 'EIO'),
     nth: 1 + random.below(2),
-    // The part is shorter than a record, because a complete record could reappear if the power fails before the next write.
+    // The part is shorter than a record, because a complete record could reappear if the power fails before the next
+    // write.
     ...(random.chance(1, 2) ? { shortBytes: 1 + random.below(RECORD_HEADER_BYTES) } : {}),
   });
 }

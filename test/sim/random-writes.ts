@@ -1,4 +1,5 @@
 /** Generates the writes of the in-flight simulations: few keys, inline and separated values, batches and deletes. */
+
 import type { Prng } from '../../src/base/prng.js';
 import type { Write } from '../crash/history.js';
 

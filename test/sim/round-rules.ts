@@ -1,16 +1,14 @@
-/** The rules of rounds, early replies and commits (docs/internals/replication-safety.md), each as the edits that remove it. */
+/**
+ * The rules of rounds, early replies and commits (docs/internals/replication-safety.md), each as the edits that remove
+ * it.
+ */
+
 import type { Guarantee } from '../../src/sim/violation.js';
 import type { KnownBug } from './known-bugs.js';
 
 const PROPOSALS = 'write/proposals.ts';
 const QUEUE = 'write/region-write-queue.ts';
-const WRONG_RESULTS: readonly Guarantee[] = [
-  'linearizable',
-  'transactions',
-  'outcomes',
-  'fresh-reads',
-  'client-order',
-];
+const WRONG_RESULTS: readonly Guarantee[] = ['linearizable', 'transactions', 'outcomes', 'fresh-reads', 'client-order'];
 
 type Removal = readonly [file: string, search: string, replace: string];
 
@@ -86,11 +84,7 @@ export const ROUND_RULES: readonly KnownBug[] = [
     [QUEUE, 'if (this.isBlocked) return;', 'if (this.#isPaused) return;'],
     [QUEUE, 'if (this.isChangingRange || (region.dependsOn', 'if ((region.dependsOn'],
     // The next two edits make that safe by itself: the apply refuses the writes of such an entry.
-    [
-      QUEUE,
-      'proposals.add(proposal);',
-      'proposals.add(proposal); proposal.isLate = this.isChangingRange;',
-    ],
+    [QUEUE, 'proposals.add(proposal);', 'proposals.add(proposal); proposal.isLate = this.isChangingRange;'],
     [QUEUE, 'const isKept = ', 'const isKept = !proposal.isLate && '],
     TRUSTS_ANSWERS,
   ),
@@ -111,17 +105,11 @@ export const ROUND_RULES: readonly KnownBug[] = [
     'if (applying === undefined) return handler',
     'if (true) return handler',
   ]),
-  without(
-    'a snapshot does not force the apply',
-    'rounds',
-    readsSkipAnswered('request.call.at'),
-    WRONG_RESULTS,
-    [
-      PROPOSALS,
-      'this.#list.findLast(({ entry }) => entry.operations',
-      'this.#list.slice(this.#answered).findLast(({ entry }) => entry.operations',
-    ],
-  ),
+  without('a snapshot does not force the apply', 'rounds', readsSkipAnswered('request.call.at'), WRONG_RESULTS, [
+    PROPOSALS,
+    'this.#list.findLast(({ entry }) => entry.operations',
+    'this.#list.slice(this.#answered).findLast(({ entry }) => entry.operations',
+  ]),
   without(
     "the commit of another leader's entry answers a write",
     'atomic',

@@ -1,4 +1,5 @@
 /** Seeds that run in several processes give the same report as seeds that run in sequence. */
+
 import { expect, it } from 'vitest';
 import { Counts } from '../../src/sim/counts.js';
 import { noBranches } from '../../src/sim/hooks.js';

@@ -1,4 +1,5 @@
 /** The entries of known-bugs.ts that starve a call or change the order of writes. */
+
 import { seedOfPair } from '../../src/sim/scenarios/progress/pairs.js';
 import type { KnownBug } from './known-bugs.js';
 
@@ -24,11 +25,7 @@ export const STARVATION_BUGS: readonly KnownBug[] = [
   ),
   starves(
     'a batch waits for an instant without any lock',
-    [
-      'client/routing/region-calls.ts',
-      'call = { holder: newHolder(this.env.random), ...call };',
-      ';',
-    ],
+    ['client/routing/region-calls.ts', 'call = { holder: newHolder(this.env.random), ...call };', ';'],
     seedOfPair('batch', 'two regions', 'batch'),
   ),
   starves(
@@ -36,18 +33,10 @@ export const STARVATION_BUGS: readonly KnownBug[] = [
     ['redis/backend/leader/lanes.ts', ' && !isContended', ''],
     seedOfPair('transaction', 'two regions', 'MSET'),
   ),
-  starves(
-    'clear waits for an instant without any lock',
-    NEVER_RESERVE,
-    seedOfPair('batch', 'two regions', 'clear'),
-  ),
+  starves('clear waits for an instant without any lock', NEVER_RESERVE, seedOfPair('batch', 'two regions', 'clear')),
   starves(
     'a queue consumer reserves rows, but not the range in which the head moves',
-    [
-      'client/write/contention.ts',
-      '[...touched, ...moving]',
-      "touched.filter(({ rows }) => 'key' in rows)",
-    ],
+    ['client/write/contention.ts', '[...touched, ...moving]', "touched.filter(({ rows }) => 'key' in rows)"],
     seedOfPair('queue consumer', 'one region', 'get', 1),
   ),
   starves('a transaction reserves a derived key, but not the range in which it moves', [
@@ -60,11 +49,7 @@ export const STARVATION_BUGS: readonly KnownBug[] = [
     '!isTimeoutStrict || write.hasTakenSteps',
     'false',
   ]),
-  starves('the renewal of a lock waits behind reads', [
-    'rpc/request-cost.ts',
-    ' || isOnLease(call.conditions[0])',
-    '',
-  ]),
+  starves('the renewal of a lock waits behind reads', ['rpc/request-cost.ts', ' || isOnLease(call.conditions[0])', '']),
   starves('close leaves a lock that no client holds', [
     'locks/lock-line.ts',
     'void this.#contender.withdraw()',

@@ -2,9 +2,9 @@ import { describe, expect, it } from 'vitest';
 import type { Env } from '../../src/base/env.js';
 import { Prng } from '../../src/base/prng.js';
 import { KEEP_UNSYNCED, LOSE_UNSYNCED } from '../../src/sim/env/mem-crash.js';
+import { SimNet } from '../../src/sim/net/sim-net.js';
 import { EventQueue } from '../../src/sim/world/event-queue.js';
 import { Machine } from '../../src/sim/world/machine.js';
-import { SimNet } from '../../src/sim/net/sim-net.js';
 import { World } from '../../src/sim/world/world.js';
 
 const LINK = { delayUs: 100, jitterUs: 400, bytesPerUs: 100, lossPerMille: 0 };

@@ -1,26 +1,28 @@
 /**
- * Keeps many writes in flight while syncs complete late and in any order and disk calls fail, and then kills the process or cuts the power.
- * This reaches states that a writer that awaits each write never does: values that arrive while others are being synced, and logs that
- * rotate meanwhile. Every kind of reader must see the same data on the crashed disk.
+ * Keeps many writes in flight while syncs complete late and in any order and disk calls fail, and then kills the
+ * process or cuts the power. This reaches states that a writer that awaits each write never does: values that arrive
+ * while others are being synced, and logs that rotate meanwhile. Every kind of reader must see the same data on the
+ * crashed disk.
  */
+
 import { describe, expect, it } from 'vitest';
+import { withKeys } from '../../src/base/encryption-keys/keys.js';
 import { Prng } from '../../src/base/prng.js';
 import { openDb } from '../../src/engine/db.js';
 import { checkWorkdir } from '../../src/engine/inspect/check-workdir.js';
 import { startJob } from '../../src/engine/jobs.js';
 import type { OpenOptions } from '../../src/engine/options.js';
-import { randomSteps } from '../../src/sim/env/sim-executor.js';
 import type { CrashPolicy } from '../../src/sim/env/mem-crash.js';
 import { MemFs } from '../../src/sim/env/mem-fs.js';
 import { createSimEnv } from '../../src/sim/env/sim-env.js';
+import { randomSteps } from '../../src/sim/env/sim-executor.js';
 import { checkCrashed } from '../crash/crash-check.js';
 import { History, readContent } from '../crash/history.js';
 import { abandon, fingerprint, openOn, SMALL, WORKDIR } from '../crash/simulation.js';
 import { seeds } from '../support/depth.js';
+import { keyOfSeed } from '../support/encryption.js';
 import { failAnything, failWrite } from './random-faults.js';
 import { randomWrites } from './random-writes.js';
-import { keyOfSeed } from '../support/encryption.js';
-import { withKeys } from '../../src/base/encryption-keys/keys.js';
 
 const SEEDS = seeds(30, 90);
 
@@ -59,8 +61,7 @@ class Life {
     const crashAt = fs.operationCount + 1 + random.below(300);
     fs.onOperation = ({ index, op }, when) => {
       // Do not crash before a log truncation: the last record still exists then, and its write has not failed yet.
-      if (when === 'before' && index >= crashAt && op !== 'truncate')
-        this.#crashed ??= this.#crash();
+      if (when === 'before' && index >= crashAt && op !== 'truncate') this.#crashed ??= this.#crash();
     };
     fs.syncMode = 'manual';
     const faults = random.below(3);
@@ -90,16 +91,13 @@ class Life {
     const { history } = this;
     const disk = this.#copy();
     disk.syncMode = 'microtask';
-    const { low, operations } =
-      this.ending === 'kill' ? history.promisedAfterKill() : history.promisedAfterPowerLoss();
+    const { low, operations } = this.ending === 'kill' ? history.promisedAfterKill() : history.promisedAfterPowerLoss();
     return { disk, promised: { low, operations: Math.max(low, operations) } };
   }
 
   #copy(): MemFs {
     if (this.ending === 'kill') return this.fs.killClone();
-    return this.ending === 'image'
-      ? this.fs.imageClone(this.#policy)
-      : this.fs.crashClone(this.#policy);
+    return this.ending === 'image' ? this.fs.imageClone(this.#policy) : this.fs.crashClone(this.#policy);
   }
 }
 
@@ -111,7 +109,10 @@ function contentOf(db: Parameters<typeof readContent>[0]): [string, string][] {
   return [...readContent(db)].map(([key, value]) => [key, value.toString('latin1')]);
 }
 
-/** Checks that a read-only open, its refresh, the workdir check and a normal open agree, and that only the last one writes. */
+/**
+ * Checks that a read-only open, its refresh, the workdir check and a normal open agree, and that only the last one
+ * writes.
+ */
 async function checkReaders({ disk }: Crashed, options: OpenOptions): Promise<void> {
   const before = fingerprint(disk);
   const env = createSimEnv(7, disk.clone(), { startJob });

@@ -1,8 +1,10 @@
 /**
- * A plugin for vitest that saves about a tenth of the CPU time of a simulation. Vitest turns each use of an imported name into a call of a
- * getter on the module object, which V8 can neither inline nor fold. This plugin reads each name once, into a constant. That has the same
- * meaning, because the sources have no import cycles and never assign to an export.
+ * A plugin for vitest that saves about a tenth of the CPU time of a simulation. Vitest turns each use of an imported
+ * name into a call of a getter on the module object, which V8 can neither inline nor fold. This plugin reads each name
+ * once, into a constant. That has the same meaning, because the sources have no import cycles and never assign to an
+ * export.
  */
+
 import { join } from 'node:path';
 import type { Plugin } from 'vitest/config';
 

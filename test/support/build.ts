@@ -1,4 +1,5 @@
 /** Global setup of the `built` project: dist is what the sources say. */
+
 import { spawnSync } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 

@@ -90,10 +90,7 @@ export function endLine(output: string): string {
   return output === '' || output.endsWith('\n') ? output : `${output}\n`;
 }
 
-function readExpected(
-  lines: readonly string[],
-  at: number,
-): { text: string; start: number; end: number } {
+function readExpected(lines: readonly string[], at: number): { text: string; start: number; end: number } {
   const join = (from: number, to: number): string =>
     lines
       .slice(from, to)
@@ -116,9 +113,7 @@ function readExpected(
 function parseDirective(text: string, line: number): { command: string; args: ScriptArg[] } {
   let rest = text;
   const fail = (): never => {
-    throw new Error(
-      `line ${line}: cannot parse directive at column ${text.length - rest.length + 1}: ${text}`,
-    );
+    throw new Error(`line ${line}: cannot parse directive at column ${text.length - rest.length + 1}: ${text}`);
   };
   const until = (stops: RegExp): string => {
     const found = rest.search(stops);

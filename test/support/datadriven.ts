@@ -1,8 +1,10 @@
 /**
- * Runs data-driven tests in vitest, in the format of datadriven-file.ts. Comment lines and blank lines are allowed between cases.
+ * Runs data-driven tests in vitest, in the format of datadriven-file.ts. Comment lines and blank lines are allowed
+ * between cases.
  *
  * `REWRITE=1` writes the actual output into the file. Review the resulting diff like code.
  */
+
 import { readFileSync, writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { expect } from 'vitest';

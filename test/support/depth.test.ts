@@ -25,7 +25,5 @@ it('SEED replaces all seeds', () => {
 });
 
 it.each(['0', '-1', '0.5', 'deep', '10001'])('the depth %s is refused', (TEST_DEPTH) => {
-  expect(() => depthOf({ TEST_DEPTH })).toThrow(
-    'must be short, full or an integer from 1 to 10000',
-  );
+  expect(() => depthOf({ TEST_DEPTH })).toThrow('must be short, full or an integer from 1 to 10000');
 });

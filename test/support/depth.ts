@@ -38,22 +38,17 @@ export function depthOf(variables: Variables) {
     /** Returns how often a test repeats a step. */
     repetitions,
     /** Returns N for a test that tries every Nth case. A depth of `full` times the full volume tries all cases. */
-    stride: (short: number, full: number) =>
-      scale === 0 ? short : Math.max(1, Math.floor(full / scale)),
+    stride: (short: number, full: number) => (scale === 0 ? short : Math.max(1, Math.floor(full / scale))),
     /** Scales a timeout that is enough for the full depth. Timers take at most 31 bits. */
     timeoutOf: (fullMs: number) => Math.min(fullMs * Math.max(1, scale), 2 ** 31 - 1),
     /** Returns the seeds of a random test. The first `short` of them count from 1 at every depth. */
     seeds: (short: number, full: number): number[] =>
       onlySeed === undefined
-        ? Array.from({ length: repetitions(short, full) }, (_, i) =>
-            i < short ? i + 1 : i + 1 + seedOffset,
-          )
+        ? Array.from({ length: repetitions(short, full) }, (_, i) => (i < short ? i + 1 : i + 1 + seedOffset))
         : [onlySeed],
     /** The seed of a test that draws all its repetitions from one generator, or the first of consecutive seeds. */
     SEED: onlySeed ?? (scale === 0 ? 1 : 1 + seedOffset),
   };
 }
 
-export const { IS_FULL, IS_REPLAY, SEED, repetitions, seeds, stride, timeoutOf } = depthOf(
-  process.env,
-);
+export const { IS_FULL, IS_REPLAY, SEED, repetitions, seeds, stride, timeoutOf } = depthOf(process.env);

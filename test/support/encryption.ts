@@ -1,4 +1,8 @@
-/** Makes a key one more setting of a test. TEST_ENCRYPTION=1 gives the key to all of its cases (docs/internals/testing.md). */
+/**
+ * Makes a key one more setting of a test. TEST_ENCRYPTION=1 gives the key to all of its cases
+ * (docs/internals/testing.md).
+ */
+
 import { expect } from 'vitest';
 import { importKey } from '../../src/base/crypto/secret-key.js';
 import type { Env } from '../../src/base/env.js';
@@ -11,8 +15,7 @@ export const IS_ENCRYPTION_FORCED = process.env['TEST_ENCRYPTION'] === '1';
 export const KEY = { encryptionKey: SIM_KEY } as const;
 
 /** Returns the options of a case that has the key if `isEncrypted`. */
-export const keyIf = (isEncrypted: boolean): Partial<typeof KEY> =>
-  isEncrypted || IS_ENCRYPTION_FORCED ? KEY : {};
+export const keyIf = (isEncrypted: boolean): Partial<typeof KEY> => (isEncrypted || IS_ENCRYPTION_FORCED ? KEY : {});
 
 /** Gives the key to one seed in four. It draws no random number, so the other seeds keep their schedules. */
 export const keyOfSeed = (seed: number): Partial<typeof KEY> => keyIf(seed % 4 === 0);

@@ -1,4 +1,5 @@
 /** Writes to the files of a simulated or real disk in one call. Nothing is synced. */
+
 import type { Fs } from '../../src/base/env.js';
 
 /** Creates a file with this content. The file must not exist. */

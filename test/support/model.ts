@@ -1,10 +1,10 @@
 /**
- * A reference model of the database, which defines every operation without regard to speed or disks. Tests run the same operations on the
- * model and on a Db, and compare the results.
+ * A reference model of the database, which defines every operation without regard to speed or disks. Tests run the same
+ * operations on the model and on a Db, and compare the results.
  *
- * Each key has a list of entries and a list of the range tombstones that cover it. A reader (seq, version, now) takes the visible entry
- * with the highest (version, seq). The key has that entry's value unless the entry is a delete, has expired, or is older than a visible
- * tombstone. Nothing is ever dropped.
+ * Each key has a list of entries and a list of the range tombstones that cover it. A reader (seq, version, now) takes
+ * the visible entry with the highest (version, seq). The key has that entry's value unless the entry is a delete, has
+ * expired, or is older than a visible tombstone. Nothing is ever dropped.
  *
  * Keys and values are Latin-1 strings with one character per byte, so they sort in byte order.
  */
@@ -116,7 +116,9 @@ interface Ingest extends Stamp {
   readonly last: string;
 }
 
-/** Returns the sequence number of a write after `seq`. A managed version never equals the write's own sequence number. */
+/**
+ * Returns the sequence number of a write after `seq`. A managed version never equals the write's own sequence number.
+ */
 export function nextSeq(seq: number, write: { readonly version: number }): number {
   return write.version === seq + 1 ? seq + 2 : seq + 1;
 }
@@ -243,8 +245,9 @@ export class Model {
   }
 
   /**
-   * Reports whether any key in [start, end) was written after `seq`, including by a range delete. The result is `beside` if only a range
-   * delete touches the start, or an ingest has keys on both sides. An undefined `end` means no bound.
+   * Reports whether any key in [start, end) was written after `seq`, including by a range delete. The result is
+   * `beside` if only a range delete touches the start, or an ingest has keys on both sides. An undefined `end` means no
+   * bound.
    */
   writtenSince(
     span: {
@@ -280,7 +283,9 @@ function emptyFamily(): Family {
   return { keys: new Map(), order: [], tombstones: [], ingests: [] };
 }
 
-/** Merges the ingests after `seq` into one, because the model does not know where one table ends and the next begins. */
+/**
+ * Merges the ingests after `seq` into one, because the model does not know where one table ends and the next begins.
+ */
 function joinIngests(ingests: Ingest[], seq: number): void {
   const at = ingests.findIndex((one) => one.seq > seq);
   if (at < 0) return;
@@ -333,20 +338,12 @@ function keepOnly<T>(list: T[], isKept: (one: T) => boolean): void {
   list.splice(0, list.length, ...kept);
 }
 
-function visibleValue(
-  history: KeyHistory,
-  snapshot: ModelSnapshot,
-  versionMax: number,
-): string | undefined {
+function visibleValue(history: KeyHistory, snapshot: ModelSnapshot, versionMax: number): string | undefined {
   return visibleEntry(history, snapshot, versionMax)?.value;
 }
 
 /** Returns the entry whose value is visible, or undefined if there is none. */
-function visibleEntry(
-  history: KeyHistory,
-  snapshot: ModelSnapshot,
-  versionMax: number,
-): ModelEntry | undefined {
+function visibleEntry(history: KeyHistory, snapshot: ModelSnapshot, versionMax: number): ModelEntry | undefined {
   const isSeen = (one: Stamp): boolean => one.seq <= snapshot.seq && one.version <= versionMax;
   const entry = history.entries.findLast(isSeen);
   if (entry?.value === undefined) return undefined;

@@ -1,4 +1,5 @@
 /** Turns the failure of a call into a value that a test can examine. */
+
 import { expect } from 'vitest';
 
 /** Returns what the call throws, or undefined if it returns. */

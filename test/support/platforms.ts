@@ -1,4 +1,5 @@
 /** The platforms that a simulated machine can imitate. */
+
 import type { SimPlatform } from '../../src/sim/env/mem-fs.js';
 import { IS_FULL } from './depth.js';
 
@@ -14,5 +15,4 @@ export type PlatformName = keyof typeof PLATFORMS;
 const NAMES = Object.keys(PLATFORMS) as PlatformName[];
 
 /** Returns all platforms at the full depth. At the short depth, consecutive turns get one platform each. */
-export const platformsAt = (turn: number): readonly PlatformName[] =>
-  IS_FULL ? NAMES : [NAMES[turn % NAMES.length]!];
+export const platformsAt = (turn: number): readonly PlatformName[] => (IS_FULL ? NAMES : [NAMES[turn % NAMES.length]!]);

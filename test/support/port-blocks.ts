@@ -1,7 +1,8 @@
 /**
- * Hands out loopback ports that stay free while their server is down, so that a test can restart a node. They lie below the range that
- * the system assigns, and each process reserves a block of them by listening on the block's first port.
+ * Hands out loopback ports that stay free while their server is down, so that a test can restart a node. They lie below
+ * the range that the system assigns, and each process reserves a block of them by listening on the block's first port.
  */
+
 import { createServer, type Server } from 'node:net';
 import { isFree } from '../../src/env/node-processes.js';
 

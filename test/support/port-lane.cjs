@@ -1,6 +1,7 @@
 /**
- * `reserveClusterPorts` of ports.ts preloads this file. It makes the ports of local clusters appear taken, except for those that leave
- * the remainder LANE when divided by LANES. The first ten ports of each kind are in no lane, because the tutorials name them.
+ * `reserveClusterPorts` of ports.ts preloads this file. It makes the ports of local clusters appear taken, except for
+ * those that leave the remainder LANE when divided by LANES. The first ten ports of each kind are in no lane, because
+ * the tutorials name them.
  */
 const { Server } = process.getBuiltinModule('node:net');
 

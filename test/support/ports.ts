@@ -1,4 +1,5 @@
 /** Ports for the servers of a test file. The drivers, which run without vitest, import port-blocks.ts directly. */
+
 import { join } from 'node:path';
 import { beforeAll, vi } from 'vitest';
 import { FIRST_PORT, reserve } from './port-blocks.js';
@@ -17,8 +18,8 @@ export function reserveDefaultPorts(): void {
 }
 
 /**
- * For a test file whose clusters choose their own ports. Its child processes search only a share of the ports (port-lane.cjs), or they
- * could take the port of another file's stopped node.
+ * For a test file whose clusters choose their own ports. Its child processes search only a share of the ports
+ * (port-lane.cjs), or they could take the port of another file's stopped node.
  */
 export function reserveClusterPorts(): void {
   beforeAll(async () => {

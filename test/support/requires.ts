@@ -1,9 +1,10 @@
 /**
- * Conditions for `it.runIf` and `describe.runIf`, for tests that need more than Node. If a requirement is missing, the tests are
- * reported as skipped, with the reason. On Linux with the variable CI set, a missing requirement fails instead, so CI cannot lose coverage
- * unnoticed. Windows and macOS always skip, because only .ci/run installs the programs, and it runs on Linux.
- * Call these functions while tests are collected, not inside a test.
+ * Conditions for `it.runIf` and `describe.runIf`, for tests that need more than Node. If a requirement is missing, the
+ * tests are reported as skipped, with the reason. On Linux with the variable CI set, a missing requirement fails
+ * instead, so CI cannot lose coverage unnoticed. Windows and macOS always skip, because only .ci/run installs the
+ * programs, and it runs on Linux. Call these functions while tests are collected, not inside a test.
  */
+
 import { spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
@@ -50,10 +51,14 @@ export const hasFile = (path: string): boolean => has(path, existsSync(path));
 const hasSystem = (system: string, feature: string | undefined, isPresent: boolean): boolean =>
   has(feature === undefined ? system : `${system} (for ${feature})`, isPresent);
 
-/** Skips on Windows and macOS. `feature` is what the test needs of Linux, such as "/proc", and becomes part of the reason. */
-export const hasLinux = (feature?: string): boolean =>
-  hasSystem('Linux', feature, process.platform === 'linux');
+/**
+ * Skips on Windows and macOS. `feature` is what the test needs of Linux, such as "/proc", and becomes part of the
+ * reason.
+ */
+export const hasLinux = (feature?: string): boolean => hasSystem('Linux', feature, process.platform === 'linux');
 
-/** Skips on Windows. `feature` is what the test needs of POSIX, such as "file modes", and becomes part of the reason. */
+/**
+ * Skips on Windows. `feature` is what the test needs of POSIX, such as "file modes", and becomes part of the reason.
+ */
 export const hasPosix = (feature?: string): boolean =>
   hasSystem('a POSIX system', feature, process.platform !== 'win32');

@@ -1,8 +1,10 @@
 /**
  * A whole cluster on simulated machines: stores, PD and clients.
  *
- * Store N runs on 10.0.0.N, PD member N on 10.0.1.N, and the Nth client on 10.0.2.N. A machine's address seeds its random draws.
+ * Store N runs on 10.0.0.N, PD member N on 10.0.1.N, and the Nth client on 10.0.2.N. A machine's address seeds its
+ * random draws.
  */
+
 import type { Env } from '../../src/base/env.js';
 import { type AdminOptions, ClusterAdmin } from '../../src/client/admin/cluster-admin.js';
 import { type ClusterClient, type ConnectOptions, connectWithEnv } from '../../src/client/index.js';
@@ -33,7 +35,10 @@ export interface ClusterOptions extends Partial<Omit<NodeOptions, 'pd' | 'stores
   readonly seed?: number | SimulatedWorld;
   /** The second number of the nodes' addresses, which separates the clusters of one world. Default 0. */
   readonly subnet?: number;
-  /** The split keys in ascending order. Default: one region. Each region has replicas on `members`, by default on all stores. */
+  /**
+   * The split keys in ascending order. Default: one region. Each region has replicas on `members`, by default on all
+   * stores.
+   */
   readonly cuts?: readonly (string | Uint8Array)[];
   /** Default: 1, 2 and 3. */
   readonly stores?: readonly number[];
@@ -60,15 +65,7 @@ export class SimulatedCluster extends SimulatedWorld {
   readonly #pdOptions: Partial<PdMemberOptions>;
 
   constructor(options: ClusterOptions = {}) {
-    const {
-      seed = 1,
-      subnet = 0,
-      cuts = [],
-      stores = [1, 2, 3],
-      pdSize = 1,
-      pd = {},
-      ...rest
-    } = options;
+    const { seed = 1, subnet = 0, cuts = [], stores = [1, 2, 3], pdSize = 1, pd = {}, ...rest } = options;
     super(seed);
     this.storeIds = stores;
     this.pdIds = Array.from({ length: pdSize }, (_, i) => i + 1);
@@ -77,7 +74,10 @@ export class SimulatedCluster extends SimulatedWorld {
     this.#pdOptions = pd;
   }
 
-  /** Unlike `machine`, this does not create the machine. A host that never existed is unreachable, and does not refuse connections. */
+  /**
+   * Unlike `machine`, this does not create the machine. A host that never existed is unreachable, and does not refuse
+   * connections.
+   */
   host(node: NodeName): string {
     return node === 'pd' ? this.pdHost(1) : `10.${this.#subnet}.0.${node}`;
   }
@@ -129,11 +129,7 @@ export class SimulatedCluster extends SimulatedWorld {
   }
 
   /** Starts a store. The promise settles only while the caller advances time. */
-  async startStore(
-    storeId: number,
-    own: Partial<NodeOptions> = {},
-    machine = this.machine(storeId),
-  ): Promise<void> {
+  async startStore(storeId: number, own: Partial<NodeOptions> = {}, machine = this.machine(storeId)): Promise<void> {
     const { env } = machine.start();
     this.storeEnvs.set(storeId, env);
     const node = await startNode(env, {
@@ -150,7 +146,10 @@ export class SimulatedCluster extends SimulatedWorld {
     this.nodes.set(storeId, node);
   }
 
-  /** Starts a member of PD, by default the first, and returns its Env. The promise settles only while the caller advances time. */
+  /**
+   * Starts a member of PD, by default the first, and returns its Env. The promise settles only while the caller
+   * advances time.
+   */
   async startPd(own: Partial<PdMemberOptions> = {}): Promise<Env> {
     const { member = 1 } = own;
     const machine = this.pdMachine(member);

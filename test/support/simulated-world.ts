@@ -1,11 +1,14 @@
-/** Simulated machines in one process, connected by a simulated network. The worlds of several tests build on this class. */
+/**
+ * Simulated machines in one process, connected by a simulated network. The worlds of several tests build on this class.
+ */
+
 import type { Env } from '../../src/base/env.js';
 import { startJob } from '../../src/engine/jobs.js';
 import type { InitialRegion } from '../../src/raftstore/region/initial-regions.js';
-import type { Link } from '../../src/sim/net/link.js';
 import type { SimPlatform } from '../../src/sim/env/mem-fs.js';
-import { Machine, type MachineOptions } from '../../src/sim/world/machine.js';
+import type { Link } from '../../src/sim/net/link.js';
 import { SimNet } from '../../src/sim/net/sim-net.js';
+import { Machine, type MachineOptions } from '../../src/sim/world/machine.js';
 import { World } from '../../src/sim/world/world.js';
 import { IS_ENCRYPTION_FORCED } from './encryption.js';
 
@@ -32,9 +35,7 @@ export class SimulatedWorld {
     this.world = typeof seed === 'number' ? new World(seed) : seed.world;
     this.world.isEncrypted ||= IS_ENCRYPTION_FORCED;
     this.net = other?.net ?? new SimNet(this.world, link);
-    [this.#machines, this.#clients] = other
-      ? [other.#machines, other.#clients]
-      : [new Map<string, Machine>(), []];
+    [this.#machines, this.#clients] = other ? [other.#machines, other.#clients] : [new Map<string, Machine>(), []];
   }
 
   /** Returns the machine with this address, and creates it on the first call. */
@@ -98,10 +99,7 @@ export class SimulatedWorld {
 }
 
 /** Returns regions that are split at `cuts`, in ascending order. `members` lists store ids. */
-export function regionsCutAt(
-  cuts: readonly (string | Uint8Array)[],
-  members: readonly number[],
-): InitialRegion[] {
+export function regionsCutAt(cuts: readonly (string | Uint8Array)[], members: readonly number[]): InitialRegion[] {
   const bounds = [undefined, ...cuts.map((cut) => Buffer.from(cut)), undefined];
   return bounds.slice(1).map((end, i) => ({ regionId: i + 1, start: bounds[i], end, members }));
 }

@@ -2,9 +2,9 @@ import { describe, expect, it, onTestFinished } from 'vitest';
 import { TimeoutError } from '../../src/base/errors.js';
 import type { ClusterClient } from '../../src/client/cluster-client.js';
 import { connect } from '../../src/client/index.js';
-import { ClusterRows } from '../../src/transfer/rows/cluster-rows.js';
 import { WRITE_BYTES_MAX } from '../../src/rpc/messages/kv.js';
 import { importLines } from '../../src/transfer/import.js';
+import { ClusterRows } from '../../src/transfer/rows/cluster-rows.js';
 import { temporaryDirectory } from '../env/temp-directory.js';
 import { LoopbackStores } from '../node/loopback-stores.js';
 import { rowStoreCases } from './row-store-cases.js';
@@ -57,9 +57,7 @@ describe('ClusterRows', () => {
     const batch = (): Promise<void> => {
       calls++;
       const outcome = outcomes.shift();
-      return outcome === undefined
-        ? Promise.resolve()
-        : Promise.reject(new TimeoutError('Cannot commit', { outcome }));
+      return outcome === undefined ? Promise.resolve() : Promise.reject(new TimeoutError('Cannot commit', { outcome }));
     };
     const store = new ClusterRows({ batch } as unknown as ClusterClient, 1);
     await store.batch([]);

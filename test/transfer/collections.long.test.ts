@@ -1,7 +1,6 @@
 /** Redis collections pass through the export of a key range and through an import whole, or not at all. */
+
 import { beforeAll, expect, it, vi } from 'vitest';
-import { exportedPages } from '../../src/transfer/redis-empty-key.js';
-import type { RowRange, RowStore } from '../../src/transfer/rows/row-store.js';
 import { SILENT_LOG } from '../../src/base/env.js';
 import type { Db } from '../../src/engine/db.js';
 import { openInspection } from '../../src/engine/inspect/open-inspection.js';
@@ -11,10 +10,12 @@ import { rangeOf } from '../../src/engine/requests.js';
 import { Reaper } from '../../src/redis/keyspace/reaper.js';
 import { ELEMENT_ROWS } from '../../src/redis/keyspace/row-keys.js';
 import { DamagedCollections } from '../../src/transfer/damaged-collections.js';
-import { DbRows } from '../../src/transfer/rows/db-rows.js';
 import { withCollections } from '../../src/transfer/export-collections.js';
 import type { ImportOptions } from '../../src/transfer/import.js';
 import { encodeRow } from '../../src/transfer/lines/row-line.js';
+import { exportedPages } from '../../src/transfer/redis-empty-key.js';
+import { DbRows } from '../../src/transfer/rows/db-rows.js';
+import type { RowRange, RowStore } from '../../src/transfer/rows/row-store.js';
 import { serve, serveAgain } from '../redis/backend/embedded/backend-fixture.js';
 import { countRows, run } from '../redis/keyspace/keyspace-fixture.js';
 import { importChecked } from './import-rows.js';
@@ -23,17 +24,13 @@ const MEMBERS = Array.from({ length: 30 }, (_, i) => `${i}`.padEnd(40, 'm'));
 
 async function exportOf(db: Db, range: RowRange): Promise<string[]> {
   const [store, lines] = [new DbRows(db), [] as string[]];
-  for await (const page of withCollections(exportedPages(store, range), range, store))
+  for await (const page of withCollections(exportedPages(store, range), range, store)) {
     lines.push(...page.map(encodeRow));
+  }
   return lines;
 }
 
-function importInto(
-  db: Db,
-  lines: readonly string[],
-  options: Partial<ImportOptions> = {},
-  store = new DbRows(db),
-) {
+function importInto(db: Db, lines: readonly string[], options: Partial<ImportOptions> = {}, store = new DbRows(db)) {
   const chunks = lines.map((line) => `${line}\n`);
   return importChecked(store, chunks, { batchBytes: 1000, ...options });
 }
@@ -61,12 +58,7 @@ beforeAll(async () => {
 });
 
 it('exports the rows of the collections of a range once, and in key order', async () => {
-  expect([lines.length, whole, limited, toEnd]).toEqual([
-    3 + 2 * 61 + 1,
-    5 + 4 * 61 + 1,
-    1 + 61,
-    1 + 4 * 61 + 1,
-  ]);
+  expect([lines.length, whole, limited, toEnd]).toEqual([3 + 2 * 61 + 1, 5 + 4 * 61 + 1, 1 + 61, 1 + 4 * 61 + 1]);
   const target = await serve();
   await importInto(target.db, lines);
   expect(await exportOf(target.db, {})).toEqual(lines);
@@ -77,9 +69,7 @@ it('exports the rows of the collections of a range once, and in key order', asyn
 it('shows no collection of a source that is cut off, and all of them once the import has continued', async () => {
   const { db } = await serve();
   for (const length of [3, 70, 124]) {
-    await expect(importInto(db, lines.slice(0, length))).rejects.toThrow(
-      'lacks elements of the Redis collection u:',
-    );
+    await expect(importInto(db, lines.slice(0, length))).rejects.toThrow('lacks elements of the Redis collection u:');
     expect((await exportOf(db, { prefix: 'u:' })).length).toBe(1);
   }
   expect((await importInto(db, lines)).to).toMatchObject({ rows: lines.length, bad: 0 });
@@ -110,9 +100,7 @@ it('leaves out a collection of which a bad line was skipped', async () => {
 it('does not mix in the elements that an abandoned import of an earlier export has left', async () => {
   const { db } = await serve();
   const onElementsLeft = vi.fn();
-  await expect(importInto(db, lines.slice(0, 70), { onElementsLeft })).rejects.toThrow(
-    'lacks elements',
-  );
+  await expect(importInto(db, lines.slice(0, 70), { onElementsLeft })).rejects.toThrow('lacks elements');
   expect(onElementsLeft).toHaveBeenCalledOnce();
   await importInto(db, later, { isRestart: true });
   expect(await exportOf(db, {})).toEqual(later);
@@ -140,14 +128,12 @@ it('takes the lines in any order, a renamed collection, and a later row of its k
   const target = await serve();
   const edited = lines.map((line) => line.replace('"u:a"', '"renamed"')).reverse();
   await importInto(target.db, [...edited, '{"key":"u:b","value":"later"}']);
-  expect(
-    Array.from(target.db.scan()).some(({ value }) => Buffer.from(value).toString() === 'krenamed'),
-  ).toBe(true);
+  expect(Array.from(target.db.scan()).some(({ value }) => Buffer.from(value).toString() === 'krenamed')).toBe(true);
   const { backend } = await serveAgain(target);
-  expect([
-    await run(backend, 0, 'SISMEMBER', 'renamed', MEMBERS[0]!),
-    await run(backend, 0, 'STRLEN', 'u:b'),
-  ]).toEqual(['1', '5']);
+  expect([await run(backend, 0, 'SISMEMBER', 'renamed', MEMBERS[0]!), await run(backend, 0, 'STRLEN', 'u:b')]).toEqual([
+    '1',
+    '5',
+  ]);
 });
 
 it('does not mix the elements in the last key range of an export into a collection that the database has', async () => {
@@ -172,8 +158,7 @@ it.each([
   const { backend, env } = await serveAgain(target);
   await run(backend, 0, 'SREM', 'u:a', MEMBERS[0]!);
   await new Reaper(backend, env.clock, SILENT_LOG).work();
-  const has = (key: string) =>
-    run(backend, 0, 'SMISMEMBER', key, MEMBERS[0]!, MEMBERS[29]!, 'added');
+  const has = (key: string) => run(backend, 0, 'SMISMEMBER', key, MEMBERS[0]!, MEMBERS[29]!, 'added');
   expect([await has('u:a'), await has('u:b'), await has('renamed')]).toEqual([
     'array 0 1 0',
     'array 1 1 0',
@@ -187,18 +172,15 @@ it('keeps a collection until its replacement is whole, also if the import resume
   const { db, backend, env } = target;
   await importInto(db, lines);
   for (const key of ['u:a', 'u:b']) await run(backend, 0, 'SADD', key, 'added');
-  await expect(importInto(db, lines.slice(0, 100), { nowMs: () => 1 })).rejects.toThrow(
-    'lacks elements',
-  );
+  await expect(importInto(db, lines.slice(0, 100), { nowMs: () => 1 })).rejects.toThrow('lacks elements');
   expect(await run(backend, 0, 'SMISMEMBER', 'u:a', MEMBERS[29]!, 'added')).toBe('array 1 1');
   await run(backend, 0, 'DEL', 'u:b');
   await new Reaper(backend, env.clock, SILENT_LOG).work();
   expect((await importInto(db, lines, { nowMs: () => 2 })).from.line).toBe(100);
   const served = await serveAgain(target);
-  for (const key of ['u:a', 'u:b'])
-    expect(await run(served.backend, 0, 'SMISMEMBER', key, ...MEMBERS, 'added')).toBe(
-      `array ${'1 '.repeat(30)}0`,
-    );
+  for (const key of ['u:a', 'u:b']) {
+    expect(await run(served.backend, 0, 'SMISMEMBER', key, ...MEMBERS, 'added')).toBe(`array ${'1 '.repeat(30)}0`);
+  }
 });
 
 it('keeps the new id of a collection whose first elements were written without their checkpoint', async () => {
@@ -216,10 +198,9 @@ it('keeps the new id of a collection whose first elements were written without t
   await expect(importInto(db, lines.slice(0, 50))).rejects.toThrow('lacks elements');
   expect((await importInto(db, lines)).from.line).toBe(50);
   const served = await serveAgain(target);
-  for (const key of ['u:a', 'u:b'])
-    expect(await run(served.backend, 0, 'SMISMEMBER', key, ...MEMBERS)).toBe(
-      `array${' 1'.repeat(30)}`,
-    );
+  for (const key of ['u:a', 'u:b']) {
+    expect(await run(served.backend, 0, 'SMISMEMBER', key, ...MEMBERS)).toBe(`array${' 1'.repeat(30)}`);
+  }
   expect(await countRows(served.backend, ELEMENT_ROWS)).toBe(2 * 60);
 });
 
@@ -239,8 +220,9 @@ it('does not import a collection whose elements lay in a corrupt block', async (
   const damaged = new DamagedCollections();
   const salvage = new Salvage(openInspection(env, workdir, {}), false, damaged.onLoss);
   const salvaged: string[] = [];
-  for await (const page of damaged.filter([[...salvage.read(rangeOf(FAMILY_DEFAULT, {}))]], false))
+  for await (const page of damaged.filter([[...salvage.read(rangeOf(FAMILY_DEFAULT, {}))]], false)) {
     salvaged.push(...page.map(encodeRow));
+  }
 
   const target = await serve();
   await expect(importInto(target.db, salvaged)).rejects.toThrow('lacks elements');

@@ -1,4 +1,5 @@
 /** DbRows. */
+
 import { describe, expect, it } from 'vitest';
 import { openDb } from '../../src/engine/db.js';
 import { DbRows } from '../../src/transfer/rows/db-rows.js';

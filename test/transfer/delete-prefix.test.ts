@@ -1,8 +1,9 @@
 /** deletePrefix. */
+
 import { expect, it } from 'vitest';
 import { openDb } from '../../src/engine/db.js';
-import { DbRows } from '../../src/transfer/rows/db-rows.js';
 import { deletePrefix } from '../../src/transfer/delete-prefix.js';
+import { DbRows } from '../../src/transfer/rows/db-rows.js';
 import { createDbEnv } from '../engine/db-fixture.js';
 
 it('deletes what begins with the prefix and nothing else, also at the end of all keys', async () => {

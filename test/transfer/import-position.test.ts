@@ -1,13 +1,10 @@
 /** ImportPositionStore decides where an import resumes, given the positions that its batches in flight have stored. */
+
 import { describe, expect, it } from 'vitest';
 import { openDb } from '../../src/engine/db.js';
 import { SYSTEM_FAMILY } from '../../src/requests/families.js';
+import { ImportPositionStore, type ImportPosition, START } from '../../src/transfer/import-position.js';
 import { DbRows } from '../../src/transfer/rows/db-rows.js';
-import {
-  ImportPositionStore,
-  type ImportPosition,
-  START,
-} from '../../src/transfer/import-position.js';
 import { createDbEnv } from '../engine/db-fixture.js';
 import { LocalMachine } from '../members/local-machine.js';
 
@@ -90,19 +87,16 @@ describe('ImportPositionStore', () => {
     ];
     for (const [i, store] of stores.entries()) await db.batch(store.reset(at(i + 1)));
     await db.batch((stores[1] as ImportPositionStore).clear());
-    expect(await Promise.all(stores.map((store) => store.load()))).toEqual([
-      at(1),
-      undefined,
-      at(3),
-    ]);
+    expect(await Promise.all(stores.map((store) => store.load()))).toEqual([at(1), undefined, at(3)]);
   });
 
   it('begins again when the positions are of several runs', async () => {
     await using db = await openDb(createDbEnv(), '/db');
     const { notes } = new DbRows(db);
-    const [one, other] = [1, 2].map(
-      (run) => new ImportPositionStore({ ...notes, run }, 'rows', 'default'),
-    ) as [ImportPositionStore, ImportPositionStore];
+    const [one, other] = [1, 2].map((run) => new ImportPositionStore({ ...notes, run }, 'rows', 'default')) as [
+      ImportPositionStore,
+      ImportPositionStore,
+    ];
     await db.batch(one.reset(START));
     for (const ordinal of [1, 2, 3, 4]) await db.batch([one.put(at(ordinal))]);
     expect(await other.load()).toEqual(at(4));

@@ -1,14 +1,11 @@
 /** Imports JSON lines with the checks that `nokv import` applies to Redis collections. */
+
 import { Readable } from 'node:stream';
 import { checkRedisRows } from '../../src/transfer/check-redis-rows.js';
 import { type ImportOptions, importLines } from '../../src/transfer/import.js';
 import type { RowStore } from '../../src/transfer/rows/row-store.js';
 
-export function importChecked(
-  store: RowStore,
-  chunks: readonly string[],
-  options: Partial<ImportOptions> = {},
-) {
+export function importChecked(store: RowStore, chunks: readonly string[], options: Partial<ImportOptions> = {}) {
   return importLines(store, Readable.from(chunks.map((chunk) => Buffer.from(chunk))), {
     source: 'rows.jsonl',
     columnFamily: 'default',

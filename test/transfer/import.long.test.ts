@@ -1,4 +1,5 @@
 /** Tests importLines: resume positions, bad lines, and the state after any kind of interruption. */
+
 import { describe, expect, it } from 'vitest';
 import { NokvError } from '../../src/base/errors.js';
 import { Prng } from '../../src/base/prng.js';
@@ -6,11 +7,11 @@ import { openDb, type Db } from '../../src/engine/db.js';
 import { SYSTEM_FAMILY } from '../../src/requests/families.js';
 import { LOSE_UNSYNCED } from '../../src/sim/env/mem-crash.js';
 import type { SimEnv } from '../../src/sim/env/sim-env.js';
-import { DbRows } from '../../src/transfer/rows/db-rows.js';
 import { importLines, type ImportOptions } from '../../src/transfer/import.js';
 import { encodeRow } from '../../src/transfer/lines/row-line.js';
-import { seeds } from '../support/depth.js';
+import { DbRows } from '../../src/transfer/rows/db-rows.js';
 import { createDbEnv } from '../engine/db-fixture.js';
+import { seeds } from '../support/depth.js';
 import { rejectionOf } from '../support/outcomes.js';
 
 const OPTIONS: ImportOptions = {
@@ -62,11 +63,7 @@ describe('importLines', () => {
   it('writes every row, in batches, and leaves no position behind', async () => {
     await using db = await openDb(createDbEnv(1), '/db');
     const lines = sampleLines(100);
-    const { from, to, batches } = await importLines(
-      new DbRows(db),
-      chunksOf(textOf(lines)),
-      OPTIONS,
-    );
+    const { from, to, batches } = await importLines(new DbRows(db), chunksOf(textOf(lines)), OPTIONS);
     expect(from.offset).toBe(0);
     expect(to).toMatchObject({ rows: 120, line: 120, bad: 0, offset: textOf(lines).length });
     expect(batches).toBeGreaterThan(10);
@@ -101,8 +98,7 @@ describe('importLines', () => {
     const env = createDbEnv(1);
     await using db = await openDb(env, '/db');
     const nowMs = env.clock.nowMs();
-    const lineOf = (key: string, expires_at: number): string =>
-      JSON.stringify({ key, value: 'v', expires_at });
+    const lineOf = (key: string, expires_at: number): string => JSON.stringify({ key, value: 'v', expires_at });
     const lines = [lineOf('a', nowMs + 1000), lineOf('b', nowMs), lineOf('c', nowMs - 1000)];
     const options = { ...OPTIONS, nowMs: () => env.clock.nowMs() };
     const { to } = await importLines(new DbRows(db), chunksOf(textOf(lines)), options);
@@ -148,7 +144,8 @@ describe('importLines', () => {
       expect(contentOf(again), `killed at write ${i}`).toEqual(contentAfter(lines));
       expect(to).toMatchObject({ rows: lines.length, line: lines.length, offset: text.length });
     }
-    // The exceptions are a kill at the first write, which records the start, and at the last, which completes the import.
+    // The exceptions are a kill at the first write, which records the start, and at the last, which completes the
+    // import.
     expect(continued).toBeGreaterThan(killed.length - 4);
   });
 
@@ -161,9 +158,7 @@ describe('importLines', () => {
       expect(slotsIn(db)).toHaveLength(4);
     };
     const cut = (options: Partial<ImportOptions>): Promise<unknown> =>
-      importLines(new DbRows(db), chunksOf(bad), { ...OPTIONS, onStart, ...options }).catch(
-        () => undefined,
-      );
+      importLines(new DbRows(db), chunksOf(bad), { ...OPTIONS, onStart, ...options }).catch(() => undefined);
     await cut({});
     expect(positionsIn(db)).toBeGreaterThan(1);
     await cut({});
@@ -200,8 +195,7 @@ describe('importLines', () => {
       // The memtable is so small that batches stall, and are in flight together.
       const db = await openDb(env, '/db', { memtableBytes: 64 * 1024 });
       // The header of a segment is written ahead of time, and its failure would fail no batch.
-      const hasHeader = (path: string): boolean =>
-        path.endsWith('.wal') && env.fs.peek(path)?.length !== 0;
+      const hasHeader = (path: string): boolean => path.endsWith('.wal') && env.fs.peek(path)?.length !== 0;
       const fault = env.fs.injectFault({ op: 'write', path: hasHeader, nth, errno: 'EIO' });
       const run = importLines(new DbRows(db), chunksOf(textOf(lines)), {
         ...OPTIONS,
@@ -300,9 +294,7 @@ describe('importLines', () => {
         });
       }
       expect(contentOf(db)).toHaveLength(37);
-      expect(contentOf(db)).toContain(
-        '{"key":"key:0020","value":"the value from before the import"}',
-      );
+      expect(contentOf(db)).toContain('{"key":"key:0020","value":"the value from before the import"}');
       await run(lines, { isRestart: true });
       expect([contentOf(db), positionsIn(db)]).toEqual([contentAfter(lines), 0]);
     });
@@ -329,13 +321,11 @@ describe('importLines', () => {
     await using db = await openDb(createDbEnv(1), '/db');
     const lines = sampleLines(30);
     const bad = [...lines.slice(0, 20), '{"key":5}', ...lines.slice(20)];
-    await expect(importLines(new DbRows(db), chunksOf(textOf(bad)), OPTIONS)).rejects.toMatchObject(
-      {
-        code: 'NOKV_INVALID',
-        message: 'Cannot import line 21 of rows.jsonl: "key" is not a string',
-        details: { line: 21, offset: textOf(lines.slice(0, 20)).length },
-      },
-    );
+    await expect(importLines(new DbRows(db), chunksOf(textOf(bad)), OPTIONS)).rejects.toMatchObject({
+      code: 'NOKV_INVALID',
+      message: 'Cannot import line 21 of rows.jsonl: "key" is not a string',
+      details: { line: 21, offset: textOf(lines.slice(0, 20)).length },
+    });
     expect(contentOf(db)).toEqual(contentAfter(lines.slice(0, 20)));
     const { from } = await importLines(new DbRows(db), chunksOf(textOf(lines)), OPTIONS);
     expect(from).toMatchObject({ rows: 20, line: 20 });
@@ -409,14 +399,10 @@ describe('encodeRow', () => {
         const value = 'v'.repeat(random.u32() % 3000) + String.fromCodePoint(random.u32() % 128);
         byKey.set(key, JSON.stringify({ key, value }));
       }
-      const { to } = await importLines(
-        new DbRows(db),
-        chunksOf(textOf([...byKey.values()]), 4096),
-        {
-          ...OPTIONS,
-          batchBytes: 64 * 1024,
-        },
-      );
+      const { to } = await importLines(new DbRows(db), chunksOf(textOf([...byKey.values()]), 4096), {
+        ...OPTIONS,
+        batchBytes: 64 * 1024,
+      });
       expect(to.rows).toBe(byKey.size);
       const keys = [...byKey.keys()].sort((a, b) => Buffer.compare(Buffer.from(a), Buffer.from(b)));
       expect(contentOf(db), `seed ${seed}`).toEqual(keys.map((key) => byKey.get(key)));

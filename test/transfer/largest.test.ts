@@ -1,4 +1,5 @@
 /** findLargest. */
+
 import { describe, expect, it } from 'vitest';
 import { type Db, openDb } from '../../src/engine/db.js';
 import { findLargest, type Largest } from '../../src/transfer/largest.js';

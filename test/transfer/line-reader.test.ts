@@ -1,4 +1,5 @@
 /** LineReader. */
+
 import { describe, expect, it } from 'vitest';
 import { crc32Of } from '../../src/base/bytes/crc32.js';
 import { Prng } from '../../src/base/prng.js';

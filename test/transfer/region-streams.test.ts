@@ -1,20 +1,20 @@
 /** An import into a cluster writes region by region. */
+
 import { describe, expect, it } from 'vitest';
-import type { RowWrite } from '../../src/transfer/rows/row-store.js';
 import { BusyError, TimeoutError } from '../../src/base/errors.js';
 import { ClusterClient } from '../../src/client/cluster-client.js';
 import { reachCluster } from '../../src/client/reach-cluster.js';
 import { SERIAL_BYTES } from '../../src/redis/keyspace/element-keys.js';
 import { OWNER_ROWS } from '../../src/redis/keyspace/row-keys.js';
-import { ClusterRows } from '../../src/transfer/rows/cluster-rows.js';
 import { importLines } from '../../src/transfer/import.js';
+import { ClusterRows } from '../../src/transfer/rows/cluster-rows.js';
 import { RegionStreams } from '../../src/transfer/rows/region-streams.js';
+import type { RowWrite } from '../../src/transfer/rows/row-store.js';
 import { intercept, refusal } from '../client/support/intercept.js';
 import { FOUR_REGIONS, type SimulatedCluster, startCluster } from '../support/simulated-cluster.js';
 import { text } from '../support/utf8.js';
 
-const puts = (keys: string): RowWrite[] =>
-  Array.from(keys, (key) => ({ type: 'put', key, value: '' }));
+const puts = (keys: string): RowWrite[] => Array.from(keys, (key) => ({ type: 'put', key, value: '' }));
 const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
 /** Streams on a cluster that is cut at `cut`, and whose writes end when the test says so. */
@@ -25,18 +25,14 @@ function byHand() {
       regionOf: (key) => ((text(key) ?? '') < site.cut ? 1 : 2),
       run: (_name, call) =>
         new Promise((resolve, reject) => {
-          const keys =
-            call.kind === 'write' ? call.operations.map(({ key }) => text(key)).join('') : '';
+          const keys = call.kind === 'write' ? call.operations.map(({ key }) => text(key)).join('') : '';
           site.sent.push(keys);
-          site.ends.set(keys, (error) =>
-            error ? reject(error) : resolve({ kind: 'write', unmet: -1 }),
-          );
+          site.ends.set(keys, (error) => (error ? reject(error) : resolve({ kind: 'write', unmet: -1 })));
         }),
     },
     { sleep: () => Promise.resolve() },
   );
-  const write = (keys: string): Promise<unknown> =>
-    streams.write(puts(keys)).catch((error: unknown) => error);
+  const write = (keys: string): Promise<unknown> => streams.write(puts(keys)).catch((error: unknown) => error);
   const end = (keys: string, error?: Error): Promise<void> => {
     site.ends.get(keys)?.(error);
     return turn();
@@ -82,11 +78,7 @@ describe('an import into a cluster', () => {
   }));
   const LAST = Object.fromEntries(ROWS.map(({ key, value }) => [key, value]));
 
-  async function importInto(
-    world: SimulatedCluster,
-    rows: readonly object[],
-    pause?: () => Promise<unknown>,
-  ) {
+  async function importInto(world: SimulatedCluster, rows: readonly object[], pause?: () => Promise<unknown>) {
     const env = world.clientEnv();
     const { calls, nodes } = await reachCluster(env, world.addresses);
     const client = new ClusterClient(env, calls, nodes);
@@ -118,8 +110,7 @@ describe('an import into a cluster', () => {
     intercept((call, handle) => {
       if (call.kind === 'prewrite') prewrites++;
       const fails =
-        call.kind === 'write' &&
-        call.operations.some((one) => one.type === 'put' && text(one.value) === failing);
+        call.kind === 'write' && call.operations.some((one) => one.type === 'put' && text(one.value) === failing);
       return fails ? refusal('NOKV_NO_SPACE') : handle();
     });
     await expect(world.settled(importInto(world, ROWS))).rejects.toMatchObject({
@@ -146,35 +137,33 @@ describe('an import into a cluster', () => {
     ['nothing', ['load', 'load ends', 'batch', 'batch ends', 'load', 'load ends']],
     ['load', ['load', 'load ends']],
     ['batch', ['load', 'load ends', 'batch', 'batch ends']],
-  ])(
-    'writes an owner row of Redis alone, and nothing after a failure (%s fails)',
-    async (failing, expected) => {
-      const owner = Buffer.concat([OWNER_ROWS.start, Buffer.alloc(SERIAL_BYTES, 'a')]);
-      const calls: string[] = [];
-      const note = (name: string) => async (): Promise<void> => {
-        calls.push(name);
-        await turn();
-        calls.push(`${name} ends`);
-        if (name === failing) throw new Error(name);
-      };
-      async function* input(): AsyncGenerator<Uint8Array, void, void> {
-        for (const key of [{ key: 'a' }, { key_base64: owner.toString('base64') }, { key: 'z' }])
-          yield Buffer.from(`${JSON.stringify({ value: '', ...key })}\n`);
+  ])('writes an owner row of Redis alone, and nothing after a failure (%s fails)', async (failing, expected) => {
+    const owner = Buffer.concat([OWNER_ROWS.start, Buffer.alloc(SERIAL_BYTES, 'a')]);
+    const calls: string[] = [];
+    const note = (name: string) => async (): Promise<void> => {
+      calls.push(name);
+      await turn();
+      calls.push(`${name} ends`);
+      if (name === failing) throw new Error(name);
+    };
+    async function* input(): AsyncGenerator<Uint8Array, void, void> {
+      for (const key of [{ key: 'a' }, { key_base64: owner.toString('base64') }, { key: 'z' }]) {
+        yield Buffer.from(`${JSON.stringify({ value: '', ...key })}\n`);
       }
-      const options = { source: 'rows', isRestart: false, isSkippingBad: false, batchBytes: 1 };
-      const store = { batch: note('batch'), load: note('load') };
-      const run = importLines(store, input(), {
-        columnFamily: 'default',
-        nowMs: () => 0,
-        ...options,
-      });
-      expect(
-        await run.then(
-          () => 'nothing',
-          (error: unknown) => (error as Error).message,
-        ),
-      ).toBe(failing);
-      expect(calls).toEqual(expected);
-    },
-  );
+    }
+    const options = { source: 'rows', isRestart: false, isSkippingBad: false, batchBytes: 1 };
+    const store = { batch: note('batch'), load: note('load') };
+    const run = importLines(store, input(), {
+      columnFamily: 'default',
+      nowMs: () => 0,
+      ...options,
+    });
+    expect(
+      await run.then(
+        () => 'nothing',
+        (error: unknown) => (error as Error).message,
+      ),
+    ).toBe(failing);
+    expect(calls).toEqual(expected);
+  });
 });

@@ -1,8 +1,9 @@
 /** A repair must not upgrade a workdir, because its owner may still want to go back to the previous release. */
+
 import { readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { repairWorkdir } from '../../src/transfer/salvage.js';
+import { runBlocking } from '../../src/base/files/sync-steps.js';
 import { ManifestLog } from '../../src/engine/manifest/manifest-log.js';
 import { readManifest } from '../../src/engine/manifest/manifest-reader.js';
 import { manifestInit } from '../../src/engine/tree.js';
@@ -10,8 +11,8 @@ import { createNodeEnv } from '../../src/env/node-env.js';
 import { open } from '../../src/index.js';
 import { hasNewLayout } from '../../src/redis/backend/embedded/new-layouts.js';
 import { emptyChunkedHead } from '../../src/redis/keyspace/chunked-string.js';
+import { repairWorkdir } from '../../src/transfer/salvage.js';
 import { temporaryDirectory } from '../env/temp-directory.js';
-import { runBlocking } from '../../src/base/files/sync-steps.js';
 
 const OPTIONS = {
   keepDoubtful: false,
@@ -28,9 +29,7 @@ it.each([
   const home = temporaryDirectory();
   const [env, workdir, out] = [createNodeEnv(), join(home, 'old'), join(home, 'new')];
   env.fs.makeDirectory(workdir);
-  runBlocking(
-    ManifestLog.createSteps(env.fs, workdir, { ...manifestInit(env, 1), formatVersion }, 1),
-  ).close();
+  runBlocking(ManifestLog.createSteps(env.fs, workdir, { ...manifestInit(env, 1), formatVersion }, 1)).close();
   await repairWorkdir(workdir, out, OPTIONS);
   expect(readManifest(env.fs, out).header?.formatVersion).toBe(expected);
 });
@@ -45,8 +44,7 @@ it.each([
   await db.put('key', value);
   await db.flush();
   await db.close();
-  for (const name of readdirSync(workdir))
-    if (name.startsWith('MANIFEST')) rmSync(join(workdir, name));
+  for (const name of readdirSync(workdir)) if (name.startsWith('MANIFEST')) rmSync(join(workdir, name));
   expect(await repairWorkdir(workdir, out, OPTIONS)).toMatchObject({ rows: 1 });
   expect(readManifest(createNodeEnv().fs, out).header?.formatVersion).toBe(expected);
 });

@@ -1,9 +1,10 @@
 /** A failed repair removes its own output, and nothing else. */
+
 import { existsSync, readdirSync, renameSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { repairWorkdir } from '../../src/transfer/salvage.js';
 import { open } from '../../src/index.js';
+import { repairWorkdir } from '../../src/transfer/salvage.js';
 import { temporaryDirectory } from '../env/temp-directory.js';
 
 const OPTIONS = {

@@ -1,10 +1,7 @@
 /** The rules of row filters, as docs/guides/filters.md states them. */
+
 import { expect, it } from 'vitest';
-import {
-  CONDITIONS_MAX,
-  FILTER_LENGTH_MAX,
-  rowFilter,
-} from '../../src/transfer/filter/row-filter.js';
+import { CONDITIONS_MAX, FILTER_LENGTH_MAX, rowFilter } from '../../src/transfer/filter/row-filter.js';
 import { viewFilter } from '../../src/transfer/filter/view-filter.js';
 
 const ROW = {
@@ -29,44 +26,15 @@ const ROW = {
   url: 'x?a=1',
 };
 
-const holds = (condition: string, value: unknown = ROW): unknown =>
-  rowFilter([condition])?.('key', value);
-const finds = (text: string, value: unknown = ROW): unknown =>
-  rowFilter([], text)?.('Key:1', value);
+const holds = (condition: string, value: unknown = ROW): unknown => rowFilter([condition])?.('key', value);
+const finds = (text: string, value: unknown = ROW): unknown => rowFilter([], text)?.('Key:1', value);
 
 it.each([
-  ...[
-    'cents<0',
-    ' cents <= -5 ',
-    'cents>=-5.0',
-    'cents=-5',
-    'cents!="-5"',
-    'cents={"$bigint":"-5"}',
-  ],
-  ...[
-    'zip="10115"',
-    'zip!=10115',
-    'zip>"1"',
-    'zip~011',
-    'title~crash',
-    'title~οδοσ',
-    'title~(a.*b)',
-  ],
+  ...['cents<0', ' cents <= -5 ', 'cents>=-5.0', 'cents=-5', 'cents!="-5"', 'cents={"$bigint":"-5"}'],
+  ...['zip="10115"', 'zip!=10115', 'zip>"1"', 'zip~011', 'title~crash', 'title~οδοσ', 'title~(a.*b)'],
   ...['big=9007199254740993', 'big>9007199254740992', 'big>0.5', 'double=12345678901234567000'],
-  ...[
-    'nan={"$number":"NaN"}',
-    'paid=false',
-    'paid!=null',
-    'email=null',
-    'absent=null',
-    'absent!=1',
-  ],
-  ...[
-    'created>=2026-01-01',
-    'created<2026-01-02',
-    'created=2026-01-01T11:00+01:00',
-    'created~2026-01',
-  ],
+  ...['nan={"$number":"NaN"}', 'paid=false', 'paid!=null', 'email=null', 'absent=null', 'absent!=1'],
+  ...['created>=2026-01-01', 'created<2026-01-02', 'created=2026-01-01T11:00+01:00', 'created~2026-01'],
   ...['created>{"$date":"2026-01-01"}', 'iso>=2026-01-01', 'iso<2026-01-02'],
   ...['address.city="New York"', 'address.city=New York', 'address~york', '"a.b".first name=Ada'],
   ...['tags=gift', 'tags=nested', 'tags.0=gift', 'tags!=other', 'none.0=null', 'none!=null'],
@@ -79,31 +47,9 @@ it.each([
 
 it.each([
   ...['cents>0', 'cents<-5', 'cents="-5"', 'cents!=-5', 'zip=10115', 'zip>1', 'title=a crash'],
-  ...[
-    'title~A.*Crash',
-    'big=9007199254740992',
-    'nan<0',
-    'nan>=0',
-    'paid=0',
-    'paid=null',
-    'email<1',
-  ],
-  ...[
-    'absent<1',
-    'absent~a',
-    'absent!=null',
-    'created=2026-01-01',
-    'created>0',
-    'created>"2026-01-01"',
-  ],
-  ...[
-    'address=null',
-    'address~city',
-    'a.b.first name=Ada',
-    'tags!=gift',
-    'tags.1=gift',
-    'none=null',
-  ],
+  ...['title~A.*Crash', 'big=9007199254740992', 'nan<0', 'nan>=0', 'paid=0', 'paid=null', 'email<1'],
+  ...['absent<1', 'absent~a', 'absent!=null', 'created=2026-01-01', 'created>0', 'created>"2026-01-01"'],
+  ...['address=null', 'address~city', 'a.b.first name=Ada', 'tags!=gift', 'tags.1=gift', 'none=null'],
   ...['items.0.price>100', 'constructor.name=Object'],
 ])('%s does not hold', (condition) => {
   expect(holds(condition)).toBe(false);
@@ -141,10 +87,10 @@ it('combines the conditions and the text by AND, up to a limit', () => {
 });
 
 it('finds text in the key and in values of any type, but not in names', () => {
-  for (const text of ['kEY:', 'NESTED', 'admin', '740993', '-5', 'nan', '01T10', '(a.*b)'])
+  for (const text of ['kEY:', 'NESTED', 'admin', '740993', '-5', 'nan', '01T10', '(a.*b)']) {
     expect(finds(text), text).toBe(true);
-  for (const text of ['cents', 'false', 'null', '.*y', '[a-z]', '\\'])
-    expect(finds(text), text).toBe(false);
+  }
+  for (const text of ['cents', 'false', 'null', '.*y', '[a-z]', '\\']) expect(finds(text), text).toBe(false);
 });
 
 it('finds text across the windows of a large value', () => {
@@ -155,8 +101,7 @@ it('finds text across the windows of a large value', () => {
 
 it('gives a value that is not an object no fields', () => {
   expect([holds('.>4', 5), holds('.=a', 'a'), holds('.=null', null)]).toEqual([true, true, true]);
-  for (const value of [5, 'a', null, undefined, Buffer.from('a')])
-    expect(holds('length>0', value)).toBe(false);
+  for (const value of [5, 'a', null, undefined, Buffer.from('a')]) expect(holds('length>0', value)).toBe(false);
   expect(holds('__proto__.a=1', JSON.parse('{"__proto__":{"a":1}}'))).toBe(true);
 });
 
@@ -194,38 +139,32 @@ it.each([
 it('compares a number with text that spells a number, but only in Redis keys', () => {
   const values = ['9', '30', '100', '18.0', '-2e1', '030', ' 30', '', 'old', '9007199254740993'];
   const found = (condition: string, flags: object = { redis: true }): string[] =>
-    values.filter((age) =>
-      viewFilter({ ...flags, where: [condition] })?.('key', new Map([['age', age]])),
-    );
+    values.filter((age) => viewFilter({ ...flags, where: [condition] })?.('key', new Map([['age', age]])));
   expect(found('age>18')).toEqual(['30', '100', '9007199254740993']);
   expect(found('age<=18', { 'redis-db': 1 })).toEqual(['9', '18.0', '-2e1']);
   expect(found('age=18')).toEqual(['18.0']);
   expect(found('age!=18')).toHaveLength(values.length - 1);
-  expect([found('age=9007199254740993'), found('age=9007199254740992')]).toEqual([
-    ['9007199254740993'],
-    [],
-  ]);
+  expect([found('age=9007199254740993'), found('age=9007199254740992')]).toEqual([['9007199254740993'], []]);
   expect([found('age=030'), found('age="18"')]).toEqual([['030'], []]);
   expect(found('age>18', { 'value-encoding': 'json' })).toEqual([]);
   const large = viewFilter({ redis: true, where: ['.>18'] });
-  expect(
-    [Buffer.from('100'), Buffer.from('9'), ['a', '19']].map((value) => large?.('key', value)),
-  ).toEqual([true, false, true]);
+  expect([Buffer.from('100'), Buffer.from('9'), ['a', '19']].map((value) => large?.('key', value))).toEqual([
+    true,
+    false,
+    true,
+  ]);
 });
 
-it.each([NaN, Infinity, -Infinity])(
-  'finds %d as JavaScript writes it, and still finds that text',
-  (number) => {
-    const values = [number, String(number), 1, '1', null];
-    for (const hasNumbersAsText of [false, true]) {
-      const found = (condition: string) =>
-        values.filter((x) => rowFilter([condition], '', { hasNumbersAsText })!('', { x }));
-      expect(found(`x=${number}`)).toEqual([number, String(number)]);
-      expect(found(`x!=${number}`)).toEqual([1, '1', null]);
-      expect(found(`x="${number}"`)).toEqual([String(number)]);
-    }
-  },
-);
+it.each([NaN, Infinity, -Infinity])('finds %d as JavaScript writes it, and still finds that text', (number) => {
+  const values = [number, String(number), 1, '1', null];
+  for (const hasNumbersAsText of [false, true]) {
+    const found = (condition: string) =>
+      values.filter((x) => rowFilter([condition], '', { hasNumbersAsText })!('', { x }));
+    expect(found(`x=${number}`)).toEqual([number, String(number)]);
+    expect(found(`x!=${number}`)).toEqual([1, '1', null]);
+    expect(found(`x="${number}"`)).toEqual([String(number)]);
+  }
+});
 
 it('finds a date outside the years 0 to 9999 as the data browser shows it', () => {
   const values = [new Date(8.64e15), new Date(-1e14), new Date(0), '+123456-78-90'];

@@ -1,4 +1,5 @@
 /** encodeRow and parseRow. */
+
 import { describe, expect, it } from 'vitest';
 import { MIB } from '../../src/base/limits.js';
 import { Prng } from '../../src/base/prng.js';
@@ -11,12 +12,7 @@ describe('encodeRow', () => {
   it.each([
     ['text', bytes('user:42'), bytes('Ada'), '{"key":"user:42","value":"Ada"}'],
     ['an empty value', bytes('k'), bytes(''), '{"key":"k","value":""}'],
-    [
-      'what JSON must escape',
-      bytes('a"b\\c'),
-      bytes('\n\t\0/'),
-      String.raw`{"key":"a\"b\\c","value":"\n\t\u0000/"}`,
-    ],
+    ['what JSON must escape', bytes('a"b\\c'), bytes('\n\t\0/'), String.raw`{"key":"a\"b\\c","value":"\n\t\u0000/"}`],
     ['other letters as they are', bytes('é'), bytes('日本😀'), '{"key":"é","value":"日本😀"}'],
     [
       'bytes that are no UTF-8 as base64, each field by itself',
@@ -32,9 +28,7 @@ describe('encodeRow', () => {
   it('writes the expiry time of a row, and omits it for a row without one', () => {
     const row = { key: bytes('k'), value: bytes('v') };
     expect(encodeRow({ ...row, expiresAt: 0 })).toBe('{"key":"k","value":"v"}');
-    expect(encodeRow({ ...row, expiresAt: 1766031554000 })).toBe(
-      '{"key":"k","value":"v","expires_at":1766031554000}',
-    );
+    expect(encodeRow({ ...row, expiresAt: 1766031554000 })).toBe('{"key":"k","value":"v","expires_at":1766031554000}');
   });
 
   it('writes a large value as base64 when escapes would make it longer, and never a line that import refuses', () => {
@@ -113,19 +107,13 @@ describe('parseRow', () => {
   });
 
   it('treats field names, quotes and escapes inside keys and values as data', () => {
-    for (const text of [
-      'key',
-      '"key":',
-      '\\"key":"value"\\',
-      '\\',
-      '\u0001"value"',
-      'value\\\\"',
-    ]) {
+    for (const text of ['key', '"key":', '\\"key":"value"\\', '\\', '\u0001"value"', 'value\\\\"']) {
       for (const name of ['key', 'value_base64']) {
         const value = name === 'key' ? text : Buffer.from(text).toString('base64');
         const fields = { [name]: value, [name === 'key' ? 'value' : 'key']: text };
-        for (const line of [JSON.stringify(fields), JSON.stringify(fields, null, 1)])
+        for (const line of [JSON.stringify(fields), JSON.stringify(fields, null, 1)]) {
           expect(parseRow(line), line).not.toHaveProperty('problem');
+        }
       }
     }
   });
@@ -139,11 +127,7 @@ describe('parseRow', () => {
     ['no object', '["key","value"]', /^it is not a JSON object$/],
     ['null', 'null', /^it is not a JSON object$/],
     ['no key', '{"value":"b"}', /^it has neither "key" nor "key_base64"$/],
-    [
-      'two keys',
-      '{"key":"a","key_base64":"Yg==","value":"b"}',
-      /^"key_base64" and "key" hold different/,
-    ],
+    ['two keys', '{"key":"a","key_base64":"Yg==","value":"b"}', /^"key_base64" and "key" hold different/],
     [
       'two values, one as text',
       '{"key":"a","value":"Yg==","value_base64":"Yg==","value_utf8":"c"}',
@@ -156,19 +140,11 @@ describe('parseRow', () => {
     ],
     ['seconds', '{"key":"a","value":"b","expires_at":1766031554}', /^"expires_at" is not a time/],
     ['a date', '{"key":"a","value":"b","expires_at":"2026-12-18"}', /^"expires_at" is not a time/],
-    [
-      'two times',
-      '{"expires_at":0,"key":"a","value":"b","expires_at":1766031554000}',
-      /^it has a duplicate field$/,
-    ],
+    ['two times', '{"expires_at":0,"key":"a","value":"b","expires_at":1766031554000}', /^it has a duplicate field$/],
     ['no value', '{"key":"a"}', /^it has neither "value" nor/],
     ['a number', '{"key":"a","value":1}', /^"value" is not a string$/],
     ['an unknown field', '{"key":"a","valeu":"b"}', /^it has an unknown field "valeu"$/],
-    [
-      'an end beside a row',
-      '{"key":"a","value":"b","end":true}',
-      /^it has an unknown field "end"$/,
-    ],
+    ['an end beside a row', '{"key":"a","value":"b","end":true}', /^it has an unknown field "end"$/],
     ['an end beside a key', '{"end":true,"key_base64":"YQ=="}', /^it has an unknown field "end"$/],
     ['a long key', `{"key":"${'é'.repeat(32_768)}","value":""}`, /^its key has 65536 bytes/],
     ['bad base64', '{"key_base64":"YQ=","value":"b"}', /^"key_base64" is not padded base64/],
@@ -176,21 +152,9 @@ describe('parseRow', () => {
     ['a key given twice', '{"key":"a","key":"b","value":"c"}', /^it has a duplicate field$/],
     ['a value given twice', '{"key":"a","value":"b","value":"c"}', /^it has a duplicate field$/],
     ['the same twice', '{"value":"","key":"a","value":""}', /^it has a duplicate field$/],
-    [
-      'another type first',
-      '{"key":{"key":[1]},"key":"a","value":""}',
-      /^it has a duplicate field$/,
-    ],
-    [
-      'base64 given twice',
-      '{"key_base64":"YQ==","value":"b","key_base64":"Yg=="}',
-      /^it has a duplicate field$/,
-    ],
-    [
-      'a name spelled differently',
-      String.raw`{"key":"a","value":"b","\u006bey":"c"}`,
-      /^it has a duplicate field$/,
-    ],
+    ['another type first', '{"key":{"key":[1]},"key":"a","value":""}', /^it has a duplicate field$/],
+    ['base64 given twice', '{"key_base64":"YQ==","value":"b","key_base64":"Yg=="}', /^it has a duplicate field$/],
+    ['a name spelled differently', String.raw`{"key":"a","value":"b","\u006bey":"c"}`, /^it has a duplicate field$/],
     ['half a pair', String.raw`{"key":"a","value":"\ud83d"}`, /^"value" has half a surrogate/],
   ])('says what is wrong with %s', (_what, line, problem) => {
     expect(parseRow(line)).toEqual({ problem: expect.stringMatching(problem) as unknown });

@@ -1,4 +1,5 @@
 /** The conformance tests for every RowStore. `open` returns an empty store and its clock. */
+
 import { expect, it } from 'vitest';
 import type { RowRange, RowStore, StoredRow } from '../../src/transfer/rows/row-store.js';
 import { utf8 } from '../support/utf8.js';
@@ -58,14 +59,8 @@ export function rowStoreCases(open: () => Promise<OpenedStore>): void {
     expect(await scanned(store, { reverse: true })).toEqual(keys.map(rowOf).reverse());
     const range = { gte: '010', lt: '020' };
     expect(await scanned(store, range)).toEqual(keys.slice(10, 20).map(rowOf));
-    expect(await scanned(store, { ...range, reverse: true, limit: 2 })).toEqual(
-      ['019', '018'].map(rowOf),
-    );
-    expect(await scanned(store, { prefix: '69', limit: 3, keysOnly: true })).toEqual([
-      '690=@0',
-      '691=@0',
-      '692=@0',
-    ]);
+    expect(await scanned(store, { ...range, reverse: true, limit: 2 })).toEqual(['019', '018'].map(rowOf));
+    expect(await scanned(store, { prefix: '69', limit: 3, keysOnly: true })).toEqual(['690=@0', '691=@0', '692=@0']);
     expect(await scanned(store, { limit: 0 })).toEqual([]);
     expect(await scanned(store, { prefix: 'none' })).toEqual([]);
     await store.close();
@@ -88,9 +83,7 @@ export function rowStoreCases(open: () => Promise<OpenedStore>): void {
     for await (const page of store.scan({})) {
       if (rows === 0) await store.batch(keys.map((key) => ({ type: 'del', key })));
       rows += page.length;
-      expect(new Set(page.map(({ value }) => String(Buffer.from(value))))).toEqual(
-        new Set(['old']),
-      );
+      expect(new Set(page.map(({ value }) => String(Buffer.from(value))))).toEqual(new Set(['old']));
     }
     expect(rows).toBe(1000);
     await store.close();

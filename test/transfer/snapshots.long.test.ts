@@ -1,6 +1,6 @@
 /** What an export reads from a simulated cluster, and from the workdir of one of its stores. */
+
 import { expect, it } from 'vitest';
-import type { RowPages } from '../../src/transfer/rows/row-store.js';
 import { Prng } from '../../src/base/prng.js';
 import { reachCluster } from '../../src/client/reach-cluster.js';
 import { type Db, openDb } from '../../src/engine/db.js';
@@ -8,6 +8,7 @@ import { encodeHead } from '../../src/redis/keyspace/head.js';
 import { SeedHooks } from '../../src/sim/hooks.js';
 import { ClusterRowSnapshot } from '../../src/transfer/cluster-snapshot.js';
 import { DbRows } from '../../src/transfer/rows/db-rows.js';
+import type { RowPages } from '../../src/transfer/rows/row-store.js';
 import { StoreSnapshot } from '../../src/transfer/store-snapshot.js';
 import { halfCommitter } from '../client/support/half-committer.js';
 import { SimulatedCluster, startCluster, timesOf } from '../support/simulated-cluster.js';
@@ -18,54 +19,44 @@ const TIMES = timesOf(250);
 
 async function rowsOf(pages: RowPages): Promise<string> {
   const rows = [];
-  for await (const page of pages)
-    rows.push(...page.map(({ key, value }) => `${text(key)}=${text(value)}`));
+  for await (const page of pages) rows.push(...page.map(({ key, value }) => `${text(key)}=${text(value)}`));
   return rows.join(' ');
 }
 
-it.each([[[]], [['n']]])(
-  'keeps its snapshot beyond the history window, with regions cut at %j',
-  async (cuts) => {
-    const world = new SimulatedCluster({ cuts, stores: [1], times: TIMES });
-    world.world.simulation = new SeedHooks({ historyMs: 4000 }, new Prng(1));
-    const db = await (await world.start()).connect();
-    const env = world.clientEnv();
-    const open = async (asOf?: number) =>
-      ClusterRowSnapshot.open(
-        env,
-        await reachCluster(env, world.addresses, { timeoutMs: 2000 }),
-        asOf,
-      );
-    const write = (value: string) =>
-      world.settled(db.batch(['a', 'z'].map((key) => ({ type: 'put', key, value }))));
-    await write('1');
-    const asOf = env.clock.nowMs();
-    await world.pass(100);
-    await write('2');
-    for (const [time, expected] of [
-      [asOf, 'a=1 z=1'],
-      [undefined, 'a=3 z=3'],
-    ] as const) {
-      const snapshot = await world.settled(open(time));
-      await write(time === undefined ? '4' : '3');
-      await world.pass(time === undefined ? 0 : 15_000);
-      expect(await world.settled(rowsOf(snapshot.scan({})))).toBe(expected);
-      await world.settled(snapshot.close());
-    }
-    world.kill('pd');
-    const withoutPd = await world.settled(open());
-    expect([
-      withoutPd.isHeld,
-      await world.settled(rowsOf(withoutPd.scan({ prefix: 'a' }))),
-    ]).toEqual([cuts.length === 0, 'a=4']);
-  },
-);
+it.each([[[]], [['n']]])('keeps its snapshot beyond the history window, with regions cut at %j', async (cuts) => {
+  const world = new SimulatedCluster({ cuts, stores: [1], times: TIMES });
+  world.world.simulation = new SeedHooks({ historyMs: 4000 }, new Prng(1));
+  const db = await (await world.start()).connect();
+  const env = world.clientEnv();
+  const open = async (asOf?: number) =>
+    ClusterRowSnapshot.open(env, await reachCluster(env, world.addresses, { timeoutMs: 2000 }), asOf);
+  const write = (value: string) => world.settled(db.batch(['a', 'z'].map((key) => ({ type: 'put', key, value }))));
+  await write('1');
+  const asOf = env.clock.nowMs();
+  await world.pass(100);
+  await write('2');
+  for (const [time, expected] of [
+    [asOf, 'a=1 z=1'],
+    [undefined, 'a=3 z=3'],
+  ] as const) {
+    const snapshot = await world.settled(open(time));
+    await write(time === undefined ? '4' : '3');
+    await world.pass(time === undefined ? 0 : 15_000);
+    expect(await world.settled(rowsOf(snapshot.scan({})))).toBe(expected);
+    await world.settled(snapshot.close());
+  }
+  world.kill('pd');
+  const withoutPd = await world.settled(open());
+  expect([withoutPd.isHeld, await world.settled(rowsOf(withoutPd.scan({ prefix: 'a' })))]).toEqual([
+    cuts.length === 0,
+    'a=4',
+  ]);
+});
 
 it('continues region by region if outages of PD enclose its snapshot', async () => {
   const world = await startCluster({ cuts: ['g', 'n'], stores: [1], times: TIMES });
   const [db, env] = [await world.connect(), world.clientEnv()];
-  const open = async (asOf?: number) =>
-    ClusterRowSnapshot.open(env, await reachCluster(env, world.addresses), asOf);
+  const open = async (asOf?: number) => ClusterRowSnapshot.open(env, await reachCluster(env, world.addresses), asOf);
   const writeWithoutPd = async (value: string) => {
     world.kill('pd');
     await world.settled(db.put('z', value));
@@ -75,10 +66,7 @@ it('continues region by region if outages of PD enclose its snapshot', async () 
   };
   await writeWithoutPd('1');
   const [asOf, present] = [env.clock.nowMs(), await world.settled(open())];
-  expect([await world.settled(rowsOf(present.scan({}))), present.isByRegion]).toEqual([
-    'a=1 y=1 z=1',
-    false,
-  ]);
+  expect([await world.settled(rowsOf(present.scan({}))), present.isByRegion]).toEqual(['a=1 y=1 z=1', false]);
   await world.pass(100);
   await writeWithoutPd('2');
   for (const snapshot of [present, await world.settled(open(asOf))]) {
@@ -90,17 +78,11 @@ it('continues region by region if outages of PD enclose its snapshot', async () 
 
 it('resolves the locks in the workdir of a store, and names what the store lacks', async () => {
   // Store 1 has the keys before "t".
-  const regions = regionsCutAt(['g', 't'], [1]).map((region, i) =>
-    i === 2 ? { ...region, members: [2] } : region,
-  );
+  const regions = regionsCutAt(['g', 't'], [1]).map((region, i) => (i === 2 ? { ...region, members: [2] } : region));
   const world = await startCluster({ stores: [1, 2], times: TIMES, regions });
   const db = await world.connect();
-  await world.settled(
-    db.batch(['a', 'h', 'i', 'j', 'z'].map((key) => ({ type: 'put', key, value: 'old' }))),
-  );
-  await world.settled(
-    db.put('set', encodeHead('set', new Uint8Array(12).fill(200), new Uint8Array(0), 0)),
-  );
+  await world.settled(db.batch(['a', 'h', 'i', 'j', 'z'].map((key) => ({ type: 'put', key, value: 'old' }))));
+  await world.settled(db.put('set', encodeHead('set', new Uint8Array(12).fill(200), new Uint8Array(0), 0)));
   await world.pass(1000);
   const begin = await halfCommitter(world, (key) => (key < 't' ? 1 : 2));
   await begin(['a', 'h', 'i', 'p'], ['a']);
@@ -112,9 +94,7 @@ it('resolves the locks in the workdir of a store, and names what the store lacks
   expect(await rowsOf(snapshot.scan({}))).toBe('a=new b=new h=new j=old k=new p=new');
   const { missingRanges, undecided, missingCollections, incompleteRegions } = snapshot.gapsIn({});
   expect(missingRanges.map(({ start, end }) => [text(start), end])).toEqual([['t', undefined]]);
-  expect(undecided.map(({ startTs, keys }) => [startTs, keys.map(text)])).toEqual([
-    [unknown, ['c', 'j']],
-  ]);
+  expect(undecided.map(({ startTs, keys }) => [startTs, keys.map(text)])).toEqual([[unknown, ['c', 'j']]]);
   expect([missingCollections.map(text), incompleteRegions]).toEqual([['set'], []]);
   expect(await rowsOf(snapshot.scan({ gte: 'b', limit: 2 }))).toBe('b=new h=new');
   expect(snapshot.gapsIn({ prefix: 'a' })).toMatchObject({ missingRanges: [], undecided: [] });
@@ -141,8 +121,7 @@ async function expectRefusals(reader: Db): Promise<void> {
     () => rowsOf(rows.scan({ limit: 3 })),
     () => rowsOf(rows.scan({ lte: 'p', reverse: true, limit: 3 })),
   ];
-  for (const read of reads)
-    await expect(Promise.resolve().then(read), String(read)).rejects.toMatchObject(refusal);
+  for (const read of reads) await expect(Promise.resolve().then(read), String(read)).rejects.toMatchObject(refusal);
   expect(['h', 'k'].map((key) => text(reader.get(key)))).toEqual(['new', 'new']);
   expect(await rowsOf(rows.scan({ gt: 'c', lt: 'j' }))).toBe('h=new');
   expect(await rowsOf(rows.scan({ limit: 2 }))).toBe('a=new b=new');

@@ -1,13 +1,7 @@
 /** Calls the server of the data browser as its page does. */
+
 import { onTestFinished } from 'vitest';
-import type {
-  Anchor,
-  Calls,
-  ListedRow,
-  Problem,
-  Query,
-  RowsEvent,
-} from '../../src/ui/shared/messages.js';
+import type { Anchor, Calls, ListedRow, Problem, Query, RowsEvent } from '../../src/ui/shared/messages.js';
 import { type BrowserOptions, startBrowser } from '../../src/ui/start.js';
 
 export const FIRST: Anchor = { kind: 'first', at: '' };
@@ -45,10 +39,7 @@ export class BrowserClient {
   }
 
   /** Rejects with an error that has the fields of the problem. */
-  async call<N extends keyof Calls>(
-    name: N,
-    request: Parameters<Calls[N]>[0],
-  ): Promise<ReturnType<Calls[N]>> {
+  async call<N extends keyof Calls>(name: N, request: Parameters<Calls[N]>[0]): Promise<ReturnType<Calls[N]>> {
     const response = await this.post(name, request);
     const result: unknown = await response.json();
     if (!response.ok) throw errorOf((result as { problem: Problem }).problem);

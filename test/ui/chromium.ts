@@ -1,4 +1,5 @@
 /** Starts `nokv ui` from the files that npm packs, and opens its page in Chromium. */
+
 import { join } from 'node:path';
 import { type Browser, chromium, type Page } from 'playwright-core';
 import { afterAll, beforeAll, expect, onTestFinished } from 'vitest';
@@ -27,15 +28,14 @@ export function useChromium(): void {
   afterAll(() => browser.close());
 }
 
-export async function startUi(
-  args: string[],
-  env: Variables = {},
-): Promise<{ link: string; server: NokvProcess }> {
+export async function startUi(args: string[], env: Variables = {}): Promise<{ link: string; server: NokvProcess }> {
   const server = new NokvProcess(['ui', ...args], env, { program });
   return { link: (await server.line('Open ')).slice('Open '.length), server };
 }
 
-/** The test fails if the page throws, violates its content security policy, or requests anything from another origin. */
+/**
+ * The test fails if the page throws, violates its content security policy, or requests anything from another origin.
+ */
 export async function visit(link: string, width = 1280, timezoneId?: string): Promise<Page> {
   const context = await browser.newContext({
     viewport: { width, height: 720 },
@@ -45,14 +45,8 @@ export async function visit(link: string, width = 1280, timezoneId?: string): Pr
   const faults: string[] = [];
   page.setDefaultTimeout(60_000);
   page.on('pageerror', (error) => faults.push(error.message));
-  page.on(
-    'console',
-    (message) => /Content Security|Trusted/.test(message.text()) && faults.push(message.text()),
-  );
-  page.on(
-    'request',
-    (request) => request.url().startsWith(new URL(link).origin) || faults.push(request.url()),
-  );
+  page.on('console', (message) => /Content Security|Trusted/.test(message.text()) && faults.push(message.text()));
+  page.on('request', (request) => request.url().startsWith(new URL(link).origin) || faults.push(request.url()));
   onTestFinished(async () => {
     await context.close();
     expect(faults).toEqual([]);
@@ -61,6 +55,5 @@ export async function visit(link: string, width = 1280, timezoneId?: string): Pr
   return page;
 }
 
-export const click = (page: Page, name: string) =>
-  page.getByRole('button', { name, exact: true }).click();
+export const click = (page: Page, name: string) => page.getByRole('button', { name, exact: true }).click();
 export const sees = (page: Page, text: string | RegExp) => page.getByText(text).first().waitFor();

@@ -1,4 +1,5 @@
 /** The edits of the data browser, on a database that the test shares with it. */
+
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { open } from '../../src/index.js';
@@ -41,10 +42,7 @@ it('keeps the other fields, their types and the expiry, maintains the index, and
     value: edited,
     version: expect.any(Number),
   });
-  expect([byEmail.get(['countess@example.com'])?.key, byEmail.get([ADA.email])]).toEqual([
-    'ada',
-    undefined,
-  ]);
+  expect([byEmail.get(['countess@example.com'])?.key, byEmail.get([ADA.email])]).toEqual(['ada', undefined]);
   await ui.call('revert', { number });
   expect(users.getEntry('ada')).toStrictEqual({ ...before, version: expect.any(Number) });
   expect(byEmail.get([ADA.email])?.key).toBe('ada');
@@ -89,15 +87,9 @@ it('adds and deletes rows, and reverts only a row that has not changed since', a
   const { place, row } = await ui.row(USERS, 'ada');
   const before = users.getEntry('ada')!;
   const value = { form: 'tagged', text: '{"email":"c@example.com"}' } as const;
-  await expect(ui.call('save', { place, row: { key: 'bob' }, value })).rejects.toThrow(
-    'A row with this key exists',
-  );
+  await expect(ui.call('save', { place, row: { key: 'bob' }, value })).rejects.toThrow('A row with this key exists');
   const deleted = await ui.call('save', { place, row });
-  expect([deleted.kind, users.has('ada'), byEmail.get([ADA.email])]).toEqual([
-    'deleted',
-    false,
-    undefined,
-  ]);
+  expect([deleted.kind, users.has('ada'), byEmail.get([ADA.email])]).toEqual(['deleted', false, undefined]);
   await ui.call('revert', deleted);
   expect(users.getEntry('ada')).toMatchObject({ value: before.value, expiresAt: before.expiresAt });
   const added = await ui.call('save', { place, row: { key: '7' }, value });
@@ -127,23 +119,22 @@ it.each([
 ])('refuses to edit or delete a MessagePack row with %s', async (_, hex) => {
   const { ui, db } = await start();
   await db.collection('foreign').put('k', Buffer.from(hex, 'hex'));
-  const { place, row } = await ui.row(
-    queryOf([], { place: { path: ['foreign'], valueEncoding: 'msgpack' } }),
-    'k',
-  );
+  const { place, row } = await ui.row(queryOf([], { place: { path: ['foreign'], valueEncoding: 'msgpack' } }), 'k');
   expect(row.refusal?.message).toContain('would not survive');
-  for (const value of [{ form: 'tagged', text: '{}' } as const, undefined])
+  for (const value of [{ form: 'tagged', text: '{}' } as const, undefined]) {
     await expect(ui.call('save', { place, row, value })).rejects.toMatchObject({
       code: 'NOKV_READ_ONLY',
     });
+  }
   expect(Buffer.from(db.collection('foreign').get('k')!).toString('hex')).toBe(hex);
 });
 
 it('refuses a bad value, a stored key of a collection, and encodings that have changed', async () => {
   const { ui, db } = await start();
   const save = await ui.editor(USERS, 'bob');
-  for (const text of ['{', '12345678901234567890', '{"$date":"soon"}'])
+  for (const text of ['{', '12345678901234567890', '{"$date":"soon"}']) {
     await expect(save('"bob@example.com"', text)).rejects.toMatchObject({ code: 'NOKV_INVALID' });
+  }
   const plain = { keyEncoding: 'bytes', valueEncoding: 'bytes' } as const;
   const add = (path: string[], key: string) =>
     ui.call('save', {
@@ -193,25 +184,14 @@ it('sets, removes and reverts an expiry, and refuses one that has passed', async
   await ui.call('save', await editOf('2999-01-31 12:00:00+01:00'));
   expect(users.getEntry('bob')).toMatchObject({ value, expiresAt });
   const removed = await ui.call('save', await editOf('never'));
-  expect([users.getEntry('bob')!.expiresAt, byEmail.get(['bob@example.com'])?.key]).toEqual([
-    0,
-    'bob',
-  ]);
+  expect([users.getEntry('bob')!.expiresAt, byEmail.get(['bob@example.com'])?.key]).toEqual([0, 'bob']);
   await ui.call('revert', removed);
   const [earliest, preview] = [Date.now(), await ui.call('preview', await editOf('2d'))];
   expect(preview.expiresAt - 2 * 86_400_000).toBeGreaterThanOrEqual(earliest);
   expect(preview.expiresAt - 2 * 86_400_000).toBeLessThanOrEqual(Date.now() + 1);
-  for (const bad of [
-    '',
-    '0',
-    '5',
-    '-1d',
-    '2001-01-01',
-    '2999-02-30',
-    '2999-01-31 12:00',
-    '99999999999d',
-  ])
+  for (const bad of ['', '0', '5', '-1d', '2001-01-01', '2999-02-30', '2999-01-31 12:00', '99999999999d']) {
     await expect(ui.call('save', await editOf(bad)), bad).rejects.toThrow('Cannot use the expiry');
+  }
   expect(users.getEntry('bob')).toMatchObject({ value, expiresAt });
 });
 
@@ -230,8 +210,7 @@ it('keeps the stored bytes if only the expiry changes', async () => {
 it('shows and edits MessagePack counters as numbers', async () => {
   const { ui, db } = await start();
   const counters = db.collection('counters', { keyEncoding: 'utf8', valueEncoding: 'msgpack' });
-  for (const [key, count] of Object.entries({ signups: 49, views: 12_345 }))
-    await counters.add(key, count);
+  for (const [key, count] of Object.entries({ signups: 49, views: 12_345 })) await counters.add(key, count);
   await (
     await ui.editor(queryOf(['counters']), 'signups')
   )('49', '100');
@@ -256,9 +235,9 @@ it.each([
     const value = { form: row.form, text: row.form === 'bytes' ? '00' : '7' };
     for (const target of [row, { key: 'new' }]) {
       const { doubts } = await ui.call('preview', { place, row: target, value });
-      expect(
-        doubts.map((doubt) => doubt.readings.map(({ encoding, text }) => `${encoding} ${text}`)),
-      ).toEqual(readings ? [readings] : []);
+      expect(doubts.map((doubt) => doubt.readings.map(({ encoding, text }) => `${encoding} ${text}`))).toEqual(
+        readings ? [readings] : [],
+      );
     }
     expect((await ui.call('preview', { place, row, value: row, expiry: '1d' })).doubts).toEqual([]);
   },
@@ -267,9 +246,9 @@ it.each([
 it('doubts both encodings of an empty collection, and none of a defined one', async () => {
   const { ui } = await start();
   const partsOf = async (place: Place) =>
-    (
-      await ui.call('preview', { place, row: { key: 'k' }, value: { form: 'text', text: '7' } })
-    ).doubts.map(({ part }) => part);
+    (await ui.call('preview', { place, row: { key: 'k' }, value: { form: 'text', text: '7' } })).doubts.map(
+      ({ part }) => part,
+    );
   expect(await partsOf({ path: ['empty'], keyEncoding: 'bytes', valueEncoding: 'bytes' })).toEqual([
     'keyEncoding',
     'valueEncoding',

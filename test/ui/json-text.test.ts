@@ -1,24 +1,15 @@
 /** The data browser's work on JSON text: trees, formatting, cells, and the merge of an edit after a conflict. */
+
 import { describe, expect, it } from 'vitest';
 import { Prng } from '../../src/base/prng.js';
+import { parseText } from '../../src/cli/format/key-format.js';
 import { linkOpener } from '../../src/env/platform/desktop.js';
 import { compactJson } from '../../src/transfer/lines/json-text.js';
 import { jsonKeyText } from '../../src/ui/data/value-text.js';
-import { parseText } from '../../src/cli/format/key-format.js';
 import { cellOf, type JsonNode, parseTree, prettyJson } from '../../src/ui/shared/json-tree.js';
 import { mergeEdit } from '../../src/ui/shared/merge-edit.js';
 
-const SCALARS = [
-  '1',
-  '-0.5e3',
-  'null',
-  'true',
-  '""',
-  '"a\\"b\\\\"',
-  '"{[,: ]}"',
-  '"\u2028\u00a0"',
-  '"$date"',
-];
+const SCALARS = ['1', '-0.5e3', 'null', 'true', '""', '"a\\"b\\\\"', '"{[,: ]}"', '"\u2028\u00a0"', '"$date"'];
 
 function randomJson(prng: Prng, depth: number): string {
   const pick = <T>(items: readonly T[]): T => items[prng.u32() % items.length]!;
@@ -47,11 +38,7 @@ describe('JSON text', () => {
 
   it('keeps large numbers, the order of names and duplicate names', () => {
     const members = parseTree('{"b":12345678901234567890,"1":1.0,"b":2}').children!;
-    expect(members.map(({ name, text }) => `${name}=${text}`)).toEqual([
-      'b=12345678901234567890',
-      '1=1.0',
-      'b=2',
-    ]);
+    expect(members.map(({ name, text }) => `${name}=${text}`)).toEqual(['b=12345678901234567890', '1=1.0', 'b=2']);
   });
 
   it('handles any depth, in space that is proportional to the text', () => {
@@ -64,30 +51,17 @@ describe('JSON text', () => {
     const tree = parseTree(
       '[{"$date":"2026-01-31T12:00:00.000Z"},{"$bigint":"7"},{"$bytes":"AP8="},{"$set":["a"]},{"$object":{"$date":1}}]',
     );
-    expect(cellOf(tree, true).text).toBe(
-      '[2026-01-31 12:00:00Z, 7n, 2 bytes, Set ["a"], {$date: 1}]',
-    );
+    expect(cellOf(tree, true).text).toBe('[2026-01-31 12:00:00Z, 7n, 2 bytes, Set ["a"], {$date: 1}]');
     expect(cellOf(tree.children![1]!, false)).toEqual({ kind: 'object', text: '{$bigint: "7"}' });
   });
 
-  it.each([
-    'ada',
-    '42',
-    'true',
-    '',
-    ' a',
-    '"q"',
-    '[1',
-    "'a",
-    'a\nb',
-    '\uFFFD',
-    '1e3',
-    'a\\b',
-    '\u202e',
-  ])('shows the key %j so that it can be typed again', (key) => {
-    const shown = jsonKeyText(Buffer.from(JSON.stringify(key)));
-    expect(JSON.parse(Buffer.from(parseText(shown, 'json')).toString())).toBe(key);
-  });
+  it.each(['ada', '42', 'true', '', ' a', '"q"', '[1', "'a", 'a\nb', '\uFFFD', '1e3', 'a\\b', '\u202e'])(
+    'shows the key %j so that it can be typed again',
+    (key) => {
+      const shown = jsonKeyText(Buffer.from(JSON.stringify(key)));
+      expect(JSON.parse(Buffer.from(parseText(shown, 'json')).toString())).toBe(key);
+    },
+  );
 });
 
 describe('an edit after a conflict', () => {
@@ -114,13 +88,7 @@ describe('an edit after a conflict', () => {
       '{"o":{"x":1,"y":3}}',
       '{"o":{"x":2,"y":3}}',
     ],
-    [
-      'prefers the edit where both have changed',
-      '{"a":[1]}',
-      '{"a":[2]}',
-      '{"a":[1,3]}',
-      '{"a":[2]}',
-    ],
+    ['prefers the edit where both have changed', '{"a":[1]}', '{"a":[2]}', '{"a":[1,3]}', '{"a":[2]}'],
     [
       'does not mix tags',
       '{"a":{"$bigint":"1"}}',

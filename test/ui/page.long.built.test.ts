@@ -1,4 +1,5 @@
 /** Drives the page of `nokv ui` in Chromium. The command runs from the files that npm packs. */
+
 import { chmodSync, existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Redis } from 'ioredis';
@@ -16,9 +17,7 @@ import { click, hasChromium, program, sees, startUi, useChromium, visit } from '
 type Database = Pick<Awaited<ReturnType<typeof connect>>, 'define'>;
 
 const keysOf = (page: Page) =>
-  page
-    .locator('tbody th')
-    .evaluateAll((cells) => cells.map((cell) => (cell as { title: string }).title));
+  page.locator('tbody th').evaluateAll((cells) => cells.map((cell) => (cell as { title: string }).title));
 const editorText = (page: Page) => page.getByLabel('Value of the row').innerText();
 
 async function retype(page: Page, from: string | RegExp, to: string): Promise<void> {
@@ -78,10 +77,7 @@ async function findAndFix(
 
   await orders.put('o177', { ...valueOf(77), state: 'paid' }, { keepExpiry: true });
   await click(page, 'Review');
-  expect(await page.locator('.difference ins').allTextContents()).toEqual([
-    '  "number": 2077,',
-    '  "cents": 500,',
-  ]);
+  expect(await page.locator('.difference ins').allTextContents()).toEqual(['  "number": 2077,', '  "cents": 500,']);
   await click(page, 'Save');
   await sees(page, 'The row has changed meanwhile');
   expect(await editorText(page)).toContain('"cents": 500');
@@ -91,10 +87,7 @@ async function findAndFix(
   await sees(page, 'no longer matches');
   const value = { number: 2077, cents: 500, state: 'paid', at: new Date(77) };
   expect(await orders.getEntry('o177')).toMatchObject({ value, expiresAt });
-  expect([(await byNumber.get([2077]))?.key, await byNumber.get([1077])]).toEqual([
-    'o177',
-    undefined,
-  ]);
+  expect([(await byNumber.get([2077]))?.key, await byNumber.get([1077])]).toEqual(['o177', undefined]);
 
   await click(page, 'Close the row');
   await click(page, 'Remove cents<0');
@@ -106,10 +99,7 @@ async function findAndFix(
     { type: 'put', key: 'o1031', value: { number: 1 } },
   ]);
   await expect.poll(() => page.locator('td.is-changed').allTextContents()).toEqual(['shipped']);
-  expect(await page.locator('tr.gone th, tr.new th').allTextContents()).toEqual([
-    'o102gone',
-    'o1031new',
-  ]);
+  expect(await page.locator('tr.gone th, tr.new th').allTextContents()).toEqual(['o102gone', 'o1031new']);
 
   expect(await page.getByRole('region', { name: 'Last change' }).count()).toBe(0);
   await page.getByRole('button', { name: 'Next page' }).click();
@@ -135,22 +125,15 @@ describe.runIf(hasChromium())('nokv ui', () => {
     await findAndFix(page, defined);
     await page.getByRole('link', { name: 'Overview' }).click();
     await sees(page, 'The doctor has found nothing wrong');
-    expect(
-      await page
-        .getByRole('region', { name: 'Space by collection' })
-        .locator('tbody tr')
-        .innerText(),
-    ).toMatch(/orders\s+130\s/);
+    expect(await page.getByRole('region', { name: 'Space by collection' }).locator('tbody tr').innerText()).toMatch(
+      /orders\s+130\s/,
+    );
     await page.getByRole('region', { name: 'Space on disk' }).getByText('WAL').waitFor();
   });
 
   it('finds and fixes a row on a secured cluster, with the permissions of its user', async () => {
     const home = temporaryDirectory();
-    const [addr, pd, http] = (await freePorts(3)).map((port) => `127.0.0.1:${port}`) as [
-      string,
-      string,
-      string,
-    ];
+    const [addr, pd, http] = (await freePorts(3)).map((port) => `127.0.0.1:${port}`) as [string, string, string];
     const config = join(home, 'cluster.json');
     const members = [{ id: 1, addr: pd, http_addr: http, work_dir: join(home, 'pd') }];
     writeFileSync(
@@ -168,9 +151,7 @@ describe.runIf(hasChromium())('nokv ui', () => {
       ['serve', '--store-id=1'],
     ];
     await Promise.all(
-      nodes.map((args) =>
-        new NokvProcess([...args, '--init', '--config', config, '--json'], admin).line('"ready"'),
-      ),
+      nodes.map((args) => new NokvProcess([...args, '--init', '--config', config, '--json'], admin).line('"ready"')),
     );
     const client = await connect(addr, { secret, timeoutMs: 60_000 });
     onTestFinished(() => client.close());
@@ -184,8 +165,7 @@ describe.runIf(hasChromium())('nokv ui', () => {
     const password = /password {2}(\w+)/.exec(run('user add sam --role support'))![1]!;
 
     const page = await visit(
-      (await startUi(['--cluster', addr, '--write'], { NOKV_USER: 'sam', NOKV_PASSWORD: password }))
-        .link,
+      (await startUi(['--cluster', addr, '--write'], { NOKV_USER: 'sam', NOKV_PASSWORD: password })).link,
     );
     const openByName = async (name: string) => {
       await page.getByLabel('Name of a collection').fill(name);
@@ -205,9 +185,7 @@ describe.runIf(hasChromium())('nokv ui', () => {
     expect(await (await client.define('prices')).get('tea')).toEqual({ cents: 2 });
 
     const adminPage = await visit(`${(await startUi(['--cluster', addr], admin)).link}&overview`);
-    expect(await adminPage.getByRole('link', { name: 'Cluster page' }).getAttribute('href')).toBe(
-      `http://${http}/`,
-    );
+    expect(await adminPage.getByRole('link', { name: 'Cluster page' }).getAttribute('href')).toBe(`http://${http}/`);
     await adminPage.getByRole('link', { name: 'salaries' }).first().waitFor();
   });
 
@@ -230,10 +208,7 @@ describe.runIf(hasChromium())('nokv ui', () => {
     const again = await open(workdir);
     onTestFinished(() => again.close());
     const orders = await again.define('orders');
-    expect([orders.has('o100'), orders.get('a new key')]).toEqual([
-      false,
-      { number: 5, at: new Date('2026-01-31') },
-    ]);
+    expect([orders.has('o100'), orders.get('a new key')]).toEqual([false, { number: 5, at: new Date('2026-01-31') }]);
   });
 
   it('pages, orders and edits with the keyboard in a narrow window, and keeps the view in the URL', async () => {
@@ -296,22 +271,13 @@ describe.runIf(hasChromium())('nokv ui', () => {
     expect(nokv(['ui', '--workdir', workdir]).stderr).toContain('no key was given');
     const keyFile = join(workdir, '..', 'data.key');
     writeFileSync(keyFile, encryptionKey, { mode: 0o600 });
-    const page = await visit(
-      (await startUi(['--workdir', workdir, '--write', '--encryption-key-file', keyFile])).link,
-    );
+    const page = await visit((await startUi(['--workdir', workdir, '--write', '--encryption-key-file', keyFile])).link);
     await findAndFix(page, defined);
     await page.getByRole('link', { name: 'Overview' }).click();
     await sees(page, 'The doctor has found nothing wrong');
     await page.getByRole('region', { name: 'Space on disk' }).getByText('WAL').waitFor();
     await sees(page, 'No full backup is recorded');
-    const backup = [
-      'backup',
-      'create',
-      '-w',
-      workdir,
-      '--to',
-      join(temporaryDirectory(), 'backups'),
-    ];
+    const backup = ['backup', 'create', '-w', workdir, '--to', join(temporaryDirectory(), 'backups')];
     outputOf(nokv([...backup, '--encryption-key-file', keyFile]));
     await click(page, 'Reload');
     await page.locator('.tiles dd', { hasText: / ago$/ }).waitFor();
@@ -333,9 +299,7 @@ describe.runIf(hasChromium())('nokv ui', () => {
       await route.continue();
     };
     await page.getByRole('rowheader', { name: 'o100' }).click();
-    await page
-      .getByRole('button', { name: 'Delete' })
-      .dblclick({ position: { x: 5, y: 5 }, delay: 50 });
+    await page.getByRole('button', { name: 'Delete' }).dblclick({ position: { x: 5, y: 5 }, delay: 50 });
     await click(page, 'Cancel');
     await click(page, 'Edit');
     await retype(page, 'open', 'one');
@@ -414,9 +378,7 @@ describe.runIf(hasChromium())('nokv ui', () => {
     const { workdir, db } = await startWorkdir(true);
     const counters = db.collection('counters', { keyEncoding: 'utf8', valueEncoding: 'msgpack' });
     await counters.add('signups', 49);
-    const page = await visit(
-      `${(await startUi(['--workdir', workdir, '--write'])).link}&collection=counters`,
-    );
+    const page = await visit(`${(await startUi(['--workdir', workdir, '--write'])).link}&collection=counters`);
     const review = async (text: string) => {
       await click(page, 'Edit');
       await retype(page, /.*/s, text);
@@ -447,11 +409,7 @@ describe.runIf(hasChromium())('nokv ui', () => {
 
   it('takes a range on an index, and finds the dates that the panel shows in another zone', async () => {
     const { workdir } = await startWorkdir(true);
-    const page = await visit(
-      (await startUi(['--workdir', workdir])).link,
-      1280,
-      'America/St_Johns',
-    );
+    const page = await visit((await startUi(['--workdir', workdir])).link, 1280, 'America/St_Johns');
     await page.getByLabel('Order by').selectOption({ label: 'Index byNumber' });
     await page.getByLabel('number from').fill('1005');
     await page.getByLabel('number below').fill('1007');
@@ -474,13 +432,7 @@ describe.runIf(hasChromium())('nokv ui', () => {
     await page.getByRole('rowheader', { name: 'o100' }).click();
     await click(page, 'Delete');
     await first.server.end('SIGINT');
-    const { link } = await startUi([
-      '--workdir',
-      live.workdir,
-      '--write',
-      '--port',
-      new URL(first.link).port,
-    ]);
+    const { link } = await startUi(['--workdir', live.workdir, '--write', '--port', new URL(first.link).port]);
     const other = await page.context().newPage();
     await other.goto(link);
     await sees(other, '130 rows');
@@ -516,8 +468,7 @@ describe.runIf(hasChromium())('nokv ui', () => {
       __proto__: null,
     });
     const page = await visit((await startUi(['--workdir', workdir, '--write'])).link);
-    const hasOnlyText = async () =>
-      expect(await page.locator('main img, .places img, b, i').count()).toBe(0);
+    const hasOnlyText = async () => expect(await page.locator('main img, .places img, b, i').count()).toBe(0);
     await page.getByRole('link', { name: `${markup}i` }).click();
     await page.getByLabel('<i>f is').fill(`${markup}v`);
     await page.keyboard.press('Enter');
@@ -543,14 +494,7 @@ describe.runIf(hasChromium())('nokv ui', () => {
   it('shows Redis keys, and never edits them', async () => {
     const workdir = join(temporaryDirectory(), 'data');
     const [port] = await freePorts(1);
-    const gateway = new NokvProcess([
-      'redis',
-      '--workdir',
-      workdir,
-      '--addr',
-      `127.0.0.1:${port}`,
-      '--json',
-    ]);
+    const gateway = new NokvProcess(['redis', '--workdir', workdir, '--addr', `127.0.0.1:${port}`, '--json']);
     await gateway.line('"ready"');
     const redis = new Redis(port!, '127.0.0.1');
     await redis

@@ -1,4 +1,5 @@
 /** What the server of the data browser reads from a workdir, and whom it answers. */
+
 import { readdirSync, renameSync } from 'node:fs';
 import { request } from 'node:http';
 import { join } from 'node:path';
@@ -61,9 +62,9 @@ describe('pages', () => {
     for (const [more, expected] of cases) {
       for (const from of ['first', 'last'] as const) {
         expect(await allKeys(ui, queryOf(['orders'], more), from)).toEqual(expected);
-        expect(
-          await allKeys(ui, queryOf(['orders'], { ...more, isDescending: true }), from),
-        ).toEqual(expected.toReversed());
+        expect(await allKeys(ui, queryOf(['orders'], { ...more, isDescending: true }), from)).toEqual(
+          expected.toReversed(),
+        );
       }
     }
   });
@@ -71,11 +72,7 @@ describe('pages', () => {
   it('begin at a key, and know whether rows precede it', async () => {
     const { ui } = await withOrders(10);
     const at = async (key: string, isDescending: boolean) => {
-      const { rows, end } = await ui.page(
-        queryOf(['orders'], { isDescending }),
-        { kind: 'key', at: key },
-        2,
-      );
+      const { rows, end } = await ui.page(queryOf(['orders'], { isDescending }), { kind: 'key', at: key }, 2);
       return [rows.map((row) => row.key).join(), end!.hasBehind];
     };
     expect(await at('0', false)).toEqual(['0,1', false]);
@@ -89,9 +86,7 @@ describe('pages', () => {
     const query = queryOf(['orders'], { index: 'byRest' });
     const { position } = (await ui.page(query, FIRST, 2)).rows[1]!;
     await orders.rebuild();
-    expect(
-      (await ui.page(query, { kind: 'after', at: position }, 2)).rows.map(({ key }) => key),
-    ).toEqual(['6', '1']);
+    expect((await ui.page(query, { kind: 'after', at: position }, 2)).rows.map(({ key }) => key)).toEqual(['6', '1']);
   });
 
   it('leave the collections out of the other rows, with any prefix', async () => {
@@ -130,16 +125,15 @@ describe('pages', () => {
 
   it('find a JSON integer by all its digits', async () => {
     const { ui, db } = await start();
-    for (const last of '89')
-      await db.put(
-        last,
-        `{"id":123456789012345678${last},"text":"1234567890123456","f":1.2345678901234567}`,
-      );
+    for (const last of '89') {
+      await db.put(last, `{"id":123456789012345678${last},"text":"1234567890123456","f":1.2345678901234567}`);
+    }
     for (const filter of [
       { where: ['id=1234567890123456789', 'text="1234567890123456"', 'f>1'] },
       { text: '34567890123456789' },
-    ])
+    ]) {
       expect((await ui.page(queryOf([], filter))).rows.map(({ key }) => key)).toEqual(['9']);
+    }
   });
 
   it('find values as the table shows them, or refuse the condition', async () => {
@@ -154,12 +148,10 @@ describe('pages', () => {
 
   it('read large rows of an index a few at a time', async () => {
     const { ui, orders } = await withOrders(0);
-    for (let key = 0; key < 12; key++)
-      await orders.put(key, { rest: 0, text: 'x'.repeat(600_000) });
+    for (let key = 0; key < 12; key++) await orders.put(key, { rest: 0, text: 'x'.repeat(600_000) });
     const request = { query: queryOf(['orders'], { index: 'byRest' }), anchor: FIRST, limit: 50 };
     const sizes: number[] = [];
-    for await (const { rows } of ui.lines<RowsEvent>('rows', request))
-      if (rows?.length) sizes.push(rows.length);
+    for await (const { rows } of ui.lines<RowsEvent>('rows', request)) if (rows?.length) sizes.push(rows.length);
     expect(sizes).toEqual([4, 2, 2, 2, 2]);
   });
 
@@ -167,10 +159,7 @@ describe('pages', () => {
     const { ui, db } = await start();
     const rows = await db.define('rows');
     await rows.put('large', { text: 'x'.repeat(3_000_000) });
-    await rows.put(
-      'wide',
-      Object.fromEntries(Array.from({ length: 5000 }, (_, i) => [`f${i}`, 'y'.repeat(300)])),
-    );
+    await rows.put('wide', Object.fromEntries(Array.from({ length: 5000 }, (_, i) => [`f${i}`, 'y'.repeat(300)])));
     const page = await ui.page(queryOf(['rows']));
     expect(JSON.stringify(page).length).toBeLessThan(20_000);
     expect(page.rows).toMatchObject([{ value: { kind: 'notice' } }, { isWide: true }]);
@@ -184,12 +173,9 @@ describe('pages', () => {
     const cancel = new AbortController();
     const query = queryOf(['orders'], { text: '17', where: ['rest=2'] });
     let first: RowsEvent | undefined;
-    for await (const event of ui.lines<RowsEvent>(
-      'rows',
-      { query, anchor: FIRST, limit: 50 },
-      cancel.signal,
-    ))
+    for await (const event of ui.lines<RowsEvent>('rows', { query, anchor: FIRST, limit: 50 }, cancel.signal)) {
       if ((first = event).rows?.length) break;
+    }
     cancel.abort();
     expect(first).toMatchObject({
       rows: [{ key: '17' }, { key: '170' }, {}, {}, {}],
@@ -233,9 +219,7 @@ describe('a workdir', () => {
       hasLooseRows: false,
       redisDatabases: [],
     });
-    expect(
-      (await ui.call('sizes', {})).map(({ rows, indexBytes }) => [rows, indexBytes > 0]),
-    ).toEqual([
+    expect((await ui.call('sizes', {})).map(({ rows, indexBytes }) => [rows, indexBytes > 0])).toEqual([
       [3000, true],
       [1, false],
     ]);
@@ -261,9 +245,7 @@ describe('a download', () => {
   it('has the matches as `export` writes them, and its ticket works once', async () => {
     const { ui, workdir, orders } = await withOrders(1000);
     await orders.put(1, { rest: 1, tags: [], at: new Date(5) }, { ttlMs: 1e9 });
-    const lines = outputOf(nokv(['export', '--workdir', workdir, '--collection', 'orders'])).split(
-      /(?<=\n)/,
-    );
+    const lines = outputOf(nokv(['export', '--workdir', workdir, '--collection', 'orders'])).split(/(?<=\n)/);
     expect(await download(ui, queryOf(['orders'], { where: ['rest=1'] }))).toEqual({
       text: lines.filter((line) => line.includes('"rest":1')).join(''),
       last: { rows: 333, isDone: true },
@@ -301,16 +283,11 @@ describe('a request', () => {
       'status catalog count reread row preview save previewRevert revert dismiss sizes storage space health tree table valueLog rows download';
     for (const name of names.split(' ')) {
       expect(await statusOf(ui, `/api/${name}`, {}), name).toBe(401);
-      expect(
-        await statusOf(ui, `/api/${name}`, { authorization: `Bearer ${ui.token}x` }),
-        name,
-      ).toBe(401);
+      expect(await statusOf(ui, `/api/${name}`, { authorization: `Bearer ${ui.token}x` }), name).toBe(401);
     }
     expect(await statusOf(ui, '/api/session', {}, JSON.stringify({ ticket: ui.token }))).toBe(401);
     expect(await statusOf(ui, `/download/${ui.token}`, {})).toBe(404);
-    expect(await statusOf(ui, '/api/constructor', { authorization: `Bearer ${ui.token}` })).toBe(
-      404,
-    );
+    expect(await statusOf(ui, '/api/constructor', { authorization: `Bearer ${ui.token}` })).toBe(404);
   });
 
   it('must name loopback, with any port, and come from the page itself', async () => {
@@ -323,8 +300,9 @@ describe('a request', () => {
       expect(await status({ host })).toBe(403);
       expect(await statusOf(ui, '/', { host })).toBe(403);
     }
-    for (const origin of ['null', 'http://example.test', 'http://127.0.0.1:9'])
+    for (const origin of ['null', 'http://example.test', 'http://127.0.0.1:9']) {
       expect(await status({ origin })).toBe(403);
+    }
   });
 
   it('is refused at once if it is too large or malformed', async () => {
@@ -333,9 +311,7 @@ describe('a request', () => {
     expect(await statusOf(ui, '/api/save', headers)).toBe(400);
     await expect(ui.page(queryOf(['a']), FIRST, 51)).rejects.toThrow('limit is malformed');
     await expect(ui.page(queryOf(['']))).rejects.toMatchObject({ code: 'NOKV_INVALID' });
-    await expect(ui.page(queryOf([], { where: ['process.exit()'] }))).rejects.toThrow(
-      'it has no comparison',
-    );
+    await expect(ui.page(queryOf([], { where: ['process.exit()'] }))).rejects.toThrow('it has no comparison');
     await expect(ui.page(queryOf(['a'], { index: 'x' }))).rejects.toMatchObject({
       code: 'NOKV_NOT_FOUND',
     });

@@ -1,4 +1,5 @@
 /** The data browser pages through large Redis values of every type. */
+
 import { join } from 'node:path';
 import { Redis } from 'ioredis';
 import { expect, it, onTestFinished } from 'vitest';
@@ -13,14 +14,7 @@ const place = { path: [], redis: 0 };
 async function start() {
   const workdir = join(temporaryDirectory(), 'data');
   const [port] = await freePorts(1);
-  await new NokvProcess([
-    'redis',
-    '--workdir',
-    workdir,
-    '--addr',
-    `127.0.0.1:${port}`,
-    '--json',
-  ]).line('"ready"');
+  await new NokvProcess(['redis', '--workdir', workdir, '--addr', `127.0.0.1:${port}`, '--json']).line('"ready"');
   const redis = new Redis(port!, '127.0.0.1');
   onTestFinished(() => redis.disconnect());
   const ui = await BrowserClient.start(workdir);
@@ -28,15 +22,15 @@ async function start() {
     (await ui.call('row', { place, id: Buffer.from(key).toString('base64url'), from }))!;
   const pagesOf = async (key: string) => {
     const pages: RowDetail[] = [await read(key, 0)];
-    for (let { part } = pages[0]!; part!.to < part!.total; { part } = pages.at(-1)!)
+    for (let { part } = pages[0]!; part!.to < part!.total; { part } = pages.at(-1)!) {
       pages.push(await read(key, part!.to));
+    }
     return pages;
   };
   return { redis, ui, read, pagesOf };
 }
 
-const elementsIn = (pages: RowDetail[]) =>
-  pages.flatMap(({ text }) => JSON.parse(text) as unknown[]);
+const elementsIn = (pages: RowDetail[]) => pages.flatMap(({ text }) => JSON.parse(text) as unknown[]);
 
 it('shows each element of every type of collection on exactly one page', async () => {
   const { redis, read, pagesOf } = await start();
@@ -52,15 +46,11 @@ it('shows each element of every type of collection on exactly one page', async (
   await pipeline.exec();
   expect(elementsIn(await pagesOf('list'))).toEqual(names);
   expect(elementsIn(await pagesOf('set')).sort()).toEqual(names.toSorted());
-  expect(elementsIn(await pagesOf('zset'))).toEqual(
-    names.map((member, score) => ({ member, score })),
-  );
+  expect(elementsIn(await pagesOf('zset'))).toEqual(names.map((member, score) => ({ member, score })));
   expect(elementsIn(await pagesOf('stream'))).toEqual(
     names.map((name, i) => ({ id: `${i + 1}-0`, fields: ['name', name] })),
   );
-  const fields = (await pagesOf('hash')).flatMap(({ text }) =>
-    Object.entries(JSON.parse(text) as object),
-  );
+  const fields = (await pagesOf('hash')).flatMap(({ text }) => Object.entries(JSON.parse(text) as object));
   expect(fields.sort()).toEqual(names.map((name, i) => [name, String(i)]).sort());
   expect((await read('list', 5000)).part).toEqual({ from: 650, to: 750, total: 750, step: 100 });
   expect(await read('small', 0)).not.toHaveProperty('part');
@@ -83,9 +73,7 @@ it('shortens the pages of large elements, and pages through large strings', asyn
   });
   expect((await read('huge', 1)).text).toBe('["after"]');
   expect((await pagesOf('text')).map((page) => page.text).join('') === `..${text}`).toBe(true);
-  expect((await pagesOf('bytes')).map((page) => page.text).join('') === bytes.toString('hex')).toBe(
-    true,
-  );
+  expect((await pagesOf('bytes')).map((page) => page.text).join('') === bytes.toString('hex')).toBe(true);
   const [listed] = (await ui.page(queryOf([], { place, prefix: 'heavy' }))).rows;
   expect(listed!.value).toMatchObject({ kind: 'array', text: expect.stringMatching(/^\["0x/) });
 });

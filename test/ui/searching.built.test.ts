@@ -1,4 +1,5 @@
 /** What the data browser shows can be typed into its fields, whatever its type. */
+
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { open } from '../../src/index.js';
@@ -19,8 +20,7 @@ async function start() {
 
 it('finds text keys by their digits, and goes to them', async () => {
   const { rows, keysOf } = await start();
-  for (const key of ['1234e567-ee02', '2025-12-31', '2026-01-05', '2028-01-01', 'true story'])
-    await rows.put(key, {});
+  for (const key of ['1234e567-ee02', '2025-12-31', '2026-01-05', '2028-01-01', 'true story']) await rows.put(key, {});
   expect(await keysOf({ prefix: '2026' })).toEqual(['2026-01-05']);
   expect(await keysOf({ prefix: '1234e567' })).toEqual(['1234e567-ee02']);
   expect(await keysOf({ prefix: 'true' })).toEqual(['true story']);
@@ -73,31 +73,24 @@ it('finds text with line breaks, cut text, escaped keys and bytes as the table s
   await db.put('lines', 'one\r\ntwo');
   await db.put('long', 'word '.repeat(100));
   await db.put(Uint8Array.of(0xfe, 1), Uint8Array.of(0, 0xab));
-  const keysOf = async (text: string) =>
-    (await ui.page(queryOf([], { text }))).rows.map(({ key }) => key);
+  const keysOf = async (text: string) => (await ui.page(queryOf([], { text }))).rows.map(({ key }) => key);
   const [, long, bytes] = (await ui.page(queryOf([]))).rows;
   expect(await keysOf('one↵two')).toEqual(['lines']);
   expect(await keysOf(long!.value!.text)).toEqual(['long']);
-  for (const text of [bytes!.key, bytes!.value!.text])
-    expect(await keysOf(text)).toEqual([bytes!.key]);
+  for (const text of [bytes!.key, bytes!.value!.text]) expect(await keysOf(text)).toEqual([bytes!.key]);
 });
 
 it.each([
-  [
-    'dates',
-    (day: number) => new Date(Date.UTC(2026, 0, day)),
-    '2026-01-12',
-    '2026-01-13 12:00:00Z',
-  ],
+  ['dates', (day: number) => new Date(Date.UTC(2026, 0, day)), '2026-01-12', '2026-01-13 12:00:00Z'],
   ['days as text', (day: number) => `2026-01-${day}`, '2026-01-12', '2026-01-14'],
   ['numbers', (day: number) => day, '11.5', '14'],
   ['digits as text', (day: number) => `${day}0`, '115', '135'],
 ])('takes a range of %s on the next field of an index', async (_, valueOf, from, below) => {
   const { ui, rows, keysOf } = await start();
   await rows.index('byShop', { fields: ['shop', 'at'] });
-  for (const shop of ['1', '2', '3'])
-    for (let day = 11; day <= 14; day++)
-      await rows.put(`${shop}/${day}`, { shop, at: valueOf(day) });
+  for (const shop of ['1', '2', '3']) {
+    for (let day = 11; day <= 14; day++) await rows.put(`${shop}/${day}`, { shop, at: valueOf(day) });
+  }
   const base = { index: 'byShop', values: ['2'] };
   expect(await keysOf({ ...base, from, below })).toEqual(['2/12', '2/13']);
   expect(await keysOf({ ...base, from, isDescending: true })).toEqual(['2/14', '2/13', '2/12']);
@@ -112,8 +105,7 @@ it('takes days and times as the bounds of an index on JSON rows', async () => {
   const { db, ui } = await start();
   const events = await db.define<string, { at: unknown }>('events', { valueEncoding: 'json' });
   await events.index('byTime', { fields: ['at'] });
-  for (const day of [1, 2, 3])
-    await events.put(`e${day}`, { at: new Date(Date.UTC(2026, 0, day, 12)) });
+  for (const day of [1, 2, 3]) await events.put(`e${day}`, { at: new Date(Date.UTC(2026, 0, day, 12)) });
   const query = queryOf(['events'], {
     index: 'byTime',
     from: '2026-01-02',
@@ -133,8 +125,7 @@ it.each([
     valueEncoding: 'json',
   });
   await events.index('byTime', { fields: ['log.at'] });
-  for (const hour of ['10', '12', '14'])
-    await events.put(`h${hour}`, { log: { at: form.replace('HH', hour) } });
+  for (const hour of ['10', '12', '14']) await events.put(`h${hour}`, { log: { at: form.replace('HH', hour) } });
   const { rows } = await ui.page(queryOf(['events'], { index: 'byTime', from, below }));
   expect(rows.map(({ key }) => key)).toEqual(['h12']);
 });

@@ -1,4 +1,5 @@
 /** Builds and corrupts the workdirs of the tests of the tree. */
+
 import { createHash } from 'node:crypto';
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -18,7 +19,10 @@ export const puts = (first: number, count: number, bytes = 100) =>
 export const deletes = (first: number, count: number) =>
   keysFrom(first, count).map((key) => ({ type: 'del' as const, key }));
 
-/** Returns a closed workdir. It has flushed 400 rows, then the deletes of 100 rows among them, and has compacted both tables into one. */
+/**
+ * Returns a closed workdir. It has flushed 400 rows, then the deletes of 100 rows among them, and has compacted both
+ * tables into one.
+ */
 export async function writeHistory(): Promise<string> {
   const workdir = join(temporaryDirectory(), 'data');
   const db = await open(workdir, { autoCompaction: false });

@@ -1,23 +1,12 @@
 /** The key axis, the lanes and blocks of the page, and the bars of a terminal. */
+
 import { describe, expect, it } from 'vitest';
 import { levelBars } from '../../src/cli/reports/level-bars.js';
 import { KeyAxis } from '../../src/diagnose/inspect/key-axis.js';
 import { collectionPrefix } from '../../src/encoding/collection-prefix.js';
 import { encodeOrdered } from '../../src/encoding/ordered.js';
-import {
-  encodeKey,
-  FAMILY_DEFAULT,
-  FAMILY_SYSTEM,
-  keySuccessor,
-  locksOf,
-} from '../../src/engine/key.js';
-import {
-  blocksOf,
-  LANES_MAX,
-  lanesOf,
-  WHOLE,
-  zoomAround,
-} from '../../src/ui/shared/tree-layout.js';
+import { encodeKey, FAMILY_DEFAULT, FAMILY_SYSTEM, keySuccessor, locksOf } from '../../src/engine/key.js';
+import { blocksOf, LANES_MAX, lanesOf, WHOLE, zoomAround } from '../../src/ui/shared/tree-layout.js';
 import type { TreeTable } from '../../src/ui/shared/tree-messages.js';
 
 const rangeOf = (first: string | Uint8Array, last = first, family = FAMILY_DEFAULT) => ({
@@ -33,14 +22,7 @@ describe('the key axis', () => {
     const tables = [rangeOf('a', 'b'), rangeOf(`${long}1`), rangeOf(`${long}2`, 'z')];
     const wide = rangeOf('b', `${long}1`);
     const { positions } = new KeyAxis(tables);
-    expect(positions.map((at) => at.toFixed(1))).toEqual([
-      '0.0',
-      '0.3',
-      '0.3',
-      '0.7',
-      '0.7',
-      '1.0',
-    ]);
+    expect(positions.map((at) => at.toFixed(1))).toEqual(['0.0', '0.3', '0.3', '0.7', '0.7', '1.0']);
     const axis = new KeyAxis([...tables, wide]);
     const ranges = [...tables, wide].map((one) => axis.rangeOf(one));
     expect(ranges.map(({ lower, upper }) => [lower, upper])).toEqual([
@@ -78,10 +60,7 @@ describe('the key axis', () => {
     const axis = new KeyAxis(
       [
         rangeOf('\x1b[2J', 'x'.repeat(300)),
-        rangeOf(
-          Buffer.concat([row, encodeOrdered(['ada', 7])]),
-          Buffer.concat([orders, Buffer.from('o1')]),
-        ),
+        rangeOf(Buffer.concat([row, encodeOrdered(['ada', 7])]), Buffer.concat([orders, Buffer.from('o1')])),
         rangeOf('l', 'm', locksOf(FAMILY_DEFAULT)),
         rangeOf('s', 't', FAMILY_SYSTEM),
       ],

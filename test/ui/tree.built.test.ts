@@ -1,4 +1,5 @@
 /** What the server of the data browser says about the tree, beside a writer and for corrupt workdirs. */
+
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { truncateSync, writeFileSync } from 'node:fs';
@@ -40,8 +41,9 @@ it('reports no fault beside a writer that rewrites the manifest and deletes tabl
     const { manifest, faults, tables } = await ui.call('tree', {});
     manifests.add(manifest);
     expect(faults).toEqual([]);
-    for (const { number } of tables.filter(({ removed }) => removed === undefined))
+    for (const { number } of tables.filter(({ removed }) => removed === undefined)) {
       expect((await ui.call('table', { number }))?.faults).toEqual([]);
+    }
   }
   writer.stdin.end();
   expect(await once(writer, 'exit')).toEqual([0, null]);

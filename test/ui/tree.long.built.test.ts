@@ -1,4 +1,5 @@
 /** Drives the view of the tree in Chromium: its history, its panel, corrupt and encrypted workdirs, and a store. */
+
 import { readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Locator, Page } from 'playwright-core';
@@ -31,8 +32,9 @@ async function stepTo(page: Page, reason: string): Promise<string> {
     await selectedEdit(page)
       .getByText(`Edit ${Number(before) + 2} of`)
       .waitFor();
-    if ((await selectedEdit(page).locator('.badge').innerText()).startsWith(reason))
+    if ((await selectedEdit(page).locator('.badge').innerText()).startsWith(reason)) {
       return selectedEdit(page).innerText();
+    }
   }
 }
 
@@ -70,9 +72,7 @@ describe.runIf(hasChromium())('the tree of nokv ui', () => {
     expect(newer.right).toBeLessThan(older.right);
     expect(newer.bottom).toBeLessThanOrEqual(older.top);
     expect(newer.height).toBeLessThan(older.height);
-    expect(await blocks(page, 'L0', '.is-added').getAttribute('style')).toContain(
-      '--deletes: 100%',
-    );
+    expect(await blocks(page, 'L0', '.is-added').getAttribute('style')).toContain('--deletes: 100%');
     await sees(page, '20% deletes');
 
     await blocks(page, 'L0', '.is-added').click();
@@ -93,9 +93,7 @@ describe.runIf(hasChromium())('the tree of nokv ui', () => {
     const printed = outputOf(nokv(['sst', 'inspect', file]))
       .trimEnd()
       .split('\n');
-    expect(await panelOf(page).locator('h3 ~ dl dd').allTextContents()).toEqual(
-      printed.map((line) => line.slice(19)),
-    );
+    expect(await panelOf(page).locator('h3 ~ dl dd').allTextContents()).toEqual(printed.map((line) => line.slice(19)));
     await page.reload();
     await panelOf(page).getByText('blockBytes').waitFor();
     await page.keyboard.press('Escape');
@@ -133,9 +131,7 @@ describe.runIf(hasChromium())('the tree of nokv ui', () => {
     const page = await visitTree(workdir, ...key);
     const card = page.getByRole('region', { name: 'Value log' });
     await card.getByText('Garbage leaves out deleted, overwritten and expired values').waitFor();
-    const printed = outputOf(nokv(['vlog', '--workdir', workdir, ...key])).match(
-      /^ *\d+ .*%.*$/gm,
-    )!;
+    const printed = outputOf(nokv(['vlog', '--workdir', workdir, ...key])).match(/^ *\d+ .*%.*$/gm)!;
     const shown = await card.locator('tbody tr').allInnerTexts();
     const figuresOf = (line: string) => /[\d.]+ K?i?B.*?% \S+/.exec(line.replace(/\s+/g, ' '))![0];
     expect(shown.map(figuresOf)).toEqual(printed.map(figuresOf));
@@ -150,8 +146,9 @@ describe.runIf(hasChromium())('the tree of nokv ui', () => {
 
   it('opens on the tree if only the manifest is left', async () => {
     const workdir = await writeHistory();
-    for (const name of readdirSync(workdir))
+    for (const name of readdirSync(workdir)) {
       if (!name.startsWith('MANIFEST-')) rmSync(join(workdir, name), { recursive: true });
+    }
     writeFileSync(join(workdir, '00099.wal'), 'junk');
     const { link, server } = await startUi(['--workdir', workdir, '--write']);
     await server.printed('rows     unreadable');
@@ -242,14 +239,11 @@ describe.runIf(hasChromium())('the tree of nokv ui', () => {
     onTestFinished(() => client.close());
     await client.put('k0000', 'first');
     outputOf(nokv(['regions', 'split', 'k0300', '--cluster', addr]));
-    for (let first = 0; tableFiles(workdir).length < 3; first += 50)
-      await client.batch(puts(first, 50, 1000));
+    for (let first = 0; tableFiles(workdir).length < 3; first += 50) await client.batch(puts(first, 50, 1000));
     const page = await visitTree(workdir);
     const regions = page.getByRole('group', { name: 'Regions' }).locator('.region');
     await regions.first().waitFor();
-    expect(await regions.nth(0).getAttribute('title')).toMatch(
-      /^Region \d+\n\(start\) \.\. k0300$/,
-    );
+    expect(await regions.nth(0).getAttribute('title')).toMatch(/^Region \d+\n\(start\) \.\. k0300$/);
     expect(await regions.nth(1).getAttribute('title')).toMatch(/^Region \d+\nk0300 \.\. \(end\)$/);
     expect(await page.locator('.lane .block').count()).toBeGreaterThan(0);
   });

@@ -1,4 +1,5 @@
 /** The rows of bench:app-reads. Each is a pure function of its number, so all processes agree on them. */
+
 import { readFileSync } from 'node:fs';
 import { MIB } from './engines.mjs';
 
@@ -18,10 +19,7 @@ export const below = (random, bound) => Math.floor(random() * bound);
 const pick = (random, list) => list[Math.floor(random() ** 3 * list.length)];
 const listOf = (length, make) => Array.from({ length }, make);
 
-const SYLLABLES =
-  'ba co de fi gu ha in jo ka le mi no or pa qu re st ti un ve wa er ing tion al en ar th'.split(
-    ' ',
-  );
+const SYLLABLES = 'ba co de fi gu ha in jo ka le mi no or pa qu re st ti un ve wa er ing tion al en ar th'.split(' ');
 const spelling = randomOf(1);
 const WORDS = listOf(3000, () =>
   listOf(2 + below(spelling, 3), () => SYLLABLES[below(spelling, SYLLABLES.length)]).join(''),
@@ -78,8 +76,7 @@ function order(id) {
     gift: random() < 0.1,
   };
   if (random() < 0.3) row.coupon = pick(random, WORDS).toUpperCase();
-  if (random() < 0.5)
-    row.note = words(random, 5 + below(random, 45)) + (random() < 0.2 ? '\n"Thanks"' : '');
+  if (random() < 0.5) row.note = words(random, 5 + below(random, 45)) + (random() < 0.2 ? '\n"Thanks"' : '');
   return row;
 }
 
@@ -96,7 +93,10 @@ function fileRows(path, cacheMib) {
   };
 }
 
-/** Returns a data set of about twice the size of the cache. `weigh` uses a row, and `work` scales the operations of a round. */
+/**
+ * Returns a data set of about twice the size of the cache. `weigh` uses a row, and `work` scales the operations of a
+ * round.
+ */
 export function dataSetOf(name, cacheMib) {
   const weigh = (row) => row.id + row.user.length;
   if (name === 'logins') return { count: 10_000 * cacheMib, rowOf: login, weigh, work: 1 };

@@ -1,4 +1,5 @@
 /** One engine of bench:app-reads. It executes the commands that its parent sends, and responds to each. */
+
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { measure } from '../../lib/children.mjs';
 import { below, dataSetOf, randomOf, zipfianOf } from './data-sets.mjs';
@@ -8,7 +9,10 @@ const FILL_BATCH_ROWS = 10_000;
 const BATCH_ROWS = 100;
 const GETS_PER_TURN = 200;
 const WRITTEN_ROWS_PER_TURN = 200;
-/** With fewer rows in a round, V8 would still be compiling after the warm-up. This matters for data sets of a few large rows. */
+/**
+ * With fewer rows in a round, V8 would still be compiling after the warm-up. This matters for data sets of a few large
+ * rows.
+ */
 const WRITTEN_ROWS_MIN = 500;
 const FLUSHES = 6;
 /** A full scan is measured in this many consecutive parts. */
@@ -25,10 +29,7 @@ const keyOf = (i) => JSON.parse(`"row:${String(i).padStart(11, '0')}"`);
 /** Writes every `stride`-th row. The stride is a prime, so the order is scattered and no row repeats. */
 async function write(rows, stride) {
   for (let at = 0; at < rows; at += FILL_BATCH_ROWS) {
-    const numbers = Array.from(
-      { length: Math.min(FILL_BATCH_ROWS, rows - at) },
-      (_, i) => ((at + i) * stride) % count,
-    );
+    const numbers = Array.from({ length: Math.min(FILL_BATCH_ROWS, rows - at) }, (_, i) => ((at + i) * stride) % count);
     await db.write(numbers.map((i) => [keyOf(i), rowOf(i)]));
   }
 }
@@ -53,8 +54,7 @@ function gets(draw, rows = 20_000 * work) {
   const keys = Array.from({ length }, (_, i) => keyOf(draw(i)));
   const run = async () => {
     let sum = 0;
-    for (let at = 0; at < keys.length; at += GETS_PER_TURN, await nextTurn())
-      sum += sumOfGets(keys, at);
+    for (let at = 0; at < keys.length; at += GETS_PER_TURN, await nextTurn()) sum += sumOfGets(keys, at);
     return sum;
   };
   return { run, rows: keys.length };
@@ -78,12 +78,13 @@ const pagesOf = (random, pages, limitOf) =>
   ranges(Array.from({ length: pages }, () => [Math.min(zipfian(random), count - 100), limitOf()]));
 const partRows = Math.floor(count / SCAN_PARTS);
 
-/** Replaces a share of the rows with the values of other rows. `call` receives `rowsPerCall` pairs of a key and a value. */
+/**
+ * Replaces a share of the rows with the values of other rows. `call` receives `rowsPerCall` pairs of a key and a value.
+ */
 function writes(random, share, rowsPerCall, call) {
   const rowAt = () => [keyOf(below(random, count)), rowOf(below(random, count))];
-  const calls = Array.from(
-    { length: Math.ceil(Math.max(WRITTEN_ROWS_MIN, share * count) / rowsPerCall) },
-    () => Array.from({ length: rowsPerCall }, rowAt),
+  const calls = Array.from({ length: Math.ceil(Math.max(WRITTEN_ROWS_MIN, share * count) / rowsPerCall) }, () =>
+    Array.from({ length: rowsPerCall }, rowAt),
   );
   const run = async () => {
     for (let i = 0; i < calls.length; i++) {
@@ -108,7 +109,10 @@ const WORKLOADS = {
   batch: (random) => writes(random, 1 / 50, BATCH_ROWS, db.write),
 };
 
-/** Returns the fastest of several flushes. The first ones also start a thread and compile its code, and others overlap a compaction. */
+/**
+ * Returns the fastest of several flushes. The first ones also start a thread and compile its code, and others overlap a
+ * compaction.
+ */
 async function flush() {
   if (db.flush === undefined) return { us: 0 };
   const rows = Math.ceil(count / 10);

@@ -1,13 +1,15 @@
 /**
- * Increments one counter of a cluster, as etcd-load/hot-key.go does in etcd, and prints one line of JSON. It takes the arguments of
- * nokv-load.mjs, and fails if the counter does not match the acknowledged increments.
+ * Increments one counter of a cluster, as etcd-load/hot-key.go does in etcd, and prints one line of JSON. It takes the
+ * arguments of nokv-load.mjs, and fails if the counter does not match the acknowledged increments.
  *
  *   counter        each client calls `add` in a loop
  *   counter-txn    each client runs transactions that read the counter and write it
  *   burst          1,000 such transactions start at once
  *   burst-2        the same, and each transaction also increments a counter in another region
- *   queue          each client takes the first of 5,000 jobs in a transaction that scans and deletes it, until none is left
+ *   queue          each client takes the first of 5,000 jobs in a transaction that scans and deletes it, until none is
+ *                  left
  */
+
 import { connect } from '../../../dist/client/index.js';
 
 const BURST = 1000;
@@ -72,14 +74,11 @@ const endMs = isQueue ? Infinity : beganMs + (isBurst ? BURST_MS_MAX : 1000 * Nu
 const length = isBurst ? BURST : Number(clients);
 await Promise.all(Array.from({ length }, (_, c) => run(dbs[c % dbs.length])));
 const tookMs = Math.min(performance.now(), endMs) - beganMs;
-const counted = isQueue
-  ? [JOBS - (await dbs[0].count({ prefix: JOB_PREFIX }))]
-  : await dbs[0].getMany(counters);
+const counted = isQueue ? [JOBS - (await dbs[0].count({ prefix: JOB_PREFIX }))] : await dbs[0].getMany(counters);
 await Promise.all(dbs.map((db) => db.close()));
-if (counted.some((stored) => stored < acknowledged || stored > acknowledged + unknown))
-  throw new Error(
-    `the counter is ${counted.join(' and ')} after ${acknowledged} increments and ${unknown} in doubt`,
-  );
+if (counted.some((stored) => stored < acknowledged || stored > acknowledged + unknown)) {
+  throw new Error(`the counter is ${counted.join(' and ')} after ${acknowledged} increments and ${unknown} in doubt`);
+}
 times.sort((a, b) => a - b);
 const at = (share) => +(times[Math.floor(times.length * share)] ?? 0).toFixed(2);
 const done = times.length;

@@ -1,16 +1,18 @@
 /**
- * Loads a cluster as etcd-load loads etcd: a given number of clients and connections work on 1 KiB values. Prints one line of JSON.
+ * Loads a cluster as etcd-load loads etcd: a given number of clients and connections work on 1 KiB values. Prints one
+ * line of JSON.
  *
  *   put, get                    a row
  *   transfer-0, transfer-100    a transaction that reads two rows and writes them: both in one region, or in two
  *
  * The clients first warm up for WARM_SECONDS, which counts only in `done`.
- * Keys are kREGION.CLIENT.N: the regions are split at k1, k2 and so on. A user and its password may follow the other arguments.
+ * Keys are kREGION.CLIENT.N: the regions are split at k1, k2 and so on. A user and its password may follow the other
+ * arguments.
  */
+
 import { connect } from '../../../dist/client/index.js';
 
-const [addresses, operation, clients, seconds, connections, regions, user, password] =
-  process.argv.slice(2);
+const [addresses, operation, clients, seconds, connections, regions, user, password] = process.argv.slice(2);
 const value = new Uint8Array(1024).fill(120);
 const times = [];
 let [conflicts, done] = [0, 0];

@@ -1,4 +1,8 @@
-/** The worker thread that loads the control cluster of overload.mjs. It receives a time in seconds, and responds with the rate of puts. */
+/**
+ * The worker thread that loads the control cluster of overload.mjs. It receives a time in seconds, and responds with
+ * the rate of puts.
+ */
+
 import { parentPort, workerData } from 'node:worker_threads';
 import { connectWriters } from './overload-writers.mjs';
 

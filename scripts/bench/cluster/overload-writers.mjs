@@ -1,4 +1,5 @@
 /** The clients that put values into one cluster of the overload benchmark (overload.mjs). */
+
 import { connect } from '../../../dist/client/index.js';
 
 const CONNECTIONS = 8;

@@ -1,14 +1,16 @@
 /**
  * Measures the goodput of puts at the capacity of a cluster, and then at a multiple of it.
  *
- * The capacity is the rate of a closed loop, in which each writer waits for its last put. The overload is an open loop: puts start at
- * a fixed rate whatever becomes of the earlier ones, and a failed put is not retried. The capacity changes as the data grows and
- * regions split, so it is measured before and after the overload. The offered load is a multiple of the first figure, and the goodput
- * is compared with the mean of both.
+ * The capacity is the rate of a closed loop, in which each writer waits for its last put. The overload is an open loop:
+ * puts start at a fixed rate whatever becomes of the earlier ones, and a failed put is not retried. The capacity
+ * changes as the data grows and regions split, so it is measured before and after the overload. The offered load is a
+ * multiple of the first figure, and the goodput is compared with the mean of both.
  *
- * The speed of a machine may vary too. A control cluster shares the cores of the first cluster, and runs the closed loop throughout. The
- * capacity is then its rate during the overload. That assumes that both clusters get equal shares of the cores.
+ * The speed of a machine may vary too. A control cluster shares the cores of the first cluster, and runs the closed
+ * loop throughout. The capacity is then its rate during the overload. That assumes that both clusters get equal shares
+ * of the cores.
  */
+
 import { spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { availableParallelism } from 'node:os';
@@ -63,18 +65,18 @@ async function openLoop(put, perSecond, seconds) {
 }
 
 /**
- * Gives this process the last core, and the servers all others. The generator needs more CPU time under overload, and would otherwise take
- * it from the servers. Returns false if `taskset` is missing or fails.
+ * Gives this process the last core, and the servers all others. The generator needs more CPU time under overload, and
+ * would otherwise take it from the servers. Returns false if `taskset` is missing or fails.
  */
 function separateCores(serverPids) {
   const last = availableParallelism() - 1;
   const pin = (cores, pid) => spawnSync('taskset', ['-apc', cores, String(pid)]).status === 0;
-  return (
-    last > 0 && serverPids.every((pid) => pin(`0-${last - 1}`, pid)) && pin(`${last}`, process.pid)
-  );
+  return last > 0 && serverPids.every((pid) => pin(`0-${last - 1}`, pid)) && pin(`${last}`, process.pid);
 }
 
-/** Starts the writers of the control cluster in another thread, so that the open loop does not block their event loop. */
+/**
+ * Starts the writers of the control cluster in another thread, so that the open loop does not block their event loop.
+ */
 async function startControl(addresses, load) {
   const program = new URL('overload-control.mjs', import.meta.url);
   const worker = new Worker(program, { workerData: { addresses, load } });
@@ -89,14 +91,16 @@ async function startControl(addresses, load) {
   };
 }
 
-/** Takes 5/3 of `load.seconds`, plus the warm-up and the end of the last puts. Each cluster is given by its `addresses` and `pids`. */
+/**
+ * Takes 5/3 of `load.seconds`, plus the warm-up and the end of the last puts. Each cluster is given by its `addresses`
+ * and `pids`.
+ */
 export async function measureOverload(cluster, load, controlCluster) {
   const { factor, keys, valueBytes, seconds } = load;
   const hasOwnCore = separateCores([...cluster.pids, ...(controlCluster?.pids ?? [])]);
   const writers = await connectWriters(cluster.addresses, load);
   const control = controlCluster && (await startControl(controlCluster.addresses, load));
-  const measureCapacity = (time) =>
-    Promise.all([writers.closedLoop(time), control?.closedLoop(time)]);
+  const measureCapacity = (time) => Promise.all([writers.closedLoop(time), control?.closedLoop(time)]);
   try {
     await measureCapacity(WARM_SECONDS);
     const [before, controlBefore] = await measureCapacity(seconds / 3);

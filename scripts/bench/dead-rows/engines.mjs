@@ -1,7 +1,9 @@
 /**
- * The engines of bench:dead-rows behind one interface, with text keys and binary values. `table` returns plain rows, and `expiring` rows
- * whose `put` takes a TTL. An engine without TTLs gives those a method `sweep`, which deletes the expired rows.
+ * The engines of bench:dead-rows behind one interface, with text keys and binary values. `table` returns plain rows,
+ * and `expiring` rows whose `put` takes a TTL. An engine without TTLs gives those a method `sweep`, which deletes the
+ * expired rows.
  */
+
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { sqliteAt } from '../app-reads/engines.mjs';
@@ -62,8 +64,7 @@ function openLmdb({ directory }, isSync) {
   function table(name) {
     const rows = db.openDB({ name, encoding: 'binary' });
     return {
-      load: (pairs) =>
-        db.transactionSync(() => pairs.forEach(([key, value]) => rows.putSync(key, value))),
+      load: (pairs) => db.transactionSync(() => pairs.forEach(([key, value]) => rows.putSync(key, value))),
       get: (key) => rows.get(key),
       put: (key, value) => (isSync ? rows.putSync(key, value) : rows.put(key, value)),
       del: (key) => (isSync ? rows.removeSync(key) : rows.remove(key)),

@@ -1,4 +1,7 @@
-/** One run of bench:dead-rows. It loads the other rows, runs a workload in one engine, and prints the figures as JSON. */
+/**
+ * One run of bench:dead-rows. It loads the other rows, runs a workload in one engine, and prints the figures as JSON.
+ */
+
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { monitorEventLoopDelay } from 'node:perf_hooks';
@@ -21,15 +24,11 @@ Date.now = () => startMs + simulatedMs;
 performance.now = () => realMs() + simulatedMs;
 
 /** The bytes that this process has passed to write calls. No engine here writes through a memory map. */
-const writtenBytes = () =>
-  Number(/^wchar: (\d+)$/m.exec(readFileSync('/proc/self/io', 'latin1'))[1]);
+const writtenBytes = () => Number(/^wchar: (\d+)$/m.exec(readFileSync('/proc/self/io', 'latin1'))[1]);
 
 function diskBytes() {
-  const blocksOf = (name) =>
-    statSync(join(directory, name), { throwIfNoEntry: false })?.blocks ?? 0;
-  return (
-    512 * readdirSync(directory, { recursive: true }).reduce((sum, name) => sum + blocksOf(name), 0)
-  );
+  const blocksOf = (name) => statSync(join(directory, name), { throwIfNoEntry: false })?.blocks ?? 0;
+  return 512 * readdirSync(directory, { recursive: true }).reduce((sum, name) => sum + blocksOf(name), 0);
 }
 
 const db = await ENGINES[settings.engine](settings);

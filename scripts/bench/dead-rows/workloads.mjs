@@ -1,7 +1,9 @@
 /**
- * The workloads of bench:dead-rows. Each prepares its rows, and returns the function that runs the operation with a given number. That
- * function returns a number for what it has read. The other rows are in the table `orders`, which sorts between `audit` and `queue`.
+ * The workloads of bench:dead-rows. Each prepares its rows, and returns the function that runs the operation with a
+ * given number. That function returns a number for what it has read. The other rows are in the table `orders`, which
+ * sorts between `audit` and `queue`.
  */
+
 import { randomBytes } from 'node:crypto';
 import { below, randomOf } from '../app-reads/data-sets.mjs';
 
@@ -49,11 +51,7 @@ async function sessions(db) {
 }
 
 async function cache(db) {
-  const [table, value, random] = [
-    await db.expiring('cache'),
-    valuesOf(CACHE_VALUE_BYTES),
-    randomOf(2),
-  ];
+  const [table, value, random] = [await db.expiring('cache'), valuesOf(CACHE_VALUE_BYTES), randomOf(2)];
   return async (i) => {
     if (i % SWEEP_OPERATIONS === 0) await table.sweep?.();
     const key = tokenOf(below(random, CACHE_KEYS));

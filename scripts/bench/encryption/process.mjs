@@ -1,4 +1,5 @@
 /** One run of bench:encryption. It takes its settings as JSON, and prints its figures as JSON. */
+
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import { createRequire } from 'node:module';
@@ -74,8 +75,7 @@ function scanTwice(count) {
 function costOfGets(range, wanted) {
   const get = (count) => {
     let bytes = 0;
-    for (let i = 0; i < count; i++)
-      bytes += db.get(keyOf(Math.floor(Math.random() * range))).length;
+    for (let i = 0; i < count; i++) bytes += db.get(keyOf(Math.floor(Math.random() * range))).length;
     assert.equal(bytes, count * VALUE_BYTES);
   };
   get(Math.ceil(wanted / 2));

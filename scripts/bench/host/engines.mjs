@@ -1,4 +1,7 @@
-/** The engines of bench:host behind one interface, with text keys and values. Each has its default caches and buffers. */
+/**
+ * The engines of bench:host behind one interface, with text keys and values. Each has its default caches and buffers.
+ */
+
 import { randomBytes } from 'node:crypto';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
@@ -47,9 +50,7 @@ function openSqlite({ directory, sqlite, isDurable }) {
     PRAGMA synchronous = ${isDurable ? 'FULL' : 'NORMAL'};
     CREATE TABLE rows (key TEXT PRIMARY KEY, value TEXT)`);
   const get = db.prepare('SELECT value FROM rows WHERE key = ?').pluck();
-  const put = db.prepare(
-    'INSERT INTO rows VALUES (?, ?) ON CONFLICT (key) DO UPDATE SET value = excluded.value',
-  );
+  const put = db.prepare('INSERT INTO rows VALUES (?, ?) ON CONFLICT (key) DO UPDATE SET value = excluded.value');
   return { get: (key) => get.get(key), put: async (key, value) => put.run(key, value) };
 }
 

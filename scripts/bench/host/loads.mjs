@@ -1,4 +1,8 @@
-/** The loads of bench:host. `request` takes the database, the number of the request, and a function that opens another database. */
+/**
+ * The loads of bench:host. `request` takes the database, the number of the request, and a function that opens another
+ * database.
+ */
+
 import { randomBytes } from 'node:crypto';
 
 const NOISE = randomBytes(1 << 16).toString('base64');

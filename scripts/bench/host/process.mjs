@@ -1,4 +1,5 @@
 /** One run of bench:host. It takes its settings as JSON, and prints its figures as JSON. */
+
 import { pbkdf2 } from 'node:crypto';
 import { existsSync, mkdirSync, openSync, readFileSync, readSync, statSync } from 'node:fs';
 import { join } from 'node:path';
@@ -19,20 +20,21 @@ const loadMs = 10 * settings.percent * load.seconds;
 const offered = Math.ceil((load.rate * loadMs) / 1000);
 
 const syncCount = () => statSync(process.env.SYNC_TALLY).size;
-const open = (name) =>
-  ENGINES[settings.engine]({ ...settings, ...load, directory: join(settings.directory, name) });
+const open = (name) => ENGINES[settings.engine]({ ...settings, ...load, directory: join(settings.directory, name) });
 
 function statusMib(name) {
   const status = readFileSync('/proc/self/status', 'latin1');
   return Number(new RegExp(`${name}:\\s+(\\d+)`).exec(status)[1]) / 1024;
 }
 
-/** Returns a clock that stands still while this thread waits for a core, so that other threads and programs do not count as blocks. */
+/**
+ * Returns a clock that stands still while this thread waits for a core, so that other threads and programs do not count
+ * as blocks.
+ */
 function ownClock() {
   if (!existsSync(SCHEDSTAT)) return () => performance.now();
   const [file, bytes] = [openSync(SCHEDSTAT), Buffer.alloc(80)];
-  const waitedMs = () =>
-    Number(bytes.toString('latin1', 0, readSync(file, bytes, 0, 80, 0)).split(' ')[1]) / 1e6;
+  const waitedMs = () => Number(bytes.toString('latin1', 0, readSync(file, bytes, 0, 80, 0)).split(' ')[1]) / 1e6;
   return () => {
     for (;;) {
       const [waited, now] = [waitedMs(), performance.now()];
@@ -71,11 +73,7 @@ async function offerRequests(db) {
   const arrivals = setInterval(() => {
     // A backlog starts in small steps, so that it does not cause a block itself.
     const step = Math.ceil(load.rate / 250);
-    const due = Math.min(
-      offered,
-      ((performance.now() - startMs) * load.rate) / 1000,
-      started + step,
-    );
+    const due = Math.min(offered, ((performance.now() - startMs) * load.rate) / 1000, started + step);
     while (started < due && running.size < IN_PROGRESS_MAX) void serve(started++);
   }, 1);
   await sleep(loadMs + GRACE_MS);

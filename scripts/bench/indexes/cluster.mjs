@@ -1,4 +1,8 @@
-/** The cluster part of bench:indexes. Rounds of puts with and without indexes alternate, and `check` verifies the indexes at the end. */
+/**
+ * The cluster part of bench:indexes. Rounds of puts with and without indexes alternate, and `check` verifies the
+ * indexes at the end.
+ */
+
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { register } from 'tsx/esm/api';
@@ -10,8 +14,7 @@ import { collectionsOf, keyOf, userOf } from './users.mjs';
 register();
 const { withCluster } = await import('../../lib/cluster.ts');
 const { collectionPrefix } = await import('../../../src/encoding/collection-prefix.ts');
-const { ENTRIES_NAME, META_NAME, ROWS_NAME } =
-  await import('../../../src/indexes/format/layout.ts');
+const { ENTRIES_NAME, META_NAME, ROWS_NAME } = await import('../../../src/indexes/format/layout.ts');
 
 const WRITERS = 64;
 const CLIENTS = 4;
@@ -51,8 +54,8 @@ async function runRound(collections, keyFor, seconds) {
 const KINDS = ['indexed', 'plain'];
 
 /**
- * Lets the builds and the kinds of put take turns. Returns the rates and the failures of each. The first round is left out of the rates,
- * because it compiles the code. Its failures count.
+ * Lets the builds and the kinds of put take turns. Returns the rates and the failures of each. The first round is left
+ * out of the rates, because it compiles the code. Its failures count.
  */
 async function measure(builds, { clients, keyFor }, { rounds, seconds }) {
   const results = builds.map(() => ({
@@ -94,36 +97,35 @@ async function withCollections(build, { regions, port }, use) {
   const parts = regions === 1 ? [] : [`${ENTRIES_NAME}2`, ROWS_NAME, META_NAME];
   const users = collectionPrefix(new Uint8Array(0), 'users');
   const splitKeys = parts.map((part) => collectionPrefix(users, part));
-  return withCluster(
-    { build, splitKeys, port, pdFlags: ['--no-balance'] },
-    async ({ addresses }) => {
-      const clients = await Promise.all(Array.from({ length: CLIENTS }, () => connect(addresses)));
-      try {
-        const handles = [];
-        for (const client of clients) handles.push(await collectionsOf(client));
-        const result = await use(handles);
-        const found = await handles[0].indexed.check();
-        if (!found.isConsistent) throw new Error(`The indexes are wrong: ${JSON.stringify(found)}`);
-        return result;
-      } finally {
-        await Promise.all(clients.map((client) => client.close()));
-      }
-    },
-  );
+  return withCluster({ build, splitKeys, port, pdFlags: ['--no-balance'] }, async ({ addresses }) => {
+    const clients = await Promise.all(Array.from({ length: CLIENTS }, () => connect(addresses)));
+    try {
+      const handles = [];
+      for (const client of clients) handles.push(await collectionsOf(client));
+      const result = await use(handles);
+      const found = await handles[0].indexed.check();
+      if (!found.isConsistent) throw new Error(`The indexes are wrong: ${JSON.stringify(found)}`);
+      return result;
+    } finally {
+      await Promise.all(clients.map((client) => client.close()));
+    }
+  });
 }
 
-/** Returns a row of figures for each workload. A baseline gets a cluster of its own, which is idle while the other one is measured. */
+/**
+ * Returns a row of figures for each workload. A baseline gets a cluster of its own, which is idle while the other one
+ * is measured.
+ */
 export function measureCluster(settings) {
   async function tableOf(...builds) {
     const table = {};
-    for (const [name, workload] of Object.entries(WORKLOADS))
+    for (const [name, workload] of Object.entries(WORKLOADS)) {
       table[name] = figuresOf(await measure(builds, workload, settings));
+    }
     return table;
   }
   const { baseline } = settings;
   return withCollections(ROOT, settings, (own) =>
-    baseline === undefined
-      ? tableOf(own)
-      : withCollections(baseline, settings, (other) => tableOf(own, other)),
+    baseline === undefined ? tableOf(own) : withCollections(baseline, settings, (other) => tableOf(own, other)),
   );
 }

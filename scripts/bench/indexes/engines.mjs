@@ -1,8 +1,9 @@
 /**
- * The engines of bench:indexes behind one interface. The tables `indexed` and `plain` have `get`, `put`, `modify` and `putAll`, which
- * takes pairs of a key and a value. `lookup` returns a row with its key and decoded value, and `page` returns a list of such rows.
- * `openTagged` creates the table with tags, which has `putAll`, `count` and `page`.
+ * The engines of bench:indexes behind one interface. The tables `indexed` and `plain` have `get`, `put`, `modify` and
+ * `putAll`, which takes pairs of a key and a value. `lookup` returns a row with its key and decoded value, and `page`
+ * returns a list of such rows. `openTagged` creates the table with tags, which has `putAll`, `count` and `page`.
  */
+
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { MIB, sqliteAt } from '../app-reads/engines.mjs';
@@ -54,9 +55,7 @@ function taggedInSqlite(db) {
   const putTag = db.prepare('INSERT INTO tags VALUES (?, ?, ?)');
   const count = db.prepare('SELECT count(*) FROM tags WHERE tag = ?').pluck();
   const where = `tag = ? AND joined >= ? ORDER BY joined LIMIT ${PAGE_ROWS}`;
-  const page = db
-    .prepare(`SELECT key, value FROM tags JOIN tagged USING (id) WHERE ${where}`)
-    .raw();
+  const page = db.prepare(`SELECT key, value FROM tags JOIN tagged USING (id) WHERE ${where}`).raw();
   return {
     putAll: db.transaction((rows) => {
       for (const [key, user] of rows) {
@@ -79,9 +78,7 @@ function openSqlite(settings) {
     CREATE TABLE users (key TEXT PRIMARY KEY, value TEXT, email TEXT, city TEXT, joined INTEGER);
     CREATE UNIQUE INDEX by_email ON users (email);
     CREATE INDEX by_city ON users (city, joined)`);
-  const putPlain = db.prepare(
-    'INSERT INTO plain VALUES (?, ?) ON CONFLICT (key) DO UPDATE SET value = excluded.value',
-  );
+  const putPlain = db.prepare('INSERT INTO plain VALUES (?, ?) ON CONFLICT (key) DO UPDATE SET value = excluded.value');
   const putUser = db.prepare(`
     INSERT INTO users VALUES (?, ?, ?, ?, ?) ON CONFLICT (key) DO UPDATE
     SET value = excluded.value, email = excluded.email, city = excluded.city, joined = excluded.joined`);

@@ -1,8 +1,9 @@
 /**
- * The workloads of `bench:indexes --lists`. They read a table of users with an index on the city alone, so a fifth of the rows are ties.
- * SQLite evaluates each filter in SQL, on a column of its own. It runs the same statement for `find` as for `page` or `scan`.
- * `measureLists` runs in the parent process, and everything else in the process of an engine.
+ * The workloads of `bench:indexes --lists`. They read a table of users with an index on the city alone, so a fifth of
+ * the rows are ties. SQLite evaluates each filter in SQL, on a column of its own. It runs the same statement for `find`
+ * as for `page` or `scan`. `measureLists` runs in the parent process, and everything else in the process of an engine.
  */
+
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { takeTurns } from '../../lib/children.mjs';
 import { median } from '../../lib/rounds.mjs';
@@ -31,7 +32,9 @@ const weigh = (rows) => rows.reduce((sum, { key, value }) => sum + key.length + 
 const isRare = (user) => user.visits < 25;
 const isNever = (user) => user.visits < 0;
 
-/** The calls take a city, or the lowest key. `prepare` finds the position of each city's last page, and counts its rows. */
+/**
+ * The calls take a city, or the lowest key. `prepare` finds the position of each city's last page, and counts its rows.
+ */
 export async function listsInNokv(db) {
   const users = await db.define('listed', ENCODINGS);
   const byCity = await users.index('city', { fields: ['address.city'] });
@@ -51,20 +54,16 @@ export async function listsInNokv(db) {
     putAll: (rows) => Promise.all(rows.map(([key, value]) => users.put(key, value))),
     async prepare(city) {
       const size = await byCity.count({ prefix: [city] });
-      for (let left = size - limit; left > 0; left -= 1000)
-        late.set(
-          city,
-          byCity.page({ prefix: [city], limit: Math.min(left, 1000), cursor: late.get(city) })
-            .cursor,
-        );
+      for (let left = size - limit; left > 0; left -= 1000) {
+        late.set(city, byCity.page({ prefix: [city], limit: Math.min(left, 1000), cursor: late.get(city) }).cursor);
+      }
       return size;
     },
     page: (city) => rowsOf(byCity.page({ prefix: [city], limit })),
     find: (city) => byCity.find({ prefix: [city], limit }).then(rowsOf),
     'page by key': (_, gte) => rowsOf(users.page({ gte, limit })),
     'find by key': (_, gte) => users.find({ gte, limit }).then(rowsOf),
-    'late find': (city) =>
-      byCity.find({ prefix: [city], limit, cursor: late.get(city) }).then(rowsOf),
+    'late find': (city) => byCity.find({ prefix: [city], limit, cursor: late.get(city) }).then(rowsOf),
     'find 1 in 20': (city) => byCity.find({ prefix: [city], filter: isRare, limit }).then(rowsOf),
     'scan, per row': (city) => scan(byCity, { prefix: [city] }),
     'async scan, per row': (city) => scanAsync(byCity, { prefix: [city] }),
@@ -82,29 +81,19 @@ export function listsInSqlite(db) {
     CREATE INDEX listed_by_city ON listed (city)`);
   const put = db.prepare('INSERT INTO listed VALUES (?, ?, ?, ?)');
   const query = (where) => {
-    const select = db
-      .prepare(`SELECT key, value FROM listed WHERE ${where} ORDER BY key LIMIT ${PAGE_ROWS}`)
-      .raw();
-    return (...values) =>
-      weigh(select.all(...values).map(([key, value]) => ({ key, value: JSON.parse(value) })));
+    const select = db.prepare(`SELECT key, value FROM listed WHERE ${where} ORDER BY key LIMIT ${PAGE_ROWS}`).raw();
+    return (...values) => weigh(select.all(...values).map(([key, value]) => ({ key, value: JSON.parse(value) })));
   };
   const single = (sql) => db.prepare(sql).pluck();
   const size = single('SELECT count(*) FROM listed WHERE city = ?');
   const count = single('SELECT count(*) FROM listed WHERE city = ? AND visits < 25');
-  const beforeLast = single(
-    `SELECT key FROM listed WHERE city = ? ORDER BY key DESC LIMIT 1 OFFSET ${PAGE_ROWS}`,
-  );
+  const beforeLast = single(`SELECT key FROM listed WHERE city = ? ORDER BY key DESC LIMIT 1 OFFSET ${PAGE_ROWS}`);
   const [first, from, after] = ['city = ?', 'key >= ?', 'city = ? AND key > ?'].map(query);
-  const [rare, never, neverByKey] = [
-    'city = ? AND visits < 25',
-    'city = ? AND visits < 0',
-    'visits < 0',
-  ].map(query);
+  const [rare, never, neverByKey] = ['city = ? AND visits < 25', 'city = ? AND visits < 0', 'visits < 0'].map(query);
   const late = new Map();
   return {
     putAll: db.transaction((rows) => {
-      for (const [key, user] of rows)
-        put.run(key, user.address.city, user.visits, JSON.stringify(user));
+      for (const [key, user] of rows) put.run(key, user.address.city, user.visits, JSON.stringify(user));
     }),
     prepare(city) {
       late.set(city, beforeLast.get(city) ?? '');
@@ -126,7 +115,9 @@ export function listsInSqlite(db) {
   };
 }
 
-/** Returns a function that creates one round of a workload for `measure`. Call it when `lists` holds the `count` rows. */
+/**
+ * Returns a function that creates one round of a workload for `measure`. Call it when `lists` holds the `count` rows.
+ */
 export async function roundsOf(lists, count) {
   const sizes = new Map();
   for (const city of CITIES) sizes.set(city, await lists.prepare(city));
@@ -155,8 +146,7 @@ export async function measureLists(processes, warmRounds, rounds) {
   for (let round = -warmRounds; round < rounds; round++) {
     const times = new Map();
     const engines = round % 2 === 0 ? [...processes] : [...processes].reverse();
-    for (const workload of Object.keys(WORKLOADS))
-      times.set(workload, await takeTurns(engines, workload, 0, 1));
+    for (const workload of Object.keys(WORKLOADS)) times.set(workload, await takeTurns(engines, workload, 0, 1));
     if (round >= 0) measured.push((workload, name = 'NoKV') => times.get(workload).get(name)[0]);
   }
   const table = {};
@@ -164,8 +154,7 @@ export async function measureLists(processes, warmRounds, rounds) {
     const row = (table[workload] = {});
     for (const [name] of processes) {
       row[name] = median(measured.map((us) => us(workload, name)));
-      if (name !== 'NoKV')
-        row[`NoKV / ${name}`] = median(measured.map((us) => us(workload) / us(workload, name)));
+      if (name !== 'NoKV') row[`NoKV / ${name}`] = median(measured.map((us) => us(workload) / us(workload, name)));
     }
     if (beside === undefined) continue;
     row['NoKV / reference'] = median(measured.map((us) => us(workload) / us(beside)));

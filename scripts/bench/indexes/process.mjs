@@ -1,4 +1,8 @@
-/** One engine of bench:indexes. It loads the rows, and then executes the commands that its parent sends, and responds to each. */
+/**
+ * One engine of bench:indexes. It loads the rows, and then executes the commands that its parent sends, and responds to
+ * each.
+ */
+
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { measure } from '../../lib/children.mjs';
 import { below, randomOf } from '../app-reads/data-sets.mjs';
@@ -21,18 +25,21 @@ let tagged;
 const listOf = (length, make) => Array.from({ length: Math.ceil(length) }, make);
 const weigh = ({ key, value }) => key.length + value.visits;
 
-/** Writes the first `rows` rows of a scattered order, with the values that they are loaded with, plus `offset`. The stride is a prime. */
+/**
+ * Writes the first `rows` rows of a scattered order, with the values that they are loaded with, plus `offset`. The
+ * stride is a prime.
+ */
 async function fill(table, rows, offset = 0, valueOf = userOf) {
   for (let at = 0; at < rows; at += FILL_ROWS) {
-    const numbers = listOf(
-      Math.min(FILL_ROWS, rows - at),
-      (_, i) => ((at + i) * 100_000_007) % count,
-    );
+    const numbers = listOf(Math.min(FILL_ROWS, rows - at), (_, i) => ((at + i) * 100_000_007) % count);
     await table.putAll(numbers.map((i) => [keyOf(i), valueOf(offset + i)]));
   }
 }
 
-/** Calls `read` with the fields of loaded rows, so the reads must precede all writes. `read` returns a sum over what it has found. */
+/**
+ * Calls `read` with the fields of loaded rows, so the reads must precede all writes. `read` returns a sum over what it
+ * has found.
+ */
 function reads(random, calls, callsPerTurn, read, valueOf = userOf) {
   const users = listOf(calls, () => valueOf(below(random, count)));
   const run = async () => {
@@ -77,8 +84,7 @@ function changes(random, change) {
   return { run, rows: keys.length, readBack };
 }
 
-const weighTagPage = ({ tags, joined }) =>
-  tagged.page(tags[0], joined).reduce((sum, row) => sum + weigh(row), 0);
+const weighTagPage = ({ tags, joined }) => tagged.page(tags[0], joined).reduce((sum, row) => sum + weigh(row), 0);
 
 const WORKLOADS = {
   lookup: (random) => reads(random, count / 2, 200, ({ email }) => weigh(db.lookup(email))),
@@ -90,11 +96,9 @@ const WORKLOADS = {
   'put 64': (random) => puts(random, db.indexed, CONCURRENT_PUTS),
   'plain put': (random) => puts(random, db.plain, 1),
   'plain put 64': (random) => puts(random, db.plain, CONCURRENT_PUTS),
-  'get and put': (random) =>
-    changes(random, (key) => db.plain.put(key, visited(db.plain.get(key)))),
+  'get and put': (random) => changes(random, (key) => db.plain.put(key, visited(db.plain.get(key)))),
   modify: (random) => changes(random, (key) => db.plain.modify(key, visited)),
-  'tag count': (random) =>
-    reads(random, count / 25, 10, ({ tags }) => tagged.count(tags[0]), taggedOf),
+  'tag count': (random) => reads(random, count / 25, 10, ({ tags }) => tagged.count(tags[0]), taggedOf),
   'tag page': (random) => reads(random, count / 25, 10, weighTagPage, taggedOf),
   'updated count': (random) => WORKLOADS['tag count'](random),
 };

@@ -1,4 +1,7 @@
-/** The rows and the collections of bench:indexes. A row is a pure function of its number, so all processes agree on it. */
+/**
+ * The rows and the collections of bench:indexes. A row is a pure function of its number, so all processes agree on it.
+ */
+
 import { below, randomOf } from '../app-reads/data-sets.mjs';
 
 export const ENCODINGS = { keyEncoding: 'utf8', valueEncoding: 'json' };
@@ -11,7 +14,9 @@ const flat = (value) => JSON.parse(JSON.stringify(value));
 
 export const keyOf = (i) => flat(`user:${String(i).padStart(8, '0')}`);
 
-/** No two numbers share an address or a date, so a put of a new number changes both indexes. Both fields are scattered. */
+/**
+ * No two numbers share an address or a date, so a put of a new number changes both indexes. Both fields are scattered.
+ */
 export function userOf(serial) {
   const random = randomOf(serial);
   const scattered = Math.imul(serial, 0x9e3779b1) >>> 0;

@@ -1,7 +1,8 @@
 /**
- * Turns Debian's package lists into the file of rows that every engine loads. Each line of the file is a key, a tab and a JSON value.
- * The lines are in a pseudo-random order, so that a load is not sorted.
+ * Turns Debian's package lists into the file of rows that every engine loads. Each line of the file is a key, a tab and
+ * a JSON value. The lines are in a pseudo-random order, so that a load is not sorted.
  */
+
 import { createHash } from 'node:crypto';
 import { closeSync, openSync, writeFileSync } from 'node:fs';
 import { stanzasOf } from '../../lib/apt-lists.mjs';
@@ -13,8 +14,7 @@ export async function readPackages(lists, countMax) {
     for await (const stanza of stanzasOf(list)) {
       const fields = fieldsOf(stanza);
       if (fields.Package === undefined) throw new Error(`${list} is not a Debian package list`);
-      if (packages.push({ name: fields.Package, json: JSON.stringify(fields) }) === countMax)
-        return packages;
+      if (packages.push({ name: fields.Package, json: JSON.stringify(fields) }) === countMax) return packages;
     }
   }
   if (packages.length === 0) throw new Error(`There are no packages in ${lists.join(', ')}`);

@@ -1,15 +1,20 @@
 /**
- * Measures one engine on a file of rows (data-set.mjs), and prints the rows per second of each step as one line of JSON.
+ * Measures one engine on a file of rows (data-set.mjs), and prints the rows per second of each step as one line of
+ * JSON.
  * rivals/ycsb/rows.go takes the same steps in Pebble. Arguments: ENGINE DIRECTORY FILE CACHE_MIB VALUES.
  * VALUES is `bytes`, or `decoded` for objects that the engine's own JSON encoding converts.
  */
+
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 
 const MIB = 1024 * 1024;
 const CLIENTS = 16;
 const WRITE_BUFFER_BYTES = 64 * MIB;
-/** Get number i reads row (i * GET_STRIDE) mod rows. The stride is a prime above any row count, so each row is read once. */
+/**
+ * Get number i reads row (i * GET_STRIDE) mod rows. The stride is a prime above any row count, so each row is read
+ * once.
+ */
 const GET_STRIDE = 100_000_007;
 const BORROWED = { reuse: true };
 
@@ -17,7 +22,10 @@ const [engineName, directory, file, cacheMib, values] = process.argv.slice(2);
 const cacheBytes = Number(cacheMib) * MIB;
 const isDecoded = values === 'decoded';
 
-/** Returns a number that depends on the content of a value: the length of its bytes, of a document, or of a package's name. */
+/**
+ * Returns a number that depends on the content of a value: the length of its bytes, of a document, or of a package's
+ * name.
+ */
 const sizeOf = (value) => value.length ?? value.Package.length;
 
 /** Each function opens the database. `scan` returns the total size of all values. */
@@ -57,8 +65,9 @@ const ENGINES = {
       async scan() {
         const iterator = db.iterator({ highWaterMarkBytes: MIB });
         let bytes = 0;
-        for (let rows; (rows = await iterator.nextv(1000)).length > 0;)
+        for (let rows; (rows = await iterator.nextv(1000)).length > 0;) {
           for (const [, value] of rows) bytes += sizeOf(value);
+        }
         await iterator.close();
         return bytes;
       },

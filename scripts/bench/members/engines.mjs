@@ -1,4 +1,8 @@
-/** The engines of bench:members behind one interface. Values are bytes, and an account's balance is a float in its first eight bytes. */
+/**
+ * The engines of bench:members behind one interface. Values are bytes, and an account's balance is a float in its first
+ * eight bytes.
+ */
+
 import { mkdirSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';

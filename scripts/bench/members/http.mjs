@@ -1,4 +1,5 @@
 /** The HTTP load of bench:members. Unlike a loop, a server starts each write in a callback of its own. */
+
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { connect } from 'node:net';
@@ -18,7 +19,10 @@ export async function serve(step) {
   return server.address().port;
 }
 
-/** Keeps one request in flight on each connection, and returns the number of responses. It uses sockets, so that it outruns the server. */
+/**
+ * Keeps one request in flight on each connection, and returns the number of responses. It uses sockets, so that it
+ * outruns the server.
+ */
 export async function sendRequests(port, ms) {
   const endMs = performance.now() + ms;
   let operations = 0;

@@ -1,4 +1,5 @@
 /** One process of bench:members. It executes the commands that its parent sends, and responds to each. */
+
 import { randomBytes } from 'node:crypto';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { balanceOf, ENGINES } from './engines.mjs';
@@ -21,8 +22,9 @@ function randomKey() {
 }
 
 function getMany(count) {
-  for (let i = 0; i < count; i++)
+  for (let i = 0; i < count; i++) {
     if (db.get(randomKey()).length !== VALUE.length) throw new Error('A row has another value');
+  }
 }
 
 /** Each workload is a step, and the number of operations in it. */

@@ -1,7 +1,9 @@
 /**
- * Micro benchmark of the checksums: `npx tsx scripts/bench/micro/checksum.ts`. Both algorithms alternate on ranges of several lengths
- * inside a larger buffer, like blocks and log records. Prints the median nanoseconds per call and bytes per nanosecond.
+ * Micro benchmark of the checksums: `npx tsx scripts/bench/micro/checksum.ts`. Both algorithms alternate on ranges of
+ * several lengths inside a larger buffer, like blocks and log records. Prints the median nanoseconds per call and bytes
+ * per nanosecond.
  */
+
 import { crc32 } from '../../../src/base/bytes/crc32.js';
 import { xxh64 } from '../../../src/base/bytes/xxh64.js';
 

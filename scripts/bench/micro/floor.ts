@@ -1,16 +1,19 @@
 /**
- * Measures the minimum cost that Node and the operating system impose on two of nokv's benchmarks. Any store adds its own cost on top.
+ * Measures the minimum cost that Node and the operating system impose on two of nokv's benchmarks. Any store adds its
+ * own cost on top.
  *
  *   npx tsx scripts/bench/micro/floor.ts [reads] [sockets]
  *
- * reads    For a cached value, one copy from a random offset in half a gigabyte into new memory. For an uncached value, one read call
- *          from a gigabyte file in the page cache into new memory, plus a copy for the cache. Nothing is looked up or verified.
- *          The new memory is part of a slab. A further line gives the cost of an owned value, which has an ArrayBuffer of its own.
- * sockets  GET by redis-benchmark (50 clients, no pipeline, 100 bytes), alternating between redis-server and a server that sends a
- *          fixed reply over the gateway's network layer. Both Redis programs must be on the PATH.
+ * reads    For a cached value, one copy from a random offset in half a gigabyte into new memory. For an uncached value,
+ *          one read call from a gigabyte file in the page cache into new memory, plus a copy for the cache. Nothing is
+ *          looked up or verified. The new memory is part of a slab. A further line gives the cost of an owned value,
+ *          which has an ArrayBuffer of its own.
+ * sockets  GET by redis-benchmark (50 clients, no pipeline, 100 bytes), alternating between redis-server and a server
+ *          that sends a fixed reply over the gateway's network layer. Both Redis programs must be on the PATH.
  *
  * It prints the medians of several rounds. The argument `serve` runs the fixed-reply server.
  */
+
 import { spawn, spawnSync } from 'node:child_process';
 import { closeSync, mkdtempSync, openSync, readSync, rmSync, writeSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -57,8 +60,7 @@ function measureReads(): void {
     used += length;
     return used - length;
   };
-  const anywhere = (bytes: number, length: number): number =>
-    Math.floor(random.fraction() * (bytes - length));
+  const anywhere = (bytes: number, length: number): number => Math.floor(random.fraction() * (bytes - length));
   try {
     const path = join(directory, 'values');
     const file = openSync(path, 'w+');
@@ -91,34 +93,18 @@ function measureReads(): void {
 async function serve(): Promise<void> {
   const reply = Buffer.from(`$100\r\n${'x'.repeat(100)}\r\n`);
   const nothing = (): void => undefined;
-  const listener = await new NodeNet().listen(
-    { host: '127.0.0.1', port: 0 },
-    undefined,
-    (connection) => ({
-      onData: () => void connection.write(reply),
-      onDrain: nothing,
-      onEnd: () => connection.end(),
-      onClose: nothing,
-    }),
-  );
+  const listener = await new NodeNet().listen({ host: '127.0.0.1', port: 0 }, undefined, (connection) => ({
+    onData: () => void connection.write(reply),
+    onDrain: nothing,
+    onEnd: () => connection.end(),
+    onClose: nothing,
+  }));
   console.log(listener.port);
 }
 
 /** Returns thousands of requests per second. */
 function benchmark(port: number): number {
-  const args = [
-    '-p',
-    `${port}`,
-    '-c',
-    '50',
-    '-n',
-    `${REQUESTS}`,
-    '-d',
-    '100',
-    '-t',
-    'get',
-    '--csv',
-  ];
+  const args = ['-p', `${port}`, '-c', '50', '-n', `${REQUESTS}`, '-d', '100', '-t', 'get', '--csv'];
   const { stdout } = spawnSync('redis-benchmark', args, { encoding: 'utf8' });
   const cells = stdout.trim().split('\n').at(-1)?.split(',') ?? [];
   return Number(cells[1]?.replaceAll('"', '')) / 1000;
@@ -137,16 +123,13 @@ async function measureSockets(): Promise<void> {
     bare.stdout.once('data', (port: Buffer) => resolve(Number(port.toString())));
   });
   const redisPort = barePort === 7999 ? 7998 : 7999;
-  const redis = spawn(
-    'redis-server',
-    ['--port', `${redisPort}`, '--save', '', '--appendonly', 'no'],
-    { stdio: 'ignore' },
-  );
+  const redis = spawn('redis-server', ['--port', `${redisPort}`, '--save', '', '--appendonly', 'no'], {
+    stdio: 'ignore',
+  });
   try {
     const seed = ['-p', `${redisPort}`, '-n', '1', '-d', '100', '-t', 'set', '-q'];
     while (spawnSync('redis-benchmark', seed).status !== 0) {
-      if (redis.exitCode !== null)
-        throw new Error(`redis-server ended: is port ${redisPort} taken?`);
+      if (redis.exitCode !== null) throw new Error(`redis-server ended: is port ${redisPort} taken?`);
       await new Promise(setImmediate);
     }
     const rounds: { bare: number; redis: number }[] = [];

@@ -1,9 +1,10 @@
 /**
- * Micro benchmark of hot-key tracking: `npx tsx scripts/bench/micro/hot-keys.ts`. It measures a touch alone, and the overhead of tracking
- * on reads and writes. Two databases, with and without tracking, alternate within one run in a varying order, and their medians are
- * compared. Values have 100 bytes. Rows are read from the row cache or, without one, from blocks. `off/off` compares two databases without
- * tracking, which shows the noise.
+ * Micro benchmark of hot-key tracking: `npx tsx scripts/bench/micro/hot-keys.ts`. It measures a touch alone, and the
+ * overhead of tracking on reads and writes. Two databases, with and without tracking, alternate within one run in a
+ * varying order, and their medians are compared. Values have 100 bytes. Rows are read from the row cache or, without
+ * one, from blocks. `off/off` compares two databases without tracking, which shows the noise.
  */
+
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -27,7 +28,10 @@ const random = new Prng(1);
 const median = (figures: readonly number[]): number =>
   [...figures].sort((a, b) => a - b)[figures.length >> 1] as number;
 
-/** Measures the nanoseconds per touch, as the difference between a loop that encodes and touches keys and one that only encodes them. */
+/**
+ * Measures the nanoseconds per touch, as the difference between a loop that encodes and touches keys and one that only
+ * encodes them.
+ */
 function touches(sampling: number, keys: number): void {
   const ring = new HotRing(new NodeClock(), { nodes: 1024, sampling, windowMs: 10_000 });
   const key = new KeyBuffer();
@@ -102,9 +106,7 @@ async function pairs(label: string, options: readonly OpenOptions[], work: Work)
   const ns = (figures: number[]): string => `${median(figures).toFixed(0).padStart(6)} ns`;
   const spread = added.map((one) => one.toFixed(1)).join(' ');
   const middle = ((median(added) + -median(added.map((one) => -one))) / 2).toFixed(1);
-  console.log(
-    `${label.padEnd(30)} ${ns(before)} ${ns(after)}  ${middle.padStart(5)} %  (${spread})`,
-  );
+  console.log(`${label.padEnd(30)} ${ns(before)} ${ns(after)}  ${middle.padStart(5)} %  (${spread})`);
 }
 
 const reads = (db: Db, keys: readonly string[]): Promise<void> => {

@@ -1,8 +1,10 @@
 /**
- * Measures the cost of idle regions on three stores in this process, over loopback and with the production tick interval.
+ * Measures the cost of idle regions on three stores in this process, over loopback and with the production tick
+ * interval.
  *
  *   npx tsx scripts/bench/micro/idle-regions.ts [REGIONS] [SECONDS]
  */
+
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -32,8 +34,7 @@ const nodes = await Promise.all(
     }),
   ),
 );
-const leaders = (): number =>
-  nodes.flatMap(({ store }) => [...store.peers]).filter((peer) => peer.isLeader).length;
+const leaders = (): number => nodes.flatMap(({ store }) => [...store.peers]).filter((peer) => peer.isLeader).length;
 for (let i = 0; i < 600 && leaders() < count; i++) await pause(100);
 // Regions hibernate after ten idle seconds.
 await pause(15_000);
@@ -42,8 +43,6 @@ await pause(seconds * 1000);
 const { user, system } = process.cpuUsage(before);
 const percent = (user + system) / 10_000 / seconds / nodes.length;
 const mib = process.memoryUsage().rss / nodes.length / 2 ** 20;
-console.log(
-  `${count} regions, ${leaders()} leaders: ${percent.toFixed(1)} % CPU and ${mib.toFixed(0)} MiB a store`,
-);
+console.log(`${count} regions, ${leaders()} leaders: ${percent.toFixed(1)} % CPU and ${mib.toFixed(0)} MiB a store`);
 await Promise.all(nodes.map((node) => node.close()));
 rmSync(base, { recursive: true, force: true });

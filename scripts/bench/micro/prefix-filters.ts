@@ -1,9 +1,10 @@
 /**
- * Micro benchmark of parts of keys in filters: `npx tsx scripts/bench/micro/prefix-filters.ts`. Two databases, without and with
- * `prefixFilters`, of 40,000 users with five rows of 100 bytes each in one level, and six tables of later users in L0; scans
- * of both take turns. Prints microseconds per scan and block reads per scan, with a cache that holds all and one that does
- * not; and nanoseconds per entry of building a table.
+ * Micro benchmark of parts of keys in filters: `npx tsx scripts/bench/micro/prefix-filters.ts`. Two databases, without
+ * and with `prefixFilters`, of 40,000 users with five rows of 100 bytes each in one level, and six tables of later
+ * users in L0; scans of both take turns. Prints microseconds per scan and block reads per scan, with a cache that holds
+ * all and one that does not; and nanoseconds per entry of building a table.
  */
+
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -133,14 +134,9 @@ function building(): void {
 building();
 for (const cacheBytes of [64 << 20, 4 << 20]) {
   console.log(`cache ${cacheBytes >> 20} MiB                without            with`);
-  const made = [
-    await make({ cacheBytes }),
-    await make({ cacheBytes, prefixFilters: [{ delimiter: ':' }] }),
-  ];
+  const made = [await make({ cacheBytes }), await make({ cacheBytes, prefixFilters: [{ delimiter: ':' }] })];
   for (const [label, work] of Object.entries(KINDS)) compare(label, work, made);
-  const bytes = made.map(({ db }) =>
-    db.stats().lsm.levels.reduce((sum, level) => sum + level.size_bytes, 0),
-  );
+  const bytes = made.map(({ db }) => db.stats().lsm.levels.reduce((sum, level) => sum + level.size_bytes, 0));
   console.log(`bytes of tables            ${bytes.join('   ')}`);
   for (const { db, path } of made) {
     await db.close();

@@ -6,6 +6,8 @@
  *   idle     one tick of many groups where nothing happens, on followers and on leaders
  *   read     a ReadIndex confirmed by a quorum
  */
+
+import { Prng } from '../../../src/base/prng.js';
 import {
   isLocalTarget,
   NO_DATA,
@@ -15,7 +17,6 @@ import {
   ConfState,
   type Message,
 } from '../../../src/raft/core/index.js';
-import { Prng } from '../../../src/base/prng.js';
 import { MemoryStorage } from '../../../test/raft/harness/memory-storage.js';
 
 const ROUNDS = 5;
@@ -123,9 +124,7 @@ function commit(nodes: number, batch: number, count: number): void {
   const applied = group.leader.applied;
   if (group.members.some((member) => member.applied !== applied)) throw new Error('not applied');
   const perSecond = Math.round((count / ms) * 1000).toLocaleString('en');
-  console.log(
-    `commit  ${nodes} nodes  batch ${String(batch).padStart(2)}  ${perSecond.padStart(10)} entries/s`,
-  );
+  console.log(`commit  ${nodes} nodes  batch ${String(batch).padStart(2)}  ${perSecond.padStart(10)} entries/s`);
 }
 
 /** Nodes of groups of three; a leader's peers are not there, so nothing comes back. */

@@ -1,9 +1,10 @@
 /**
- * Micro benchmark of reading ahead in table cursors: `npx tsx scripts/bench/micro/readahead.ts`. Walks over one table by reads of
- * a block, of 16 KiB growing up to 64 KiB (what db.scan does) and up to 256 KiB (what jobs and iterators do), in turns, with
- * the file in the page cache and, where `dd` can drop it, without. Prints rows per second, medians; and microseconds of short
- * walks from random keys on. Nothing is kept in the block cache.
+ * Micro benchmark of reading ahead in table cursors: `npx tsx scripts/bench/micro/readahead.ts`. Walks over one table
+ * by reads of a block, of 16 KiB growing up to 64 KiB (what db.scan does) and up to 256 KiB (what jobs and iterators
+ * do), in turns, with the file in the page cache and, where `dd` can drop it, without. Prints rows per second, medians;
+ * and microseconds of short walks from random keys on. Nothing is kept in the block cache.
  */
+
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -21,8 +22,7 @@ const TABLE_BYTES = 64 << 20;
 const SHORT_WALKS = 2000;
 const READAHEADS = [0, 64 << 10, 256 << 10] as const;
 
-const keyOf = (n: number): Uint8Array =>
-  encodeKey(FAMILY_DEFAULT, `user${String(n).padStart(12, '0')}`);
+const keyOf = (n: number): Uint8Array => encodeKey(FAMILY_DEFAULT, `user${String(n).padStart(12, '0')}`);
 const median = (figures: readonly number[]): number =>
   [...figures].sort((a, b) => a - b)[figures.length >> 1] as number;
 
@@ -91,8 +91,7 @@ function measure(valueBytes: number): void {
     for (let round = 0; round < ROUNDS; round++) {
       READAHEADS.forEach((readahead, which) => {
         const start = performance.now();
-        for (let i = 0; i < SHORT_WALKS; i++)
-          shortWalk(reader, readahead, random.below(count), rows);
+        for (let i = 0; i < SHORT_WALKS; i++) shortWalk(reader, readahead, random.below(count), rows);
         figures[which]?.push(((performance.now() - start) * 1000) / SHORT_WALKS);
       });
     }
@@ -102,8 +101,6 @@ function measure(valueBytes: number): void {
   reader.close();
 }
 
-console.log(
-  `readahead           ${READAHEADS.map((bytes) => `${bytes / 1024} KiB`.padStart(15)).join('  ')}`,
-);
+console.log(`readahead           ${READAHEADS.map((bytes) => `${bytes / 1024} KiB`.padStart(15)).join('  ')}`);
 for (const valueBytes of [100, 1000]) measure(valueBytes);
 rmSync(directory, { recursive: true });

@@ -1,4 +1,8 @@
-/** The `--access` form of scripts/bench/redis.mjs: the cost of access checks, for Redis and for the RPC protocol, in paired rounds. */
+/**
+ * The `--access` form of scripts/bench/redis.mjs: the cost of access checks, for Redis and for the RPC protocol, in
+ * paired rounds.
+ */
+
 import { spawn } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -8,11 +12,7 @@ import { freePort, startNokv, untilReady } from '../../lib/redis-servers.mjs';
 import { mapValues, outputOf, printTable } from '../../lib/rounds.mjs';
 import { cpuSecondsWhenIdle, summaryOf } from './workdir.mjs';
 
-const [USER, PASSWORD, SECRET] = [
-  'bench',
-  'the password of the benchmark',
-  'the secret of the benchmark',
-];
+const [USER, PASSWORD, SECRET] = ['bench', 'the password of the benchmark', 'the secret of the benchmark'];
 /** The keys of all loads begin with the last of these prefixes. */
 const PREFIXES = ['a:', 'b:', 'c:', 'k'];
 const RPC_LOAD = fileURLToPath(new URL('../cluster/nokv-load.mjs', import.meta.url));
@@ -24,8 +24,7 @@ async function addUser(home, ...target) {
   const file = join(home, 'password');
   writeFileSync(file, PASSWORD);
   await nokv('role', 'add', USER, ...target);
-  for (const prefix of PREFIXES)
-    await nokv('role', 'grant', USER, prefix, '--access', 'read-write', ...target);
+  for (const prefix of PREFIXES) await nokv('role', 'grant', USER, prefix, '--access', 'read-write', ...target);
   await nokv('user', 'add', USER, '--role', USER, '--new-password-file', file, ...target);
 }
 
@@ -59,7 +58,10 @@ async function measure({ port }, load) {
   return { rate, cpu: (1e6 * ((await cpuSecondsWhenIdle(port)) - before)) / count };
 }
 
-/** Both identities use the same gateway, because the default user takes the same path as a client of a gateway without users. */
+/**
+ * Both identities use the same gateway, because the default user takes the same path as a client of a gateway without
+ * users.
+ */
 function redisLoad(gateway, seconds, pipeline, ...command) {
   let count = FIRST_REQUESTS * pipeline;
   return (isChecked, isWarmUp) =>
@@ -92,16 +94,7 @@ function rpcLoad({ open, secured }, seconds, operation) {
   return (isChecked) => {
     const store = isChecked ? secured : open;
     return measure(store, async () => {
-      const args = [
-        RPC_LOAD,
-        store.address,
-        operation,
-        64,
-        seconds,
-        2,
-        1,
-        ...(isChecked ? [USER, PASSWORD] : []),
-      ];
+      const args = [RPC_LOAD, store.address, operation, 64, seconds, 2, 1, ...(isChecked ? [USER, PASSWORD] : [])];
       const { per_second: rate } = JSON.parse(await outputOf(process.execPath, args));
       return { rate, count: rate * seconds };
     });
@@ -119,20 +112,17 @@ async function startLoads(home, servers, seconds) {
   return {
     set: ['Redis SET, -P 16', redisLoad(gateway, seconds, 16, 'SET', KEY, VALUE)],
     get: ['Redis GET, -P 16', redisLoad(gateway, seconds, 16, 'GET', KEY)],
-    hset: [
-      'Redis HSET, -P 16',
-      redisLoad(gateway, seconds, 16, 'HSET', `kh${KEY}`, 'field', VALUE),
-    ],
-    eval: [
-      'Redis EVAL, cluster',
-      redisLoad(secured, seconds, 1, 'EVAL', "return redis.call('incr', KEYS[1])", 1, KEY),
-    ],
+    hset: ['Redis HSET, -P 16', redisLoad(gateway, seconds, 16, 'HSET', `kh${KEY}`, 'field', VALUE)],
+    eval: ['Redis EVAL, cluster', redisLoad(secured, seconds, 1, 'EVAL', "return redis.call('incr', KEYS[1])", 1, KEY)],
     'rpc-put': ['RPC put', rpcLoad({ open, secured }, seconds, 'put')],
     'rpc-get': ['RPC get', rpcLoad({ open, secured }, seconds, 'get')],
   };
 }
 
-/** Adds the processes that it starts to `servers`. Round 0 is not counted: it creates the keys, and finds the number of requests. */
+/**
+ * Adds the processes that it starts to `servers`. Round 0 is not counted: it creates the keys, and finds the number of
+ * requests.
+ */
 export async function compareAccess(home, servers, { seconds, rounds, tests }) {
   const loads = await startLoads(home, servers, seconds);
   const unknown = tests?.find((test) => !Object.hasOwn(loads, test));
@@ -141,18 +131,20 @@ export async function compareAccess(home, servers, { seconds, rounds, tests }) {
   for (let round = 0; round <= rounds; round++) {
     for (const [name, run] of (tests ?? Object.keys(loads)).map((test) => loads[test])) {
       const results = {};
-      for (const side of round % 2 === 0 ? ['open', 'user'] : ['user', 'open'])
+      for (const side of round % 2 === 0 ? ['open', 'user'] : ['user', 'open']) {
         results[side] = await run(side === 'user', round === 0);
+      }
       const { open, user } = results;
       const ratio = user.rate / open.rate;
       console.error(`Round ${round}, ${name}: ratio ${ratio.toFixed(2)}`);
       const rates = { 'unchecked, k/s': open.rate / 1000, 'user, k/s': user.rate / 1000, ratio };
-      if (round > 0)
+      if (round > 0) {
         (rows[name] ??= []).push({
           ...rates,
           'unchecked CPU, µs': open.cpu,
           'user CPU, µs': user.cpu,
         });
+      }
     }
   }
   printTable(`Medians of ${rounds} rounds`, mapValues(rows, summaryOf));

@@ -1,4 +1,8 @@
-/** The `--cluster` form of scripts/bench/redis.mjs: three nodes with a gateway each, in turns with a redis-server that has two replicas. */
+/**
+ * The `--cluster` form of scripts/bench/redis.mjs: three nodes with a gateway each, in turns with a redis-server that
+ * has two replicas.
+ */
+
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
@@ -37,8 +41,7 @@ async function withReplicatedRedis(home, use) {
 /** Returns the medians of both rates, and of their ratio within each round. */
 async function paired(rounds, nokv, redis, measure) {
   const pairs = [];
-  for (let round = 0; round < rounds; round++)
-    pairs.push([await measure(nokv, round), await measure(redis, round)]);
+  for (let round = 0; round < rounds; round++) pairs.push([await measure(nokv, round), await measure(redis, round)]);
   return {
     nokv: median(pairs.map(([ours]) => ours)),
     redis: median(pairs.map(([, theirs]) => theirs)),
@@ -52,11 +55,11 @@ async function compare(nokv, redis, options) {
   const names = Object.keys(COMMANDS).filter((one) => tests?.includes(one) ?? true);
   const warmUp = { ...options, seconds: Math.max(options.seconds, WARM_UP_SECONDS / names.length) };
   for (const name of names) await commandRate(nokv, name, warmUp);
-  for (const name of names)
+  for (const name of names) {
     rows[name] = await paired(rounds, nokv, redis, (target) => commandRate(target, name, options));
+  }
   const logs = Object.values(rows).map(({ ratio }) => Math.log(ratio));
-  if (logs.length > 1)
-    rows['geometric mean'] = { ratio: Math.exp(logs.reduce((a, b) => a + b) / logs.length) };
+  if (logs.length > 1) rows['geometric mean'] = { ratio: Math.exp(logs.reduce((a, b) => a + b) / logs.length) };
   if (bullmq !== undefined) {
     await jobRate(nokv, 'warm-up', { bullmq, seconds: WARM_UP_SECONDS });
     rows['BullMQ jobs'] = await paired(rounds, nokv, redis, (target, round) =>

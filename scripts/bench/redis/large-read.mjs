@@ -1,4 +1,5 @@
 /** Measures how long an unrelated GET waits beside an HGETALL of a large hash. A target is as in loads.mjs. */
+
 import { once } from 'node:events';
 import { connect } from 'node:net';
 import { setTimeout as pause } from 'node:timers/promises';
@@ -12,10 +13,7 @@ const END = '+PONG\r\n';
 
 async function fill(client) {
   for (let done = await client.hlen(KEY); done < LARGE_FIELDS; done += FIELDS_PER_CALL) {
-    const fields = Array.from({ length: FIELDS_PER_CALL }, (_, i) => [
-      `field:${done + i}`,
-      `value:${i}`,
-    ]);
+    const fields = Array.from({ length: FIELDS_PER_CALL }, (_, i) => [`field:${done + i}`, `value:${i}`]);
     await client.hset(KEY, fields.flat());
   }
 }
@@ -31,8 +29,9 @@ async function readAll(port) {
     tail = (tail + chunk.slice(-END.length)).slice(-END.length);
     if (tail === END) break;
   }
-  if (tail !== END || !start.startsWith(`*${2 * LARGE_FIELDS}\r\n`))
+  if (tail !== END || !start.startsWith(`*${2 * LARGE_FIELDS}\r\n`)) {
     throw new Error(`HGETALL has answered ${JSON.stringify(start.slice(0, 200))}`);
+  }
 }
 
 /** Sends the HGETALL to each port in turn, and GETs to all ports. Returns the longest wait of a GET in milliseconds. */

@@ -1,7 +1,9 @@
 /**
- * The loads of cluster.mjs. A target has `ports`, over which the clients are spread, and `hasReplicas` if a write needs a WAIT to be
- * replicated. redis-benchmark cannot send WAIT, and a client library would cost more than Redis does, so the commands use bare sockets.
+ * The loads of cluster.mjs. A target has `ports`, over which the clients are spread, and `hasReplicas` if a write needs
+ * a WAIT to be replicated. redis-benchmark cannot send WAIT, and a client library would cost more than Redis does, so
+ * the commands use bare sockets.
  */
+
 import { once } from 'node:events';
 import { createRequire } from 'node:module';
 import { connect } from 'node:net';
@@ -10,8 +12,7 @@ import { join, resolve } from 'node:path';
 const CLIENTS = 50;
 const VALUE = 'x'.repeat(100);
 const LETTERS = 'abcdefghijklmnopqrstuvwxyz0123456789';
-const SCRIPT =
-  "local n = redis.call('INCR', KEYS[1]) redis.call('PEXPIRE', KEYS[1], 600000) return n";
+const SCRIPT = "local n = redis.call('INCR', KEYS[1]) redis.call('PEXPIRE', KEYS[1], 600000) return n";
 const WORKER_CONCURRENCY = 16;
 const JOBS_AHEAD = 200;
 const JOBS_PER_CALL = 50;
@@ -29,19 +30,19 @@ export const COMMANDS = {
   eval: (key) => ['EVAL', SCRIPT, '1', `${key}:script`],
 };
 
-const encode = (words) =>
-  `*${words.length}\r\n${words.map((word) => `$${word.length}\r\n${word}\r\n`).join('')}`;
+const encode = (words) => `*${words.length}\r\n${words.map((word) => `$${word.length}\r\n${word}\r\n`).join('')}`;
 const WAIT = encode(['WAIT', '1', '0']);
 
-/** Sends one request after another until `endMs`, and resolves to their number. Each request has `replies` replies without arrays. */
+/**
+ * Sends one request after another until `endMs`, and resolves to their number. Each request has `replies` replies
+ * without arrays.
+ */
 async function runClient(port, next, replies, endMs) {
   const socket = connect(port, '127.0.0.1').setNoDelay().setEncoding('latin1');
   await once(socket, 'connect');
   return new Promise((done, fail) => {
     let [count, left, rest] = [0, replies, ''];
-    socket
-      .on('error', fail)
-      .on('close', () => fail(new Error('the server has closed a connection')));
+    socket.on('error', fail).on('close', () => fail(new Error('the server has closed a connection')));
     socket.on('data', (chunk) => {
       const lines = (rest + chunk).split('\r\n');
       rest = lines.pop();
@@ -84,8 +85,7 @@ export async function jobRate({ ports }, name, { seconds, bullmq }) {
   const optionsOf = (i) => ({ connection: { host: '127.0.0.1', port: ports[i % ports.length] } });
   const queue = new Queue(name, { ...optionsOf(0), defaultJobOptions: { removeOnComplete: true } });
   const workers = [0, 1, 2].map(
-    (i) =>
-      new Worker(name, async () => undefined, { ...optionsOf(i), concurrency: WORKER_CONCURRENCY }),
+    (i) => new Worker(name, async () => undefined, { ...optionsOf(i), concurrency: WORKER_CONCURRENCY }),
   );
   let [added, completed, failure, onProgress] = [0, 0, undefined, () => undefined];
   for (const worker of workers) {
@@ -96,11 +96,10 @@ export async function jobRate({ ports }, name, { seconds, bullmq }) {
     await Promise.all([queue, ...workers].map((one) => one.waitUntilReady()));
     const startMs = performance.now();
     while (performance.now() < startMs + 1000 * seconds && failure === undefined) {
-      if (added - completed >= JOBS_AHEAD) await new Promise((wake) => (onProgress = wake));
-      else {
-        await queue.addBulk(
-          Array.from({ length: JOBS_PER_CALL }, () => ({ name: 'job', data: {} })),
-        );
+      if (added - completed >= JOBS_AHEAD) {
+        await new Promise((wake) => (onProgress = wake));
+      } else {
+        await queue.addBulk(Array.from({ length: JOBS_PER_CALL }, () => ({ name: 'job', data: {} })));
         added += JOBS_PER_CALL;
       }
     }

@@ -1,11 +1,14 @@
 /**
- * The first form of scripts/bench/redis.mjs: redis-benchmark against a gateway on a workdir, in paired rounds with redis-server or Kvrocks.
+ * The first form of scripts/bench/redis.mjs: redis-benchmark against a gateway on a workdir, in paired rounds with
+ * redis-server or Kvrocks.
  *
- * The servers take turns to go first. An extra first round creates the keys and lets V8 compile the gateway's code. A run starts when
- * the previous server is idle, so that its flush or AOF rewrite does not slow down the other one. CPU time comes from INFO, and includes
- * all threads and child processes, and the background work that follows the run. Each GET run follows a SET run, so the first read of
- * a key misses NoKV's row cache, and shorter runs give lower ratios.
+ * The servers take turns to go first. An extra first round creates the keys and lets V8 compile the gateway's code. A
+ * run starts when the previous server is idle, so that its flush or AOF rewrite does not slow down the other one. CPU
+ * time comes from INFO, and includes all threads and child processes, and the background work that follows the run.
+ * Each GET run follows a SET run, so the first read of a key misses NoKV's row cache, and shorter runs give lower
+ * ratios.
  */
+
 import { readFileSync } from 'node:fs';
 import { setTimeout as pause } from 'node:timers/promises';
 import { mapValues, median, outputOf, printTable } from '../../lib/rounds.mjs';
@@ -16,7 +19,9 @@ const LOAD = ['-c', 50, '-d', 100, '--csv'];
 const POLL_MS = 50;
 const IDLE_SHARE = 0.2;
 
-/** Returns the CPU time of a server in seconds, with that of the children that have rewritten Redis' append-only file. */
+/**
+ * Returns the CPU time of a server in seconds, with that of the children that have rewritten Redis' append-only file.
+ */
 function cpuSecondsOf(info) {
   const times = info.matchAll(/^used_cpu_(?:sys|user)(?:_children)?:([\d.]+)/gm);
   return Array.from(times).reduce((sum, [, seconds]) => sum + Number(seconds), 0);
@@ -29,8 +34,8 @@ function cpuSecondsOfProcess(pid) {
 }
 
 /**
- * Waits for the server's background work, so that it cannot slow down the other server's run. Returns the CPU time so far, which is
- * that of the process `pid` if it is given.
+ * Waits for the server's background work, so that it cannot slow down the other server's run. Returns the CPU time so
+ * far, which is that of the process `pid` if it is given.
  */
 export async function cpuSecondsWhenIdle(port, pid) {
   for (let before = -Infinity; ; await pause(POLL_MS)) {
@@ -42,7 +47,10 @@ export async function cpuSecondsWhenIdle(port, pid) {
   }
 }
 
-/** Runs one test. If the test prints several lines, as `lrange_100` does after filling its list, the rate is that of the last line. */
+/**
+ * Runs one test. If the test prints several lines, as `lrange_100` does after filling its list, the rate is that of the
+ * last line.
+ */
 async function measure({ port, meteredPid }, test, pipeline, { requests, keys }) {
   const count = requests * Math.ceil(Math.sqrt(pipeline));
   const args = ['-p', port, '-t', test, '-P', pipeline, '-n', count, '-r', keys, ...LOAD];
@@ -62,11 +70,13 @@ async function measureJobs({ port, meteredPid }, round, options) {
   return { rate, cpu: (1e6 * seconds) / (rate * options.seconds) };
 }
 
-/** Measures both servers back to back. They take turns to go first, so that a drift in the machine's speed favours neither. */
+/**
+ * Measures both servers back to back. They take turns to go first, so that a drift in the machine's speed favours
+ * neither.
+ */
 async function pair(servers, rival, round, run) {
   const results = {};
-  for (const name of round % 2 === 0 ? ['nokv', rival] : [rival, 'nokv'])
-    results[name] = await run(servers[name]);
+  for (const name of round % 2 === 0 ? ['nokv', rival] : [rival, 'nokv']) results[name] = await run(servers[name]);
   const { nokv, [rival]: other } = results;
   return {
     'nokv, k/s': nokv.rate / 1000,
@@ -86,7 +96,10 @@ export function summaryOf(pairs) {
   };
 }
 
-/** Prints one row for each test and pipeline depth. Round 0 is not counted: it creates the keys and lets V8 compile the gateway's code. */
+/**
+ * Prints one row for each test and pipeline depth. Round 0 is not counted: it creates the keys and lets V8 compile the
+ * gateway's code.
+ */
 export async function compareSpeed(servers, options) {
   const rows = {};
   for (let round = 0; round <= options.rounds; round++) {

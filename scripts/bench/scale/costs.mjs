@@ -1,4 +1,5 @@
 /** Reads the costs of a process from /proc. */
+
 import { readFileSync } from 'node:fs';
 
 /** /proc counts CPU time in hundredths of a second. */
@@ -17,12 +18,10 @@ export function costsOf({ process: { pid } }) {
 }
 
 /** The growth of one cost per second between two readings. */
-export const rateOf = (name, before, after) =>
-  (1000 * (after[name] - before[name])) / (after.ms - before.ms);
+export const rateOf = (name, before, after) => (1000 * (after[name] - before[name])) / (after.ms - before.ms);
 
 export const rounded = (number) => Number(number.toPrecision(3));
 
 /** Keys that divide the key space into `regions` regions. Region i holds the keys that begin with `prefixOf(i)`. */
 export const prefixOf = (region) => `table/${String(region).padStart(10, '0')}`;
-export const splitKeysOf = (regions) =>
-  Array.from({ length: regions - 1 }, (_, i) => prefixOf(i + 1));
+export const splitKeysOf = (regions) => Array.from({ length: regions - 1 }, (_, i) => prefixOf(i + 1));

@@ -1,4 +1,7 @@
-/** Connects to PD as a store does, but without a store id, so that one connection can carry the reports of any store. */
+/**
+ * Connects to PD as a store does, but without a store id, so that one connection can carry the reports of any store.
+ */
+
 import { createNodeEnv } from '../../../src/env/node-env.ts';
 import { PdLink } from '../../../src/pd/link/pd-link.ts';
 

@@ -1,4 +1,5 @@
 /** Measures the timestamp latency and the costs of a real PD that gets the reports of synthetic stores. */
+
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
 import { constants, setPriority } from 'node:os';

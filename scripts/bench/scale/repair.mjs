@@ -1,4 +1,5 @@
 /** Times the re-replication of the replicas of a dead store. */
+
 import { randomBytes } from 'node:crypto';
 import { setTimeout as pause } from 'node:timers/promises';
 import { connect } from '../../../dist/client/index.js';
@@ -21,11 +22,7 @@ export function measureRepair({ regions, mib, build }) {
     const victim = cluster.stores.at(-1);
     const admin = new ClusterAdmin(cluster.addresses.slice(0, -1), { env: createNodeEnv() });
     const until = async (holds) => {
-      for (
-        const endMs = performance.now() + REPAIR_MS_MAX;
-        performance.now() < endMs;
-        await pause(POLL_MS)
-      ) {
+      for (const endMs = performance.now() + REPAIR_MS_MAX; performance.now() < endMs; await pause(POLL_MS)) {
         if (cluster.problem !== undefined) throw new Error(cluster.problem);
         const { stores } = await admin.stores();
         const store = stores.find(({ storeId }) => storeId === victim.storeId);
@@ -33,9 +30,7 @@ export function measureRepair({ regions, mib, build }) {
       }
       throw new Error('the repair does not end');
     };
-    const { replicas } = await until(
-      (_, all) => all.reduce((sum, { leaders }) => sum + leaders, 0) === regions,
-    );
+    const { replicas } = await until((_, all) => all.reduce((sum, { leaders }) => sum + leaders, 0) === regions);
     await cluster.end(victim, 'SIGKILL');
     await until(({ state }) => state === 'dead');
     const beganMs = performance.now();

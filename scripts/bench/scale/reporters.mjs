@@ -1,7 +1,9 @@
 /**
- * A child process that sends the reports of synthetic stores to PD, at the intervals of real stores, and polls the cluster page. The
- * last store reports only once. All stores advertise one local port that never answers, so PD's operators keep running.
+ * A child process that sends the reports of synthetic stores to PD, at the intervals of real stores, and polls the
+ * cluster page. The last store reports only once. All stores advertise one local port that never answers, so PD's
+ * operators keep running.
  */
+
 import { once } from 'node:events';
 import { createServer } from 'node:net';
 import { setTimeout as pause } from 'node:timers/promises';

@@ -1,4 +1,5 @@
 /** Measures how the CPU time of a uniform get grows with the number of small rows in an embedded database. */
+
 import { randomFillSync } from 'node:crypto';
 import { existsSync, mkdtempSync, readdirSync, readFileSync, renameSync, rmSync } from 'node:fs';
 import { createRequire } from 'node:module';
@@ -30,8 +31,7 @@ export async function* measureRows({ millions, keep, against }) {
     for (const rows of sizes) await load(join(directory, `rows-${rows}`), rows);
     for (const { build, options } of runs) {
       const micros = [];
-      for (const rows of sizes)
-        micros.push(await getMicros(build, join(directory, `rows-${rows}`), rows, options));
+      for (const rows of sizes) micros.push(await getMicros(build, join(directory, `rows-${rows}`), rows, options));
       const growth = rounded(micros[1] / micros[0]);
       yield { build, ...options, rows: sizes, cpu_us_per_get: micros.map(rounded), growth };
     }
@@ -47,9 +47,7 @@ async function load(workdir, rows) {
   rmSync(partial, { recursive: true, force: true });
   const db = await openOf(ROOT)(partial);
   const noise = new Uint8Array(BATCH_ROWS * VALUE_BYTES);
-  const values = Array.from({ length: BATCH_ROWS }, (_, i) =>
-    noise.subarray(i * VALUE_BYTES, (i + 1) * VALUE_BYTES),
-  );
+  const values = Array.from({ length: BATCH_ROWS }, (_, i) => noise.subarray(i * VALUE_BYTES, (i + 1) * VALUE_BYTES));
   for (let first = 0; first < rows; first += BATCH_ROWS) {
     randomFillSync(noise);
     await db.batch(values.map((value, i) => ({ type: 'put', key: keyOf(first + i), value })));
@@ -62,9 +60,9 @@ async function load(workdir, rows) {
 
 async function getMicros(build, workdir, rows, options) {
   const db = await openOf(build)(workdir, { ...options, readOnly: true });
-  // Reads from the disk would add CPU time that depends on the size of the page cache, so the tables are read once before.
-  for (const name of readdirSync(workdir))
-    if (name.endsWith('.sst')) readFileSync(join(workdir, name));
+  // Reads from the disk would add CPU time that depends on the size of the page cache, so the tables are read once
+  // before.
+  for (const name of readdirSync(workdir)) if (name.endsWith('.sst')) readFileSync(join(workdir, name));
   const micros = [];
   for (let round = 0; round < WARM_ROUNDS + ROUNDS; round++) {
     const before = process.cpuUsage();

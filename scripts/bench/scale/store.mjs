@@ -1,4 +1,5 @@
 /** Measures what a hibernating replica costs its store. */
+
 import { setTimeout as pause } from 'node:timers/promises';
 import { withCluster } from '../../lib/cluster.ts';
 import { costsOf, rateOf, rounded, splitKeysOf } from './costs.mjs';
@@ -20,18 +21,15 @@ export async function measureStore(regions) {
 
 /** Returns the resident memory and the CPU time per second, averaged over three stores. */
 function idleCosts(regions) {
-  return withCluster(
-    { splitKeys: splitKeysOf(regions), pdFlags: ['--no-balance'] },
-    async ({ stores }) => {
-      await pause(HIBERNATED_MS);
-      const before = stores.map(costsOf);
-      await pause(MEASURED_MS);
-      const after = stores.map(costsOf);
-      const mean = (of) => after.reduce((sum, one, i) => sum + of(one, i), 0) / after.length;
-      return {
-        bytes: mean(({ residentBytes }) => residentBytes),
-        cpuMs: mean((one, i) => rateOf('cpuMs', before[i], one)),
-      };
-    },
-  );
+  return withCluster({ splitKeys: splitKeysOf(regions), pdFlags: ['--no-balance'] }, async ({ stores }) => {
+    await pause(HIBERNATED_MS);
+    const before = stores.map(costsOf);
+    await pause(MEASURED_MS);
+    const after = stores.map(costsOf);
+    const mean = (of) => after.reduce((sum, one, i) => sum + of(one, i), 0) / after.length;
+    return {
+      bytes: mean(({ residentBytes }) => residentBytes),
+      cpuMs: mean((one, i) => rateOf('cpuMs', before[i], one)),
+    };
+  });
 }

@@ -1,7 +1,8 @@
 /**
- * Opens a restored workdir, and compares every row with the state at the time of the backup. Prints the number of the last write, or the
- * problem, as JSON.
+ * Opens a restored workdir, and compares every row with the state at the time of the backup. Prints the number of the
+ * last write, or the problem, as JSON.
  */
+
 import { open } from '../../../dist/index.js';
 import { keyOf, MARK, rowsAfter, valueOf } from './operations.mjs';
 

@@ -1,6 +1,7 @@
 /**
- * The writes of scripts/drivers/backup.mjs. Write n depends only on n, so `rowsAfter` can compute the rows after any write without a
- * record. Each write is a batch that includes a row with its number, which tells a reader which state it sees.
+ * The writes of scripts/drivers/backup.mjs. Write n depends only on n, so `rowsAfter` can compute the rows after any
+ * write without a record. Each write is a batch that includes a row with its number, which tells a reader which state
+ * it sees.
  */
 export const MARK = 'mark';
 const RANGE_ROWS = 20;

@@ -1,6 +1,6 @@
 /**
- * Preloaded into every thread of a store, this module makes the disk full or slow without root privileges. The file that BAD_DISK_FILE
- * names holds the current state: "full", "slow" or nothing.
+ * Preloaded into every thread of a store, this module makes the disk full or slow without root privileges. The file
+ * that BAD_DISK_FILE names holds the current state: "full", "slow" or nothing.
  */
 const fs = process.getBuiltinModule('node:fs');
 const { syncBuiltinESMExports } = process.getBuiltinModule('node:module');
@@ -25,7 +25,8 @@ fs.statfsSync = (...args) => {
   return currentState() === 'full' ? { ...found, bavail: 0, bfree: 0 } : found;
 };
 
-// Only the database writes at a position, so sockets and the log are not affected. A write that allocates no block succeeds.
+// Only the database writes at a position, so sockets and the log are not affected. A write that allocates no block
+// succeeds.
 fs.writeSync = (descriptor, ...args) => {
   const [, , length, position] = args;
   if (typeof position === 'number' && currentState() === 'full') {
@@ -44,8 +45,7 @@ fs.fdatasync = (descriptor, done) => {
 };
 
 fs.fdatasyncSync = (descriptor) => {
-  if (currentState() === 'slow')
-    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, SLOW_SYNC_MS);
+  if (currentState() === 'slow') Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, SLOW_SYNC_MS);
   fdatasyncSync(descriptor);
 };
 

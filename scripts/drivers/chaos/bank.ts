@@ -1,7 +1,8 @@
 /**
- * The bank. Workers transfer money between accounts in several regions, and each transfer writes a receipt. Every snapshot of the accounts
- * must show the same total, and the receipts must explain every balance.
+ * The bank. Workers transfer money between accounts in several regions, and each transfer writes a receipt. Every
+ * snapshot of the accounts must show the same total, and the receipts must explain every balance.
  */
+
 import { Ledger } from './ledger.js';
 import type { Client, Db, Load, Outcome, Workload } from './load.js';
 import { check, checkEqual, padded, type Random, range } from './run.js';
@@ -9,8 +10,7 @@ import { check, checkEqual, padded, type Random, range } from './run.js';
 const ACCOUNT_PREFIX = 'bank/account/';
 export const RECEIPT_PREFIX = 'bank/receipt/';
 export const OPENING_BALANCE = 1000;
-export const accountsOf = (count: number): string[] =>
-  range(count).map((i) => `${ACCOUNT_PREFIX}${padded(i)}`);
+export const accountsOf = (count: number): string[] => range(count).map((i) => `${ACCOUNT_PREFIX}${padded(i)}`);
 /** The accounts of `startBank`. They are few, so that transfers conflict. */
 export const ACCOUNTS = accountsOf(16);
 export const BANK_CUT = ACCOUNTS[ACCOUNTS.length / 2]!;
@@ -70,9 +70,7 @@ export class Bank {
       db.batch(this.#accounts.map((key) => ({ type: 'put', key, value }))),
     );
     for (const i of range(tellers)) {
-      load.spawn((random) =>
-        this.transfer(random, (one) => transferInRows(load, load.client(i), one, random)),
-      );
+      load.spawn((random) => this.transfer(random, (one) => transferInRows(load, load.client(i), one, random)));
     }
   }
 
@@ -128,17 +126,11 @@ export async function startBank(load: Load, db: Db): Promise<Workload> {
 async function audit(db: Db, random: Random): Promise<void> {
   const reads: Record<string, () => Promise<(string | undefined)[]>> = {
     getMany: () => db.getMany(ACCOUNTS),
-    scan: async () =>
-      (await db.scan({ prefix: ACCOUNT_PREFIX }).take(100)).map(({ value }) => value),
+    scan: async () => (await db.scan({ prefix: ACCOUNT_PREFIX }).take(100)).map(({ value }) => value),
     view: () =>
-      db.view(async (txn) => [
-        ...(await txn.getMany(ACCOUNTS.slice(0, 5))),
-        ...(await txn.getMany(ACCOUNTS.slice(5))),
-      ]),
+      db.view(async (txn) => [...(await txn.getMany(ACCOUNTS.slice(0, 5))), ...(await txn.getMany(ACCOUNTS.slice(5)))]),
     'scan in a view': () =>
-      db.view(async (txn) =>
-        (await txn.scan({ prefix: ACCOUNT_PREFIX }).take(100)).map(({ value }) => value),
-      ),
+      db.view(async (txn) => (await txn.scan({ prefix: ACCOUNT_PREFIX }).take(100)).map(({ value }) => value)),
   };
   const [name, read] = random.pick(Object.entries(reads));
   const balances = await read();
@@ -151,7 +143,8 @@ async function audit(db: Db, random: Random): Promise<void> {
 
 async function booksOf(db: Db): Promise<Books> {
   const [ids, balances]: [number[], number[]] = [[], []];
-  for await (const { key, value } of db.scan({ prefix: 'bank/' }))
+  for await (const { key, value } of db.scan({ prefix: 'bank/' })) {
     (key.startsWith(ACCOUNT_PREFIX) ? balances : ids).push(Number(value));
+  }
   return { ids, balances };
 }

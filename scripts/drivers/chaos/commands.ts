@@ -1,4 +1,5 @@
 /** Runs the command line of this checkout. No command outlives the driver. */
+
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
@@ -25,8 +26,7 @@ process.once('exit', () => {
 });
 
 /** Starts a command with --json. */
-export const startNokv = <T>(...args: readonly string[]): Started<T> =>
-  startNokvOf<T>(THIS_BUILD, ...args);
+export const startNokv = <T>(...args: readonly string[]): Started<T> => startNokvOf<T>(THIS_BUILD, ...args);
 
 /** Like `startNokv`, with the command line of the built checkout `build`. */
 export function startNokvOf<T>(build: string, ...args: readonly string[]): Started<T> {
@@ -54,8 +54,7 @@ export function startNokvOf<T>(build: string, ...args: readonly string[]): Start
   return { child, ended };
 }
 
-export const nokv = <T>(...args: readonly string[]): Promise<Output<T>> =>
-  startNokv<T>(...args).ended;
+export const nokv = <T>(...args: readonly string[]): Promise<Output<T>> => startNokv<T>(...args).ended;
 
 /** @throws Violation if the command has failed */
 export function dataOf<T>({ status, data, transcript }: Output<T>): T {

@@ -1,7 +1,9 @@
 /**
- * Counter pairs. Each worker increments two rows in different regions with `db.transaction()`. A value holds the count and the id of the
- * call that wrote it. Every transaction reads the previous value, so the worker learns exactly which calls have committed.
+ * Counter pairs. Each worker increments two rows in different regions with `db.transaction()`. A value holds the count
+ * and the id of the call that wrote it. Every transaction reads the previous value, so the worker learns exactly which
+ * calls have committed.
  */
+
 import { Ledger } from './ledger.js';
 import type { Client, Db, Load, Workload } from './load.js';
 import { check, padded, range } from './run.js';
@@ -24,21 +26,14 @@ export class Pair {
     this.#ledger = new Ledger(this.#name);
   }
 
-  async increment(
-    load: Load,
-    client: Client,
-    isolation: 'snapshot' | 'serializable',
-  ): Promise<void> {
+  async increment(load: Load, client: Client, isolation: 'snapshot' | 'serializable'): Promise<void> {
     const id = this.#ledger.begin();
     let count = 0;
     const outcome = await load.attempt('counter pairs', client, () =>
       client.db.transaction(
         async (txn) => {
           count = this.#observe(await txn.getMany(this.keys)) + 1;
-          check(
-            this.calls.at(-1) !== id,
-            () => `${this.#name}: call ${id} runs again after it has committed`,
-          );
+          check(this.calls.at(-1) !== id, () => `${this.#name}: call ${id} runs again after it has committed`);
           for (const key of this.keys) txn.put(key, `${count} ${id}`);
         },
         { isolation },
@@ -53,17 +48,11 @@ export class Pair {
     check(first === second, () => `${this.#name} is half committed: "${first}" and "${second}"`);
     const [count = 0, id = 0] = first?.split(' ').map(Number) ?? [];
     const known = this.calls.length;
-    check(
-      count === known || count === known + 1,
-      () => `${this.#name}: read count ${count} after ${known} commits`,
-    );
+    check(count === known || count === known + 1, () => `${this.#name}: read count ${count} after ${known} commits`);
     if (count === 0) return 0;
     this.#ledger.saw(id);
     const writer = (this.calls[count - 1] ??= id);
-    check(
-      writer === id,
-      () => `${this.#name}: calls ${writer} and ${id} both wrote count ${count}`,
-    );
+    check(writer === id, () => `${this.#name}: calls ${writer} and ${id} both wrote count ${count}`);
     return count;
   }
 
@@ -84,20 +73,14 @@ export class Counters implements Workload {
   start(): void {
     for (const [i, pair] of this.pairs.entries()) {
       this.#load.spawn((random) =>
-        pair.increment(
-          this.#load,
-          this.#load.client(i),
-          random.pick(['snapshot', 'serializable'] as const),
-        ),
+        pair.increment(this.#load, this.#load.client(i), random.pick(['snapshot', 'serializable'] as const)),
       );
     }
   }
 
   async verify(db: Db): Promise<void> {
     await Promise.all(
-      this.pairs.map((pair) =>
-        this.#load.run.retry('the final read of a counter pair', () => pair.verify(db)),
-      ),
+      this.pairs.map((pair) => this.#load.run.retry('the final read of a counter pair', () => pair.verify(db))),
     );
   }
 }

@@ -1,7 +1,9 @@
 /**
- * Disks that can lose power. Each workdir is an ext4 file system in a loop-mounted image. The image holds only what the file system has
- * written to its device, so a copy of the image lacks the data that is still in the page cache. This needs Linux and root.
+ * Disks that can lose power. Each workdir is an ext4 file system in a loop-mounted image. The image holds only what the
+ * file system has written to its device, so a copy of the image lacks the data that is still in the page cache. This
+ * needs Linux and root.
  */
+
 import { execFile, execFileSync, spawnSync } from 'node:child_process';
 import { mkdirSync, readFileSync, renameSync, rmSync, statSync } from 'node:fs';
 import { promisify } from 'node:util';
@@ -53,7 +55,8 @@ export class DiskImages {
   async copy(run: Run): Promise<void> {
     for (const directory of this.#mounted) {
       const image = imageOf(directory);
-      // The kernel writes dirty pages back on its own. A copy that overlaps such a write may be a state that the device never had.
+      // The kernel writes dirty pages back on its own. A copy that overlaps such a write may be a state that the device
+      // never had.
       await run.until(`the device of ${directory} is idle during a copy`, async () => {
         const before = finishedWrites(directory);
         await promisify(execFile)('cp', ['--sparse=always', image, `${image}.copy`]);
@@ -86,7 +89,9 @@ export class DiskImages {
   }
 }
 
-/** The number of writes that the device of a mounted directory has finished, or undefined while a request is in flight. */
+/**
+ * The number of writes that the device of a mounted directory has finished, or undefined while a request is in flight.
+ */
 function finishedWrites(directory: string): number | undefined {
   const { dev } = statSync(directory);
   const [major, minor] = [(dev >> 8) & 0xfff, (dev & 0xff) | ((dev >>> 20) << 8)];

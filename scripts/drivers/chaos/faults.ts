@@ -1,11 +1,12 @@
 /** The faults of the chaos test. */
+
+import type { NodeProxy } from '../../lib/proxy.js';
 import { isStopped } from '../../lib/stopped.js';
 import { ACCOUNTS } from './bank.js';
 import { COUNTER_CUT } from './counters.js';
 import type { DiskImages } from './disk-images.js';
 import type { Fault } from './inject.js';
 import type { Load } from './load.js';
-import type { NodeProxy } from '../../lib/proxy.js';
 import { padded, type Random } from './run.js';
 import type { Testbed } from './testbed.js';
 import { CUTS } from './workloads.js';
@@ -66,8 +67,9 @@ export class Faults {
   }
 
   /**
-   * Commits lose their replies. While the clients are cut off, the primary keys of the counter pairs move to a new region on another store.
-   * The clients then reach only the old leader until their calls time out. They must report `unknown` and leave the secondaries alone.
+   * Commits lose their replies. While the clients are cut off, the primary keys of the counter pairs move to a new
+   * region on another store. The clients then reach only the old leader until their calls time out. They must report
+   * `unknown` and leave the secondaries alone.
    */
   async #loseRepliesDuringSplit(): Promise<boolean> {
     const bed = this.#bed;
@@ -139,14 +141,15 @@ export class Faults {
     return true;
   }
 
-  /** All machines lose what they have not synced. No disk is copied until all processes have stopped and can acknowledge nothing more. */
+  /**
+   * All machines lose what they have not synced. No disk is copied until all processes have stopped and can acknowledge
+   * nothing more.
+   */
   async #losePower(disks: DiskImages): Promise<boolean> {
     const { cluster, run } = this.#bed;
     await this.#pause(0, 1000);
     for (const node of cluster.all) node.process!.kill('SIGSTOP');
-    await run.until('all processes have stopped', () =>
-      cluster.all.every((node) => isStopped(node.process!.pid!)),
-    );
+    await run.until('all processes have stopped', () => cluster.all.every((node) => isStopped(node.process!.pid!)));
     await disks.copy(run);
     await Promise.all(cluster.all.map((node) => cluster.end(node, 'SIGKILL')));
     disks.restore();
@@ -163,7 +166,9 @@ export class Faults {
     await Promise.all(starts);
   }
 
-  /** The gateway and the clients survive with commits in doubt, and retry them at stores that have not reached PD yet. */
+  /**
+   * The gateway and the clients survive with commits in doubt, and retry them at stores that have not reached PD yet.
+   */
   async #killAllWithPdLast(): Promise<boolean> {
     const { cluster, run, proxies } = this.#bed;
     const hasLost = await this.#mute(proxies, 200);

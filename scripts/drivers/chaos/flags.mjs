@@ -1,4 +1,8 @@
-/** The command line of a driver that uses the chaos runner: it reads the flags, and then loads the test, which is TypeScript. */
+/**
+ * The command line of a driver that uses the chaos runner: it reads the flags, and then loads the test, which is
+ * TypeScript.
+ */
+
 import { existsSync } from 'node:fs';
 import { basename, join, resolve } from 'node:path';
 import { register } from 'tsx/esm/api';
@@ -37,7 +41,10 @@ const COMMON_HELP = `
 Build first. The exit status is 1 after a wrong result, and after a void run, in which too little happened to prove anything.
 The logs and workdirs are then kept.`;
 
-/** Returns the values of the driver's flags and of the common ones. The key `killEvery` stands for the flag --kill-every. */
+/**
+ * Returns the values of the driver's flags and of the common ones. The key `killEvery` stands for the flag
+ * --kill-every.
+ */
 export function settingsOf(url, ownFlags) {
   answerHelp(url, COMMON_HELP);
   const flags = Object.entries({ ...COMMON_FLAGS, ...ownFlags });

@@ -1,4 +1,8 @@
-/** Runs a test in a temporary directory, prints its report, and leaves no process behind. The directory is kept only after a failure. */
+/**
+ * Runs a test in a temporary directory, prints its report, and leaves no process behind. The directory is kept only
+ * after a failure.
+ */
+
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -6,10 +10,7 @@ import { inspect } from 'node:util';
 import { type Report, Run, type Settings, type Table, Violation } from './run.js';
 
 /** Exits the process, with status 0 if the test has passed. The launcher kills the remaining nodes on exit. */
-export async function runTest(
-  settings: Settings,
-  test: (run: Run) => Promise<void>,
-): Promise<never> {
+export async function runTest(settings: Settings, test: (run: Run) => Promise<void>): Promise<never> {
   const { name, seed, json } = settings;
   const run = new Run(settings, mkdtempSync(join(tmpdir(), `nokv-${name}-`)));
   process.on('uncaughtException', run.fail);

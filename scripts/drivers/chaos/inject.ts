@@ -1,4 +1,8 @@
-/** The fault loop of all tests. It injects one fault at a time, and requires the cluster and the load to recover after each. */
+/**
+ * The fault loop of all tests. It injects one fault at a time, and requires the cluster and the load to recover after
+ * each.
+ */
+
 import type { Load } from './load.js';
 import { check } from './run.js';
 import type { Testbed } from './testbed.js';
@@ -31,8 +35,7 @@ export async function injectFaults(
   for (const name of names) table[name] = { attempts: 0, struck: 0 };
   await load.untilProgress();
   const endMs = performance.now() + seconds * 1000;
-  const isDue = (name: string): boolean =>
-    performance.now() < endMs || !isDone() || table[name]!.struck === 0;
+  const isDue = (name: string): boolean => performance.now() < endMs || !isDone() || table[name]!.struck === 0;
   while (names.some(isDue)) {
     for (const name of run.random.shuffled(names)) {
       if (!isDue(name)) continue;
@@ -59,7 +62,9 @@ export interface KillSettings {
   readonly killEvery: number;
 }
 
-/** Repeatedly kills the store that leads most regions, and restarts it at once. With a `killEvery` of 0 it only waits. */
+/**
+ * Repeatedly kills the store that leads most regions, and restarts it at once. With a `killEvery` of 0 it only waits.
+ */
 export function killLeaders(
   bed: Testbed,
   load: Load,

@@ -1,7 +1,9 @@
 /**
- * TTL leases. Workers compete for a key with `ifAbsent` and `ttlMs`. Two grants of one lease must be a whole TTL apart, and a lease must
- * not be readable after it has expired. Both checks use only the times at which calls began and ended, so a slow machine cannot fail them.
+ * TTL leases. Workers compete for a key with `ifAbsent` and `ttlMs`. Two grants of one lease must be a whole TTL apart,
+ * and a lease must not be readable after it has expired. Both checks use only the times at which calls began and ended,
+ * so a slow machine cannot fail them.
  */
+
 import { Ledger } from './ledger.js';
 import type { Client, Load, Workload } from './load.js';
 import { check, range } from './run.js';
@@ -46,10 +48,7 @@ class Lease {
       if (holder === undefined) return;
       this.#ledger.saw(Number(holder));
       const ageMs = beganMs - this.#granted(Number(holder)).endMs;
-      check(
-        ageMs < TTL_MS + CLOCK_ERROR_MS,
-        () => `${this.#key}: a lease of ${TTL_MS} ms was read after ${ageMs} ms`,
-      );
+      check(ageMs < TTL_MS + CLOCK_ERROR_MS, () => `${this.#key}: a lease of ${TTL_MS} ms was read after ${ageMs} ms`);
     });
   }
 

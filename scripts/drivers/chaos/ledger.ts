@@ -1,4 +1,5 @@
 /** Records the outcome that each write was reported with, and compares the reports with what the database shows. */
+
 import type { Outcome } from './load.js';
 import { check } from './run.js';
 
@@ -27,18 +28,13 @@ export class Ledger {
   saw(id: number): void {
     const outcome = this.#outcomes[id];
     check(outcome !== undefined, () => `${this.#name}: write ${id} exists but was never sent`);
-    check(
-      outcome !== 'none',
-      () => `${this.#name}: write ${id} took effect although its outcome was "none"`,
-    );
+    check(outcome !== 'none', () => `${this.#name}: write ${id} took effect although its outcome was "none"`);
     this.#seen.add(id);
   }
 
   /** The ids that every read from now on must show. */
   get committed(): number[] {
-    return this.#outcomes.flatMap((outcome, id) =>
-      outcome === 'acknowledged' || this.#seen.has(id) ? [id] : [],
-    );
+    return this.#outcomes.flatMap((outcome, id) => (outcome === 'acknowledged' || this.#seen.has(id) ? [id] : []));
   }
 
   /** The number of writes that have taken effect or still may. */
@@ -47,8 +43,8 @@ export class Ledger {
   }
 
   /**
-   * Checks a read that shows all writes, each with one entry in `ids`. `required` is `committed` from before the read began, and up to
-   * `excused` of those writes may be missing.
+   * Checks a read that shows all writes, each with one entry in `ids`. `required` is `committed` from before the read
+   * began, and up to `excused` of those writes may be missing.
    */
   verify(ids: readonly number[], required: readonly number[], read: string, excused = 0): void {
     const shown = new Set<number>();

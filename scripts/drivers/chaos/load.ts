@@ -1,4 +1,5 @@
 /** Runs the workers of all workloads, and counts how their operations end. */
+
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import type * as ClientModule from '../../../src/client/index.js';
@@ -11,7 +12,10 @@ export interface Client {
   readonly db: Db;
   /** True if its timeout is so short that it may complete nothing on a busy machine. */
   readonly isHasty: boolean;
-  /** True if a known bug of an earlier release explains this error of a watch. The watcher then resumes, and must still miss nothing. */
+  /**
+   * True if a known bug of an earlier release explains this error of a watch. The watcher then resumes, and must still
+   * miss nothing.
+   */
   readonly excusesWatchError?: (error: unknown) => boolean;
 }
 
@@ -69,14 +73,10 @@ export class Load {
   }
 
   /**
-   * Starts a worker whose steps are numbered from 0 and return their own outcomes. A step that had nothing to do returns undefined.
-   * `untilProgress` waits for each `name`.
+   * Starts a worker whose steps are numbered from 0 and return their own outcomes. A step that had nothing to do
+   * returns undefined. `untilProgress` waits for each `name`.
    */
-  repeat(
-    workload: string,
-    name: string,
-    step: (i: number, random: Random) => Promise<Outcome | undefined>,
-  ): void {
+  repeat(workload: string, name: string, step: (i: number, random: Random) => Promise<Outcome | undefined>): void {
     const client = { name, isHasty: false };
     let i = 0;
     this.expect(workload, client);
@@ -87,12 +87,7 @@ export class Load {
   }
 
   /** Runs one operation and returns its outcome. Any error that a fault cannot explain is a violation. */
-  async attempt(
-    workload: string,
-    client: Client,
-    call: () => Promise<unknown>,
-    mustProgress = true,
-  ): Promise<Outcome> {
+  async attempt(workload: string, client: Client, call: () => Promise<unknown>, mustProgress = true): Promise<Outcome> {
     if (mustProgress) this.expect(workload, client);
     let outcome: Outcome = 'acknowledged';
     try {
@@ -130,8 +125,7 @@ export class Load {
   /** Resolves when every client that is not hasty has completed another operation of every workload. */
   async untilProgress(): Promise<void> {
     const before = new Map(this.#progress);
-    const idle = (): string[] =>
-      [...before.keys()].filter((key) => this.#progress.get(key) === before.get(key));
+    const idle = (): string[] => [...before.keys()].filter((key) => this.#progress.get(key) === before.get(key));
     await this.run.until(
       () => `these make progress: ${idle().join(', ')}`,
       () => idle().length === 0,

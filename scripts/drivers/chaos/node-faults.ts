@@ -1,4 +1,5 @@
 /** The faults that strike one node and last until the test ends them, or until the cluster repairs them. */
+
 import {
   closeSync,
   cpSync,
@@ -106,8 +107,7 @@ export const NODE_FAULTS = {
   },
   'cut-from-pd': {
     strike: (cluster, victim) => {
-      for (const { proxy } of cluster.pds)
-        proxy?.holdPeers((storeId) => storeId === victim.storeId);
+      for (const { proxy } of cluster.pds) proxy?.holdPeers((storeId) => storeId === victim.storeId);
     },
     end: (cluster) => cluster.heal(),
   },

@@ -1,7 +1,9 @@
 /**
- * Single-key Redis writes of every type, from several gateways to the same keys. Each write records its id in a way that would show a
- * repetition. In the end every acknowledged write must be there exactly once, and no refused write at all.
+ * Single-key Redis writes of every type, from several gateways to the same keys. Each write records its id in a way
+ * that would show a repetition. In the end every acknowledged write must be there exactly once, and no refused write at
+ * all.
  */
+
 import type { Redis } from 'ioredis';
 import { Ledger } from './ledger.js';
 import type { Load, Outcome } from './load.js';
@@ -53,8 +55,7 @@ const TYPES: Readonly<Record<string, JournalType>> = {
   },
   zset: {
     write: (redis, key, entry) => redis.zincrby(key, 1, entry),
-    read: async (redis, key) =>
-      repeated(((await redis.call('ZRANGE', key, 0, -1, 'WITHSCORES')) as string[]).flat()),
+    read: async (redis, key) => repeated(((await redis.call('ZRANGE', key, 0, -1, 'WITHSCORES')) as string[]).flat()),
   },
 };
 
@@ -95,21 +96,18 @@ class Journal {
   }
 }
 
-/** Starts one worker for each gateway. The returned function checks the journals through every gateway, once the load has stopped. */
-export function startJournals(
-  load: Load,
-  ports: readonly number[],
-  mayPipeline?: MayPipeline,
-): () => Promise<void> {
+/**
+ * Starts one worker for each gateway. The returned function checks the journals through every gateway, once the load
+ * has stopped.
+ */
+export function startJournals(load: Load, ports: readonly number[], mayPipeline?: MayPipeline): () => Promise<void> {
   const journals = Object.entries(TYPES).map(([name, type]) => new Journal(name, type));
   const connections = ports.map((port, i) => {
     const connection = new RedisConnection(load.run, port, mayPipeline);
     const client = { name: `gateway ${i + 1}`, isHasty: false };
     load.expect('Redis journals', client);
     load.spawn(async () => {
-      const outcomes = await connection.forAll(journals, async (journal, used) =>
-        journal.write(await used.open()),
-      );
+      const outcomes = await connection.forAll(journals, async (journal, used) => journal.write(await used.open()));
       for (const outcome of outcomes) load.count('Redis journals', client, outcome);
     });
     return connection;

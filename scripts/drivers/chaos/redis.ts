@@ -1,7 +1,9 @@
 /**
- * Redis transactions. Each worker sends MULTI, increments two counters in different regions, appends the id of the call to a list, and
- * sends EXEC. The three results must be equal, and in the end the list must hold exactly the calls that were reported as done or unknown.
+ * Redis transactions. Each worker sends MULTI, increments two counters in different regions, appends the id of the call
+ * to a list, and sends EXEC. The three results must be equal, and in the end the list must hold exactly the calls that
+ * were reported as done or unknown.
  */
+
 import { Redis } from 'ioredis';
 import { HOST } from '../../lib/proxy.js';
 import { Ledger } from './ledger.js';
@@ -12,7 +14,9 @@ export const REDIS_CUT = 'redis/m';
 const WORKERS = 6;
 const GATEWAY = { name: 'gateway', isHasty: false };
 
-/** Returns whether the gateway that now listens on a port may be sent a command before it has answered the previous one. */
+/**
+ * Returns whether the gateway that now listens on a port may be sent a command before it has answered the previous one.
+ */
 export type MayPipeline = (port: number) => boolean;
 
 /** A connection that never sends a command twice. */
@@ -63,11 +67,11 @@ export class RedisConnection {
     return result;
   }
 
-  /** Runs `work` for all items at once. They share this connection if the gateway may get pipelines, and otherwise have one each. */
-  async forAll<T, R>(
-    items: readonly T[],
-    work: (item: T, connection: RedisConnection) => Promise<R>,
-  ): Promise<R[]> {
+  /**
+   * Runs `work` for all items at once. They share this connection if the gateway may get pipelines, and otherwise have
+   * one each.
+   */
+  async forAll<T, R>(items: readonly T[], work: (item: T, connection: RedisConnection) => Promise<R>): Promise<R[]> {
     // The connection is opened first, so that the items do not race to open it.
     await this.open();
     if (this.#mayPipeline(this.#port)) return Promise.all(items.map((item) => work(item, this)));
@@ -89,12 +93,9 @@ export function outcomeOf(error: unknown): Outcome {
   if (error instanceof Violation) throw error;
   const { message } = error as Error;
   if (/^(CLUSTERDOWN|TRYAGAIN|BUSY) /.test(message)) return 'none';
-  if (
-    /^(UNKNOWN |Connection is closed|Command aborted due to connection close|Stream isn't writeable)/.test(
-      message,
-    )
-  )
+  if (/^(UNKNOWN |Connection is closed|Command aborted due to connection close|Stream isn't writeable)/.test(message)) {
     return 'unknown';
+  }
   throw new Violation(`Redis: unexpected error: ${message}`, { cause: error });
 }
 
@@ -151,13 +152,8 @@ class Worker {
     const [a, b, list] = (replies ?? []).map(([, result]) => result);
     const ids = (list as string[]).map(Number);
     this.#ledger.verify(ids, this.#ledger.committed, 'the final list');
-    checkEqual(
-      [Number(a), Number(b)],
-      [ids.length, ids.length],
-      `${this.#name}: the final counters`,
-    );
-    for (const [id, count] of this.#counts)
-      checkEqual(ids[count - 1], id, `${this.#name}: entry ${count} of the list`);
+    checkEqual([Number(a), Number(b)], [ids.length, ids.length], `${this.#name}: the final counters`);
+    for (const [id, count] of this.#counts) checkEqual(ids[count - 1], id, `${this.#name}: entry ${count} of the list`);
     this.#connection.close();
   }
 }

@@ -1,4 +1,8 @@
-/** The state that all parts of one test run share: its first failure, its seeded random numbers, its waits and its report. */
+/**
+ * The state that all parts of one test run share: its first failure, its seeded random numbers, its waits and its
+ * report.
+ */
+
 import { appendFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
@@ -31,10 +35,7 @@ export function check(condition: boolean, message: () => string): asserts condit
 
 export function checkEqual(actual: unknown, expected: unknown, what: string): void {
   const [got, wanted] = [JSON.stringify(actual), JSON.stringify(expected)];
-  check(
-    got === wanted,
-    () => `${what}: expected ${wanted?.slice(0, 300)}, got ${got?.slice(0, 300)}`,
-  );
+  check(got === wanted, () => `${what}: expected ${wanted?.slice(0, 300)}, got ${got?.slice(0, 300)}`);
 }
 
 export const range = (count: number): number[] => Array.from({ length: count }, (_, i) => i);
@@ -121,7 +122,10 @@ export class Run {
     if (this.#hasFailed) await this.failed;
   }
 
-  /** Polls until `find` returns neither false nor undefined, and returns that. `what` completes the sentence "the test waits until". */
+  /**
+   * Polls until `find` returns neither false nor undefined, and returns that. `what` completes the sentence "the test
+   * waits until".
+   */
   async until<T>(
     what: string | (() => string),
     find: () => T | false | undefined | Promise<T | false | undefined>,
@@ -157,7 +161,10 @@ export class Run {
   }
 }
 
-/** The errors that docs/reference/client.md allows for any call, and NOKV_CHANGED, with which a scan reports that its snapshot is gone. */
+/**
+ * The errors that docs/reference/client.md allows for any call, and NOKV_CHANGED, with which a scan reports that its
+ * snapshot is gone.
+ */
 export const EXPECTED_CODES: ReadonlySet<string> = new Set([
   'NOKV_TIMEOUT',
   'NOKV_CONFLICT',
@@ -168,5 +175,4 @@ export const EXPECTED_CODES: ReadonlySet<string> = new Set([
 const RETRIED_CODES: ReadonlySet<string> = new Set([...EXPECTED_CODES, 'NOKV_IO']);
 
 /** Errors come from several builds, so `instanceof` cannot identify them. */
-export const codeOf = (error: unknown): string =>
-  (error as { code?: string } | undefined)?.code ?? '';
+export const codeOf = (error: unknown): string => (error as { code?: string } | undefined)?.code ?? '';

@@ -1,8 +1,9 @@
 /**
- * Paged scans and counts. A worker writes one row to each of two regions with a batch, and another client then scans or counts. The
- * read must see every batch that was acknowledged before it. Filler rows push the new row past the first page, and make the region grow
- * until it splits by size.
+ * Paged scans and counts. A worker writes one row to each of two regions with a batch, and another client then scans or
+ * counts. The read must see every batch that was acknowledged before it. Filler rows push the new row past the first
+ * page, and make the region grow until it splits by size.
  */
+
 import { Ledger } from './ledger.js';
 import type { Client, Db, Load, Workload } from './load.js';
 import { check, checkEqual, padded, type Random, range } from './run.js';
@@ -43,11 +44,7 @@ class Group {
   /** Scans the rows of the second region. */
   async scan(db: Pick<Db, 'scan'>): Promise<void> {
     const required = this.#ledger.committed;
-    this.#ledger.verify(
-      await idsOf(db.scan({ prefix: this.#second }), FILLER_ROWS),
-      required,
-      'a scan',
-    );
+    this.#ledger.verify(await idsOf(db.scan({ prefix: this.#second }), FILLER_ROWS), required, 'a scan');
   }
 
   async count(db: Db): Promise<void> {
@@ -70,11 +67,7 @@ class Group {
           await idsOf(txn.scan({ prefix: this.#second }), FILLER_ROWS),
         ] as const,
     );
-    checkEqual(
-      second,
-      first,
-      `the batches under ${this.#second}, compared with those under ${this.#first}`,
-    );
+    checkEqual(second, first, `the batches under ${this.#second}, compared with those under ${this.#first}`);
     this.#ledger.verify(second, required, 'a read-only transaction');
   }
 }
@@ -82,14 +75,8 @@ class Group {
 async function idsOf(rows: AsyncIterable<{ key: string }>, fillers: number): Promise<number[]> {
   const keys: string[] = [];
   for await (const { key } of rows) keys.push(key);
-  const ids = keys
-    .filter((key) => key.includes('/row/'))
-    .map((key) => Number(key.split('/').at(-1)));
-  checkEqual(
-    keys.length - ids.length,
-    fillers,
-    `the number of filler rows in the scan from ${keys[0]}`,
-  );
+  const ids = keys.filter((key) => key.includes('/row/')).map((key) => Number(key.split('/').at(-1)));
+  checkEqual(keys.length - ids.length, fillers, `the number of filler rows in the scan from ${keys[0]}`);
   return ids;
 }
 

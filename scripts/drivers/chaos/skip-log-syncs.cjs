@@ -1,7 +1,7 @@
 /**
- * A planted bug. Preloaded into every thread of a node, this module skips the syncs of the Raft log and of the write-ahead log.
- * It does so only once the file that SKIP_LOG_SYNCS_FILE names exists. A node that had lost even its initialization would refuse to start,
- * and such a run would not show that the workloads notice lost writes.
+ * A planted bug. Preloaded into every thread of a node, this module skips the syncs of the Raft log and of the
+ * write-ahead log. It does so only once the file that SKIP_LOG_SYNCS_FILE names exists. A node that had lost even its
+ * initialization would refuse to start, and such a run would not show that the workloads notice lost writes.
  */
 const fs = process.getBuiltinModule('node:fs');
 const { syncBuiltinESMExports } = process.getBuiltinModule('node:module');

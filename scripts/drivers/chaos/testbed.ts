@@ -1,4 +1,5 @@
 /** The cluster of a test, with its clients, its admin commands and the faults that strike one process. */
+
 import { mkdtempSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { Redis, type RedisOptions } from 'ioredis';
@@ -52,14 +53,10 @@ export class Testbed {
   }
 
   /**
-   * Runs `work` on a new cluster, and then kills the cluster. The run fails as soon as a process exits by itself. The logs and workdirs are
-   * removed unless the run has failed.
+   * Runs `work` on a new cluster, and then kills the cluster. The run fails as soon as a process exits by itself. The
+   * logs and workdirs are removed unless the run has failed.
    */
-  static async use<T>(
-    run: Run,
-    options: ClusterOptions,
-    work: (bed: Testbed) => Promise<T>,
-  ): Promise<T> {
+  static async use<T>(run: Run, options: ClusterOptions, work: (bed: Testbed) => Promise<T>): Promise<T> {
     const home = mkdtempSync(join(run.home, 'cluster-'));
     const cluster = await Cluster.start(home, { ...options, port: run.settings.port });
     const bed = new Testbed(run, cluster);
@@ -84,18 +81,17 @@ export class Testbed {
   }
 
   /** Connects with the client library of the checkout `build`. The client is closed when the cluster ends. */
-  async connect({
-    build = THIS_BUILD,
-    addresses = this.cluster.addresses,
-    timeoutMs = 10_000,
-  } = {}): Promise<Db> {
+  async connect({ build = THIS_BUILD, addresses = this.cluster.addresses, timeoutMs = 10_000 } = {}): Promise<Db> {
     const options = { keyEncoding: 'utf8', valueEncoding: 'utf8', timeoutMs } as const;
     const db = await this.run.retry('connect', () => libraryOf(build).connect(addresses, options));
     this.#clients.push(db);
     return db;
   }
 
-  /** Returns an ordinary ioredis client, which by default reconnects and resends. Its commands report the errors of its connection. */
+  /**
+   * Returns an ordinary ioredis client, which by default reconnects and resends. Its commands report the errors of its
+   * connection.
+   */
   redis(port: number, options: Omit<RedisOptions, 'replyMapping'> = {}): Redis {
     return new Redis(port, HOST, options).on('error', () => undefined);
   }
@@ -117,7 +113,10 @@ export class Testbed {
     this.cluster.run(node);
   }
 
-  /** Ends a process, and starts it again after a random time. Like the next two methods, it is a fault that always strikes. */
+  /**
+   * Ends a process, and starts it again after a random time. Like the next two methods, it is a fault that always
+   * strikes.
+   */
   async restart(node: Node, signal: 'SIGKILL' | 'SIGTERM', awayMsMax = 1500): Promise<true> {
     await this.cluster.end(node, signal);
     await this.run.pause(this.#random.between(0, awayMsMax));
@@ -131,12 +130,7 @@ export class Testbed {
   }
 
   /** Keeps a node frozen or partitioned for a random time. */
-  async inflict(
-    name: 'freeze' | 'cut-from-peers',
-    node: Node,
-    minMs: number,
-    maxMs: number,
-  ): Promise<true> {
+  async inflict(name: 'freeze' | 'cut-from-peers', node: Node, minMs: number, maxMs: number): Promise<true> {
     const fault: NodeFault = NODE_FAULTS[name];
     fault.strike(this.cluster, node);
     await this.run.pause(this.#random.between(minMs, maxMs));
@@ -210,10 +204,7 @@ function envWithout(proxies: readonly NodeProxy[]): Env {
       listen: (...args) => net.listen(...args),
       dial: (address, ...rest) => {
         const proxy = proxies.find(({ port }) => 'port' in address && port === address.port);
-        return net.dial!(
-          proxy === undefined ? address : { ...address, port: proxy.nodePort },
-          ...rest,
-        );
+        return net.dial!(proxy === undefined ? address : { ...address, port: proxy.nodePort }, ...rest);
       },
     },
   };

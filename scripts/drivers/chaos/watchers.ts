@@ -1,12 +1,17 @@
 /**
- * Watchers of the counter pairs. For each key, a watcher must get the counts 1, 2, 3 and so on without a gap or a repetition, and in the
- * end it must have seen exactly the calls that committed. Half of the watchers often stop and resume from their token.
+ * Watchers of the counter pairs. For each key, a watcher must get the counts 1, 2, 3 and so on without a gap or a
+ * repetition, and in the end it must have seen exactly the calls that committed. Half of the watchers often stop and
+ * resume from their token.
  */
+
 import { COUNTER_PREFIX, type Pair } from './counters.js';
 import type { Client, Load, Workload } from './load.js';
 import { check, checkEqual, codeOf, Violation } from './run.js';
 
-/** A resuming watcher takes this many changes from each `watch()`. The number is odd, so it also stops inside a transaction. */
+/**
+ * A resuming watcher takes this many changes from each `watch()`. The number is odd, so it also stops inside a
+ * transaction.
+ */
 const CHANGES_PER_WATCH = 101;
 
 class Watcher {
@@ -58,8 +63,7 @@ class Watcher {
         if (++taken >= this.#changesMax) return change.token;
       }
     } catch (error) {
-      if (this.#client.excusesWatchError?.(error) !== true || watch.token === undefined)
-        throw error;
+      if (this.#client.excusesWatchError?.(error) !== true || watch.token === undefined) throw error;
       this.#load.run.progress(`the ${this.name} resumes after ${String(error)}`);
       return watch.token;
     }

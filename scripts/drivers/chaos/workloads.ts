@@ -1,4 +1,5 @@
 /** Starts all workloads together, and checks their final state. */
+
 import { REGION_BYTES_MIN } from '../../../src/base/limits.js';
 import { BANK_CUT, startBank } from './bank.js';
 import { COUNTER_CUT, Counters } from './counters.js';

@@ -1,7 +1,9 @@
 /**
- * Bundles the tests of a release with this build in place of the source modules that define its public names. The release keeps its
- * fixtures and its simulated disk and clock. Bundling takes a fraction of the time in which vitest would compile the same sources.
+ * Bundles the tests of a release with this build in place of the source modules that define its public names. The
+ * release keeps its fixtures and its simulated disk and clock. Bundling takes a fraction of the time in which vitest
+ * would compile the same sources.
  */
+
 import { readFileSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join, relative } from 'node:path';
@@ -10,7 +12,10 @@ import { build } from 'esbuild';
 /** The files of the package that the tests of examples need. The docs are those of the release. */
 const PACKED = ['package.json', 'README.md', 'docs', 'bin', 'dist', 'entry', 'oclif.manifest.json'];
 
-/** A fixture opens each member of a database with this private function, which bypasses the thread's table of shared databases. */
+/**
+ * A fixture opens each member of a database with this private function, which bypasses the thread's table of shared
+ * databases.
+ */
 const openBytesOf = (entry) => `import { openWithEnv } from ${JSON.stringify(entry)};
   import { PACKAGE_VERSION } from '../base/version.ts';
   export function openBytes(...args) {
@@ -22,16 +27,17 @@ const openBytesOf = (entry) => `import { openWithEnv } from ${JSON.stringify(ent
     return opening;
   }`;
 
-const NO_CLUSTER =
-  'export const SimulatedCluster = undefined, startCluster = undefined, timesOf = undefined;';
+const NO_CLUSTER = 'export const SimulatedCluster = undefined, startCluster = undefined, timesOf = undefined;';
 
-/** Returns functions that rewrite the released modules, by path. `client` holds those that the stores of a release can run with. */
+/**
+ * Returns functions that rewrite the released modules, by path. `client` holds those that the stores of a release can
+ * run with.
+ */
 export async function replacementsOf(root, scratch) {
   const require = createRequire(import.meta.url);
   // The simulated threads must run the jobs and the owner of this build, which the package does not export.
   const threads = join(scratch, 'threads.cjs');
-  const contents =
-    "export * from './engine/jobs.ts'; export { runOwner } from './members/owner/owner.ts';";
+  const contents = "export * from './engine/jobs.ts'; export { runOwner } from './members/owner/owner.ts';";
   await build({
     stdin: { contents, resolveDir: join(root, 'src') },
     outfile: threads,
@@ -42,13 +48,10 @@ export async function replacementsOf(root, scratch) {
   const exportsOf = (file, names = Object.keys(require(file))) =>
     `export { ${names.join(', ')} } from ${JSON.stringify(file)};`;
   const entry = (name) => join(root, 'entry', `${name}.cjs`);
-  const errors = Object.keys(require(entry('index'))).filter(
-    (name) => name.endsWith('Error') || name === 'hasCode',
-  );
+  const errors = Object.keys(require(entry('index'))).filter((name) => name.endsWith('Error') || name === 'hasCode');
   const client = {
     'src/client/index.ts': () => exportsOf(entry('client')),
-    'src/base/errors.ts': () =>
-      `${exportsOf(entry('index'), errors)} export * from './errors.ts?released';`,
+    'src/base/errors.ts': () => `${exportsOf(entry('index'), errors)} export * from './errors.ts?released';`,
   };
   const embedded = {
     'src/index.ts': () => exportsOf(entry('index')),
@@ -69,8 +72,7 @@ export async function replacementsOf(root, scratch) {
     'src/api/db.ts': () => 'export const Db = undefined;',
     'src/api/typed-db.ts': () => 'export const TypedDb = undefined;',
     // The released fixture runs `npm pack` for each test file, which takes seconds.
-    'test/package/project.ts': (code) =>
-      code.replace('of packedFiles()', `of ${JSON.stringify(PACKED)}`),
+    'test/package/project.ts': (code) => code.replace('of packedFiles()', `of ${JSON.stringify(PACKED)}`),
   };
   return { client, all: { ...client, ...embedded } };
 }

@@ -1,7 +1,8 @@
 /**
- * Programs that start many calls at once on a healthy cluster behind a slow link. The cluster, the link and the client's clock are
- * simulated, so the outcomes do not depend on the speed or the load of the machine.
+ * Programs that start many calls at once on a healthy cluster behind a slow link. The cluster, the link and the
+ * client's clock are simulated, so the outcomes do not depend on the speed or the load of the machine.
  */
+
 import type { connectWithEnv } from '../../../src/client/index.js';
 import type { Link } from '../../../src/sim/net/link.js';
 import { type SimulatedCluster, startCluster } from '../../../test/support/simulated-cluster.js';
@@ -74,21 +75,20 @@ export const BURSTS: readonly Burst[] = [
   },
 ];
 
-/** These keys take 300 kB, which is two round trips with a window of 256 KiB, and one or at least five with the other windows. */
+/**
+ * These keys take 300 kB, which is two round trips with a window of 256 KiB, and one or at least five with the other
+ * windows.
+ */
 const PROBE_KEYS = range(300).map((id) => `absent:${id}`.padEnd(1000));
 const PROBE_TRIP_MS = 20;
 const CONNECTS_MAX = 100;
 
 /**
- * Returns a client whose connection has a window of 256 KiB. The simulator draws each window from sizes between 4 KiB and 1 MiB, and any
- * change to the nodes can shift that draw. A burst that suits one window is too mild with a larger one, and overloads a smaller one.
- * `link` carries the store's responses.
+ * Returns a client whose connection has a window of 256 KiB. The simulator draws each window from sizes between 4 KiB
+ * and 1 MiB, and any change to the nodes can shift that draw. A burst that suits one window is too mild with a larger
+ * one, and overloads a smaller one. `link` carries the store's responses.
  */
-async function connectWithWindow(
-  world: SimulatedCluster,
-  link: Link,
-  connect: () => Promise<Db>,
-): Promise<Db> {
+async function connectWithWindow(world: SimulatedCluster, link: Link, connect: () => Promise<Db>): Promise<Db> {
   const { options } = link;
   for (let i = 0; i < CONNECTS_MAX; i++) {
     const db = await world.settled(connect());
@@ -107,7 +107,10 @@ async function connectWithWindow(
   throw new Error('The simulator gives no connection a window of 256 KiB');
 }
 
-/** Runs a burst with a client on a new cluster of this checkout. Returns what went wrong, which is empty if every call has succeeded. */
+/**
+ * Runs a burst with a client on a new cluster of this checkout. Returns what went wrong, which is empty if every call
+ * has succeeded.
+ */
 export async function faultsOf(burst: Burst, connect: typeof connectWithEnv): Promise<string[]> {
   const world = await startCluster({ stores: [1], cuts: ['p'], engine: {} });
   // This read waits until both regions have a leader.
@@ -121,9 +124,7 @@ export async function faultsOf(burst: Burst, connect: typeof connectWithEnv): Pr
   const { env } = machine.start();
   const link = world.net.link(world.host(1), machine.address);
   const dial = (): Promise<Db> => connect(env, world.addresses, options);
-  const db = await (burst.needsWindow === true
-    ? connectWithWindow(world, link, dial)
-    : world.settled(dial()));
+  const db = await (burst.needsWindow === true ? connectWithWindow(world, link, dial) : world.settled(dial()));
   const site: Site = {
     db,
     at: (ms, call) => world.nap(ms).then(call),

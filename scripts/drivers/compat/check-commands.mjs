@@ -1,10 +1,10 @@
 /** Compares the command line of each release with this build's, as their oclif manifests describe them. */
+
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { tsImport } from 'tsx/esm/api';
 
-const commandsOf = (root) =>
-  JSON.parse(readFileSync(join(root, 'oclif.manifest.json'), 'utf8')).commands;
+const commandsOf = (root) => JSON.parse(readFileSync(join(root, 'oclif.manifest.json'), 'utf8')).commands;
 const namesOf = ({ name, aliases = [] }) => [name, ...aliases];
 
 /** Returns what a script could pass to the released flag, but not to the current one. */

@@ -1,4 +1,8 @@
-/** Compares behaviour: a call through a `Proxy` that works with a release must work with this build. proxies.ts makes the calls. */
+/**
+ * Compares behaviour: a call through a `Proxy` that works with a release must work with this build. proxies.ts makes
+ * the calls.
+ */
+
 import { join } from 'node:path';
 import { isAtLeast } from '../../lib/releases.mjs';
 import { loadSources } from './load-source.mjs';

@@ -1,7 +1,8 @@
 /**
- * Compiles the programs of all releases with the declarations of this build, in one run of the compiler. A break is a program that
- * fails there, although its own release accepts it.
+ * Compiles the programs of all releases with the declarations of this build, in one run of the compiler. A break is a
+ * program that fails there, although its own release accepts it.
  */
+
 import { spawnSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -18,21 +19,17 @@ const COMPILER_OPTIONS = {
   lib: ['esnext'],
   types: ['node'],
 };
-/** The generator writes some programs that no release accepts, such as wrappers of overloads. Beyond this share, it is broken. */
+/**
+ * The generator writes some programs that no release accepts, such as wrappers of overloads. Beyond this share, it is
+ * broken.
+ */
 const INVALID_SHARE_MAX = 0.15;
 
 /** Runs the compiler on a configuration, and returns its messages. Several threads would repeat much of the work. */
 function compile(root, folder, config) {
   const path = join(folder, 'tsconfig.compat.json');
   writeFileSync(path, JSON.stringify(config));
-  const args = [
-    join(root, 'node_modules/typescript7/bin/tsc'),
-    '-p',
-    path,
-    '--pretty',
-    'false',
-    '--singleThreaded',
-  ];
+  const args = [join(root, 'node_modules/typescript7/bin/tsc'), '-p', path, '--pretty', 'false', '--singleThreaded'];
   // The compiler is written in Go, and would spend much of its short life collecting garbage.
   const env = { ...process.env, GOGC: '400' };
   const { status, stdout, stderr } = spawnSync(process.execPath, args, {
@@ -45,7 +42,10 @@ function compile(root, folder, config) {
   return stdout.split(/\n(?=\S)/).filter((message) => message.trim() !== '');
 }
 
-/** Returns the entry points of the package in `folder`, and the head of a program that imports them from the declarations in `types`. */
+/**
+ * Returns the entry points of the package in `folder`, and the head of a program that imports them from the
+ * declarations in `types`.
+ */
 function packageOf(folder, types) {
   const { exports } = JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8'));
   const entries = Object.keys(exports)
@@ -54,16 +54,15 @@ function packageOf(folder, types) {
   const moduleOf = (entry) => (entry === '' ? 'nokv' : `nokv/${entry}`);
   return {
     entries,
-    imports: entries
-      .map((entry) => `import * as ${entry || 'nokv'} from '${moduleOf(entry)}';\n`)
-      .join(''),
-    paths: Object.fromEntries(
-      entries.map((entry) => [moduleOf(entry), [join(types, entry, 'index.d.ts')]]),
-    ),
+    imports: entries.map((entry) => `import * as ${entry || 'nokv'} from '${moduleOf(entry)}';\n`).join(''),
+    paths: Object.fromEntries(entries.map((entry) => [moduleOf(entry), [join(types, entry, 'index.d.ts')]])),
   };
 }
 
-/** Writes the declarations as the release's build did, but without checking its sources, and returns the release with its programs. */
+/**
+ * Writes the declarations as the release's build did, but without checking its sources, and returns the release with
+ * its programs.
+ */
 function withPrograms(root, { version, folder }) {
   const outDir = join(folder, 'declarations');
   const released = packageOf(folder, outDir);
@@ -88,17 +87,13 @@ function withPrograms(root, { version, folder }) {
 /** Compiles each distinct program on a line of its own, and maps the code of those that fail to their first message. */
 function errorsOf(root, folder, { entries, imports, paths }, programs) {
   const codes = [...new Set(programs.map(([, code]) => code))];
-  writeFileSync(
-    join(folder, 'programs.mts'),
-    imports + codes.map((code) => `void (${code});\n`).join(''),
-  );
+  writeFileSync(join(folder, 'programs.mts'), imports + codes.map((code) => `void (${code});\n`).join(''));
   const errors = new Map();
   for (const message of compile(root, folder, {
     compilerOptions: { paths, ...COMPILER_OPTIONS },
     files: ['programs.mts'],
   })) {
-    const [, line, number, text] =
-      /^programs\.mts\((\d+),\d+\): error TS(\d+): (.*)/s.exec(message) ?? [];
+    const [, line, number, text] = /^programs\.mts\((\d+),\d+\): error TS(\d+): (.*)/s.exec(message) ?? [];
     const code = codes[line - 1 - entries.length];
     // After a syntax error, whose number is below 1200, the compiler checks no types.
     if (code === undefined || Number(number) < 1200) throw new Error(message);
@@ -116,26 +111,25 @@ function breaksOf(root, { version, folder, released, programs }, errors) {
   const unused = new Set(accepted);
   const breaks = [];
   for (const [name, code] of suspects) {
-    if (invalid.has(code) && name in written)
+    if (invalid.has(code) && name in written) {
       breaks.push(`${version} refuses its own program "${name}": ${invalid.get(code)}`);
+    }
     if (invalid.has(code) || !errors.has(code)) continue;
     const known = accepted.find(({ names }) => names.test(name));
     unused.delete(known);
-    if (known === undefined)
-      breaks.push(`${version}: ${name}\n${code.slice(0, 400)}\n${errors.get(code)}`);
+    if (known === undefined) breaks.push(`${version}: ${name}\n${code.slice(0, 400)}\n${errors.get(code)}`);
   }
-  if (invalid.size > INVALID_SHARE_MAX * programs.length)
+  if (invalid.size > INVALID_SHARE_MAX * programs.length) {
     breaks.push(`${version} refuses ${invalid.size} of ${programs.length} programs`);
-  console.log(
-    `${version}: ${programs.filter(([, code]) => !errors.has(code)).length} programs compile`,
-  );
-  return [
-    ...breaks,
-    ...[...unused].map(({ names }) => `${version}: no program that matches ${names} breaks`),
-  ];
+  }
+  console.log(`${version}: ${programs.filter(([, code]) => !errors.has(code)).length} programs compile`);
+  return [...breaks, ...[...unused].map(({ names }) => `${version}: no program that matches ${names} breaks`)];
 }
 
-/** Returns the messages for the paths and names that a release exposed under `nokv/internal-types`, and this build does not. */
+/**
+ * Returns the messages for the paths and names that a release exposed under `nokv/internal-types`, and this build does
+ * not.
+ */
 function lostInternalTypes(root, scratch, { version, folder, released }) {
   const imports = internalImportsOf(folder, Object.values(released.paths).flat());
   if (imports.length === 0) return [];

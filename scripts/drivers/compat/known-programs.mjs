@@ -126,25 +126,21 @@ export const WRITTEN_PROGRAMS = {
       `(x: Pick<${TAGGED_VIEW}, 'get' | 'put'>): Pick<${TAGGED}, 'transaction'> => ` +
       `({ transaction: async (fn) => fn(x as ${TAGGED_VIEW}) })`,
     'a spread of a transaction':
-      `(x: nokv.Transaction, y: ${TAGGED_VIEW}): [typeof x, typeof y] => ` +
-      `[{ ...x, del() {} }, { ...y, del() {} }]`,
+      `(x: nokv.Transaction, y: ${TAGGED_VIEW}): [typeof x, typeof y] => ` + `[{ ...x, del() {} }, { ...y, del() {} }]`,
     'transactions of both shapes':
       `(x: nokv.Transaction<string, number>, y: client.TypedTransaction<string, number>): ` +
       `nokv.DatabaseTransaction<string, number>[] => [x, y]`,
     'a cluster transaction with wider values':
-      `(x: client.TypedTransaction<string, number>): ` +
-      `client.TypedTransaction<string, unknown> => x`,
+      `(x: client.TypedTransaction<string, number>): ` + `client.TypedTransaction<string, unknown> => x`,
     'a defined transaction with wider values': `(x: ${TAGGED_VIEW}): nokv.DefinedTransaction<string, { tags: string[] }> => x`,
     'a defined batch may delete a range': `(): Parameters<${TAGGED}['batch']>[0] => [{ type: 'deleteRange', start: 'a', end: 'b' }]`,
     'only puts and deletes have a key':
-      `(x: Parameters<${TAGGED}['batch']>[0][number]) => ` +
-      `'key' in x && (x.type satisfies 'put' | 'del')`,
+      `(x: Parameters<${TAGGED}['batch']>[0][number]) => ` + `'key' in x && (x.type satisfies 'put' | 'del')`,
   },
   '0.9.0': {
     'modify in a transaction': `(x: nokv.Transaction<string, number>) => x.modify('a', (n) => n + 1)`,
     'modify in a cluster transaction':
-      `(x: client.TypedTransaction<string, number>): Promise<number | undefined> => ` +
-      `x.modify('a', (n) => n + 1)`,
+      `(x: client.TypedTransaction<string, number>): Promise<number | undefined> => ` + `x.modify('a', (n) => n + 1)`,
     'modify of a defined row in a transaction': `(x: nokv.Transaction, c: ${TAGGED}) => x.in(c).modify('a', (row) => ({ ...row, name: 'b' }))`,
     'modify with an encoding in a transaction': `(x: nokv.Transaction) => x.modify('a', (text) => text.trim(), { valueEncoding: 'utf8' })`,
   },
@@ -152,7 +148,10 @@ export const WRITTEN_PROGRAMS = {
 
 const BEFORE_0_5 = ['0.3', '0.4'];
 
-/** A break is accepted only if another release conflicts with the program. docs/reference/compatibility.md lists the fixes. */
+/**
+ * A break is accepted only if another release conflicts with the program. docs/reference/compatibility.md lists the
+ * fixes.
+ */
 export const ACCEPTED_BREAKS = [
   // Conflicts with 'compression may be auto' beside 'Compression has two members'.
   { releases: BEFORE_0_5, names: /^read \w+\.(Level)?(Open)?Options\.compression$/ },
@@ -172,8 +171,7 @@ export const ACCEPTED_BREAKS = [
   // The embedded calls got the same overloads in 0.4.
   {
     releases: ['0.3'],
-    names:
-      /^wrap nokv\.(Db|Transaction)\.(get|getMany|has|scan|put|del|deleteRange|batch|iterator|versions)$/,
+    names: /^wrap nokv\.(Db|Transaction)\.(get|getMany|has|scan|put|del|deleteRange|batch|iterator|versions)$/,
   },
   // Programs for later releases compare with the added error codes, and with the verdict `watched`.
   { releases: BEFORE_0_5, names: /^narrow nokv\.NokvErrorCode$/ },
@@ -198,7 +196,8 @@ export const ACCEPTED_BREAKS = [
   { releases: ['0.3'], names: /^derive nokv\.ConnectionHandler\.onData$/ },
   // Conflicts with 'a wrapper reads the limit', whose second parameter can be neither absent nor a number.
   { releases: [...BEFORE_0_5, '0.5.0', '0.6.0'], names: /^map nokv\.Fs\.makeDirectory$/ },
-  // Only the library uses these undocumented members: `run` in its retry loop, and `questions` for the pending calls of a watch.
+  // Only the library uses these undocumented members: `run` in its retry loop, and `questions` for the pending calls of
+  // a watch.
   { releases: BEFORE_0_5, names: /^(call|wrap) \w+\.(Cluster)?Transaction\.run$/ },
   { releases: ['0.4'], names: /^read client\.ClusterWatch\.questions$/ },
 ];

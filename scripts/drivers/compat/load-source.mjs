@@ -1,4 +1,5 @@
 /** Loads TypeScript sources by bundling them, which takes a fraction of the time of a release's whole build. */
+
 import { pathToFileURL } from 'node:url';
 import { build } from 'esbuild';
 

@@ -1,7 +1,9 @@
 /**
- * Uses every kind of handle through a `Proxy`, as programs do that trace calls or connect lazily. A method then gets the proxy as `this`,
- * and fails if it touches a private member. The machines are simulated, and the handles may be those of any release from 0.4 on.
+ * Uses every kind of handle through a `Proxy`, as programs do that trace calls or connect lazily. A method then gets
+ * the proxy as `this`, and fails if it touches a private member. The machines are simulated, and the handles may be
+ * those of any release from 0.4 on.
  */
+
 import type { connectWithEnv } from '../../../src/client/index.js';
 import type { startJob } from '../../../src/engine/jobs.js';
 import type { openWithEnv } from '../../../src/index.js';
@@ -31,10 +33,7 @@ const each = (names: string, args: () => unknown[]): [string, () => unknown[]][]
 
 /** The members to try, each with its arguments. A handle has only some of them. Those that end a handle come last. */
 const MEMBERS = new Map([
-  ...each(
-    'name isOpen isClosed workdir options recovery keyEncoding fields token signal',
-    () => [],
-  ),
+  ...each('name isOpen isClosed workdir options recovery keyEncoding fields token signal', () => []),
   ...each('get getEntry getAsync has versions del seek', () => ['a']),
   ...each('getMany getManyAsync', () => [['a']]),
   ...each('put deleteRange', () => ['a', 'b']),
@@ -47,10 +46,7 @@ const MEMBERS = new Map([
   ...each('define', () => [newName(), TEXT]),
   ...each('index', () => ['n', INDEX]),
   ...each('take', () => [1]),
-  ...each(
-    'next first leader indexes check rebuild toJSON stats status sync flush compact settle',
-    () => [],
-  ),
+  ...each('next first leader indexes check rebuild toJSON stats status sync flush compact settle', () => []),
   ...each('clear drop commit rollback unlock return close', () => []),
 ]);
 
@@ -66,8 +62,7 @@ function handlesOf(db: Handle): Record<string, (use: Use) => Promise<unknown>> {
   const collection = resultOf(root, 'collection', () => ['plain', TEXT]);
   const defined = resultOf(root, 'define', () => ['defined', TEXT]);
   const index = resultOf(defined, 'index', () => ['n', INDEX]);
-  const transactionOf = (parent: typeof root) => (use: Use) =>
-    parent((handle) => call(handle, 'transaction', use));
+  const transactionOf = (parent: typeof root) => (use: Use) => parent((handle) => call(handle, 'transaction', use));
   const viewOf = (parent: typeof root, place: typeof root) => (use: Use) =>
     place((handle) => resultOf(transactionOf(parent), 'in', () => [handle])(use));
   return {
@@ -84,8 +79,7 @@ function handlesOf(db: Handle): Record<string, (use: Use) => Promise<unknown>> {
     iterator: resultOf(root, 'iterator'),
     snapshot: resultOf(root, 'snapshot'),
     // The write keeps `next` from waiting for ever.
-    watch: (use) =>
-      resultOf(root, 'watch')((watch) => call(db, 'put', 'a', 'b').then(() => use(watch))),
+    watch: (use) => resultOf(root, 'watch')((watch) => call(db, 'put', 'a', 'b').then(() => use(watch))),
     lock: resultOf(root, 'lock', () => [newName()]),
     election: resultOf(root, 'election', () => [newName()]),
     // This comes last, because `close` ends all other handles.
@@ -107,10 +101,7 @@ function usesOf(db: Handle, kind: string): [string, Use][] {
       return call(handle, name, ...(name === 'get' && kind.endsWith('index') ? [[1]] : args()));
     },
   ]);
-  return [
-    ...passed.map(([name, use]): [string, Use] => [`as an argument of ${name}`, use]),
-    ...called,
-  ];
+  return [...passed.map(([name, use]): [string, Use] => [`as an argument of ${name}`, use]), ...called];
 }
 
 /** Maps the name of each use that the library has to its error, or to '' if it works. */
@@ -122,8 +113,7 @@ export async function outcomesOf(library: Library): Promise<Map<string, string>>
     'a database with encodings': () => library.openWithEnv(newEnv(), '/typed', TEXT),
     'a shared database': () => library.openWithEnv(newEnv(), '/shared', { shared: true }),
     'a client': () => library.connectWithEnv(world.clientEnv(), world.addresses),
-    'a client with encodings': () =>
-      library.connectWithEnv(world.clientEnv(), world.addresses, TEXT),
+    'a client with encodings': () => library.connectWithEnv(world.clientEnv(), world.addresses, TEXT),
   };
   const outcomes = new Map<string, string>();
   for (const [shape, open] of Object.entries(shapes)) {
@@ -132,9 +122,7 @@ export async function outcomesOf(library: Library): Promise<Map<string, string>>
     if (db === undefined) continue;
     for (const [kind, withHandle] of Object.entries(handlesOf(db))) {
       const names = await world.settled(
-        withHandle(async (handle) => [...MEMBERS.keys()].filter((name) => name in handle)).catch(
-          nothing,
-        ),
+        withHandle(async (handle) => [...MEMBERS.keys()].filter((name) => name in handle)).catch(nothing),
       );
       if (!Array.isArray(names)) continue;
       for (const [name, use] of usesOf(db, kind)) {

@@ -1,13 +1,10 @@
-/** Runs the tests and examples of releases against this build. Each release keeps its docs, and its package becomes this build. */
+/**
+ * Runs the tests and examples of releases against this build. Each release keeps its docs, and its package becomes this
+ * build.
+ */
+
 import { spawnSync } from 'node:child_process';
-import {
-  copyFileSync,
-  existsSync,
-  readFileSync,
-  rmSync,
-  symlinkSync,
-  writeFileSync,
-} from 'node:fs';
+import { copyFileSync, existsSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { tsImport } from 'tsx/esm/api';
 import { bundleTests, replacementsOf } from './bundle-tests.mjs';
@@ -39,11 +36,8 @@ function breaksOf(release, files) {
   const breaks = [];
   const unused = new Set(Object.keys(excused));
   const wanted = tests.length + clientTests.length;
-  const ran = files.filter((file) =>
-    file.assertionResults.some(({ status }) => status === 'passed'),
-  );
-  if (ran.length !== wanted)
-    breaks.push(`${version}: only ${ran.length} of ${wanted} files have a test that passes`);
+  const ran = files.filter((file) => file.assertionResults.some(({ status }) => status === 'passed'));
+  if (ran.length !== wanted) breaks.push(`${version}: only ${ran.length} of ${wanted} files have a test that passes`);
   for (const { name, message, assertionResults } of files) {
     if (message) breaks.push(`${version}: ${name}: ${message}`);
     for (const { status, title, fullName, failureMessages } of assertionResults) {
@@ -52,14 +46,9 @@ function breaksOf(release, files) {
       else breaks.push(`${version}: ${fullName}\n${failureMessages.join('\n').slice(0, 1500)}`);
     }
   }
-  const passed = files
-    .flatMap((file) => file.assertionResults)
-    .filter(({ status }) => status === 'passed');
+  const passed = files.flatMap((file) => file.assertionResults).filter(({ status }) => status === 'passed');
   console.log(`${version}: ${passed.length} tests pass`);
-  return [
-    ...breaks,
-    ...[...unused].map((title) => `${version}: the excused test does not fail: ${title}`),
-  ];
+  return [...breaks, ...[...unused].map((title) => `${version}: the excused test does not fail: ${title}`)];
 }
 
 function breaksOfPrograms({ version, folder, programs = [] }) {
@@ -117,10 +106,7 @@ export async function runReleasedTests(root, scratch, releases) {
   const unhandled = stderr.match(/(?:Failed Suites|Unhandled Errors)[^]*/) ?? [];
   const filesOf = ({ folder }) => testResults.filter(({ name }) => name.startsWith(folder));
   return [
-    ...releases.flatMap((release) => [
-      ...breaksOf(release, filesOf(release)),
-      ...breaksOfPrograms(release),
-    ]),
+    ...releases.flatMap((release) => [...breaksOf(release, filesOf(release)), ...breaksOfPrograms(release)]),
     ...unhandled,
   ];
 }

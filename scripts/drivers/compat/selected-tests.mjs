@@ -1,7 +1,7 @@
 /**
- * The tests of each release that run against this build. The list holds the tests that use only the public API, apart from
- * a simulated machine. The short depth runs only the latest release, so its list covers the whole library. A file that several earlier
- * releases have runs from only one of them, unless the copies test different things.
+ * The tests of each release that run against this build. The list holds the tests that use only the public API, apart
+ * from a simulated machine. The short depth runs only the latest release, so its list covers the whole library. A file
+ * that several earlier releases have runs from only one of them, unless the copies test different things.
  * Every release from 0.3 on needs an entry.
  *
  *   tests         files that run with this build in place of the whole library
@@ -11,9 +11,10 @@
  *                 (`excusedClientTests` for those of `clientTests`)
  *
  * These tests are left out:
- * - Those of the command line, the porting guides and the shop's move to a cluster start many processes, and api/ranges runs long random
- *   programs. With --short, the whole check may take only two minutes of CPU time.
- * - The copies of api/collections and api/typed-db in 0.4 differ from the later ones only in the wording of three error messages.
+ * - Those of the command line, the porting guides and the shop's move to a cluster start many processes, and api/ranges
+ *   runs long random programs. With --short, the whole check may take only two minutes of CPU time.
+ * - The copies of api/collections and api/typed-db in 0.4 differ from the later ones only in the wording of three error
+ *   messages.
  * - The suites of abstract-level and Keyv belong to those projects, and the long tier runs them on this build anyway.
  */
 const EMPTY_KEY = 'It expects an error for the empty key, which programs for 0.4 may write.';
@@ -22,8 +23,7 @@ const PRIVATE_CLASSES = 'It compares two classes that the package does not expor
 const PATCHED_CLASS = 'It plants a bug in a class that the package does not export.';
 const DEFINED_IN_PLAIN =
   'It expects an error for a defined collection in `db.transaction` and `db.batch`, which now reach it.';
-const JSON_DATE =
-  'It expects an error for a date in a lookup under `json`, which finds the stored text of that date.';
+const JSON_DATE = 'It expects an error for a date in a lookup under `json`, which finds the stored text of that date.';
 const HOT_KEY =
   'It expects the writes of a hot key to be refused or to end within twice `timeoutMs`. Programs for 0.6.0 need them to wait.';
 const BESIDE_BURST =
@@ -150,7 +150,8 @@ export const SELECTED_TESTS = [
 export const SKIPPED = [
   // The same tests run on the simulated machine, and the examples use the real disk.
   '^on the real disk',
-  // The suite of indexes runs with this build's engine, with which a released store cannot start. The upgrade test covers that form.
+  // The suite of indexes runs with this build's engine, with which a released store cannot start. The upgrade test
+  // covers that form.
   '^on a cluster ',
   '^a cluster divides the work',
   '^names the field whose entries make a batch',

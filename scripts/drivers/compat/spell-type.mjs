@@ -1,7 +1,9 @@
 /**
- * Writes a type of a release as a program would have to write it: by name if the release exports it or a standard library declares it,
- * and otherwise by its structure. The text means the same with any build, apart from the exported names in it.
+ * Writes a type of a release as a program would have to write it: by name if the release exports it or a standard
+ * library declares it, and otherwise by its structure. The text means the same with any build, apart from the exported
+ * names in it.
  */
+
 import ts from 'typescript';
 
 /** Deeper structures are written as `any`, which also ends recursive types. */
@@ -63,18 +65,10 @@ export class Speller {
 
   spell(type, depth = 0) {
     const named = (name, types = []) =>
-      types.length === 0
-        ? name
-        : `${name}<${types.map((one) => this.spell(one, depth)).join(', ')}>`;
-    if (this.#names.has(type.aliasSymbol))
-      return named(this.#names.get(type.aliasSymbol), type.aliasTypeArguments);
-    if (this.#names.has(type.symbol))
-      return named(this.#names.get(type.symbol), this.typeArgumentsOf(type));
-    if (
-      type.flags & ts.TypeFlags.Object &&
-      !this.isOwn(type.symbol) &&
-      type.objectFlags & ts.ObjectFlags.Reference
-    ) {
+      types.length === 0 ? name : `${name}<${types.map((one) => this.spell(one, depth)).join(', ')}>`;
+    if (this.#names.has(type.aliasSymbol)) return named(this.#names.get(type.aliasSymbol), type.aliasTypeArguments);
+    if (this.#names.has(type.symbol)) return named(this.#names.get(type.symbol), this.typeArgumentsOf(type));
+    if (type.flags & ts.TypeFlags.Object && !this.isOwn(type.symbol) && type.objectFlags & ts.ObjectFlags.Reference) {
       return named(type.symbol.name, this.typeArgumentsOf(type));
     }
     return this.structure(type, depth);
@@ -83,17 +77,15 @@ export class Speller {
   /** Like `spell`, but ignores the name of the type itself. */
   structure(type, depth = 0) {
     const checker = this.#checker;
-    const list = (types, separator) =>
-      types.map((one) => `(${this.spell(one, depth)})`).join(separator);
-    if (type.isUnionOrIntersection())
-      return list(
-        (type.origin ?? type).types ?? type.types,
-        (type.origin ?? type).isIntersection() ? ' & ' : ' | ',
-      );
+    const list = (types, separator) => types.map((one) => `(${this.spell(one, depth)})`).join(separator);
+    if (type.isUnionOrIntersection()) {
+      return list((type.origin ?? type).types ?? type.types, (type.origin ?? type).isIntersection() ? ' & ' : ' | ');
+    }
     if (type.flags & ts.TypeFlags.Instantiable) return 'any';
     if (!(type.flags & ts.TypeFlags.Object)) return checker.typeToString(type);
-    if (checker.isTupleType(type))
+    if (checker.isTupleType(type)) {
       return `${type.target.readonly ? 'readonly ' : ''}[${list(this.typeArgumentsOf(type), ', ')}]`;
+    }
     if (!this.isOwn(type.symbol) && type.isClassOrInterface()) return type.symbol.name;
     // A program cannot write out a class, which may have private members.
     if (depth === DEPTH_MAX || type.symbol?.flags & ts.SymbolFlags.Class) return 'any';

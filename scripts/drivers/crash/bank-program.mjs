@@ -1,10 +1,11 @@
 /**
- * The bank of `crash.mjs --workload bank`. Each transfer between accounts writes a receipt in its transaction. A transfer is a pure
- * function of (seed, generation, client, number), so a receipt can be checked against its key.
+ * The bank of `crash.mjs --workload bank`. Each transfer between accounts writes a receipt in its transaction. A
+ * transfer is a pure function of (seed, generation, client, number), so a receipt can be checked against its key.
  *
- * The first accounts must not be overdrawn individually. The others form pairs whose sum must not be overdrawn. Only serializable
- * transactions guarantee that, because write skew would violate it.
+ * The first accounts must not be overdrawn individually. The others form pairs whose sum must not be overdrawn. Only
+ * serializable transactions guarantee that, because write skew would violate it.
  */
+
 import { randomFrom } from './program.mjs';
 
 export const CLIENTS = 8;
@@ -26,8 +27,7 @@ export const receiptKey = (generation, client, i) => `${RECEIPTS}${generation}.$
 export const balanceOf = (value) => Number(Buffer.from(value).toString());
 
 /** Returns the other account of the pair, or undefined for a single account. */
-const partnerOf = (account) =>
-  account < SINGLES ? undefined : SINGLES + ((account - SINGLES) ^ 1);
+const partnerOf = (account) => (account < SINGLES ? undefined : SINGLES + ((account - SINGLES) ^ 1));
 
 export function transferOf(seed, generation, client, i) {
   const random = randomFrom(seed, generation, client, i);
@@ -42,7 +42,9 @@ export function transferOf(seed, generation, client, i) {
     amount: 1 + random.below(random.below(4) === 0 ? 1500 : 100),
     isolation: partner !== undefined || random.below(2) === 0 ? 'serializable' : 'snapshot',
     durability: random.below(8) === 0 ? 'disk' : 'os',
-    /** If true, the client begins, reads, waits a turn, writes and commits manually. Otherwise it uses db.transaction. */
+    /**
+     * If true, the client begins, reads, waits a turn, writes and commits manually. Otherwise it uses db.transaction.
+     */
     isByHand: random.below(2) === 0,
     padding: random.below(isPaddedMuch ? 5000 : 200),
   };

@@ -9,6 +9,7 @@
  *
  * argv[2] is JSON: { workdir, seed, generation, options }.
  */
+
 import { writeSync } from 'node:fs';
 import { createNodeEnv, openWithEnv } from '../../../dist/index.js';
 import {
@@ -85,9 +86,7 @@ async function client(db, number) {
 async function audit(db) {
   for (;;) {
     const wrong = db.view((txn) =>
-      judgeBalances(
-        Array.from({ length: ACCOUNTS }, (_, account) => balanceOf(txn.get(accountKey(account)))),
-      ),
+      judgeBalances(Array.from({ length: ACCOUNTS }, (_, account) => balanceOf(txn.get(accountKey(account))))),
     );
     if (wrong !== undefined) complain('audit', wrong);
     await nextTurn();
@@ -105,7 +104,4 @@ if (!db.has(accountKey(0))) {
   });
 }
 announce('O');
-await Promise.all([
-  ...Array.from({ length: CLIENTS }, (_, number) => client(db, number)),
-  audit(db),
-]);
+await Promise.all([...Array.from({ length: CLIENTS }, (_, number) => client(db, number)), audit(db)]);

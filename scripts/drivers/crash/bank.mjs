@@ -1,11 +1,12 @@
 /**
- * `crash.mjs --workload bank` repeatedly kills the bank (bank-writer.mjs) at random times, on the same workdir. After each kill it checks
- * that the total is unchanged, that the receipts explain every balance (so every transfer is atomic), and that no acknowledged transfer is
- * missing.
+ * `crash.mjs --workload bank` repeatedly kills the bank (bank-writer.mjs) at random times, on the same workdir. After
+ * each kill it checks that the total is unchanged, that the receipts explain every balance (so every transfer is
+ * atomic), and that no acknowledged transfer is missing.
  *
- * Every other check runs on a copy, so that the next writer has to recover the crashed workdir itself. When there are many receipts, the
- * checker folds them into the opening balances in one transaction.
+ * Every other check runs on a copy, so that the next writer has to recover the crashed workdir itself. When there are
+ * many receipts, the checker folds them into the opening balances in one transaction.
  */
+
 import { spawn } from 'node:child_process';
 import { existsSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -25,7 +26,10 @@ import { copyWorkdir } from './copy-workdir.mjs';
 import { rollOptions } from './options.mjs';
 import { randomFrom } from './program.mjs';
 
-/** A writer is killed at most LIFE_MS after it has opened the bank. An early kill comes at most OPENING_MS after its start. */
+/**
+ * A writer is killed at most LIFE_MS after it has opened the bank. An early kill comes at most OPENING_MS after its
+ * start.
+ */
 const LIFE_MS = 300;
 const OPENING_MS = 120;
 /** One writer in this many is killed early, before the bank is open. */
@@ -39,8 +43,7 @@ function live(writer, given, random) {
   });
   const life = { acknowledged: [], conflicts: 0, errors: [] };
   const kill = () => child.kill('SIGKILL');
-  let timer =
-    random.below(EARLY_ONE_IN) === 0 ? setTimeout(kill, random.below(OPENING_MS)) : undefined;
+  let timer = random.below(EARLY_ONE_IN) === 0 ? setTimeout(kill, random.below(OPENING_MS)) : undefined;
   const afterMs = random.below(LIFE_MS);
   const onLine = (line) => {
     const text = line.slice(2);
@@ -83,16 +86,16 @@ function checkBooks(db, seed, promised) {
   const explained = [];
   for (let account = 0; account < ACCOUNTS; account++) {
     const [value, opening] = db.getMany([accountKey(account), openingKey(account)]);
-    if ((value === undefined) !== (db.get(accountKey(0)) === undefined) || !value !== !opening)
+    if ((value === undefined) !== (db.get(accountKey(0)) === undefined) || !value !== !opening) {
       throw new Error(`the opening of the bank is torn at account ${account}`);
+    }
     if (value === undefined) continue;
     balances.push(balanceOf(value));
     explained.push(balanceOf(opening));
   }
   const receipts = readReceipts(db, seed);
   const lost = promised.filter((name) => !receipts.has(name));
-  if (lost.length > 0)
-    throw new Error(`${lost.length} acknowledged transfers are gone: ${lost[0]}`);
+  if (lost.length > 0) throw new Error(`${lost.length} acknowledged transfers are gone: ${lost[0]}`);
   if (balances.length === 0) {
     if (receipts.size > 0) throw new Error('there are receipts without a bank');
     return receipts;
@@ -114,8 +117,7 @@ function checkBooks(db, seed, promised) {
 /** Makes the current balances the opening balances, and deletes the receipts. */
 async function closeBooks(db) {
   await db.transaction((txn) => {
-    for (let account = 0; account < ACCOUNTS; account++)
-      txn.put(openingKey(account), txn.get(accountKey(account)));
+    for (let account = 0; account < ACCOUNTS; account++) txn.put(openingKey(account), txn.get(accountKey(account)));
     txn.deleteRange(RECEIPTS, RECEIPTS_END);
   });
 }
@@ -152,8 +154,9 @@ export async function runBank({ cycles, seed, durability, workdir: given, writer
       const db = await openWithEnv(env, checked, rollOptions(random, durability, 0));
       const receipts = checkBooks(db, seed, promised);
       const heardOf = new Set(promised);
-      for (const name of receipts.keys())
+      for (const name of receipts.keys()) {
         if (name.startsWith(`${RECEIPTS}${i}.`) && !heardOf.has(name)) totals.beyond++;
+      }
       const isFull = !isCopy && receipts.size > RECEIPTS_MAX;
       if (isFull) await closeBooks(db);
       if (isFull) checkBooks(db, seed, (promised = []));
@@ -172,9 +175,7 @@ export async function runBank({ cycles, seed, durability, workdir: given, writer
 export function printBank(result) {
   const { kills, acknowledged, beyond, conflicts, seed, durability } = result;
   console.log(`bank: ${kills} kills, durability ${durability}, seed ${seed}`);
-  console.log(
-    `transfers acknowledged ${acknowledged}, found beyond ${beyond}, commits refused ${conflicts} and more`,
-  );
+  console.log(`transfers acknowledged ${acknowledged}, found beyond ${beyond}, commits refused ${conflicts} and more`);
   if (result.ok) return;
   console.log(`VIOLATION: ${result.violation}`);
   console.log(`at ${result.where}`);

@@ -1,8 +1,9 @@
 /**
- * Opens the workdir that a kill has left, and compares it with the model. The content must equal that after some operation k of the
- * generation, at or after the last acknowledged one. Operations are written in the order in which they were issued, so a torn batch, a
- * missing write and an invented write all fail to match any k.
+ * Opens the workdir that a kill has left, and compares it with the model. The content must equal that after some
+ * operation k of the generation, at or after the last acknowledged one. Operations are written in the order in which
+ * they were issued, so a torn batch, a missing write and an invented write all fail to match any k.
  */
+
 import { createNodeEnv, openWithEnv } from '../../../dist/index.js';
 import { apply, issue, KEY_COUNT, keyName, rowBytes, WINDOW } from './program.mjs';
 
@@ -46,8 +47,8 @@ const isRight = (found, row) =>
   row === undefined ? found === undefined : found !== undefined && rowBytes(row).equals(found);
 
 /**
- * Finds k and advances the model to it. `acknowledged` is the highest operation that was reported to the parent. At most one window of
- * operations was acknowledged after it, and at most one more was in flight.
+ * Finds k and advances the model to it. `acknowledged` is the highest operation that was reported to the parent. At
+ * most one window of operations was acknowledged after it, and at most one more was in flight.
  */
 export function matchPrefix(found, model, seed, generation, acknowledged) {
   for (let n = 1; n <= acknowledged; n++) apply(model, seed, generation, n);
@@ -81,8 +82,7 @@ export function matchPrefix(found, model, seed, generation, acknowledged) {
 
 function describe(key, found, model) {
   const value = found.get(keyName(key));
-  const seen =
-    value === undefined ? 'absent' : `${value.length} bytes "${value.subarray(0, 16).toString()}"`;
+  const seen = value === undefined ? 'absent' : `${value.length} bytes "${value.subarray(0, 16).toString()}"`;
   const row = model[key];
   return `${keyName(key)} is ${seen}, was ${row === undefined ? 'absent' : `${row.length} bytes "${row.tag}|"`}`;
 }
@@ -92,8 +92,8 @@ export class Checker {
   #executor = createNodeEnv({ log: silent }).executor;
 
   /**
-   * Opens the workdir, compares it, writes generation `runOn` if one is given, and closes cleanly. Advances `model` to the resulting
-   * content. Returns { k, openMs, recovery }.
+   * Opens the workdir, compares it, writes generation `runOn` if one is given, and closes cleanly. Advances `model` to
+   * the resulting content. Returns { k, openMs, recovery }.
    */
   async check(workdir, options, model, life, runOn) {
     const { seed, generation, acknowledged } = life;

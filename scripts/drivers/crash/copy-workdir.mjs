@@ -1,4 +1,5 @@
 /** Copies the workdir of a killed process, but for the socket of its lock, which `cpSync` refuses. */
+
 import { cpSync, lstatSync } from 'node:fs';
 
 export function copyWorkdir(from, to) {

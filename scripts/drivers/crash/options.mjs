@@ -1,4 +1,7 @@
-/** Database options for the crash driver. Sizes are as small as allowed, so that every kind of background work runs often. */
+/**
+ * Database options for the crash driver. Sizes are as small as allowed, so that every kind of background work runs
+ * often.
+ */
 
 /** Draws new options for each restart. `walBytes` is the size that the log should reach, or 0 for the minimum. */
 export function rollOptions(random, durability, walBytes) {

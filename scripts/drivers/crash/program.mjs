@@ -13,8 +13,7 @@ export const WINDOW = 48;
 /** mulberry32: small, and the same everywhere. */
 export function randomFrom(...seeds) {
   let state = 0x9e3779b9;
-  for (const seed of seeds)
-    state = Math.imul(state ^ seed ^ (state >>> 15), 0x85ebca6b) + 0x6d2b79f5;
+  for (const seed of seeds) state = Math.imul(state ^ seed ^ (state >>> 15), 0x85ebca6b) + 0x6d2b79f5;
   const fraction = () => {
     state = (state + 0x6d2b79f5) | 0;
     let t = Math.imul(state ^ (state >>> 15), 1 | state);
@@ -40,7 +39,10 @@ function valueBytes(random) {
 const noise = randomFrom(1);
 const NOISE = Buffer.from(Array.from({ length: 20_000 }, () => noise.below(256)));
 
-/** A row is (tag, length): its bytes follow from them. Short rows compress. Long ones do not, so that they fill the value log. */
+/**
+ * A row is (tag, length): its bytes follow from them. Short rows compress. Long ones do not, so that they fill the
+ * value log.
+ */
 export function rowBytes({ tag, length }) {
   if (length === 0) return Buffer.alloc(0);
   const bytes = Buffer.alloc(length, `${tag}|`);

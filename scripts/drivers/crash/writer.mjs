@@ -1,6 +1,6 @@
 /**
- * The process that the crash driver kills. It opens the workdir, and writes the program starting at operation 1. It reports each event to
- * the parent as a line on descriptor 3, always before it continues:
+ * The process that the crash driver kills. It opens the workdir, and writes the program starting at operation 1. It
+ * reports each event to the parent as a line on descriptor 3, always before it continues:
  *
  *   O            the database is open        A n       operation n and all earlier ones are acknowledged
  *   B phase      a phase began (phases.mjs)  E phase   a phase ended
@@ -10,6 +10,7 @@
  *
  * argv[2] is JSON: { workdir, seed, generation, options, holdAt, closeAfter, walBytes }.
  */
+
 import { writeSync } from 'node:fs';
 import { createNodeEnv, openWithEnv } from '../../../dist/index.js';
 import { watchEnv } from './phases.mjs';

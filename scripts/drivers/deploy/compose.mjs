@@ -1,4 +1,5 @@
 /** Runs the services of the Compose file, and uses them from a host that sees only their published ports. */
+
 import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { connect, createServer } from 'node:net';
@@ -12,9 +13,10 @@ const IMAGE_USER = 1000;
 /** Forwards a published port, as docker-proxy does. */
 function publish(mapping, machine) {
   const [host, published, target] = mapping.split(':');
-  createServer((socket) =>
-    pipeline(socket, connect(Number(target), machine.address), socket, () => undefined),
-  ).listen(Number(published), host);
+  createServer((socket) => pipeline(socket, connect(Number(target), machine.address), socket, () => undefined)).listen(
+    Number(published),
+    host,
+  );
 }
 
 export async function runCompose(testbed) {
@@ -31,15 +33,10 @@ export async function runCompose(testbed) {
     for (const mapping of ports) publish(mapping, machine);
     machine.start(asUser(IMAGE_USER, [...entrypoint, ...command]), environment);
   }
-  for (const { machine, healthcheck } of services)
-    await eventually(() => machine.run(healthcheck.test.slice(1)));
+  for (const { machine, healthcheck } of services) await eventually(() => machine.run(healthcheck.test.slice(1)));
   const [, use] = blocksOf('containers.md', 'Docker Compose');
   assert.match(await testbed.shell(use), /hello.*PONG.*^healthy/ms);
-  await testbed.shell(
-    'nokv regions split m && nokv put z last && nokv scan && nokv regions verify',
-  );
+  await testbed.shell('nokv regions split m && nokv put z last && nokv scan && nokv regions verify');
   await testbed.shell('nokv user add alice --role admin --cluster $NOKV_CLUSTER,127.0.0.1:20270');
-  await testbed.shell(
-    'curl -fsS -u any:nokv-dev http://127.0.0.1:20280/api/cluster http://127.0.0.1:20181/metrics',
-  );
+  await testbed.shell('curl -fsS -u any:nokv-dev http://127.0.0.1:20280/api/cluster http://127.0.0.1:20181/metrics');
 }

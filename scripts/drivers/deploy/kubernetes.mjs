@@ -1,4 +1,5 @@
 /** Runs the pods of the StatefulSets with their commands, variables, projected files and HTTP probes. */
+
 import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
@@ -14,22 +15,15 @@ async function createSecret(testbed) {
   await testbed.shell(block);
   const paths = Array.from(block.matchAll(/--from-file=(\S+)/g), ([, path]) => path);
   return Object.fromEntries(
-    paths.map((path) => [
-      basename(path),
-      readFileSync(join(testbed.home, 'nokv-admin', path), 'utf8'),
-    ]),
+    paths.map((path) => [basename(path), readFileSync(join(testbed.home, 'nokv-admin', path), 'utf8')]),
   );
 }
 
 /** Creates the machine of a pod, with an empty volume. */
 async function addPod(testbed, namespace, { metadata, spec }, index) {
-  const machine = await testbed.addMachine(
-    `${metadata.name}-${index}.${spec.serviceName}.${namespace}.svc`,
-  );
+  const machine = await testbed.addMachine(`${metadata.name}-${index}.${spec.serviceName}.${namespace}.svc`);
   const { containers, securityContext } = spec.template.spec;
-  await machine.shell(
-    `mkdir -p /etc/nokv; install -d -g ${securityContext.fsGroup} -m 2775 /var/lib/nokv`,
-  );
+  await machine.shell(`mkdir -p /etc/nokv; install -d -g ${securityContext.fsGroup} -m 2775 /var/lib/nokv`);
   const fields = {
     "metadata.labels['apps.kubernetes.io/pod-index']": String(index),
     'spec.nodeName': machine.address,
@@ -40,21 +34,16 @@ async function addPod(testbed, namespace, { metadata, spec }, index) {
 /** Writes the files of the projected volume, with its mode and group. */
 async function project({ machine, spec }, files) {
   const mode = spec.volumes.find(({ projected }) => projected).projected.defaultMode;
-  for (const [name, text] of Object.entries(files))
-    writeFileSync(`${machine.root}/etc/nokv/${name}`, text, { mode });
+  for (const [name, text] of Object.entries(files)) writeFileSync(`${machine.root}/etc/nokv/${name}`, text, { mode });
   await machine.shell(`chgrp ${spec.securityContext.fsGroup} /etc/nokv/*`);
 }
 
 function start(pod, configMaps, secret) {
   const { machine, fields, container, spec } = pod;
-  const env = Object.assign(
-    {},
-    ...container.envFrom.map(({ configMapRef }) => configMaps[configMapRef.name]),
-  );
+  const env = Object.assign({}, ...container.envFrom.map(({ configMapRef }) => configMaps[configMapRef.name]));
   for (const { name, value, valueFrom } of container.env) {
     const expanded = value?.replaceAll(/\$\((\w+)\)/g, (_, other) => env[other]);
-    env[name] =
-      expanded ?? fields[valueFrom.fieldRef?.fieldPath] ?? secret[valueFrom.secretKeyRef.key];
+    env[name] = expanded ?? fields[valueFrom.fieldRef?.fieldPath] ?? secret[valueFrom.secretKeyRef.key];
   }
   pod.server = machine.start(asUser(spec.securityContext.runAsUser, container.command), env);
 }
@@ -63,30 +52,23 @@ function start(pod, configMaps, secret) {
 function probe(testbed, { machine, container }, kind) {
   const { path, port, scheme } = container[kind].httpGet;
   const { containerPort } = container.ports.find(({ name }) => name === port);
-  return testbed.run([
-    'curl',
-    '-fsSk',
-    `${scheme.toLowerCase()}://${machine.address}:${containerPort}${path}`,
-  ]);
+  return testbed.run(['curl', '-fsSk', `${scheme.toLowerCase()}://${machine.address}:${containerPort}${path}`]);
 }
 
 export async function runKubernetes(testbed) {
   const { configMapGenerator, namespace, resources } = load(kitFile('kustomization.yaml'));
   const secret = await createSecret(testbed);
   const configMaps = Object.fromEntries(
-    configMapGenerator.map(({ name, literals = [] }) => [
-      name,
-      Object.fromEntries(pairsOf(literals)),
-    ]),
+    configMapGenerator.map(({ name, literals = [] }) => [name, Object.fromEntries(pairsOf(literals))]),
   );
   const topology = JSON.parse(kitFile('raft_config.json'));
-  const sets = resources
-    .flatMap((name) => loadAll(kitFile(name)))
-    .filter(({ kind }) => kind === 'StatefulSet');
+  const sets = resources.flatMap((name) => loadAll(kitFile(name))).filter(({ kind }) => kind === 'StatefulSet');
   const pods = [];
-  for (const set of sets)
-    for (let i = 0; i < set.spec.replicas; i++)
+  for (const set of sets) {
+    for (let i = 0; i < set.spec.replicas; i++) {
       pods.push(await addPod(testbed, namespace, set, set.spec.ordinals.start + i));
+    }
+  }
   const passes = (pod, kind) => eventually(() => probe(testbed, pod, kind));
   const launch = async (pod, bootstrap) => {
     await project(pod, { ...secret, 'raft_config.json': JSON.stringify(topology) });

@@ -1,4 +1,5 @@
 /** Migrates an embedded database onto the units, and checks that its data splits and spreads to a fourth store. */
+
 import assert from 'node:assert/strict';
 import { blocksOf, eventually, PREFIX } from './testbed.mjs';
 import { addMachineWithStore, addUsers, editTopology, prepareMachines } from './units.mjs';

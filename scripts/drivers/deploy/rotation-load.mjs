@@ -1,7 +1,9 @@
 /**
- * The applications of the rotation run. Each kind of login has a client that stays connected and one that reconnects for every round,
- * because an open connection alone would hide a node that refuses new ones. No application repeats a failed call.
+ * The applications of the rotation run. Each kind of login has a client that stays connected and one that reconnects
+ * for every round, because an open connection alone would hide a node that refuses new ones. No application repeats a
+ * failed call.
  */
+
 import assert from 'node:assert/strict';
 import { createRequire } from 'node:module';
 import { setTimeout as pause } from 'node:timers/promises';
@@ -84,8 +86,7 @@ export async function startLoad({ tls, passwordFile, secretFile, redisPassword }
   /** Waits until every application has begun and finished a round. Rejects if any call has failed. */
   const progress = async () => {
     const before = { ...rounds };
-    while (!failure && Object.keys(rounds).some((name) => rounds[name] < before[name] + 2))
-      await pause(50);
+    while (!failure && Object.keys(rounds).some((name) => rounds[name] < before[name] + 2)) await pause(50);
     if (failure) throw failure;
   };
   await progress();
@@ -98,7 +99,6 @@ export async function startLoad({ tls, passwordFile, secretFile, redisPassword }
       if (failure) throw failure;
       return rounds;
     },
-    mustRefuse: (options, reason) =>
-      assert.rejects(connect({ tls, timeoutMs: 3000, ...options }), reason),
+    mustRefuse: (options, reason) => assert.rejects(connect({ tls, timeoutMs: 3000, ...options }), reason),
   };
 }

@@ -1,7 +1,9 @@
 /**
- * Replaces the CA, all certificates, a password and the secret of the deployment page's cluster, in the steps of the security page.
- * The secret comes last, because its last step reopens the connections between the nodes, which then need the new certificates.
+ * Replaces the CA, all certificates, a password and the secret of the deployment page's cluster, in the steps of the
+ * security page. The secret comes last, because its last step reopens the connections between the nodes, which then
+ * need the new certificates.
  */
+
 import assert from 'node:assert/strict';
 import { readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -43,9 +45,7 @@ class Rotation {
   /** Copies files to one node after the other and reloads it. The load makes progress in every mixed state. */
   async install(what, filesOf) {
     for (const service of this.services) {
-      await this.testbed.shell(
-        `scp ${filesOf(service)} root@${service.machine.address}:/etc/nokv/`,
-      );
+      await this.testbed.shell(`scp ${filesOf(service)} root@${service.machine.address}:/etc/nokv/`);
       await service.reload();
       await this.load.progress();
     }
@@ -68,9 +68,7 @@ class Rotation {
     await this.testbed.shell(create.map((line) => `nokv cert ${line} --dir certs-2`).join('\n'));
     await this.install('the new certificates', ({ name }) => `certs-2/node-${name}.*`);
     this.useCertificate('certs-2');
-    await this.testbed.shell(
-      'NOKV_TLS_CERT=$PWD/certs-2/client-alice.pem; NOKV_TLS_KEY=$PWD/certs-2/client-alice.key',
-    );
+    await this.testbed.shell('NOKV_TLS_CERT=$PWD/certs-2/client-alice.pem; NOKV_TLS_KEY=$PWD/certs-2/client-alice.key');
     await this.trust('certs-2/ca.pem');
   }
 

@@ -1,4 +1,5 @@
 /** Follows the deployment page, and then the tasks at its end. */
+
 import assert from 'node:assert/strict';
 import { blocksOf, eventually, read } from './testbed.mjs';
 import { addUsers, editTopology, prepareMachines, Service, step, untilStore } from './units.mjs';
@@ -25,17 +26,16 @@ async function monitor(testbed) {
   );
 }
 
-/** The cluster serves without the node, the unit refuses its empty workdir for good, and NOKV_JOIN brings the node back. */
+/**
+ * The cluster serves without the node, the unit refuses its empty workdir for good, and NOKV_JOIN brings the node back.
+ */
 async function replaceDisk(testbed, service) {
   const { machine, name } = service;
   assert.equal(await service.server.stop(), 0);
   await machine.shell(`rm -r ${service.setting('RequiresMountsFor')[0]}`);
   service.start();
   const status = String(await service.server.exited);
-  assert.ok(
-    service.setting('RestartPreventExitStatus')[0].split(' ').includes(status),
-    `${name} exits with ${status}`,
-  );
+  assert.ok(service.setting('RestartPreventExitStatus')[0].split(' ').includes(status), `${name} exits with ${status}`);
   assert.match(await testbed.shell('nokv get orders/1'), /paid/);
   await machine.shell(`echo NOKV_JOIN=true > /etc/nokv/${name}.env`);
   service.start();
@@ -57,10 +57,7 @@ export async function runSystemd(testbed) {
   const services = await prepareMachines(testbed);
   const manual = step('Without systemd');
   // One store and one PD member run without their units.
-  const [withUnits, withoutUnits] = [
-    services.filter(({ id }) => id < 3),
-    services.filter(({ id }) => id === 3),
-  ];
+  const [withUnits, withoutUnits] = [services.filter(({ id }) => id < 3), services.filter(({ id }) => id === 3)];
   await Promise.all(withUnits.map((service) => service.enable()));
   for (const [i, { machine }] of withoutUnits.entries()) {
     const init = step('4. Start the nodes')[i + 1].replace('ID=1', 'ID=3');

@@ -1,19 +1,13 @@
 /**
- * Machines as network namespaces on a bridge. The driver's own namespace is the workstation. Each machine also has a mount namespace
- * with its own /etc, /var/lib and /var/log in memory, so commands use their real paths and users without changing the real machine.
+ * Machines as network namespaces on a bridge. The driver's own namespace is the workstation. Each machine also has a
+ * mount namespace with its own /etc, /var/lib and /var/log in memory, so commands use their real paths and users
+ * without changing the real machine.
  */
+
 import assert from 'node:assert/strict';
 import { execFile, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import {
-  appendFileSync,
-  mkdirSync,
-  mkdtempSync,
-  openSync,
-  readFileSync,
-  rmSync,
-  writeFileSync,
-} from 'node:fs';
+import { appendFileSync, mkdirSync, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
@@ -37,8 +31,7 @@ export function blocksOf(page, heading) {
 }
 
 /** Parses lines of the form NAME=VALUE, and skips comments. */
-export const pairsOf = (lines) =>
-  lines.flatMap((line) => (/^\w+=/.test(line) ? [line.split(/=(.*)/, 2)] : []));
+export const pairsOf = (lines) => lines.flatMap((line) => (/^\w+=/.test(line) ? [line.split(/=(.*)/, 2)] : []));
 
 /** Prefixes a command so that it runs as a user, given by name or by number. */
 export const asUser = (user, command) => [
@@ -110,10 +103,7 @@ export class Testbed {
     });
     const [output] = await Promise.race([once(holder.stdout, 'data'), once(holder, 'exit')]);
     assert.equal(String(output), 'ready\n', 'cannot create the namespaces of a machine');
-    this.provide(
-      `on-${address}`,
-      `HOME=${root}/home exec nsenter --target ${holder.pid} --net --mount "$@"`,
-    );
+    this.provide(`on-${address}`, `HOME=${root}/home exec nsenter --target ${holder.pid} --net --mount "$@"`);
     system(`ip link add v${n} type veth peer name eth0 netns ${holder.pid}; ip link set v${n} master lan up
       /run/bin/on-${address} sh -ec 'ip addr add ${address}/24 dev eth0; ip link set eth0 up; ip link set lo up'`);
     if (hostname !== undefined) appendFileSync('/run/hosts', `${address} ${hostname}\n`);
@@ -122,7 +112,10 @@ export class Testbed {
     return machine;
   }
 
-  /** Runs a script on the workstation, and returns its output. Variables, the umask and the directory carry over to the next one. */
+  /**
+   * Runs a script on the workstation, and returns its output. Variables, the umask and the directory carry over to the
+   * next one.
+   */
   shell(script) {
     const state = join(this.home, 'shell-state');
     appendFileSync(state, '');

@@ -1,4 +1,8 @@
-/** Sets up machines with the commands of the deployment page, and stands in for systemd. The units' sandbox is not applied. */
+/**
+ * Sets up machines with the commands of the deployment page, and stands in for systemd. The units' sandbox is not
+ * applied.
+ */
+
 import assert from 'node:assert/strict';
 import { existsSync, readFileSync } from 'node:fs';
 import { asUser, blocksOf, eventually, pairsOf, PREFIX } from './testbed.mjs';
@@ -21,17 +25,13 @@ export class Service {
   /** Returns all values of a setting in the installed unit. */
   setting(name) {
     const lines = linesOf(`${this.machine.root}/etc/systemd/system/nokv-${this.kind}@.service`);
-    return pairsOf(lines).flatMap(([key, value]) =>
-      key === name ? [value.replaceAll('%i', this.id)] : [],
-    );
+    return pairsOf(lines).flatMap(([key, value]) => (key === name ? [value.replaceAll('%i', this.id)] : []));
   }
 
   /** Runs the page's commands that initialize the workdir, and starts the node. */
   async enable() {
     const [, ofStore, ofPd] = step('4. Start the nodes');
-    await this.machine.shell(
-      (this.kind === 'store' ? ofStore : ofPd).replace('ID=1', `ID=${this.id}`),
-    );
+    await this.machine.shell((this.kind === 'store' ? ofStore : ofPd).replace('ID=1', `ID=${this.id}`));
     this.start();
   }
 
@@ -40,17 +40,11 @@ export class Service {
       const path = this.machine.root + value.replace(/^-/, '');
       return value.startsWith('-') && !existsSync(path) ? [] : pairsOf(linesOf(path));
     });
-    const [umask, directory, command, user] = [
-      'UMask',
-      'WorkingDirectory',
-      'ExecStart',
-      'User',
-    ].map((name) => this.setting(name)[0]);
-    const script = `umask ${umask} && cd ${directory} && exec ${command}`;
-    this.server = this.machine.start(
-      asUser(user, ['sh', '-c', script]),
-      Object.fromEntries(variables),
+    const [umask, directory, command, user] = ['UMask', 'WorkingDirectory', 'ExecStart', 'User'].map(
+      (name) => this.setting(name)[0],
     );
+    const script = `umask ${umask} && cd ${directory} && exec ${command}`;
+    this.server = this.machine.start(asUser(user, ['sh', '-c', script]), Object.fromEntries(variables));
   }
 
   /** Runs the reload command of the unit, and waits until the node has reloaded both its TLS files and its secret. */
@@ -74,8 +68,9 @@ export async function prepareMachines(testbed, edit = '') {
   const described = await testbed.shell(step('2. Describe the cluster')[0] + edit);
   assert.match(described, /is fine: 3 stores, 1 region, 3 processes/);
   const services = [];
-  for (const kind of ['store', 'pd'])
+  for (const kind of ['store', 'pd']) {
     for (const id of [1, 2, 3]) services.push(new Service(await testbed.addMachine(), kind, id));
+  }
   await testbed.shell(step('3. Create the certificates, and copy the files')[0]);
   await Promise.all(services.map(({ machine }) => installOn(machine)));
   return services;
@@ -89,18 +84,16 @@ export async function addUsers(testbed) {
   for (const block of step('5. Add users')) await testbed.shell(block);
 }
 
-/** Adds a store on a new machine, as the list at the end of the page says, and waits until PD has moved a replica to it. */
+/**
+ * Adds a store on a new machine, as the list at the end of the page says, and waits until PD has moved a replica to it.
+ */
 export async function addMachineWithStore(testbed, id) {
   const service = new Service(await testbed.addMachine(), 'store', id);
   const { address } = service.machine;
-  await testbed.shell(
-    editTopology(`t.stores.push({ ...t.stores[0], store_id: ${id}, addr: "${address}:20170" })`),
-  );
+  await testbed.shell(editTopology(`t.stores.push({ ...t.stores[0], store_id: ${id}, addr: "${address}:20170" })`));
   const [copy] = step('3. Create the certificates, and copy the files');
   await testbed.shell(
-    copy
-      .replace('nokv cert create-ca\n', '')
-      .replace(/ in .*; do/, ` in store-${id}=${address}; do`),
+    copy.replace('nokv cert create-ca\n', '').replace(/ in .*; do/, ` in store-${id}=${address}; do`),
   );
   await installOn(service.machine);
   await service.enable();

@@ -1,4 +1,8 @@
-/** Backs up and follows a cluster under splits and kills, loses all its disks, and restores each backup and random points in time. */
+/**
+ * Backs up and follows a cluster under splits and kills, loses all its disks, and restores each backup and random
+ * points in time.
+ */
+
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { freePorts } from '../../../test/support/port-blocks.js';
@@ -114,7 +118,9 @@ export class BackupDrill {
     if (this.#settings.kills > 0) await this.#restartFollower(where);
   }
 
-  /** Kills the follower if there is one, and starts another. The first one is awaited, because it takes a full backup. */
+  /**
+   * Kills the follower if there is one, and starts another. The first one is awaited, because it takes a full backup.
+   */
   async #restartFollower(where: readonly string[]): Promise<void> {
     const earlier = this.#follower;
     if (earlier !== undefined) await this.#killer.kill('backup follow', earlier);
@@ -159,12 +165,7 @@ export class BackupDrill {
     const what = `the workdir of ${point.flags.join(' ')}`;
     this.#run.note(what);
     const workdir = join(this.#run.home, 'restored');
-    await this.#killer.call('backup restore --to', [
-      workdir,
-      '--from',
-      this.#target,
-      ...point.flags,
-    ]);
+    await this.#killer.call('backup restore --to', [workdir, '--from', this.#target, ...point.flags]);
     const [port] = (await freePorts(1)) as [number];
     const gateway = startNokv('redis', '--workdir', workdir, '--addr', `${HOST}:${port}`);
     const lostMs = await this.#banks.audit(port, point, what);

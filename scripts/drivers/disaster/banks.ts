@@ -1,7 +1,9 @@
 /**
- * The workload of the disaster test. One bank keeps its accounts and receipts in rows. Another keeps them in Redis collections that are
- * too large for one row. The audit reads both through a Redis port, so that it works on a cluster and on a workdir.
+ * The workload of the disaster test. One bank keeps its accounts and receipts in rows. Another keeps them in Redis
+ * collections that are too large for one row. The audit reads both through a Redis port, so that it works on a cluster
+ * and on a workdir.
  */
+
 import type { Redis } from 'ioredis';
 import {
   accountsOf,
@@ -23,12 +25,7 @@ const TELLERS = 3;
 const PAUSE_MS = 120;
 
 /** Keys at which a split separates rows of one transaction. */
-export const CUTS = [
-  ...ACCOUNTS.filter((_, i) => i % 7 === 3),
-  RECEIPT_PREFIX,
-  `${RECEIPT_PREFIX}5`,
-  'redis/l',
-];
+export const CUTS = [...ACCOUNTS.filter((_, i) => i % 7 === 3), RECEIPT_PREFIX, `${RECEIPT_PREFIX}5`, 'redis/l'];
 
 export class Banks {
   readonly #run: Run;
@@ -93,11 +90,7 @@ async function readBanks(redis: Redis, what: string): Promise<{ inRows: Books; i
   const keys = await redis.keys('*');
   const receipts = keys.filter((key) => key.startsWith(RECEIPT_PREFIX));
   const ids = ascending(await redis.lrange('redis/list', 0, -1));
-  checkEqual(
-    ascending(await redis.zrange('redis/sorted', 0, '-1')),
-    ids,
-    `${what}: the sorted set`,
-  );
+  checkEqual(ascending(await redis.zrange('redis/sorted', 0, '-1')), ids, `${what}: the sorted set`);
   checkEqual(ascending(await redis.smembers('redis/set')), ids, `${what}: the set`);
   checkEqual(await redis.llen('redis/list'), ids.length, `${what}: LLEN`);
   checkEqual(await redis.dbsize(), keys.length, `${what}: DBSIZE`);

@@ -1,4 +1,5 @@
 /** The disaster test: first the backup drill, and then clusters that lose their majority. */
+
 import { join } from 'node:path';
 import { addressOf } from '../../lib/proxy.js';
 import { range, type Run } from '../chaos/run.js';
@@ -7,7 +8,9 @@ import { BackupDrill, type BackupSettings } from './backups.js';
 import { Banks, CUTS } from './banks.js';
 import { Killer } from './killer.js';
 
-/** The survivor may lag. The drill waits for this many more transfers before the loss, so that it has the earlier ones. */
+/**
+ * The survivor may lag. The drill waits for this many more transfers before the loss, so that it has the earlier ones.
+ */
 const TRANSFERS = 30;
 
 export async function test(run: Run, settings: BackupSettings & { majorities: number }) {

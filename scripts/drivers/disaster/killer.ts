@@ -1,4 +1,5 @@
 /** Kills commands at random times, and then runs them again. The report counts the kills that hit a running command. */
+
 import { dataOf, nokv, type Output, type Started, startNokv } from '../chaos/commands.js';
 import type { Run } from '../chaos/run.js';
 
@@ -26,7 +27,10 @@ export class Killer {
     return output;
   }
 
-  /** Returns the data of the run that is allowed to finish. `command` holds the first words, which determine the usual duration. */
+  /**
+   * Returns the data of the run that is allowed to finish. `command` holds the first words, which determine the usual
+   * duration.
+   */
   async call<T>(command: string, rest: readonly string[]): Promise<T> {
     const args = [...command.split(' '), ...rest];
     for (let kills = 0; kills < this.#killsEach; kills++) {

@@ -1,4 +1,5 @@
 /** A temporary project with the packed library, a framework, and files from the guide. */
+
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
@@ -44,15 +45,7 @@ export class Application {
     // The prepack script would rebuild, and delete dist under other tests that are running from it.
     const packed = await this.exec('npm', 'pack', '--ignore-scripts', '--silent', THIS_BUILD);
     const tarball = `./${packed.trim().split('\n').at(-1)}`;
-    await this.exec(
-      'npm',
-      'install',
-      '--ignore-scripts',
-      '--no-audit',
-      '--no-fund',
-      tarball,
-      ...packages,
-    );
+    await this.exec('npm', 'install', '--ignore-scripts', '--no-audit', '--no-fund', tarball, ...packages);
   }
 
   write(name: string, content: string): void {
@@ -77,8 +70,8 @@ export class Application {
   }
 
   /**
-   * Runs a server during `work`, which starts once the server has printed `ready`, and then kills it. The server has a process group of
-   * its own, because it may start further processes.
+   * Runs a server during `work`, which starts once the server has printed `ready`, and then kills it. The server has a
+   * process group of its own, because it may start further processes.
    */
   async serve(line: string, ready: string, work: () => Promise<void>): Promise<void> {
     const run = this.#run;
@@ -93,8 +86,9 @@ export class Application {
       }
     };
     let output = '';
-    for (const stream of [child.stdout, child.stderr])
+    for (const stream of [child.stdout, child.stderr]) {
       stream.setEncoding('utf8').on('data', (text: string) => (output += text));
+    }
     process.on('exit', kill);
     try {
       await run.until(`"${line}" is ready`, () => {
@@ -125,19 +119,16 @@ export class Application {
   }
 }
 
-/** Without an agent, each request has a new connection, and so may reach another process. @throws unless the status is 200 */
-export function bodyOf(
-  port: number,
-  path: string,
-  method = 'GET',
-  agent: Agent | false = false,
-): Promise<string> {
+/**
+ * Without an agent, each request has a new connection, and so may reach another process. @throws unless the status is
+ * 200
+ */
+export function bodyOf(port: number, path: string, method = 'GET', agent: Agent | false = false): Promise<string> {
   return new Promise((resolve, reject) => {
     request({ host: '127.0.0.1', port, path, method, agent }, (response) => {
       text(response).then((body) => {
         if (response.statusCode === 200) resolve(body);
-        else
-          reject(new Violation(`${path}: status ${response.statusCode}: ${body.slice(0, 1000)}`));
+        else reject(new Violation(`${path}: status ${response.statusCode}: ${body.slice(0, 1000)}`));
       }, reject);
     })
       .on('error', reject)

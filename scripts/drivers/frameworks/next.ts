@@ -1,4 +1,8 @@
-/** Runs the guide's Next.js application with Tailwind: in development, and then as two standalone builds that share one database. */
+/**
+ * Runs the guide's Next.js application with Tailwind: in development, and then as two standalone builds that share one
+ * database.
+ */
+
 import { lstatSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { check, checkEqual, range, type Run } from '../chaos/run.js';
@@ -46,10 +50,12 @@ export async function testNext(run: Run, port: number): Promise<void> {
   run.report['next_static_pages'] = POSTS;
 }
 
-const visit = async (port: number): Promise<number> =>
-  Number(await bodyOf(port, '/visits', 'POST'));
+const visit = async (port: number): Promise<number> => Number(await bodyOf(port, '/visits', 'POST'));
 
-/** Puts a second database into the project, with the sockets of a killed member. The project's .gitignore does not name it. */
+/**
+ * Puts a second database into the project, with the sockets of a killed member. The project's .gitignore does not name
+ * it.
+ */
 async function leaveSockets(app: Application): Promise<void> {
   await app.exec('sh', '-c', 'node leave-sockets.js || true');
   const data = join(app.path, 'data');
@@ -59,8 +65,7 @@ async function leaveSockets(app: Application): Promise<void> {
 
 async function develop(run: Run, app: Application, port: number): Promise<void> {
   const writePosts = (title: string): Promise<string> => app.exec('node', 'write-posts.js', title);
-  const shows = async (html: string): Promise<boolean> =>
-    (await bodyOf(port, '/posts/p7')).includes(html);
+  const shows = async (html: string): Promise<boolean> => (await bodyOf(port, '/posts/p7')).includes(html);
   await writePosts('Draft');
   await app.serve('npx next dev --hostname 127.0.0.1', READY, async () => {
     check(await shows('<h1>Draft 7</h1>'), () => 'next dev does not show the post');
@@ -77,10 +82,7 @@ async function develop(run: Run, app: Application, port: number): Promise<void> 
 
 async function build(app: Application): Promise<void> {
   const output = await app.execFromGuide('npx next build');
-  check(
-    output.includes('static pages using 3 workers'),
-    () => `void: no three workers:\n${output}`,
-  );
+  check(output.includes('static pages using 3 workers'), () => `void: no three workers:\n${output}`);
   for (const i of range(POSTS)) {
     const html = app.read(`.next/server/app/posts/p${i}.html`);
     check(html.includes(`>Final ${i}</h1>`), () => `static page ${i} lacks its title`);

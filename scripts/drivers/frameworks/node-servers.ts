@@ -1,4 +1,8 @@
-/** Builds the guide's applications for Nuxt and SvelteKit twice, and checks that the second build finds the row of the first. */
+/**
+ * Builds the guide's applications for Nuxt and SvelteKit twice, and checks that the second build finds the row of the
+ * first.
+ */
+
 import { checkEqual, type Run } from '../chaos/run.js';
 import { Application, bodyOf, commandOf } from './application.js';
 
@@ -34,12 +38,7 @@ export async function testSvelteKit(run: Run, port: number): Promise<void> {
 }
 
 /** `build` and `start` begin commands of the guide. Returns the number of builds. */
-async function buildTwice(
-  app: Application,
-  port: number,
-  build: string,
-  start: string,
-): Promise<number> {
+async function buildTwice(app: Application, port: number, build: string, start: string): Promise<number> {
   let builds = 0;
   for (; builds < 2; builds++) {
     await app.execFromGuide(build);

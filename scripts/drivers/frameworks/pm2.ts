@@ -1,4 +1,5 @@
 /** Reloads the guide's PM2 cluster under load. The daemon has its own home, and is stopped when the driver exits. */
+
 import { spawnSync } from 'node:child_process';
 import { Agent } from 'node:http';
 import { join } from 'node:path';
@@ -20,8 +21,7 @@ export async function testPm2(run: Run, port: number): Promise<void> {
   app.copyFromGuide('server.mjs');
   const pm2 = join(app.path, 'node_modules/.bin/pm2');
   const stopDaemon = (): void => void spawnSync(pm2, ['kill'], { env: app.env, stdio: 'ignore' });
-  const pids = async (): Promise<string[]> =>
-    (await app.exec(pm2, 'pid', 'server')).trim().split('\n');
+  const pids = async (): Promise<string[]> => (await app.exec(pm2, 'pid', 'server')).trim().split('\n');
   // The harness exits without unwinding after a signal.
   process.on('exit', stopDaemon);
   try {
@@ -45,17 +45,14 @@ export async function testPm2(run: Run, port: number): Promise<void> {
 }
 
 /** Returns the sorted counts that the server has sent while `work` ran. */
-async function visitsDuring(
-  run: Run,
-  port: number,
-  work: () => Promise<unknown>,
-): Promise<number[]> {
+async function visitsDuring(run: Run, port: number, work: () => Promise<unknown>): Promise<number[]> {
   const visits: number[] = [];
   let isDone = false;
   const visit = async (client: number): Promise<void> => {
     const agent = client % 3 !== 0 && new Agent({ keepAlive: true });
-    for (; !isDone; await run.pause(agent ? 0 : REQUEST_PAUSE_MS))
+    for (; !isDone; await run.pause(agent ? 0 : REQUEST_PAUSE_MS)) {
       visits.push(Number(await bodyOf(port, '/', 'GET', agent)));
+    }
     if (agent) agent.destroy();
   };
   await Promise.all([...range(CLIENTS).map(visit), work().finally(() => (isDone = true))]);

@@ -1,4 +1,5 @@
 /** One process of members.mjs, as the driver controls it. It gets one command at a time. */
+
 import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
@@ -32,8 +33,7 @@ export class Life {
       run.note(`life ${plan.life}: ${text.trimEnd()}`);
     });
     child.on('close', () => {
-      if (running.delete(child))
-        run.fail(new Violation(`life ${plan.life} ended by itself:\n${stderr.slice(-3000)}`));
+      if (running.delete(child)) run.fail(new Violation(`life ${plan.life} ended by itself:\n${stderr.slice(-3000)}`));
     });
     this.ready = once(child, 'message');
   }

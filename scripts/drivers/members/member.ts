@@ -1,4 +1,8 @@
-/** One process of members.mjs. It answers each command of the driver with its status, and a failed check or call ends it. */
+/**
+ * One process of members.mjs. It answers each command of the driver with its status, and a failed check or call ends
+ * it.
+ */
+
 import assert from 'node:assert/strict';
 import { openSync, writeSync } from 'node:fs';
 import { createRequire } from 'node:module';
@@ -41,8 +45,7 @@ const journal: Journal = {
   watch: plan.watch,
 };
 const journalFile = openSync(plan.journalPath, 'w');
-const save = (): void =>
-  void writeSync(journalFile, JSON.stringify(journal).padEnd(JOURNAL_CHARS), 0);
+const save = (): void => void writeSync(journalFile, JSON.stringify(journal).padEnd(JOURNAL_CHARS), 0);
 
 let db: Library.Db<string, unknown>;
 let people: People;
@@ -135,9 +138,7 @@ async function writeRound(): Promise<void> {
     // The calls of one tick share a request, so each round divides them differently.
     if ((round + i) % 4 === 0) await new Promise(setImmediate);
     calls.push(
-      journalled('defined', async (number) =>
-        checkResult(writer, number, await startCall(people, writer, number)),
-      ),
+      journalled('defined', async (number) => checkResult(writer, number, await startCall(people, writer, number))),
     );
   }
   // The checkpoint follows the calls, so their rows must be there although only the checkpoint has been awaited.

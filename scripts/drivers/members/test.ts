@@ -1,4 +1,7 @@
-/** The test of members.mjs: it starts the processes, injects the faults, and compares the database with the journals. */
+/**
+ * The test of members.mjs: it starts the processes, injects the faults, and compares the database with the journals.
+ */
+
 import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
@@ -14,14 +17,7 @@ import { THIS_BUILD } from '../../lib/cluster-plan.js';
 import { check, checkEqual, percentiles, range, type Run } from '../chaos/run.js';
 import { levelsOf, type Sample, sampleOf } from '../memory/levels.js';
 import { Life } from './life.js';
-import {
-  ACCOUNTS,
-  KINDS,
-  OPENING_BALANCE,
-  OPTIONS,
-  type Position,
-  transferOf,
-} from './workload.js';
+import { ACCOUNTS, KINDS, OPENING_BALANCE, OPTIONS, type Position, transferOf } from './workload.js';
 
 const MEMBERS = 4;
 const STOP_MS_MIN = 300;
@@ -43,13 +39,7 @@ type Samples = Record<'member' | 'owner', Sample[]>;
 type Fault = `${'kill' | 'stop'} ${'owner' | 'member'}`;
 
 /** Each part of the run repeats its faults in this order, so that a short run has all of them. */
-const TAKEOVERS: readonly Fault[] = [
-  'kill owner',
-  'stop owner',
-  'kill member',
-  'kill owner',
-  'stop member',
-];
+const TAKEOVERS: readonly Fault[] = ['kill owner', 'stop owner', 'kill member', 'kill owner', 'stop member'];
 const ONE_OWNER: readonly Fault[] = ['kill member', 'stop member', 'kill member', 'stop owner'];
 
 class Members {
@@ -134,8 +124,9 @@ class Members {
   }
 
   async #inject(name: Fault | 'close owner', victim: Life): Promise<void> {
-    if (name === 'close owner') await victim.ask({ name: 'reopen' });
-    else if (name.startsWith('stop')) {
+    if (name === 'close owner') {
+      await victim.ask({ name: 'reopen' });
+    } else if (name.startsWith('stop')) {
       victim.child.kill('SIGSTOP');
       await this.#run.pause(this.#run.random.between(STOP_MS_MIN, STOP_MS_MAX));
       victim.child.kill('SIGCONT');
@@ -157,11 +148,9 @@ class Members {
         return now > before && now;
       });
       const reads = await Promise.all(this.running.map((life) => life.ask({ name: 'read', key })));
-      for (const { value } of reads)
-        check(
-          value >= count,
-          () => `stale read: ${key} is ${value} after ${count} was acknowledged`,
-        );
+      for (const { value } of reads) {
+        check(value >= count, () => `stale read: ${key} is ${value} after ${count} was acknowledged`);
+      }
     }
   }
 
@@ -190,28 +179,16 @@ export async function test(run: Run, settings: Settings): Promise<void> {
 
   const samples: Samples = { member: [], owner: [] };
   if (settings.kills === undefined) await runBothParts(run, members, settings.seconds, samples);
-  else
-    await members.disturb(
-      0,
-      Array<Fault>(settings.kills).fill('kill owner'),
-      undefined,
-      () => undefined,
-    );
+  else await members.disturb(0, Array<Fault>(settings.kills).fill('kill owner'), undefined, () => undefined);
   await members.finish();
 
   for (const [name, pauses] of members.pauses) run.table('pauses')[name] = percentiles(pauses);
   await checkTotals(run, members);
   const growing = samples.owner.length === 0 ? [] : reportLevels(run, samples);
-  if (settings.seconds >= LEVEL_SECONDS_MIN)
-    check(growing.length === 0, () => `still growing: ${growing.join(', ')}`);
+  if (settings.seconds >= LEVEL_SECONDS_MIN) check(growing.length === 0, () => `still growing: ${growing.join(', ')}`);
 }
 
-async function runBothParts(
-  run: Run,
-  members: Members,
-  seconds: number,
-  samples: Samples,
-): Promise<void> {
+async function runBothParts(run: Run, members: Members, seconds: number, samples: Samples): Promise<void> {
   const sample = (series: Sample[], { child }: Life): void => {
     if (CAN_SAMPLE) series.push(sampleOf(child.pid!, undefined));
   };
@@ -241,10 +218,7 @@ async function checkTotals(run: Run, { workdir, lives }: Members): Promise<void>
     const number = life.plan.life;
     for (const kind of KINDS) {
       const [min, found, max] = [acknowledged[kind], stored(`${kind}:${number}`), started[kind]];
-      check(
-        min <= found && found <= max,
-        () => `${kind}:${number} is ${found}, not ${min} to ${max}`,
-      );
+      check(min <= found && found <= max, () => `${kind}:${number} is ${found}, not ${min} to ${max}`);
       sums[kind] += found;
       inFlight += max - min;
     }
@@ -284,9 +258,7 @@ function reportLevels(run: Run, samples: Record<string, Sample[]>): string[] {
   return Object.entries(samples).flatMap(([name, series]) =>
     levelsOf(series).flatMap(({ resource, quarters, isLevel }) => {
       if (resource === 'disk_mib') return [];
-      const cells = quarters.map(
-        (value, i) => [`quarter_${i + 1}`, Number(value.toFixed(1))] as const,
-      );
+      const cells = quarters.map((value, i) => [`quarter_${i + 1}`, Number(value.toFixed(1))] as const);
       run.table(resource)[name] = Object.fromEntries(cells);
       return isLevel ? [] : [`${resource} of the ${name}`];
     }),

@@ -11,6 +11,7 @@
  *
  * Each life is also a writer of a defined collection (src/sim/scenarios/members/defined-rounds.ts).
  */
+
 import { Prng } from '../../../src/base/prng.js';
 
 export const ACCOUNTS = 20;
@@ -34,7 +35,10 @@ export interface Position {
   token: string | undefined;
 }
 
-/** A life rewrites its journal before it starts a write, and after each result. One small write to a file is atomic under SIGKILL. */
+/**
+ * A life rewrites its journal before it starts a write, and after each result. One small write to a file is atomic
+ * under SIGKILL.
+ */
 export interface Journal {
   readonly started: Record<Kind, number>;
   readonly acknowledged: Record<Kind, number>;
@@ -52,7 +56,10 @@ export interface Plan {
   readonly watch: Position;
 }
 
-/** `run` ends the pause after `open` or `rest`. `rest` finishes the open writes. `reopen` closes the database, and opens it again. */
+/**
+ * `run` ends the pause after `open` or `rest`. `rest` finishes the open writes. `reopen` closes the database, and opens
+ * it again.
+ */
 export type Command =
   | { readonly name: 'run' | 'rest' | 'reopen' | 'report' | 'close' }
   | { readonly name: 'read'; readonly key: string };
@@ -60,7 +67,9 @@ export type Command =
 export interface Status {
   /** The longest wait for an increment since the last report. */
   readonly pauseMs: number;
-  /** The number of this life's last acknowledged increment of its own counter, and the value that its watch has reached. */
+  /**
+   * The number of this life's last acknowledged increment of its own counter, and the value that its watch has reached.
+   */
   readonly count: number;
   readonly watched: number;
   /** The result of `read`. */
@@ -68,11 +77,7 @@ export interface Status {
 }
 
 /** Returns the transfer with this number in a life, so that the driver can compute the final balances. */
-export function transferOf(
-  seed: number,
-  life: number,
-  number: number,
-): { from: number; to: number; amount: number } {
+export function transferOf(seed: number, life: number, number: number): { from: number; to: number; amount: number } {
   const random = new Prng((seed + life * 1_000_003 + number) >>> 0);
   const from = random.below(ACCOUNTS);
   return {

@@ -1,7 +1,8 @@
 /**
- * The process of the embedded database, which sends the result of its load to the driver. The driver bundles this file, because a
- * TypeScript loader would count in the memory of the process.
+ * The process of the embedded database, which sends the result of its load to the driver. The driver bundles this file,
+ * because a TypeScript loader would count in the memory of the process.
  */
+
 import { createRequire } from 'node:module';
 import { MIB } from '../../../src/base/limits.js';
 import type * as Library from '../../../src/index.js';

@@ -1,4 +1,5 @@
 /** Samples the resources of a process, and decides whether a series of samples has levelled off. */
+
 import { readdirSync, readFileSync } from 'node:fs';
 import { MIB } from '../../../src/base/limits.js';
 import { ProcessMeter } from '../../../src/env/process-meter.js';

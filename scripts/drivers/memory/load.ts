@@ -1,4 +1,5 @@
 /** The steady load of the memory driver: a fixed mix of operations on a fixed set of keys. */
+
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Redis } from 'ioredis';
 import { codeOf, EXPECTED_CODES, type Random, range } from '../chaos/run.js';

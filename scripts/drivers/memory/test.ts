@@ -1,4 +1,8 @@
-/** The test of memory.mjs: it starts the processes and their loads, samples them, and reports which resources still grow. */
+/**
+ * The test of memory.mjs: it starts the processes and their loads, samples them, and reports which resources still
+ * grow.
+ */
+
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
@@ -111,9 +115,7 @@ function report(run: Run, subjects: readonly Subject[]): string[] {
   const growing: string[] = [];
   for (const { name, samples } of subjects) {
     for (const { resource, quarters, isLevel } of levelsOf(samples)) {
-      const cells = quarters.map(
-        (value, i) => [`quarter_${i + 1}`, Number(value.toFixed(1))] as const,
-      );
+      const cells = quarters.map((value, i) => [`quarter_${i + 1}`, Number(value.toFixed(1))] as const);
       run.table(resource)[name] = Object.fromEntries(cells);
       if (!isLevel) growing.push(`${resource} of ${name}`);
     }

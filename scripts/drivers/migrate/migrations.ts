@@ -1,4 +1,5 @@
 /** Runs migrations one after another, and kills each several times before it completes. */
+
 import { spawnSync } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -22,11 +23,13 @@ export async function test(run: Run, { kills }: { kills: number }): Promise<void
   process.once('exit', () => migration.nodes().forEach(kill));
   for (; report.kills < kills; report.migrations++) {
     copyWorkdir(origin, migration.workdir);
-    for (let i = 0; i < KILLS_PER_RUN; i++, report.kills++)
+    for (let i = 0; i < KILLS_PER_RUN; i++, report.kills++) {
       if ((await migration.killMidway()) === 'rollback') report.rollbacks++;
+    }
     report.attempts += await migration.complete();
-    for (const workdir of migration.replicas())
+    for (const workdir of migration.replicas()) {
       checkEqual(await digestOf(workdir, asOf), digest, `the digest of ${workdir}`);
+    }
     await migration.remove();
   }
 }
@@ -49,7 +52,10 @@ class Migration {
     };
   }
 
-  /** Runs a step of the migration or its rollback, and kills some of its processes midway. Returns the name of the command. */
+  /**
+   * Runs a step of the migration or its rollback, and kills some of its processes midway. Returns the name of the
+   * command.
+   */
   async killMidway(): Promise<string> {
     const run = this.#run;
     const { random } = run;
@@ -82,8 +88,7 @@ class Migration {
   /** The ids of the running nodes. Their command lines are checked, because another process may have reused an id. */
   nodes(): number[] {
     const isOurs = (pid: number): boolean =>
-      existsSync(`/proc/${pid}/cmdline`) &&
-      readFileSync(`/proc/${pid}/cmdline`, 'utf8').includes(this.#home);
+      existsSync(`/proc/${pid}/cmdline`) && readFileSync(`/proc/${pid}/cmdline`, 'utf8').includes(this.#home);
     return this.#filesOfNodes('pid')
       .map((path) => Number(readFileSync(path, 'utf8').split(' ')[0]))
       .filter(isOurs);

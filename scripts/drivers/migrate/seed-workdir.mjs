@@ -1,4 +1,5 @@
 /** A directory as an application leaves it: every kind of row, in all families, killed while it was open. */
+
 import { open } from '../../../dist/index.js';
 
 const [workdir, count = '4000'] = process.argv.slice(2);
@@ -15,12 +16,17 @@ for (let i = 0; i < Number(count); i++) {
   const key = `key-${String(below(3000)).padStart(6, '0')}`;
   const value = `${i}-`.repeat(1 + below(i % 9 === 0 ? 2000 : 20));
   const kind = below(20);
-  if (kind === 0) await db.del(key, { columnFamily });
-  else if (kind === 1) await db.put(key, value, { columnFamily, ttlMs: 9 * DAY_MS });
-  else if (kind === 2) await db.put(`own-${below(50)}`, value, { columnFamily, version: 1e6 + i });
-  else if (kind === 3 && i % 50 === 0) {
+  if (kind === 0) {
+    await db.del(key, { columnFamily });
+  } else if (kind === 1) {
+    await db.put(key, value, { columnFamily, ttlMs: 9 * DAY_MS });
+  } else if (kind === 2) {
+    await db.put(`own-${below(50)}`, value, { columnFamily, version: 1e6 + i });
+  } else if (kind === 3 && i % 50 === 0) {
     await db.deleteRange(`key-00${below(10)}`, `key-00${below(10)}z`, { columnFamily });
-  } else void db.put(key, value, { columnFamily });
+  } else {
+    void db.put(key, value, { columnFamily });
+  }
 }
 await db.sync();
 process.kill(process.pid, 'SIGKILL');

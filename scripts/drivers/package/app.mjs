@@ -1,4 +1,7 @@
-/** A third-party application that a bundler turns into one file. It writes more than a memtable, so that workers flush. */
+/**
+ * A third-party application that a bundler turns into one file. It writes more than a memtable, so that workers flush.
+ */
+
 import { NokvError, open } from 'nokv';
 
 async function main(workdir, multiProcess) {

@@ -1,4 +1,5 @@
 /** Bundles app.mjs of the working directory with webpack and rollup, as ES module and as CommonJS; prints the files. */
+
 import nodeResolve from '@rollup/plugin-node-resolve';
 import { rollup } from 'rollup';
 import webpack from 'webpack';
@@ -34,8 +35,5 @@ const path = process.cwd();
 await withRollup('es', 'rollup.mjs');
 await withRollup('cjs', 'rollup.cjs');
 await withWebpack({ path, filename: 'webpack.cjs' });
-await withWebpack(
-  { path, filename: 'webpack.mjs', module: true, chunkFormat: 'module' },
-  { outputModule: true },
-);
+await withWebpack({ path, filename: 'webpack.mjs', module: true, chunkFormat: 'module' }, { outputModule: true });
 console.log('rollup.mjs rollup.cjs webpack.cjs webpack.mjs');

@@ -1,4 +1,6 @@
-/** An application's test for Jest. The bytes and errors that it gets must be instances of the classes in Jest's sandbox. */
+/**
+ * An application's test for Jest. The bytes and errors that it gets must be instances of the classes in Jest's sandbox.
+ */
 const { mkdtempSync, rmSync } = require('node:fs');
 const { tmpdir } = require('node:os');
 const { join } = require('node:path');

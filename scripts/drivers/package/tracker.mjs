@@ -1,7 +1,8 @@
 /**
- * Follows examples/tracker/README.md in a project that has the tarball installed. The argument is the checkout, which lends zod and the
- * compiler. To save time, the cluster has one store.
+ * Follows examples/tracker/README.md in a project that has the tarball installed. The argument is the checkout, which
+ * lends zod and the compiler. To save time, the cluster has one store.
  */
+
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { cpSync, mkdirSync, readFileSync, symlinkSync } from 'node:fs';
@@ -19,8 +20,9 @@ function node(...args) {
 
 cpSync(join(root, 'examples/tracker'), 'tracker', { recursive: true });
 mkdirSync('tracker/node_modules');
-for (const name of ['zod', '@types'])
+for (const name of ['zod', '@types']) {
   symlinkSync(join(root, 'node_modules', name), join('tracker/node_modules', name), 'junction');
+}
 node(join(root, 'node_modules/typescript7/bin/tsc'), '-p', 'tracker');
 
 const page = readFileSync('tracker/README.md', 'utf8').replaceAll(/^ {3}/gm, '');

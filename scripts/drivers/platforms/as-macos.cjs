@@ -1,23 +1,13 @@
 /**
- * Makes NoKV take its code paths for macOS, on Linux. Preload it with NODE_OPTIONS="--require FILE", so that it also reaches threads and
- * child processes. The kernel and the file system remain those of Linux.
+ * Makes NoKV take its code paths for macOS, on Linux. Preload it with NODE_OPTIONS="--require FILE", so that it also
+ * reaches threads and child processes. The kernel and the file system remain those of Linux.
  */
 const childProcess = require('node:child_process');
 const fs = require('node:fs');
 const Module = require('node:module');
 const threads = require('node:worker_threads');
 
-const CALLS_WITH_PATH = [
-  'access',
-  'exists',
-  'lstat',
-  'open',
-  'readdir',
-  'readFile',
-  'readlink',
-  'realpath',
-  'stat',
-];
+const CALLS_WITH_PATH = ['access', 'exists', 'lstat', 'open', 'readdir', 'readFile', 'readlink', 'realpath', 'stat'];
 const ONLY_ON_LINUX = /^\/(proc|sys|dev\/full|dev\/shm)(\/|$)/;
 
 /** Passes the arguments of a function through `change`. A proxy keeps properties such as `realpathSync.native`. */

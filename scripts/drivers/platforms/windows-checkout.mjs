@@ -1,14 +1,10 @@
-/** Keeps a copy of this checkout with the packages that `npm ci` installs on Windows. A build there leaves our own dist alone. */
+/**
+ * Keeps a copy of this checkout with the packages that `npm ci` installs on Windows. A build there leaves our own dist
+ * alone.
+ */
+
 import { execFileSync } from 'node:child_process';
-import {
-  cpSync,
-  existsSync,
-  mkdirSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  writeFileSync,
-} from 'node:fs';
+import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { ROOT } from '../../lib/nokv.mjs';
 
@@ -23,8 +19,9 @@ export function updateWindowsCheckout() {
   mkdirSync(COPY, { recursive: true });
   for (const name of sourcesIn(COPY)) rmSync(join(COPY, name), { recursive: true });
   // The build compares the times of the sources to decide whether it is stale.
-  for (const name of sourcesIn(ROOT))
+  for (const name of sourcesIn(ROOT)) {
     cpSync(join(ROOT, name), join(COPY, name), { recursive: true, preserveTimestamps: true });
+  }
   installPackages();
   return COPY;
 }
@@ -33,8 +30,7 @@ function installPackages() {
   const lock = readFileSync(join(COPY, 'package-lock.json'), 'utf8');
   const installed = join(COPY, 'node_modules', '.installed-lock');
   if (existsSync(installed) && readFileSync(installed, 'utf8') === lock) return;
-  const flags =
-    '--os=win32 --cpu=x64 --ignore-scripts --prefer-offline --no-audit --loglevel=error';
+  const flags = '--os=win32 --cpu=x64 --ignore-scripts --prefer-offline --no-audit --loglevel=error';
   execFileSync('npm', ['ci', '--prefix', COPY, ...flags.split(' ')], {
     cwd: COPY,
     stdio: ['ignore', 'ignore', 'inherit'],

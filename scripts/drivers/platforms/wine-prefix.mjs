@@ -1,4 +1,5 @@
 /** A temporary Wine prefix: one Windows installation, with its own drive C: and its own server process. */
+
 import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -26,19 +27,22 @@ export class WinePrefix {
     execFileSync('wine', ['winecfg', '-v', 'win10'], { env: this.#env, stdio: 'ignore' });
   }
 
-  /** Programs in Go and Rust import ProcessPrng, which Wine 8 lacks. This links a library that forwards it to RtlGenRandom. */
+  /**
+   * Programs in Go and Rust import ProcessPrng, which Wine 8 lacks. This links a library that forwards it to
+   * RtlGenRandom.
+   */
   addProcessPrng() {
     const library = join(this.#folder, 'drive_c/windows/system32/bcryptprimitives.dll');
     if (existsSync(library)) return;
     const definition = join(this.#folder, 'bcryptprimitives.def');
-    writeFileSync(
-      definition,
-      'LIBRARY bcryptprimitives.dll\nEXPORTS\nProcessPrng = advapi32.SystemFunction036\n',
-    );
+    writeFileSync(definition, 'LIBRARY bcryptprimitives.dll\nEXPORTS\nProcessPrng = advapi32.SystemFunction036\n');
     execFileSync('ld', ['-m', 'i386pep', '--shared', '-e', '0', definition, '-o', library]);
   }
 
-  /** Runs a Windows program with its folder on PATH, copies both of its outputs to stdout, and resolves to its exit status. */
+  /**
+   * Runs a Windows program with its folder on PATH, copies both of its outputs to stdout, and resolves to its exit
+   * status.
+   */
   async run(program, args, cwd) {
     // Node under Wine cannot write to a pipe of Linux, so the output passes through a file.
     const path = join(this.#folder, 'output.txt');
@@ -58,8 +62,7 @@ export class WinePrefix {
 
   /** Ends the processes of this prefix, including detached ones, and deletes it. */
   remove() {
-    for (const flag of ['--kill', '--wait'])
-      spawnSync('wineserver', [flag], { env: this.#env, stdio: 'ignore' });
+    for (const flag of ['--kill', '--wait']) spawnSync('wineserver', [flag], { env: this.#env, stdio: 'ignore' });
     rmSync(this.#folder, { recursive: true, force: true, maxRetries: 3 });
   }
 }

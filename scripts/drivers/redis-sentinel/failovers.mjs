@@ -1,4 +1,5 @@
 /** The test of redis-sentinel.mjs: it kills the nodes in turn, and watches the client programs. */
+
 import { Load } from '../chaos/load.ts';
 import { startJournals } from '../chaos/redis-journals.ts';
 import { check, checkEqual } from '../chaos/run.ts';
@@ -71,7 +72,10 @@ async function chooseVictim(bed, kill, byAge) {
   return { victim, roles };
 }
 
-/** Returns the longest pause of a Writer in milliseconds. BullMQ has its own retry delays, so its pauses are only reported. */
+/**
+ * Returns the longest pause of a Writer in milliseconds. BullMQ has its own retry delays, so its pauses are only
+ * reported.
+ */
 async function killInTurn(bed, writers, load, { kills, rest }) {
   const { cluster, run } = bed;
   let [byAge, longestMs] = [cluster.stores, 0];

@@ -1,7 +1,9 @@
 /**
- * A BullMQ queue for redis-sentinel.mjs, with one producer and two workers that find the primary through Sentinel. The jobs are plain,
- * delayed or prioritized, or fail at their first attempt. Every job whose `add` was acknowledged must end as completed.
+ * A BullMQ queue for redis-sentinel.mjs, with one producer and two workers that find the primary through Sentinel. The
+ * jobs are plain, delayed or prioritized, or fail at their first attempt. Every job whose `add` was acknowledged must
+ * end as completed.
  */
+
 import assert from 'node:assert/strict';
 import { createRequire } from 'node:module';
 import { join, resolve } from 'node:path';
@@ -12,8 +14,8 @@ const ADD_PAUSE_MS = 40;
 const LOG_CHARACTERS = 2000;
 const JOB_OPTIONS = [{}, { delay: 200 }, { priority: 3 }, { attempts: 3 }];
 /**
- * A job stalls if the reply that hands it to a worker is lost. These options retry it sooner than the default of a minute, and however
- * often it stalls.
+ * A job stalls if the reply that hands it to a worker is lost. These options retry it sooner than the default of a
+ * minute, and however often it stalls.
  */
 const WORKER_OPTIONS = {
   concurrency: 4,
@@ -73,9 +75,7 @@ export class Jobs {
     for (let number = 0; this.isRunning; number++) {
       const jobId = `job-${number}`;
       const options = { jobId, ...JOB_OPTIONS[number % JOB_OPTIONS.length] };
-      await this.#queue
-        .add('job', { jobId }, options)
-        .then(() => this.#added.push(jobId), this.#note);
+      await this.#queue.add('job', { jobId }, options).then(() => this.#added.push(jobId), this.#note);
       await pause(ADD_PAUSE_MS);
     }
   }
@@ -103,11 +103,7 @@ export class Jobs {
     const results = new Map(completed.map(({ id, returnvalue }) => [id, returnvalue]));
     const lost = this.#added.filter((id) => results.get(id) !== id || !this.#runs.has(id));
     assert.deepEqual(lost, [], 'jobs are lost');
-    assert.equal(
-      new Set(this.acknowledged).size,
-      this.acknowledged.length,
-      'a job completed twice',
-    );
+    assert.equal(new Set(this.acknowledged).size, this.acknowledged.length, 'a job completed twice');
     await Promise.all([this.#queue, ...this.#workers].map((one) => one.close()));
     const repeated = [...this.#runs.values()].filter((runs) => runs > 1).length;
     return `BullMQ completed all ${this.#added.length} acknowledged jobs, and ran ${repeated} more than once`;

@@ -1,4 +1,5 @@
 /** The writer for ioredis and node-redis; see writers.mjs. Its first argument names the library. */
+
 import { setTimeout as pause } from 'node:timers/promises';
 
 const [name, ...ports] = process.argv.slice(2);

@@ -1,7 +1,9 @@
 /**
- * The client programs of redis-sentinel.mjs. Each gets the ports of the Sentinels as arguments, and sets `NAME:N` to N for N = 0, 1 and so
- * on, with its library's default settings. It prints N when the write is acknowledged, and goes on to the next number after an error.
+ * The client programs of redis-sentinel.mjs. Each gets the ports of the Sentinels as arguments, and sets `NAME:N` to N
+ * for N = 0, 1 and so on, with its library's default settings. It prints N when the write is acknowledged, and goes on
+ * to the next number after an error.
  */
+
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
@@ -13,12 +15,14 @@ const LOG_CHARACTERS = 2000;
 const fileOf = (name) => fileURLToPath(new URL(name, import.meta.url));
 const succeeds = (program, args, cwd) => spawnSync(program, args, { cwd }).status === 0;
 
-/** For each client, a function that returns its command, or undefined if it is not installed. It may build into the given folder. */
+/**
+ * For each client, a function that returns its command, or undefined if it is not installed. It may build into the
+ * given folder.
+ */
 export const CLIENTS = {
   ioredis: () => [process.execPath, fileOf('write.mjs'), 'ioredis'],
   'node-redis': () => [process.execPath, fileOf('write.mjs'), 'node-redis'],
-  'redis-py': () =>
-    succeeds('python3', ['-c', 'import redis']) ? ['python3', fileOf('write.py')] : undefined,
+  'redis-py': () => (succeeds('python3', ['-c', 'import redis']) ? ['python3', fileOf('write.py')] : undefined),
   'go-redis': (scratch) => {
     const [module, program] = [process.env['GO_REDIS_MODULE'], join(scratch, 'write')];
     const build = ['build', '-o', program, fileOf('write.go')];

@@ -1,4 +1,5 @@
 /** A copy of Redis' test suite for redis-suite.mjs, with the edits that a list of names cannot express. */
+
 import { cpSync, existsSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 
@@ -13,12 +14,14 @@ const EDITS = [
   ['unit/pubsubshard', '"pubsubshard external:skip"', '"pubsubshard"'],
   // These lines tune Redis' lists in memory. The rest of each test holds for any list.
   ['unit/type/list', /r debug quicklist-packed-threshold \w+/g, 'set _ OK'],
-  // The first two groups need no server of their own. The third reads AOF files and the replication stream, and keeps its tag.
+  // The first two groups need no server of their own. The third reads AOF files and the replication stream, and keeps
+  // its tag.
   ['unit/type/hash-field-expire', '"external:skip needs:debug"', '"needs:debug"', '7.4'],
   ['unit/type/hash-field-expire', '"external:skip needs:debug"', '"needs:debug"', '7.4'],
   // The gateway has no such setting, because it always checks a payload in full.
   ['unit/type/hash-field-expire', /r config set sanitize-dump-payload \w+/g, '', '7.4'],
-  // A read does not delete expired fields here, so the events that the test awaits have to come from the background task.
+  // A read does not delete expired fields here, so the events that the test awaits have to come from the background
+  // task.
   ['unit/pubsub', 'r debug set-active-expire 0', '', '7.4'],
   // The first group of each needs no server of its own. The others load ACL files, and keep their tag.
   ['unit/acl', '"acl external:skip"', '"acl"', '7.4'],
@@ -38,8 +41,7 @@ export function versionOf(suite) {
 }
 
 export function copySuite(suite, version, isQuick, copy) {
-  for (const name of ['tests', 'runtest'])
-    cpSync(join(suite, name), join(copy, name), { recursive: true });
+  for (const name of ['tests', 'runtest']) cpSync(join(suite, name), join(copy, name), { recursive: true });
   symlinkSync(join(suite, 'src'), join(copy, 'src'));
   for (const [unit, from, to, only = version] of isQuick ? [...EDITS, ...QUICK_EDITS] : EDITS) {
     if (only !== version) continue;

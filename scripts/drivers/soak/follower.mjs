@@ -1,7 +1,8 @@
 /**
- * A tailer of the soak test. It opens the workdir read-only, refreshes repeatedly, and reads random rows until it is told to stop. Each
- * row must be intact, and never older than at an earlier read.
+ * A tailer of the soak test. It opens the workdir read-only, refreshes repeatedly, and reads random rows until it is
+ * told to stop. Each row must be intact, and never older than at an earlier read.
  */
+
 import { open } from '../../../dist/index.js';
 import { indexCacheBytes } from './memory.mjs';
 import { checkRow, keyOf } from './rows.mjs';
@@ -40,10 +41,13 @@ try {
     for (let n = 0; n < READS_PER_REFRESH; n++) {
       const i = below(records);
       const round = checkRow(db.get(keyOf(i)), i, valueBytes);
-      if (typeof round === 'string') report.violation = `tailer: row ${i} is ${round}`;
-      else if (round < newest[i]) {
+      if (typeof round === 'string') {
+        report.violation = `tailer: row ${i} is ${round}`;
+      } else if (round < newest[i]) {
         report.violation = `tailer: row ${i} went back from round ${newest[i]} to ${round}`;
-      } else newest[i] = round;
+      } else {
+        newest[i] = round;
+      }
       report.reads++;
     }
     report.indexPeak = Math.max(report.indexPeak, indexCacheBytes(db));

@@ -1,4 +1,5 @@
 /** The step of the tour that takes a local cluster through its life. */
+
 import assert from 'node:assert/strict';
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';

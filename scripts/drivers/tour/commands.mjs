@@ -1,4 +1,5 @@
 /** The steps of the tour that run commands on a workdir. */
+
 import assert from 'node:assert/strict';
 import { existsSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
@@ -72,8 +73,9 @@ export const COMMAND_STEPS = [
       const db = await open('db', withKey('old'));
       await fill(db);
       await db.backup('backups');
-      for (const place of ['db', 'backups'])
+      for (const place of ['db', 'backups']) {
         await nokv(`key change --of ${place} --from-file old.key --to-file new.key`);
+      }
       await db.close();
       await assert.rejects(open('db', withKey('old')), { code: 'NOKV_DENIED' });
       await nokv('check -w db --encryption-key-file new.key');
@@ -85,10 +87,7 @@ export const COMMAND_STEPS = [
   keepsRows('inspect', onWorkdir('stats', 'manifest', 'vlog', 'check', 'doctor', 'space')),
   keepsRows('compact and collect', onWorkdir('compact', 'vlog gc')),
   keepsRows('repair', onWorkdir('repair --out repaired'), 'repaired'),
-  keepsRows(
-    'migrate and roll back',
-    onWorkdir('migrate plan', 'migrate init', 'regions', 'migrate rollback'),
-  ),
+  keepsRows('migrate and roll back', onWorkdir('migrate plan', 'migrate init', 'regions', 'migrate rollback')),
   keepsRows(
     'back up and restore',
     [

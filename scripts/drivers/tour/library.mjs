@@ -1,4 +1,5 @@
 /** The steps of the tour that use the embedded database. */
+
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { existsSync, renameSync } from 'node:fs';
@@ -59,8 +60,7 @@ export const LIBRARY_STEPS = [
     async run({ open, start }) {
       const writer = await startWriter(start);
       // The second name exists on a file system that ignores case.
-      for (const name of ['db', 'DB'].filter(existsSync))
-        await assert.rejects(open(name), { code: 'NOKV_LOCKED' });
+      for (const name of ['db', 'DB'].filter(existsSync)) await assert.rejects(open(name), { code: 'NOKV_LOCKED' });
       await writer.kill();
       checkRows(await open('db'), acknowledgedBy(writer));
     },

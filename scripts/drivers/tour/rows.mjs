@@ -1,4 +1,5 @@
 /** The rows that the tour writes. Each value follows from its number, so any process can check it. */
+
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 
@@ -28,6 +29,5 @@ export async function fill(db) {
 }
 
 export function checkRows(db, count = ROWS) {
-  for (let n = 0; n < count; n++)
-    assert(db.get(keyOf(n)) === valueOf(n), `${keyOf(n)} is missing or wrong`);
+  for (let n = 0; n < count; n++) assert(db.get(keyOf(n)) === valueOf(n), `${keyOf(n)} is missing or wrong`);
 }

@@ -1,4 +1,5 @@
 /** Runs one step of the tour, and afterwards ends its processes and closes its databases. */
+
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -22,8 +23,9 @@ class Program {
 
   constructor(args) {
     this.#child = spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'pipe'] });
-    for (const stream of [this.#child.stdout, this.#child.stderr])
+    for (const stream of [this.#child.stdout, this.#child.stderr]) {
       stream.setEncoding('utf8').on('data', (text) => (this.output += text));
+    }
     /** Resolves to the exit status, once the output is complete. */
     this.ended = once(this.#child, 'close').then(([status]) => {
       this.#hasEnded = true;
@@ -78,9 +80,7 @@ export async function runStep(step) {
   const tools = new StepTools();
   const errors = [];
   const keep = (error) => errors.push(error);
-  const timeout = sleep(STEP_TIMEOUT_MS, undefined, { ref: false }).then(() =>
-    assert.fail('The step hangs'),
-  );
+  const timeout = sleep(STEP_TIMEOUT_MS, undefined, { ref: false }).then(() => assert.fail('The step hangs'));
   await Promise.race([step.run(tools), timeout]).catch(keep);
   while (tools.cleanups.length > 0) await tools.cleanups.pop()().catch(keep);
   if (errors.length > 0) throw errors[0];

@@ -1,4 +1,8 @@
-/** Writes rows into the workdir `db` until it is killed, and prints how many are acknowledged. Its argument has options of `open` as JSON. */
+/**
+ * Writes rows into the workdir `db` until it is killed, and prints how many are acknowledged. Its argument has options
+ * of `open` as JSON.
+ */
+
 import { setTimeout as sleep } from 'node:timers/promises';
 import { open } from 'nokv';
 import { keyOf, OPTIONS, valueOf } from './rows.mjs';

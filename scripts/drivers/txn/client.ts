@@ -1,8 +1,9 @@
 /**
- * A process of clients that share one connection. Most run recorded transactions, and some transfer money. It exits on the message "stop",
- * or when its parent exits. On the message "die", it kills itself soon after the next commit has begun: before the first prewrite, between
- * prewrite and commit, or during the cleanup.
+ * A process of clients that share one connection. Most run recorded transactions, and some transfer money. It exits on
+ * the message "stop", or when its parent exits. On the message "die", it kills itself soon after the next commit has
+ * begun: before the first prewrite, between prewrite and commit, or during the cleanup.
  */
+
 import { setTimeout as pause } from 'node:timers/promises';
 import { NokvError } from '../../../src/base/errors.js';
 import { Prng } from '../../../src/base/prng.js';

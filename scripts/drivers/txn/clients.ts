@@ -1,4 +1,8 @@
-/** Runs client processes (client.ts). After a given number of transactions, one is killed and replaced. They exit with the driver. */
+/**
+ * Runs client processes (client.ts). After a given number of transactions, one is killed and replaced. They exit with
+ * the driver.
+ */
+
 import { type ChildProcess, fork } from 'node:child_process';
 import { type Run, Violation } from '../chaos/run.js';
 import type { ClientNews, ClientTask } from './client.js';

@@ -1,4 +1,5 @@
 /** Checks the clients' records of one epoch together with all versions in the nodes' workdirs. */
+
 import { createNodeEnv } from '../../../src/env/node-env.js';
 import type { Value } from '../../../src/sim/check/register.js';
 import { TransactionHistory } from '../../../src/sim/check/transaction-history.js';
@@ -19,7 +20,10 @@ export interface Epoch {
   readonly isPlanted: boolean;
 }
 
-/** Returns the counts of the epoch's events, or undefined if the epoch took so long that the disks no longer have all its versions. */
+/**
+ * Returns the counts of the epoch's events, or undefined if the epoch took so long that the disks no longer have all
+ * its versions.
+ */
 export async function checkHistory(workdirs: readonly string[], epoch: Epoch) {
   const { written, locked, keptFromMs } = await readDisks(workdirs);
   if (keptFromMs > epoch.beganMs) return undefined;
@@ -51,8 +55,7 @@ export async function checkHistory(workdirs: readonly string[], epoch: Epoch) {
 
 const writerOf = (value: Value): number => Number.parseInt(value ?? '0', 10);
 
-const isConflict = ({ reason = '' }: SavedTransaction): boolean =>
-  ['write', 'read', 'range'].includes(reason);
+const isConflict = ({ reason = '' }: SavedTransaction): boolean => ['write', 'read', 'range'].includes(reason);
 
 function isAcross({ ops }: SavedTransaction): boolean {
   const regions = ops.flatMap((op) => (op.type === 'write' ? [regionOf(op.key)] : []));

@@ -1,16 +1,13 @@
 /** Checks that the sum of all accounts is the same at every version that the disks have of any account. */
+
 import type { WrittenRow } from '../../../src/sim/nodes/workdir.js';
 import { Violation } from '../../../src/sim/violation.js';
 
 /**
- * Returns the number of versions that were checked. `written` has all versions from several replicas, with the newest value of each version
- * first. An account without a row is empty. @throws Violation
+ * Returns the number of versions that were checked. `written` has all versions from several replicas, with the newest
+ * value of each version first. An account without a row is empty. @throws Violation
  */
-export function checkMoney(
-  written: Iterable<WrittenRow>,
-  accounts: readonly string[],
-  sum: number,
-) {
+export function checkMoney(written: Iterable<WrittenRow>, accounts: readonly string[], sum: number) {
   const moments = new Map<number, Map<string, number>>();
   const known = new Set(accounts);
   for (const { key, version, value } of written) {

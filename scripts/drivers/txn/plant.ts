@@ -1,12 +1,10 @@
 /** Puts one wrong read into a history: what the judge must find, to show that it would. */
+
 import type { WrittenRow } from '../../../src/sim/nodes/workdir.js';
 import type { SavedTransaction } from './records.js';
 
 /** The history with one read, in its second half, that misses a commit which was acknowledged before it began. */
-export function plant(
-  known: readonly SavedTransaction[],
-  written: readonly WrittenRow[],
-): SavedTransaction[] {
+export function plant(known: readonly SavedTransaction[], written: readonly WrittenRow[]): SavedTransaction[] {
   const before = valuesBefore(written);
   const byId = new Map(known.map((one) => [one.id, one]));
   const changed = [...known];

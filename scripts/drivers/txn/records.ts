@@ -1,7 +1,8 @@
 /**
- * Records the transactions of one client process in a file that outlives it. A transaction gets one line when its commit begins, and
- * another when it ends. If both exist, the later one counts.
+ * Records the transactions of one client process in a file that outlives it. A transaction gets one line when its
+ * commit begins, and another when it ends. If both exist, the later one counts.
  */
+
 import { closeSync, openSync, readdirSync, readFileSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
 import type { NokvError } from '../../../src/base/errors.js';
@@ -65,9 +66,7 @@ function readFile(path: string): SavedTransaction[] {
   lines.pop();
   for (const line of lines) {
     const saved = JSON.parse(line) as SavedTransaction & { readonly ops: readonly PlainOp[] };
-    const ops = saved.ops.map((op) =>
-      op.type === 'range' ? { ...op, rows: new Map(op.rows) } : op,
-    );
+    const ops = saved.ops.map((op) => (op.type === 'range' ? { ...op, rows: new Map(op.rows) } : op));
     found.set(saved.id, { ...saved, ended: saved.ended, reason: saved.reason, ops });
   }
   return [...found.values()];

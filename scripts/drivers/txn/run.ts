@@ -1,7 +1,9 @@
 /**
- * Runs epochs until the requested number of transactions is reached. An epoch is the life of one cluster, some ten thousand transactions
- * long. At its end, every row is read once so that no lock remains, and then its history is checked.
+ * Runs epochs until the requested number of transactions is reached. An epoch is the life of one cluster, some ten
+ * thousand transactions long. At its end, every row is read once so that no lock remains, and then its history is
+ * checked.
  */
+
 import { mkdtempSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -42,13 +44,10 @@ export async function test(run: Run, settings: Settings): Promise<void> {
   for (let [epoch, done, slow] = [1, 0, 0]; done < settings.transactions; epoch++) {
     // The isolation levels alternate.
     const turn = { program, isSerializable: epoch % 2 === 0, done };
-    const counts = await Testbed.use(run, { splitKeys: CUTS }, (bed) =>
-      runEpoch(bed, { ...settings, ...turn }),
-    );
+    const counts = await Testbed.use(run, { splitKeys: CUTS }, (bed) => runEpoch(bed, { ...settings, ...turn }));
     run.progress(`cluster ${epoch}: ${JSON.stringify(counts ?? 'too slow to be checked')}`);
     const added = { epochs: 1, unjudged_epochs: counts === undefined ? 1 : 0, ...counts };
-    for (const [name, count] of Object.entries(added))
-      run.report[name] = Number(run.report[name] ?? 0) + count;
+    for (const [name, count] of Object.entries(added)) run.report[name] = Number(run.report[name] ?? 0) + count;
     done += counts?.transactions ?? 0;
     slow = counts === undefined ? slow + 1 : 0;
     check(slow < SLOW_MAX, () => 'void: the machine is too busy: no epoch ends within ten minutes');
@@ -87,9 +86,7 @@ async function killLeadersUntilDone(bed: Testbed, clients: Clients, settings: Ep
     const all = done + clients.transactions;
     const perMs = Math.max(1, all) / performance.now();
     const left = formatDuration(Math.max(0, transactions - all) / perMs);
-    run.progress(
-      `${all} of ${transactions} transactions, ${Math.round(1000 * perMs)}/s, ${left} left`,
-    );
+    run.progress(`${all} of ${transactions} transactions, ${Math.round(1000 * perMs)}/s, ${left} left`);
   }, PROGRESS_MS);
   let kills = 0;
   let nextKill = killLeaderEvery > 0 ? killLeaderEvery * run.random.fraction() : Infinity;

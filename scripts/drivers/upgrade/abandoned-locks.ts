@@ -1,4 +1,8 @@
-/** Locks that killed clients leave behind: one transaction has committed its primary key, and another has only prewritten. */
+/**
+ * Locks that killed clients leave behind: one transaction has committed its primary key, and another has only
+ * prewritten.
+ */
+
 import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
@@ -28,15 +32,10 @@ export async function abandonLocks(bed: Testbed, build: string): Promise<void> {
   for (const proxy of bed.proxies) proxy.heal();
 }
 
-async function startClient(
-  { run, cluster }: Testbed,
-  build: string,
-  keys: readonly string[],
-): Promise<ChildProcess> {
+async function startClient({ run, cluster }: Testbed, build: string, keys: readonly string[]): Promise<ChildProcess> {
   const child = fork(PROGRAM, [build, cluster.addresses.join(','), ...keys], { execArgv: [] });
   child.on('exit', (status) => {
-    if (status !== null)
-      run.fail(new Violation(`the client that should be killed exited with status ${status}`));
+    if (status !== null) run.fail(new Violation(`the client that should be killed exited with status ${status}`));
   });
   await once(child, 'message');
   return child;
@@ -48,9 +47,7 @@ async function areLocked(bed: Testbed, keys: readonly string[]): Promise<boolean
 }
 
 /** A reader must roll the committed transaction forward and the other one back. It reads the secondary keys first. */
-export async function checkLocksResolve(
-  get: (key: string) => Promise<string | undefined>,
-): Promise<void> {
+export async function checkLocksResolve(get: (key: string) => Promise<string | undefined>): Promise<void> {
   const values = [];
   for (const key of [COMMITTED[1], PREWRITTEN[1], COMMITTED[0], PREWRITTEN[0]]) {
     values.push((await get(key)) ?? 'absent');

@@ -1,4 +1,8 @@
-/** The change history of a workdir with an ingest between its writes. From release 0.8.0 on, a ledger accounts for such an ingest. */
+/**
+ * The change history of a workdir with an ingest between its writes. From release 0.8.0 on, a ledger accounts for such
+ * an ingest.
+ */
+
 import { existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Db } from '../../../src/index.js';
@@ -9,8 +13,7 @@ import { embeddedOf, TEXT } from './old-backups.js';
 type TextDb = Db<string, string>;
 
 const PREFIX = 'history/';
-const keysOf = (stage: number): string[] =>
-  ['before', 'ingested', 'later'].map((name) => `${PREFIX}${stage}/${name}`);
+const keysOf = (stage: number): string[] => ['before', 'ingested', 'later'].map((name) => `${PREFIX}${stage}/${name}`);
 
 /** Makes the database keep its history, and returns a token from before all stages. */
 export async function beginHistory(db: TextDb): Promise<string> {
@@ -23,12 +26,7 @@ export async function beginHistory(db: TextDb): Promise<string> {
 }
 
 /** Writes a row, ingests one and writes another. `db` is a database of `build`, and the table is built below `home`. */
-export async function writeHistory(
-  build: string,
-  db: TextDb,
-  home: string,
-  stage: number,
-): Promise<void> {
+export async function writeHistory(build: string, db: TextDb, home: string, stage: number): Promise<void> {
   const [before, ingested, later] = keysOf(stage);
   const writer = embeddedOf(build).openTableWriter(mkdtempSync(join(home, 'tables-')));
   writer.put(ingested!, '');

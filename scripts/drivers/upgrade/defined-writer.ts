@@ -1,4 +1,8 @@
-/** A member of either release that writes rounds of calls to a defined collection (src/sim/scenarios/members/defined-rounds.ts). */
+/**
+ * A member of either release that writes rounds of calls to a defined collection
+ * (src/sim/scenarios/members/defined-rounds.ts).
+ */
+
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { Db } from '../../../src/index.js';
 import {

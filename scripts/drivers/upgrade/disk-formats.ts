@@ -1,4 +1,5 @@
 /** Reads the format versions from the file headers of a workdir, which a node may be writing. */
+
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 

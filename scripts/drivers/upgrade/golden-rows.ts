@@ -1,7 +1,8 @@
 /**
- * The rows that write-golden.ts lets a release write, and that the golden tests expect. The committed files hold these rows, so a change
- * must apply only to later releases.
+ * The rows that write-golden.ts lets a release write, and that the golden tests expect. The committed files hold these
+ * rows, so a change must apply only to later releases.
  */
+
 import type { Database } from '../../../src/index.js';
 import { isAtLeast, type Release } from '../../lib/releases.mjs';
 import { check, checkEqual, padded, range } from '../chaos/run.js';

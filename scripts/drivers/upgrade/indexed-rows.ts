@@ -1,4 +1,5 @@
 /** A defined collection with every kind of index that a release knows, which several releases write in turn. */
+
 import type { Database } from '../../../src/index.js';
 import { isAtLeast, type Release } from '../../lib/releases.mjs';
 import { checkEqual, codeOf, padded, range } from '../chaos/run.js';
@@ -26,7 +27,10 @@ const ALIASES = {
   unique: true,
 } as const;
 
-/** Ten rows, half of which replace rows of the previous stage and thereby their index entries. Every second row has two aliases. */
+/**
+ * Ten rows, half of which replace rows of the previous stage and thereby their index entries. Every second row has two
+ * aliases.
+ */
 const rowsOf = (stage: number): Row[] =>
   range(10).map((i) => ({
     key: 5 * stage + i,
@@ -49,7 +53,9 @@ export class IndexedRows {
     this.#stages = stages;
   }
 
-  /** Returns undefined if the release has no indexes. `stages` is the number of stages that have been written already. */
+  /**
+   * Returns undefined if the release has no indexes. `stages` is the number of stages that have been written already.
+   */
   static of(release: Release, name: string, stages = 0): IndexedRows | undefined {
     if (!isAtLeast(release, '0.7.0')) return undefined;
     return new IndexedRows(name, isAtLeast(release, '0.8.0'), stages);

@@ -1,4 +1,5 @@
 /** Finds out which isolation a client's transactions have by default, by attempting a write skew. */
+
 import type { Db } from '../chaos/load.js';
 import type { Run } from '../chaos/run.js';
 
@@ -16,8 +17,7 @@ export function defaultIsolation(run: Run, db: Db): Promise<'snapshot' | 'serial
       return await second.commit().then(
         () => 'snapshot' as const,
         (error: unknown) => {
-          if ((error as { details?: { reason?: string } }).details?.reason === 'read')
-            return 'serializable' as const;
+          if ((error as { details?: { reason?: string } }).details?.reason === 'read') return 'serializable' as const;
           throw error;
         },
       );

@@ -1,4 +1,5 @@
 /** An encrypted cluster that was upgraded refuses a store without a key, and admits the same store with one. */
+
 import { readdirSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { check } from '../chaos/run.js';
 import type { Testbed } from '../chaos/testbed.js';
@@ -31,8 +32,7 @@ export async function checkKeylessStoreIsRefused(bed: Testbed): Promise<void> {
     () => `${store.name} exited with status ${child.exitCode}: ${log}`,
   );
   check(
-    !log.includes('snapshot installed') &&
-      !readdirSync(workdir).some((name) => name.endsWith('.sst')),
+    !log.includes('snapshot installed') && !readdirSync(workdir).some((name) => name.endsWith('.sst')),
     () => `${store.name} has received rows without a key`,
   );
   rmSync(workdir, { recursive: true });

@@ -1,4 +1,7 @@
-/** Workdirs, backups and change logs that the old release writes, and that this build must open, restore and continue. */
+/**
+ * Workdirs, backups and change logs that the old release writes, and that this build must open, restore and continue.
+ */
+
 import { mkdtempSync, rmSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
@@ -39,11 +42,7 @@ async function writeStage(
 }
 
 /** Returns false if the workdir lacks the last of the first `stages` stages. Otherwise it must hold exactly those. */
-async function hasStages(
-  workdir: string,
-  stages: number,
-  indexed: IndexedRows | undefined,
-): Promise<boolean> {
+async function hasStages(workdir: string, stages: number, indexed: IndexedRows | undefined): Promise<boolean> {
   await using db = await embeddedOf(THIS_BUILD).open(workdir, TEXT);
   const rows = Array.from(db.scan({ prefix: PREFIX }), ({ key, value }) => ({ key, value }));
   const expected = range(stages).flatMap(rowsOf);
@@ -61,12 +60,11 @@ export async function restore(build: string, target: string): Promise<[Output<un
   return [await startNokvOf(build, 'backup', 'restore', ...flags).ended, to];
 }
 
-/** The old release, this build and the old release again open one workdir and follow it into one target. Each restores the other's log. */
-export async function checkEmbedded(
-  { run }: Testbed,
-  oldBuild: string,
-  release: Release,
-): Promise<void> {
+/**
+ * The old release, this build and the old release again open one workdir and follow it into one target. Each restores
+ * the other's log.
+ */
+export async function checkEmbedded({ run }: Testbed, oldBuild: string, release: Release): Promise<void> {
   const home = mkdtempSync(join(run.home, 'embedded-'));
   const [workdir, target] = [join(home, 'db'), join(home, 'target')];
   const indexed = IndexedRows.of(release, 'backed-up');
@@ -106,7 +104,10 @@ export class ClusterTarget {
     this.#target = join(mkdtempSync(join(bed.run.home, 'backups-')), 'target');
   }
 
-  /** Runs a follower of `build` during two writes. This build must then restore all rows so far, the last ones from the change log. */
+  /**
+   * Runs a follower of `build` during two writes. This build must then restore all rows so far, the last ones from the
+   * change log.
+   */
   async follow(build: string, db: Db): Promise<void> {
     const { run, cluster } = this.#bed;
     const flags = ['--cluster', cluster.addresses.join(','), '--to', this.#target];

@@ -1,4 +1,5 @@
 /** Redis keys of every type, small and large, that one release writes and that later releases read and change. */
+
 import { outcomeOf, type RedisConnection } from '../chaos/redis.js';
 import { check, checkEqual, padded, range } from '../chaos/run.js';
 
@@ -65,8 +66,7 @@ const TYPES: Readonly<Record<string, RedisType>> = {
   list: {
     add: (key, numbers) => [['RPUSH', key, ...numbers.map(member)]],
     remove: (key, { length }) => [['LTRIM', key, length, -1]],
-    check: async (call, key, numbers) =>
-      checkEqual(await call('LRANGE', key, 0, -1), numbers.map(member), key),
+    check: async (call, key, numbers) => checkEqual(await call('LRANGE', key, 0, -1), numbers.map(member), key),
   },
   set: {
     add: (key, numbers) => [['SADD', key, ...numbers.map(member)]],
@@ -175,7 +175,10 @@ export class RedisData {
     );
   }
 
-  /** The keys share round trips, which are slow under load. The PING replaces a connection whose gateway has been restarted. */
+  /**
+   * The keys share round trips, which are slow under load. The PING replaces a connection whose gateway has been
+   * restarted.
+   */
   async #forAll(
     gateway: RedisConnection,
     work: (item: Item, connection: RedisConnection) => Promise<void>,
@@ -209,10 +212,7 @@ async function send(gateway: RedisConnection, commands: readonly Command[]): Pro
       .multi(lines)
       .exec()
       .catch((error: unknown) => {
-        check(
-          outcomeOf(error) === 'none',
-          () => `${what} has an unknown outcome: ${String(error)}`,
-        );
+        check(outcomeOf(error) === 'none', () => `${what} has an unknown outcome: ${String(error)}`);
         throw error;
       }),
   );

@@ -1,4 +1,5 @@
 /** A workdir that members of this build share, as an earlier release meets it. */
+
 import { execFile } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -13,14 +14,10 @@ import { embeddedOf, TEXT } from './old-backups.js';
 const EXIT_LOCKED = 5;
 
 /**
- * Each release in turn owns the workdir while members of both write. The member of the other release then takes over in the middle of its
- * writes to a defined collection, and its watch continues.
+ * Each release in turn owns the workdir while members of both write. The member of the other release then takes over in
+ * the middle of its writes to a defined collection, and its watch continues.
  */
-export async function checkMixedMembers(
-  parent: string,
-  oldBuild: string,
-  release: Release,
-): Promise<void> {
+export async function checkMixedMembers(parent: string, oldBuild: string, release: Release): Promise<void> {
   const workdir = mkdtempSync(join(parent, 'mixed-'));
   const options = { ...TEXT, multiProcess: true };
   const indexed = IndexedRows.of(release, 'shared')!;
@@ -50,18 +47,13 @@ export async function checkMixedMembers(
 }
 
 /**
- * A release without the option `multiProcess` cannot write beside a member. Afterwards it can check the workdir and write to it, and
- * members see that write.
+ * A release without the option `multiProcess` cannot write beside a member. Afterwards it can check the workdir and
+ * write to it, and members see that write.
  */
 export async function checkSharedWorkdir(parent: string, oldBuild: string): Promise<void> {
   const workdir = mkdtempSync(join(parent, 'shared-'));
   const statusOf = (...args: string[]): Promise<unknown> =>
-    promisify(execFile)(process.execPath, [
-      join(oldBuild, 'bin/run.js'),
-      ...args,
-      '--workdir',
-      workdir,
-    ]).then(
+    promisify(execFile)(process.execPath, [join(oldBuild, 'bin/run.js'), ...args, '--workdir', workdir]).then(
       () => 0,
       (error: unknown) => (error as { code: unknown }).code,
     );

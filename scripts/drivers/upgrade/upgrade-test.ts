@@ -1,24 +1,28 @@
-/** The cross-version test: a cluster of the old release is upgraded to this build, first all at once and then node by node under load. */
+/**
+ * The cross-version test: a cluster of the old release is upgraded to this build, first all at once and then node by
+ * node under load.
+ */
+
 import { cpSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { CLUSTER_VERSION_MAX } from '../../../src/rpc/messages/cluster-record.js';
+import { type Node, THIS_BUILD } from '../../lib/cluster-plan.js';
+import { isAtLeast, type Release as ListedRelease } from '../../lib/releases.mjs';
 import { type Db, Load } from '../chaos/load.js';
-import { type MayPipeline, RedisConnection } from '../chaos/redis.js';
 import { startJournals } from '../chaos/redis-journals.js';
+import { type MayPipeline, RedisConnection } from '../chaos/redis.js';
 import { check, checkEqual, codeOf, type Run } from '../chaos/run.js';
 import type { ScanRead } from '../chaos/scans.js';
 import { Testbed } from '../chaos/testbed.js';
 import { CLUSTER, CUTS, startWorkloads } from '../chaos/workloads.js';
-import { type Node, THIS_BUILD } from '../../lib/cluster-plan.js';
-import { isAtLeast, type Release as ListedRelease } from '../../lib/releases.mjs';
 import { abandonLocks, checkLocksResolve, LOCK_CUTS } from './abandoned-locks.js';
 import { checkSharedHistory } from './change-history.js';
 import { filesOfNewerFormat } from './disk-formats.js';
+import { IndexedRows } from './indexed-rows.js';
 import { defaultIsolation } from './isolation.js';
+import { checkKeylessStoreIsRefused } from './keyless-store.js';
 import { checkEmbedded, ClusterTarget } from './old-backups.js';
 import { DATA_CUT, OldData } from './old-data.js';
-import { IndexedRows } from './indexed-rows.js';
-import { checkKeylessStoreIsRefused } from './keyless-store.js';
 import { checkRaisingIsRefused, operate } from './operator.js';
 import { RedisData } from './redis-data.js';
 import { checkMixedMembers, checkSharedWorkdir } from './shared-workdir.js';
@@ -44,18 +48,12 @@ interface Settings {
 export function test(run: Run, settings: Settings): Promise<void> {
   const cuts = [...CUTS, ...LOCK_CUTS, DATA_CUT];
   const length = Math.max(0, settings.regions - cuts.length - 1);
-  const splitKeys = [
-    ...cuts,
-    ...Array.from({ length }, (_, i) => `idle/${String(i).padStart(4, '0')}`),
-  ];
+  const splitKeys = [...cuts, ...Array.from({ length }, (_, i) => `idle/${String(i).padStart(4, '0')}`)];
   const options = { ...CLUSTER, splitKeys, gateways: 2, build: settings.oldBuild };
-  if (!settings.isEncrypted)
-    return Testbed.use(run, options, (bed) => new UpgradeTest(bed, settings).run());
+  if (!settings.isEncrypted) return Testbed.use(run, options, (bed) => new UpgradeTest(bed, settings).run());
   const keyFile = join(run.home, 'data.key');
   writeFileSync(keyFile, `${'a1'.repeat(32)}\n`);
-  return Testbed.use(run, { ...options, keyFile }, (bed) =>
-    new UpgradeTest(bed, settings).runEncrypted(),
-  );
+  return Testbed.use(run, { ...options, keyFile }, (bed) => new UpgradeTest(bed, settings).runEncrypted());
 }
 
 class UpgradeTest {
@@ -65,24 +63,27 @@ class UpgradeTest {
   readonly #data: OldData;
   readonly #indexed: IndexedRows | undefined;
   #load: Load | undefined;
-  /** Connections to the two gateways. The second gateway is upgraded first of all processes, and the first one after most of them. */
+  /**
+   * Connections to the two gateways. The second gateway is upgraded first of all processes, and the first one after
+   * most of them.
+   */
   readonly #gateways: readonly [RedisConnection, RedisConnection];
   /** The Redis data that is changed during the upgrade, from each stage so far. */
   readonly #redisData: RedisData[] = [];
   /**
-   * A gateway of cluster version 1 can stop answering a connection for good if it waits 500 ms for PD in the middle of a pipeline. A command
-   * that turns out to need a second region is then queued behind the later commands of its connection, which wait for its reply.
+   * A gateway of cluster version 1 can stop answering a connection for good if it waits 500 ms for PD in the middle of
+   * a pipeline. A command that turns out to need a second region is then queued behind the later commands of its
+   * connection, which wait for its reply.
    */
   readonly #mayPipeline: MayPipeline = (port) =>
     !this.#isFromVersion1 ||
-    this.#bed.cluster.gateways.some(
-      (node) => node.port === port && node.build === this.#builds.new,
-    );
+    this.#bed.cluster.gateways.some((node) => node.port === port && node.build === this.#builds.new);
   /** True from the SIGTERM of an old store until the clients have made progress with its replacement. */
   #isOldStoreLeaving = false;
   /**
-   * A store of 0.4 that shuts down while it scans for changes does not mark its refusal as retryable, which ends the watch of a 0.4 client.
-   * This build takes no part in that failure. The same error at any other time, or at a new client, still fails the test.
+   * A store of 0.4 that shuts down while it scans for changes does not mark its refusal as retryable, which ends the
+   * watch of a 0.4 client. This build takes no part in that failure. The same error at any other time, or at a new
+   * client, still fails the test.
    */
   readonly #isShutdownBug = (error: unknown): boolean =>
     this.#settings.oldRelease.version === '0.4' &&
@@ -114,103 +115,80 @@ class UpgradeTest {
   async run(): Promise<void> {
     const { cluster } = this.#bed;
     const { oldRelease } = this.#settings;
-    const target = isAtLeast(oldRelease, '0.6.0')
-      ? new ClusterTarget(this.#bed, oldRelease)
-      : undefined;
+    const target = isAtLeast(oldRelease, '0.6.0') ? new ClusterTarget(this.#bed, oldRelease) : undefined;
     if (target !== undefined) {
       await this.#step('an embedded workdir and its change log are upgraded', () =>
         checkEmbedded(this.#bed, this.#builds.old, oldRelease),
       );
-      await this.#step('the backups of an old follower are restored', () =>
-        this.#follow(target, 'old'),
-      );
+      await this.#step('the backups of an old follower are restored', () => this.#follow(target, 'old'));
     }
-    if (isAtLeast(oldRelease, '0.8.0'))
+    if (isAtLeast(oldRelease, '0.8.0')) {
       await this.#step('both releases resume a watch across the ingests of the other', () =>
         checkSharedHistory(this.#bed.run.home, this.#builds.old),
       );
-    if (isAtLeast(oldRelease, '0.7.0'))
+    }
+    if (isAtLeast(oldRelease, '0.7.0')) {
       await this.#step('members of both releases share a workdir, and take it over', () =>
         checkMixedMembers(this.#bed.run.home, this.#builds.old, oldRelease),
       );
-    else if (!this.#isFromVersion1)
-      await this.#step(
-        'the old release uses a workdir after its members, but not beside them',
-        () => checkSharedWorkdir(this.#bed.run.home, this.#builds.old),
+    } else if (!this.#isFromVersion1) {
+      await this.#step('the old release uses a workdir after its members, but not beside them', () =>
+        checkSharedWorkdir(this.#bed.run.home, this.#builds.old),
       );
-    await this.#step('the old release writes rows, TTL rows, Redis data and locks', () =>
-      this.#writeOldData(),
-    );
-    await this.#step('new nodes open the workdirs of a killed old cluster', () =>
-      this.#upgradeAllAtOnce(),
-    );
+    }
+    await this.#step('the old release writes rows, TTL rows, Redis data and locks', () => this.#writeOldData());
+    await this.#step('new nodes open the workdirs of a killed old cluster', () => this.#upgradeAllAtOnce());
     await this.#upgradeUnderLoad();
-    if (target !== undefined)
-      await this.#step('a new follower continues the old target', () =>
-        this.#follow(target, 'new'),
-      );
+    if (target !== undefined) {
+      await this.#step('a new follower continues the old target', () => this.#follow(target, 'new'));
+    }
     await cluster.stop();
   }
 
   async runEncrypted(): Promise<void> {
-    await this.#step('the old release writes rows, TTL rows, Redis data and locks', () =>
-      this.#writeOldData(),
-    );
+    await this.#step('the old release writes rows, TTL rows, Redis data and locks', () => this.#writeOldData());
     await this.#upgradeUnderLoad();
-    await this.#step('a store without a key is refused', () =>
-      checkKeylessStoreIsRefused(this.#bed),
-    );
+    await this.#step('a store without a key is refused', () => checkKeylessStoreIsRefused(this.#bed));
     await this.#bed.cluster.stop();
   }
 
   async #upgradeUnderLoad(): Promise<void> {
-    const finish = await this.#step('old and new clients work with old nodes', () =>
-      this.#startLoad(),
-    );
+    const finish = await this.#step('old and new clients work with old nodes', () => this.#startLoad());
     const { isShort } = this.#settings;
-    if (isShort)
-      await this.#step('one process of each kind is upgraded under load', () =>
-        this.#upgradeOneOfEach(),
-      );
+    if (isShort) await this.#step('one process of each kind is upgraded under load', () => this.#upgradeOneOfEach());
     else await this.#upgradeAll();
     await this.#step('no write was lost or repeated', finish);
     await this.#step('new gateways read all Redis data', async () => {
       await this.#data.verifyRedis();
       await this.#verifyRedisData();
     });
-    if (!isShort)
-      await this.#step('an old gateway changes collections only if it knows their layout', () =>
-        this.#tryOldGateway(),
-      );
+    if (!isShort) {
+      await this.#step('an old gateway changes collections only if it knows their layout', () => this.#tryOldGateway());
+    }
     await this.#step('the old data is whole', () => this.#verifyOldData());
   }
 
   async #upgradeAll(): Promise<void> {
     await this.#step('nodes are upgraded one by one under load', () => this.#upgradeAllButOne());
-    await this.#step(
-      'the last store is upgraded, and the version cannot be raised before that',
-      () => this.#upgradeLastStore(),
+    await this.#step('the last store is upgraded, and the version cannot be raised before that', () =>
+      this.#upgradeLastStore(),
     );
     await this.#step('a store and a PD member go back to the old release', () => this.#goBack());
-    if (this.#hasNewerVersion)
+    if (this.#hasNewerVersion) {
       await this.#step('the version is raised, and old nodes are refused', async () => {
         await this.#raiseVersion();
         await this.#refuseOldNodes();
       });
-    await this.#step('Redis data of all stages is changed at the new version', () =>
-      this.#changeRedisData('new', 'b'),
-    );
+    }
+    await this.#step('Redis data of all stages is changed at the new version', () => this.#changeRedisData('new', 'b'));
     if (this.#isFromVersion1) {
-      await this.#step('snapshot isolation stays until the operator changes it', () =>
-        this.#changeIsolation(),
-      );
+      await this.#step('snapshot isolation stays until the operator changes it', () => this.#changeIsolation());
     }
   }
 
   async #upgradeOneOfEach(): Promise<void> {
     const { cluster } = this.#bed;
-    for (const node of [cluster.gateways[1]!, cluster.stores[0]!, cluster.pds[0]!])
-      await this.#replace(node, 'new');
+    for (const node of [cluster.gateways[1]!, cluster.stores[0]!, cluster.pds[0]!]) await this.#replace(node, 'new');
     await this.#splitAndMerge(1);
   }
 
@@ -241,10 +219,11 @@ class UpgradeTest {
   async #writeOldData(): Promise<void> {
     await this.#addRedisData('released');
     await this.#withClient('old', (db) => this.#data.write(db));
-    if (this.#indexed !== undefined)
+    if (this.#indexed !== undefined) {
       await this.#withClient('old', (db) =>
         this.#bed.run.retry('writing indexed rows', () => this.#indexed!.write(db, 0)),
       );
+    }
     await abandonLocks(this.#bed, this.#builds.old);
   }
 
@@ -254,11 +233,13 @@ class UpgradeTest {
     this.#redisData.push(data);
   }
 
-  /** Writes further keys under `prefix`, changes all keys and renames them to begin with `renamed`, and reads them at both gateways. */
+  /**
+   * Writes further keys under `prefix`, changes all keys and renames them to begin with `renamed`, and reads them at
+   * both gateways.
+   */
   async #changeRedisData(prefix: string, renamed: string): Promise<void> {
     await this.#addRedisData(prefix);
-    for (const [i, data] of this.#redisData.entries())
-      await data.change(this.#gateways[(i + 1) % 2]!, renamed);
+    for (const [i, data] of this.#redisData.entries()) await data.change(this.#gateways[(i + 1) % 2]!, renamed);
     await this.#verifyRedisData();
   }
 
@@ -273,14 +254,18 @@ class UpgradeTest {
       await this.#withClient(release, async (db) => {
         await checkLocksResolve((key) => this.#bed.run.retry(`reading ${key}`, () => db.get(key)));
         await this.#data.verify(db);
-        if (this.#indexed !== undefined)
+        if (this.#indexed !== undefined) {
           await this.#bed.run.retry('reading the indexes', () => this.#indexed!.verify(db));
+        }
       });
     }
     await this.#data.verifyRedis();
   }
 
-  /** The workdirs are then restored from a copy, so that the rolling upgrade also begins with what only the old release wrote. */
+  /**
+   * The workdirs are then restored from a copy, so that the rolling upgrade also begins with what only the old release
+   * wrote.
+   */
   async #upgradeAllAtOnce(): Promise<void> {
     const { cluster } = this.#bed;
     const workdirs = cluster.nodes.map((node) => cluster.workdirOf(node));
@@ -323,17 +308,14 @@ class UpgradeTest {
     return () => finish().then(verifyJournals);
   }
 
-  /** Restarts one process from the given release, and waits until old and new clients have made progress in every workload. */
-  async #replace(
-    node: Node,
-    release: Release,
-    signal: 'SIGTERM' | 'SIGKILL' = 'SIGTERM',
-  ): Promise<void> {
+  /**
+   * Restarts one process from the given release, and waits until old and new clients have made progress in every
+   * workload.
+   */
+  async #replace(node: Node, release: Release, signal: 'SIGTERM' | 'SIGKILL' = 'SIGTERM'): Promise<void> {
     this.#bed.run.note(`  ${node.name}: ${signal}, then the ${release} release`);
     this.#isOldStoreLeaving =
-      signal === 'SIGTERM' &&
-      node.build === this.#builds.old &&
-      this.#bed.cluster.stores.includes(node);
+      signal === 'SIGTERM' && node.build === this.#builds.old && this.#bed.cluster.stores.includes(node);
     await this.#bed.cluster.end(node, signal);
     node.build = this.#builds[release];
     await this.#bed.start(node);
@@ -349,14 +331,16 @@ class UpgradeTest {
     await this.#replace(cluster.stores[0]!, 'new');
     await this.#splitAndMerge(1);
     const others = run.random.shuffled([cluster.stores[1]!, ...cluster.pds]);
-    for (const [i, node] of others.entries())
-      await this.#replace(node, 'new', i % 2 === 0 ? 'SIGKILL' : 'SIGTERM');
+    for (const [i, node] of others.entries()) await this.#replace(node, 'new', i % 2 === 0 ? 'SIGKILL' : 'SIGTERM');
     await this.#splitAndMerge(3);
     await this.#changeRedisData('mixed', 'y');
     await this.#replace(gateway, 'new');
   }
 
-  /** Makes a store the leader of the region with the primary keys of the counter pairs, splits that region, and merges it again. */
+  /**
+   * Makes a store the leader of the region with the primary keys of the counter pairs, splits that region, and merges
+   * it again.
+   */
   async #splitAndMerge(storeId: number): Promise<void> {
     const bed = this.#bed;
     const key = 'counter/a/18';
@@ -365,9 +349,7 @@ class UpgradeTest {
     await bed.run.until('the region has split', async () => (await isSplit()) || bed.split(key));
     await this.#load!.untilProgress();
     await bed.run.until('the regions have merged', async () => {
-      return (
-        !(await isSplit()) || bed.merge(await bed.regionOf(key), await bed.regionOf('counter/a/17'))
-      );
+      return !(await isSplit()) || bed.merge(await bed.regionOf(key), await bed.regionOf('counter/a/17'));
     });
   }
 
@@ -381,20 +363,18 @@ class UpgradeTest {
     );
   }
 
-  /** The workdirs now hold everything that new nodes write before the version is raised, including the cluster identity. */
+  /**
+   * The workdirs now hold everything that new nodes write before the version is raised, including the cluster identity.
+   */
   async #goBack(): Promise<void> {
     const { cluster, run } = this.#bed;
     const [store, pd] = [cluster.stores[0]!, await cluster.busiest(cluster.pds)];
-    await this.#withClient('new', (db) =>
-      run.retry('writing a large row', () => db.put(LARGE.key, LARGE.value)),
-    );
+    await this.#withClient('new', (db) => run.retry('writing a large row', () => db.put(LARGE.key, LARGE.value)));
     await this.#replace(pd, 'old');
     if (this.#hasNewerVersion) await checkRaisingIsRefused(this.#bed, pd);
     await this.#replace(store, 'old');
     await run.until('the old store leads', () => this.#bed.moveLeader(LARGE.key, 1));
-    const value = await this.#withClient('old', (db) =>
-      run.retry('reading the large row', () => db.get(LARGE.key)),
-    );
+    const value = await this.#withClient('old', (db) => run.retry('reading the large row', () => db.get(LARGE.key)));
     checkEqual(value, LARGE.value, 'the large row on the old store');
     await this.#splitAndMerge(1);
     await this.#replace(store, 'new');
@@ -403,26 +383,20 @@ class UpgradeTest {
 
   async #raiseVersion(): Promise<void> {
     const { cluster, run } = this.#bed;
-    const newerFiles = (): string[][] =>
-      cluster.nodes.map((node) => filesOfNewerFormat(cluster.workdirOf(node)));
-    if (this.#isFromVersion1)
-      checkEqual(newerFiles().flat(), [], 'the files of a newer format before the upgrade');
+    const newerFiles = (): string[][] => cluster.nodes.map((node) => filesOfNewerFormat(cluster.workdirOf(node)));
+    if (this.#isFromVersion1) checkEqual(newerFiles().flat(), [], 'the files of a newer format before the upgrade');
     const { version = 0 } = await operate(this.#bed, 'upgrade');
     check(
       version > this.#settings.oldRelease.clusterVersion,
       () => `the cluster version is ${version} after the upgrade`,
     );
-    await run.until('every workdir has the new format', () =>
-      newerFiles().every((files) => files.length > 0),
-    );
+    await run.until('every workdir has the new format', () => newerFiles().every((files) => files.length > 0));
   }
 
   async #refuseOldNodes(): Promise<void> {
     const { cluster } = this.#bed;
     await this.#load!.untilProgress();
-    await Promise.all(
-      [cluster.stores[1]!, cluster.pds[1]!].map((node) => this.#checkOldNodeExits(node)),
-    );
+    await Promise.all([cluster.stores[1]!, cluster.pds[1]!].map((node) => this.#checkOldNodeExits(node)));
     await this.#bed.untilReady();
     await this.#load!.untilProgress();
   }
@@ -434,10 +408,7 @@ class UpgradeTest {
     const logBytes = statSync(cluster.logOf(node)).size;
     node.build = this.#builds.old;
     const child = cluster.run(node, ['--json'], true);
-    await run.until(
-      `the old release exits on the workdir of ${node.name}`,
-      () => node.process === undefined,
-    );
+    await run.until(`the old release exits on the workdir of ${node.name}`, () => node.process === undefined);
     const log = readFileSync(cluster.logOf(node)).subarray(logBytes).toString();
     check(
       child.exitCode !== 0 && log.includes('NOKV_FORMAT'),
@@ -453,10 +424,7 @@ class UpgradeTest {
       this.#withClient(release, (db) => defaultIsolation(run, db));
     checkEqual(await isolationOf('new'), 'snapshot', 'the default isolation after the upgrade');
     await operate(this.#bed, 'isolation', 'serializable');
-    await run.until(
-      'new clients default to serializable',
-      async () => (await isolationOf('new')) === 'serializable',
-    );
+    await run.until('new clients default to serializable', async () => (await isolationOf('new')) === 'serializable');
     checkEqual(await isolationOf('old'), 'snapshot', 'the default isolation of an old client');
     await this.#load!.untilProgress();
   }

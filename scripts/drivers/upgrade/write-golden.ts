@@ -1,4 +1,8 @@
-/** Runs a release on the real disk, and packs what it has stored. test/engine/golden/released-files.ts describes the result. */
+/**
+ * Runs a release on the real disk, and packs what it has stored. test/engine/golden/released-files.ts describes the
+ * result.
+ */
+
 import { mkdirSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
@@ -11,13 +15,7 @@ import { range, type Run } from '../chaos/run.js';
 import { Testbed } from '../chaos/testbed.js';
 import { abandonLocks, LOCK_CUTS } from './abandoned-locks.js';
 import { beginHistory, writeHistory } from './change-history.js';
-import {
-  GOLDEN_CUT,
-  goldenRedisData,
-  GOLDEN_STAGES,
-  lastKeyOf,
-  writeGoldenStage,
-} from './golden-rows.js';
+import { GOLDEN_CUT, goldenRedisData, GOLDEN_STAGES, lastKeyOf, writeGoldenStage } from './golden-rows.js';
 import { embeddedOf, restore, TEXT } from './old-backups.js';
 
 interface Settings {
@@ -46,29 +44,30 @@ export async function test(run: Run, settings: Settings): Promise<void> {
   run.report['bytes'] = writeGolden(release, { writtenMs: Date.now(), token, clusterId, files });
 }
 
-/** Adds the files of a directory under the path `to`. A lock names a process of this machine, which no other machine could find dead. */
+/**
+ * Adds the files of a directory under the path `to`. A lock names a process of this machine, which no other machine
+ * could find dead.
+ */
 function pack(files: Files, directory: string, to: string): void {
   for (const name of readdirSync(directory, { recursive: true, encoding: 'utf8' }).sort()) {
     const path = join(directory, name);
-    if (statSync(path).isFile() && name !== 'LOCK')
-      files.push([`${to}/${name}`, readFileSync(path)]);
+    if (statSync(path).isFile() && name !== 'LOCK') files.push([`${to}/${name}`, readFileSync(path)]);
   }
 }
 
-/** Packs the workdir while it is open, as a kill would leave it: the last stage is only in the WAL. Returns the token of a watch. */
-async function writeEmbedded(
-  home: string,
-  { release, build }: Settings,
-  files: Files,
-): Promise<string | undefined> {
+/**
+ * Packs the workdir while it is open, as a kill would leave it: the last stage is only in the WAL. Returns the token of
+ * a watch.
+ */
+async function writeEmbedded(home: string, { release, build }: Settings, files: Files): Promise<string | undefined> {
   const [workdir, target] = [join(home, 'db'), join(home, 'backups')];
   mkdirSync(home);
   // Earlier releases have no encodings, but their writes take strings. Their only entry point is a module.
   const db = isAtLeast(release, '0.4')
     ? await embeddedOf(build).open(workdir, TEXT)
-    : ((await (
-        (await import(pathToFileURL(join(build, 'dist/index.js')).href)) as typeof Library
-      ).open(workdir)) as unknown as Library.Db<string, string>);
+    : ((await ((await import(pathToFileURL(join(build, 'dist/index.js')).href)) as typeof Library).open(
+        workdir,
+      )) as unknown as Library.Db<string, string>);
   const token = isAtLeast(release, '0.4') ? await beginHistory(db) : undefined;
   if (token !== undefined) await writeHistory(build, db, home, 0);
   await writeGoldenStage(db, release, 0);
@@ -91,14 +90,13 @@ async function writeCluster(bed: Testbed, settings: Settings, files: Files): Pro
   const { release, build } = settings;
   const target = join(run.home, 'cluster-backups');
   const flags = ['--cluster', cluster.addresses.join(','), '--to', target];
-  const follower = isAtLeast(release, '0.5.0')
-    ? startNokvOf(build, 'backup', 'follow', ...flags)
-    : undefined;
+  const follower = isAtLeast(release, '0.5.0') ? startNokvOf(build, 'backup', 'follow', ...flags) : undefined;
   const db = await bed.connect({ build, timeoutMs: 60_000 });
   for (const stage of range(GOLDEN_STAGES)) {
     await run.retry('writing rows', () => writeGoldenStage(db, release, stage));
-    if (follower !== undefined)
+    if (follower !== undefined) {
       await run.until('the target restores the rows', () => restoresStage(build, target, stage));
+    }
   }
   if (follower !== undefined) {
     follower.child.kill('SIGTERM');

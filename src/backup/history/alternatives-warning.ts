@@ -1,4 +1,5 @@
 /** Words the warning of a restore about the other answers that alternatives.ts has found. */
+
 import { timeText } from '../../base/text/time-text.js';
 import { formatBytes, formatCountOf } from '../../base/text/units.js';
 import { type FullBackup, isSameSource } from '../log/bases.js';
@@ -16,7 +17,10 @@ const ITEMS_SHOWN = 5;
 
 type Source = FullBackup['source'];
 
-/** Returns the warning that names the other answers, or undefined if there are none. @throws (rejects) the signal's reason */
+/**
+ * Returns the warning that names the other answers, or undefined if there are none. @throws (rejects) the signal's
+ * reason
+ */
 export async function alternativesWarning(
   inventory: TargetInventory,
   request: RestoreRequest,

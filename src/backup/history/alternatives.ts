@@ -1,38 +1,28 @@
 /**
- * The rule that keeps a restore from choosing silently between two histories: if the target offers another plausible answer to the
- * request, the result names that answer, and how to get it.
+ * The rule that keeps a restore from choosing silently between two histories: if the target offers another plausible
+ * answer to the request, the result names that answer, and how to get it.
  *
  *   request            another plausible answer
  *   a time             a log whose place among the logs contradicts that time, because a clock was wrong
- *   the latest state   whatever is not shown to be at most as new; changes that a copy of the source lacks; another source
+ *   the latest state   whatever is not shown to be at most as new; changes that a copy of the source lacks; another
+ *                      source
  *   no time, no id     the changes that were logged after the newest backup; a backup whose writes it lacks
  *
  * An id alone has one answer. With a time, it rules out the logs that do not start from that backup.
  * This module only searches; alternatives-warning.ts words the result.
  */
+
 import { NokvError } from '../../base/errors.js';
 import type { ObjectStore } from '../../base/object-store.js';
 import { readCatalog } from '../catalog.js';
 import { mayBeOfOneSource } from '../lineage.js';
-import {
-  forkPointOfBackup,
-  firstBase,
-  type FullBackup,
-  isSameSource,
-  preferredBases,
-} from '../log/bases.js';
+import { forkPointOfBackup, firstBase, type FullBackup, isSameSource, preferredBases } from '../log/bases.js';
 import type { Chain } from '../log/chain.js';
 import { windowsOf } from '../log/coverage.js';
 import type { TargetInventory } from '../log/inventory.js';
-import {
-  newerBackups,
-  newerChains,
-  restOfChain,
-  type UnreachableData,
-  unrecordedFiles,
-} from './newer-data.js';
-import { type ForkedState, lackedChains, startOfChain } from './omitted-changes.js';
 import { type LoggedState, planIn } from '../log/plan.js';
+import { newerBackups, newerChains, restOfChain, type UnreachableData, unrecordedFiles } from './newer-data.js';
+import { type ForkedState, lackedChains, startOfChain } from './omitted-changes.js';
 
 /** What the caller of a restore has asked for. */
 export interface RestoreRequest {
@@ -54,7 +44,10 @@ interface LogAlternative {
 /** Another plausible answer to a request. */
 export type Alternative =
   | { readonly kind: 'backup'; readonly backup: FullBackup }
-  /** A log that claims the requested time too. Unless `hasTime`, it cannot restore that time, and the advice leads to its end. */
+  /**
+   * A log that claims the requested time too. Unless `hasTime`, it cannot restore that time, and the advice leads to
+   * its end.
+   */
   | (LogAlternative & {
       readonly kind: 'overlapping-log';
       readonly isEarlier: boolean;
@@ -97,7 +90,9 @@ class Search {
     this.#own = inventory.chains.filter(({ source }) => isSameSource(source, backup.source));
   }
 
-  /** Only one follower writes to a target at a time, so with right clocks each chain ends before the next one begins. */
+  /**
+   * Only one follower writes to a target at a time, so with right clocks each chain ends before the next one begins.
+   */
   ofTime({ chain: chosen, timeMs }: LoggedState): Promise<Alternative[]> {
     const { chains } = this.#inventory;
     const backups = this.#isBaseNamed ? [this.#base] : this.#inventory.backups;
@@ -110,8 +105,9 @@ class Search {
       if (!claims) return undefined;
       const log = { kind: 'overlapping-log', chain, isEarlier } as const;
       const plan = await planIn(chain, backups, timeMs);
-      if (plan !== undefined)
+      if (plan !== undefined) {
         return { ...log, hasTime: true, advice: await this.#adviceAt(chain, plan.backup, timeMs) };
+      }
       if (this.#isBaseNamed) return undefined;
       return { ...log, hasTime: false, advice: await this.#adviceAtEnd(chain) };
     });
@@ -153,18 +149,16 @@ class Search {
     const later = foreign.filter(({ tip }) => (tip?.end.checkpointMs ?? 0) > createdMs);
     return [
       await this.#attempt(omitted),
-      backups
-        .filter((one) => one.id > this.#base.id || this.#isAhead(one, this.#base))
-        .map(otherBackup),
+      backups.filter((one) => one.id > this.#base.id || this.#isAhead(one, this.#base)).map(otherBackup),
       await this.#each(later, (one) => this.#otherLog(one)),
       unreadableChains.map(unreadable),
     ];
   }
 
   /**
-   * A restore continues with the sequence numbers of its base, so an earlier backup with a higher number has writes that the state lacks.
-   * If no log has those writes, the backup is compared with the sequence number at which the next chain began, because the state may have
-   * passed the backup's number since.
+   * A restore continues with the sequence numbers of its base, so an earlier backup with a higher number has writes
+   * that the state lacks. If no log has those writes, the backup is compared with the sequence number at which the next
+   * chain began, because the state may have passed the backup's number since.
    */
   #isAhead(backup: FullBackup, state: { readonly sequence: number }): boolean {
     const { id, source, sequence, run, forkPoint } = backup;
@@ -174,7 +168,8 @@ class Search {
     const index = this.#own.findLastIndex((chain) =>
       run === undefined ? chain.id === forkPoint?.chain : chain.tip?.end.run === run,
     );
-    // If no chain ends with the backup's run, a later follower has continued that chain, which therefore has the backup's writes.
+    // If no chain ends with the backup's run, a later follower has continued that chain, which therefore has the
+    // backup's writes.
     if (index < 0 && run !== undefined) return false;
     if ((this.#own[index]?.tip?.end.sequence ?? 0) >= sequence) return false;
     const next = this.#own.slice(index + 1).find(({ baseId = 0 }) => baseId > id);
@@ -182,8 +177,8 @@ class Search {
   }
 
   /**
-   * Returns the newest state of each other source that is not in `named`. Even an old one is plausible, because the restored source
-   * may be that of a program which has started on an empty volume.
+   * Returns the newest state of each other source that is not in `named`. Even an old one is plausible, because the
+   * restored source may be that of a program which has started on an empty volume.
    */
   async #otherSources(store: ObjectStore, named: ReadonlySet<string>): Promise<Alternative[]> {
     const { chains, backups, signal } = this.#inventory;
@@ -195,7 +190,8 @@ class Search {
       if (named.has(backup.source.id)) return undefined;
       const chain = chains.findLast(({ source }) => isSameSource(source, backup.source));
       if (chain !== undefined) return this.#otherLog(chain);
-      // Older backups of the other shape are what a migration leaves. Older builds gave one database several identities.
+      // Older backups of the other shape are what a migration leaves. Older builds gave one database several
+      // identities.
       if (backup.source.kind !== own.kind) return undefined;
       isOneSource ??= mayBeOfOneSource(await readCatalog(store, signal));
       return isOneSource ? undefined : otherBackup(backup);
@@ -227,16 +223,15 @@ class Search {
     const earlier = backups.filter(({ createdMs }) => createdMs <= (endMs ?? 0));
     const [base] = await preferredBases(chain, earlier.reverse());
     if (endMs === undefined || base === undefined) return 'no-base';
-    const isLatest =
-      !this.#isBaseNamed && chain === chains.at(-1) && this.#own.length === chains.length;
+    const isLatest = !this.#isBaseNamed && chain === chains.at(-1) && this.#own.length === chains.length;
     // A later backup may supersede the end of the log.
     const isLast = isLatest && backups.every(({ createdMs }) => createdMs <= endMs);
     return isLast ? 'latest' : this.#adviceAt(chain, base.backup, endMs);
   }
 
   /**
-   * An id and a time select the last chain that starts from that backup. If that is a later chain, then `chain` ended without a write
-   * after the backup, so the backup alone has its state.
+   * An id and a time select the last chain that starts from that backup. If that is a later chain, then `chain` ended
+   * without a write after the backup, so the backup alone has its state.
    */
   async #adviceAt(chain: Chain, backup: FullBackup, timeMs: number): Promise<Advice> {
     const { chains } = this.#inventory;

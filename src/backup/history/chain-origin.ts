@@ -1,4 +1,5 @@
 /** Computes the origin of a new chain (origin.ts) from the note of the workdir and the earlier chains of the target. */
+
 import { NokvError } from '../../base/errors.js';
 import type { ObjectStore } from '../../base/object-store.js';
 import { isSameSource } from '../log/bases.js';
@@ -21,8 +22,8 @@ export interface NewChain {
 }
 
 /**
- * Returns the origin that a follower stores with a new chain. An unreadable chain must not prevent a new one, so `lacks` then stays
- * undefined, and each restore computes it from the fork point.
+ * Returns the origin that a follower stores with a new chain. An unreadable chain must not prevent a new one, so
+ * `lacks` then stays undefined, and each restore computes it from the fork point.
  * @throws (rejects) the errors of the store that a retry may cure
  */
 export async function originOfChain(chain: NewChain): Promise<ChainOrigin> {
@@ -41,9 +42,7 @@ async function* ownChains({ store, signal, source, earlier }: NewChain): AsyncGe
   }
 }
 
-async function lineageOf(
-  chain: NewChain,
-): Promise<Pick<ChainOrigin, 'ancestors' | 'firstCounter'>> {
+async function lineageOf(chain: NewChain): Promise<Pick<ChainOrigin, 'ancestors' | 'firstCounter'>> {
   let ancestors = chain.note?.ancestors ?? [];
   let firstCounter = chain.counter;
   for (const id of chain.earlier.toReversed()) {

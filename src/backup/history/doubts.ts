@@ -37,17 +37,17 @@ export function idsWith(doubts: ReadonlyMap<number, Doubt>, ...kinds: readonly D
 }
 
 /** Returns one warning for each of the `kinds` that occurs. */
-export function warningsOf(
-  doubts: ReadonlyMap<number, Doubt>,
-  kinds: readonly Doubt[] = DOUBTS,
-): string[] {
+export function warningsOf(doubts: ReadonlyMap<number, Doubt>, kinds: readonly Doubt[] = DOUBTS): string[] {
   return kinds.flatMap((kind) => {
     const ids = idsWith(doubts, kind);
     return ids.length === 0 ? [] : [doubtText(kind, ids)];
   });
 }
 
-/** Returns the warnings about a whole target. They omit a recent backup, because every new backup is one for a few seconds. */
+/**
+ * Returns the warnings about a whole target. They omit a recent backup, because every new backup is one for a few
+ * seconds.
+ */
 export function lastingWarningsOf(doubts: ReadonlyMap<number, Doubt>): string[] {
   return warningsOf(
     doubts,

@@ -1,14 +1,18 @@
 /**
- * The fork point of a database is the point at which its history has left the change log. It is stored in the field `departure` of a
- * workdir's note, of a chain's origin and of a backup's record. The stored object has no `kind`, which follows from its fields.
+ * The fork point of a database is the point at which its history has left the change log. It is stored in the field
+ * `departure` of a workdir's note, of a chain's origin and of a backup's record. The stored object has no `kind`, which
+ * follows from its fields.
  */
+
 import { isJsonObject, type JsonObject } from '../../base/files/json-file.js';
 
 /** A follower is running, or was killed. */
 interface FollowingFork {
   readonly kind: 'following';
   readonly chain: string;
-  /** The follower's run, and the sequence number at which it opened the chain. Releases up to 0.9.0 do not record them. */
+  /**
+   * The follower's run, and the sequence number at which it opened the chain. Releases up to 0.9.0 do not record them.
+   */
   readonly opened?: { readonly run: string; readonly sequence: number } | undefined;
 }
 

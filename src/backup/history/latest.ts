@@ -1,10 +1,10 @@
 /** Decides which source and which time a restore of the latest state means, or refuses. */
+
 import { NokvError } from '../../base/errors.js';
 import { isForbidden } from '../../base/files/file-access.js';
 import type { ObjectStore } from '../../base/object-store.js';
 import { timeText } from '../../base/text/time-text.js';
 import { formatBytes } from '../../base/text/units.js';
-import { howToRestore } from './alternatives-warning.js';
 import { ABANDONED_MS, type FullBackup, isSameSource, lostBaseOf } from '../log/bases.js';
 import type { Chain } from '../log/chain.js';
 import { type CoveredWindow, windowsOf } from '../log/coverage.js';
@@ -13,6 +13,7 @@ import { counterOf } from '../log/layout.js';
 import { notCovered } from '../log/not-covered.js';
 import { type LoggedState, type Plan, planIn } from '../log/plan.js';
 import { hidingChainOf } from '../log/unreadable-log.js';
+import { howToRestore } from './alternatives-warning.js';
 
 const SOURCES_SHOWN = 10;
 
@@ -23,9 +24,11 @@ interface LogEnd {
 }
 
 /**
- * Returns the end of the last window, and its chain. It refuses if damage may hide later changes, because the caller would otherwise take
- * an older state for the last one. If the caller has named the full backup, only the chains that it is a base of count.
- * @throws (rejects) NokvError NOKV_NOT_FOUND if no log can be restored, NOKV_INVALID if no source can be chosen; CorruptionError
+ * Returns the end of the last window, and its chain. It refuses if damage may hide later changes, because the caller
+ * would otherwise take an older state for the last one. If the caller has named the full backup, only the chains that
+ * it is a base of count.
+ * @throws (rejects) NokvError NOKV_NOT_FOUND if no log can be restored, NOKV_INVALID if no source can be chosen;
+ * CorruptionError
  */
 export async function latestOf(
   inventory: TargetInventory,
@@ -44,9 +47,10 @@ export async function latestOf(
     if (timeMs !== undefined) {
       ends.push({ chain, timeMs });
       damage = undefined;
-    } else if (isBackupNamed) continue;
-    if (timeMs !== chain.tip?.end.checkpointMs)
-      damage ??= found.problems[0] ?? unreadableRecords[0];
+    } else if (isBackupNamed) {
+      continue;
+    }
+    if (timeMs !== chain.tip?.end.checkpointMs) damage ??= found.problems[0] ?? unreadableRecords[0];
   }
   const last = ends.at(-1);
   damage ??= await hidingChainOf(inventory, last?.chain);
@@ -63,8 +67,8 @@ export async function latestOf(
 }
 
 /**
- * The newest log alone does not decide between sources, because it may be that of a program which has started on an empty volume. Its
- * source must also descend from each other source, or have been logged before it.
+ * The newest log alone does not decide between sources, because it may be that of a program which has started on an
+ * empty volume. Its source must also descend from each other source, or have been logged before it.
  */
 async function mustOutrankOthers(
   { store, chains, backups }: TargetInventory,
@@ -74,16 +78,12 @@ async function mustOutrankOthers(
   const firstCounterOf = (ids: readonly string[]): number =>
     chains
       .filter(({ source }) => ids.includes(source.id))
-      .reduce(
-        (min, { id, origin }) => Math.min(min, origin?.firstCounter ?? counterOf(id)),
-        Infinity,
-      );
+      .reduce((min, { id, origin }) => Math.min(min, origin?.firstCounter ?? counterOf(id)), Infinity);
   const own = chains.filter(({ source }) => isSameSource(source, newest.source));
   const lineage = [newest.source.id, ...own.flatMap(({ origin }) => origin?.ancestors ?? [])];
   const first = firstCounterOf(lineage);
   const bySource = new Map(ends.map((end) => [end.chain.source.id, end]));
-  if ([...bySource.keys()].every((id) => lineage.includes(id) || first < firstCounterOf([id])))
-    return;
+  if ([...bySource.keys()].every((id) => lineage.includes(id) || first < firstCounterOf([id]))) return;
   const plans: Plan[] = [];
   for (const { chain, timeMs } of bySource.values()) {
     const plan = await planIn(chain, backups, timeMs);
@@ -113,7 +113,8 @@ export function severalSources({ location }: ObjectStore, plans: readonly Plan[]
 }
 
 /**
- * Refuses the end of a log if a later full backup of its source provably continues it, or was taken long after the follower stopped.
+ * Refuses the end of a log if a later full backup of its source provably continues it, or was taken long after the
+ * follower stopped.
  * @throws NokvError NOKV_INVALID
  */
 export function mustNotBeSuperseded(
@@ -121,7 +122,8 @@ export function mustNotBeSuperseded(
   { chain, backup, timeMs, end }: LoggedState,
   backups: readonly FullBackup[],
 ): void {
-  // A run sees only one history of a database (run-note.ts). Nothing gives that proof for a cluster's backup beyond the end of the log.
+  // A run sees only one history of a database (run-note.ts). Nothing gives that proof for a cluster's backup beyond the
+  // end of the log.
   const continues = ({ source, run, sequence }: FullBackup): boolean =>
     source.kind === 'database' && run === end.run && sequence > end.sequence;
   const newer = backups.findLast(

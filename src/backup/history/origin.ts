@@ -1,30 +1,21 @@
 /**
- * The origin of a history. A restored or copied database has the identity of its original, and a repaired one has a new identity, so
- * identities do not show how the chains of a target are related. A workdir therefore notes which logged changes it has, in
- * `changes/origin.json`. From that note, a follower computes the origin of each chain that it begins (chain-origin.ts).
+ * The origin of a history. A restored or copied database has the identity of its original, and a repaired one has a new
+ * identity, so identities do not show how the chains of a target are related. A workdir therefore notes which logged
+ * changes it has, in `changes/origin.json`. From that note, a follower computes the origin of each chain that it begins
+ * (chain-origin.ts).
  *
- * An origin never decides which changes a restore applies. It selects a source for "latest", tells which changes a state lacks, and lets
- * a restored database continue its chain.
- * A missing or malformed origin therefore counts as unknown. Releases up to 0.8.0 ignore both records.
+ * An origin never decides which changes a restore applies. It selects a source for "latest", tells which changes a
+ * state lacks, and lets a restored database continue its chain. A missing or malformed origin therefore counts as
+ * unknown. Releases up to 0.8.0 ignore both records.
  */
+
 import type { Fs } from '../../base/env.js';
 import { IoError } from '../../base/errors.js';
-import {
-  isJsonObject,
-  type JsonObject,
-  jsonLine,
-  readObjectFile,
-} from '../../base/files/json-file.js';
+import { isJsonObject, type JsonObject, jsonLine, readObjectFile } from '../../base/files/json-file.js';
 import { replaceTextSteps } from '../../base/files/replace-file.js';
 import { runOffThread, type SyncSteps } from '../../base/files/sync-steps.js';
 import { CHANGES_DIRECTORY, ORIGIN_NAME } from '../../engine/files/file-names.js';
-import {
-  decodeForkPoint,
-  encodeForkPoint,
-  type FollowerFork,
-  type ForkPoint,
-  isOfRestore,
-} from './fork-point.js';
+import { decodeForkPoint, encodeForkPoint, type FollowerFork, type ForkPoint, isOfRestore } from './fork-point.js';
 
 /** A history forgets its oldest ancestors beyond this number. */
 const ANCESTORS_MAX = 100;
@@ -38,7 +29,10 @@ export interface ChainPoint {
   readonly position: string;
 }
 
-/** States that a restored database had, at its own `sequence` and `position`, the state from which the chain goes on at `from`. */
+/**
+ * States that a restored database had, at its own `sequence` and `position`, the state from which the chain goes on at
+ * `from`.
+ */
 export interface Continuation {
   readonly from: ChainPoint;
   readonly sequence: number;
@@ -47,7 +41,10 @@ export interface Continuation {
 
 /** The full backup whose files a restore has read and verified. */
 export interface VerifiedBackup {
-  /** The location of the target. A mirror of a target has the same objects, but the restore says nothing about their state. */
+  /**
+   * The location of the target. A mirror of a target has the same objects, but the restore says nothing about their
+   * state.
+   */
   readonly target: string;
   readonly id: number;
 }
@@ -71,15 +68,18 @@ export interface ChainOrigin extends Pick<Origin, 'ancestors' | 'forkPoint'> {
   readonly firstCounter: number;
   /** The sequence number at which the chain began. */
   readonly sequence: number | undefined;
-  /** The ids of the earlier chains of this source that have changes which this history lacks. Undefined if one could not be read. */
+  /**
+   * The ids of the earlier chains of this source that have changes which this history lacks. Undefined if one could not
+   * be read.
+   */
   readonly lacks: readonly string[] | undefined;
 }
 
-/** Returns the fork point in a note that names one of these chains. Otherwise it returns that of a restore, or else the newest one. */
-export function forkPointIn(
-  note: Origin | undefined,
-  ids: ReadonlySet<string>,
-): ForkPoint | undefined {
+/**
+ * Returns the fork point in a note that names one of these chains. Otherwise it returns that of a restore, or else the
+ * newest one.
+ */
+export function forkPointIn(note: Origin | undefined, ids: ReadonlySet<string>): ForkPoint | undefined {
   const all = [note?.forkPoint, ...(note?.earlier ?? [])];
   return all.find((one) => ids.has(one?.chain ?? '')) ?? all.find(isOfRestore) ?? all[0];
 }
@@ -89,10 +89,8 @@ export function joinAncestors(...lists: readonly (readonly string[] | undefined)
 }
 
 const textOf = (json: unknown): string | undefined => (typeof json === 'string' ? json : undefined);
-const numberOf = (json: unknown): number | undefined =>
-  typeof json === 'number' ? json : undefined;
-const textsOf = (json: unknown): string[] =>
-  Array.isArray(json) ? json.flatMap((item) => textOf(item) ?? []) : [];
+const numberOf = (json: unknown): number | undefined => (typeof json === 'number' ? json : undefined);
+const textsOf = (json: unknown): string[] => (Array.isArray(json) ? json.flatMap((item) => textOf(item) ?? []) : []);
 
 /** Returns the field `origin` of a chain's object. */
 export function encodeChainOrigin(origin: ChainOrigin): object {
@@ -116,9 +114,7 @@ export function decodeChainOrigin(json: unknown): ChainOrigin | undefined {
 function decodeContinuation(json: unknown): Continuation | undefined {
   if (!isJsonObject(json) || !isJsonObject(json['from'])) return undefined;
   const [own, from] = [json, json['from']].map(({ sequence, position }) =>
-    typeof sequence === 'number' && typeof position === 'string'
-      ? { sequence, position }
-      : undefined,
+    typeof sequence === 'number' && typeof position === 'string' ? { sequence, position } : undefined,
   );
   const chain = textOf(json['from']['chain']);
   return own && from && chain !== undefined ? { from: { chain, ...from }, ...own } : undefined;
@@ -138,7 +134,10 @@ function readNote(fs: Fs, directory: string): JsonObject | undefined {
   }
 }
 
-/** A run keeps the point at which it first opened a chain, so a follower that retries does not rewrite the note each time. */
+/**
+ * A run keeps the point at which it first opened a chain, so a follower that retries does not rewrite the note each
+ * time.
+ */
 function isAlreadyNoted(noted: ForkPoint | undefined, next: FollowerFork): boolean {
   if (noted?.chain !== next.chain) return false;
   if (next.kind === 'stopped') return noted.kind === 'stopped' && noted.sequence === next.sequence;
@@ -151,20 +150,21 @@ export function notedDatabase(fs: Fs, workdir: string): string | undefined {
   return typeof database === 'string' ? database : undefined;
 }
 
-/** The note of one database. It names the identity of that database, so a note that an earlier database has left behind is ignored. */
+/**
+ * The note of one database. It names the identity of that database, so a note that an earlier database has left behind
+ * is ignored.
+ */
 export class OriginNote {
   readonly #fs: Fs;
   readonly #directory: string;
   readonly #database: string;
   readonly #run: (steps: SyncSteps) => Promise<void>;
 
-  /** In an open database, `run` must keep the steps apart from those of the change history, which deletes drafts in the same directory. */
-  constructor(
-    fs: Fs,
-    workdir: string,
-    database: string,
-    run: (steps: SyncSteps) => Promise<void> = runOffThread,
-  ) {
+  /**
+   * In an open database, `run` must keep the steps apart from those of the change history, which deletes drafts in the
+   * same directory.
+   */
+  constructor(fs: Fs, workdir: string, database: string, run: (steps: SyncSteps) => Promise<void> = runOffThread) {
     this.#run = run;
     this.#fs = fs;
     this.#directory = fs.join(workdir, CHANGES_DIRECTORY);
@@ -209,8 +209,9 @@ export class OriginNote {
 
   /**
    * Records that the database has the changes of a chain up to a fork point. `replaced` lists the chains of the same
-   * target, whose fork points this one replaces. The log must go on when the database's own disk is full, so a failure only removes the
-   * outdated note. This method creates no directory, because that would bring back a deleted workdir, which a restore then refuses.
+   * target, whose fork points this one replaces. The log must go on when the database's own disk is full, so a failure
+   * only removes the outdated note. This method creates no directory, because that would bring back a deleted workdir,
+   * which a restore then refuses.
    */
   advance(forkPoint: FollowerFork, replaced: readonly string[] = []): Promise<void> {
     return this.#run(this.#advanceSteps(forkPoint, replaced));

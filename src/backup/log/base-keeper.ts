@@ -1,8 +1,9 @@
 /**
- * Takes the full backups of a follower, while the log is being written: one whenever the chain has no base, and periodic ones. The keeper
- * learns from the target whether there is a base, as a restore would. It therefore also replaces a base that was deleted, or that a
- * missing chunk has cut off.
+ * Takes the full backups of a follower, while the log is being written: one whenever the chain has no base, and
+ * periodic ones. The keeper learns from the target whether there is a base, as a restore would. It therefore also
+ * replaces a base that was deleted, or that a missing chunk has cut off.
  */
+
 import type { Env } from '../../base/env.js';
 import { CorruptionError, NokvError } from '../../base/errors.js';
 import type { ObjectStore } from '../../base/object-store.js';
@@ -32,7 +33,9 @@ export interface KeeperHost {
   readonly originNote: OriginNote | undefined;
   /** The chain that is being written, or undefined after a gap. */
   chain(): string | undefined;
-  /** Takes a full backup, and resolves when the log has passed it. `isVerified` is that of `ChangeSource.fullBackup`. */
+  /**
+   * Takes a full backup, and resolves when the log has passed it. `isVerified` is that of `ChangeSource.fullBackup`.
+   */
   fullBackup(isVerified: boolean): Promise<void>;
   onChecked(): void;
   /** Makes the follower open the log again, which replaces a chain that cannot be read. */
@@ -147,10 +150,8 @@ export class BaseKeeper {
     if (span === undefined) return undefined;
     const { backups } = await readFullBackups(store, signal);
     const base = (await preferredBases(chain, backups.toReversed(), span.from))[0]?.backup;
-    if (base === undefined)
-      this.#isVerified = sharesVerifiedFiles(store, chain, this.#host.originNote?.read());
-    else if (chain.baseId === undefined)
-      await store.put(baseName(id, base.id), new Uint8Array(0), signal);
+    if (base === undefined) this.#isVerified = sharesVerifiedFiles(store, chain, this.#host.originNote?.read());
+    else if (chain.baseId === undefined) await store.put(baseName(id, base.id), new Uint8Array(0), signal);
     return base;
   }
 

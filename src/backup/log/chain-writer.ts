@@ -1,18 +1,22 @@
 /**
- * Appends to one chain of the change log. Each chunk is stored before the next one is begun, so a chain has no gaps. After any error
- * the outcome of the last put is unknown: the caller must drop the writer, and resume from what the target has.
+ * Appends to one chain of the change log. Each chunk is stored before the next one is begun, so a chain has no gaps.
+ * After any error the outcome of the last put is unknown: the caller must drop the writer, and resume from what the
+ * target has.
  *
- * The head is the only object that the writer replaces, and a store may limit how often that happens. The follower waits for the head's
- * turn before each round. The further chunks of a round do not wait: their head is postponed, and `stored` advances only with the head.
+ * The head is the only object that the writer replaces, and a store may limit how often that happens. The follower
+ * waits for the head's turn before each round. The further chunks of a round do not wait: their head is postponed, and
+ * `stored` advances only with the head.
  */
+
 import { TextEncoder } from 'node:util';
-import { EMPTY_BYTES } from '../../base/bytes/bytes.js';
-import { sleepUntilAborted, unlessAborted } from '../../base/time/aborted.js';
 import { ByteWriter } from '../../base/bytes/byte-writer.js';
+import { EMPTY_BYTES } from '../../base/bytes/bytes.js';
 import type { Env } from '../../base/env.js';
 import type { ObjectStore, TargetLock } from '../../base/object-store.js';
+import { sleepUntilAborted, unlessAborted } from '../../base/time/aborted.js';
 import type { RateLimiter } from '../../base/time/rate-limiter.js';
 import { newIdentity } from '../../engine/files/unique-identity.js';
+import type { ChainOrigin } from '../history/origin.js';
 import { type Chain, encodeChain } from './chain.js';
 import {
   BATCH_BYTES,
@@ -44,7 +48,6 @@ import {
   unprovenName,
 } from './layout.js';
 import { isOfUsers, type UsersEntry, usersEntryOf } from './logged-users.js';
-import type { ChainOrigin } from '../history/origin.js';
 
 /** A chunk of this size is stored even in the middle of a transaction. A single change is never split. */
 export const CHUNK_BYTES_MAX = 2 * BATCH_BYTES;
@@ -122,8 +125,8 @@ export class ChainWriter {
     // The previous writer may have stored the head, or the tip, a moment ago.
     writer.#noteHeadWrite();
     if (!chain.isHead(tip)) await writer.waitForHeadTurn();
-    // The head is about to be replaced, but it may be the only proof that a full backup belongs to the chain (bases.ts).
-    // Any other tip may not be durable, because its writer has stopped before the next head.
+    // The head is about to be replaced, but it may be the only proof that a full backup belongs to the chain
+    // (bases.ts). Any other tip may not be durable, because its writer has stopped before the next head.
     await put(parts, tip.name, bytes);
     writer.#number = tip.number + 1;
     writer.#previous = tip.sum;
@@ -134,7 +137,10 @@ export class ChainWriter {
     return writer;
   }
 
-  /** The stored checkpoint, or the start of the stretch of unknown time in which it lies. No time within a stretch can be restored. */
+  /**
+   * The stored checkpoint, or the start of the stretch of unknown time in which it lies. No time within a stretch can
+   * be restored.
+   */
   get coveredMs(): number {
     return Math.min(this.stored.checkpointMs, this.#unknown?.afterMs ?? Infinity);
   }
@@ -153,7 +159,10 @@ export class ChainWriter {
     return this.#hasChanges || this.#nonces.size > 0 || this.#unknown !== undefined;
   }
 
-  /** Waits until the store accepts the next head, without keeping the process alive. @throws (rejects) the reason of the signal */
+  /**
+   * Waits until the store accepts the next head, without keeping the process alive. @throws (rejects) the reason of the
+   * signal
+   */
   async waitForHeadTurn(): Promise<void> {
     const { env, signal } = this.#parts;
     while (this.#untilHeadTurnMs() > 0) {
@@ -228,8 +237,8 @@ export class ChainWriter {
   }
 
   /**
-   * Stores everything up to the last point, unless changes were added after it. An idle chain only gets a new head. If the store does
-   * not accept a head yet, a later call stores it.
+   * Stores everything up to the last point, unless changes were added after it. An idle chain only gets a new head. If
+   * the store does not accept a head yet, a later call stores it.
    */
   async flush(): Promise<void> {
     if (this.#point === undefined) return;
@@ -244,8 +253,8 @@ export class ChainWriter {
     let step = steps.next();
     for (; step.done !== true; step = steps.next()) await env.clock.nextTurn();
     const { info, bytes } = step.value;
-    // A busy follower keeps its buffer, because growing a new one causes a full garbage collection. A small chunk, the chunk of a very
-    // large value and an idle `flush` release it.
+    // A busy follower keeps its buffer, because growing a new one causes a full garbage collection. A small chunk, the
+    // chunk of a very large value and an idle `flush` release it.
     const isBusy = this.#body.length >= BATCH_BYTES && this.#body.bytes.length <= KEPT_BYTES_MAX;
     if (isBusy) this.#body.reset();
     else this.#body = new ByteWriter();
@@ -264,10 +273,12 @@ export class ChainWriter {
     await this.#storeHead();
   }
 
-  /** A mark is stored before its chunk, so that a crash cannot lose it. It names that chunk, and counts only together with it. */
+  /**
+   * A mark is stored before its chunk, so that a crash cannot lose it. It names that chunk, and counts only together
+   * with it.
+   */
   async #markNonces({ number, sum }: ChunkInfo): Promise<void> {
-    for (const nonce of this.#nonces)
-      await put(this.#parts, nonceName(this.chain, nonce, number, sum), EMPTY_BYTES);
+    for (const nonce of this.#nonces) await put(this.#parts, nonceName(this.chain, nonce, number, sum), EMPTY_BYTES);
     this.#nonces.clear();
   }
 
@@ -290,9 +301,7 @@ export class ChainWriter {
       unknown: this.#unknown,
       workdirFormat: this.#parts.workdirFormat?.(),
       reportsNonces: this.#parts.reportsNonces,
-      ...(this.#parts.run === NO_RUN
-        ? {}
-        : { isGapChecked: true, isCommitted: true, notesRun: true }),
+      ...(this.#parts.run === NO_RUN ? {} : { isGapChecked: true, isCommitted: true, notesRun: true }),
       reportsUsers: (this.#parts.run !== NO_RUN && this.#reportsUsers) || undefined,
       users: this.#users.length === 0 ? undefined : this.#users,
     };
@@ -313,11 +322,7 @@ export function markUnproven(parts: WriterParts, chain: string, sequence: number
   return put(parts, unprovenName(chain, sequence), EMPTY_BYTES);
 }
 
-async function put(
-  { store, lock, signal }: WriterParts,
-  name: string,
-  bytes: Uint8Array,
-): Promise<void> {
+async function put({ store, lock, signal }: WriterParts, name: string, bytes: Uint8Array): Promise<void> {
   await unlessAborted(lock.confirm(), signal);
   await store.put(name, bytes, signal);
 }

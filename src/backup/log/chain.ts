@@ -1,14 +1,17 @@
 /**
  * Reads one chain of the change log, without a lock and while its follower goes on.
  *
- * The chunks of a chain form a tree, because a follower that was killed or has lost its lock may leave a short branch behind. Every
- * path from a chunk back to the first one is a true history of the source. Readers therefore choose a last chunk, and walk backwards.
+ * The chunks of a chain form a tree, because a follower that was killed or has lost its lock may leave a short branch
+ * behind. Every path from a chunk back to the first one is a true history of the source. Readers therefore choose a
+ * last chunk, and walk backwards.
  *
  * Opening a chain and searching it list only a few folders, however long the chain is.
  */
+
 import { TextDecoder } from 'node:util';
 import { CorruptionError, FormatError, type NokvError } from '../../base/errors.js';
 import type { ObjectStore } from '../../base/object-store.js';
+import { type ChainOrigin, decodeChainOrigin, encodeChainOrigin } from '../history/origin.js';
 import { exists } from '../target/read-object.js';
 import { locationOf } from '../target/target.js';
 import type { LoggedTransaction, SourceIdentity, Stretch } from './change-source.js';
@@ -41,7 +44,6 @@ import {
   UNKNOWN_NAME,
   UNPROVEN_NAME,
 } from './layout.js';
-import { type ChainOrigin, decodeChainOrigin, encodeChainOrigin } from '../history/origin.js';
 
 const CACHED_FOLDERS = 64;
 
@@ -63,14 +65,14 @@ export interface ChainRecord {
   readonly origin: ChainOrigin | undefined;
 }
 
-export function encodeChain(
-  { kind, id, name, encrypted }: SourceIdentity,
-  origin?: ChainOrigin,
-): Uint8Array {
+export function encodeChain({ kind, id, name, encrypted }: SourceIdentity, origin?: ChainOrigin): Uint8Array {
   return versionedLine({ kind, id, name, origin: origin && encodeChainOrigin(origin), encrypted });
 }
 
-/** Returns undefined if the chain has just been pruned. @throws (rejects) CorruptionError, FormatError; the errors of the store */
+/**
+ * Returns undefined if the chain has just been pruned. @throws (rejects) CorruptionError, FormatError; the errors of
+ * the store
+ */
 export async function readChainRecord(
   store: ObjectStore,
   id: string,
@@ -125,7 +127,9 @@ export class Chain {
   endProblem: NokvError | undefined;
   readonly #store: ObjectStore;
   readonly #signal: AbortSignal | undefined;
-  /** Listings include the head as an ordinary chunk. Its content is kept, because the follower may replace the object. */
+  /**
+   * Listings include the head as an ordinary chunk. Its content is kept, because the follower may replace the object.
+   */
   #head: Chunk | undefined;
   readonly #folders = new Map<number, readonly ChunkInfo[]>();
   /** The names of the chunks that listings omit. */
@@ -150,18 +154,15 @@ export class Chain {
    * Returns undefined if the chain has just been pruned. `signal` applies to all later calls, too.
    * @throws (rejects) CorruptionError, FormatError; the errors of the store
    */
-  static async open(
-    store: ObjectStore,
-    id: string,
-    signal?: AbortSignal,
-  ): Promise<Chain | undefined> {
+  static async open(store: ObjectStore, id: string, signal?: AbortSignal): Promise<Chain | undefined> {
     const record = await readChainRecord(store, id, signal);
     if (record === undefined) return undefined;
     const chain = new Chain(store, id, record, signal);
     await chain.#readHead();
     await chain.#readMarks();
     await chain.#findTip();
-    // A stretch is marked before its chunks are written, so this second reading has the marks of all chunks up to the tip.
+    // A stretch is marked before its chunks are written, so this second reading has the marks of all chunks up to the
+    // tip.
     await chain.#readMarks();
     await chain.#checkHeadExists();
     return chain;
@@ -195,8 +196,7 @@ export class Chain {
     for (const { name } of await this.#store.listDirect(chainFolder(this.id), this.#signal)) {
       this.floor = Math.max(this.floor, Number(FLOOR_NAME.exec(name)?.[1] ?? 0));
       const [, after, before] = UNKNOWN_NAME.exec(name) ?? [];
-      if (after !== undefined)
-        this.unknown.push({ afterMs: Number(after), beforeMs: Number(before) });
+      if (after !== undefined) this.unknown.push({ afterMs: Number(after), beforeMs: Number(before) });
       const unproven = UNPROVEN_NAME.exec(name)?.[1];
       if (unproven !== undefined) this.unproven.add(Number(unproven));
       const [, nonce, number, sum = ''] = NONCE_NAME.exec(name) ?? [];
@@ -210,7 +210,10 @@ export class Chain {
     }
   }
 
-  /** The name of the mark proves the end. Its content is only a message, whose damage must not make the chain unreadable. */
+  /**
+   * The name of the mark proves the end. Its content is only a message, whose damage must not make the chain
+   * unreadable.
+   */
   async #readEndReason(): Promise<string> {
     try {
       return new TextDecoder().decode(await this.#store.get(endName(this.id), this.#signal));
@@ -249,8 +252,8 @@ export class Chain {
   }
 
   /**
-   * True if the log has recorded this nonce of a full backup. A mark does not count if its chunk was never stored, or if the follower has
-   * continued with another chunk, because the source may have been rolled back in between.
+   * True if the log has recorded this nonce of a full backup. A mark does not count if its chunk was never stored, or
+   * if the follower has continued with another chunk, because the source may have been rolled back in between.
    */
   async hasNonce(nonce: string): Promise<boolean> {
     const numbered = async (number: number): Promise<ChunkInfo[]> =>
@@ -295,7 +298,9 @@ export class Chain {
     return undefined;
   }
 
-  /** Binary search for the first closed chunk, from number `from` on, that satisfies a condition which then stays true. */
+  /**
+   * Binary search for the first closed chunk, from number `from` on, that satisfies a condition which then stays true.
+   */
   async first(isReached: (end: ChunkEnd) => boolean, from = 0): Promise<ClosedChunk | undefined> {
     if (this.tip === undefined) return undefined;
     let found: ClosedChunk | undefined;
@@ -305,8 +310,9 @@ export class Chain {
       const middle = Math.floor((low + high) / 2);
       let folder = middle;
       let closed: ClosedChunk[] = [];
-      for (; closed.length === 0 && folder <= high; folder++)
+      for (; closed.length === 0 && folder <= high; folder++) {
         closed = (await this.chunksIn(folder)).filter(isClosed).filter((one) => one.number >= from);
+      }
       const match = closed.find(({ end }) => isReached(end));
       if (match === undefined && closed.length > 0) low = folder;
       else high = middle - 1;
@@ -315,7 +321,10 @@ export class Chain {
     return found;
   }
 
-  /** Reads a chunk, and checks that it is the one that its name describes. @throws (rejects) CorruptionError, FormatError */
+  /**
+   * Reads a chunk, and checks that it is the one that its name describes. @throws (rejects) CorruptionError,
+   * FormatError
+   */
   async read({ name }: ChunkInfo, signal = this.#signal): Promise<Chunk> {
     if (name === this.#head?.info.name) return this.#head;
     const file = this.locationOf(name);
@@ -328,7 +337,10 @@ export class Chain {
     throw corruptLog(`it does not match its name, but holds ${what}`, file);
   }
 
-  /** Reads a chunk that the caller can do without. Returns undefined if it is missing or corrupt, which `verify` reports. */
+  /**
+   * Reads a chunk that the caller can do without. Returns undefined if it is missing or corrupt, which `verify`
+   * reports.
+   */
   async readIfIntact(info: ChunkInfo): Promise<DecodedChunk | undefined> {
     try {
       const chunk = await this.read(info);
@@ -360,21 +372,18 @@ export class Chain {
 
 function furthest(chunks: readonly ChunkInfo[]): ClosedChunk | undefined {
   const ascending = (a: ClosedChunk, b: ClosedChunk): number =>
-    a.end.checkpointMs - b.end.checkpointMs ||
-    a.end.sequence - b.end.sequence ||
-    a.number - b.number;
+    a.end.checkpointMs - b.end.checkpointMs || a.end.sequence - b.end.sequence || a.number - b.number;
   return chunks.filter(isClosed).sort(ascending).at(-1);
 }
 
 function recordOf(bytes: Uint8Array, file: string): ChainRecord {
-  const { kind, id, name, origin, encrypted } = versionedJson(bytes, file) as Readonly<
-    Record<string, unknown>
-  >;
+  const { kind, id, name, origin, encrypted } = versionedJson(bytes, file) as Readonly<Record<string, unknown>>;
   const isKind = kind === 'database' || kind === 'cluster';
-  if (isKind && typeof id === 'string' && typeof name === 'string')
+  if (isKind && typeof id === 'string' && typeof name === 'string') {
     return {
       source: { kind, id, name, ...(encrypted === true ? { encrypted } : {}) },
       origin: decodeChainOrigin(origin),
     };
+  }
   throw corruptLog('the log does not name its source', file);
 }

@@ -5,9 +5,10 @@
  *   body     entries: a type byte, and then varints and byte strings
  *   sum      CRC-32 of both, u32 little-endian
  *
- * A chunk's name repeats its number, its sum and the sum of its predecessor. A listing therefore shows how the chunks connect, and two
- * different chunks never have the same name: a late or repeated put cannot replace anything.
+ * A chunk's name repeats its number, its sum and the sum of its predecessor. A listing therefore shows how the chunks
+ * connect, and two different chunks never have the same name: a late or repeated put cannot replace anything.
  */
+
 import { TextEncoder } from 'node:util';
 import { ByteReader } from '../../base/bytes/byte-reader.js';
 import type { ByteWriter } from '../../base/bytes/byte-writer.js';
@@ -50,15 +51,24 @@ export interface ChunkHeader {
   readonly workdirFormat?: number | undefined;
   /** See `ChangeSource.reportsNonces`. */
   readonly reportsNonces?: boolean | undefined;
-  /** True in the log of a database, unless a release wrote the chunk whose follower could miss an ingest (sequence-holes.ts). */
+  /**
+   * True in the log of a database, unless a release wrote the chunk whose follower could miss an ingest
+   * (sequence-holes.ts).
+   */
   readonly isGapChecked?: boolean | undefined;
-  /** True in the log of a database, unless a release wrote the chunk whose follower could log a pending ingest (early-ingests.ts). */
+  /**
+   * True in the log of a database, unless a release wrote the chunk whose follower could log a pending ingest
+   * (early-ingests.ts).
+   */
   readonly isCommitted?: boolean | undefined;
   /** The changes of a workdir's users, in commit order (logged-users.ts). Absent if there are none. */
   readonly users?: readonly UsersEntry[] | undefined;
   /** True if `users` lacks no change since the preceding chunk. Releases up to 0.9.0 do not log the users. */
   readonly reportsUsers?: boolean | undefined;
-  /** True in the log of a database, unless a release wrote the chunk whose follower does not note its run in the workdir's origin file. */
+  /**
+   * True in the log of a database, unless a release wrote the chunk whose follower does not note its run in the
+   * workdir's origin file.
+   */
   readonly notesRun?: boolean | undefined;
 }
 
@@ -117,10 +127,7 @@ export function encodeChunk(header: ChunkHeader, body: Uint8Array): Chunk {
 }
 
 /** Pauses before each step of a large body, because copying it to new memory at once would block the event loop. */
-export function* encodeChunkSteps(
-  header: ChunkHeader,
-  body: Uint8Array,
-): Generator<void, Chunk, void> {
+export function* encodeChunkSteps(header: ChunkHeader, body: Uint8Array): Generator<void, Chunk, void> {
   const line = versionedLine(header);
   const length = line.length + body.length;
   const bytes = new Uint8Array(length + SUM_BYTES);
@@ -139,13 +146,16 @@ export function* encodeChunkSteps(
 /** Checks the sum and decodes the header. `file` names the chunk in errors. @throws CorruptionError, FormatError */
 export function decodeChunk(bytes: Uint8Array, file: string): Chunk {
   const length = bytes.length - SUM_BYTES;
-  if (length <= 0 || crc32(bytes, 0, length) !== readU32(bytes, length))
+  if (length <= 0 || crc32(bytes, 0, length) !== readU32(bytes, length)) {
     throw corruptLog('checksum of the log chunk differs', file);
+  }
   const header = versionedJson(bytes.subarray(0, bytes.indexOf(0x0a)), file) as ChunkHeader;
   return { header, info: infoOf(header, bytes), bytes };
 }
 
-/** The keys and values are views of the chunk's bytes. The changes include those of the users. @throws CorruptionError */
+/**
+ * The keys and values are views of the chunk's bytes. The changes include those of the users. @throws CorruptionError
+ */
 export function transactionsOf({ header, bytes }: Chunk, file: string): LoggedTransaction[] {
   const reader = new ByteReader(bytes, bytes.indexOf(0x0a) + 1, bytes.length - SUM_BYTES);
   const transactions: LoggedTransaction[] = [];
@@ -174,15 +184,11 @@ function readChange(reader: ByteReader, type: number): LoggedChange {
   const family = reader.u8();
   const key = reader.sized();
   if (type === DELETE) return { type: 'del', family, key };
-  if (type === PUT)
-    return { type: 'put', family, key, expiresAt: reader.read(), value: reader.sized() };
+  if (type === PUT) return { type: 'put', family, key, expiresAt: reader.read(), value: reader.sized() };
   return { type: 'deleteRange', family, start: key, end: reader.optional() };
 }
 
-function infoOf(
-  { chain, number, previous, run, point }: ChunkHeader,
-  bytes: Uint8Array,
-): ChunkInfo {
+function infoOf({ chain, number, previous, run, point }: ChunkHeader, bytes: Uint8Array): ChunkInfo {
   const sum = readU32(bytes, bytes.length - SUM_BYTES);
   const end = point && { checkpointMs: point.checkpointMs, sequence: point.sequence, run };
   const ending = end === undefined ? '' : `-${end.checkpointMs}-${end.sequence}-${run}`;
@@ -191,8 +197,7 @@ function infoOf(
   return { name, bytes: bytes.length, number, previous, sum, end };
 }
 
-const NAME =
-  /\/(\d{10,15})-([0-9a-f]{8})-([0-9a-f]{8})(?:-(\d{1,16})-(\d{1,16})-([0-9a-f]{1,16}))?\.chunk$/;
+const NAME = /\/(\d{10,15})-([0-9a-f]{8})-([0-9a-f]{8})(?:-(\d{1,16})-(\d{1,16})-([0-9a-f]{1,16}))?\.chunk$/;
 
 /** Returns undefined for an object that is not a chunk. */
 export function parseChunkName({ name, bytes }: StoredObject): ChunkInfo | undefined {
@@ -205,10 +210,7 @@ export function parseChunkName({ name, bytes }: StoredObject): ChunkInfo | undef
     number: Number(number),
     previous: Number.parseInt(previous, 16),
     sum: Number.parseInt(sum, 16),
-    end:
-      run === undefined
-        ? undefined
-        : { checkpointMs: Number(checkpointMs), sequence: Number(sequence), run },
+    end: run === undefined ? undefined : { checkpointMs: Number(checkpointMs), sequence: Number(sequence), run },
   };
 }
 

@@ -1,18 +1,22 @@
 /**
- * Computes the windows of time that a target can restore. A window begins with a full backup, and ends with the log, at a missing chunk,
- * or at a stretch with writes of unknown time.
+ * Computes the windows of time that a target can restore. A window begins with a full backup, and ends with the log, at
+ * a missing chunk, or at a stretch with writes of unknown time.
  */
+
 import type { Env } from '../../base/env.js';
 import type { NokvError } from '../../base/errors.js';
 import type { ObjectStore } from '../../base/object-store.js';
+import { lastingWarningsOf } from '../history/doubts.js';
 import { doubtsOf, firstBase, type FullBackup, lostBaseOf, readFullBackups } from './bases.js';
 import { type Chain, chainIds, openChains } from './chain.js';
 import type { SourceIdentity, Stretch } from './change-source.js';
 import type { ChunkInfo, ClosedChunk } from './chunk.js';
-import { lastingWarningsOf } from '../history/doubts.js';
 import { FOLDER_CHUNKS } from './layout.js';
 
-/** Without a full verification, only this many of a chain's newest chunks are checked for presence. That is about four hours of writes. */
+/**
+ * Without a full verification, only this many of a chain's newest chunks are checked for presence. That is about four
+ * hours of writes.
+ */
 const RECENT_CHUNKS = 16 * FOLDER_CHUNKS;
 
 /** Every time from `fromMs` to `toMs`, both included, can be restored. */
@@ -31,7 +35,10 @@ export interface LogCoverage {
   readonly endReason: string | undefined;
   /** The missing and corrupt objects that were found. */
   readonly problems: readonly NokvError[];
-  /** Names the full backups that may not have the history of the log, and the holes that `verify` finds. Absent if there are none. */
+  /**
+   * Names the full backups that may not have the history of the log, and the holes that `verify` finds. Absent if there
+   * are none.
+   */
   readonly warnings?: readonly string[];
 }
 
@@ -105,10 +112,7 @@ export async function windowsOf(
 }
 
 /** Yields the spans of a chain, newest first. The chunks beyond `depth` are assumed to be present. */
-export async function* spansOf(
-  chain: Chain,
-  depth = RECENT_CHUNKS,
-): AsyncGenerator<Span, void, void> {
+export async function* spansOf(chain: Chain, depth = RECENT_CHUNKS): AsyncGenerator<Span, void, void> {
   if (chain.tip === undefined) return;
   const horizon = Math.max(chain.floor, chain.tip.number - depth);
   // A verification may have excluded the tip.

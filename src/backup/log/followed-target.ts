@@ -1,10 +1,11 @@
 /**
- * The target of a running follower. A path or a URL can come to lead to another place: a disk is unmounted or swapped, or a bucket is
- * emptied. Each change therefore first proves that the target still has the follower's chain, whose id is random. Without that proof, the
- * follower would start a new target on the bare mount point, and report no lag.
+ * The target of a running follower. A path or a URL can come to lead to another place: a disk is unmounted or swapped,
+ * or a bucket is emptied. Each change therefore first proves that the target still has the follower's chain, whose id
+ * is random. Without that proof, the follower would start a new target on the bare mount point, and report no lag.
  *
  * The full backups of the follower must use the same instance.
  */
+
 import { NokvError } from '../../base/errors.js';
 import type { ObjectSource, ObjectStore, TargetLock } from '../../base/object-store.js';
 import { ForwardingStore } from '../target/forwarding-store.js';
@@ -23,7 +24,8 @@ export class FollowedTarget extends ForwardingStore {
   async mustBeSame(signal: AbortSignal | undefined): Promise<void> {
     const { chain, inner } = this;
     if (chain === undefined || (await exists(inner, chainName(chain), signal))) return;
-    // If only that object is lost, the mark of the base is proof too. The head is not, because a put may just have reached the wrong place.
+    // If only that object is lost, the mark of the base is proof too. The head is not, because a put may just have
+    // reached the wrong place.
     const marks = await inner.listDirect(chainFolder(chain), signal);
     if (marks.some(({ name }) => BASE_NAME.test(name))) return;
     // A prune may remove a chain as soon as the next one has begun.
@@ -50,7 +52,9 @@ export class FollowedTarget extends ForwardingStore {
     await super.putFrom(name, source, signal);
   }
 
-  /** An object counts as missing only in the right target. The follower would otherwise give up its chain or its base. */
+  /**
+   * An object counts as missing only in the right target. The follower would otherwise give up its chain or its base.
+   */
   override async get(name: string, signal?: AbortSignal): Promise<Uint8Array | undefined> {
     const bytes = await super.get(name, signal);
     if (bytes === undefined) await this.mustBeSame(signal);

@@ -24,38 +24,36 @@
  *   so a restore never replays across a gap.
  * - `checkpoint` resolves only when the current chain has a base and covers the time of the call (`#publish`).
  */
+
 import { setMaxListeners } from 'node:events';
-import { unlessAborted } from '../../base/time/aborted.js';
 import type { Env } from '../../base/env.js';
 import { ClosedError, CorruptionError, hasCode, IoError, NokvError } from '../../base/errors.js';
 import type { ObjectStore, TargetLock, TargetSealing } from '../../base/object-store.js';
+import { ThrottledLog } from '../../base/throttled-log.js';
+import { unlessAborted } from '../../base/time/aborted.js';
 import { backoffMs } from '../../base/time/backoff.js';
 import { RateLimiter } from '../../base/time/rate-limiter.js';
-import { ThrottledLog } from '../../base/throttled-log.js';
+import type { FollowerStats } from '../../engine/backup-log-stats.js';
+import { originOfChain } from '../history/chain-origin.js';
+import { restoredPointOf } from '../history/continuation.js';
+import { isOfRestore } from '../history/fork-point.js';
+import { mustNotEndEarly } from '../history/old-releases/early-ingests.js';
+import type { OriginNote } from '../history/origin.js';
 import { ensureTarget } from '../target/target.js';
 import { BaseKeeper } from './base-keeper.js';
 import { backupsOf, isSameSource, readFullBackups } from './bases.js';
-import { originOfChain } from '../history/chain-origin.js';
-import {
-  ChainWriter,
-  CHUNK_BYTES_MAX,
-  endChain,
-  markUnproven,
-  type WriterParts,
-} from './chain-writer.js';
+import { ChainWriter, CHUNK_BYTES_MAX, endChain, markUnproven, type WriterParts } from './chain-writer.js';
 import { Chain, chainIds } from './chain.js';
 import { BATCH_BYTES, type ChangeSource } from './change-source.js';
 import { NO_RUN } from './chunk.js';
-import type { FollowerStats } from '../../engine/backup-log-stats.js';
-import { mustNotEndEarly } from '../history/old-releases/early-ingests.js';
 import { FollowedTarget } from './followed-target.js';
 import { counterOf, LOG_FOLDER } from './layout.js';
-import { restoredPointOf } from '../history/continuation.js';
-import { isOfRestore } from '../history/fork-point.js';
-import type { OriginNote } from '../history/origin.js';
 import { Pause } from './pause.js';
 
-/** An embedded database yields small batches. They fill a chunk to this size, so that the follower keeps up on a slow disk. */
+/**
+ * An embedded database yields small batches. They fill a chunk to this size, so that the follower keeps up on a slow
+ * disk.
+ */
 const FULL_CHUNK_BYTES = (7 * CHUNK_BYTES_MAX) / 8;
 
 const CHUNK_EVERY_MS = 1000;
@@ -63,7 +61,10 @@ const CHUNK_EVERY_MS = 1000;
 const IDLE_EVERY_MS = 3000;
 const RETRY_FIRST_MS = 250;
 const RETRY_MAX_MS = 4000;
-/** Each gap costs a full backup, so gaps that follow each other within this time are answered with growing pauses, up to this time. */
+/**
+ * Each gap costs a full backup, so gaps that follow each other within this time are answered with growing pauses, up to
+ * this time.
+ */
 const GAP_PAUSE_MAX_MS = 600_000;
 const START_WAIT_MS = 3000;
 export const STOP_TIMEOUT_MS = 10_000;
@@ -78,27 +79,35 @@ export interface FollowerOptions {
   readonly signal?: AbortSignal | undefined;
   /** If false, the follower keeps the process alive only while a caller waits for it. Default true. */
   readonly keepsAlive?: boolean | undefined;
-  /** If true, the follower also starts while the target is down, full or slow, for a server that must not depend on its backups. */
+  /**
+   * If true, the follower also starts while the target is down, full or slow, for a server that must not depend on its
+   * backups.
+   */
   readonly outlastsOutage?: boolean | undefined;
   /**
-   * Writes the users of a workdir again, so that the log records them. The follower calls it before it continues a chain whose last
-   * chunk does not report the users (logged-users.ts). It never rejects.
+   * Writes the users of a workdir again, so that the log records them. The follower calls it before it continues a
+   * chain whose last chunk does not report the users (logged-users.ts). It never rejects.
    */
   readonly rewriteUsers?: (() => Promise<void>) | undefined;
   /** The origin file in the workdir of a database (origin.ts). Undefined for a cluster. */
   readonly originNote?: OriginNote | undefined;
-  /** Called with the wall time of the newest state that the target can restore, whenever the follower has confirmed one. */
+  /**
+   * Called with the wall time of the newest state that the target can restore, whenever the follower has confirmed one.
+   */
   readonly onRestorable?: ((checkpointMs: number) => void) | undefined;
 }
 
 export interface LogFollower {
-  /** Resolves when the follower has ended and released its lock. It rejects only after an error that is not a NokvError. */
+  /**
+   * Resolves when the follower has ended and released its lock. It rejects only after an error that is not a NokvError.
+   */
   readonly done: Promise<void>;
   /** Returns the lag and the counters of the follower. */
   stats(): FollowerStats;
   /**
-   * Waits until the target can restore everything that was written before the call. It resolves to a time for the option `at` of
-   * `restoreBackup` that has this state. It waits for the first full backup, and through outages of the target.
+   * Waits until the target can restore everything that was written before the call. It resolves to a time for the
+   * option `at` of `restoreBackup` that has this state. It waits for the first full backup, and through outages of the
+   * target.
    * @throws NOKV_CLOSED if the follower ends first.
    */
   checkpoint(options?: {
@@ -113,8 +122,8 @@ export interface LogFollower {
 }
 
 /**
- * Locks the log of a target, and continues its newest chain or begins one. Later errors are logged and retried until the follower is
- * stopped. The caller closes the store and the source after `done`.
+ * Locks the log of a target, and continues its newest chain or begins one. Later errors are logged and retried until
+ * the follower is stopped. The caller closes the store and the source after `done`.
  * @throws (rejects) LockedError if another follower is running; the errors of the store and the source
  */
 export async function startFollower(
@@ -195,7 +204,10 @@ class Follower implements LogFollower {
     });
   }
 
-  /** Opens the log and starts the loops. The process stays alive meanwhile, because `#open` may wait only on an unreferenced timer. */
+  /**
+   * Opens the log and starts the loops. The process stays alive meanwhile, because `#open` may wait only on an
+   * unreferenced timer.
+   */
   async start(): Promise<void> {
     this.#isStarting = true;
     void this.#keepAlive();
@@ -235,8 +247,7 @@ class Follower implements LogFollower {
   #unlessOutage(opening: Promise<unknown>): Promise<void> {
     return new Promise((resolve, reject) => {
       const timer = this.#env.clock.setTimer(START_WAIT_MS, resolve);
-      const fail = (error: Error): void =>
-        error instanceof NokvError && error.retryable ? resolve() : reject(error);
+      const fail = (error: Error): void => (error instanceof NokvError && error.retryable ? resolve() : reject(error));
       void opening.finally(() => timer.cancel()).then(() => resolve(), fail);
     });
   }
@@ -261,14 +272,15 @@ class Follower implements LogFollower {
     try {
       if (this.#abort.signal.aborted) return;
       await this.checkpoint();
-      // The origin file records the last logged sequence number, so a copy of this workdir can detect later writes of the original.
-      // The follower ends before the file is durable, or it would log later changes meanwhile.
-      if (this.#writer !== undefined)
+      // The origin file records the last logged sequence number, so a copy of this workdir can detect later writes of
+      // the original. The follower ends before the file is durable, or it would log later changes meanwhile.
+      if (this.#writer !== undefined) {
         noting = this.#options.originNote?.advance({
           kind: 'stopped',
           chain: this.#writer.chain,
           sequence: this.#writer.stored.sequence,
         });
+      }
     } finally {
       timer.cancel();
       this.#end();
@@ -307,9 +319,7 @@ class Follower implements LogFollower {
     if (this.#isKeptAlive) return;
     this.#isKeptAlive = true;
     const isWanted = (): boolean =>
-      this.#isStarting ||
-      this.#options.keepsAlive !== false ||
-      [...this.#waiters].some((one) => one.needsBase);
+      this.#isStarting || this.#options.keepsAlive !== false || [...this.#waiters].some((one) => one.needsBase);
     while (!this.#abort.signal.aborted && isWanted()) await this.#env.clock.sleep(ALIVE_SLEEP_MS);
     this.#isKeptAlive = false;
   }
@@ -324,8 +334,9 @@ class Follower implements LogFollower {
     const startMs = clock.monotonicMs();
     try {
       if (this.#store.sealing !== undefined) await this.#keepKeyFiles(this.#store.sealing);
-      if (!(await this.#round(this.#writer ?? (await this.#open()))))
+      if (!(await this.#round(this.#writer ?? (await this.#open())))) {
         return backoffMs(this.#quickGaps - 1, CHUNK_EVERY_MS, GAP_PAUSE_MAX_MS);
+      }
       if (this.#failures > 0) this.#env.log.write('info', 'change log is written again', {});
       this.#failures = 0;
       if (this.#isAwaited()) return backoffMs(++this.#polls, 1, RETRY_FIRST_MS);
@@ -335,8 +346,8 @@ class Follower implements LogFollower {
       if (!(error instanceof NokvError)) throw error;
       this.#writer = undefined;
       this.#warn('change log not written; will retry', error);
-      // ESTALE means that the locked directory was removed or replaced. Every call in it fails until the lock is released.
-      // The open lock file of a target that has disappeared would keep its disk busy.
+      // ESTALE means that the locked directory was removed or replaced. Every call in it fails until the lock is
+      // released. The open lock file of a target that has disappeared would keep its disk busy.
       const isLost = hasCode(error, 'NOKV_LOCKED') || hasCode(error, 'NOKV_NOT_FOUND');
       if (isLost || (error instanceof IoError && error.errno === 'ESTALE')) {
         await this.#lock?.release();
@@ -349,13 +360,13 @@ class Follower implements LogFollower {
   /** Stores changes until the source has no more. Returns false after a gap. */
   async #round(writer: ChainWriter): Promise<boolean> {
     const { clock } = this.#env;
-    // The target may limit how often the chain's head is replaced. That wait comes before the source is read, so that the
-    // next head also serves the waiters that arrive meanwhile.
+    // The target may limit how often the chain's head is replaced. That wait comes before the source is read, so that
+    // the next head also serves the waiters that arrive meanwhile.
     await writer.waitForHeadTurn();
-    // A checkpoint excludes the current millisecond. Without this pause, a waiter from that millisecond would need a second head.
+    // A checkpoint excludes the current millisecond. Without this pause, a waiter from that millisecond would need a
+    // second head.
     const isPaced = (this.#store.rewriteIntervalMs ?? 0) > 0;
-    if (isPaced && [...this.#waiters].some(({ timeMs }) => timeMs === clock.nowMs()))
-      await clock.sleep(2);
+    if (isPaced && [...this.#waiters].some(({ timeMs }) => timeMs === clock.nowMs())) await clock.sleep(2);
     const fullBytes = this.#source.identity.kind === 'database' ? FULL_CHUNK_BYTES : BATCH_BYTES;
     for (let hasMore = true; hasMore;) {
       let batch;
@@ -398,7 +409,10 @@ class Follower implements LogFollower {
     return sealing.keepKeyFiles(isForced, this.#abort.signal);
   }
 
-  /** Continues the newest chain if it belongs to the source and the source still has its changes. Otherwise it begins a chain. */
+  /**
+   * Continues the newest chain if it belongs to the source and the source still has its changes. Otherwise it begins a
+   * chain.
+   */
   async #open(): Promise<ChainWriter> {
     const { signal } = this.#abort;
     await this.#store.mustBeSame(signal);
@@ -409,10 +423,7 @@ class Follower implements LogFollower {
     const resumed = newest === undefined ? undefined : await this.#resume(newest);
     const writer = resumed ?? (await this.#begin(earlier));
     const opened = { run: this.#source.run ?? NO_RUN, sequence: writer.stored.sequence };
-    await this.#options.originNote?.advance(
-      { kind: 'following', chain: writer.chain, opened },
-      earlier,
-    );
+    await this.#options.originNote?.advance({ kind: 'following', chain: writer.chain, opened }, earlier);
     const isNew = writer.chain !== this.#chain;
     this.#writer = writer;
     this.#chain = writer.chain;
@@ -424,8 +435,8 @@ class Follower implements LogFollower {
   }
 
   /**
-   * Locks the log. A restored database gets another hint than to wait for the lock, because the holder may be its original,
-   * which has gone on writing.
+   * Locks the log. A restored database gets another hint than to wait for the lock, because the holder may be its
+   * original, which has gone on writing.
    */
   async #lockLog(): Promise<TargetLock> {
     try {
@@ -465,8 +476,9 @@ class Follower implements LogFollower {
       if (!isSameSource(chain.source, this.#source.identity)) return undefined;
       await mustNotEndEarly(chain, chain.tip);
       const { rewriteUsers } = this.#options;
-      if (rewriteUsers !== undefined && (await chain.read(chain.tip)).header.reportsUsers !== true)
+      if (rewriteUsers !== undefined && (await chain.read(chain.tip)).header.reportsUsers !== true) {
         await rewriteUsers();
+      }
       writer = await ChainWriter.resume(this.#writerParts(), chain, chain.tip);
     } catch (error) {
       if (!(error instanceof CorruptionError) && !hasCode(error, 'NOKV_HISTORY_GONE')) throw error;
@@ -492,7 +504,8 @@ class Follower implements LogFollower {
     const restored = await restoredPointOf({ store, signal, source, chain, tip }, note);
     await this.#source.resume(restored ?? tip, signal);
     if (restored === undefined) return;
-    // The original may have had later writes that were never logged, so the log must not claim a state for the time in between.
+    // The original may have had later writes that were never logged, so the log must not claim a state for the time in
+    // between.
     const unknown = { afterMs: tip.checkpointMs, beforeMs: this.#env.clock.nowMs() };
     await writer.add({ transactions: [], point: undefined, hasMore: true, unknown });
     const fields = { target: store.location };
@@ -500,16 +513,17 @@ class Follower implements LogFollower {
   }
 
   /**
-   * Marks the full backups beyond the end of the log that may not be part of the source's history. The source may have been
-   * rolled back to a state between that end and such a backup, which the log cannot notice.
+   * Marks the full backups beyond the end of the log that may not be part of the source's history. The source may have
+   * been rolled back to a state between that end and such a backup, which the log cannot notice.
    */
   async #excludeUnproven(chain: Chain, position: number): Promise<void> {
     if (this.#source.mayHaveLost === undefined) return;
     const { backups } = await readFullBackups(this.#store, this.#abort.signal);
     // Backups with the same sequence number share one mark, which the store may refuse to write twice in a row.
     const sequences = new Set<number>();
-    for (const { sequence, createdMs } of backupsOf(chain, backups))
+    for (const { sequence, createdMs } of backupsOf(chain, backups)) {
       if (sequence > position && this.#source.mayHaveLost(createdMs)) sequences.add(sequence);
+    }
     for (const sequence of sequences) await markUnproven(this.#writerParts(), chain.id, sequence);
   }
 
@@ -522,12 +536,13 @@ class Follower implements LogFollower {
     this.#counts.gaps++;
     this.#lastError = message;
     const fields = { target: this.#store.location, message };
-    if (!this.#isRestored())
+    if (!this.#isRestored()) {
       this.#env.log.write('warn', 'change log has a gap; a new full backup follows', fields);
-    else
+    } else {
       this.#env.log.write('info', 'restored database begins a new change log', {
         target: fields.target,
       });
+    }
   }
 
   #isRestored(): boolean {
@@ -569,8 +584,7 @@ class Follower implements LogFollower {
       this.#waiters.add((waiter = { timeMs, needsBase, resolve }));
     });
     const over = new AbortController();
-    if (this.#source.fetchLatestMs !== undefined)
-      void this.#raiseToLatest(waiter as Waiter, over.signal);
+    if (this.#source.fetchLatestMs !== undefined) void this.#raiseToLatest(waiter as Waiter, over.signal);
     this.#polls = 0;
     this.#pause.wake();
     void this.#keepAlive();
@@ -597,9 +611,7 @@ class Follower implements LogFollower {
 
   /** True if a waiter needs a checkpoint that the target lacks, and that is at most `checkpointMs`. */
   #isAwaited(checkpointMs = Infinity): boolean {
-    return [...this.#waiters].some(
-      ({ timeMs }) => timeMs > this.#storedMs && timeMs <= checkpointMs,
-    );
+    return [...this.#waiters].some(({ timeMs }) => timeMs > this.#storedMs && timeMs <= checkpointMs);
   }
 
   /** Updates the lag, and resolves the waiters that the target now satisfies. */
@@ -611,8 +623,9 @@ class Follower implements LogFollower {
       this.#options.onRestorable?.(this.#storedMs);
     }
     if (hasBase && this.#writer !== undefined && this.#failures === 0) this.#lastError = undefined;
-    for (const { timeMs, needsBase, resolve } of this.#waiters)
+    for (const { timeMs, needsBase, resolve } of this.#waiters) {
       if (timeMs <= this.#storedMs && (hasBase || !needsBase)) resolve(this.#storedMs);
+    }
   }
 
   #warn(event: string, { code, message }: NokvError): void {

@@ -1,4 +1,8 @@
-/** The chains and the full backups of a target, which a restore reads once to choose a state and to look for alternatives. */
+/**
+ * The chains and the full backups of a target, which a restore reads once to choose a state and to look for
+ * alternatives.
+ */
+
 import type { NokvError } from '../../base/errors.js';
 import type { ObjectStore } from '../../base/object-store.js';
 import { type FullBackup, readFullBackups } from './bases.js';
@@ -15,10 +19,7 @@ export interface TargetInventory {
 }
 
 /** @throws (rejects) the errors of the store */
-export async function readInventory(
-  store: ObjectStore,
-  signal: AbortSignal | undefined,
-): Promise<TargetInventory> {
+export async function readInventory(store: ObjectStore, signal: AbortSignal | undefined): Promise<TargetInventory> {
   const { chains, problems: unreadableChains } = await openChains(store, signal);
   const { backups, problems: unreadableRecords } = await readFullBackups(store, signal);
   return { store, signal, chains, backups, unreadableChains, unreadableRecords };

@@ -3,7 +3,8 @@
  *
  *   log/<chain>.chain                       the source of the chain
  *   log/<chain>/<folder>/<...>.chunk        the chunks (chunk.ts)
- *   log/<chain>/head                        an empty chunk that follows the last one; the only object that is ever replaced
+ *   log/<chain>/head                        an empty chunk that follows the last one; the only object that is ever
+ *                                           replaced
  *   log/<chain>/unknown-<after>-<before>    a stretch of time that cannot be restored
  *   log/<chain>/floor-<number>              the chunks below this number were pruned
  *   log/<chain>/base-<id>                   the first full backup that was a base of the chain
@@ -11,6 +12,7 @@
  *   log/<chain>/nonce-<nonce>-<number>-<sum>  the source had a full backup's nonce when this chunk was read
  *   log/<chain>/end                         why the chain has ended
  */
+
 import { hex32 } from '../../base/text/hex.js';
 
 export const LOG_FOLDER = 'log/';

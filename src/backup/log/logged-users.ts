@@ -1,9 +1,12 @@
 /**
- * The users of a workdir in the change log. They are one row of the system family, and each change carries the whole row.
+ * The users of a workdir in the change log. They are one row of the system family, and each change carries the whole
+ * row.
  *
- * A chunk stores these changes in its header, and only their transaction entries in its body. Releases up to 0.9.0 apply every change of a
- * body to any destination, and the users of a workdir must never replace those of a cluster. Those releases ignore the header's field.
+ * A chunk stores these changes in its header, and only their transaction entries in its body. Releases up to 0.9.0
+ * apply every change of a body to any destination, and the users of a workdir must never replace those of a cluster.
+ * Those releases ignore the header's field.
  */
+
 import { CATALOG_KEY } from '../../base/rows/catalog-key.js';
 import { FAMILY_SYSTEM } from '../../base/rows/family-bytes.js';
 import { NO_EXPIRY } from '../../engine/entry.js';

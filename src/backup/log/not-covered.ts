@@ -1,4 +1,5 @@
 /** The error for a time that the change log cannot restore. */
+
 import { NokvError } from '../../base/errors.js';
 import { isForbidden } from '../../base/files/file-access.js';
 import { timeText } from '../../base/text/time-text.js';
@@ -17,9 +18,7 @@ export function notCovered(
   damage: NokvError | undefined,
 ): NokvError {
   if (damage !== undefined && isForbidden(damage)) return damage;
-  const shown = windows
-    .slice(-WINDOWS_SHOWN)
-    .map(({ fromMs, toMs }) => `${timeText(fromMs)} to ${timeText(toMs)}`);
+  const shown = windows.slice(-WINDOWS_SHOWN).map(({ fromMs, toMs }) => `${timeText(fromMs)} to ${timeText(toMs)}`);
   const more = windows.length > WINDOWS_SHOWN ? ', and earlier windows' : '';
   const covers = shown.length === 0 ? 'covers no time' : `covers only ${shown.join(', ')}${more}`;
   const message = `Cannot restore to ${time}: the change log in ${location} ${covers}`;

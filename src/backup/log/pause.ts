@@ -1,4 +1,5 @@
 /** The pauses of the follower's loops. A pause can be cut short, and does not keep the process alive. */
+
 import type { Clock } from '../../base/env.js';
 
 export class Pause {

@@ -1,26 +1,26 @@
-/** The logged changes that a restore applies to a full backup: a path through one chain, and the time at which the restore ends. */
+/**
+ * The logged changes that a restore applies to a full backup: a path through one chain, and the time at which the
+ * restore ends.
+ */
+
 import { timeText } from '../../base/text/time-text.js';
+import { doubtText, joinWarnings } from '../history/doubts.js';
+import { type LogEnd, logEndAt } from '../history/log-end.js';
+import { earlyIngestBefore, withoutUndoneIngest } from '../history/old-releases/early-ingests.js';
+import { HoleFinder, holeWarning } from '../history/old-releases/sequence-holes.js';
 import { readAhead } from '../target/read-ahead.js';
 import { type Base, type FullBackup, preferredBases, traceBack } from './bases.js';
 import type { Chain } from './chain.js';
 import type { LoggedChange, LoggedTransaction, SourceIdentity, Stretch } from './change-source.js';
-import {
-  type Chunk,
-  type ChunkEnd,
-  type ChunkInfo,
-  type ClosedChunk,
-  corruptLog,
-  transactionsOf,
-} from './chunk.js';
-import { doubtText, joinWarnings } from '../history/doubts.js';
-import { earlyIngestBefore, withoutUndoneIngest } from '../history/old-releases/early-ingests.js';
-import { type LogEnd, logEndAt } from '../history/log-end.js';
+import { type Chunk, type ChunkEnd, type ChunkInfo, type ClosedChunk, corruptLog, transactionsOf } from './chunk.js';
 import { folderOf } from './layout.js';
 import { withoutUsers } from './logged-users.js';
-import { HoleFinder, holeWarning } from '../history/old-releases/sequence-holes.js';
 
 export interface ReplayOptions {
-  /** If true, the changes include those of a workdir's users. They must never reach a cluster, which has users of its own. */
+  /**
+   * If true, the changes include those of a workdir's users. They must never reach a cluster, which has users of its
+   * own.
+   */
   readonly includesUsers?: boolean | undefined;
   readonly signal?: AbortSignal | undefined;
   readonly onProgress?: ((bytesDone: number, bytesTotal: number) => void) | undefined;
@@ -31,7 +31,10 @@ export interface RestorePlan {
   readonly timeMs: number;
   readonly source: SourceIdentity;
   readonly chain: Pick<Chain, 'id' | 'source'>;
-  /** Set if nothing proves that the backup and the log have the same history, or if the target offers another plausible answer. */
+  /**
+   * Set if nothing proves that the backup and the log have the same history, or if the target offers another plausible
+   * answer.
+   */
   readonly warning: string | undefined;
   /** Set once `changes` has ended, if the log of an earlier release may lack some of these changes. */
   readonly holeWarning: string | undefined;
@@ -42,12 +45,14 @@ export interface RestorePlan {
   /** True if the chunks that `changes` has read so far record every change of a workdir's users. */
   readonly reportsUsers: boolean;
   /**
-   * Yields the changes to apply to the backup, in order. A page is not a transaction, but the whole stream ends between two
-   * transactions. Applying the stream again from its start, on top of any part of it, gives the same state.
+   * Yields the changes to apply to the backup, in order. A page is not a transaction, but the whole stream ends between
+   * two transactions. Applying the stream again from its start, on top of any part of it, gives the same state.
    * @throws CorruptionError if a chunk is missing, corrupt or misplaced; FormatError; the errors of the store
    */
   changes(options?: ReplayOptions): AsyncIterable<readonly LoggedChange[]>;
-  /** Returns the end of the chain, if the restored database may continue it. @throws (rejects) the errors of the store */
+  /**
+   * Returns the end of the chain, if the restored database may continue it. @throws (rejects) the errors of the store
+   */
   logEnd?(): Promise<LogEnd | undefined>;
 }
 
@@ -62,11 +67,7 @@ export interface LoggedState {
 }
 
 /** Returns the plan that restores a time from one chain, or undefined if that chain cannot restore it. */
-export async function planIn(
-  chain: Chain,
-  backups: readonly FullBackup[],
-  timeMs: number,
-): Promise<Plan | undefined> {
+export async function planIn(chain: Chain, backups: readonly FullBackup[], timeMs: number): Promise<Plan | undefined> {
   if (chain.tip === undefined || chain.tip.end.checkpointMs < timeMs) return undefined;
   if (chain.unknown.some((stretch) => isIn(stretch, timeMs))) return undefined;
   const earlier = backups.filter(({ createdMs }) => createdMs <= timeMs);
@@ -83,8 +84,7 @@ export async function planIn(
   return undefined;
 }
 
-const isIn = ({ afterMs, beforeMs }: Stretch, timeMs: number): boolean =>
-  afterMs < timeMs && timeMs < beforeMs;
+const isIn = ({ afterMs, beforeMs }: Stretch, timeMs: number): boolean => afterMs < timeMs && timeMs < beforeMs;
 
 export class Plan implements RestorePlan, LoggedState {
   readonly backupId: number;
@@ -98,17 +98,15 @@ export class Plan implements RestorePlan, LoggedState {
   readonly backup: FullBackup;
   readonly chain: Chain;
   readonly end: ChunkEnd;
-  /** The path through the chain, newest folder first. Only its ends in each folder are kept, so that a long log needs little memory. */
+  /**
+   * The path through the chain, newest folder first. Only its ends in each folder are kept, so that a long log needs
+   * little memory.
+   */
   readonly #legs: { readonly last: ChunkInfo; from: number }[] = [];
   /** The chunk that `end` belongs to, once `trace` has been called. */
   #last: ClosedChunk | undefined;
 
-  constructor(
-    chain: Chain,
-    { backup, isProven }: Pick<Base, 'backup' | 'isProven'>,
-    timeMs: number,
-    end: ChunkEnd,
-  ) {
+  constructor(chain: Chain, { backup, isProven }: Pick<Base, 'backup' | 'isProven'>, timeMs: number, end: ChunkEnd) {
     this.warning = isProven ? undefined : doubtText('unproven', [backup.id]);
     this.backupId = backup.id;
     this.timeMs = timeMs;
@@ -188,11 +186,7 @@ export class Plan implements RestorePlan, LoggedState {
     // Planning has checked the marks. This check remains in case a mark was lost.
     if (unknown !== undefined && isIn(unknown, this.timeMs)) {
       const hint = `Restore to ${timeText(unknown.afterMs)} or ${timeText(unknown.beforeMs)}`;
-      throw corruptLog(
-        'the times of these changes are unknown, but the log lacks that mark',
-        file,
-        hint,
-      );
+      throw corruptLog('the times of these changes are unknown, but the log lacks that mark', file, hint);
     }
     const transactions = transactionsOf(chunk, file);
     finder.add(chunk.header, transactions);

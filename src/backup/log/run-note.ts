@@ -1,8 +1,9 @@
 /**
- * `changes/follower` in a workdir names the run of the follower that logs its changes. A full backup copies the name into its record, also
- * when another process takes it. Every writable open deletes the file. The name therefore proves that the backup's state is part of
- * the history that this run has seen.
+ * `changes/follower` in a workdir names the run of the follower that logs its changes. A full backup copies the name
+ * into its record, also when another process takes it. Every writable open deletes the file. The name therefore proves
+ * that the backup's state is part of the history that this run has seen.
  */
+
 import { TextDecoder } from 'node:util';
 import type { Fs } from '../../base/env.js';
 import { IoError } from '../../base/errors.js';

@@ -1,20 +1,17 @@
 /**
- * Compares the rows that a backup covers in two databases: their keys, values and expiry times. Versions and system rows are left out,
- * because a restore assigns new ones. The empty Redis key counts as a row, and the users of a workdir are compared on their own.
+ * Compares the rows that a backup covers in two databases: their keys, values and expiry times. Versions and system
+ * rows are left out, because a restore assigns new ones. The empty Redis key counts as a row, and the users of a
+ * workdir are compared on their own.
  */
-import { CATALOG_KEY } from '../../base/rows/catalog-key.js';
+
 import { EMPTY_BYTES } from '../../base/bytes/bytes.js';
 import type { Clock } from '../../base/env.js';
+import { CATALOG_KEY } from '../../base/rows/catalog-key.js';
 import type { Db } from '../../engine/db.js';
 import type { BackupTotals } from '../../engine/digest/backup-digest.js';
 import { ContentDigest } from '../../engine/digest/content-digest.js';
 import { digestText } from '../../engine/digest/row-digest.js';
-import {
-  FAMILY_DEFAULT,
-  FAMILY_REPLICATED_SYSTEM,
-  FAMILY_SYSTEM,
-  familyName,
-} from '../../engine/key.js';
+import { FAMILY_DEFAULT, FAMILY_REPLICATED_SYSTEM, FAMILY_SYSTEM, familyName } from '../../engine/key.js';
 import { SYSTEM_FAMILY } from '../../requests/families.js';
 import { BACKUP_FAMILIES } from '../cluster-backup.js';
 import { scanOf } from '../restore/database-sink.js';
@@ -38,8 +35,7 @@ export async function totalsOf(db: Db, { clock, onTurn }: CompareContext): Promi
   for (const family of BACKUP_FAMILIES) {
     const walk = db.entryReader().digest(scanOf(wholeRangeOf(family)), clock.nowMs(), digest);
     try {
-      for (let steps = 1; walk.step(); steps++)
-        if (steps % TURN_STEPS === 0) await clock.nextTurn().then(onTurn);
+      for (let steps = 1; walk.step(); steps++) if (steps % TURN_STEPS === 0) await clock.nextTurn().then(onTurn);
     } finally {
       walk.close();
     }
@@ -64,13 +60,13 @@ export async function differenceOf(
       let [hasFound, hasWanted] = [found.first(), wanted.first()];
       for (let rows = 1; hasFound || hasWanted; rows++) {
         const order = !hasFound ? 1 : !hasWanted ? -1 : Buffer.compare(found.key, wanted.key);
-        if (order < 0) note('surplus', found.key);
-        else if (order > 0) note('missing', wanted.key);
-        else if (
-          found.expiresAt !== wanted.expiresAt ||
-          Buffer.compare(found.value, wanted.value) !== 0
-        )
+        if (order < 0) {
+          note('surplus', found.key);
+        } else if (order > 0) {
+          note('missing', wanted.key);
+        } else if (found.expiresAt !== wanted.expiresAt || Buffer.compare(found.value, wanted.value) !== 0) {
           note('changed', found.key);
+        }
         if (order <= 0) hasFound = found.next();
         if (order >= 0) hasWanted = wanted.next();
         if (rows % TURN_ROWS === 0) await clock.nextTurn().then(onTurn);

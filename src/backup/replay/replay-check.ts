@@ -1,8 +1,9 @@
 /**
- * Checks the change log against the full backups: each stretch of the log must turn one backup into the next. The check only reads the
- * target. It sets no restore pin, so it starts over with the remaining stretches if a prune removes a backup meanwhile.
- * See docs/internals/backups.md.
+ * Checks the change log against the full backups: each stretch of the log must turn one backup into the next. The check
+ * only reads the target. It sets no restore pin, so it starts over with the remaining stretches if a prune removes a
+ * backup meanwhile. See docs/internals/backups.md.
  */
+
 import type { Env } from '../../base/env.js';
 import { NokvError, typeError } from '../../base/errors.js';
 import type { ObjectStore } from '../../base/object-store.js';
@@ -10,12 +11,7 @@ import { settledPath } from '../../engine/files/settled-path.js';
 import type { OpenOptions } from '../../engine/options.js';
 import { isUnreadable } from '../log/chain.js';
 import { type MeterOptions, RestoreMeter } from '../restore/restore-meter.js';
-import {
-  newStagingPath,
-  removeAbandoned,
-  stagingEnv,
-  withStaging,
-} from '../restore/staging-directory.js';
+import { newStagingPath, removeAbandoned, stagingEnv, withStaging } from '../restore/staging-directory.js';
 import { backupIds } from '../target/target.js';
 import { mustHaveRoom, replayPair, type ReplaySite, roomFor } from './replay-pair.js';
 import type { ReplayedStretch, ReplayReport, UncheckedStretch } from './replay-report.js';
@@ -27,11 +23,15 @@ const ATTEMPTS_MAX = 10;
 
 export interface ReplayChoice {
   /**
-   * If true, the call also applies the change log to each full backup, and compares the rows with the next one. `'newest'` does that only
-   * for the newest stretch, and `id` for the stretch that ends at that backup. Default: false.
+   * If true, the call also applies the change log to each full backup, and compares the rows with the next one.
+   * `'newest'` does that only for the newest stretch, and `id` for the stretch that ends at that backup. Default:
+   * false.
    */
   readonly replay?: boolean | 'newest' | undefined;
-  /** The directory in which `replay` restores the backups. It needs room for one copy of the database. Default: that of the system. */
+  /**
+   * The directory in which `replay` restores the backups. It needs room for one copy of the database. Default: that of
+   * the system.
+   */
   readonly tempDirectory?: string | undefined;
 }
 
@@ -43,7 +43,9 @@ export interface ReplayRequest {
 }
 
 export interface ReplayCheckOptions extends ReplayRequest, MeterOptions {
-  /** True if the caller reports damage of the target. A stretch that cannot be read is then left out, and is no error. */
+  /**
+   * True if the caller reports damage of the target. A stretch that cannot be read is then left out, and is no error.
+   */
   readonly isDamaged: boolean;
   /** Applies to the temporary databases. */
   readonly engine: OpenOptions;
@@ -56,10 +58,12 @@ export function replayRequestOf(
   options: ReplayChoice & { readonly id?: number | undefined },
 ): ReplayRequest | undefined {
   const { id, replay = false, tempDirectory = host.tempDirectory ?? '.' } = options;
-  if (typeof replay !== 'boolean' && (replay as unknown) !== 'newest')
+  if (typeof replay !== 'boolean' && (replay as unknown) !== 'newest') {
     throw typeError('Cannot verify: replay must be true, false or "newest"');
-  if (typeof tempDirectory !== 'string' || tempDirectory === '')
+  }
+  if (typeof tempDirectory !== 'string' || tempDirectory === '') {
     throw typeError('Cannot verify: tempDirectory must be the path of a directory');
+  }
   if (replay === false) return undefined;
   if (replay === 'newest' && id !== undefined) {
     const message = 'Cannot replay both the newest stretch and that of a given backup';
@@ -74,30 +78,20 @@ export function replayRequestOf(
   if (fs.stat(directory)?.isDirectory !== true) throw refusal('it is not a directory');
   // Joining a name to the target yields its path with the separator of the platform at the end.
   const inTarget = store.directory && fs.join(store.directory, '_').slice(0, -1);
-  if (inTarget !== undefined && fs.join(directory, '_').startsWith(inTarget))
-    throw refusal('it is in the target');
+  if (inTarget !== undefined && fs.join(directory, '_').startsWith(inTarget)) throw refusal('it is in the target');
   return { selection: id ?? (replay === true ? 'all' : replay), tempDirectory: directory };
 }
 
 /**
- * @throws (rejects) NokvError NOKV_NOT_FOUND if an intact target has no stretch to check, NOKV_CHANGED if prunes keep removing its
- * backups; IoError NOKV_NO_SPACE; the errors of a restore into a workdir
+ * @throws (rejects) NokvError NOKV_NOT_FOUND if an intact target has no stretch to check, NOKV_CHANGED if prunes keep
+ * removing its backups; IoError NOKV_NO_SPACE; the errors of a restore into a workdir
  */
-export function checkReplays(
-  env: Env,
-  store: ObjectStore,
-  options: ReplayCheckOptions,
-): Promise<ReplayReport> {
+export function checkReplays(env: Env, store: ObjectStore, options: ReplayCheckOptions): Promise<ReplayReport> {
   const { tempDirectory } = options;
   const directory = newStagingPath(env, tempDirectory, DIRECTORY_PREFIX);
   return withStaging(env, directory, async () => {
     await removeAbandoned(env, tempDirectory, DIRECTORY_PREFIX, env.fs.accessOf?.(directory)?.uid);
-    const check = new ReplayCheck(
-      stagingEnv(env, store.sealing !== undefined),
-      store,
-      directory,
-      options,
-    );
+    const check = new ReplayCheck(stagingEnv(env, store.sealing !== undefined), store, directory, options);
     for (let attempt = 1; attempt <= ATTEMPTS_MAX; attempt++) {
       const report = await check.attempt();
       if (report !== undefined) return report;
@@ -135,8 +129,7 @@ class ReplayCheck {
     const selected = selectedIn(found, selection);
     const pairs = open.filter((pair) => selected.has(pair));
     if (await this.#wasPruned(found.ids)) return undefined;
-    if (selected.size + this.#stretches.length === 0 && !isDamaged)
-      throw nothingToReplay(store, selection, found);
+    if (selected.size + this.#stretches.length === 0 && !isDamaged) throw nothingToReplay(store, selection, found);
     mustHaveRoom(env, tempDirectory, pairs.map(roomFor).reduce(larger, 0));
     this.#plannedBytes = pairs.reduce(
       (sum, { from, to, log }) => sum + from.bytes + to.bytes + log.logBytes,
@@ -161,7 +154,10 @@ class ReplayCheck {
     return this.#stretches.some(({ fromId, toId }) => fromId === from.id && toId === to.id);
   }
 
-  /** A prune deletes the record of a backup before its files and the log after it, so a remaining record rules out a prune. */
+  /**
+   * A prune deletes the record of a backup before its files and the log after it, so a remaining record rules out a
+   * prune.
+   */
   async #wasPruned(ids: readonly number[]): Promise<boolean> {
     const remaining = new Set(await backupIds(this.#site.store, this.#options.signal));
     return ids.some((id) => !remaining.has(id));

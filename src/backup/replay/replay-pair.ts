@@ -1,12 +1,14 @@
 /**
- * Checks one stretch of the change log with the code of an ordinary restore. It restores the second backup, digests its rows and deletes
- * it. It then restores the first backup, applies the log, and compares the digests. Two copies exist at once only if the digests differ.
+ * Checks one stretch of the change log with the code of an ordinary restore. It restores the second backup, digests its
+ * rows and deletes it. It then restores the first backup, applies the log, and compares the digests. Two copies exist
+ * at once only if the digests differ.
  */
+
 import type { Clock, Env } from '../../base/env.js';
 import { hasCode, IoError } from '../../base/errors.js';
+import { runOffThread } from '../../base/files/sync-steps.js';
 import type { ObjectStore } from '../../base/object-store.js';
 import { formatBytes } from '../../base/text/units.js';
-import { runOffThread } from '../../base/files/sync-steps.js';
 import type { Db } from '../../engine/db.js';
 import type { OpenOptions } from '../../engine/options.js';
 import { freeBytes } from '../../engine/write/free-bytes.js';
@@ -19,14 +21,7 @@ import type { RestoreMeter } from '../restore/restore-meter.js';
 import { isEqual } from '../restore/restore-parts.js';
 import { chooseSource } from '../restore/restore-source.js';
 import { build } from '../restore/restore-workdir.js';
-import {
-  type CompareContext,
-  differenceOf,
-  totalsOf,
-  usersFault,
-  usersOf,
-  withUsers,
-} from './compare-rows.js';
+import { type CompareContext, differenceOf, totalsOf, usersFault, usersOf, withUsers } from './compare-rows.js';
 import type { ReplayDifference, ReplayedStretch } from './replay-report.js';
 import type { BackupPair } from './stretches.js';
 
@@ -41,7 +36,10 @@ export interface ReplaySite {
 
 const NO_DIFFERENCE: ReplayDifference = { missing: 0, surplus: 0, changed: 0, keys: [] };
 
-/** Estimates the disk space of the larger copy. A log that overwrites the same rows adds no more than the second backup holds. */
+/**
+ * Estimates the disk space of the larger copy. A log that overwrites the same rows adds no more than the second backup
+ * holds.
+ */
 export function roomFor({ from, to, log }: BackupPair): number {
   return Math.max(to.bytes, from.bytes + Math.min(log.logBytes, to.bytes));
 }
@@ -119,7 +117,10 @@ async function withRestored<T>(
   }
 }
 
-/** With this clock, no row expires between the two restores, and the rows that have expired since the backup are still compared. */
+/**
+ * With this clock, no row expires between the two restores, and the rows that have expired since the backup are still
+ * compared.
+ */
 function stoppedAt(clock: Clock, atMs: number): Clock {
   return {
     nowMs: () => atMs,

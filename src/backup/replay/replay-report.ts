@@ -18,11 +18,20 @@ export interface ReplayedStretch {
   readonly fromMs: number;
   /** The wall time of the second backup, in milliseconds. */
   readonly toMs: number;
-  /** The number of rows in the second backup. Rows that expire within 5 seconds after the backup are neither counted nor compared. */
+  /**
+   * The number of rows in the second backup. Rows that expire within 5 seconds after the backup are neither counted nor
+   * compared.
+   */
   readonly rows: number;
-  /** True if the replay has exactly the keys, values and expiry times of the second backup, and its users if the log records them. */
+  /**
+   * True if the replay has exactly the keys, values and expiry times of the second backup, and its users if the log
+   * records them.
+   */
   readonly isEqual: boolean;
-  /** The rows that differ. Absent if none does, or if the temporary directory has no room for the second copy that finding them takes. */
+  /**
+   * The rows that differ. Absent if none does, or if the temporary directory has no room for the second copy that
+   * finding them takes.
+   */
   readonly difference?: ReplayDifference;
 }
 
@@ -43,8 +52,8 @@ export interface DifferingKey {
   /** The count of `ReplayDifference` that includes the row. */
   readonly kind: 'missing' | 'surplus' | 'changed';
   /**
-   * The name of the column family. The rows of Redis collections may be in the hidden families `elements` and `owners`. The users of a
-   * workdir are the row `access/catalog` in `system`.
+   * The name of the column family. The rows of Redis collections may be in the hidden families `elements` and `owners`.
+   * The users of a workdir are the row `access/catalog` in `system`.
    */
   readonly columnFamily: string;
   /** The key as it is stored. */
@@ -58,15 +67,10 @@ export interface UncheckedStretch {
   /** The wall time at which the part ends, in milliseconds. */
   readonly toMs: number;
   /**
-   * `no-later-backup`: the log has not reached another full backup of its history. `unproven`: nothing proves that the backup at the start
-   * has the history of the log. `damaged`: a file is corrupt or missing. `not-selected`: the options name another stretch.
-   * `backdated`: the clock may have been set back before the backup at the end. `no-log`: the log ends before the newest full backup.
+   * `no-later-backup`: the log has not reached another full backup of its history. `unproven`: nothing proves that the
+   * backup at the start has the history of the log. `damaged`: a file is corrupt or missing. `not-selected`: the
+   * options name another stretch. `backdated`: the clock may have been set back before the backup at the end. `no-log`:
+   * the log ends before the newest full backup.
    */
-  readonly reason:
-    | 'no-later-backup'
-    | 'unproven'
-    | 'damaged'
-    | 'not-selected'
-    | 'backdated'
-    | 'no-log';
+  readonly reason: 'no-later-backup' | 'unproven' | 'damaged' | 'not-selected' | 'backdated' | 'no-log';
 }

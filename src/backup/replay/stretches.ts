@@ -1,15 +1,11 @@
 /**
- * Divides the change log into stretches between neighbouring full backups, and plans the replay of each. Only the backups that a chain
- * proves count, because after a power loss or a rollback another history uses the same identity and sequence numbers.
+ * Divides the change log into stretches between neighbouring full backups, and plans the replay of each. Only the
+ * backups that a chain proves count, because after a power loss or a rollback another history uses the same identity
+ * and sequence numbers.
  */
+
 import type { ObjectStore } from '../../base/object-store.js';
-import {
-  backupsOf,
-  chunkThatProves,
-  firstBase,
-  type FullBackup,
-  readFullBackups,
-} from '../log/bases.js';
+import { backupsOf, chunkThatProves, firstBase, type FullBackup, readFullBackups } from '../log/bases.js';
 import { type Chain, openChains } from '../log/chain.js';
 import { CLOCK_STEP_MAX_MS, type LoggedTransaction, type Stretch } from '../log/change-source.js';
 import type { ChunkInfo, ClosedChunk } from '../log/chunk.js';
@@ -32,11 +28,11 @@ export interface Stretches {
   readonly ids: readonly number[];
 }
 
-/** Ignores the records and chains that cannot be read, because the check of the files reports them. @throws the errors of the store */
-export async function findStretches(
-  store: ObjectStore,
-  signal: AbortSignal | undefined,
-): Promise<Stretches> {
+/**
+ * Ignores the records and chains that cannot be read, because the check of the files reports them. @throws the errors
+ * of the store
+ */
+export async function findStretches(store: ObjectStore, signal: AbortSignal | undefined): Promise<Stretches> {
   const { backups } = await readFullBackups(store, signal);
   const { chains } = await openChains(store, signal);
   const pairs: BackupPair[] = [];
@@ -50,17 +46,16 @@ export async function findStretches(
   const [end, newest] = [chains.findLast(({ tip }) => tip !== undefined), backups.at(-1)];
   if (end?.tip !== undefined && newest !== undefined) {
     const [fromMs, toMs] = [end.tip.end.checkpointMs, newest.createdMs];
-    if (fromMs < toMs && !(await isProvenByAny(chains, newest)))
-      unchecked.push({ fromMs, toMs, reason: 'no-log' });
+    if (fromMs < toMs && !(await isProvenByAny(chains, newest))) unchecked.push({ fromMs, toMs, reason: 'no-log' });
   }
   pairs.sort((a, b) => a.to.id - b.to.id);
   return { pairs, unchecked, ids: backups.map(({ id }) => id) };
 }
 
 async function isProvenByAny(chains: readonly Chain[], backup: FullBackup): Promise<boolean> {
-  for (const chain of chains)
-    for (const one of backupsOf(chain, [backup]))
-      if ((await chunkThatProves(chain, one)) !== undefined) return true;
+  for (const chain of chains) {
+    for (const one of backupsOf(chain, [backup])) if ((await chunkThatProves(chain, one)) !== undefined) return true;
+  }
   return false;
 }
 
@@ -83,9 +78,11 @@ async function* stretchesOf(
     const [toMs, fromMs] = [to.createdMs, proven[0]?.createdMs];
     if (fromMs === undefined) {
       if (unprovenMs < toMs) yield { fromMs: unprovenMs, toMs, reason: 'unproven' };
-    } else if (await mayBeBackdated(chain, chains, to, fromMs))
+    } else if (await mayBeBackdated(chain, chains, to, fromMs)) {
       yield { fromMs, toMs: Math.max(fromMs, toMs, last.end.checkpointMs), reason: 'backdated' };
-    else yield (await pairOf(chain, proven, to, last)) ?? { fromMs, toMs, reason: 'damaged' };
+    } else {
+      yield (await pairOf(chain, proven, to, last)) ?? { fromMs, toMs, reason: 'damaged' };
+    }
     proven.unshift(to);
   }
   const [from] = proven;
@@ -97,16 +94,19 @@ async function* stretchesOf(
   }
 }
 
-/** A cluster's log has all changes of a stretch of unknown time as one transaction, so no replay can end at a backup within it. */
+/**
+ * A cluster's log has all changes of a stretch of unknown time as one transaction, so no replay can end at a backup
+ * within it.
+ */
 function isWithinOutage({ source, unknown }: Chain, { createdMs }: FullBackup): boolean {
-  const contains = ({ afterMs, beforeMs }: Stretch): boolean =>
-    afterMs <= createdMs && createdMs <= beforeMs;
+  const contains = ({ afterMs, beforeMs }: Stretch): boolean => afterMs <= createdMs && createdMs <= beforeMs;
   return source.kind === 'cluster' && unknown.some(contains);
 }
 
 /**
- * True if the clock of a database may have been set back before it took a backup. The database may then have dropped rows that have not
- * expired at the time of the backup, and that a replay would still have. `earlierMs` is the time of the preceding backup.
+ * True if the clock of a database may have been set back before it took a backup. The database may then have dropped
+ * rows that have not expired at the time of the backup, and that a replay would still have. `earlierMs` is the time of
+ * the preceding backup.
  */
 async function mayBeBackdated(
   chain: Chain,
@@ -118,7 +118,8 @@ async function mayBeBackdated(
   const limitMs = backup.createdMs + CLOCK_STEP_MAX_MS;
   if (earlierMs > limitMs) return true;
   if (((await firstBase(chain, [backup]))?.fromMs ?? 0) > limitMs) return true;
-  // A step of the clock ends a chain. If the database is idle, both that chain and the next one prove the backups around the step.
+  // A step of the clock ends a chain. If the database is idle, both that chain and the next one prove the backups
+  // around the step.
   for (const [index, next] of chains.slice(1).entries()) {
     const end = chains[index]?.tip?.end;
     if (end?.sequence !== backup.sequence || end.checkpointMs <= limitMs) continue;
@@ -128,8 +129,9 @@ async function mayBeBackdated(
 }
 
 /**
- * Pairs `to` with the first of the `earlier` backups that lies on the path to `last`, the chunk that proves `to`. That is its neighbour,
- * unless only a dead branch of the chain proves the neighbour. Returns undefined if a chunk in between is missing.
+ * Pairs `to` with the first of the `earlier` backups that lies on the path to `last`, the chunk that proves `to`. That
+ * is its neighbour, unless only a dead branch of the chain proves the neighbour. Returns undefined if a chunk in
+ * between is missing.
  */
 async function pairOf(
   chain: Chain,
@@ -148,16 +150,15 @@ async function pairOf(
 }
 
 /** Plans the chunks from a backup up to `last`, as a restore does. */
-async function planFrom(
-  chain: Chain,
-  backup: FullBackup,
-  last: ClosedChunk,
-): Promise<StretchPlan | undefined> {
+async function planFrom(chain: Chain, backup: FullBackup, last: ClosedChunk): Promise<StretchPlan | undefined> {
   const plan = new StretchPlan(chain, { backup, isProven: true }, Infinity, last.end);
   return (await plan.trace(last)) ? plan : undefined;
 }
 
-/** A plan that ends at a full backup. A time cannot express that end, because writes before and after a backup share its millisecond. */
+/**
+ * A plan that ends at a full backup. A time cannot express that end, because writes before and after a backup share its
+ * millisecond.
+ */
 class StretchPlan extends Plan {
   /** The number of the oldest chunk that the plan reads. */
   firstChunk = Infinity;
@@ -174,8 +175,9 @@ class StretchPlan extends Plan {
   }
 
   /**
-   * A higher sequence number alone does not put a transaction after the backup. An ingest that was logged, and that a power loss then took
-   * back, may have one too. A restore to the time before the backup applies that ingest, so the check must apply it as well.
+   * A higher sequence number alone does not put a transaction after the backup. An ingest that was logged, and that a
+   * power loss then took back, may have one too. A restore to the time before the backup applies that ingest, so the
+   * check must apply it as well.
    */
   protected override isPastEnd({ sequence, timeMs }: LoggedTransaction, chunk: ChunkInfo): boolean {
     if (this.#end === undefined) return false;

@@ -1,8 +1,9 @@
 /**
- * Prepares a database that was restored to the end of a chain, so that its follower can continue that chain (history/continuation.ts).
- * The database is left as if a follower had stopped at the end of the chain: its sequence numbers go on from there, and its change history
- * retains the later writes.
+ * Prepares a database that was restored to the end of a chain, so that its follower can continue that chain
+ * (history/continuation.ts). The database is left as if a follower had stopped at the end of the chain: its sequence
+ * numbers go on from there, and its change history retains the later writes.
  */
+
 import type { Db } from '../../engine/db.js';
 import { hubOf, type Listener } from '../../engine/watch/hub.js';
 import { tokenOf } from '../../engine/watch/place.js';
@@ -13,7 +14,8 @@ import { DatabaseSink } from './database-sink.js';
 const NO_KEYS = Uint8Array.of(0xff);
 
 /**
- * Returns what the note of the workdir must record, or undefined if the database has not reached the sequence number of the chain.
+ * Returns what the note of the workdir must record, or undefined if the database has not reached the sequence number of
+ * the chain.
  * @throws (rejects) IoError, CorruptionError
  */
 export async function joinLog(db: Db, { tip, cutOff }: LogEnd): Promise<Continuation | undefined> {
@@ -21,8 +23,8 @@ export async function joinLog(db: Db, { tip, cutOff }: LogEnd): Promise<Continua
   const sequence = parts.visibleSeq();
   if (sequence < tip.sequence) return undefined;
   const position = await retainHistory(db);
-  // The chain has the changes after its last checkpoint, and the database does not. Writing the present state of those rows changes
-  // nothing here, but the follower logs these writes, which undoes those changes in the chain.
+  // The chain has the changes after its last checkpoint, and the database does not. Writing the present state of those
+  // rows changes nothing here, but the follower logs these writes, which undoes those changes in the chain.
   const sink = new DatabaseSink(parts.env, db);
   for (const change of cutOff) await sink.apply([presentStateOf(db, change)]);
   return { from: tip, sequence, position };

@@ -1,7 +1,9 @@
 /**
- * The net effect of a change log on the rows of its full backup, in bounded memory. An overlay covers a window of row names (`rowName`),
- * which ends where its memory is used up. The next window reads the log again. Values are kept only as checksums.
+ * The net effect of a change log on the rows of its full backup, in bounded memory. An overlay covers a window of row
+ * names (`rowName`), which ends where its memory is used up. The next window reads the log again. Values are kept only
+ * as checksums.
  */
+
 import { crc32Of } from '../../base/bytes/crc32.js';
 import { MIB } from '../../base/limits.js';
 import { lowerBound } from '../../base/lower-bound.js';
@@ -57,9 +59,7 @@ export class LogOverlay {
         if (name < start || name >= overlay.end) continue;
         if (!overlay.#rows.has(name)) overlay.#bytes += ENTRY_BYTES + name.length;
         const row =
-          change.type === 'put'
-            ? { name, sum: crc32Of(change.value), expiresAt: change.expiresAt, order }
-            : undefined;
+          change.type === 'put' ? { name, sum: crc32Of(change.value), expiresAt: change.expiresAt, order } : undefined;
         overlay.#rows.set(name, row);
         if (overlay.#bytes > bytesMax) overlay.#halve();
       }
@@ -83,8 +83,9 @@ export class LogOverlay {
     const names = [...this.#rows.keys()].sort();
     const indexOf = (bound: string): number => lowerBound(names, (name) => name < bound);
     for (const { start, end, order } of ranges) {
-      for (const name of names.slice(indexOf(start), indexOf(end)))
+      for (const name of names.slice(indexOf(start), indexOf(end))) {
         if ((this.#rows.get(name)?.order ?? 0) < order) this.#rows.set(name, undefined);
+      }
     }
   }
 

@@ -1,4 +1,5 @@
 /** The progress and the rate limit of one restore. */
+
 import type { Clock } from '../../base/env.js';
 import { RateLimiter } from '../../base/time/rate-limiter.js';
 import { bytesOf, type LoggedChange } from '../log/change-source.js';

@@ -1,10 +1,13 @@
 /**
- * Loads the tables of a backup into a database or a cluster, and compares digests. Each table stands for a key range, and the ranges cover
- * all keys of all column families. So the comparison finds a missing row, a wrong row and a surplus row alike.
+ * Loads the tables of a backup into a database or a cluster, and compares digests. Each table stands for a key range,
+ * and the ranges cover all keys of all column families. So the comparison finds a missing row, a wrong row and a
+ * surplus row alike.
  *
- * Rows may expire during a restore, and compaction may then drop them at any time. Each range is therefore compared as of the present:
+ * Rows may expire during a restore, and compaction may then drop them at any time. Each range is therefore compared as
+ * of the present:
  * the destination cannot have dropped a row that is still live, and the table gives the digest of exactly those rows.
  */
+
 import type { Env } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import type { RowRange } from '../../base/key-range.js';
@@ -14,8 +17,8 @@ import { BackupDigest, type BackupTotals, sumOfTotals } from '../../engine/diges
 import { REDIS_EMPTY_KEY } from '../../engine/digest/empty-key.js';
 import { NO_EXPIRY } from '../../engine/entry.js';
 import { PlainTable } from '../../engine/external/plain-table.js';
-import { FAMILY_REPLICATED_SYSTEM } from '../../engine/key.js';
 import { keyAfter } from '../../engine/key-range.js';
+import { FAMILY_REPLICATED_SYSTEM } from '../../engine/key.js';
 import { BACKUP_FAMILIES, type ClusterBackupRecord, readTable } from '../cluster-backup.js';
 import { locationOf } from '../target/target.js';
 import type { RestoreMeter } from './restore-meter.js';
@@ -76,7 +79,8 @@ export function tablesOf(store: ObjectStore, { tables }: ClusterBackupRecord): R
 
 /**
  * Loads `tables`, which are sorted by family and key. Returns the totals of the rows that were compared.
- * @throws (rejects) NokvError NOKV_DIFFERENT; the errors of the tables and the sink. No call of the sink is running then.
+ * @throws (rejects) NokvError NOKV_DIFFERENT; the errors of the tables and the sink. No call of the sink is running
+ * then.
  */
 export async function loadTables(
   env: Env,
@@ -89,10 +93,7 @@ export async function loadTables(
   let [totals, bytesInFlight] = [NO_TOTALS, 0];
   for (const part of interleaved(partsOf(tables))) {
     const bytes = part.table?.bytes ?? 0;
-    while (
-      running.size >= TABLES_IN_FLIGHT ||
-      (running.size > 0 && bytesInFlight + bytes > BYTES_IN_FLIGHT)
-    ) {
+    while (running.size >= TABLES_IN_FLIGHT || (running.size > 0 && bytesInFlight + bytes > BYTES_IN_FLIGHT)) {
       await Promise.race(running);
     }
     if (failures.length > 0) break;
@@ -124,7 +125,10 @@ export function partsOf(tables: readonly RestoreTable[]): Part[] {
   });
 }
 
-/** Neighbouring tables mostly lie in one region, which ingests one at a time. So the tables in flight come from distant ranges. */
+/**
+ * Neighbouring tables mostly lie in one region, which ingests one at a time. So the tables in flight come from distant
+ * ranges.
+ */
 function interleaved(parts: readonly Part[]): Part[] {
   const stride = Math.ceil(parts.length / TABLES_IN_FLIGHT);
   return parts
@@ -133,18 +137,12 @@ function interleaved(parts: readonly Part[]): Part[] {
     .map(({ part }) => part);
 }
 
-async function loadPart(
-  env: Env,
-  part: Part,
-  sink: TableSink,
-  meter: RestoreMeter,
-): Promise<BackupTotals> {
+async function loadPart(env: Env, part: Part, sink: TableSink, meter: RestoreMeter): Promise<BackupTotals> {
   const { table } = part;
   meter.signal?.throwIfAborted();
   if (table === undefined) return mustBeEqual(await sink.digest(part), NO_TOTALS, 'no table');
   let reading: Promise<Uint8Array> | undefined;
-  const read = (): Promise<Uint8Array> =>
-    (reading ??= meter.pace(table.bytes).then(() => table.read(meter.signal)));
+  const read = (): Promise<Uint8Array> => (reading ??= meter.pace(table.bytes).then(() => table.read(meter.signal)));
   const expectedAt = async (atMs: number): Promise<BackupTotals> =>
     table.earliestExpiry === NO_EXPIRY || table.earliestExpiry > atMs
       ? table
@@ -175,8 +173,7 @@ async function liveTotals({ clock }: Env, table: PlainTable, atMs: number): Prom
   }
 }
 
-export const isEqual = (a: BackupTotals, b: BackupTotals): boolean =>
-  a.rows === b.rows && a.digest === b.digest;
+export const isEqual = (a: BackupTotals, b: BackupTotals): boolean => a.rows === b.rows && a.digest === b.digest;
 
 function mustBeEqual(found: BackupTotals, expected: BackupTotals, table: string): BackupTotals {
   if (isEqual(found, expected)) return found;

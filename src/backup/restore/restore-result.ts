@@ -1,7 +1,8 @@
 /** What a restore returns. */
+
 import type { BackupTotals } from '../../engine/digest/backup-digest.js';
-import { type BackupInfo, clusterInfoOf, infoOf } from '../list-backups.js';
 import { joinWarnings } from '../history/doubts.js';
+import { type BackupInfo, clusterInfoOf, infoOf } from '../list-backups.js';
 import type { RestoreSource } from './restore-source.js';
 
 /** The description of the full backup that was restored. */
@@ -9,21 +10,24 @@ export interface RestoredBackup extends BackupInfo {
   /** The wall time of the restored state in milliseconds. Present for a restore to a point in time. */
   readonly atMs?: number;
   /**
-   * The rows of the full backup whose digest this run has compared. Rows that have expired do not count. Absent if the restore has only
-   * copied files and checked their checksums, or if an earlier run has compared the digests.
+   * The rows of the full backup whose digest this run has compared. Rows that have expired do not count. Absent if the
+   * restore has only copied files and checked their checksums, or if an earlier run has compared the digests.
    */
   readonly compared?: BackupTotals;
   /**
-   * Present if the result may not be the state that the caller wants: the target offers another plausible answer to the request,
-   * nothing proves that the full backup and the change log have the same history, or an earlier release may have logged an ingest wrongly.
-   * Show it to the operator. It names the other answer by the flags `--id` and `--at`, which are the options `id` and `at` here.
+   * Present if the result may not be the state that the caller wants: the target offers another plausible answer to the
+   * request, nothing proves that the full backup and the change log have the same history, or an earlier release may
+   * have logged an ingest wrongly. Show it to the operator. It names the other answer by the flags `--id` and `--at`,
+   * which are the options `id` and `at` here.
    */
   readonly warning?: string;
   /** Present if an earlier call had finished this restore, so that nothing was written. */
   readonly wasRestored?: true;
 }
 
-/** The result of a restore that an earlier run has finished. `difference` says how the destination has changed since. */
+/**
+ * The result of a restore that an earlier run has finished. `difference` says how the destination has changed since.
+ */
 export function repeatedRestoreOf(source: RestoreSource, difference?: string): RestoredBackup {
   const result = restoredBackupOf(source, undefined);
   const warning = joinWarnings(difference, result.warning);

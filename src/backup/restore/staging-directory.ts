@@ -1,15 +1,17 @@
 /**
- * Private directories in which a command unpacks a backup for its own use. The owner holds the lock of its directory, and writes to the
- * directory only under that lock. A free lock of a directory with data therefore proves that the owner has died.
+ * Private directories in which a command unpacks a backup for its own use. The owner holds the lock of its directory,
+ * and writes to the directory only under that lock. A free lock of a directory with data therefore proves that the
+ * owner has died.
  */
+
+import { newKey } from '../../base/crypto/secret-key.js';
+import { keysOf } from '../../base/encryption-keys/keys.js';
 import type { Env, Fs } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { OWNER_ONLY } from '../../base/files/file-access.js';
 import { LOCK_NAME } from '../../base/files/marker-names.js';
 import { lockOffThread, lockPatiently } from '../../base/files/patient-lock.js';
 import { runBlocking, runOffThread } from '../../base/files/sync-steps.js';
-import { newKey } from '../../base/crypto/secret-key.js';
-import { keysOf } from '../../base/encryption-keys/keys.js';
 import { newIdentity } from '../../engine/files/unique-identity.js';
 import { removeDirectorySteps } from './restore-directory.js';
 
@@ -23,15 +25,11 @@ export function newStagingPath({ fs, clock, random }: Env, parent: string, prefi
 }
 
 /**
- * Removes the directories of `newStagingPath` that killed runs have left. With `uid`, it removes only the directories of that user, because
- * another user could replace a subdirectory with a link during the removal. @throws (rejects) IoError if `parent` cannot be listed
+ * Removes the directories of `newStagingPath` that killed runs have left. With `uid`, it removes only the directories
+ * of that user, because another user could replace a subdirectory with a link during the removal. @throws (rejects)
+ * IoError if `parent` cannot be listed
  */
-export async function removeAbandoned(
-  env: Env,
-  parent: string,
-  prefix: string,
-  uid?: number,
-): Promise<void> {
+export async function removeAbandoned(env: Env, parent: string, prefix: string, uid?: number): Promise<void> {
   const { fs, clock, log } = env;
   for (const name of fs.stat(parent) === undefined ? [] : fs.list(parent)) {
     const createdMs = name.startsWith(prefix) && UNIQUE_SUFFIX.exec(name.slice(prefix.length))?.[1];
@@ -40,8 +38,7 @@ export async function removeAbandoned(
     try {
       if (fs.lstat(path)?.isDirectory !== true) continue;
       if (uid !== undefined && fs.accessOf?.(path)?.uid !== uid) continue;
-      if (clock.nowMs() - Number(createdMs) >= GRACE_MS || dataIn(fs, path).length > 0)
-        await removeStaging(env, path);
+      if (clock.nowMs() - Number(createdMs) >= GRACE_MS || dataIn(fs, path).length > 0) await removeStaging(env, path);
     } catch (error) {
       if (!(error instanceof NokvError)) throw error;
       log.write('debug', 'staging directory not removed', { name, message: error.message });
@@ -51,13 +48,12 @@ export async function removeAbandoned(
 
 /** Removes a staging directory if it exists. @throws (rejects) LockedError if another run uses it; IoError */
 export async function removeStaging(env: Env, directory: string): Promise<void> {
-  if (env.fs.stat(directory) !== undefined)
-    await lockAndRemove(env, directory, () => Promise.resolve());
+  if (env.fs.stat(directory) !== undefined) await lockAndRemove(env, directory, () => Promise.resolve());
 }
 
 /**
- * Returns the environment for the temporary databases of a target. If the target is encrypted, they get a random key that only this
- * process has, so that a killed run leaves nothing readable behind.
+ * Returns the environment for the temporary databases of a target. If the target is encrypted, they get a random key
+ * that only this process has, so that a killed run leaves nothing readable behind.
  */
 export function stagingEnv(env: Env, isSealed: boolean): Env {
   const encryptionKey = isSealed || keysOf(env, 'encryptionKey').length > 0 ? [newKey(env)] : [];
@@ -65,11 +61,7 @@ export function stagingEnv(env: Env, isSealed: boolean): Env {
 }
 
 /** Runs `work` while `directory` exists and is locked. @throws (rejects) as `removeStaging`; the errors of `work` */
-export async function withStaging<T>(
-  env: Env,
-  directory: string,
-  work: () => Promise<T>,
-): Promise<T> {
+export async function withStaging<T>(env: Env, directory: string, work: () => Promise<T>): Promise<T> {
   await removeStaging(env, directory);
   env.fs.makeDirectory(directory, OWNER_ONLY);
   return lockAndRemove(env, directory, work);
@@ -83,8 +75,7 @@ async function lockAndRemove<T>(env: Env, directory: string, work: () => Promise
     return await work();
   } finally {
     try {
-      for (const name of dataIn(fs, directory))
-        await runOffThread(removeDirectorySteps(fs, fs.join(directory, name)));
+      for (const name of dataIn(fs, directory)) await runOffThread(removeDirectorySteps(fs, fs.join(directory, name)));
     } finally {
       lock.release();
     }
@@ -92,7 +83,10 @@ async function lockAndRemove<T>(env: Env, directory: string, work: () => Promise
   }
 }
 
-/** Another run may lock or remove the directory meanwhile. The data is gone already, so that must not fail the finished work. */
+/**
+ * Another run may lock or remove the directory meanwhile. The data is gone already, so that must not fail the finished
+ * work.
+ */
 function removeUnlocked({ fs, log }: Env, directory: string): void {
   try {
     // Only the small files of the lock are left, and no other run of this thread may get in between.

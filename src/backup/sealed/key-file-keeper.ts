@@ -1,10 +1,12 @@
 /**
- * Puts back the key files of a target while a writer still holds its data key. They are the oldest objects of a target, so a clean-up by
- * age deletes them first.
+ * Puts back the key files of a target while a writer still holds its data key. They are the oldest objects of a target,
+ * so a clean-up by age deletes them first.
  *
- * The keeper writes only bytes that it has read, and never seals the data key again, because the key of this process may have been retired
- * meanwhile. It writes under the lock that `changeKey` takes, and only if a stored name proves that the data is still there.
+ * The keeper writes only bytes that it has read, and never seals the data key again, because the key of this process
+ * may have been retired meanwhile. It writes under the lock that `changeKey` takes, and only if a stored name proves
+ * that the data is still there.
  */
+
 import {
   KEY_FILES_CHECK_MS,
   type KeyFile,
@@ -29,8 +31,7 @@ interface Remembered {
 /** Reads both key files of a target. */
 export async function readCopies(store: ObjectStore, signal: Signal): Promise<KeyFileCopy[]> {
   const copies: KeyFileCopy[] = [];
-  for (const name of [KEY_NAME, BACKUPS_NAME])
-    copies.push({ name, bytes: await store.get(name, signal) });
+  for (const name of [KEY_NAME, BACKUPS_NAME]) copies.push({ name, bytes: await store.get(name, signal) });
   return copies;
 }
 
@@ -55,7 +56,9 @@ export class KeyFileKeeper {
     this.#checkedMs = this.#env.clock.monotonicMs();
   }
 
-  /** Wraps the lock of the whole target, so that its holder checks the key files before it commits or deletes something. */
+  /**
+   * Wraps the lock of the whole target, so that its holder checks the key files before it commits or deletes something.
+   */
   around(store: ObjectStore, lock: TargetLock, signal: Signal): TargetLock {
     this.#held = lock;
     return {
@@ -76,9 +79,7 @@ export class KeyFileKeeper {
   async keep(store: ObjectStore, isForced: boolean, signal: Signal): Promise<void> {
     const isDue = this.#env.clock.monotonicMs() - this.#checkedMs >= KEY_FILES_CHECK_MS;
     if (this.#last === undefined || !(isDue || isForced)) return;
-    await (this.#checking ??= this.#check(store, signal).finally(
-      () => (this.#checking = undefined),
-    ));
+    await (this.#checking ??= this.#check(store, signal).finally(() => (this.#checking = undefined)));
   }
 
   async #check(store: ObjectStore, signal: Signal): Promise<void> {
@@ -114,10 +115,7 @@ export class KeyFileKeeper {
     }
   }
 
-  async #survey(
-    store: ObjectStore,
-    signal: Signal,
-  ): Promise<{ lost: readonly string[]; hasOwn: boolean }> {
+  async #survey(store: ObjectStore, signal: Signal): Promise<{ lost: readonly string[]; hasOwn: boolean }> {
     const copies = await readCopies(store, signal);
     const { file, names } = this.#last as Remembered;
     const { own, lost } = surveyKeyFiles(store.location, TARGET_KEY_FILE, copies, file.dataKeyId);
@@ -127,11 +125,7 @@ export class KeyFileKeeper {
 
   async #hasData(store: ObjectStore, signal: Signal): Promise<boolean> {
     const { names } = this.#last as Remembered;
-    const isOurs = ({ name }: StoredObject): boolean =>
-      SEALED_NAME.test(name) && names.unseal(name) !== undefined;
-    return (
-      (await store.listDirect('', signal)).some(isOurs) ||
-      (await store.list('', signal)).some(isOurs)
-    );
+    const isOurs = ({ name }: StoredObject): boolean => SEALED_NAME.test(name) && names.unseal(name) !== undefined;
+    return (await store.listDirect('', signal)).some(isOurs) || (await store.list('', signal)).some(isOurs);
   }
 }

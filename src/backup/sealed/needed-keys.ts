@@ -1,4 +1,8 @@
-/** Finds out which key a workdir or a backup target needs. The ids in its key files are not secret, so this needs no key. */
+/**
+ * Finds out which key a workdir or a backup target needs. The ids in its key files are not secret, so this needs no
+ * key.
+ */
+
 import {
   lostKeyFile,
   parseKeyFiles,
@@ -6,10 +10,10 @@ import {
   WORKDIR_KEY_FILE,
   type KeyFileCopy,
 } from '../../base/crypto/key-file.js';
+import { isKeyError } from '../../base/encryption-keys/key-errors.js';
 import type { Env } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { WORKDIR_KEY_NAMES } from '../../base/files/marker-names.js';
-import { isKeyError } from '../../base/encryption-keys/key-errors.js';
 import type { ObjectStore } from '../../base/object-store.js';
 import { readEncryption } from '../../engine/encryption/key-files.js';
 import { checkTarget, type TargetOptions, withTarget } from '../target/target.js';
@@ -21,7 +25,10 @@ export interface NeededKeys {
   readonly keyIds: readonly string[];
 }
 
-/** @throws (rejects) NokvError NOKV_NOT_FOUND or NOKV_INVALID if the place is neither; CorruptionError if its key files are lost */
+/**
+ * @throws (rejects) NokvError NOKV_NOT_FOUND or NOKV_INVALID if the place is neither; CorruptionError if its key files
+ * are lost
+ */
 export function neededKeysOf(
   given: Env,
   place: string,
@@ -55,11 +62,6 @@ export function neededKeysOf(
   });
 }
 
-function workdirCopies(
-  store: ObjectStore,
-  signal: AbortSignal | undefined,
-): Promise<KeyFileCopy[]> {
-  return Promise.all(
-    WORKDIR_KEY_NAMES.map(async (name) => ({ name, bytes: await store.get(name, signal) })),
-  );
+function workdirCopies(store: ObjectStore, signal: AbortSignal | undefined): Promise<KeyFileCopy[]> {
+  return Promise.all(WORKDIR_KEY_NAMES.map(async (name) => ({ name, bytes: await store.get(name, signal) })));
 }

@@ -4,15 +4,17 @@
  *   header   version (1 byte), id of the data key (8), salt (32)
  *   pieces   each is up to 64 KiB of ciphertext and the tag of AES-256-GCM
  *
- * The object's key derives from the data key, the header and the name, and each put draws a new salt. A piece therefore fits only one
- * version of one object. Its nonce is its number, and a byte that marks the last piece. Only that piece is short, and it may be empty.
+ * The object's key derives from the data key, the header and the name, and each put draws a new salt. A piece therefore
+ * fits only one version of one object. Its nonce is its number, and a byte that marks the last piece. Only that piece
+ * is short, and it may be empty.
  */
+
 import { assert } from '../../base/assert.js';
 import { NONCE_BYTES, seal, TAG_BYTES, unseal } from '../../base/crypto/gcm.js';
 import { KEY_ID_BYTES, secretBytes } from '../../base/crypto/secret-key.js';
+import type { SecretKey } from '../../base/encryption-keys/key-types.js';
 import type { Env } from '../../base/env.js';
 import { CorruptionError } from '../../base/errors.js';
-import type { SecretKey } from '../../base/encryption-keys/key-types.js';
 import { KIB } from '../../base/limits.js';
 import type { ObjectSource } from '../../base/object-store.js';
 
@@ -30,7 +32,10 @@ function sealedLength(bytes: number): number {
   return HEADER_BYTES + bytes + TAG_BYTES * (Math.floor(bytes / PIECE_BYTES) + 1);
 }
 
-/** The inverse of `sealedLength`. It returns -1 for a length that no object has, so that such an object never counts as complete. */
+/**
+ * The inverse of `sealedLength`. It returns -1 for a length that no object has, so that such an object never counts as
+ * complete.
+ */
 export function plainLength(stored: number): number {
   const pieces = Math.floor((stored - HEADER_BYTES) / SEALED_PIECE_BYTES) + 1;
   const bytes = stored - HEADER_BYTES - TAG_BYTES * pieces;
@@ -50,13 +55,11 @@ function nonceOf(piece: number, isLast: boolean): Uint8Array {
 const keyOf = (dataKey: SecretKey, header: Uint8Array, name: string): Uint8Array =>
   dataKey.derive('object', header, Buffer.from(name));
 
-/** Returns the encrypted form of a source. It encrypts each piece once, so a store that retries must send the same bytes again. */
-export function sealedSource(
-  env: SealingEnv,
-  dataKey: SecretKey,
-  name: string,
-  source: ObjectSource,
-): ObjectSource {
+/**
+ * Returns the encrypted form of a source. It encrypts each piece once, so a store that retries must send the same bytes
+ * again.
+ */
+export function sealedSource(env: SealingEnv, dataKey: SecretKey, name: string, source: ObjectSource): ObjectSource {
   const id = Buffer.from(dataKey.id, 'hex');
   const header = Buffer.concat([Uint8Array.of(VERSION), id, secretBytes(env, SALT_BYTES)]);
   const key = keyOf(dataKey, header, name);
@@ -70,8 +73,9 @@ export function sealedSource(
     const length = Math.min(TURN_PIECES * PIECE_BYTES, source.bytes - start);
     const plain = await source.read(start, length);
     assert(plain.length === length, 'sealed-object: the source has returned another length');
-    for (let at = 0; at < TURN_PIECES * PIECE_BYTES && next <= last; at += PIECE_BYTES, next++)
+    for (let at = 0; at < TURN_PIECES * PIECE_BYTES && next <= last; at += PIECE_BYTES, next++) {
       ready.push(...seal(key, nonceOf(next, next === last), plain.subarray(at, at + PIECE_BYTES)));
+    }
   };
   const read = async (start: number, length: number): Promise<Uint8Array> => {
     assert(start === position && start + length <= bytes, 'sealed-object: a read is out of order');
@@ -103,29 +107,32 @@ export class ObjectOpener {
     const header = Buffer.from(start.subarray(0, HEADER_BYTES));
     if (header.length < HEADER_BYTES) throw changedObject(file, header.length, TRUNCATED);
     // A release that adds a version also raises that of the key file, so another one is damage here.
-    if (header[0] !== VERSION || header.toString('hex', 1, 1 + KEY_ID_BYTES) !== dataKey.id)
+    if (header[0] !== VERSION || header.toString('hex', 1, 1 + KEY_ID_BYTES) !== dataKey.id) {
       throw changedObject(file, 0, 'encrypted object was changed, or belongs to another target');
+    }
     this.#env = env;
     this.#key = keyOf(dataKey, header, name);
     this.#file = file;
   }
 
   /**
-   * Returns the content of the stored bytes that were requested for `count` pieces from `first` on. Fewer pieces are accepted only if
-   * they end with the last one. @throws (rejects) CorruptionError
+   * Returns the content of the stored bytes that were requested for `count` pieces from `first` on. Fewer pieces are
+   * accepted only if they end with the last one. @throws (rejects) CorruptionError
    */
   async open(stored: Uint8Array, first: number, count = Infinity): Promise<Uint8Array> {
     const whole = Math.floor(stored.length / SEALED_PIECE_BYTES);
     const pieces = whole >= count ? whole : whole + 1;
-    if (whole < count && stored.length % SEALED_PIECE_BYTES < TAG_BYTES)
+    if (whole < count && stored.length % SEALED_PIECE_BYTES < TAG_BYTES) {
       throw changedObject(this.#file, offsetOfPiece(first) + stored.length, TRUNCATED);
+    }
     const plain = new Uint8Array(stored.length - pieces * TAG_BYTES);
     for (let i = 0; i < pieces; i++) {
       if (i > 0 && i % TURN_PIECES === 0) await this.#env.clock.nextTurn();
       const sealed = stored.subarray(i * SEALED_PIECE_BYTES, (i + 1) * SEALED_PIECE_BYTES);
       const piece = unseal(this.#key, nonceOf(first + i, i === whole), sealed);
-      if (piece === undefined)
+      if (piece === undefined) {
         throw changedObject(this.#file, offsetOfPiece(first + i), 'encrypted object was changed');
+      }
       plain.set(piece, i * PIECE_BYTES);
     }
     return plain;

@@ -1,10 +1,12 @@
 /**
- * Encrypts and authenticates the objects of a backup target, and the last part of their names. Plain names contain checksums, against
- * which a guess of the content could be tested, and some objects are proofs that consist of nothing but their name. Releases without
- * encryption do not recognize the sealed names, so they delete none of them.
+ * Encrypts and authenticates the objects of a backup target, and the last part of their names. Plain names contain
+ * checksums, against which a guess of the content could be tested, and some objects are proofs that consist of nothing
+ * but their name. Releases without encryption do not recognize the sealed names, so they delete none of them.
  *
- * Callers see plain names and plain lengths. Objects without a sealed name, such as the key files, are invisible to them.
+ * Callers see plain names and plain lengths. Objects without a sealed name, such as the key files, are invisible to
+ * them.
  */
+
 import { unreachable } from '../../base/assert.js';
 import type { Env } from '../../base/env.js';
 import { CorruptionError } from '../../base/errors.js';
@@ -35,11 +37,7 @@ import { type GivenKeys, type TargetCipher, TargetKeys } from './target-keys.js'
 const TURN_NAMES = 128;
 
 /** Returns a store that encrypts `inner`. It reads nothing yet. */
-export function sealedStore(
-  env: SealingEnv & Pick<Env, 'log'>,
-  inner: ObjectStore,
-  given: GivenKeys,
-): ObjectStore {
+export function sealedStore(env: SealingEnv & Pick<Env, 'log'>, inner: ObjectStore, given: GivenKeys): ObjectStore {
   return new SealedStore(env, inner, new TargetKeys(env, given));
 }
 

@@ -1,9 +1,11 @@
 /**
  * The data key of an encrypted target, and its two key files: the marker and NOKV-KEY.
  *
- * Key files are written only under the lock of the target, and nothing is sealed before both exist. A delayed S3 request of a creator that
- * has lost its lock can still replace one of them. The stored names then show which copy is right, and the next writer repairs the other.
+ * Key files are written only under the lock of the target, and nothing is sealed before both exist. A delayed S3
+ * request of a creator that has lost its lock can still replace one of them. The stored names then show which copy is
+ * right, and the next writer repairs the other.
  */
+
 import {
   encodeKeyFile,
   type KeyFileCopy,
@@ -15,6 +17,8 @@ import {
 } from '../../base/crypto/key-file.js';
 import { NameCipher } from '../../base/crypto/sealed-name.js';
 import { newKey } from '../../base/crypto/secret-key.js';
+import { keyError } from '../../base/encryption-keys/key-errors.js';
+import type { Keys, SecretKey } from '../../base/encryption-keys/key-types.js';
 import type { Env } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import {
@@ -24,8 +28,6 @@ import {
   SEALED_NAME,
   SEALED_RECORD_NAME,
 } from '../../base/files/marker-names.js';
-import { keyError } from '../../base/encryption-keys/key-errors.js';
-import type { Keys, SecretKey } from '../../base/encryption-keys/key-types.js';
 import type { ObjectStore, TargetKeyState, TargetLock } from '../../base/object-store.js';
 import { isPlainMarker, recordId } from '../format.js';
 import { KeyFileKeeper, readCopies } from './key-file-keeper.js';
@@ -108,16 +110,10 @@ export class TargetKeys {
   }
 
   /** Implements `TargetSealing.changeKey`. */
-  async changeKey(
-    store: ObjectStore,
-    lock: TargetLock,
-    key: SecretKey,
-    signal: Signal,
-  ): Promise<void> {
+  async changeKey(store: ObjectStore, lock: TargetLock, key: SecretKey, signal: Signal): Promise<void> {
     const found = await this.#find(store, signal);
     const place = store.location;
-    if (found === undefined)
-      throw new NokvError('NOKV_NOT_FOUND', `Cannot change the key of ${place}: it is gone`);
+    if (found === undefined) throw new NokvError('NOKV_NOT_FOUND', `Cannot change the key of ${place}: it is gone`);
     if (found.conflicting.length > 0) {
       const message = `Cannot change the key of ${place}: its two key files belong to different objects`;
       const hint = 'Two targets were mixed. Keep copies of both key files, and start a new target';
@@ -140,8 +136,7 @@ export class TargetKeys {
     if (marker === undefined && top.includes(CURRENT_NAME)) return undefined;
     if (key === undefined && !top.some(isSealedRecord)) {
       if (marker === undefined) return undefined;
-      if (isPlainMarker(marker) || top.some(isPlainRecord))
-        throw keyError(place, 'backupKey', 'not-encrypted');
+      if (isPlainMarker(marker) || top.some(isPlainRecord)) throw keyError(place, 'backupKey', 'not-encrypted');
     }
     const [{ keys }, known] = [this.#given, this.cipher?.dataKey];
     const usedIds = await this.#usedIds(store, copies, top, signal);
@@ -151,7 +146,10 @@ export class TargetKeys {
     return { ...opened, top };
   }
 
-  /** Returns the ids of the data keys that stored names use. A name that fits no opened copy counts for the copies that stay closed. */
+  /**
+   * Returns the ids of the data keys that stored names use. A name that fits no opened copy counts for the copies that
+   * stay closed.
+   */
   async #usedIds(
     store: ObjectStore,
     copies: readonly KeyFileCopy[],
@@ -162,13 +160,11 @@ export class TargetKeys {
     const ids = [...new Set(files.map(({ dataKeyId }) => dataKeyId))];
     const ciphers = new Map<string, NameCipher>();
     for (const file of files) {
-      const dataKey =
-        unsealDataKey(TARGET_KEY_FILE, file, this.#given.keys) ?? this.cipher?.dataKey;
+      const dataKey = unsealDataKey(TARGET_KEY_FILE, file, this.#given.keys) ?? this.cipher?.dataKey;
       if (dataKey?.id === file.dataKeyId) ciphers.set(dataKey.id, new NameCipher(dataKey));
     }
     if (ciphers.size === 0) return ids;
-    const fits = (name: string): string | undefined =>
-      ids.find((id) => ciphers.get(id)?.unseal(name) !== undefined);
+    const fits = (name: string): string | undefined => ids.find((id) => ciphers.get(id)?.unseal(name) !== undefined);
     // Usually both copies agree, and the first record proves them.
     const isProven = (names: readonly string[]): boolean =>
       ids.length === 1 && names.some((name) => fits(name) !== undefined);
@@ -181,8 +177,9 @@ export class TargetKeys {
 
   /** `bytes` are those of the key file, which needs the key `keyId`. */
   #adopt(dataKey: SecretKey, bytes: Uint8Array, keyId: string): void {
-    if (this.cipher === undefined || dataKey.id !== this.cipher.dataKey.id)
+    if (this.cipher === undefined || dataKey.id !== this.cipher.dataKey.id) {
       this.cipher = { dataKey, names: new NameCipher(dataKey) };
+    }
     this.keeper.remember({
       file: { bytes, keyId, dataKeyId: dataKey.id },
       names: this.cipher.names,

@@ -1,10 +1,11 @@
 /**
- * The destination of a workdir's backup in a plain directory. A DirectoryStore locks the directory and publishes the records. The files of
- * the database bypass the store, because a thread of its disk hard-links or copies them.
+ * The destination of a workdir's backup in a plain directory. A DirectoryStore locks the directory and publishes the
+ * records. The files of the database bypass the store, because a thread of its disk hard-links or copies them.
  *
- * A backup exists once its record has been renamed into place, and all its files are durable before that. A file is deleted when
- * no record names it, but nothing is deleted while any record is unreadable.
+ * A backup exists once its record has been renamed into place, and all its files are durable before that. A file is
+ * deleted when no record names it, but nothing is deleted while any record is unreadable.
  */
+
 import { unreachable } from '../../base/assert.js';
 import { crc32 } from '../../base/bytes/crc32.js';
 import type { Env, Fs } from '../../base/env.js';
@@ -12,19 +13,11 @@ import { CorruptionError, IoError } from '../../base/errors.js';
 import { isForbidden } from '../../base/files/file-access.js';
 import { MIB } from '../../base/limits.js';
 import type { ObjectStore, StoredObject, TargetLock } from '../../base/object-store.js';
+import type { BackupFileJob, BackupFileResult } from '../../engine/copy/file-copy.js';
 import { BACKUPS_NAME } from '../../engine/files/file-names.js';
 import type { VersionEdit } from '../../engine/manifest/version-edit.js';
 import type { TableMeta } from '../../engine/table-meta.js';
-import {
-  type Catalog,
-  decodeEntry,
-  neededNames,
-  readCatalog,
-  unreadableEntry,
-} from '../catalog.js';
-import type { Destination, Transfer } from './destination.js';
-import { contentOf, type DirectoryStore, sourceOf } from './directory-store.js';
-import type { BackupFileJob, BackupFileResult } from '../../engine/copy/file-copy.js';
+import { type Catalog, decodeEntry, neededNames, readCatalog, unreadableEntry } from '../catalog.js';
 import {
   type BackupHead,
   encodeRecord,
@@ -37,11 +30,13 @@ import {
   storedName,
   UNFINISHED_NAME,
 } from '../format.js';
+import type { Destination, Transfer } from './destination.js';
+import { contentOf, type DirectoryStore, sourceOf } from './directory-store.js';
 import { directoryBehind } from './forwarding-store.js';
+import { checkClaimable, checkPlainTarget, markTarget, unmarkedTarget } from './marker.js';
 import { isOwnTemporary } from './own-names.js';
 import { ScratchTables } from './scratch-tables.js';
 import type { TargetDisk } from './target-disk.js';
-import { checkClaimable, checkPlainTarget, markTarget, unmarkedTarget } from './marker.js';
 
 /**
  * Reads the records of a directory synchronously. It takes no lock, so the directory may be on a read-only mount.
@@ -99,15 +94,11 @@ export class BackupDirectory implements Destination {
   }
 
   /**
-   * Locks a directory for changing it, and creates it if necessary. Deletes the temporary files of an interrupted backup, but
-   * keeps its complete files. The caller closes the store.
+   * Locks a directory for changing it, and creates it if necessary. Deletes the temporary files of an interrupted
+   * backup, but keeps its complete files. The caller closes the store.
    * @throws (rejects) LockedError; the errors of `readDirectoryCatalog`
    */
-  static async claim(
-    env: Env,
-    target: ObjectStore,
-    signal?: AbortSignal,
-  ): Promise<BackupDirectory> {
+  static async claim(env: Env, target: ObjectStore, signal?: AbortSignal): Promise<BackupDirectory> {
     await checkClaimable(target, signal);
     const directory = new BackupDirectory(env, target, await target.lock('', signal), signal);
     try {
@@ -125,8 +116,7 @@ export class BackupDirectory implements Destination {
     await markTarget(this.#target, this.#lock, signal);
     const top = await this.#withoutTemporary('');
     await disk.call(signal, 'makeDirectory', this.#files, undefined);
-    if (limit !== undefined)
-      this.#mayLink = await disk.call(signal, 'restrict', this.#files, limit);
+    if (limit !== undefined) this.#mayLink = await disk.call(signal, 'restrict', this.#files, limit);
     this.#stored = (await this.#withoutTemporary(FILES_FOLDER)).flatMap(({ name, bytes }) => {
       const stored = parseStoredName(name.slice(FILES_FOLDER.length));
       return stored?.bytes === bytes ? [stored] : [];
@@ -134,8 +124,7 @@ export class BackupDirectory implements Destination {
     const names = await disk.call(signal, 'list', store.directory);
     this.#nextId = 1 + (idsAmong(names).at(-1) ?? 0);
     this.wasCutOff = top.some(({ name }) => name === UNFINISHED_NAME);
-    if (!this.wasCutOff)
-      await disk.call(signal, 'createEmpty', store.pathOf(UNFINISHED_NAME), limit);
+    if (!this.wasCutOff) await disk.call(signal, 'createEmpty', store.pathOf(UNFINISHED_NAME), limit);
   }
 
   /** Deletes the temporary files of a folder, and returns its other files. */
@@ -182,22 +171,14 @@ export class BackupDirectory implements Destination {
     return this.#disk.call(this.#signal, 'tableMeta', this.pathOf(storedName(stored)));
   }
 
-  async prepare(
-    given: BackupFileJob,
-    fileNumber: number,
-    transfer: Transfer,
-  ): Promise<BackupFileResult> {
+  async prepare(given: BackupFileJob, fileNumber: number, transfer: Transfer): Promise<BackupFileResult> {
     const job = { ...given, limit: this.#store.limit, mayLink: given.mayLink && this.#mayLink };
     const result = await this.#take(job, fileNumber, transfer);
     await transfer.pace(job.bytes);
     return result;
   }
 
-  async #take(
-    job: BackupFileJob,
-    fileNumber: number,
-    transfer: Transfer,
-  ): Promise<BackupFileResult> {
+  async #take(job: BackupFileJob, fileNumber: number, transfer: Transfer): Promise<BackupFileResult> {
     const built = this.scratch.get(job.from);
     if (built !== undefined) {
       await this.#store.writeDraft(job.from, sourceOf(built.bytes), this.#signal);
@@ -205,7 +186,8 @@ export class BackupDirectory implements Destination {
       return this.#run(job, transfer);
     }
     if (!this.#disk.hasThreads) return transfer.run(job, fileNumber);
-    // The thread opens the file by its path. If that may lead to another file, only the identity in a whole file can reveal it.
+    // The thread opens the file by its path. If that may lead to another file, only the identity in a whole file can
+    // reveal it.
     const isVerified = job.table !== undefined || job.segment !== undefined;
     try {
       if (isVerified || !transfer.isReader) return await this.#run(job, transfer);
@@ -225,8 +207,9 @@ export class BackupDirectory implements Destination {
       for (let at = 0; at < length; at += MIB) {
         await this.#env.clock.nextTurn();
         const [count, offset] = [Math.min(MIB, length - at), job.start + start + at];
-        if (transfer.fileOf(fileNumber).read(bytes, at, count, offset) < count)
+        if (transfer.fileOf(fileNumber).read(bytes, at, count, offset) < count) {
           throw new CorruptionError('file is truncated', { file: job.from, offset });
+        }
         sum = crc32(bytes, at, count, sum);
       }
       return bytes;
@@ -241,7 +224,9 @@ export class BackupDirectory implements Destination {
     return transfer.runWith(job, (whole) => this.#disk.bulk(this.#signal, 'backUpFile', whole));
   }
 
-  /** A corrupt file is replaced by a rename, never overwritten, because it may be a hard link to a file of the database. */
+  /**
+   * A corrupt file is replaced by a rename, never overwritten, because it may be a hard link to a file of the database.
+   */
   async keep(job: BackupFileJob, stored: StoredFile): Promise<void> {
     const path = this.pathOf(storedName(stored));
     const isNew = (await this.#disk.call(this.#signal, 'stat', path)) === undefined;
@@ -262,8 +247,7 @@ export class BackupDirectory implements Destination {
       await this.#target.put(name, encodeRecord(head, edit), signal);
     } catch (error) {
       // If only the sync of the directory has failed, the record exists, and `undo` must leave its files.
-      if ((await this.#disk.call(signal, 'stat', this.#store.pathOf(name))) === undefined)
-        this.#created = created;
+      if ((await this.#disk.call(signal, 'stat', this.#store.pathOf(name))) === undefined) this.#created = created;
       throw error;
     }
   }

@@ -1,18 +1,26 @@
 /**
- * The locked target to which a workdir is being backed up. A plain directory (backup-directory.ts) takes files by a hard link or a copy
- * in a worker thread. Any other target (object-destination.ts) takes them by an upload. File names are those in `files/`.
+ * The locked target to which a workdir is being backed up. A plain directory (backup-directory.ts) takes files by a
+ * hard link or a copy in a worker thread. Any other target (object-destination.ts) takes them by an upload. File names
+ * are those in `files/`.
  */
+
 import type { Fs, FsFile } from '../../base/env.js';
+import type { BackupFileJob, BackupFileResult } from '../../engine/copy/file-copy.js';
 import type { VersionEdit } from '../../engine/manifest/version-edit.js';
 import type { TableMeta } from '../../engine/table-meta.js';
-import type { BackupFileJob, BackupFileResult } from '../../engine/copy/file-copy.js';
 import type { BackupHead, StoredFile } from '../format.js';
 
 /** What the running backup does for its destination. */
 export interface Transfer {
-  /** True if another process may delete or replace the files of the database, so that only `fileOf` is sure to reach them. */
+  /**
+   * True if another process may delete or replace the files of the database, so that only `fileOf` is sure to reach
+   * them.
+   */
   readonly isReader: boolean;
-  /** Runs a job, and reads the file of the database with this number. Without a number, the job reads a file of the backup. */
+  /**
+   * Runs a job, and reads the file of the database with this number. Without a number, the job reads a file of the
+   * backup.
+   */
   run(job: Omit<BackupFileJob, 'cancel'>, fileNumber?: number): Promise<BackupFileResult>;
   /** Like `run`, but `execute` runs the job, and reads its source by path. */
   runWith(
@@ -21,7 +29,10 @@ export interface Transfer {
   ): Promise<BackupFileResult>;
   /** Returns an open file of the database. It is valid until the next `await`. */
   fileOf(fileNumber: number): FsFile;
-  /** Counts transferred bytes towards the rate limit. @throws (rejects) if the backup was aborted or the database was closed */
+  /**
+   * Counts transferred bytes towards the rate limit. @throws (rejects) if the backup was aborted or the database was
+   * closed
+   */
   pace(bytes: number): Promise<void>;
 }
 

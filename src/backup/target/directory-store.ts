@@ -1,23 +1,20 @@
 /**
- * A backup target in a directory. An object is a file, which is written as `<name>.tmp`, synced and then renamed. Listings omit these
- * temporary files, lock files, and entries that file systems add by themselves. Nothing is created until the first put or lock.
+ * A backup target in a directory. An object is a file, which is written as `<name>.tmp`, synced and then renamed.
+ * Listings omit these temporary files, lock files, and entries that file systems add by themselves. Nothing is created
+ * until the first put or lock.
  *
- * The directory is reached only through `disk`, never through `env.fs`, so that a hung target cannot block the calling thread.
+ * The directory is reached only through `disk`, never through `env.fs`, so that a hung target cannot block the calling
+ * thread.
  */
+
 import type { Env, FileAccess, FileStat, Fs } from '../../base/env.js';
 import { refineHint } from '../../base/errors.js';
-import { MIB } from '../../base/limits.js';
-import type {
-  ObjectSource,
-  ObjectStore,
-  StoredObject,
-  TargetContent,
-  TargetLock,
-} from '../../base/object-store.js';
 import { limitOfCopies } from '../../base/files/file-access.js';
+import { KEY_NAME } from '../../base/files/marker-names.js';
 import { lockPatiently } from '../../base/files/patient-lock.js';
 import { isStrayName } from '../../base/files/stray-names.js';
-import { KEY_NAME } from '../../base/files/marker-names.js';
+import { MIB } from '../../base/limits.js';
+import type { ObjectSource, ObjectStore, StoredObject, TargetContent, TargetLock } from '../../base/object-store.js';
 import { isOfLock } from '../../engine/copy/directory-calls.js';
 import { BACKUPS_NAME, CURRENT_NAME } from '../../engine/files/file-names.js';
 import { newIdentity } from '../../engine/files/unique-identity.js';
@@ -50,7 +47,9 @@ export class DirectoryStore implements ObjectStore {
     return this.directory;
   }
 
-  /** Resolves the symbolic links of the directory once, so that a later change of a link does not redirect the store. */
+  /**
+   * Resolves the symbolic links of the directory once, so that a later change of a link does not redirect the store.
+   */
   async settle(signal?: AbortSignal): Promise<void> {
     if (this.#realPath !== undefined) return;
     const path = await this.disk.call(signal, 'realPath', this.disk.path);
@@ -88,7 +87,8 @@ export class DirectoryStore implements ObjectStore {
   /** Writes and syncs a temporary file, which the caller renames. After an error, the file is removed. */
   async writeDraft(path: string, source: ObjectSource, signal?: AbortSignal): Promise<void> {
     const { disk } = this;
-    // The marker holds no data, and every user of the target must read it. A key file is useless without the user's key.
+    // The marker holds no data, and every user of the target must read it. A key file is useless without the user's
+    // key.
     const markers = [BACKUPS_NAME, KEY_NAME].map((name) => this.pathOf(name));
     const isMarker = markers.some((marker) => path === `${marker}.tmp`);
     const limit = isMarker ? this.limit && { ...this.limit, mode: 0o777 } : this.limit;
@@ -101,9 +101,9 @@ export class DirectoryStore implements ObjectStore {
         if (source.bytes < BULK_BYTES) await disk.call(signal, 'write', path, piece, at, limit);
         else await disk.bulk(signal, 'write', path, piece, at, limit);
       }
-      // The process that changes the key may have another account or umask, so the new file takes the owner and mode of the old one.
-      if (isMarker)
-        await disk.call(signal, 'takeAccess', path, [path.replace(TEMPORARY, ''), ...markers]);
+      // The process that changes the key may have another account or umask, so the new file takes the owner and mode of
+      // the old one.
+      if (isMarker) await disk.call(signal, 'takeAccess', path, [path.replace(TEMPORARY, ''), ...markers]);
     } catch (error) {
       await disk.cleanUp('discard', path);
       throw error;
@@ -115,12 +115,7 @@ export class DirectoryStore implements ObjectStore {
     return this.disk.call(signal, 'read', this.pathOf(name));
   }
 
-  async getRange(
-    name: string,
-    start: number,
-    length: number,
-    signal?: AbortSignal,
-  ): Promise<Uint8Array | undefined> {
+  async getRange(name: string, start: number, length: number, signal?: AbortSignal): Promise<Uint8Array | undefined> {
     await this.#begin(signal);
     return this.disk.call(signal, 'readRange', this.pathOf(name), start, length);
   }
@@ -128,8 +123,7 @@ export class DirectoryStore implements ObjectStore {
   async content(signal?: AbortSignal): Promise<TargetContent> {
     await this.#begin(signal);
     const stat = await this.disk.call(signal, 'stat', this.directory);
-    const names =
-      stat?.isDirectory === true ? await this.disk.call(signal, 'list', this.directory) : [];
+    const names = stat?.isDirectory === true ? await this.disk.call(signal, 'list', this.directory) : [];
     return contentAmong(stat, names);
   }
 
@@ -144,17 +138,12 @@ export class DirectoryStore implements ObjectStore {
   }
 
   /** Unlike `list`, this listing includes temporary files, and is not sorted. */
-  async filesIn(
-    folder: string,
-    isRecursive: boolean,
-    signal?: AbortSignal,
-  ): Promise<StoredObject[]> {
+  async filesIn(folder: string, isRecursive: boolean, signal?: AbortSignal): Promise<StoredObject[]> {
     const files: StoredObject[] = [];
     for (const entry of await this.disk.call(signal, 'entries', this.pathOf(folder))) {
       const name = folder + entry.name;
       if (!entry.isDirectory) files.push({ name, bytes: entry.bytes });
-      else if (isRecursive)
-        for (const file of await this.filesIn(`${name}/`, true, signal)) files.push(file);
+      else if (isRecursive) for (const file of await this.filesIn(`${name}/`, true, signal)) files.push(file);
     }
     return files;
   }
@@ -181,7 +170,8 @@ export class DirectoryStore implements ObjectStore {
     const release = (): Promise<void> => disk.cleanUp('unlock', id);
     try {
       await lockPatiently(() => disk.call(signal, 'lock', path, id), clock, log);
-      // A killed process may have left the folder or a record unsynced, and a follower relies on both without writing them.
+      // A killed process may have left the folder or a record unsynced, and a follower relies on both without writing
+      // them.
       if (folder !== '') await disk.call(signal, 'syncDirectory', this.directory);
       // A folder is restricted only now, so that a group which shares it can keep it.
       // The directory itself belongs to the user, and stays as it is.
@@ -198,13 +188,19 @@ export class DirectoryStore implements ObjectStore {
     this.disk.close();
   }
 
-  /** Without threads, it yields to the event loop, so that a long series of calls does not starve timers, signals and other requests. */
+  /**
+   * Without threads, it yields to the event loop, so that a long series of calls does not starve timers, signals and
+   * other requests.
+   */
   async #begin(signal: AbortSignal | undefined): Promise<void> {
     if (!this.disk.hasThreads) await this.#env.clock.nextTurn();
     await this.settle(signal);
   }
 
-  /** The removal is durable, so that a record cannot reappear without its files. Emptied folders below the top level are removed too. */
+  /**
+   * The removal is durable, so that a record cannot reappear without its files. Emptied folders below the top level are
+   * removed too.
+   */
   #remove(name: string, signal: AbortSignal | undefined): Promise<void> {
     return this.disk.call(signal, 'remove', this.pathOf(name), name.split('/').length - 2);
   }
@@ -235,7 +231,10 @@ function contentAmong(stat: FileStat | undefined, names: readonly string[]): Tar
   return names.includes(CURRENT_NAME) ? 'a database' : 'a directory with other files';
 }
 
-/** Returns the name of any entry other than lock files, an unfinished marker, and entries that file systems add by themselves. */
+/**
+ * Returns the name of any entry other than lock files, an unfinished marker, and entries that file systems add by
+ * themselves.
+ */
 export function othersIn(fs: Fs, path: string): string | undefined {
   return fs.list(path).find(isOther);
 }

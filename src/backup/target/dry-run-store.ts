@@ -1,7 +1,8 @@
 /**
- * Lets `prune` run without changing its target. This store drops every change, and hides the objects that it was told to remove, so that
- * the later steps of a prune decide as they would after a real deletion.
+ * Lets `prune` run without changing its target. This store drops every change, and hides the objects that it was told
+ * to remove, so that the later steps of a prune decide as they would after a real deletion.
  */
+
 import type { StoredObject, TargetLock } from '../../base/object-store.js';
 import { ForwardingStore } from './forwarding-store.js';
 

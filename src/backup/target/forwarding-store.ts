@@ -1,4 +1,5 @@
 /** The base of the stores that add a check to another store. */
+
 import type {
   ObjectSource,
   ObjectStore,
@@ -45,12 +46,7 @@ export class ForwardingStore implements ObjectStore {
     return this.inner.get(name, signal);
   }
 
-  getRange(
-    name: string,
-    start: number,
-    length: number,
-    signal?: AbortSignal,
-  ): Promise<Uint8Array | undefined> {
+  getRange(name: string, start: number, length: number, signal?: AbortSignal): Promise<Uint8Array | undefined> {
     return this.inner.getRange(name, start, length, signal);
   }
 
@@ -70,11 +66,7 @@ export class ForwardingStore implements ObjectStore {
     return this.inner.remove(name, signal);
   }
 
-  discardUnfinished(
-    folder: string,
-    signal?: AbortSignal,
-    isOurs?: (name: string) => boolean,
-  ): Promise<void> {
+  discardUnfinished(folder: string, signal?: AbortSignal, isOurs?: (name: string) => boolean): Promise<void> {
     return this.inner.discardUnfinished(folder, signal, isOurs);
   }
 

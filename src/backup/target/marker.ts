@@ -1,16 +1,13 @@
 /**
- * The marker tells a backup target from other data, so that no command writes to or deletes from a place that was named by mistake. It also
- * tells plain targets from encrypted ones, whose marker is one copy of their key file (sealed/target-keys.ts).
+ * The marker tells a backup target from other data, so that no command writes to or deletes from a place that was named
+ * by mistake. It also tells plain targets from encrypted ones, whose marker is one copy of their key file
+ * (sealed/target-keys.ts).
  */
+
+import { keyError } from '../../base/encryption-keys/key-errors.js';
 import { CorruptionError, hasCode, NokvError } from '../../base/errors.js';
 import { isForbidden } from '../../base/files/file-access.js';
-import {
-  BACKUPS_NAME,
-  CURRENT_NAME,
-  KEY_NAME,
-  SEALED_RECORD_NAME,
-} from '../../base/files/marker-names.js';
-import { keyError } from '../../base/encryption-keys/key-errors.js';
+import { BACKUPS_NAME, CURRENT_NAME, KEY_NAME, SEALED_RECORD_NAME } from '../../base/files/marker-names.js';
 import type { ObjectStore, TargetContent, TargetLock } from '../../base/object-store.js';
 import { checkMarker, encodeMarker, keyIdOfMarker, MARKER_HINT, recordId } from '../format.js';
 import { ForwardingStore } from './forwarding-store.js';
@@ -22,7 +19,8 @@ export const URL_SCHEME = /^([a-z][a-z0-9+.-]+):\/\//i;
 
 /**
  * A reader that may not list a plain target trusts its marker, because a restore by id needs no listing.
- * @throws (rejects) NokvError NOKV_DENIED if the keys do not fit; FormatError, CorruptionError if the marker exists but is not valid
+ * @throws (rejects) NokvError NOKV_DENIED if the keys do not fit; FormatError, CorruptionError if the marker exists but
+ * is not valid
  */
 export async function isMarked(
   store: ObjectStore,
@@ -42,8 +40,9 @@ export async function isMarked(
 }
 
 /**
- * Checks a target for a caller without a key. `top` holds the names at its top. A target with a key file or sealed records is encrypted
- * whatever its marker says, because a plain backup there would expose the data. @throws the errors of `isMarked`
+ * Checks a target for a caller without a key. `top` holds the names at its top. A target with a key file or sealed
+ * records is encrypted whatever its marker says, because a plain backup there would expose the data. @throws the errors
+ * of `isMarked`
  */
 export function checkPlainTarget(
   place: string,
@@ -53,8 +52,7 @@ export function checkPlainTarget(
 ): void {
   // A workdir has a key file too, and is reported as what it is.
   const isWorkdir = marker === undefined && top.includes(CURRENT_NAME);
-  const isSealed =
-    !isWorkdir && top.some((name) => name === KEY_NAME || SEALED_RECORD_NAME.test(name));
+  const isSealed = !isWorkdir && top.some((name) => name === KEY_NAME || SEALED_RECORD_NAME.test(name));
   const keyId = marker && keyIdOfMarker(marker);
   if (keyId !== undefined && !isSealed && top.some((name) => recordId(name) !== undefined)) {
     const what = 'the marker belongs to an encrypted target, but the backups are plain';
@@ -64,7 +62,10 @@ export function checkPlainTarget(
   if (marker !== undefined) checkMarker(marker, file);
 }
 
-/** Checks, before the lock is taken, that a place is a target or may become one. @throws (rejects) the errors of `checkTarget` */
+/**
+ * Checks, before the lock is taken, that a place is a target or may become one. @throws (rejects) the errors of
+ * `checkTarget`
+ */
 export async function checkClaimable(store: ObjectStore, signal: Signal): Promise<void> {
   // The content is read first, because another process may create the target between the two reads.
   const content = await store.content(signal);
@@ -75,14 +76,11 @@ export async function checkClaimable(store: ObjectStore, signal: Signal): Promis
 }
 
 /**
- * Creates the marker if the place is still empty, and repairs the key files of an encrypted target. It reads everything again, because
- * another process may have created the target before the caller got `lock`. @throws (rejects) the errors of `checkTarget`
+ * Creates the marker if the place is still empty, and repairs the key files of an encrypted target. It reads everything
+ * again, because another process may have created the target before the caller got `lock`. @throws (rejects) the errors
+ * of `checkTarget`
  */
-export async function markTarget(
-  store: ObjectStore,
-  lock: TargetLock,
-  signal: Signal,
-): Promise<void> {
+export async function markTarget(store: ObjectStore, lock: TargetLock, signal: Signal): Promise<void> {
   const { sealing } = store;
   if (await (sealing?.repair(lock, signal) ?? isMarked(store, signal))) return;
   const content = await store.content(signal);

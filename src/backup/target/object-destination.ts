@@ -1,21 +1,21 @@
 /**
- * The destination of a workdir's backup in S3, or in an encrypted directory. It needs no local disk space. A file is read twice: a worker
- * validates it and computes the checksum that is part of its name, and the upload then fails unless it reads the same bytes.
- * Tables of memtables stay in memory.
+ * The destination of a workdir's backup in S3, or in an encrypted directory. It needs no local disk space. A file is
+ * read twice: a worker validates it and computes the checksum that is part of its name, and the upload then fails
+ * unless it reads the same bytes. Tables of memtables stay in memory.
  */
+
 import { crc32, crc32Of } from '../../base/bytes/crc32.js';
 import type { Env, FsFile } from '../../base/env.js';
 import { CorruptionError } from '../../base/errors.js';
 import { MIB } from '../../base/limits.js';
 import type { ObjectStore } from '../../base/object-store.js';
 import { BlockCache } from '../../engine/cache/block-cache.js';
+import type { BackupFileJob, BackupFileResult } from '../../engine/copy/file-copy.js';
 import { MemoryFile } from '../../engine/external/memory-file.js';
 import type { VersionEdit } from '../../engine/manifest/version-edit.js';
 import { TableReader } from '../../engine/sst/table-reader.js';
 import type { TableMeta } from '../../engine/table-meta.js';
 import { neededNames, readCatalog } from '../catalog.js';
-import type { Destination, Transfer } from './destination.js';
-import type { BackupFileJob, BackupFileResult } from '../../engine/copy/file-copy.js';
 import {
   type BackupHead,
   encodeRecord,
@@ -25,6 +25,7 @@ import {
   type StoredFile,
   storedName,
 } from '../format.js';
+import type { Destination, Transfer } from './destination.js';
 import { readObject } from './read-object.js';
 import { ScratchTables } from './scratch-tables.js';
 import { claimTarget, locationOf, type TargetClaim } from './target.js';
@@ -54,8 +55,9 @@ export class ObjectDestination implements Destination {
   static async claim(env: Env, store: ObjectStore, signal?: AbortSignal): Promise<Destination> {
     const destination = new ObjectDestination(env, store, await claimTarget(store, signal), signal);
     try {
-      for (const { name, bytes } of await store.list(FILES_FOLDER, signal))
+      for (const { name, bytes } of await store.list(FILES_FOLDER, signal)) {
         destination.#lengths.set(name.slice(FILES_FOLDER.length), bytes);
+      }
       destination.#needed = neededNames(await readCatalog(store, signal));
       return destination;
     } catch (error) {
@@ -102,14 +104,9 @@ export class ObjectDestination implements Destination {
     return readObject(this.#store, object, take, this.#signal);
   }
 
-  async prepare(
-    job: BackupFileJob,
-    fileNumber: number,
-    transfer: Transfer,
-  ): Promise<BackupFileResult> {
+  async prepare(job: BackupFileJob, fileNumber: number, transfer: Transfer): Promise<BackupFileResult> {
     const built = this.scratch.get(job.from)?.bytes;
-    if (built === undefined)
-      return transfer.run({ ...job, to: undefined, mayLink: false }, fileNumber);
+    if (built === undefined) return transfer.run({ ...job, to: undefined, mayLink: false }, fileNumber);
     let sum = 0;
     for (let at = 0; at < built.length; at += MIB) {
       sum = crc32Of(built.subarray(at, at + MIB), sum);
@@ -148,8 +145,7 @@ export class ObjectDestination implements Destination {
     if (this.#needed === undefined) return;
     for (const name of [...this.#lengths.keys()]) {
       const stored = parseStoredName(name);
-      if (stored === undefined || this.#needed.has(FILES_FOLDER + name) || isWanted(stored))
-        continue;
+      if (stored === undefined || this.#needed.has(FILES_FOLDER + name) || isWanted(stored)) continue;
       await this.#remove(name);
     }
   }

@@ -1,4 +1,5 @@
 /** Overlaps requests for many small objects, because an object store answers each one slowly. */
+
 import { MIB } from '../../base/limits.js';
 
 /** Each request listens to the same abort signal, and Node warns of more than ten listeners. */
@@ -6,8 +7,8 @@ const REQUESTS_MAX = 8;
 const BYTES_MAX = 32 * MIB;
 
 /**
- * Calls `request` for the items, several at a time, and yields each item with its result, in order. `bytesOf` bounds the memory.
- * No request is still running when the generator ends.
+ * Calls `request` for the items, several at a time, and yields each item with its result, in order. `bytesOf` bounds
+ * the memory. No request is still running when the generator ends.
  */
 export async function* readAhead<T, R>(
   items: Iterable<T>,
@@ -23,8 +24,7 @@ export async function* readAhead<T, R>(
   };
   try {
     for (const item of items) {
-      const isFull = (): boolean =>
-        pending.length >= REQUESTS_MAX || bytes + bytesOf(item) > BYTES_MAX;
+      const isFull = (): boolean => pending.length >= REQUESTS_MAX || bytes + bytesOf(item) > BYTES_MAX;
       while (pending.length > 0 && isFull()) yield await take();
       const result = request(item);
       // The error is reported when the item has its turn.

@@ -1,4 +1,5 @@
 /** Reads an object of a backup piece by piece, and checks it against its record. */
+
 import { crc32Of } from '../../base/bytes/crc32.js';
 import { CorruptionError } from '../../base/errors.js';
 import { MIB } from '../../base/limits.js';
@@ -6,13 +7,16 @@ import type { ObjectStore, RangeReader } from '../../base/object-store.js';
 import type { NeededObject } from '../catalog.js';
 import { locationOf } from './target.js';
 
-/** A file may be read on the calling thread, so its pieces are small. S3 needs large and concurrent requests to be fast. */
+/**
+ * A file may be read on the calling thread, so its pieces are small. S3 needs large and concurrent requests to be fast.
+ */
 const DIRECTORY_READS = { pieceBytes: MIB, concurrency: 4 };
 const S3_READS = { pieceBytes: 8 * MIB, concurrency: 4 };
 
 /**
- * Passes the pieces of an object to `take`, in order. The checksum is known only at the end, so the caller must discard what it
- * has taken if this function fails. @throws (rejects) CorruptionError if the object is missing or differs; the errors of the store
+ * Passes the pieces of an object to `take`, in order. The checksum is known only at the end, so the caller must discard
+ * what it has taken if this function fails. @throws (rejects) CorruptionError if the object is missing or differs; the
+ * errors of the store
  */
 export async function readObject(
   store: ObjectStore,
@@ -23,13 +27,13 @@ export async function readObject(
   const { pieceBytes, concurrency } = store.directory === undefined ? S3_READS : DIRECTORY_READS;
   const file = locationOf(store, name);
   const getRange: RangeReader =
-    store.sealing?.rangesOf(name) ??
-    ((start, length) => store.getRange(name, start, length, signal));
+    store.sealing?.rangesOf(name) ?? ((start, length) => store.getRange(name, start, length, signal));
   const reads: Promise<Uint8Array | undefined>[] = [];
   let [requested, sum] = [0, 0];
   for (let offset = 0; offset < bytes; offset += pieceBytes) {
     for (; requested < bytes && reads.length < concurrency; requested += pieceBytes) {
-      // The last read asks for one more byte, which only an object that is too long has. It thus reaches a sealed object's last piece.
+      // The last read asks for one more byte, which only an object that is too long has. It thus reaches a sealed
+      // object's last piece.
       const rest = bytes - requested;
       const read = getRange(requested, rest > pieceBytes ? pieceBytes : rest + 1, signal);
       // If an earlier piece fails, this read is never awaited.
@@ -50,11 +54,7 @@ export async function readObject(
 }
 
 /** True if a small object exists, even if it is corrupt. @throws (rejects) the errors of the store */
-export async function exists(
-  store: ObjectStore,
-  name: string,
-  signal: AbortSignal | undefined,
-): Promise<boolean> {
+export async function exists(store: ObjectStore, name: string, signal: AbortSignal | undefined): Promise<boolean> {
   try {
     return (await store.get(name, signal)) !== undefined;
   } catch (error) {
@@ -65,5 +65,4 @@ export async function exists(
 
 export const MISSING_FILE = 'file is missing';
 
-const HINT =
-  'Restore another backup; the next backup replaces the file, if the database still has it';
+const HINT = 'Restore another backup; the next backup replaces the file, if the database still has it';

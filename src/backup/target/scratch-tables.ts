@@ -1,4 +1,8 @@
-/** Holds the tables that a backup builds from memtables. They are built on the main thread, which must not wait for the target. */
+/**
+ * Holds the tables that a backup builds from memtables. They are built on the main thread, which must not wait for the
+ * target.
+ */
+
 import { MemoryFile } from '../../engine/external/memory-file.js';
 
 export class ScratchTables {

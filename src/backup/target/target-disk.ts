@@ -1,10 +1,12 @@
 /**
- * Sends calls to the disk of a backup directory, which may hang. The calls run in the threads of `Fs.openThreads`, or in the calling
- * thread if the file system has none.
+ * Sends calls to the disk of a backup directory, which may hang. The calls run in the threads of `Fs.openThreads`, or
+ * in the calling thread if the file system has none.
  *
- * A system call cannot be cancelled. After an abort, the caller therefore waits only briefly for a running call, and then abandons it.
- * An abandoned call may still take effect. The lock of the directory is released only after it has ended.
+ * A system call cannot be cancelled. After an abort, the caller therefore waits only briefly for a running call, and
+ * then abandons it. An abandoned call may still take effect. The lock of the directory is released only after it has
+ * ended.
  */
+
 import type { Clock, DirectoryCall, DirectoryThreads, Env, Timer } from '../../base/env.js';
 import { IoError } from '../../base/errors.js';
 import { type CallName, DirectoryCalls } from '../../engine/copy/directory-calls.js';
@@ -12,7 +14,10 @@ import { type CallName, DirectoryCalls } from '../../engine/copy/directory-calls
 type Arguments<N extends CallName> = Parameters<DirectoryCalls[N]>;
 type Result<N extends CallName> = Promise<Awaited<ReturnType<DirectoryCalls[N]>>>;
 
-/** A working disk usually finishes a call in this time, so that an aborted command leaves neither a lock nor a temporary file. */
+/**
+ * A working disk usually finishes a call in this time, so that an aborted command leaves neither a lock nor a temporary
+ * file.
+ */
 const GRACE_MS = 2000;
 
 export class TargetDisk {
@@ -44,20 +49,12 @@ export class TargetDisk {
   }
 
   /** Runs a short call. These calls run one at a time and in order, in the thread that holds the locks. */
-  call<N extends CallName>(
-    signal: AbortSignal | undefined,
-    name: N,
-    ...args: Arguments<N>
-  ): Result<N> {
+  call<N extends CallName>(signal: AbortSignal | undefined, name: N, ...args: Arguments<N>): Result<N> {
     return this.#call(signal, name, args, false) as Result<N>;
   }
 
   /** Runs a call that moves much data, beside the others. No lock checks it, so it may change only a temporary file. */
-  bulk<N extends CallName>(
-    signal: AbortSignal | undefined,
-    name: N,
-    ...args: Arguments<N>
-  ): Result<N> {
+  bulk<N extends CallName>(signal: AbortSignal | undefined, name: N, ...args: Arguments<N>): Result<N> {
     return this.#call(signal, name, args, true) as Result<N>;
   }
 
@@ -95,8 +92,9 @@ export class TargetDisk {
     signal?.throwIfAborted();
     // A call without a signal, such as the cleanup of an aborted backup, could not be abandoned in its turn.
     // A JavaScript program may pass null for no signal.
-    if (!signal && this.#abandonedCalls > 0)
+    if (!signal && this.#abandonedCalls > 0) {
       throw new IoError({ op: name, path: this.path, errno: 'ETIMEDOUT' }, { retryable: true });
+    }
     if (!signal) return this.#start(undefined, name, args, isBulk);
     const withdrawal = new AbortController();
     const running = this.#start(withdrawal.signal, name, args, isBulk);
@@ -118,26 +116,21 @@ export class TargetDisk {
     });
   }
 
-  #start(
-    signal: AbortSignal | undefined,
-    name: CallName,
-    args: readonly unknown[],
-    isBulk: boolean,
-  ): Promise<unknown> {
+  #start(signal: AbortSignal | undefined, name: CallName, args: readonly unknown[], isBulk: boolean): Promise<unknown> {
     const call = { name, args, isBulk };
-    return (
-      this.#threads?.run(call, signal) ?? new Promise((resolve) => resolve(this.#runInline(call)))
-    );
+    return this.#threads?.run(call, signal) ?? new Promise((resolve) => resolve(this.#runInline(call)));
   }
 
-  /** Returns a function that ends the watch. All calls share one listener on a signal, because Node warns of more than ten. */
+  /**
+   * Returns a function that ends the watch. All calls share one listener on a signal, because Node warns of more than
+   * ten.
+   */
   #watch(signal: AbortSignal, onAbort: () => void): () => void {
     this.#watchers.set(onAbort, signal);
     signal.addEventListener('abort', this.#notifyWatchers);
     return () => {
       this.#watchers.delete(onAbort);
-      if (![...this.#watchers.values()].includes(signal))
-        signal.removeEventListener('abort', this.#notifyWatchers);
+      if (![...this.#watchers.values()].includes(signal)) signal.removeEventListener('abort', this.#notifyWatchers);
     };
   }
 

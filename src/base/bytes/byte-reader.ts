@@ -1,12 +1,16 @@
 /**
- * Decodes the fields that byte-writer.ts writes, from untrusted input. It never throws, and never allocates for a length beyond
- * the input. At the first truncated or malformed field `ok` becomes false and stays false; that read returns zero or an empty value.
+ * Decodes the fields that byte-writer.ts writes, from untrusted input. It never throws, and never allocates for a
+ * length beyond the input. At the first truncated or malformed field `ok` becomes false and stays false; that read
+ * returns zero or an empty value.
  */
+
 import { TextDecoder } from 'node:util';
 import { bufferOver, EMPTY_BYTES } from './bytes.js';
 import { VarintReader } from './codec.js';
 
-/** All readers share one decoder, because each decoder holds a native object, which is slow to create and to collect. */
+/**
+ * All readers share one decoder, because each decoder holds a native object, which is slow to create and to collect.
+ */
 const UTF8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
 export class ByteReader extends VarintReader {
@@ -38,9 +42,7 @@ export class ByteReader extends VarintReader {
     // `subarray` would look up the memory of the input for every field, which costs more than creating the view.
     const memory = (this.#memory ??= bytes.buffer);
     const offset = bytes.byteOffset + start;
-    return bytes instanceof Buffer
-      ? bufferOver(memory, offset, length)
-      : new Uint8Array(memory, offset, length);
+    return bytes instanceof Buffer ? bufferOver(memory, offset, length) : new Uint8Array(memory, offset, length);
   }
 
   sized(): Uint8Array {

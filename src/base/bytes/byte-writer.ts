@@ -1,4 +1,5 @@
 /** A growable buffer to which fields are appended; byte-reader.ts decodes them. Varints are those of codec.ts. */
+
 import { putVarint } from './codec.js';
 
 /** The maximum length of a varint below 2^53. */
@@ -41,7 +42,10 @@ export class ByteWriter {
     this.raw(source);
   }
 
-  /** Like `sized`. A subclass that checksums its output can use the given CRC-32 of `source` instead of reading `source`. */
+  /**
+   * Like `sized`. A subclass that checksums its output can use the given CRC-32 of `source` instead of reading
+   * `source`.
+   */
   summed(source: Uint8Array, _crc32: number): void {
     this.sized(source);
   }

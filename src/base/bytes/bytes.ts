@@ -4,8 +4,8 @@
  */
 
 /**
- * The shared empty array. Do not hand it to users or transfer its buffer, because a detached buffer would break all its other uses.
- * A sentinel that is compared by identity needs an array of its own.
+ * The shared empty array. Do not hand it to users or transfer its buffer, because a detached buffer would break all its
+ * other uses. A sentinel that is compared by identity needs an array of its own.
  */
 export const EMPTY_BYTES: Uint8Array = new Uint8Array(0);
 
@@ -32,12 +32,7 @@ export function compareArrays(a: Uint8Array, b: Uint8Array): number {
 }
 
 /** Index of the first of ascending bounds that is above the key; bounds.length when none is. */
-export function indexAbove(
-  bounds: readonly Uint8Array[],
-  key: Uint8Array,
-  start: number,
-  length: number,
-): number {
+export function indexAbove(bounds: readonly Uint8Array[], key: Uint8Array, start: number, length: number): number {
   let low = 0;
   let high = bounds.length;
   while (low < high) {
@@ -50,18 +45,15 @@ export function indexAbove(
 }
 
 /** True when the ranges hold the same bytes. */
-export function equalBytes(
-  a: Uint8Array,
-  aStart: number,
-  b: Uint8Array,
-  bStart: number,
-  length: number,
-): boolean {
+export function equalBytes(a: Uint8Array, aStart: number, b: Uint8Array, bStart: number, length: number): boolean {
   for (let i = 0; i < length; i++) if (a[aStart + i] !== b[bStart + i]) return false;
   return true;
 }
 
-/** Up to this length, a byte loop (2.7 ns per byte) is about as fast as `set(subarray())` (90 ns, mostly to create the view). */
+/**
+ * Up to this length, a byte loop (2.7 ns per byte) is about as fast as `set(subarray())` (90 ns, mostly to create the
+ * view).
+ */
 const COPY_LOOP_MAX = 40;
 
 /** A whole array needs no view: `set` takes 28 ns. */
@@ -70,9 +62,15 @@ const COPY_WHOLE_LOOP_MAX = 8;
 /** V8 may keep an array of this size in its heap. The first view of it moves it out, which is slow. */
 const IN_HEAP_BYTES_MAX = 64;
 
-/** From this length on, `fill` is faster than a `set` that copies single bytes. At 1,000 bytes it takes a third of the time. */
+/**
+ * From this length on, `fill` is faster than a `set` that copies single bytes. At 1,000 bytes it takes a third of the
+ * time.
+ */
 const FILL_BYTES_MIN = 384;
-/** An array of this size is usually the shared memory of a memtable. Its length is much cheaper to check than its buffer. */
+/**
+ * An array of this size is usually the shared memory of a memtable. Its length is much cheaper to check than its
+ * buffer.
+ */
 const SHARED_ARRAY_BYTES_MIN = 8 * 1024 * 1024;
 
 /** The method of Buffer, which accepts any Uint8Array. */
@@ -81,16 +79,16 @@ const { fill } = Buffer.prototype as {
 };
 
 /**
- * True if `length` bytes should be copied from or to this array with `copyBulk`. `shift` is the difference between the offsets in source
- * and target. This is only an estimate of speed; both ways of copying give the same result.
+ * True if `length` bytes should be copied from or to this array with `copyBulk`. `shift` is the difference between the
+ * offsets in source and target. This is only an estimate of speed; both ways of copying give the same result.
  */
 export function prefersBulk(array: Uint8Array, shift: number, length: number): boolean {
   return length >= FILL_BYTES_MIN && (shift & 7) !== 0 && array.length >= SHARED_ARRAY_BYTES_MIN;
 }
 
 /**
- * Copies a large array to `target[targetStart]`, which must have room. If either array is shared memory, `set` copies single bytes
- * unless both are aligned alike, whereas `fill` always uses memcpy.
+ * Copies a large array to `target[targetStart]`, which must have room. If either array is shared memory, `set` copies
+ * single bytes unless both are aligned alike, whereas `fill` always uses memcpy.
  */
 export function copyBulk(source: Uint8Array, target: Uint8Array, targetStart: number): void {
   fill.call(target, source, targetStart, targetStart + source.length);
@@ -107,11 +105,7 @@ export function copyBytes(
   const shift = sourceStart - targetStart;
   if (prefersBulk(source, shift, length) || prefersBulk(target, shift, length)) {
     const isWhole = length === source.length;
-    copyBulk(
-      isWhole ? source : source.subarray(sourceStart, sourceStart + length),
-      target,
-      targetStart,
-    );
+    copyBulk(isWhole ? source : source.subarray(sourceStart, sourceStart + length), target, targetStart);
     return;
   }
   if (length === source.length && length > COPY_WHOLE_LOOP_MAX) {
@@ -126,8 +120,8 @@ export function copyBytes(
 }
 
 /**
- * Like copyBytes, but copies four bytes at a time through DataViews that cover both arrays. 100 bytes take 40 ns instead of 80.
- * From 200 bytes on, `set` is faster.
+ * Like copyBytes, but copies four bytes at a time through DataViews that cover both arrays. 100 bytes take 40 ns
+ * instead of 80. From 200 bytes on, `set` is faster.
  */
 export function copyThroughViews(
   source: DataView,

@@ -1,10 +1,11 @@
 /**
- * Checksums of file contents, selected by the type byte in the file header. New files use XXH64 (xxh64.ts), which takes at most
- * half the time of CRC-32 (`npm run bench:micro -- checksum`); every block read and every record write pays this cost. File
- * headers, and files written by older builds, use CRC-32 (crc32.ts).
+ * Checksums of file contents, selected by the type byte in the file header. New files use XXH64 (xxh64.ts), which takes
+ * at most half the time of CRC-32 (`npm run bench:micro -- checksum`); every block read and every record write pays
+ * this cost. File headers, and files written by older builds, use CRC-32 (crc32.ts).
  *
  * The seed binds data to its position: it chains log records, and ties a block to its offset.
  */
+
 import { CHECKSUM_CRC32, crc32, crc32Of } from './crc32.js';
 import { hasFastXxh64, xxh64, xxh64OfParts } from './xxh64.js';
 
@@ -29,26 +30,11 @@ export function checksumName(type: number): 'crc32' | 'xxh64' {
 }
 
 /** Checksum of a byte range, unsigned 32 bits. Requires a known type. `seed` is unsigned, too. */
-export function checksum(
-  type: number,
-  bytes: Uint8Array,
-  start: number,
-  length: number,
-  seed: number,
-): number {
-  return type === CHECKSUM_XXH64
-    ? xxh64(bytes, start, length, seed)
-    : crc32(bytes, start, length, seed);
+export function checksum(type: number, bytes: Uint8Array, start: number, length: number, seed: number): number {
+  return type === CHECKSUM_XXH64 ? xxh64(bytes, start, length, seed) : crc32(bytes, start, length, seed);
 }
 
 /** `checksum` of `head` followed by `tail`. */
-export function checksumOfParts(
-  type: number,
-  head: Uint8Array,
-  tail: Uint8Array,
-  seed: number,
-): number {
-  return type === CHECKSUM_XXH64
-    ? xxh64OfParts(head, tail, seed)
-    : crc32Of(tail, crc32Of(head, seed));
+export function checksumOfParts(type: number, head: Uint8Array, tail: Uint8Array, seed: number): number {
+  return type === CHECKSUM_XXH64 ? xxh64OfParts(head, tail, seed) : crc32Of(tail, crc32Of(head, seed));
 }

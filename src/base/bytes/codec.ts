@@ -2,6 +2,7 @@
  * Little-endian integers at an offset. Numbers up to 2^53 - 1 are stored as two u32 (low, high):
  * BigInt costs 20 times as much.
  */
+
 import { rangeError } from '../errors.js';
 
 /** Numbers below it are exact. */
@@ -35,7 +36,9 @@ export function varintLength(value: number): number {
   return length;
 }
 
-/** Writes an unsigned LEB128 varint; returns the offset after it. Requires 0 <= value < 2^53; infinity would never end. */
+/**
+ * Writes an unsigned LEB128 varint; returns the offset after it. Requires 0 <= value < 2^53; infinity would never end.
+ */
 export function putVarint(bytes: Uint8Array, at: number, value: number): number {
   let rest = value;
   if (rest >= VARINT_END) throw rangeError(`Cannot write ${value} as a varint`);

@@ -1,7 +1,9 @@
 /**
- * CRC-32 (IEEE polynomial), the checksum of file headers and of all data written before format version 3 (checksum.ts). Node
- * computes it natively at 2 to 4 GB/s, plus 0.2 us per call. To continue a checksum, pass the value so far as `seed`.
+ * CRC-32 (IEEE polynomial), the checksum of file headers and of all data written before format version 3 (checksum.ts).
+ * Node computes it natively at 2 to 4 GB/s, plus 0.2 us per call. To continue a checksum, pass the value so far as
+ * `seed`.
  */
+
 import { crc32 as nativeCrc32 } from 'node:zlib';
 
 /** Checksum-type byte in file headers. */
@@ -18,13 +20,16 @@ export function crc32(bytes: Uint8Array, start: number, length: number, seed = 0
   return nativeCrc32(bytes.subarray(start, start + length), seed);
 }
 
-/** The generator polynomial without its highest term. As in a CRC, bit 31 is the coefficient of x^0, and bit 0 is that of x^31. */
+/**
+ * The generator polynomial without its highest term. As in a CRC, bit 31 is the coefficient of x^0, and bit 0 is that
+ * of x^31.
+ */
 const POLYNOMIAL = 0xedb8_8320;
 const X_TO_THE_8 = 0x0080_0000;
 
 /**
- * Returns the CRC-32 of two consecutive parts from the CRC-32 of each, without reading them. Appending n bytes multiplies the sum of
- * the first part by x^(8n).
+ * Returns the CRC-32 of two consecutive parts from the CRC-32 of each, without reading them. Appending n bytes
+ * multiplies the sum of the first part by x^(8n).
  */
 export function crc32OfSums(first: number, second: number, secondLength: number): number {
   let shifted = first;

@@ -1,11 +1,12 @@
 /**
- * Splits incoming bytes into frames, and verifies their length and checksum. A frame that is complete within one chunk of input
- * is read in place. Any other frame is assembled in its own buffer, which grows as data arrives, so a forged length allocates at
- * most FIRST_BYTES, or 16 times what has arrived.
+ * Splits incoming bytes into frames, and verifies their length and checksum. A frame that is complete within one chunk
+ * of input is read in place. Any other frame is assembled in its own buffer, which grows as data arrives, so a forged
+ * length allocates at most FIRST_BYTES, or 16 times what has arrived.
  *
  *   frames.add(bytes);
  *   while (frames.next()) ... frames.bytes, from frames.start to frames.end
  */
+
 import { KIB } from '../limits.js';
 import { EMPTY_BYTES } from './bytes.js';
 import { readU32 } from './codec.js';
@@ -18,8 +19,8 @@ const TRUSTED_SHARE = 1 / 16;
 
 export class FrameReader {
   /**
-   * The buffer of the current frame. It is never reused, because decoded keys, values and Raft entries are views of it. The cache of
-   * the Raft log and the proposals of a leader keep those views long after the frame has been handled.
+   * The buffer of the current frame. It is never reused, because decoded keys, values and Raft entries are views of it.
+   * The cache of the Raft log and the proposals of a leader keep those views long after the frame has been handled.
    */
   bytes = EMPTY_BYTES;
   start = 0;
@@ -35,13 +36,10 @@ export class FrameReader {
   readonly #hasChecksums: boolean;
   readonly #violation: (reason: string) => Error;
 
-  /** `violation` creates the error for a malformed frame. Without `hasChecksums`, the checksum of each frame must be 0. */
-  constructor(
-    bytesMin: number,
-    bytesMax: number,
-    violation: (reason: string) => Error,
-    hasChecksums = true,
-  ) {
+  /**
+   * `violation` creates the error for a malformed frame. Without `hasChecksums`, the checksum of each frame must be 0.
+   */
+  constructor(bytesMin: number, bytesMax: number, violation: (reason: string) => Error, hasChecksums = true) {
     this.#hasChecksums = hasChecksums;
     this.#bytesMin = bytesMin;
     this.bytesMax = bytesMax;
@@ -54,14 +52,14 @@ export class FrameReader {
   }
 
   /**
-   * True if the next chunk, which is the first `length` bytes of `buffer`, contains no whole frame. Only a whole frame is read in place,
-   * so the reader copies all of such a chunk, and the caller may reuse its memory once `next` has returned false.
+   * True if the next chunk, which is the first `length` bytes of `buffer`, contains no whole frame. Only a whole frame
+   * is read in place, so the reader copies all of such a chunk, and the caller may reuse its memory once `next` has
+   * returned false.
    */
   onlyCopies(buffer: Uint8Array, length: number): boolean {
     const heldBytes = this.#heldBytes;
     if (heldBytes > 0 && heldBytes < FRAME_HEADER_BYTES) return false;
-    const nextFrameAt =
-      heldBytes === 0 ? 0 : FRAME_HEADER_BYTES + readU32(this.#held, 0) - heldBytes;
+    const nextFrameAt = heldBytes === 0 ? 0 : FRAME_HEADER_BYTES + readU32(this.#held, 0) - heldBytes;
     const left = length - nextFrameAt;
     return left < FRAME_HEADER_BYTES || left < FRAME_HEADER_BYTES + readU32(buffer, nextFrameAt);
   }
@@ -124,8 +122,8 @@ export class FrameReader {
   }
 
   /**
-   * Grows the buffer to twice the data that has arrived, or to the size of the frame once a share of it has arrived. Doubling to the end
-   * would allocate up to three times the frame, and such garbage makes V8 collect its whole heap.
+   * Grows the buffer to twice the data that has arrived, or to the size of the frame once a share of it has arrived.
+   * Doubling to the end would allocate up to three times the frame, and such garbage makes V8 collect its whole heap.
    */
   #grow(total: number): void {
     const arrived = this.#heldBytes + this.#input.length - this.#at;

@@ -1,8 +1,9 @@
 /**
- * Short-lived byte arrays, cut from larger pieces of memory. An ArrayBuffer of its own would cost each of them over a microsecond.
- * Buffer.allocUnsafe has a pool too, but checks its argument and takes new memory every 8 KiB. An array keeps its whole piece alive, so a
- * caller must copy what it keeps for long.
+ * Short-lived byte arrays, cut from larger pieces of memory. An ArrayBuffer of its own would cost each of them over a
+ * microsecond. Buffer.allocUnsafe has a pool too, but checks its argument and takes new memory every 8 KiB. An array
+ * keeps its whole piece alive, so a caller must copy what it keeps for long.
  */
+
 import { assert } from '../assert.js';
 import { KIB } from '../limits.js';
 import { bufferOver, copyBytes } from './bytes.js';
@@ -46,15 +47,10 @@ function take(length: number): void {
 }
 
 /**
- * Returns a pooled array of `length` bytes in which the bytes of `source` from offset `from` on are placed at offset `to`. The
- * caller fills the gaps. Both the source and `length` must be at most 32 KiB.
+ * Returns a pooled array of `length` bytes in which the bytes of `source` from offset `from` on are placed at offset
+ * `to`. The caller fills the gaps. Both the source and `length` must be at most 32 KiB.
  */
-export function pooledShifted(
-  source: Uint8Array,
-  from: number,
-  to: number,
-  length: number,
-): Buffer {
+export function pooledShifted(source: Uint8Array, from: number, to: number, length: number): Buffer {
   take(Math.max(source.length, length));
   pieceBytes.set(source, left);
   if (from !== to) {

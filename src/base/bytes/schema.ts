@@ -6,9 +6,11 @@
  *   STORE.write(writer, store);
  *   const store = STORE.read(reader);
  *
- * A decoder reads untrusted input and never throws. It clears `reader.ok` at a malformed field, and the caller must then discard the
- * result. Decoded byte arrays are views of the input. A `struct` is slower than an object literal, so hot paths have hand-written codecs.
+ * A decoder reads untrusted input and never throws. It clears `reader.ok` at a malformed field, and the caller must
+ * then discard the result. Decoded byte arrays are views of the input. A `struct` is slower than an object literal, so
+ * hot paths have hand-written codecs.
  */
+
 import { assert } from '../assert.js';
 import type { ByteReader } from './byte-reader.js';
 import type { ByteWriter } from './byte-writer.js';
@@ -73,7 +75,10 @@ export function optional<T>(codec: Codec<T>): Codec<T | undefined> {
   };
 }
 
-/** Encodes the length, and then the items. A list with a `lengthMax` of its own is exempt from the reader's limits on lists. */
+/**
+ * Encodes the length, and then the items. A list with a `lengthMax` of its own is exempt from the reader's limits on
+ * lists.
+ */
 export function list<T>(item: Codec<T>, lengthMax?: number): Codec<readonly T[]> {
   return {
     write(writer, items) {
@@ -107,7 +112,9 @@ interface Field<T, Owner> {
   readonly read: (reader: ByteReader, owner: Owner) => T;
 }
 
-/** The fields of a T, in the order of their bytes. An optional property of T may be left out, and is then not encoded. */
+/**
+ * The fields of a T, in the order of their bytes. An optional property of T may be left out, and is then not encoded.
+ */
 export type Fields<T> = {
   readonly [K in keyof T]: Field<object extends Pick<T, K> ? NonNullable<T[K]> : T[K], T>;
 };
@@ -128,12 +135,11 @@ export function struct<T>(fields: NoInfer<Fields<T>>): Codec<T> {
   };
 }
 
-/** A field that is encoded only if `isPresent` holds, and otherwise decodes as `fallback`. `isPresent` may use only earlier fields. */
-export function when<T, Owner>(
-  isPresent: (owner: Owner) => boolean,
-  codec: Codec<T>,
-  fallback: T,
-): Field<T, Owner> {
+/**
+ * A field that is encoded only if `isPresent` holds, and otherwise decodes as `fallback`. `isPresent` may use only
+ * earlier fields.
+ */
+export function when<T, Owner>(isPresent: (owner: Owner) => boolean, codec: Codec<T>, fallback: T): Field<T, Owner> {
   return {
     write(writer, value, owner) {
       if (isPresent(owner)) codec.write(writer, value);
@@ -146,7 +152,10 @@ export function when<T, Owner>(
 export interface Variant<T> {
   readonly tag: number;
   readonly body: Codec<T>;
-  /** If a member has several variants, the encoder takes the first one that accepts the value. The default accepts all values. */
+  /**
+   * If a member has several variants, the encoder takes the first one that accepts the value. The default accepts all
+   * values.
+   */
   readonly accepts?: ((value: T) => boolean) | undefined;
 }
 
@@ -160,17 +169,11 @@ export function variant<T>(
 }
 
 /** The members of the union T whose property `Key` can be `Name`, without that property. */
-type Body<T, Key extends keyof T, Name> = T extends unknown
-  ? Name extends T[Key]
-    ? Omit<T, Key>
-    : never
-  : never;
+type Body<T, Key extends keyof T, Name> = T extends unknown ? (Name extends T[Key] ? Omit<T, Key> : never) : never;
 
 /** The variants of each member of the union T, by the value of the property `Key` that tells the members apart. */
 export type Variants<T, Key extends keyof T> = {
-  readonly [Name in T[Key] & string]:
-    | Variant<Body<T, Key, Name>>
-    | readonly Variant<Body<T, Key, Name>>[];
+  readonly [Name in T[Key] & string]: Variant<Body<T, Key, Name>> | readonly Variant<Body<T, Key, Name>>[];
 };
 
 export interface Union<T> extends Codec<T> {

@@ -1,4 +1,5 @@
 /** Access to WebAssembly, which a runtime may lack. Importing this module compiles and allocates nothing. */
+
 import { KIB } from '../limits.js';
 
 export const WASM_PAGE_BYTES = 64 * KIB;
@@ -17,7 +18,10 @@ interface WebAssemblyApi {
 export const webAssembly = (): WebAssemblyApi | undefined =>
   (globalThis as { WebAssembly?: WebAssemblyApi }).WebAssembly;
 
-/** Returns a memory of a fixed size, which must be a multiple of WASM_PAGE_BYTES, or undefined if WebAssembly is unavailable. */
+/**
+ * Returns a memory of a fixed size, which must be a multiple of WASM_PAGE_BYTES, or undefined if WebAssembly is
+ * unavailable.
+ */
 export function newWasmMemory(bytes: number): WasmMemory | undefined {
   const api = webAssembly();
   const pages = bytes / WASM_PAGE_BYTES;

@@ -2,20 +2,30 @@
  * The low 32 bits of XXH64, the checksum of bulk data. It runs in WebAssembly (wasm.ts) if that is available. Otherwise
  * (`node --jitless`) a BigInt version, a thousand times slower, keeps files readable.
  */
+
 import { copyBytes } from './bytes.js';
 import { type Wasm, WASM } from './wasm.js';
 
 /** XXH64 takes its input in stripes of this size. */
 const STRIPE_BYTES = 32;
-/** A long input is copied to the module in pieces of this size, which stay in the processor's cache. A multiple of STRIPE_BYTES. */
+/**
+ * A long input is copied to the module in pieces of this size, which stay in the processor's cache. A multiple of
+ * STRIPE_BYTES.
+ */
 const INPUT_BYTES = 64 * 1024;
 
-/** Returns true if the WebAssembly version is available. Writers choose their checksum type by this; readers must follow the file. */
+/**
+ * Returns true if the WebAssembly version is available. Writers choose their checksum type by this; readers must follow
+ * the file.
+ */
 export function hasFastXxh64(): boolean {
   return WASM !== undefined;
 }
 
-/** The low 32 bits of XXH64 of a byte range, unsigned. `seed` is an unsigned 32-bit number. `WASM.bytes` is hashed in place. */
+/**
+ * The low 32 bits of XXH64 of a byte range, unsigned. `seed` is an unsigned 32-bit number. `WASM.bytes` is hashed in
+ * place.
+ */
 export function xxh64(bytes: Uint8Array, start: number, length: number, seed: number): number {
   if (WASM === undefined) return slowXxh64(bytes, start, length, seed);
   if (bytes === WASM.bytes) return WASM.digest(start, length, seed) >>> 0;
@@ -28,20 +38,18 @@ export function xxh64(bytes: Uint8Array, start: number, length: number, seed: nu
 }
 
 /**
- * Returns the address in the input area for a copy of the range at `start`. V8 copies shared memory, such as a WAL record in a memtable,
- * byte by byte unless source and target have the same alignment.
+ * Returns the address in the input area for a copy of the range at `start`. V8 copies shared memory, such as a WAL
+ * record in a memtable, byte by byte unless source and target have the same alignment.
  */
 function alignedLike(bytes: Uint8Array, start: number): number {
   return (bytes.byteOffset + start) & 7;
 }
 
-/** Hashes a byte range with each of the two seeds in `pair`, and replaces the seeds with the results. It copies the input only once. */
-export function xxh64Pair(
-  bytes: Uint8Array,
-  start: number,
-  length: number,
-  pair: Int32Array,
-): void {
+/**
+ * Hashes a byte range with each of the two seeds in `pair`, and replaces the seeds with the results. It copies the
+ * input only once.
+ */
+export function xxh64Pair(bytes: Uint8Array, start: number, length: number, pair: Int32Array): void {
   const first = pair[0] as number;
   const second = pair[1] as number;
   if (WASM === undefined || length > INPUT_BYTES) {
@@ -66,7 +74,9 @@ export function xxh64OfParts(head: Uint8Array, tail: Uint8Array, seed: number): 
   return hashInPieces(WASM, 0, head.length, tail, 0, tail.length, seed);
 }
 
-/** Hashes the `filled` bytes at address `at` of the input area, followed by a byte range. Requires STRIPE_BYTES in all. */
+/**
+ * Hashes the `filled` bytes at address `at` of the input area, followed by a byte range. Requires STRIPE_BYTES in all.
+ */
 function hashInPieces(
   wasm: Wasm,
   at: number,
@@ -96,8 +106,7 @@ const PRIME_4 = 0x85ebca77c2b2ae63n;
 const PRIME_5 = 0x27d4eb2f165667c5n;
 
 const u64 = (value: bigint): bigint => BigInt.asUintN(64, value);
-const rotate = (value: bigint, bits: bigint): bigint =>
-  u64(value << bits) | (value >> (64n - bits));
+const rotate = (value: bigint, bits: bigint): bigint => u64(value << bits) | (value >> (64n - bits));
 const round = (accumulator: bigint, lane: bigint): bigint =>
   u64(rotate(u64(accumulator + lane * PRIME_2), 31n) * PRIME_1);
 
@@ -108,15 +117,9 @@ export function slowXxh64(bytes: Uint8Array, start: number, length: number, seed
   let hash = BigInt(seed) + PRIME_5;
   if (length >= 32) {
     const seed64 = BigInt(seed);
-    const lanes = [
-      u64(seed64 + PRIME_1 + PRIME_2),
-      u64(seed64 + PRIME_2),
-      seed64,
-      u64(seed64 - PRIME_1),
-    ];
+    const lanes = [u64(seed64 + PRIME_1 + PRIME_2), u64(seed64 + PRIME_2), seed64, u64(seed64 - PRIME_1)];
     for (; at + 32 <= length; at += 32) {
-      for (let i = 0; i < 4; i++)
-        lanes[i] = round(lanes[i] as bigint, view.getBigUint64(at + 8 * i, true));
+      for (let i = 0; i < 4; i++) lanes[i] = round(lanes[i] as bigint, view.getBigUint64(at + 8 * i, true));
     }
     const [a, b, c, d] = lanes as [bigint, bigint, bigint, bigint];
     hash = u64(rotate(a, 1n) + rotate(b, 7n) + rotate(c, 12n) + rotate(d, 18n));
@@ -127,9 +130,7 @@ export function slowXxh64(bytes: Uint8Array, start: number, length: number, seed
     hash = u64(rotate(hash ^ round(0n, view.getBigUint64(at, true)), 27n) * PRIME_1 + PRIME_4);
   }
   if (at + 4 <= length) {
-    hash = u64(
-      rotate(hash ^ u64(BigInt(view.getUint32(at, true)) * PRIME_1), 23n) * PRIME_2 + PRIME_3,
-    );
+    hash = u64(rotate(hash ^ u64(BigInt(view.getUint32(at, true)) * PRIME_1), 23n) * PRIME_2 + PRIME_3);
     at += 4;
   }
   for (; at < length; at++) {

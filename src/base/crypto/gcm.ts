@@ -1,4 +1,5 @@
 /** AES-256-GCM with a nonce of 12 bytes and a tag of 16. */
+
 import { createCipheriv, createDecipheriv } from 'node:crypto';
 
 export const NONCE_BYTES = 12;

@@ -1,17 +1,20 @@
 /**
- * The key file holds the random data key of one place, sealed with a key of the user. Each place stores it twice. It is one line of JSON:
+ * The key file holds the random data key of one place, sealed with a key of the user. Each place stores it twice. It is
+ * one line of JSON:
  *
  *   {"format":F,"version":V,"keyId":HEX,"dataKeyId":HEX,"sealed":HEX,"sum":HEX}
  *
- * `sealed` is a random nonce, the encrypted data key and the tag of AES-256-GCM, which also authenticates the four fields before it. `sum`
- * is a checksum that tells a damaged file from a wrong key. See docs/internals/formats/encryption.md.
+ * `sealed` is a random nonce, the encrypted data key and the tag of AES-256-GCM, which also authenticates the four
+ * fields before it. `sum` is a checksum that tells a damaged file from a wrong key. See
+ * docs/internals/formats/encryption.md.
  */
+
+import { keyError } from '../encryption-keys/key-errors.js';
+import type { KeyOption, Keys, SecretKey } from '../encryption-keys/key-types.js';
 import type { Env } from '../env.js';
 import { CorruptionError, FormatError } from '../errors.js';
 import { checksumLine } from '../files/checksum-line.js';
 import { jsonLine, parseObject } from '../files/json-file.js';
-import type { KeyOption, Keys, SecretKey } from '../encryption-keys/key-types.js';
-import { keyError } from '../encryption-keys/key-errors.js';
 import { NONCE_BYTES, seal, unseal } from './gcm.js';
 import { importKey, secretBytes } from './secret-key.js';
 
@@ -54,7 +57,10 @@ export interface OpenedKeyFiles {
   readonly dataKey: SecretKey;
   /** The copy that gave the data key. */
   readonly file: KeyFile;
-  /** The copies that are missing or damaged, or hold a data key that nothing uses. A writer replaces them with `file.bytes`. */
+  /**
+   * The copies that are missing or damaged, or hold a data key that nothing uses. A writer replaces them with
+   * `file.bytes`.
+   */
   readonly replaceable: readonly string[];
   /** The copies with another data key that stored data uses. They must never be overwritten. */
   readonly conflicting: readonly string[];
@@ -77,8 +83,7 @@ export interface KeyFilesRequest {
 
 const authenticated = (format: unknown, version: unknown, keyId: unknown, dataKeyId: unknown) =>
   [format, version, keyId, dataKeyId].map(String).join(' ');
-const sumOf = (head: string, sealed: unknown): string =>
-  checksumLine(`${head} ${String(sealed)}`).trim();
+const sumOf = (head: string, sealed: unknown): string => checksumLine(`${head} ${String(sealed)}`).trim();
 
 export function encodeKeyFile(
   env: Pick<Env, 'simulatedSecrets'>,
@@ -96,14 +101,11 @@ export function encodeKeyFile(
 }
 
 /**
- * Returns the intact copies. It needs no key. A later version whose checksum is wrong counts as damage if another copy is intact.
+ * Returns the intact copies. It needs no key. A later version whose checksum is wrong counts as damage if another copy
+ * is intact.
  * @throws FormatError for a later version
  */
-export function parseKeyFiles(
-  place: string,
-  kind: KeyFileKind,
-  copies: readonly KeyFileCopy[],
-): KeyFile[] {
+export function parseKeyFiles(place: string, kind: KeyFileKind, copies: readonly KeyFileCopy[]): KeyFile[] {
   const intact: KeyFile[] = [];
   let later: FormatError | undefined;
   for (const { name, bytes } of copies) {
@@ -117,8 +119,9 @@ export function parseKeyFiles(
       if (isIntact) throw later;
     }
     if (!isIntact || version !== kind.version) continue;
-    if (typeof keyId === 'string' && typeof dataKeyId === 'string' && typeof sealed === 'string')
+    if (typeof keyId === 'string' && typeof dataKeyId === 'string' && typeof sealed === 'string') {
       intact.push({ name, bytes, keyId, dataKeyId, sealed });
+    }
   }
   if (intact.length === 0 && later !== undefined) throw later;
   return intact;
@@ -136,19 +139,19 @@ export function unsealDataKey(kind: KeyFileKind, file: KeyFile, keys: Keys): Sec
 }
 
 /**
- * Returns the data key of a place. One intact copy suffices. If the copies hold different data keys, the one that the stored data uses
- * wins, and in an empty place the first. Copies that only differ in the user's key are left by an interrupted `changeKey`, and both count.
+ * Returns the data key of a place. One intact copy suffices. If the copies hold different data keys, the one that the
+ * stored data uses wins, and in an empty place the first. Copies that only differ in the user's key are left by an
+ * interrupted `changeKey`, and both count.
  *
- * @throws NokvError NOKV_DENIED if no key fits; FormatError; CorruptionError if no intact copy belongs to the stored data
+ * @throws NokvError NOKV_DENIED if no key fits; FormatError; CorruptionError if no intact copy belongs to the stored
+ * data
  */
 export function openKeyFiles(request: KeyFilesRequest): OpenedKeyFiles {
   const { place, kind, copies, keys, known, usedIds = [] } = request;
   const opened = parseKeyFiles(place, kind, copies)
     .map((file) => ({ file, dataKey: unsealDataKey(kind, file, keys) }))
     // A copy that names one of the keys and does not open with it was altered.
-    .filter(
-      ({ file, dataKey }) => dataKey !== undefined || !keys.some(({ id }) => id === file.keyId),
-    );
+    .filter(({ file, dataKey }) => dataKey !== undefined || !keys.some(({ id }) => id === file.keyId));
   const intact = opened.map(({ file }) => file);
   const wanted = usedIds.length > 0 ? usedIds : [intact[0]?.dataKeyId];
   const fitting = opened.filter(({ file }) => wanted.includes(file.dataKeyId));
@@ -171,8 +174,8 @@ export function openKeyFiles(request: KeyFilesRequest): OpenedKeyFiles {
 export const KEY_FILES_CHECK_MS = 10_000;
 
 /**
- * Compares the copies with a data key that the caller holds. `own` is an intact copy of that key, if there is one. `lost` names the
- * missing and damaged copies. A copy of another data key is neither. @throws FormatError
+ * Compares the copies with a data key that the caller holds. `own` is an intact copy of that key, if there is one.
+ * `lost` names the missing and damaged copies. A copy of another data key is neither. @throws FormatError
  */
 export function surveyKeyFiles(
   place: string,
@@ -183,9 +186,7 @@ export function surveyKeyFiles(
   const intact = parseKeyFiles(place, kind, copies);
   return {
     own: intact.find((file) => file.dataKeyId === dataKeyId),
-    lost: copies
-      .map(({ name }) => name)
-      .filter((name) => intact.every((file) => file.name !== name)),
+    lost: copies.map(({ name }) => name).filter((name) => intact.every((file) => file.name !== name)),
   };
 }
 
@@ -196,12 +197,11 @@ function describeDifference(
 ): string | undefined {
   for (const { name, bytes } of copies) {
     const file = intact.find((one) => one.name === name);
-    if (file === undefined)
-      return `the key file ${name} is ${bytes === undefined ? 'missing' : 'damaged'}`;
-    if (file.dataKeyId !== good.dataKeyId)
-      return `the key file ${name} holds another data key than ${good.name}`;
-    if (file.keyId !== good.keyId)
+    if (file === undefined) return `the key file ${name} is ${bytes === undefined ? 'missing' : 'damaged'}`;
+    if (file.dataKeyId !== good.dataKeyId) return `the key file ${name} holds another data key than ${good.name}`;
+    if (file.keyId !== good.keyId) {
       return `the key file ${name} needs key ${file.keyId}, and ${good.name} key ${good.keyId}: repeat the change of the key`;
+    }
   }
   return undefined;
 }

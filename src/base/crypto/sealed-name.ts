@@ -1,10 +1,12 @@
 /**
- * Encrypts and authenticates the name of an object, in the way of SIV: a MAC of the whole name is both its tag and the counter with which
- * its last part is encrypted. The same name therefore always has the same stored name. Folders stay readable, so that they can be listed.
+ * Encrypts and authenticates the name of an object, in the way of SIV: a MAC of the whole name is both its tag and the
+ * counter with which its last part is encrypted. The same name therefore always has the same stored name. Folders stay
+ * readable, so that they can be listed.
  */
+
 import { createCipheriv, createHmac, timingSafeEqual } from 'node:crypto';
-import { SEALED_NAME } from '../files/marker-names.js';
 import type { SecretKey } from '../encryption-keys/key-types.js';
+import { SEALED_NAME } from '../files/marker-names.js';
 
 const TAG_BYTES = 16;
 

@@ -1,18 +1,23 @@
-/** Parses, creates and derives keys. No error of this file quotes a value, because a mistyped key is still mostly a key. */
+/**
+ * Parses, creates and derives keys. No error of this file quotes a value, because a mistyped key is still mostly a key.
+ */
+
 import { hkdfSync, randomBytes } from 'node:crypto';
 import { assert } from '../assert.js';
+import { BASE64_KEY, HEX_KEY } from '../encryption-keys/key-names.js';
+import type { KeyPurpose, Keys, SecretKey } from '../encryption-keys/key-types.js';
+import { noteEncryptionKey } from '../encryption-keys/key-use.js';
 import type { Env } from '../env.js';
 import { NokvError } from '../errors.js';
-import { BASE64_KEY, HEX_KEY } from '../encryption-keys/key-names.js';
-import { noteEncryptionKey } from '../encryption-keys/key-use.js';
-import type { KeyPurpose, Keys, SecretKey } from '../encryption-keys/key-types.js';
 import { isBytes } from '../realms.js';
 
 export const KEY_BYTES = 32;
 export const KEY_ID_BYTES = 8;
 const NO_BYTES = new Uint8Array(0);
 
-/** The bytes are in a private field and not in a KeyObject, because only Node can send a KeyObject to another thread. */
+/**
+ * The bytes are in a private field and not in a KeyObject, because only Node can send a KeyObject to another thread.
+ */
 class Key implements SecretKey {
   readonly #bytes: Uint8Array;
   readonly id: string;
@@ -34,7 +39,10 @@ class Key implements SecretKey {
   }
 }
 
-/** Makes `inspect` and JSON show a placeholder for these bytes, and returns them. A structured clone is an ordinary array again. */
+/**
+ * Makes `inspect` and JSON show a placeholder for these bytes, and returns them. A structured clone is an ordinary
+ * array again.
+ */
 function hideBytes(bytes: Uint8Array): Uint8Array {
   const placeholder = { value: () => '[key]', configurable: true };
   return Object.defineProperties(bytes, {
@@ -49,7 +57,10 @@ export function importKey(bytes: Uint8Array): SecretKey {
   return new Key(bytes);
 }
 
-/** Returns unpredictable bytes for a key, a salt or a nonce. They never come from `env.random`, which a program may have seeded. */
+/**
+ * Returns unpredictable bytes for a key, a salt or a nonce. They never come from `env.random`, which a program may have
+ * seeded.
+ */
 export function secretBytes(env: Pick<Env, 'simulatedSecrets'>, count: number): Uint8Array {
   return env.simulatedSecrets?.(count) ?? randomBytes(count);
 }
@@ -59,8 +70,8 @@ export function newKey(env: Pick<Env, 'simulatedSecrets'>): SecretKey {
 }
 
 /**
- * Parses an `EncryptionKey`, and returns at least one key. A text may hold several keys, separated by white space, as a key file does.
- * `source` names the option, flag or variable in errors. @throws NokvError NOKV_INVALID
+ * Parses an `EncryptionKey`, and returns at least one key. A text may hold several keys, separated by white space, as a
+ * key file does. `source` names the option, flag or variable in errors. @throws NokvError NOKV_INVALID
  */
 export function parseKeys(given: unknown, source: string): Keys {
   const listed: unknown[] = Array.isArray(given) ? Array.from(given) : [given];
@@ -71,14 +82,12 @@ export function parseKeys(given: unknown, source: string): Keys {
 }
 
 function bytesOfKey(given: unknown, source: string): Uint8Array {
-  if (given === undefined || given === null || given === '')
-    throw invalidKey(source, 'it has no value');
+  if (given === undefined || given === null || given === '') throw invalidKey(source, 'it has no value');
   const bytes = typeof given === 'string' ? decodeKey(given) : given;
   if (!isBytes(bytes) || bytes.length !== KEY_BYTES) throw invalidKey(source, 'it is not a key');
   // Fewer than one in 10^13 random keys is printable.
   const isText = bytes.every((byte) => byte >= 0x20 && byte < 0x7f);
-  if (isText || bytes.every((byte) => byte === 0))
-    throw invalidKey(source, 'its bytes are not random');
+  if (isText || bytes.every((byte) => byte === 0)) throw invalidKey(source, 'its bytes are not random');
   return bytes;
 }
 

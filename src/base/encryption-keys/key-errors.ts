@@ -1,4 +1,5 @@
 /** The errors for keys that do not fit a workdir or a backup target. */
+
 import { NokvError } from '../errors.js';
 import { KEY_FLAGS } from './key-names.js';
 import type { KeyOption } from './key-types.js';
@@ -6,19 +7,11 @@ import type { KeyOption } from './key-types.js';
 export type KeyErrorReason = 'key-missing' | 'key-wrong' | 'not-encrypted';
 
 /** Returns the NOKV_DENIED for keys that do not fit a place. `keyId` names the key that the place needs. */
-export function keyError(
-  place: string,
-  option: KeyOption,
-  reason: KeyErrorReason,
-  keyId?: string,
-): NokvError {
+export function keyError(place: string, option: KeyOption, reason: KeyErrorReason, keyId?: string): NokvError {
   const give = `Give its key with ${option} or --${KEY_FLAGS[option]}`;
   const id = keyId === undefined ? '' : ` Its id is ${keyId}.`;
   const [why, hint] = {
-    'key-missing': [
-      'it is encrypted, and no key was given',
-      id === '' ? give : `${give}.${id.slice(0, -1)}`,
-    ],
+    'key-missing': ['it is encrypted, and no key was given', id === '' ? give : `${give}.${id.slice(0, -1)}`],
     'key-wrong': ['it is encrypted with another key', `${give}.${id} The data is not damaged`],
     'not-encrypted': [
       'a key was given, but it is not encrypted',

@@ -1,4 +1,5 @@
 /** The names under which users give encryption keys. */
+
 import type { KeyOption } from './key-types.js';
 
 export const KEY_OPTIONS: readonly KeyOption[] = ['encryptionKey', 'backupKey'];
@@ -8,13 +9,19 @@ export const KEY_FLAGS = {
   backupKey: 'backup-key-file',
 } as const;
 
-/** The variables from which commands take keys. The same name with `_FILE` names a file. The library takes no key from them. */
+/**
+ * The variables from which commands take keys. The same name with `_FILE` names a file. The library takes no key from
+ * them.
+ */
 export const KEY_VARIABLES = {
   encryptionKey: 'NOKV_ENCRYPTION_KEY',
   backupKey: 'NOKV_BACKUP_KEY',
 } as const;
 
-/** A key flag or variable with this value requests no encryption, as the value `false` does in the options of the library. */
+/**
+ * A key flag or variable with this value requests no encryption, as the value `false` does in the options of the
+ * library.
+ */
 export const NO_KEY = 'none';
 
 /** The two text forms of a key. */

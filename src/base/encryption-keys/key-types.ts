@@ -1,8 +1,8 @@
 /** The types of encryption keys. keys.ts moves keys from options into an Env, and crypto/ uses them. */
 
 /**
- * An encryption key: 32 random bytes, or their hexadecimal or base64 text. `nokv key create` makes one. Passphrases are refused.
- * Any key of a list opens existing data, and a new workdir or backup target gets the first.
+ * An encryption key: 32 random bytes, or their hexadecimal or base64 text. `nokv key create` makes one. Passphrases are
+ * refused. Any key of a list opens existing data, and a new workdir or backup target gets the first.
  */
 export type EncryptionKey = string | Uint8Array | readonly (string | Uint8Array)[];
 
@@ -18,7 +18,10 @@ export interface SecretKey {
   readonly id: string;
   /** Returns 32 bytes of HKDF-SHA256. Its info is the label of `purpose`, followed by `context`. */
   derive(purpose: KeyPurpose, salt?: Uint8Array, context?: Uint8Array): Uint8Array;
-  /** Returns a copy of the key for another thread, which passes it to `importKey`. The copy hides itself from `inspect` and JSON. */
+  /**
+   * Returns a copy of the key for another thread, which passes it to `importKey`. The copy hides itself from `inspect`
+   * and JSON.
+   */
   export(): Uint8Array;
 }
 

@@ -1,7 +1,8 @@
 /**
- * Moves the user's keys from options into an Env. A *place* is a workdir or a backup target. Plain databases load this file too, whereas
- * the code in crypto/ is loaded only once a key is in use (FEATURES in scripts/build/node.mjs).
+ * Moves the user's keys from options into an Env. A *place* is a workdir or a backup target. Plain databases load this
+ * file too, whereas the code in crypto/ is loaded only once a key is in use (FEATURES in scripts/build/node.mjs).
  */
+
 import { parseKeys } from '../crypto/secret-key.js';
 import type { Env } from '../env.js';
 import { NokvError } from '../errors.js';
@@ -9,8 +10,8 @@ import { KEY_OPTIONS } from './key-names.js';
 import type { KeyOption, Keys } from './key-types.js';
 
 /**
- * Returns `env` with the keys of `options`, or `env` itself if the options have none. An option that is present but undefined is an error,
- * because it usually comes from a variable that is not set. @throws NokvError NOKV_INVALID
+ * Returns `env` with the keys of `options`, or `env` itself if the options have none. An option that is present but
+ * undefined is an error, because it usually comes from a variable that is not set. @throws NokvError NOKV_INVALID
  */
 export function withKeys<E extends Pick<Env, 'keys'>>(env: E, options: object): E {
   let { keys } = env;
@@ -30,20 +31,19 @@ export function withoutKeys<T extends object>(options: T): Omit<T, KeyOption> {
   return rest;
 }
 
-/** Returns the keys for one kind of place, which is an empty list if there is none. `backupKey` defaults to `encryptionKey`. */
+/**
+ * Returns the keys for one kind of place, which is an empty list if there is none. `backupKey` defaults to
+ * `encryptionKey`.
+ */
 export function keysOf({ keys }: Pick<Env, 'keys'>, option: KeyOption): Keys {
   return keys?.[option] ?? keys?.encryptionKey ?? [];
 }
 
 /**
- * Must be called before a place is created without a key. A user who has set the variable of a key expects encryption, but the library
- * does not read keys from variables, so it requires an explicit `false`. @throws NokvError NOKV_INVALID
+ * Must be called before a place is created without a key. A user who has set the variable of a key expects encryption,
+ * but the library does not read keys from variables, so it requires an explicit `false`. @throws NokvError NOKV_INVALID
  */
-export function checkMayCreatePlain(
-  env: Pick<Env, 'keys' | 'keyVariables'>,
-  option: KeyOption,
-  place: string,
-): void {
+export function checkMayCreatePlain(env: Pick<Env, 'keys' | 'keyVariables'>, option: KeyOption, place: string): void {
   const variable = env.keyVariables?.[option];
   if (variable === undefined || env.keys?.[option] !== undefined) return;
   const message = `Cannot create ${place} without encryption: ${variable} is set, but ${option} was not given`;

@@ -1,4 +1,8 @@
-/** The checksum that ends CURRENT, the index of the change history and backup records: eight hexadecimal digits and a newline. */
+/**
+ * The checksum that ends CURRENT, the index of the change history and backup records: eight hexadecimal digits and a
+ * newline.
+ */
+
 import { TextEncoder } from 'node:util';
 import { crc32Of } from '../bytes/crc32.js';
 import { hex32 } from '../text/hex.js';

@@ -1,4 +1,5 @@
 /** Copies a whole file, for callers that cannot link it. */
+
 import type { Fs } from '../env.js';
 import { MIB } from '../limits.js';
 import type { Syncable } from './sync-steps.js';
@@ -7,8 +8,9 @@ import { writeWhole } from './write-whole.js';
 const PIECE_BYTES = MIB;
 
 /**
- * Creates `target` and syncs its content, but not its directory. It yields the number of copied bytes, first when the target exists and
- * then after each piece. At the end it yields the sync, which the caller makes. The caller removes an unfinished copy. @throws IoError
+ * Creates `target` and syncs its content, but not its directory. It yields the number of copied bytes, first when the
+ * target exists and then after each piece. At the end it yields the sync, which the caller makes. The caller removes an
+ * unfinished copy. @throws IoError
  */
 export function* copyInSteps(
   fs: Pick<Fs, 'open'>,

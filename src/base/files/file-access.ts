@@ -1,9 +1,11 @@
 /**
- * Keeps a copy from being more open than its source, or than the file that it replaces. A *limit* is the most access that a copy may
- * give. The umask still applies below it.
+ * Keeps a copy from being more open than its source, or than the file that it replaces. A *limit* is the most access
+ * that a copy may give. The umask still applies below it.
  *
- * Only the permission bits of a file and of its own directory count. Directories further up and access control lists do not.
+ * Only the permission bits of a file and of its own directory count. Directories further up and access control lists do
+ * not.
  */
+
 import type { FileAccess, Fs } from '../env.js';
 import { IoError } from '../errors.js';
 
@@ -13,13 +15,10 @@ export const SET_GROUP_ID = 0o2000;
 export const OWNER_ONLY: FileAccess = { mode: 0o700, uid: -1, gid: -1 };
 
 /**
- * Returns the limit for copies of a file, or undefined if all users may read the file, or the file system has no permissions. The group
- * keeps its access only if it may both enter the directory and read the file.
+ * Returns the limit for copies of a file, or undefined if all users may read the file, or the file system has no
+ * permissions. The group keeps its access only if it may both enter the directory and read the file.
  */
-export function limitOfCopies(
-  directory: FileAccess | undefined,
-  file: FileAccess | undefined,
-): FileAccess | undefined {
+export function limitOfCopies(directory: FileAccess | undefined, file: FileAccess | undefined): FileAccess | undefined {
   if (directory === undefined) return undefined;
   // Without a file, the directory alone decides.
   const read = file ?? { ...directory, mode: 0o444 };
@@ -31,7 +30,10 @@ export function limitOfCopies(
   return { mode: groupEnters && groupReads ? 0o770 : 0o700, uid: ownerOf(directory, read), gid };
 }
 
-/** Returns the user who gets the copies that root makes, or -1 if neither owner can both enter the directory and read the file. */
+/**
+ * Returns the user who gets the copies that root makes, or -1 if neither owner can both enter the directory and read
+ * the file.
+ */
 function ownerOf(directory: FileAccess, file: FileAccess): number {
   const enters =
     file.uid === directory.uid ||
@@ -41,7 +43,9 @@ function ownerOf(directory: FileAccess, file: FileAccess): number {
   return file.uid === directory.uid || (file.mode & 0o004) !== 0 ? directory.uid : -1;
 }
 
-/** True for the error of a call that this process has no permission for. It says nothing about the content of the file. */
+/**
+ * True for the error of a call that this process has no permission for. It says nothing about the content of the file.
+ */
 export function isForbidden(error: unknown): boolean {
   return error instanceof IoError && /^(EPERM|EACCES)$/.test(error.errno);
 }
@@ -60,15 +64,18 @@ export function limitedMode(mode: number, gid: number, limit: FileAccess | undef
 }
 
 /**
- * True if a directory is set up for a group to write in, and the limit gives that group no access. The write bit alone proves nothing,
- * because a common umask sets it for the private group of each user.
+ * True if a directory is set up for a group to write in, and the limit gives that group no access. The write bit alone
+ * proves nothing, because a common umask sets it for the private group of each user.
  */
 export function isSharedBeyond({ mode, gid }: FileAccess, limit: FileAccess): boolean {
   const isDeliberate = (mode & SET_GROUP_ID) !== 0 || gid !== limit.gid;
   return isDeliberate && ((mode ^ limitedMode(mode, gid, limit)) & 0o020) !== 0;
 }
 
-/** Takes the access that exceeds the limit from a file or directory. Returns false if this process may not. @throws IoError */
+/**
+ * Takes the access that exceeds the limit from a file or directory. Returns false if this process may not. @throws
+ * IoError
+ */
 export function restrictAccess(fs: Fs, path: string, limit: FileAccess): boolean {
   const access = fs.accessOf?.(path);
   if (access === undefined) return true;

@@ -1,4 +1,7 @@
-/** Hard links, which some file systems lack and some permissions forbid. Every caller needs a way to do without them. */
+/**
+ * Hard links, which some file systems lack and some permissions forbid. Every caller needs a way to do without them.
+ */
+
 import type { Fs, FsFile, OpenMode } from '../env.js';
 import { IoError } from '../errors.js';
 import { copyInSteps } from './copy-file.js';
@@ -7,15 +10,19 @@ import type { Syncable, SyncSteps } from './sync-steps.js';
 /** On Windows, exFAT refuses a link with ERROR_INVALID_FUNCTION, which libuv reports as EISDIR (src/win/error.c). */
 const REFUSALS = /^(EPERM|EACCES|ENOTSUP|EOPNOTSUPP|ENOSYS|EINVAL|EMLINK|EXDEV|EISDIR)$/;
 
-/** True if the errno of a failed link means that this link is unsupported or not allowed, rather than that the disk has failed. */
+/**
+ * True if the errno of a failed link means that this link is unsupported or not allowed, rather than that the disk has
+ * failed.
+ */
 export function isLinkRefused(errno: string | undefined): boolean {
   return REFUSALS.test(errno ?? '');
 }
 
 /**
- * Syncs a file through a link that the caller has just created, in the first of `modes` that is allowed. A file cannot be updated if it is
- * read-only, belongs to another user or is reserved by another program, and Windows syncs no file in read mode. If every mode is refused,
- * this function removes the link and returns false, and the caller must copy. @throws IoError
+ * Syncs a file through a link that the caller has just created, in the first of `modes` that is allowed. A file cannot
+ * be updated if it is read-only, belongs to another user or is reserved by another program, and Windows syncs no file
+ * in read mode. If every mode is refused, this function removes the link and returns false, and the caller must
+ * copy. @throws IoError
  */
 export function* syncOrRemoveLinkSteps(
   fs: Pick<Fs, 'open' | 'remove'>,
@@ -29,8 +36,7 @@ export function* syncOrRemoveLinkSteps(
       yield file;
       return true;
     } catch (error) {
-      const isRefusal =
-        error instanceof IoError && (isLinkRefused(error.errno) || error.errno === 'EBUSY');
+      const isRefusal = error instanceof IoError && (isLinkRefused(error.errno) || error.errno === 'EBUSY');
       // The failed sync of a writable file may have lost data, which a second sync would not report.
       if (!isRefusal || (file !== undefined && mode !== 'read')) throw error;
     } finally {
@@ -42,8 +48,9 @@ export function* syncOrRemoveLinkSteps(
 }
 
 /**
- * Links a synced file. If that is refused, it copies a file of up to `copyBytesMax`, and yields `pause` between its pieces. Returns the
- * number of copied bytes. The caller syncs the directory. @throws IoError, and then leaves no copy unless its removal fails too
+ * Links a synced file. If that is refused, it copies a file of up to `copyBytesMax`, and yields `pause` between its
+ * pieces. Returns the number of copied bytes. The caller syncs the directory. @throws IoError, and then leaves no copy
+ * unless its removal fails too
  */
 export function* linkOrCopySteps(
   fs: Fs,

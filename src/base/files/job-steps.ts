@@ -1,4 +1,8 @@
-/** Long work that a job and the application's thread share. It yields its syncs (sync-steps.ts), and undefined where it may pause. */
+/**
+ * Long work that a job and the application's thread share. It yields its syncs (sync-steps.ts), and undefined where it
+ * may pause.
+ */
+
 import type { Syncable } from './sync-steps.js';
 
 export type JobSteps<T = void> = Generator<Syncable | void, T, void>;

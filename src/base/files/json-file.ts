@@ -1,4 +1,7 @@
-/** Writes and parses the JSON objects of small files. Each format checks its own fields, by hand or with json-fields.ts. */
+/**
+ * Writes and parses the JSON objects of small files. Each format checks its own fields, by hand or with json-fields.ts.
+ */
+
 import { TextDecoder } from 'node:util';
 import type { Fs } from '../env.js';
 
@@ -12,8 +15,8 @@ export function jsonLine(value: object): string {
 }
 
 /**
- * Returns the fields of a JSON object, and no fields for any other JSON value. Bytes count as UTF-8. Text that is not JSON has no fields
- * either, unless `notJson` is given. @throws the error of `notJson`
+ * Returns the fields of a JSON object, and no fields for any other JSON value. Bytes count as UTF-8. Text that is not
+ * JSON has no fields either, unless `notJson` is given. @throws the error of `notJson`
  */
 export function parseObject(json: string | Uint8Array, notJson?: NotJson): JsonObject {
   let value: unknown;
@@ -29,7 +32,9 @@ export function isJsonObject(value: unknown): value is JsonObject {
   return typeof value === 'object' && value !== null && !Array.isArray(value);
 }
 
-/** Like `parseObject`, for a file. Returns undefined if the file does not exist. @throws IoError; the error of `notJson` */
+/**
+ * Like `parseObject`, for a file. Returns undefined if the file does not exist. @throws IoError; the error of `notJson`
+ */
 export function readObjectFile(
   fs: Pick<Fs, 'stat' | 'readFile'>,
   path: string,

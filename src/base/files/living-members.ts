@@ -1,19 +1,20 @@
 /**
- * Finds the members of a database that several processes share, for an operation that needs the workdir alone. The workdir's lock does not
- * exclude them, because no process holds it between two owners.
+ * Finds the members of a database that several processes share, for an operation that needs the workdir alone. The
+ * workdir's lock does not exclude them, because no process holds it between two owners.
  */
+
 import type { Env, Fs, MemberSite } from '../env.js';
 import { LockedError, NokvError } from '../errors.js';
 import { HEAD_NAME } from '../member-site.js';
 
 /** True if members use the workdir, or have ever used it. @throws IoError */
 export function hasHadMembers(fs: Fs, workdir: string): boolean {
-  return (
-    fs.stat(workdir)?.isDirectory === true && fs.lstat(fs.join(workdir, HEAD_NAME)) !== undefined
-  );
+  return fs.stat(workdir)?.isDirectory === true && fs.lstat(fs.join(workdir, HEAD_NAME)) !== undefined;
 }
 
-/** True for the error with which `open` refuses a workdir in which members cannot work, such as one on a network disk. */
+/**
+ * True for the error with which `open` refuses a workdir in which members cannot work, such as one on a network disk.
+ */
 export function isUnsharable(error: unknown): boolean {
   return error instanceof NokvError && error.details['option'] === 'multiProcess';
 }

@@ -1,10 +1,13 @@
 /**
- * A sequence of file operations and syncs is written once, as a generator that yields each sync. `runOffThread` awaits the syncs, and every
- * asynchronous call uses it. `runBlocking` makes the same syncs in the same order, for worker jobs, commands and the synchronous calls that
- * docs/guides/host.md lists. A failed sync is thrown at its `yield` in both cases.
+ * A sequence of file operations and syncs is written once, as a generator that yields each sync. `runOffThread` awaits
+ * the syncs, and every asynchronous call uses it. `runBlocking` makes the same syncs in the same order, for worker
+ * jobs, commands and the synchronous calls that docs/guides/host.md lists. A failed sync is thrown at its `yield` in
+ * both cases.
  *
- * A generator does nothing until it is run. The name of each one ends in `Steps`, and the linter refuses a call whose result is unused.
+ * A generator does nothing until it is run. The name of each one ends in `Steps`, and the linter refuses a call whose
+ * result is unused.
  */
+
 import type { Clock, Fs } from '../env.js';
 
 /** A file or a log that can be made durable in both ways. */
@@ -15,7 +18,9 @@ export interface Syncable {
 
 export type SyncSteps<T = void> = Generator<Syncable, T, void>;
 
-/** Returns the sync of a directory, to be yielded. It always blocks on a user's `Fs` that lacks `syncDirectoryLater`. */
+/**
+ * Returns the sync of a directory, to be yielded. It always blocks on a user's `Fs` that lacks `syncDirectoryLater`.
+ */
 export function directorySync(fs: Fs, directory: string): Syncable {
   return {
     async sync(): Promise<void> {
@@ -26,7 +31,10 @@ export function directorySync(fs: Fs, directory: string): Syncable {
   };
 }
 
-/** Combines syncs whose order does not matter. Off the thread they overlap, and the first failure is thrown when all have ended. */
+/**
+ * Combines syncs whose order does not matter. Off the thread they overlap, and the first failure is thrown when all
+ * have ended.
+ */
 export function together(syncs: readonly Syncable[]): Syncable {
   return {
     async sync(): Promise<void> {
@@ -50,7 +58,10 @@ export function runBlocking<T>(steps: SyncSteps<T>): T {
   return step.value;
 }
 
-/** Runs the steps up to the first sync before it returns. Other code runs during each sync, so earlier reads may be stale after it. */
+/**
+ * Runs the steps up to the first sync before it returns. Other code runs during each sync, so earlier reads may be
+ * stale after it.
+ */
 export function runOffThread<T>(steps: SyncSteps<T>): Promise<T> {
   return new SyncRun(steps).done;
 }
@@ -90,8 +101,9 @@ export class SyncRun<T = void> {
   }
 
   /**
-   * Repeats the sync in flight on this thread, and makes the remaining ones. Only one of two syncs of a file may report a write error, so
-   * the steps must sync through a writer that latches the failure of either. @throws the error of the steps
+   * Repeats the sync in flight on this thread, and makes the remaining ones. Only one of two syncs of a file may report
+   * a write error, so the steps must sync through a writer that latches the failure of either. @throws the error of the
+   * steps
    */
   finishBlocking(): void {
     while (this.#pending !== undefined) this.#advance(blockOn(this.#pending, this.#steps));

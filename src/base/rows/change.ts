@@ -1,15 +1,18 @@
-/** The types of the watch API: change events and watch options. The embedded database and the cluster client share them. */
+/**
+ * The types of the watch API: change events and watch options. The embedded database and the cluster client share them.
+ */
 
 /** The fields that every change has. */
 export interface ChangeOrigin {
   /**
-   * A resume token: `watch({ after: token })` continues after this change. It is short, opaque ASCII and stays valid across
-   * restarts.
+   * A resume token: `watch({ after: token })` continues after this change. It is short, opaque ASCII and stays valid
+   * across restarts.
    */
   readonly token: string;
   /**
-   * True if no batch or transaction is partly delivered at this point, so the changes up to here can be applied atomically. It is
-   * true at least for the last change of each group that arrives together. It is also safe to resume after a change with `false`:
+   * True if no batch or transaction is partly delivered at this point, so the changes up to here can be applied
+   * atomically. It is true at least for the last change of each group that arrives together. It is also safe to resume
+   * after a change with `false`:
    * the rest of its batch is then delivered first.
    */
   readonly isWhole: boolean;
@@ -39,7 +42,10 @@ export interface DeleteChange<K = Uint8Array> extends ChangeOrigin {
   readonly version?: number;
 }
 
-/** All keys in [start, end) were deleted. The bounds are those of the delete, even if they extend beyond the watched range. */
+/**
+ * All keys in [start, end) were deleted. The bounds are those of the delete, even if they extend beyond the watched
+ * range.
+ */
 export interface DeleteRangeChange extends ChangeOrigin {
   /** Identifies the kind of change. */
   readonly type: 'deleteRange';
@@ -51,22 +57,28 @@ export interface DeleteRangeChange extends ChangeOrigin {
   readonly version?: number;
 }
 
-/** A range delete in a watch with a key encoding. The bounds remain bytes, because the end of a prefix range is not a valid key. */
+/**
+ * A range delete in a watch with a key encoding. The bounds remain bytes, because the end of a prefix range is not a
+ * valid key.
+ */
 export interface TypedDeleteRangeChange<K> extends DeleteRangeChange {
   /** Returns true if the key lies in the deleted range. */
   includes(key: K): boolean;
 }
 
 /**
- * One write, as a watch delivers it: a `PutChange`, a `DeleteChange` or a `DeleteRangeChange`. With a key encoding, the last is a
- * `TypedDeleteRangeChange`. The receiver owns all byte arrays in it.
+ * One write, as a watch delivers it: a `PutChange`, a `DeleteChange` or a `DeleteRangeChange`. With a key encoding, the
+ * last is a `TypedDeleteRangeChange`. The receiver owns all byte arrays in it.
  */
 export type Change<K = Uint8Array, V = Uint8Array> =
   | PutChange<K, V>
   | DeleteChange<K>
   | ([K] extends [Uint8Array] ? DeleteRangeChange : TypedDeleteRangeChange<K>);
 
-/** Selects the key range to watch and where to start: now, or after a token. `Family` is the type of the column family names. */
+/**
+ * Selects the key range to watch and where to start: now, or after a token. `Family` is the type of the column family
+ * names.
+ */
 export interface WatchOptions<Key = Uint8Array | string, Family = string> {
   /** Only keys that start with this prefix. With the encoding `ordered`, an array matches whole leading elements. */
   readonly prefix?: Key;
@@ -81,8 +93,8 @@ export interface WatchOptions<Key = Uint8Array | string, Family = string> {
   /** The column family. Default: `default`. */
   readonly columnFamily?: Family;
   /**
-   * Delivers every change after this token, without gaps. The token is that of a change or of an earlier watch. Default: the watch delivers
-   * every write that begins after the call.
+   * Delivers every change after this token, without gaps. The token is that of a change or of an earlier watch.
+   * Default: the watch delivers every write that begins after the call.
    */
   readonly after?: string;
   /** Aborts the watch. The loop then throws the signal's reason. */
@@ -90,15 +102,15 @@ export interface WatchOptions<Key = Uint8Array | string, Family = string> {
 }
 
 /**
- * A stream of changes, for use in `for await (const change of watch)`. The watch starts when it is created, not at the first
- * `next()`. Leaving the loop or calling `return()` ends the watch and releases its resources.
+ * A stream of changes, for use in `for await (const change of watch)`. The watch starts when it is created, not at the
+ * first `next()`. Leaving the loop or calling `return()` ends the watch and releases its resources.
  */
 export interface Watch<T = Change> extends AsyncIterableIterator<T> {
   /**
-   * A resume token for the current position: every earlier change was delivered or lies outside the watched range. The token
-   * advances even if the range has no writes. Save it after processing the delivered changes, so that an idle range can be
-   * resumed too. It is undefined until the position is known. Directly after the first `watch()` of an embedded database, reading it blocks
-   * the thread for a few syncs, which make the token survive a crash.
+   * A resume token for the current position: every earlier change was delivered or lies outside the watched range. The
+   * token advances even if the range has no writes. Save it after processing the delivered changes, so that an idle
+   * range can be resumed too. It is undefined until the position is known. Directly after the first `watch()` of an
+   * embedded database, reading it blocks the thread for a few syncs, which make the token survive a crash.
    */
   readonly token: string | undefined;
   /** Waits for the next change. */

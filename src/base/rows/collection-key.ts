@@ -1,9 +1,10 @@
 /**
- * The layout of the stored keys of collections (docs/internals/formats/collections.md). encoding/collection-prefix.ts builds such keys.
- * The engine only takes them apart, to name them in errors.
+ * The layout of the stored keys of collections (docs/internals/formats/collections.md). encoding/collection-prefix.ts
+ * builds such keys. The engine only takes them apart, to name them in errors.
  *
  *   MARK | name | INNER | name | ... | OWN | key
  */
+
 import { isUtf8 } from 'node:buffer';
 
 /** On disk, frozen. No text begins with MARK, nor does an ordered key. */
@@ -18,7 +19,9 @@ export interface CollectionKey {
   readonly key: Uint8Array;
 }
 
-/** Splits a stored key into its collection and its own bytes. Returns undefined if it is not the key of a collection. */
+/**
+ * Splits a stored key into its collection and its own bytes. Returns undefined if it is not the key of a collection.
+ */
 export function splitCollectionKey(stored: Uint8Array): CollectionKey | undefined {
   if (stored[0] !== COLLECTIONS_MARK[0] || stored[1] !== COLLECTIONS_MARK[1]) return undefined;
   const names: string[] = [];
@@ -31,7 +34,10 @@ export function splitCollectionKey(stored: Uint8Array): CollectionKey | undefine
   }
 }
 
-/** True for the nested collections in which a defined collection keeps its rows, entries and definition (indexes/format/layout.ts). */
+/**
+ * True for the nested collections in which a defined collection keeps its rows, entries and definition
+ * (indexes/format/layout.ts).
+ */
 export function isInternalName(name: string): boolean {
   return name.startsWith('\0') && /^(?:i\d+|r|z)$/.test(name.slice(1));
 }

@@ -12,12 +12,7 @@ export const FAMILY_OWNERS = 0x70;
 /** Only cluster version 2 and workdir format 5 allow rows in these families. */
 export const COLLECTION_FAMILIES: readonly number[] = [FAMILY_ELEMENTS, FAMILY_OWNERS];
 /** The families whose rows are all user data. Backups, followers and repairs copy them whole. */
-export const DATA_FAMILIES: readonly number[] = [
-  FAMILY_DEFAULT,
-  FAMILY_LOCK,
-  FAMILY_WRITE,
-  ...COLLECTION_FAMILIES,
-];
+export const DATA_FAMILIES: readonly number[] = [FAMILY_DEFAULT, FAMILY_LOCK, FAMILY_WRITE, ...COLLECTION_FAMILIES];
 /** The families that hold the rows that clients of a cluster write. */
 export const ROW_FAMILIES: readonly number[] = [
   FAMILY_DEFAULT,
@@ -30,7 +25,9 @@ export const ROW_FAMILIES: readonly number[] = [
 export const locksOf = (family: number): number => family + 1;
 /** Returns the family in which a cluster stores the commit records of transactions, keyed by their primary key. */
 export const commitRecordsOf = (family: number): number => family + 2;
-/** The pieces in which a value that is too large for a Raft entry reaches the replicas, as versions of the value's key. */
+/**
+ * The pieces in which a value that is too large for a Raft entry reaches the replicas, as versions of the value's key.
+ */
 export const FAMILY_PIECES = 0x50;
 /** All families of a region's data, in ascending order. Raft snapshots and replica comparisons cover them together. */
 export const REGION_FAMILIES: readonly number[] = [

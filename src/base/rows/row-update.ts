@@ -1,19 +1,23 @@
 /**
- * Updates: puts whose result depends on the newest row of their key, like the merge operators of RocksDB. They implement `add`, `min`,
- * `max` and the option `keepExpiry`. The embedded write queue and the leader of a region resolve an update into a plain put at the
- * instant at which they order it, so no log and no table holds one. This file is pure. See docs/internals/transactions.md.
+ * Updates: puts whose result depends on the newest row of their key, like the merge operators of RocksDB. They
+ * implement `add`, `min`, `max` and the option `keepExpiry`. The embedded write queue and the leader of a region
+ * resolve an update into a plain put at the instant at which they order it, so no log and no table holds one. This file
+ * is pure. See docs/internals/transactions.md.
  *
- * An update travels as a field of a put. If the key is absent, that put is stored as it is. Otherwise the row keeps its expiry time, and
- * `updatedValue` gives its new value.
+ * An update travels as a field of a put. If the key is absent, that put is stored as it is. Otherwise the row keeps its
+ * expiry time, and `updatedValue` gives its new value.
  */
-import { splitCollectionKey } from './collection-key.js';
+
 import { NokvError, rangeError, typeError } from '../errors.js';
 import { asciiOrHex, readableKey } from '../text/escaped-text.js';
+import { splitCollectionKey } from './collection-key.js';
 import { decodeNumber, encodeNumber, type NumberFormat } from './stored-number.js';
 
 export type AtomicOperator = 'add' | 'min' | 'max';
 
-/** Adds `delta` to a number, and then clamps it to [floor, ceiling]. Any sequence of atomic operations has this form. */
+/**
+ * Adds `delta` to a number, and then clamps it to [floor, ceiling]. Any sequence of atomic operations has this form.
+ */
 export interface NumberUpdate {
   readonly format: NumberFormat;
   readonly delta: number;
@@ -43,10 +47,12 @@ type Key = Uint8Array | string;
 export const isAtomicOperator = (type: unknown): type is AtomicOperator =>
   type === 'add' || type === 'min' || type === 'max';
 
-export const isNumberUpdate = (update: RowUpdate | undefined): update is NumberUpdate =>
-  typeof update === 'object';
+export const isNumberUpdate = (update: RowUpdate | undefined): update is NumberUpdate => typeof update === 'object';
 
-/** Beyond this range, a number cannot represent every integer, so a counter would silently lose increments. False for NaN. */
+/**
+ * Beyond this range, a number cannot represent every integer, so a counter would silently lose increments. False for
+ * NaN.
+ */
 const isExact = (value: number): boolean => Math.abs(value) <= Number.MAX_SAFE_INTEGER;
 
 /** Returns the put of an atomic operation. @throws TypeError, RangeError for a bad operand */
@@ -55,10 +61,8 @@ export function atomicPut(
   operand: unknown,
   format: NumberFormat,
 ): { readonly value: Uint8Array; readonly update: NumberUpdate } {
-  if (typeof operand !== 'number')
-    throw typeError(`Cannot use ${operator}: its operand must be a number`);
-  if (!isExact(operand))
-    throw rangeError(`Cannot use ${operator}: ${operand} is not within ±(2^53 - 1)`);
+  if (typeof operand !== 'number') throw typeError(`Cannot use ${operator}: its operand must be a number`);
+  if (!isExact(operand)) throw rangeError(`Cannot use ${operator}: ${operand} is not within ±(2^53 - 1)`);
   const update = {
     format,
     delta: operator === 'add' ? operand : 0,
@@ -70,13 +74,10 @@ export function atomicPut(
 
 /**
  * Returns the value that a put gives an existing row whose value is `stored`. `key` appears in errors.
- * @throws NokvError NOKV_ENCODING if the row holds no number; NOKV_INVALID if the stored or the new number is out of range
+ * @throws NokvError NOKV_ENCODING if the row holds no number; NOKV_INVALID if the stored or the new number is out of
+ * range
  */
-export function updatedValue(
-  { value, update }: UpdatingPut,
-  stored: Uint8Array,
-  key: Key,
-): Uint8Array {
+export function updatedValue({ value, update }: UpdatingPut, stored: Uint8Array, key: Key): Uint8Array {
   if (!isNumberUpdate(update)) return value;
   const before = decodeNumber(stored, update.format);
   if (before === undefined) throw notANumber(key);
@@ -90,8 +91,9 @@ function applied({ delta, floor, ceiling }: NumberUpdate, value: number): number
 }
 
 /**
- * Returns the value and the update of one put that has the effect of the put `first` followed by the update `next`. That put has the
- * expiry of `first`. A transaction uses this to buffer one write per key. @throws the errors of `updatedValue`
+ * Returns the value and the update of one put that has the effect of the put `first` followed by the update `next`.
+ * That put has the expiry of `first`. A transaction uses this to buffer one write per key. @throws the errors of
+ * `updatedValue`
  */
 export function combinedPut(first: UpdatingPut, next: UpdatingPut, key: Key): UpdatingPut {
   const value = updatedValue(next, first.value, key);
@@ -101,8 +103,7 @@ export function combinedPut(first: UpdatingPut, next: UpdatingPut, key: Key): Up
   if (a.format !== b.format) throw notANumber(key);
   const delta = a.delta + b.delta;
   const [floor, ceiling] = [applied(b, a.floor), applied(b, a.ceiling)];
-  if ([delta, floor, ceiling].some((one) => Number.isFinite(one) && !isExact(one)))
-    throw outOfRange(key);
+  if ([delta, floor, ceiling].some((one) => Number.isFinite(one) && !isExact(one))) throw outOfRange(key);
   return { value, update: { format: a.format, delta, floor, ceiling } };
 }
 

@@ -1,17 +1,21 @@
 /**
- * The stored forms of the numbers on which `add`, `min` and `max` work. A region's leader reads and writes them without the encodings
- * of the application, so this file produces the same bytes as those encodings do.
+ * The stored forms of the numbers on which `add`, `min` and `max` work. A region's leader reads and writes them without
+ * the encodings of the application, so this file produces the same bytes as those encodings do.
  *
  *   text     a JSON number, which is also how Redis stores a counter. As in JSON, whitespace may surround it.
  *   msgpack  the shortest MessagePack integer of up to 32 bits, and otherwise a float 64
  */
+
 import { asBuffer } from '../bytes/bytes.js';
 
 /** The index of a format is its value on the wire. */
 export const NUMBER_FORMATS = ['text', 'msgpack'] as const;
 export type NumberFormat = (typeof NUMBER_FORMATS)[number];
 
-/** The key under which a view with encodings passes its NumberFormat in the options of a byte-level call. Default: `text`. */
+/**
+ * The key under which a view with encodings passes its NumberFormat in the options of a byte-level call. Default:
+ * `text`.
+ */
 export const NUMBER_FORMAT = Symbol('number format');
 
 /** No encoded number is longer. */
@@ -59,9 +63,7 @@ function positiveInteger(bytes: Uint8Array): number {
 function pack(value: number): Uint8Array {
   if (Number.isInteger(value)) {
     if (value >= -32 && value < 128) return Uint8Array.of(value);
-    const size = INTEGER_BYTES.findIndex((bytes) =>
-      value < 0 ? value >= -(256 ** bytes) / 2 : value < 256 ** bytes,
-    );
+    const size = INTEGER_BYTES.findIndex((bytes) => (value < 0 ? value >= -(256 ** bytes) / 2 : value < 256 ** bytes));
     const length = INTEGER_BYTES[size];
     if (length !== undefined) {
       const bytes = new Uint8Array(1 + length);

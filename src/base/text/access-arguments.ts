@@ -1,4 +1,7 @@
-/** Repeats the credentials of a command in a command that it suggests, which a protected cluster would otherwise refuse. */
+/**
+ * Repeats the credentials of a command in a command that it suggests, which a protected cluster would otherwise refuse.
+ */
+
 import { shellWord } from './shell-word.js';
 
 /** --secret and --password are never repeated. */

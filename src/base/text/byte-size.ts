@@ -1,4 +1,5 @@
 /** Sizes as people write them: "64MiB", "1.5 GiB", "512". */
+
 import { NokvError } from '../errors.js';
 
 const BYTES_OF_UNIT: Readonly<Record<string, number>> = {

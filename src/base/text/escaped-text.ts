@@ -1,8 +1,9 @@
 /**
- * Converts bytes to printable ASCII and back, with the escapes \n \r \t \0 \\ and \xNN. It also defines the text form of keys on
- * the command line and in topology files: printable UTF-8 is kept, with each backslash doubled. Different keys have different
- * texts.
+ * Converts bytes to printable ASCII and back, with the escapes \n \r \t \0 \\ and \xNN. It also defines the text form
+ * of keys on the command line and in topology files: printable UTF-8 is kept, with each backslash doubled. Different
+ * keys have different texts.
  */
+
 import { SHOWN_KEY_LENGTH_MAX } from '../limits.js';
 
 const BACKSLASH = 0x5c;
@@ -75,9 +76,7 @@ function hexDigit(digit: number): number {
 
 /** Text for a terminal: characters that could move its cursor are escaped. */
 export function escapeUnprintable(text: string): string {
-  return text.replace(UNPRINTABLE_ALL, (character) =>
-    escapeBytes(new TextEncoder().encode(character)),
-  );
+  return text.replace(UNPRINTABLE_ALL, (character) => escapeBytes(new TextEncoder().encode(character)));
 }
 
 /** Like `escapeUnprintable`, for JSON without line breaks. The result parses to the same value. */
@@ -101,7 +100,10 @@ export function unescapeText(text: string): Uint8Array | undefined {
   return consumed === text.length ? new Uint8Array(Buffer.concat(parts)) : undefined;
 }
 
-/** Formats a stored key for `details.key` of an error: as text if it is printable ASCII, and otherwise like `hexOf`. A long key is cut. */
+/**
+ * Formats a stored key for `details.key` of an error: as text if it is printable ASCII, and otherwise like `hexOf`. A
+ * long key is cut.
+ */
 export function asciiOrHex(key: Uint8Array): string {
   const bytes = Buffer.from(key.subarray(0, SHOWN_KEY_LENGTH_MAX));
   const isText = bytes.every((byte) => byte >= 0x20 && byte < 0x7f);

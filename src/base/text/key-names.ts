@@ -1,4 +1,8 @@
-/** Removes the names of keys from stats, for callers who may watch a process but may not read its rows. Only the hot keys have names. */
+/**
+ * Removes the names of keys from stats, for callers who may watch a process but may not read its rows. Only the hot
+ * keys have names.
+ */
+
 import { HIDDEN } from './secrets.js';
 
 interface HotKey {
@@ -17,12 +21,13 @@ function hotKeysOf({ hot }: NamingStats): HotKey[] {
   return [...(hot?.write_keys ?? []), ...(hot?.read_keys ?? [])];
 }
 
-/** Returns a copy in which each hot key has its counts, but the name HIDDEN. Returns `stats` itself if it lists no key. */
+/**
+ * Returns a copy in which each hot key has its counts, but the name HIDDEN. Returns `stats` itself if it lists no key.
+ */
 export function withoutKeyNames(stats: NamingStats): object {
   if (hotKeysOf(stats).length === 0) return stats;
   const { hot } = stats;
-  const hide = (keys: readonly HotKey[] = []): HotKey[] =>
-    keys.map((one) => ({ ...one, key: HIDDEN }));
+  const hide = (keys: readonly HotKey[] = []): HotKey[] => keys.map((one) => ({ ...one, key: HIDDEN }));
   return {
     ...stats,
     hot: { ...hot, write_keys: hide(hot?.write_keys), read_keys: hide(hot?.read_keys) },
@@ -30,5 +35,4 @@ export function withoutKeyNames(stats: NamingStats): object {
 }
 
 /** True for a result of `withoutKeyNames` that lacks a name. */
-export const lacksKeyNames = (stats: object): boolean =>
-  hotKeysOf(stats).some(({ key }) => key === HIDDEN);
+export const lacksKeyNames = (stats: object): boolean => hotKeysOf(stats).some(({ key }) => key === HIDDEN);

@@ -3,6 +3,7 @@
  *
  *   {"time":"2024-05-01T12:00:00.000Z","level":"info","event":"flush-end","table":17}
  */
+
 import type { LogFields, LogLevel } from '../env.js';
 import { harmlessJson } from './harmless-text.js';
 

@@ -1,12 +1,17 @@
 /**
- * Each layer that wraps an error puts its own "Cannot do X: " before the message. This module turns such a chain into one statement
- * for the user. It works on the text, because the inner messages often come from another node.
+ * Each layer that wraps an error puts its own "Cannot do X: " before the message. This module turns such a chain into
+ * one statement for the user. It works on the text, because the inner messages often come from another node.
  */
 
-/** The start of a message that follows the convention "Cannot do X: reason". A quoted name in X may contain anything. */
+/**
+ * The start of a message that follows the convention "Cannot do X: reason". A quoted name in X may contain anything.
+ */
 const LINK = /^Cannot ((?:"[^"]*"|[^"])+?): /;
 
-/** The steps whose name adds nothing to their reason: a node's refusal, and a timeout that the outer message reports already. */
+/**
+ * The steps whose name adds nothing to their reason: a node's refusal, and a timeout that the outer message reports
+ * already.
+ */
 const EMPTY_STEP = /^answer$| (in time|within \d+ ms)$/;
 
 /** Returns the message of a cause as a clause that can follow "Cannot do X: ". */

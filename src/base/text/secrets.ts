@@ -1,12 +1,15 @@
 /**
- * Recognizes secrets in a command line and in environment variables, and removes them from text. All code that shows arguments
- * (the lock file, /debug/vars, errors, standard error) goes through this module.
+ * Recognizes secrets in a command line and in environment variables, and removes them from text. All code that shows
+ * arguments (the lock file, /debug/vars, errors, standard error) goes through this module.
  */
+
 import { containsKeyText, NO_KEY } from '../encryption-keys/key-names.js';
 
 export const HIDDEN = '(hidden)';
 
-/** Matches a flag or variable whose value is a secret. It also covers the flags of a program that embeds the database. */
+/**
+ * Matches a flag or variable whose value is a secret. It also covers the flags of a program that embeds the database.
+ */
 const SECRET_NAME =
   /^(--?|NOKV_)[\w-]*(secret|password|passwd|pass|secret[-_]access[-_]key|(encryption|backup)[-_]key)$/i;
 /** Matches a flag or variable that takes the file of an encryption key. By mistake, it may get the key itself. */
@@ -20,7 +23,10 @@ function isSecret(name: string, value: string): boolean {
 const isKeyName = (name: string): boolean => /(encryption|backup)[-_]key$/i.test(name);
 const takesKeys = (name: string): boolean => isKeyName(name) || KEY_FILE_NAME.test(name);
 
-/** Returns the flag of which each argument may be the value. A shell splits an unquoted list of keys, all of which belong to its flag. */
+/**
+ * Returns the flag of which each argument may be the value. A shell splits an unquoted list of keys, all of which
+ * belong to its flag.
+ */
 function flagsOf(argv: readonly string[]): string[] {
   let listFlag: string | undefined;
   return argv.map((word, i) => {
@@ -42,7 +48,9 @@ const PASSWORD_IN_ADDRESS: readonly RegExp[] = [
   /([?&](?:password|secret)=)([^&]+)()/i,
 ];
 
-/** A shorter value is hidden only beside its flag or in its URL. Elsewhere it would match ordinary words and numbers. */
+/**
+ * A shorter value is hidden only beside its flag or in its URL. Elsewhere it would match ordinary words and numbers.
+ */
 const BARE_LENGTH_MIN = 4;
 
 export interface FoundSecret {
@@ -62,7 +70,10 @@ export function hideSecrets(argv: readonly string[]): string[] {
   });
 }
 
-/** Returns a text that was given as an address without its password. Unlike an argument of unknown meaning, it may lack the port. */
+/**
+ * Returns a text that was given as an address without its password. Unlike an argument of unknown meaning, it may lack
+ * the port.
+ */
 export function hidePassword(address: string): string {
   const [shown = ''] = hideSecrets([address]);
   return shown === address ? address.replace(/^([a-z][\w+.-]*:\/\/)?.*@/is, `$1${HIDDEN}@`) : shown;
@@ -95,7 +106,9 @@ function assignedSecret(word: string): FoundSecret | undefined {
   return { name: word.slice(0, at), value: word.slice(at + 1) };
 }
 
-/** Returns the text with each of the secrets replaced by HIDDEN, except where a secret is only a part of a longer word. */
+/**
+ * Returns the text with each of the secrets replaced by HIDDEN, except where a secret is only a part of a longer word.
+ */
 export function redact(text: string, secrets: readonly FoundSecret[]): string {
   if (secrets.length === 0) return text;
   const patterns = secrets
@@ -109,8 +122,8 @@ export function redact(text: string, secrets: readonly FoundSecret[]): string {
 }
 
 /**
- * Returns the reason of an error of JSON.parse without the excerpt of the input that V8 adds. The input may be the wrong file,
- * such as a secret or a private key.
+ * Returns the reason of an error of JSON.parse without the excerpt of the input that V8 adds. The input may be the
+ * wrong file, such as a secret or a private key.
  */
 export function jsonErrorReason(error: unknown): string {
   const message = error instanceof Error ? error.message : String(error);

@@ -8,7 +8,10 @@ export function shellWord(text: string): string {
   return quote(text);
 }
 
-/** Replaces the POSIX rules for this thread. This layer cannot see the platform, so env/platform/shells.ts chooses the rules. */
+/**
+ * Replaces the POSIX rules for this thread. This layer cannot see the platform, so env/platform/shells.ts chooses the
+ * rules.
+ */
 export function setShellQuoting(rules: (text: string) => string): void {
   quote = rules;
 }

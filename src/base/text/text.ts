@@ -1,12 +1,14 @@
 /**
- * Decodes every text file that users supply. It accepts UTF-8 with or without a byte order mark (BOM), and UTF-16 in either byte
- * order, detected by the BOM or by the zero byte in the first character. Lines may end with LF, CRLF or CR. A compressed file is
- * rejected with an error that names its format.
+ * Decodes every text file that users supply. It accepts UTF-8 with or without a byte order mark (BOM), and UTF-16 in
+ * either byte order, detected by the BOM or by the zero byte in the first character. Lines may end with LF, CRLF or CR.
+ * A compressed file is rejected with an error that names its format.
  *
  *   decodeText     decodes a whole file into a string with LF line endings
  *   decodeLoosely  decodes a whole file that has its own checksum, and tolerates invalid bytes
- *   textChunks     streams a large file as UTF-8 with LF or CRLF line endings; UTF-8 input keeps its byte offsets and its BOM
+ *   textChunks     streams a large file as UTF-8 with LF or CRLF line endings; UTF-8 input keeps its byte offsets and
+ *                  its BOM
  */
+
 import { isUtf8 } from 'node:buffer';
 import { NokvError } from '../errors.js';
 
@@ -33,8 +35,8 @@ const PACKERS: readonly {
 ];
 
 /**
- * Returns the text of a file. `name` appears in errors. With `isLatinToo`, for formats that specify ISO 8859-1, input that is not
- * valid UTF-8 is decoded as ISO 8859-1.
+ * Returns the text of a file. `name` appears in errors. With `isLatinToo`, for formats that specify ISO 8859-1, input
+ * that is not valid UTF-8 is decoded as ISO 8859-1.
  * @throws NokvError NOKV_INVALID if the file is not text
  */
 export function decodeText(bytes: Uint8Array, name: string, isLatinToo = false): string {
@@ -60,7 +62,8 @@ function withLineFeeds(text: string): string {
 }
 
 /**
- * Streams the source as UTF-8 chunks. UTF-16 is converted; UTF-8 passes through without validation. `name` appears in errors.
+ * Streams the source as UTF-8 chunks. UTF-16 is converted; UTF-8 passes through without validation. `name` appears in
+ * errors.
  * @throws NokvError NOKV_INVALID if the source is not text
  */
 export async function* textChunks(

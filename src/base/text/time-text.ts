@@ -12,7 +12,9 @@ export function formatTime(ms: number): string {
   return Math.abs(ms) <= TEXT_TIME_MS_MAX ? timeText(ms) : String(ms);
 }
 
-/** Parses an ISO 8601 date or time into milliseconds since 1970. Returns NaN if the calendar has no such day or time. */
+/**
+ * Parses an ISO 8601 date or time into milliseconds since 1970. Returns NaN if the calendar has no such day or time.
+ */
 export function parseIsoTime(text: string): number {
   const [day = ''] = text.split('T');
   // eslint-disable-next-line no-restricted-globals -- this parses a given time, and reads no clock

@@ -2,8 +2,9 @@
  * Formats sizes (in IEC units), durations and counts for people, and parses durations. The size parser is in
  * base/text/byte-size.ts.
  */
-import { splitNumber } from './byte-size.js';
+
 import { NokvError } from '../errors.js';
+import { splitNumber } from './byte-size.js';
 import { formatCount } from './number-format.js';
 
 export { formatBytes, formatCount } from './number-format.js';

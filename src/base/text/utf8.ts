@@ -1,4 +1,5 @@
 /** Checks that a string can be encoded as UTF-8. */
+
 import { typeError } from '../errors.js';
 
 /** A UTF-16 code unit takes at most this many bytes in UTF-8. */
@@ -13,7 +14,8 @@ export function isUtf8Text(text: string): boolean {
 }
 
 /**
- * Rejects a string with a lone surrogate. Encoders replace one with U+FFFD, which would merge distinct keys or alter a value.
+ * Rejects a string with a lone surrogate. Encoders replace one with U+FFFD, which would merge distinct keys or alter a
+ * value.
  * @throws TypeError whose message refers to the text as `what`
  */
 export function requireUtf8(text: string, what: 'key' | 'value'): void {

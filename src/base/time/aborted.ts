@@ -1,7 +1,11 @@
 /** Waits that an AbortSignal can end. */
+
 import type { Clock } from '../env.js';
 
-/** Returns a promise that rejects with the signal's reason on abort and never resolves. Use it in a race with a slow operation. */
+/**
+ * Returns a promise that rejects with the signal's reason on abort and never resolves. Use it in a race with a slow
+ * operation.
+ */
 export function aborted(signal: AbortSignal): Promise<never> {
   return new Promise((_, reject) => {
     const abort = (): void => {
@@ -12,7 +16,10 @@ export function aborted(signal: AbortSignal): Promise<never> {
   });
 }
 
-/** Settles like `work`, or rejects with the signal's reason if the signal aborts first. Removes its listener when `work` settles. */
+/**
+ * Settles like `work`, or rejects with the signal's reason if the signal aborts first. Removes its listener when `work`
+ * settles.
+ */
 export function unlessAborted<T>(work: Promise<T>, signal: AbortSignal): Promise<T> {
   return new Promise((resolve, reject) => {
     const abort = (): void => {
@@ -29,11 +36,7 @@ export function unlessAborted<T>(work: Promise<T>, signal: AbortSignal): Promise
 }
 
 /** Resolves after the given time, or when the signal is aborted. */
-export function sleepUntilAborted(
-  clock: Clock,
-  delayMs: number,
-  signal: AbortSignal,
-): Promise<void> {
+export function sleepUntilAborted(clock: Clock, delayMs: number, signal: AbortSignal): Promise<void> {
   return new Promise((resolve) => {
     const end = (): void => {
       timer.cancel();

@@ -1,10 +1,10 @@
 /** A latency histogram with power-of-two buckets, for the stats object and Prometheus. Recording does not allocate. */
 
-/** The upper bounds of the buckets in milliseconds, doubling from 16 us to 18 minutes. A longer duration falls in no bucket. */
-export const DURATION_BOUNDS_MS: readonly number[] = Array.from(
-  { length: 27 },
-  (_, i) => (16 * 2 ** i) / 1000,
-);
+/**
+ * The upper bounds of the buckets in milliseconds, doubling from 16 us to 18 minutes. A longer duration falls in no
+ * bucket.
+ */
+export const DURATION_BOUNDS_MS: readonly number[] = Array.from({ length: 27 }, (_, i) => (16 * 2 ** i) / 1000);
 
 const FIRST_MS = 0.016;
 const UNITS_MAX = 2 ** 31;
@@ -40,12 +40,11 @@ export class DurationHistogram {
   }
 }
 
-/** Returns the JSON form of a histogram. `counts` has one more bucket than `boundsMs`, for the durations above all bounds. */
-export function metricsOf(
-  boundsMs: readonly number[],
-  counts: Float64Array,
-  totalMs: number,
-): DurationMetrics {
+/**
+ * Returns the JSON form of a histogram. `counts` has one more bucket than `boundsMs`, for the durations above all
+ * bounds.
+ */
+export function metricsOf(boundsMs: readonly number[], counts: Float64Array, totalMs: number): DurationMetrics {
   const buckets: Record<string, number> = {};
   boundsMs.forEach((bound, i) => {
     const count = counts[i] as number;

@@ -1,4 +1,7 @@
-/** Schedules microtasks in a way that still works if the application replaces queueMicrotask, as fake timers in tests do. */
+/**
+ * Schedules microtasks in a way that still works if the application replaces queueMicrotask, as fake timers in tests
+ * do.
+ */
 
 const DONE = Promise.resolve();
 

@@ -1,11 +1,16 @@
 /**
- * The loop of retries and polls: attempt, sleep, and attempt again until a deadline. The deadline is checked between attempts, so the
- * first attempt always runs, and no attempt or sleep is interrupted. The caller decides whether an attempt is safe to repeat.
+ * The loop of retries and polls: attempt, sleep, and attempt again until a deadline. The deadline is checked between
+ * attempts, so the first attempt always runs, and no attempt or sleep is interrupted. The caller decides whether an
+ * attempt is safe to repeat.
  */
+
 import type { Clock } from '../env.js';
 
 export interface PollOptions {
-  /** The sleep between two attempts. A function gets the number of attempts so far, and the time that is left until the deadline. */
+  /**
+   * The sleep between two attempts. A function gets the number of attempts so far, and the time that is left until the
+   * deadline.
+   */
   readonly delayMs: number | ((attempts: number, leftMs: number) => number);
   /** The time from now until the deadline. Default: no deadline. */
   readonly timeoutMs?: number;
@@ -62,7 +67,8 @@ export class Poller {
 
   /**
    * Calls `attempt` until it succeeds, and returns its result. `onRetry` is called before each sleep.
-   * @throws (rejects) the error of the last attempt, if it is not retryable or `isOver` is true; the reason of the signal
+   * @throws (rejects) the error of the last attempt, if it is not retryable or `isOver` is true; the reason of the
+   * signal
    */
   async retry<T>(
     attempt: () => T | Promise<T>,
@@ -81,7 +87,10 @@ export class Poller {
   }
 }
 
-/** Sleeps until `endMs` on the monotonic clock, and checks the signal every `sliceMs`. @throws (rejects) the reason of the signal */
+/**
+ * Sleeps until `endMs` on the monotonic clock, and checks the signal every `sliceMs`. @throws (rejects) the reason of
+ * the signal
+ */
 export async function sleepUntil(
   clock: Clock,
   endMs: number,

@@ -1,8 +1,11 @@
 /** Limits the average rate of a long operation, such as a backup. Concurrent callers share the rate. */
+
 import type { Clock } from '../env.js';
 import { sleepUntil } from './poll.js';
 
-/** An idle limiter saves up at most this much time. It is also the longest sleep, so that an abort takes effect soon. */
+/**
+ * An idle limiter saves up at most this much time. It is also the longest sleep, so that an abort takes effect soon.
+ */
 const BURST_MS = 250;
 
 export class RateLimiter {
@@ -18,7 +21,9 @@ export class RateLimiter {
     this.#paidMs = clock.monotonicMs();
   }
 
-  /** Counts transferred bytes, and resolves when the operation may continue. @throws (rejects) the reason of `signal` */
+  /**
+   * Counts transferred bytes, and resolves when the operation may continue. @throws (rejects) the reason of `signal`
+   */
   async take(bytes: number, signal?: AbortSignal): Promise<void> {
     signal?.throwIfAborted();
     if (this.#bytesPerSecond === 0) return;

@@ -1,7 +1,8 @@
 /**
- * Long synchronous work, written once as a generator that yields after each slice. `runSliced` gives the event loop a turn between two
- * slices, without which a process could not even receive a signal.
+ * Long synchronous work, written once as a generator that yields after each slice. `runSliced` gives the event loop a
+ * turn between two slices, without which a process could not even receive a signal.
  */
+
 import type { Clock } from '../env.js';
 
 /** Yields the number of bytes that it has read so far. */
@@ -15,7 +16,9 @@ export interface SliceOptions {
   readonly onProgress?: ((bytesDone: number) => void) | undefined;
 }
 
-/** @throws (rejects) the error of the work; the reason of the signal, after the `finally` blocks of the work have run */
+/**
+ * @throws (rejects) the error of the work; the reason of the signal, after the `finally` blocks of the work have run
+ */
 export async function runSliced<T>(
   work: SlicedWork<T>,
   clock: Pick<Clock, 'nextTurn'>,

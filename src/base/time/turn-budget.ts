@@ -1,4 +1,5 @@
 /** Keeps a loop that awaits only microtasks from starving timers and sockets. */
+
 import type { Clock } from '../env.js';
 
 export class TurnBudget {
@@ -12,7 +13,10 @@ export class TurnBudget {
     this.#callsPerTurn = callsPerTurn;
   }
 
-  /** Counts work, measured in small calls. Once the budget is used up, it returns a promise of the next turn, which all callers share. */
+  /**
+   * Counts work, measured in small calls. Once the budget is used up, it returns a promise of the next turn, which all
+   * callers share.
+   */
   spend(calls = 1): Promise<void> | undefined {
     this.#calls += calls;
     if (this.#calls <= this.#callsPerTurn) return undefined;

@@ -2,6 +2,7 @@
  * LevelDB through classic-level 3: synchronous getSync with string keys (its fastest read), put in
  * the thread pool (there is no synchronous one), an iterator over values only read in one chunk.
  */
+
 import { type BenchEngine, type EngineOptions, touch } from '../engine.js';
 import type { BenchMachine } from '../machine.js';
 import { loadModule } from './load-module.js';
@@ -14,12 +15,7 @@ interface ClassicLevel {
   close(): Promise<void>;
   getSync(key: string): Uint8Array | undefined;
   put(key: string, value: Uint8Array, options?: { sync: boolean }): Promise<void>;
-  values(options: {
-    gte: string;
-    limit: number;
-    fillCache: boolean;
-    highWaterMarkBytes: number;
-  }): ValueIterator;
+  values(options: { gte: string; limit: number; fillCache: boolean; highWaterMarkBytes: number }): ValueIterator;
   getProperty(property: string): string;
 }
 type ClassicLevelClass = new (location: string, options: Record<string, unknown>) => ClassicLevel;
@@ -29,7 +25,10 @@ const CHUNK_BYTES = 4 * 1024 * 1024;
 /** LevelDB slows writes down at 8 files in level 0. */
 const THROTTLED_L0_FILES = 8;
 const POLL_MS = 20;
-/** LevelDB does not report running compactions, so it counts as idle when its statistics are unchanged for this many polls. */
+/**
+ * LevelDB does not report running compactions, so it counts as idle when its statistics are unchanged for this many
+ * polls.
+ */
 const QUIET_POLLS = 25;
 const SYNCED = { sync: true };
 

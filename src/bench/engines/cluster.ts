@@ -1,4 +1,8 @@
-/** A cluster through its client. Durability is `disk`, whatever was asked for; options of storage are those of the nodes. */
+/**
+ * A cluster through its client. Durability is `disk`, whatever was asked for; options of storage are those of the
+ * nodes.
+ */
+
 import type { ClusterClient } from '../../client/cluster-client.js';
 import { emptyCluster } from '../claimed-cluster.js';
 import { type AttemptCounts, runCounted } from '../counted-transaction.js';

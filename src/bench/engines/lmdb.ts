@@ -3,6 +3,7 @@
  * transactions by the package itself. Durability os is noSync; disk waits for the package's own
  * overlapping flush. It has no cache of its own: the page cache serves it without limit.
  */
+
 import { type BenchEngine, type EngineOptions, touch } from '../engine.js';
 import { loadModule } from './load-module.js';
 

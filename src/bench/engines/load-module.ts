@@ -1,7 +1,8 @@
 /**
- * Loads third-party engines on demand. NoKV does not depend on them, so they are resolved from its own location or from the
- * working directory.
+ * Loads third-party engines on demand. NoKV does not depend on them, so they are resolved from its own location or from
+ * the working directory.
  */
+
 import { createRequire } from 'node:module';
 import { pathToFileURL } from 'node:url';
 import { NokvError } from '../../base/errors.js';

@@ -2,15 +2,10 @@
  * nokv through its public API: synchronous get and scan, put with group commit. Nothing here that a
  * user could not write.
  */
+
 import { attach, type Db, type DbHandle, open, type Reader } from '../../index.js';
 import { type AttemptCounts, runCounted } from '../counted-transaction.js';
-import {
-  type BenchEngine,
-  type CacheCounters,
-  type EngineOptions,
-  type ReadMode,
-  touch,
-} from '../engine.js';
+import { type BenchEngine, type CacheCounters, type EngineOptions, type ReadMode, touch } from '../engine.js';
 import type { SharedDatabase } from '../shared-operations.js';
 
 const BORROWED = { reuse: true };

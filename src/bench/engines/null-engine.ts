@@ -1,7 +1,8 @@
 /**
- * An engine that does nothing: reads return one prepared value, and writes finish at once. It measures the overhead of the
- * harness, which bounds the throughput of every other engine.
+ * An engine that does nothing: reads return one prepared value, and writes finish at once. It measures the overhead of
+ * the harness, which bounds the throughput of every other engine.
  */
+
 import type { BenchEngine } from '../engine.js';
 
 export class NullEngine implements BenchEngine {

@@ -1,14 +1,16 @@
 /**
- * RocksDB through @harperfast/rocksdb-js 2. The adapter uses the package's synchronous calls, which are its fastest. The package's
- * defaults stay, including Bloom filters of 10 bits per key and blob files for values from 2 KiB, with these exceptions:
+ * RocksDB through @harperfast/rocksdb-js 2. The adapter uses the package's synchronous calls, which are its fastest.
+ * The package's defaults stay, including Bloom filters of 10 bits per key and blob files for values from 2 KiB, with
+ * these exceptions:
  *
  * - The cache, the write buffer and the compression follow the benchmark's settings.
  * - Scans fill the block cache, as they do in RocksDB itself and in the other engines.
  * - Flushes and compactions have two threads instead of one, so that they can overlap.
  *
- * A write of the package never syncs. With durability `disk`, concurrent writes therefore share calls of `syncWal`, of which its
- * documentation asks to keep one in flight.
+ * A write of the package never syncs. With durability `disk`, concurrent writes therefore share calls of `syncWal`, of
+ * which its documentation asks to keep one in flight.
  */
+
 import { type BenchEngine, type EngineOptions, touch } from '../engine.js';
 import type { BenchMachine } from '../machine.js';
 import { loadModule } from './load-module.js';
@@ -19,11 +21,7 @@ interface Rows {
   putSync(key: string, value: Uint8Array): void;
 }
 interface RocksDatabase extends Rows {
-  getRange(options: {
-    start: string;
-    limit: number;
-    fillCache: boolean;
-  }): Iterable<{ value: Uint8Array }>;
+  getRange(options: { start: string; limit: number; fillCache: boolean }): Iterable<{ value: Uint8Array }>;
   transactionSync<T>(fn: (transaction: Rows) => T): T;
   syncWal(): Promise<void>;
   getDBIntProperty(name: string): number | undefined;

@@ -3,6 +3,7 @@
  * callback; the callbacks are wrapped by hand, without the levelup layers above. Its iterator
  * fetches about 16 KB per trip by default; the limit is raised so that a scan is one trip.
  */
+
 import { type BenchEngine, type EngineOptions, touch } from '../engine.js';
 import type { BenchMachine } from '../machine.js';
 import { loadModule } from './load-module.js';

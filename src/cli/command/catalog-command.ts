@@ -1,4 +1,5 @@
 /** The base class of `nokv user` and `nokv role`, and the arguments and flags that these commands share. */
+
 import { randomBytes } from 'node:crypto';
 import { string as stringArgument } from '@oclif/core/args';
 import type { Command } from '@oclif/core/command';
@@ -39,10 +40,16 @@ export const newPasswordFlag = string({
   helpValue: 'FILE',
 });
 
-/** Returns a random password of 192 bits. It is hexadecimal, so that no shell, URL or flag parser treats a part of it specially. */
+/**
+ * Returns a random password of 192 bits. It is hexadecimal, so that no shell, URL or flag parser treats a part of it
+ * specially.
+ */
 export const generatePassword = (): string => randomBytes(24).toString('hex');
 
-/** An empty argument is refused, because an unset shell variable would otherwise grant all keys. @throws NokvError NOKV_INVALID */
+/**
+ * An empty argument is refused, because an unset shell variable would otherwise grant all keys. @throws NokvError
+ * NOKV_INVALID
+ */
 export function namedKeysOf(
   text: string | undefined,
   flags: {
@@ -55,14 +62,12 @@ export function namedKeysOf(
   if (collection === undefined) {
     const prefix = parseText(text ?? '', flags['key-format']);
     if (isAll ? text === undefined : prefix.length > 0) return { prefix, text: text ?? 'all keys' };
-  } else if (text === undefined && !isAll) return { collection };
-  throw new NokvError(
-    'NOKV_INVALID',
-    'Give either a prefix that is not empty, or --collection, or --all-keys',
-    {
-      hint: 'Write it like: nokv role grant orders-rw orders/ --access read-write',
-    },
-  );
+  } else if (text === undefined && !isAll) {
+    return { collection };
+  }
+  throw new NokvError('NOKV_INVALID', 'Give either a prefix that is not empty, or --collection, or --all-keys', {
+    hint: 'Write it like: nokv role grant orders-rw orders/ --access read-write',
+  });
 }
 
 /** The JSON result of a change. */

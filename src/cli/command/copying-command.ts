@@ -1,4 +1,5 @@
 /** The base class of commands that show the copies of replicas, or wait for them. */
+
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Command } from '@oclif/core/command';
 import { unlessAborted } from '../../base/time/aborted.js';
@@ -18,9 +19,9 @@ export interface CopyDisplay {
 
 export abstract class CopyingCommand<T extends typeof Command> extends InspectingCommand<T> {
   /**
-   * Shows a progress line while `work` runs. After a signal, it prints the result of `leftBehind`, which says what is done, what goes on
-   * and how to continue. While `ownsWorkdir` returns true, it first waits for `work` without a time limit. @throws the error of `work`;
-   * Interrupted
+   * Shows a progress line while `work` runs. After a signal, it prints the result of `leftBehind`, which says what is
+   * done, what goes on and how to continue. While `ownsWorkdir` returns true, it first waits for `work` without a time
+   * limit. @throws the error of `work`; Interrupted
    */
   protected async whileCopying<R>(
     label: string,
@@ -69,7 +70,10 @@ export abstract class CopyingCommand<T extends typeof Command> extends Inspectin
     return this.whileCopying('Copying', work, leftBehind);
   }
 
-  /** Prints a table after the command's report. Piped text keeps its released form, so the copies then go to standard error. */
+  /**
+   * Prints a table after the command's report. Piped text keeps its released form, so the copies then go to standard
+   * error.
+   */
   protected async showCopies(copies: readonly ReportedCopy[]): Promise<void> {
     if (copies.length === 0 || this.jsonEnabled()) return;
     if (this.isTerminal) {
@@ -79,8 +83,9 @@ export abstract class CopyingCommand<T extends typeof Command> extends Inspectin
       return;
     }
     await this.output.flush();
-    for (const { regionId, fromStore, toStore, text } of copies)
+    for (const { regionId, fromStore, toStore, text } of copies) {
       this.note(`copy of region ${regionId} from store ${fromStore} to store ${toStore}: ${text}`);
+    }
   }
 
   #displayOf(show: (text: string) => void): CopyDisplay {
@@ -95,10 +100,11 @@ export abstract class CopyingCommand<T extends typeof Command> extends Inspectin
   }
 }
 
-/** Says what becomes of a copy after an interruption. Without `isBegun`, the leader may or may not have received the request. */
+/**
+ * Says what becomes of a copy after an interruption. Without `isBegun`, the leader may or may not have received the
+ * request.
+ */
 export function continuation(region: number, store: number, isBegun: boolean): string {
   const copy = `copy of region ${region} to store ${store}`;
-  return isBegun
-    ? `The ${copy} goes on in the cluster.`
-    : `If the ${copy} has begun, it goes on in the cluster.`;
+  return isBegun ? `The ${copy} goes on in the cluster.` : `If the ${copy} has begun, it goes on in the cluster.`;
 }

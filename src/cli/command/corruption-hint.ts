@@ -1,7 +1,14 @@
-/** Corrects the hint for a corrupt file of a node, whichever command has met it. The library's hint assumes an embedded database. */
+/**
+ * Corrects the hint for a corrupt file of a node, whichever command has met it. The library's hint assumes an embedded
+ * database.
+ */
+
 import { NokvError } from '../../base/errors.js';
 
-/** Replaces the advice to repair in the error or its causes, if the corrupt file is in the workdir of a node or of a migration. */
+/**
+ * Replaces the advice to repair in the error or its causes, if the corrupt file is in the workdir of a node or of a
+ * migration.
+ */
 export async function refineCorruptionHint(error: unknown): Promise<void> {
   if (!(error instanceof Error)) return;
   if (!(error instanceof NokvError)) return refineCorruptionHint(error.cause);

@@ -1,7 +1,8 @@
 /**
- * The exit statuses, which are the same for text and --json output. docs/reference/cli.md documents them, and a test compares the
- * two.
+ * The exit statuses, which are the same for text and --json output. docs/reference/cli.md documents them, and a test
+ * compares the two.
  */
+
 import type { NokvErrorCode } from '../../base/errors.js';
 
 export const EXIT_FAILED = 1;

@@ -1,21 +1,16 @@
 /**
- * Converts any error into what a command reports: code, message, hint, details and exit status, the same for text and JSON. A
- * NokvError keeps its fields, a usage error becomes NOKV_INVALID (status 2), a system error is mapped by its errno, and anything
- * else is a bug (NOKV_INTERNAL).
+ * Converts any error into what a command reports: code, message, hint, details and exit status, the same for text and
+ * JSON. A NokvError keeps its fields, a usage error becomes NOKV_INVALID (status 2), a system error is mapped by its
+ * errno, and anything else is a bug (NOKV_INTERNAL).
  */
+
 import { stripVTControlCharacters } from 'node:util';
+import { NokvError, hasCode, hasDefaultHint, type Details, type NokvErrorCode } from '../../base/errors.js';
 import { closestName } from '../../base/text/closest-name.js';
-import {
-  NokvError,
-  hasCode,
-  hasDefaultHint,
-  type Details,
-  type NokvErrorCode,
-} from '../../base/errors.js';
 import { oneStatement } from '../../base/text/one-statement.js';
-import { EXIT_CORRUPTION, EXIT_FAILED, EXIT_SIGINT, exitStatusOf } from './exit-status.js';
 import { workdirRefusal } from '../flags/target.js';
 import { strayArgumentHint } from '../help/suggestion.js';
+import { EXIT_CORRUPTION, EXIT_FAILED, EXIT_SIGINT, exitStatusOf } from './exit-status.js';
 import { redactDetails, redactText } from './redaction.js';
 
 /** No NokvError has the codes NOKV_INTERNAL and NOKV_INTERRUPTED; docs/reference/errors.md describes them. */
@@ -62,20 +57,17 @@ function classify(error: unknown): Failure {
 }
 
 /**
- * Converts an error of oclif's parser into a NokvError. `flags` lists the command's flag names, for spelling suggestions.
- * `workdirAlternative` is that of `TargetRules`.
+ * Converts an error of oclif's parser into a NokvError. `flags` lists the command's flag names, for spelling
+ * suggestions. `workdirAlternative` is that of `TargetRules`.
  */
-export function usageErrorOf(
-  error: unknown,
-  flags: readonly string[],
-  workdirAlternative?: string,
-): unknown {
+export function usageErrorOf(error: unknown, flags: readonly string[], workdirAlternative?: string): unknown {
   if (!(error instanceof Error) || !('oclif' in error)) return error;
   const unknown = 'flags' in error && Array.isArray(error.flags) ? error.flags.map(String) : [];
   // The flag may be a misspelling of one that takes a secret, so its value is never shown.
   const names = unknown.map((flag) => flag.replace(/=.*/s, ''));
-  if (workdirAlternative !== undefined && names.some((flag) => /^(--workdir$|-w)/.test(flag)))
+  if (workdirAlternative !== undefined && names.some((flag) => /^(--workdir$|-w)/.test(flag))) {
     return workdirRefusal(workdirAlternative);
+  }
   const first = names[0];
   const name = first === undefined ? undefined : closestName(first.replace(/^-+/, ''), flags);
   const message =
@@ -83,8 +75,7 @@ export function usageErrorOf(
       ? `Nonexistent flag${names.length === 1 ? '' : 's'}: ${names.join(', ')}`
       : usageMessage(error);
   // The parser of a time, a size or a duration has a hint that shows the accepted forms.
-  const hint =
-    error instanceof NokvError && !hasDefaultHint(error) ? error.hint : usageHint(error, flags);
+  const hint = error instanceof NokvError && !hasDefaultHint(error) ? error.hint : usageHint(error, flags);
   return new NokvError('NOKV_INVALID', message, {
     hint: name === undefined ? hint : `Did you mean --${name}? See --help`,
     cause: error,
@@ -96,7 +87,10 @@ function usageHint(error: Error, flags: readonly string[]): string {
   return typeof stray === 'string' ? strayArgumentHint(stray, flags) : 'See --help';
 }
 
-/** Reduces the parser's multi-line, colored message to one plain line, without the closing "See more help" that the hint repeats. */
+/**
+ * Reduces the parser's multi-line, colored message to one plain line, without the closing "See more help" that the hint
+ * repeats.
+ */
 function usageMessage(error: Error): string {
   if ('args' in error && Array.isArray(error.args) && error.name !== 'UnexpectedArgsError') {
     const names = error.args.map((arg: { name?: string }) => (arg.name ?? '').toUpperCase());
@@ -123,7 +117,9 @@ function nokvErrorOf(error: unknown): NokvError | undefined {
   return undefined;
 }
 
-/** The library's general hints address a program that keeps running. These replace them for a command, which has ended. */
+/**
+ * The library's general hints address a program that keeps running. These replace them for a command, which has ended.
+ */
 const COMMAND_HINTS: Readonly<Partial<Record<NokvErrorCode, string>>> = {
   NOKV_NO_SPACE: 'Free space on the file system, and run the command again',
   NOKV_IO: 'Check the disk and the permissions of the named path, and run the command again',
@@ -153,8 +149,7 @@ const INDEX_HINTS: Partial<Record<NokvError['code'], string>> = {
   NOKV_NOT_FOUND: '"nokv index list" lists the indexes',
   NOKV_UNHEALTHY: REBUILD_HINT,
   NOKV_CORRUPTION: `A write has bypassed the index. ${REBUILD_HINT}`,
-  NOKV_CHANGED:
-    '"nokv index list" shows the progress of the backfill. If it has stopped, run "nokv index rebuild"',
+  NOKV_CHANGED: '"nokv index list" shows the progress of the backfill. If it has stopped, run "nokv index rebuild"',
 };
 
 function commandHint(error: NokvError): string {
@@ -163,9 +158,7 @@ function commandHint(error: NokvError): string {
   if (error.code === 'NOKV_LOCKED' && error.details['multiProcess'] === true) return SHARED_HINT;
   const hint = hasDefaultHint(error) ? COMMAND_HINTS[error.code] : undefined;
   if (hint === undefined) return error.hint;
-  return error.outcome === 'unknown'
-    ? `The write may have been applied, so check that first. ${hint}`
-    : hint;
+  return error.outcome === 'unknown' ? `The write may have been applied, so check that first. ${hint}` : hint;
 }
 
 /** Handles the error that oclif's `this.error()` throws, which carries its own exit status. */
@@ -197,8 +190,7 @@ const CODE_OF_ERRNO: Readonly<Record<string, NokvErrorCode>> = {
 };
 
 function defect(message: string): Failure {
-  const hint =
-    'This is a bug in nokv. Run the command again with DEBUG=nokv, and report the output';
+  const hint = 'This is a bug in nokv. Run the command again with DEBUG=nokv, and report the output';
   return plainFailure('NOKV_INTERNAL', message, hint, EXIT_FAILED);
 }
 

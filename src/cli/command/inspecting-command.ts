@@ -1,24 +1,21 @@
 /**
- * The base class of commands that print reports: lines and tables that --json suppresses, and the findings of an inspection. A
- * command with findings still prints its result, and then exits with status 6 for a corrupt or missing file, or with status 10 if
- * the only problem is a newer format.
+ * The base class of commands that print reports: lines and tables that --json suppresses, and the findings of an
+ * inspection. A command with findings still prints its result, and then exits with status 6 for a corrupt or missing
+ * file, or with status 10 if the only problem is a newer format.
  *
- * A command may lay out its report differently on a terminal. Piped text keeps its released form, because scripts parse it.
+ * A command may lay out its report differently on a terminal. Piped text keeps its released form, because scripts parse
+ * it.
  */
+
 import type { Command } from '@oclif/core/command';
 import { NokvError } from '../../base/errors.js';
-import type { Finding } from '../../engine/inspect/findings.js';
 import type { CorruptionAdvice } from '../../diagnose/inspect/corruption-advice.js';
-import { BaseCommand } from './base-command.js';
-import {
-  FINDING_INDENT,
-  findingLines,
-  lacksManifest,
-  regionsText,
-} from '../reports/findings-text.js';
-import type { KeyFormat } from '../format/key-format.js';
+import type { Finding } from '../../engine/inspect/findings.js';
 import { fold, foldOnTerminal, LINE_WIDTH } from '../format/fold.js';
+import type { KeyFormat } from '../format/key-format.js';
 import { type Column, type Row, type Table, tableLines } from '../format/table.js';
+import { FINDING_INDENT, findingLines, lacksManifest, regionsText } from '../reports/findings-text.js';
+import { BaseCommand } from './base-command.js';
 
 export abstract class InspectingCommand<T extends typeof Command> extends BaseCommand<T> {
   /** True if the output is text that a person reads on a terminal. */
@@ -27,8 +24,8 @@ export abstract class InspectingCommand<T extends typeof Command> extends BaseCo
   }
 
   /**
-   * Prints the findings and sets the exit status. Call it after the rest of the report. `hint` replaces the usual hint for a corrupt
-   * embedded database.
+   * Prints the findings and sets the exit status. Call it after the rest of the report. `hint` replaces the usual hint
+   * for a corrupt embedded database.
    */
   protected async showFindings(
     findings: readonly Finding[],
@@ -37,14 +34,11 @@ export abstract class InspectingCommand<T extends typeof Command> extends BaseCo
   ): Promise<void> {
     if (!this.jsonEnabled() && findings.length > 0) {
       if (!(this.isTerminal && lacksManifest(findings))) await this.output.line('');
-      for (const line of findingLines(findings, keyFormat, this.isTerminal))
-        await this.paragraph(line, FINDING_INDENT);
+      for (const line of findingLines(findings, keyFormat, this.isTerminal)) await this.paragraph(line, FINDING_INDENT);
     }
     await this.output.flush();
     const advice = await this.#adviceOn(findings);
-    const error =
-      corruptionError(findings, advice?.hint ?? hint, advice?.regions) ??
-      newerFormatError(findings);
+    const error = corruptionError(findings, advice?.hint ?? hint, advice?.regions) ?? newerFormatError(findings);
     if (error !== undefined) this.failWith(error);
   }
 
@@ -62,7 +56,9 @@ export abstract class InspectingCommand<T extends typeof Command> extends BaseCo
     if (this.isTerminal && !lacksManifest(findings)) await this.paragraph(text, 0);
   }
 
-  /** Prints a remark below a report. Beside piped text it goes to standard error, so that scripts see only the report. */
+  /**
+   * Prints a remark below a report. Beside piped text it goes to standard error, so that scripts see only the report.
+   */
   protected async remark(text: string): Promise<void> {
     if (this.isTerminal) {
       await this.text('');
@@ -127,14 +123,9 @@ function corruptionError(
   if (first === undefined) return undefined;
   const more = bad.length > 1 ? `, and ${bad.length - 1} more` : '';
   const { file, offset, what } = first;
-  const affected =
-    regions.size === 0 ? {} : { regions: [...new Set([...regions.values()].flat())].join(',') };
-  return new NokvError(
-    'NOKV_CORRUPTION',
-    `Damage found in ${file} at offset ${offset}: ${what}${more}`,
-    {
-      ...(hint === undefined ? {} : { hint: regionsText(regions) + hint }),
-      details: { file, offset, what, findings: bad.length, ...affected },
-    },
-  );
+  const affected = regions.size === 0 ? {} : { regions: [...new Set([...regions.values()].flat())].join(',') };
+  return new NokvError('NOKV_CORRUPTION', `Damage found in ${file} at offset ${offset}: ${what}${more}`, {
+    ...(hint === undefined ? {} : { hint: regionsText(regions) + hint }),
+    details: { file, offset, what, findings: bad.length, ...affected },
+  });
 }

@@ -1,8 +1,10 @@
 /**
- * Turns SIGINT and SIGTERM into an AbortSignal, so that a long command can release its resources. A second signal kills the
- * process immediately. That also works during a system call that Node cannot cancel, such as opening a named pipe that has no
- * writer. The stop signals of Windows count as SIGTERM, and so does the stop file of a node in a local cluster.
+ * Turns SIGINT and SIGTERM into an AbortSignal, so that a long command can release its resources. A second signal kills
+ * the process immediately. That also works during a system call that Node cannot cancel, such as opening a named pipe
+ * that has no writer. The stop signals of Windows count as SIGTERM, and so does the stop file of a node in a local
+ * cluster.
  */
+
 import { isatty } from 'node:tty';
 import { STOP_SIGNALS } from '../../env/platform/processes.js';
 import { watchStopFile } from '../../env/stop-file.js';
@@ -46,7 +48,10 @@ export class InterruptSource {
   }
 }
 
-/** Runs the exit listeners, and raises the signal with its default action. process.exit() alone would wait for blocked threads. */
+/**
+ * Runs the exit listeners, and raises the signal with its default action. process.exit() alone would wait for blocked
+ * threads.
+ */
 export function exitBySignal(name: 'SIGINT' | 'SIGTERM'): never {
   // This listener runs after the other exit listeners, which restore the terminal.
   process.on('exit', () => {

@@ -1,4 +1,5 @@
 /** The base class of the commands that print one row per line: `scan` and `index get`. */
+
 import type { Command } from '@oclif/core/command';
 import { formatTime } from '../../base/text/time-text.js';
 import type { ShownPages, ShownRow } from '../../transfer/app-data/app-view.js';
@@ -53,9 +54,7 @@ export abstract class ListingCommand<T extends typeof Command> extends BaseComma
     const { isKeyOnly, decodedJson } = layout;
     if (!this.jsonEnabled()) return this.output.linePieces(textPieces(row, layout));
     if (!isKeyOnly) checkJsonBytes(row.value.length, JSON_HINT);
-    return this.jsonPieces(
-      decodedJson === undefined ? jsonRowPieces(row, isKeyOnly) : [decodedJson(row, isKeyOnly)],
-    );
+    return this.jsonPieces(decodedJson === undefined ? jsonRowPieces(row, isKeyOnly) : [decodedJson(row, isKeyOnly)]);
   }
 }
 

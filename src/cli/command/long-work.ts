@@ -1,8 +1,9 @@
 /**
- * What the command line knows about the commands that can last: what they show while they are silent, and what they say after Ctrl-C.
+ * What the command line knows about the commands that can last: what they show while they are silent, and what they say
+ * after Ctrl-C.
  *
- * A command without an entry here, and without a peer to wait for, must be instant. It installs no signal handler, so the system ends it
- * at once. test/cli/terminal checks every command against this rule.
+ * A command without an entry here, and without a peer to wait for, must be instant. It installs no signal handler, so
+ * the system ends it at once. test/cli/terminal checks every command against this rule.
  */
 
 export interface LongWork {
@@ -131,7 +132,9 @@ export const CONNECTING: LongWork = {
   hint: 'The command had not connected yet. Check that the cluster runs, and run the command again',
 };
 
-/** These commands run until they are stopped. They handle the signals themselves, and their shutdown has no time limit. */
+/**
+ * These commands run until they are stopped. They handle the signals themselves, and their shutdown has no time limit.
+ */
 const SERVERS: ReadonlySet<string> = new Set([
   ...['serve', 'pd', 'redis', 'ui', 'backup:follow', 'cluster:up', 'migrate:run'],
   ...['watch', 'top', 'shell', 'cluster:logs'],
@@ -144,11 +147,11 @@ const CLUSTER_READS: ReadonlySet<string> = new Set([
   ...['role:list', 'user:list', 'user:export'],
 ]);
 
-/** Returns undefined for a server, and for a command that is instant with these flags. `id` is oclif's, such as "sst:build". */
-export function longWorkOf(
-  id: string,
-  flags: Readonly<Record<string, unknown>>,
-): LongWork | undefined {
+/**
+ * Returns undefined for a server, and for a command that is instant with these flags. `id` is oclif's, such as
+ * "sst:build".
+ */
+export function longWorkOf(id: string, flags: Readonly<Record<string, unknown>>): LongWork | undefined {
   if (SERVERS.has(id)) return undefined;
   const known = LONG_WORK[id];
   const peer = flags['cluster'] === undefined ? flags['expvar'] : 'the cluster';

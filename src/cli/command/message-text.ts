@@ -1,4 +1,7 @@
-/** The text of errors and notes on standard error. A pipe gets each message on one line, and a terminal gets it wrapped. */
+/**
+ * The text of errors and notes on standard error. A pipe gets each message on one line, and a terminal gets it wrapped.
+ */
+
 import { harmless } from '../../base/text/harmless-text.js';
 import { fold } from '../format/fold.js';
 import type { Failure } from './failure.js';
@@ -7,7 +10,10 @@ import type { Failure } from './failure.js';
 const COPYABLE = /"[^"]*"|(?<=: |^ *)nokv .*/g;
 /** `harmless` escapes this character, so it can stand for a space that must not break. */
 const FIXED_SPACE = '\0';
-/** Matches the code at the end of a message that quotes the error of another process. A terminal shows only the command's own code. */
+/**
+ * Matches the code at the end of a message that quotes the error of another process. A terminal shows only the
+ * command's own code.
+ */
 const QUOTED_CODE = / \[NOKV_[A-Z_]+\]$/;
 
 /** Escapes control characters, and wraps the text to `width`. A width of 0 means no wrapping. */

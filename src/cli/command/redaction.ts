@@ -1,4 +1,8 @@
-/** Keeps the secrets in this command's arguments and variables out of its diagnostics. Rows on standard output are never changed. */
+/**
+ * Keeps the secrets in this command's arguments and variables out of its diagnostics. Rows on standard output are never
+ * changed.
+ */
+
 import { findSecrets, redact } from '../../base/text/secrets.js';
 
 export function redactText(text: string): string {
@@ -14,7 +18,10 @@ export function redactDetails<T extends object>(details: T): T {
   return Object.fromEntries(entries) as T;
 }
 
-/** Redacts all text that is written to standard error from now on. This also covers oclif, whose DEBUG output lists the arguments. */
+/**
+ * Redacts all text that is written to standard error from now on. This also covers oclif, whose DEBUG output lists the
+ * arguments.
+ */
 export function redactStandardError(): void {
   const secrets = findSecrets(process.argv, process.env);
   if (secrets.length === 0) return;

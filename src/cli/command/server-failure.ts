@@ -1,4 +1,5 @@
 /** Ends the process of a server that cannot go on, so that its service manager restarts it. */
+
 import type { NokvError } from '../../base/errors.js';
 import { harmless } from '../../base/text/harmless-text.js';
 import { exitStatusOf } from './exit-status.js';
@@ -12,7 +13,10 @@ export interface Served {
   stop(): Promise<void>;
 }
 
-/** Runs `serve`, and then stops the server. @throws the reason if the server fails first; otherwise what `serve` or `stop` throws */
+/**
+ * Runs `serve`, and then stops the server. @throws the reason if the server fails first; otherwise what `serve` or
+ * `stop` throws
+ */
 export async function serveUntilFailure(served: Served, serve: () => Promise<void>): Promise<void> {
   let failure: NokvError | void;
   try {

@@ -1,12 +1,15 @@
 /**
- * Keeps a running command responsive. It shows a status line when long work is silent, and it decides what the first signal does:
+ * Keeps a running command responsive. It shows a status line when long work is silent, and it decides what the first
+ * signal does:
  *
- *   - A command that has not asked for the signal has nothing to clean up. It reports the interruption and ends at once.
- *   - Any other command cleans up and ends by itself. It always waits for its own disk, but after Ctrl-C it waits only briefly for a
- *     peer. SIGTERM has no such limit, because a service manager sets its own.
+ *   - A command that has not asked for the signal has nothing to clean up. It reports the interruption and ends at
+ *     once.
+ *   - Any other command cleans up and ends by itself. It always waits for its own disk, but after Ctrl-C it waits only
+ *     briefly for a peer. SIGTERM has no such limit, because a service manager sets its own.
  *
  * A second signal ends every command at once (interrupt.ts).
  */
+
 import { formatDuration } from '../../base/text/units.js';
 import { unlessAborted } from '../../base/time/aborted.js';
 import { HAS_SIGNALS } from '../../env/platform/processes.js';
@@ -29,7 +32,10 @@ export interface SupervisorHost {
   report(reason: Interrupted): void;
 }
 
-/** The text stays hidden if standard output is no terminal, because the reader of a pipe, such as a pager, may be using the screen. */
+/**
+ * The text stays hidden if standard output is no terminal, because the reader of a pipe, such as a pager, may be using
+ * the screen.
+ */
 function waitingText(label: string): StatusText {
   const startMs = performance.now();
   return (_, silentMs) =>
@@ -63,8 +69,8 @@ export class Supervisor {
   }
 
   /**
-   * Waits for the start of a server that needs a cluster. A start that succeeds soon after a signal counts, so that the server shuts down
-   * as usual. @throws (rejects) the error of `starting`; the reason of the signal
+   * Waits for the start of a server that needs a cluster. A start that succeeds soon after a signal counts, so that the
+   * server shuts down as usual. @throws (rejects) the error of `starting`; the reason of the signal
    */
   async connect<T>(starting: Promise<T>): Promise<T> {
     const signal = this.takeSignal();
@@ -143,14 +149,14 @@ export class Supervisor {
     if (!isCtrlC) return;
     if (this.#work === undefined) {
       // The log of a server bypasses the status line, so the note gets a line of its own.
-      if (process.stderr.isTTY && !this.#isQuiet)
+      if (process.stderr.isTTY && !this.#isQuiet) {
         this.#noteTimer = setTimeout(() => process.stderr.write(`${STOPPING}\n`), SILENCE_MS);
+      }
       return;
     }
     const signalMs = performance.now();
     this.#show(() => (performance.now() - signalMs < SILENCE_MS ? undefined : STOPPING));
-    if (this.#work.hasPeers === true)
-      this.#timer = setTimeout(() => this.#stopWaiting(reason), PEER_WAIT_MS);
+    if (this.#work.hasPeers === true) this.#timer = setTimeout(() => this.#stopWaiting(reason), PEER_WAIT_MS);
   }
 
   #stopWaiting(reason: Interrupted): void {

@@ -1,10 +1,11 @@
 /**
- * Computes Tab completions from oclif's manifest. The scripts of all shells call it, and users keep those scripts across
- * upgrades, so the output format must not change:
+ * Computes Tab completions from oclif's manifest. The scripts of all shells call it, and users keep those scripts
+ * across upgrades, so the output format must not change:
  *
  *   words | files | directories    the first line; the shell completes paths itself
  *   WORD <tab> DESCRIPTION         one line per candidate; after `--flag=`, only the value
  */
+
 import type { Config } from '@oclif/core/interfaces';
 
 type Catalog = Pick<Config, 'commands' | 'topics'>;
@@ -79,9 +80,11 @@ function withinCommand(command: Command, words: readonly string[], typed: string
       ({ name, char, aliases = [] }) =>
         [name, ...aliases].some((one) => word === `--${one}`) || (char && word === `-${char}`),
     );
-    if (takesFlags && word === '--') takesFlags = false;
-    else if (!takesFlags || flag === undefined) argumentCount++;
-    else {
+    if (takesFlags && word === '--') {
+      takesFlags = false;
+    } else if (!takesFlags || flag === undefined) {
+      argumentCount++;
+    } else {
       if (flag.type === 'boolean' || flag.multiple !== true) used.add(flag);
       if (flag.type === 'boolean' || value !== undefined) continue;
       if (++i === words.length) return PATH_KINDS[String(flag.helpValue)] ?? choices(flag.options);

@@ -1,4 +1,7 @@
-/** The completion scripts. They pass the words to `nokv __complete` (complete.ts) and list no commands, so they never go stale. */
+/**
+ * The completion scripts. They pass the words to `nokv __complete` (complete.ts) and list no commands, so they never go
+ * stale.
+ */
 
 const BASH = `# Completion of nokv for bash. In ~/.bashrc: eval "$(nokv completion bash)"
 _nokv() {

@@ -1,4 +1,8 @@
-/** The file that `nokv doctor --bundle` writes for a bug report. It is plain JSON, so that its owner can read it before sending it. */
+/**
+ * The file that `nokv doctor --bundle` writes for a bug report. It is plain JSON, so that its owner can read it before
+ * sending it.
+ */
+
 import { writeFileSync } from 'node:fs';
 import { IoError } from '../../base/errors.js';
 import { redactedCopy } from '../../base/text/redacted-copy.js';

@@ -1,9 +1,10 @@
 /** Formats a diagnosis as text. Suggested commands are never wrapped, so that they can be copied. */
+
 import chalk from 'chalk';
 import { harmless } from '../../base/text/harmless-text.js';
-import { fold, LINE_WIDTH } from '../format/fold.js';
 import { formatCountOf, formatDuration } from '../../base/text/units.js';
 import { type Diagnosis, type Finding, SEVERITIES } from '../../diagnose/checks/diagnosis.js';
+import { fold, LINE_WIDTH } from '../format/fold.js';
 
 const LABEL_WIDTH = 9;
 const COLORS = { error: 'red', warning: 'yellow', note: 'cyan' } as const;
@@ -23,7 +24,10 @@ export function forPipe(diagnosis: Diagnosis): [piped: Diagnosis, leftOut: strin
   return [{ ...diagnosis, findings }, leftOut.flatMap((finding) => findingLines(finding, false))];
 }
 
-/** Colors are used only if `mayColor` is true and the terminal supports them. `afterOverview` are lines that precede the findings. */
+/**
+ * Colors are used only if `mayColor` is true and the terminal supports them. `afterOverview` are lines that precede the
+ * findings.
+ */
 export function diagnosisLines(
   diagnosis: Diagnosis,
   mayColor: boolean,
@@ -84,7 +88,5 @@ function splitCommand(text: string): [prose: string, command: string | undefined
 }
 
 function labelled(label: string, text: string, width = LINE_WIDTH - LABEL_WIDTH): string[] {
-  return fold(harmless(text), width).map(
-    (line, i) => (i === 0 ? label : '').padEnd(LABEL_WIDTH) + line,
-  );
+  return fold(harmless(text), width).map((line, i) => (i === 0 ? label : '').padEnd(LABEL_WIDTH) + line);
 }

@@ -1,4 +1,5 @@
 /** The flags that make a data command see the rows as an application does. */
+
 import { custom, integer, option, string } from '@oclif/core/flags';
 import { NokvError } from '../../base/errors.js';
 import type { TextFormat } from '../format/key-format.js';
@@ -68,8 +69,8 @@ export const redisDatabaseFlag = integer({
 });
 
 /**
- * Returns the format in which keys or values are read and printed: `json` if the encoding is shown as JSON, and otherwise the one
- * that the user has chosen. @throws NokvError NOKV_INVALID if the user has chosen a format for JSON
+ * Returns the format in which keys or values are read and printed: `json` if the encoding is shown as JSON, and
+ * otherwise the one that the user has chosen. @throws NokvError NOKV_INVALID if the user has chosen a format for JSON
  */
 export function formatFor<F extends string | undefined>(
   part: 'key' | 'value',

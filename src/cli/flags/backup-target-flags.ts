@@ -1,4 +1,8 @@
-/** The flags that say how to reach an `s3://` backup target. The environment reads the standard `AWS_*` variables where they are absent. */
+/**
+ * The flags that say how to reach an `s3://` backup target. The environment reads the standard `AWS_*` variables where
+ * they are absent.
+ */
+
 import { string } from '@oclif/core/flags';
 import type { S3Options } from '../../base/object-store.js';
 import { inGroup } from './flag-builders.js';
@@ -15,8 +19,7 @@ export const backupTargetFlags = inGroup('S3', {
     helpValue: 'NAME',
   }),
   's3-addressing-style': string({
-    description:
-      'whether requests name the bucket in the path or in the host name (default: path with an endpoint)',
+    description: 'whether requests name the bucket in the path or in the host name (default: path with an endpoint)',
     env: 'NOKV_S3_ADDRESSING_STYLE',
     options: ['path', 'virtual'],
   }),
@@ -37,8 +40,7 @@ export const backupTargetFlags = inGroup('S3', {
     helpValue: 'ID',
   }),
   's3-secret-access-key': string({
-    description:
-      'secret access key; other users can see a flag, so prefer a variable (default: AWS_SECRET_ACCESS_KEY)',
+    description: 'secret access key; other users can see a flag, so prefer a variable (default: AWS_SECRET_ACCESS_KEY)',
     env: 'NOKV_S3_SECRET_ACCESS_KEY',
     helpValue: 'TEXT',
   }),

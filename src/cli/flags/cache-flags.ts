@@ -1,4 +1,5 @@
 /** The flags that make a Redis gateway a cache. The gateway parses their values, as it does for CONFIG SET. */
+
 import { string } from '@oclif/core/flags';
 import { inGroup } from './flag-builders.js';
 

@@ -1,4 +1,5 @@
 /** Flags shared by the `cert` commands. */
+
 import { integer, string } from '@oclif/core/flags';
 import { toggle } from './flag-builders.js';
 

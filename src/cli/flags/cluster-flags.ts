@@ -1,11 +1,12 @@
 /** Flags shared by the commands that create or configure a cluster. */
+
 import { custom, integer, option, string } from '@oclif/core/flags';
 import { NokvError } from '../../base/errors.js';
-import { readableKey } from '../../base/text/escaped-text.js';
 import { MIB, REGION_BYTES_MIN } from '../../base/limits.js';
+import { readableKey } from '../../base/text/escaped-text.js';
 import type { NewTopology } from '../../config/topology-file.js';
-import { keyFormatFlag } from './common-flags.js';
 import { type KeyFormat, parseBound } from '../format/key-format.js';
+import { keyFormatFlag } from './common-flags.js';
 import { sizeParser } from './rate-flag.js';
 
 /** The directory of a local cluster when --home is not given. */
@@ -38,10 +39,7 @@ export const regionSizeFlag = custom<number>({
   description: 'size above which a region is split; requires PD (default 96MiB)',
   env: 'NOKV_REGION_SIZE',
   helpValue: 'SIZE',
-  parse: sizeParser(
-    REGION_BYTES_MIN,
-    (text) => `A region size of ${text} is too small: the minimum is 1MiB`,
-  ),
+  parse: sizeParser(REGION_BYTES_MIN, (text) => `A region size of ${text} is too small: the minimum is 1MiB`),
 })();
 
 export const snapshotRateFlag = custom<number>({
@@ -56,8 +54,7 @@ export const snapshotRateFlag = custom<number>({
 /** The flags that define the initial regions of a new cluster. */
 export const initialRegionFlags = {
   regions: integer({
-    description:
-      'initial number of regions; they evenly divide the keys that start with 0-9 or a-z (default 1)',
+    description: 'initial number of regions; they evenly divide the keys that start with 0-9 or a-z (default 1)',
     env: 'NOKV_REGIONS',
     min: 1,
     max: 10_000,

@@ -1,7 +1,11 @@
-/** Flags that many commands share. Every flag has a description and a NOKV_* variable; a test checks this in the manifest. */
+/**
+ * Flags that many commands share. Every flag has a description and a NOKV_* variable; a test checks this in the
+ * manifest.
+ */
+
 import { custom, integer, option, string } from '@oclif/core/flags';
-import { parseBytes } from '../../base/text/byte-size.js';
 import { NokvError } from '../../base/errors.js';
+import { parseBytes } from '../../base/text/byte-size.js';
 import { formatBytes, durationArgument, parseDuration } from '../../base/text/units.js';
 import { KEY_FORMATS } from '../format/key-format.js';
 import { inGroup, toggle } from './flag-builders.js';
@@ -63,8 +67,7 @@ export const clusterFlags = inGroup('CLUSTER', {
     helpValue: 'FILE',
   }),
   'tls-ca': string({
-    description:
-      'connect with TLS, and verify the nodes against this CA certificate, PEM (default none)',
+    description: 'connect with TLS, and verify the nodes against this CA certificate, PEM (default none)',
     env: 'NOKV_TLS_CA',
     helpValue: 'FILE',
   }),
@@ -136,8 +139,7 @@ export const keepDoubtfulFlag = toggle({
 
 /** `--durability`: when a write is acknowledged. It overrides the options file. */
 export const durabilityFlag = option({
-  description:
-    'what an acknowledged write survives: os, a process crash; disk, a power loss (default os)',
+  description: 'what an acknowledged write survives: os, a process crash; disk, a power loss (default os)',
   env: 'NOKV_DURABILITY',
   options: ['os', 'disk'] as const,
 });
@@ -165,8 +167,7 @@ export const durationFlag = custom<number>({
 
 /** `--wait` of the commands that add a replica. */
 export const copyWaitFlag = durationFlag({
-  description:
-    'how long to wait for each new replica; 0 returns at once (default: as long as its copy advances)',
+  description: 'how long to wait for each new replica; 0 returns at once (default: as long as its copy advances)',
   env: 'NOKV_WAIT',
 });
 
@@ -195,8 +196,7 @@ function parseShare(text: string): number {
 }
 
 export const keyspaceEventsFlag = string({
-  description:
-    'keyspace events to publish, in the notation of Redis, such as Ex or KEA (default none)',
+  description: 'keyspace events to publish, in the notation of Redis, such as Ex or KEA (default none)',
   env: 'NOKV_REDIS_NOTIFY_KEYSPACE_EVENTS',
   helpValue: 'LETTERS',
 });

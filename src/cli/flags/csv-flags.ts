@@ -1,7 +1,9 @@
 /** The flags with which `nokv import` reads CSV or plain JSON objects, and the choice between CSV and JSON Lines. */
+
 import { option, string } from '@oclif/core/flags';
 import type { InferredFlags } from '@oclif/core/interfaces';
 import { NokvError } from '../../base/errors.js';
+import { textChunks } from '../../base/text/text.js';
 import {
   COLUMN_TYPES,
   type ColumnType,
@@ -9,14 +11,15 @@ import {
   type CsvOptions,
   type ObjectFields,
 } from '../../transfer/import-format.js';
-import { textChunks } from '../../base/text/text.js';
 import type { Source } from '../io/source.js';
 import { inGroup, toggle } from './flag-builders.js';
 
 /** The number of leading bytes that tell JSON objects from CSV. */
 export const FORMAT_HEAD_BYTES = 16;
 const GROUP = 'CSV';
-/** Matches a row of JSON Lines anywhere in a text. A quoted cell of CSV cannot match, because its quotes are doubled. */
+/**
+ * Matches a row of JSON Lines anywhere in a text. A quoted cell of CSV cannot match, because its quotes are doubled.
+ */
 const ROW_LINE = /^\{ *"(key|value)(_base64)?" *:/m;
 
 const JSON_HINT =
@@ -54,8 +57,7 @@ const csvOnlyFlags = inGroup(GROUP, {
     helpValue: 'NAME,...',
   }),
   delimiter: string({
-    description:
-      'character between cells, or the word tab (default: that of the sep= line or the header)',
+    description: 'character between cells, or the word tab (default: that of the sep= line or the header)',
     env: 'NOKV_CSV_DELIMITER',
     helpValue: 'CHARACTER',
   }),
@@ -71,8 +73,7 @@ const csvOnlyFlags = inGroup(GROUP, {
     options: ['point', 'comma'] as const,
   })(),
   'date-order': option({
-    description:
-      'order of day, month and year in dates such as 01/02/2026 (default: such dates are refused)',
+    description: 'order of day, month and year in dates such as 01/02/2026 (default: such dates are refused)',
     env: 'NOKV_CSV_DATE_ORDER',
     options: ['dmy', 'mdy'] as const,
   })(),
@@ -107,7 +108,10 @@ export const csvFlags = {
 
 type CsvFlags = Omit<InferredFlags<typeof csvFlags>, 'json'>;
 
-/** True if `importFormatOf` needs the start of the source. Other imports create their database before they wait for a pipe. */
+/**
+ * True if `importFormatOf` needs the start of the source. Other imports create their database before they wait for a
+ * pipe.
+ */
 export function needsHead(flags: CsvFlags): boolean {
   return (flags['key-column'] ?? flags['value-column'] ?? csvOnlyFlagIn(flags)) !== undefined;
 }
@@ -119,8 +123,8 @@ function csvOnlyFlagIn(flags: CsvFlags): keyof typeof csvOnlyFlags | undefined {
 }
 
 /**
- * Returns the options of the CSV reader, or the fields to take from JSON objects, or undefined if the source has the JSON Lines of an
- * export. `head` is the start of the source. @throws (rejects) NokvError NOKV_INVALID
+ * Returns the options of the CSV reader, or the fields to take from JSON objects, or undefined if the source has the
+ * JSON Lines of an export. `head` is the start of the source. @throws (rejects) NokvError NOKV_INVALID
  */
 export async function importFormatOf(
   flags: CsvFlags,
@@ -128,23 +132,24 @@ export async function importFormatOf(
   head: Buffer,
 ): Promise<CsvOptions | ObjectFields | undefined> {
   const given = csvOnlyFlagIn(flags);
-  if (flags.format === 'jsonl' && given !== undefined)
+  if (flags.format === 'jsonl' && given !== undefined) {
     throw invalid(given, 'it applies only to CSV', 'Omit it, or omit --format jsonl');
+  }
   // With --columns or --delimiter, a line that begins with a brace may well be a record of cells.
   if (
     given !== undefined &&
     (flags.format ?? flags.columns ?? flags.delimiter) === undefined &&
     beginsWithObject(head)
-  )
+  ) {
     throw invalid(given, 'it applies only to CSV, and the file has lines of JSON', JSON_HINT);
+  }
   const hasFields = flags['key-column'] !== undefined || flags['value-column'] !== undefined;
   const isCsv =
     flags.format === undefined
       ? given !== undefined || (hasFields ? !beginsWithObject(head) : await isNamedCsv(source))
       : flags.format === 'csv';
   if (!isCsv && !hasFields) return undefined;
-  if (!isCsv)
-    return { keyFields: flags['key-column'] ?? ['key'], valueField: flags['value-column'] };
+  if (!isCsv) return { keyFields: flags['key-column'] ?? ['key'], valueField: flags['value-column'] };
   return {
     keyColumns: flags['key-column'],
     valueColumn: flags['value-column'],
@@ -161,8 +166,9 @@ export async function importFormatOf(
 }
 
 /**
- * True if the source is a regular file with the name of a CSV file. `nokv export --out rows.csv` writes JSON Lines despite the name, so
- * a file that has such lines is not CSV. Nor is an empty file, because the checksum of an export must still find that it has lost its rows.
+ * True if the source is a regular file with the name of a CSV file. `nokv export --out rows.csv` writes JSON Lines
+ * despite the name, so a file that has such lines is not CSV. Nor is an empty file, because the checksum of an export
+ * must still find that it has lost its rows.
  */
 async function isNamedCsv({ name, reread }: Source): Promise<boolean> {
   if (!CSV_NAME.test(name) || reread === undefined) return false;
@@ -178,7 +184,10 @@ async function isNamedCsv({ name, reread }: Source): Promise<boolean> {
   }
 }
 
-/** True if the source begins like JSON Lines, or like a JSON array of objects, for which the reader of JSON Lines has advice. */
+/**
+ * True if the source begins like JSON Lines, or like a JSON array of objects, for which the reader of JSON Lines has
+ * advice.
+ */
 function beginsWithObject(head: Buffer): boolean {
   // The zero bytes of UTF-16 and all byte order marks are removed.
   const text = head.toString('latin1', 0, 1024);

@@ -1,4 +1,5 @@
 /** The flags that filter the rows of a listing or a count. */
+
 import { string } from '@oclif/core/flags';
 
 export const filterFlags = {

@@ -1,4 +1,5 @@
 /** Builders for the kinds of flags that many commands declare. */
+
 import { boolean } from '@oclif/core/flags';
 import type { BooleanFlag } from '@oclif/core/interfaces';
 

@@ -1,4 +1,8 @@
-/** The positional argument for the id of a region or store. oclif's own integer argument reports bad input as an internal error. */
+/**
+ * The positional argument for the id of a region or store. oclif's own integer argument reports bad input as an
+ * internal error.
+ */
+
 import { custom } from '@oclif/core/args';
 import { NokvError } from '../../base/errors.js';
 

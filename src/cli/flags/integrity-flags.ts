@@ -1,14 +1,10 @@
 /** The flags of `serve` and `pd` for the scrub and for the comparison of replicas. */
+
 import { custom } from '@oclif/core/flags';
 import { NokvError } from '../../base/errors.js';
 import { MIB } from '../../base/limits.js';
-import {
-  DAY_MS,
-  DEFAULT_COMPARE,
-  DEFAULT_SCRUB,
-  type SweepLimits,
-} from '../../raftstore/scrub/sweep-limits.js';
 import { parseDuration } from '../../base/text/units.js';
+import { DAY_MS, DEFAULT_COMPARE, DEFAULT_SCRUB, type SweepLimits } from '../../raftstore/scrub/sweep-limits.js';
 import { inGroup } from './flag-builders.js';
 import { rateFlag } from './rate-flag.js';
 
@@ -48,9 +44,7 @@ export const integrityFlags = inGroup('BACKGROUND CHECKS', {
 
 type IntegrityFlags = { readonly [Name in keyof typeof integrityFlags]: number | undefined };
 
-export function integrityOptionsOf(
-  flags: IntegrityFlags,
-): Record<'scrub' | 'compare', SweepLimits> {
+export function integrityOptionsOf(flags: IntegrityFlags): Record<'scrub' | 'compare', SweepLimits> {
   const limitsOf = (name: 'scrub' | 'compare', usual: SweepLimits): SweepLimits => ({
     intervalMs: flags[`${name}-interval`] ?? usual.intervalMs,
     bytesPerSecond: flags[`${name}-rate`] ?? usual.bytesPerSecond,

@@ -1,7 +1,9 @@
 /**
- * Flags shared by the `migrate` commands. Their `--cluster` goes together with `--workdir`, and has its own variable, so that an
- * exported NOKV_CLUSTER does not change what they do. Only a required `--cluster` falls back to NOKV_CLUSTER; see variables.ts.
+ * Flags shared by the `migrate` commands. Their `--cluster` goes together with `--workdir`, and has its own variable,
+ * so that an exported NOKV_CLUSTER does not change what they do. Only a required `--cluster` falls back to
+ * NOKV_CLUSTER; see variables.ts.
  */
+
 import { integer, string } from '@oclif/core/flags';
 import { clusterFlags, durationFlag } from './common-flags.js';
 import { inGroup, toggle } from './flag-builders.js';
@@ -42,8 +44,7 @@ export const statusFlags = {
 export const replicaChangeFlags = {
   cluster: string({
     aliases: ['addr'],
-    description:
-      'address of a node of the cluster; the first address in NOKV_CLUSTER is the fallback',
+    description: 'address of a node of the cluster; the first address in NOKV_CLUSTER is the fallback',
     env: 'NOKV_NODE_ADDR',
     helpValue: 'HOST:PORT',
     required: true,
@@ -90,7 +91,6 @@ export const replicaFlags = {
 
 /** `--recover` of the commands that begin a migration. */
 export const recoverFlag = toggle({
-  description:
-    'accept a log with a torn tail, as a crash leaves it, and truncate the tail as a normal open does',
+  description: 'accept a log with a torn tail, as a crash leaves it, and truncate the tail as a normal open does',
   env: 'NOKV_RECOVER',
 });

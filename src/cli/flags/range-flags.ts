@@ -1,8 +1,9 @@
 /** The flags that select a key range, and their conversion to scan options. */
+
 import { integer, string } from '@oclif/core/flags';
+import { parseBound, parseKey, parseText, type TextFormat } from '../format/key-format.js';
 import { columnFamilyFlag, keyFormatFlag } from './common-flags.js';
 import { toggle } from './flag-builders.js';
-import { parseBound, parseKey, parseText, type TextFormat } from '../format/key-format.js';
 
 export const rangeFlags = {
   prefix: string({

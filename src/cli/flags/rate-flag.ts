@@ -1,8 +1,9 @@
 /** Flags that take a rate in bytes per second, and the parser of sizes that have a minimum. */
+
 import { custom } from '@oclif/core/flags';
-import { parseBytes } from '../../base/text/byte-size.js';
 import { NokvError } from '../../base/errors.js';
 import { KIB } from '../../base/limits.js';
+import { parseBytes } from '../../base/text/byte-size.js';
 
 /** Returns the parser of a size that must be at least `bytesMin`. `refusalOf` words the error for a smaller one. */
 export function sizeParser(bytesMin: number, refusalOf: (text: string) => string) {

@@ -1,4 +1,5 @@
 /** The flags with which `nokv redis` and `nokv serve` describe a gateway to Sentinel clients. */
+
 import { string } from '@oclif/core/flags';
 
 export const sentinelNameFlag = string({
@@ -9,8 +10,7 @@ export const sentinelNameFlag = string({
 
 export const announceFlag = (env: string, helpGroup?: string) =>
   string({
-    description:
-      'address at which Redis Sentinel clients reach this gateway (default: the address that it listens on)',
+    description: 'address at which Redis Sentinel clients reach this gateway (default: the address that it listens on)',
     env,
     helpValue: 'HOST:PORT',
     ...(helpGroup === undefined ? {} : { helpGroup }),

@@ -1,4 +1,5 @@
 /** Flags shared by `serve` and `pd`: access control, logging, the Raft tick, and the addresses of the other nodes. */
+
 import { integer, option, string } from '@oclif/core/flags';
 import { NokvError } from '../../base/errors.js';
 import { LOG_LEVELS } from '../../base/text/log-line.js';
@@ -15,14 +16,12 @@ export const accessFlags = inGroup('ACCESS CONTROL', {
     noCacheDefault: true,
   }),
   'secret-file': string({
-    description:
-      'file that holds the shared secret, instead of --secret; SIGHUP reloads it (default none)',
+    description: 'file that holds the shared secret, instead of --secret; SIGHUP reloads it (default none)',
     env: 'NOKV_SECRET_FILE',
     helpValue: 'FILE',
   }),
   'audit-log': string({
-    description:
-      'file for failed logins, denials and administrative actions (default: standard error)',
+    description: 'file for failed logins, denials and administrative actions (default: standard error)',
     env: 'NOKV_AUDIT_LOG',
     helpValue: 'FILE',
   }),
@@ -37,8 +36,7 @@ export const accessFlags = inGroup('ACCESS CONTROL', {
     helpValue: 'FILE',
   }),
   'tls-ca': string({
-    description:
-      'require clients and nodes to present a certificate signed by this CA, PEM (default none)',
+    description: 'require clients and nodes to present a certificate signed by this CA, PEM (default none)',
     env: 'NOKV_TLS_CA',
     helpValue: 'FILE',
   }),
@@ -78,7 +76,8 @@ export const tickFlag = integer({
 });
 
 /**
- * Returns the addresses by id: this node's first, then those of `--peer ID=HOST:PORT`. `noun` names the nodes in error messages.
+ * Returns the addresses by id: this node's first, then those of `--peer ID=HOST:PORT`. `noun` names the nodes in error
+ * messages.
  * @throws NokvError NOKV_INVALID for a malformed peer, or a duplicate id or address
  */
 export function withPeers(
@@ -101,8 +100,5 @@ function peerOf(text: string): readonly [id: number, address: string] {
   const match = /^(\d{1,15})=(\S+)$/.exec(text);
   const id = Number(match?.[1]);
   if (match?.[2] !== undefined && id > 0) return [id, match[2]];
-  throw new NokvError(
-    'NOKV_INVALID',
-    `Cannot read --peer "${text}": write it like 2=127.0.0.1:20171`,
-  );
+  throw new NokvError('NOKV_INVALID', `Cannot read --peer "${text}": write it like 2=127.0.0.1:20171`);
 }

@@ -1,7 +1,9 @@
 /**
- * Decides whether a command works on a workdir, a cluster or a third kind of target. A flag overrides the variable of another
- * target. Giving both --workdir and --cluster is an error, and so is setting both of their variables, unless a rule prefers one.
+ * Decides whether a command works on a workdir, a cluster or a third kind of target. A flag overrides the variable of
+ * another target. Giving both --workdir and --cluster is an error, and so is setting both of their variables, unless a
+ * rule prefers one.
  */
+
 import { NokvError } from '../../base/errors.js';
 
 /** The part of oclif's parse result that this module and variables.ts use. */
@@ -20,15 +22,19 @@ export interface TargetRules {
   readonly otherTarget?: string;
   /** True if --workdir and --cluster may be given together. */
   readonly combinesTargets?: boolean;
-  /** True if NOKV_WORKDIR overrides NOKV_CLUSTER. A command that was released without --cluster needs this, or scripts would break. */
+  /**
+   * True if NOKV_WORKDIR overrides NOKV_CLUSTER. A command that was released without --cluster needs this, or scripts
+   * would break.
+   */
   readonly prefersWorkdir?: boolean;
   /** True if NOKV_CLUSTER overrides NOKV_WORKDIR, for a command that was released without --workdir. */
   readonly prefersCluster?: boolean;
   /** For a command without --workdir: the hint that tells the user of an embedded database what to do instead. */
   readonly workdirAlternative?: string;
   /**
-   * The target flags that a command had before it gained --cluster. NOKV_CLUSTER applies only if neither a flag nor a variable sets one
-   * of them, so that no script changes its target. The command itself chooses among them, and reports a missing target.
+   * The target flags that a command had before it gained --cluster. NOKV_CLUSTER applies only if neither a flag nor a
+   * variable sets one of them, so that no script changes its target. The command itself chooses among them, and reports
+   * a missing target.
    */
   readonly earlierTargets?: readonly string[];
 }
@@ -45,8 +51,9 @@ export function selectTarget(parsed: Parsed, known: object, rules: TargetRules):
   if (other !== '') rejectSecondTarget(parsed, ['workdir', 'cluster', other]);
   if (!('cluster' in known) || selectOtherTarget(parsed, other)) return;
   const [hasWorkdir, hasCluster] = [flags['workdir'] !== undefined, flags['cluster'] !== undefined];
-  if (!hasCluster && workdirAlternative !== undefined && (process.env['NOKV_WORKDIR'] ?? '') !== '')
+  if (!hasCluster && workdirAlternative !== undefined && (process.env['NOKV_WORKDIR'] ?? '') !== '') {
     throw workdirRefusal(workdirAlternative);
+  }
   if (!hasWorkdir && !hasCluster && other === 'expvar') throw missingTargetError(known);
   if (!hasCluster && other === 'to') {
     throw new NokvError('NOKV_INVALID', 'Missing required flag to', {
@@ -85,14 +92,15 @@ export function workdirRefusal(alternative: string): NokvError {
 /** Clears `cluster` if it comes from its variable and one of the `earlier` targets is set. */
 function selectClusterLast(parsed: Parsed, earlier: readonly string[]): void {
   const { flags, raw, metadata } = parsed;
-  const isSet = (name: string): boolean =>
-    flags[name] !== undefined && metadata.flags[name]?.setFromDefault !== true;
-  if (raw.some(({ flag }) => flag === 'cluster'))
-    rejectSecondTarget(parsed, [...earlier, 'cluster']);
+  const isSet = (name: string): boolean => flags[name] !== undefined && metadata.flags[name]?.setFromDefault !== true;
+  if (raw.some(({ flag }) => flag === 'cluster')) rejectSecondTarget(parsed, [...earlier, 'cluster']);
   else if (earlier.some(isSet)) flags['cluster'] = undefined;
 }
 
-/** Rejects two target flags. Otherwise a report on the process alone could be mistaken for one that also covers the other target. */
+/**
+ * Rejects two target flags. Otherwise a report on the process alone could be mistaken for one that also covers the
+ * other target.
+ */
 function rejectSecondTarget({ raw }: Parsed, targets: readonly string[]): void {
   const given = targets.filter((name) => raw.some(({ flag }) => flag === name));
   if (given.length < 2) return;
@@ -110,8 +118,8 @@ function missingTargetError(known: object): NokvError {
 }
 
 /**
- * Selects the `other` target if it is set, and returns true if it did. An explicit --workdir or --cluster overrides an `other`
- * target that comes only from a variable.
+ * Selects the `other` target if it is set, and returns true if it did. An explicit --workdir or --cluster overrides an
+ * `other` target that comes only from a variable.
  */
 function selectOtherTarget({ flags, raw }: Parsed, other: string): boolean {
   if (flags[other] === undefined) return false;

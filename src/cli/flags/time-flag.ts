@@ -1,4 +1,5 @@
 /** Flags that take a time: an ISO date, milliseconds since 1970, or an offset from now. */
+
 import { custom } from '@oclif/core/flags';
 import { NokvError } from '../../base/errors.js';
 import { parseIsoTime } from '../../base/text/time-text.js';
@@ -8,7 +9,8 @@ import { parseDuration } from '../../base/text/units.js';
 const ISO = /^\d{4}-\d\d-\d\d(T\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d:\d\d))?$/;
 
 /**
- * Parses "2026-12-24T18:00Z", "1798135200000", "1h" (in an hour) or "-10m" (ten minutes ago) into milliseconds since 1970.
+ * Parses "2026-12-24T18:00Z", "1798135200000", "1h" (in an hour) or "-10m" (ten minutes ago) into milliseconds
+ * since 1970.
  * @throws NokvError NOKV_INVALID
  */
 export function parseTime(text: string, nowMs: number): number {

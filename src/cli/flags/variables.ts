@@ -1,15 +1,16 @@
 /**
- * Environment variables as a source of flag values. oclif reads one variable for each flag. This module adds fallback names, strict
- * booleans, lists, and a note when a variable changes which rows a command works on.
+ * Environment variables as a source of flag values. oclif reads one variable for each flag. This module adds fallback
+ * names, strict booleans, lists, and a note when a variable changes which rows a command works on.
  */
+
 import type { FlagInput } from '@oclif/core/interfaces';
-import { parseBoolean } from '../../base/text/boolean-text.js';
 import { NokvError } from '../../base/errors.js';
+import { parseBoolean } from '../../base/text/boolean-text.js';
 import type { Parsed } from './target.js';
 
 /**
- * Each key is a name that several unrelated flags share. It applies to a flag only if that flag's own variable, one of the listed
- * names, is not set. docs/reference/cli.md has the same table.
+ * Each key is a name that several unrelated flags share. It applies to a flag only if that flag's own variable, one of
+ * the listed names, is not set. docs/reference/cli.md has the same table.
  */
 export const SHARED_VARIABLES: Readonly<Record<string, readonly string[]>> = {
   NOKV_ADDR: ['NOKV_LISTEN_ADDR', 'NOKV_NODE_ADDR', 'NOKV_NEW_STORE_ADDR'],
@@ -75,14 +76,9 @@ function bound(flag: Flag): Flag {
 }
 
 /** Returns the name of the variable that sets the flag. An empty variable counts as not set. */
-export function variableOf({
-  env: own,
-  required,
-}: Pick<Flag, 'env' | 'required'>): string | undefined {
+export function variableOf({ env: own, required }: Pick<Flag, 'env' | 'required'>): string | undefined {
   if (own === undefined) return undefined;
-  const shared = Object.keys(SHARED_VARIABLES).filter((name) =>
-    SHARED_VARIABLES[name]?.includes(own),
-  );
+  const shared = Object.keys(SHARED_VARIABLES).filter((name) => SHARED_VARIABLES[name]?.includes(own));
   // A `migrate` command that cannot run without --cluster falls back to the variable of all other commands.
   const last = own === 'NOKV_NODE_ADDR' && required === true ? ['NOKV_CLUSTER'] : [];
   return [own, ...shared, ...last].find((name) => (process.env[name] ?? '') !== '');
@@ -101,11 +97,9 @@ export function applyVariables(parsed: Parsed, flags: FlagInput): string[] {
     if (variable === undefined || given.has(name)) continue;
     const text = process.env[variable] ?? '';
     if (flag.type === 'boolean') checkBoolean(variable, text);
-    else if (flag.multiple === true)
-      parsed.flags[name] = listOf(parsed.flags[name], flag.delimiter);
+    else if (flag.multiple === true) parsed.flags[name] = listOf(parsed.flags[name], flag.delimiter);
     // NOKV_CLUSTER may list several nodes, but the `migrate` commands take one and discover the others.
-    else if (variable === 'NOKV_CLUSTER' && flag.env !== variable)
-      parsed.flags[name] = listOf(text, ',')[0];
+    else if (variable === 'NOKV_CLUSTER' && flag.env !== variable) parsed.flags[name] = listOf(text, ',')[0];
     if (SELECTING.has(flag.env ?? '')) {
       notes.push(`${variable} selects rows: it is applied as --${name} ${JSON.stringify(text)}`);
     }

@@ -1,4 +1,5 @@
 /** The schema version of the JSON envelope, and the detection of --json in code that runs before flags are parsed. */
+
 import { parseBoolean } from '../../base/text/boolean-text.js';
 
 /** Increase it when the shape of the envelope or of any `data` changes. */

@@ -1,4 +1,5 @@
 /** Lists of labelled values, with the values aligned in one column. */
+
 import { fold, LINE_WIDTH } from './fold.js';
 
 /** A field whose text is undefined is left out. */
@@ -10,8 +11,6 @@ export const LABEL_WIDTH = 12;
 /** Returns the lines of the fields. A long text wraps within its column. */
 export function fieldLines(fields: readonly Field[]): string[] {
   return fields.flatMap(([label, text]) =>
-    text === undefined
-      ? []
-      : fold(`${label.padEnd(LABEL_WIDTH - 1)} ${text}`, LINE_WIDTH, LABEL_WIDTH),
+    text === undefined ? [] : fold(`${label.padEnd(LABEL_WIDTH - 1)} ${text}`, LINE_WIDTH, LABEL_WIDTH),
   );
 }

@@ -7,9 +7,9 @@ export const LINE_WIDTH = 80;
 const BEFORE_UNIT = /(?<=\d) (?=(?:%|(?:[KMGTP]i)?B|ms|[smhd])(?![\w-]))/g;
 
 /**
- * Wraps `text` at spaces into lines of at most `width` characters. Continuation lines start with `indent` spaces. A longer word
- * is not broken, because it may be a key that the user copies or searches for. On a terminal, a unit stays with its number; piped
- * text keeps its released line breaks.
+ * Wraps `text` at spaces into lines of at most `width` characters. Continuation lines start with `indent` spaces. A
+ * longer word is not broken, because it may be a key that the user copies or searches for. On a terminal, a unit stays
+ * with its number; piped text keeps its released line breaks.
  */
 export function fold(text: string, width = LINE_WIDTH, indent = 0): string[] {
   const lines: string[] = [];

@@ -1,9 +1,9 @@
 /**
- * Converts keys and values to and from text. Control bytes never reach a terminal unescaped, because a key could otherwise move
- * the cursor or change the window title.
+ * Converts keys and values to and from text. Control bytes never reach a terminal unescaped, because a key could
+ * otherwise move the cursor or change the window title.
  *
- *   auto     printable UTF-8 unchanged, anything else escaped; input is taken literally. In keys a backslash is doubled,
- *            so that the output is unambiguous and can be read back as `escaped`
+ *   auto     printable UTF-8 unchanged, anything else escaped; input is taken literally. In keys a backslash is
+ *            doubled, so that the output is unambiguous and can be read back as `escaped`
  *   utf8     text; control characters are escaped on a terminal
  *   hex      two digits per byte
  *   base64   with padding
@@ -12,9 +12,11 @@
  *
  * Input that contains U+FFFD is rejected, because the original bytes are lost.
  */
+
 import { isUtf8 } from 'node:buffer';
 import { asBuffer } from '../../base/bytes/bytes.js';
 import { NokvError } from '../../base/errors.js';
+import { KEY_BYTES_MAX } from '../../base/limits.js';
 import {
   escapeBytes,
   escapeUnprintable,
@@ -23,7 +25,6 @@ import {
   readableKey,
   unescapeText,
 } from '../../base/text/escaped-text.js';
-import { KEY_BYTES_MAX } from '../../base/limits.js';
 import { jsonErrorReason } from '../../base/text/secrets.js';
 import type { ReportedRange } from '../../engine/inspect/findings.js';
 
@@ -36,7 +37,10 @@ const REPLACEMENT = '\uFFFD';
 /** The number of bytes per piece of text. It is a multiple of three, so that base64 pieces can be concatenated. */
 const PIECE_BYTES = 48 * 1024;
 
-/** Formats a value; use formatKey for keys. `isTerminal` is true if the text goes to a terminal rather than a file or a pipe. */
+/**
+ * Formats a value; use formatKey for keys. `isTerminal` is true if the text goes to a terminal rather than a file or a
+ * pipe.
+ */
 export function formatText(bytes: Uint8Array, format: TextFormat, isTerminal: boolean): string {
   let text = '';
   for (const piece of formatPieces(bytes, format, isTerminal)) text += piece;
@@ -57,8 +61,7 @@ export function* formatPieces(
       for (const text of decodedPieces(bytes)) yield isTerminal ? escapeUnprintable(text) : text;
       break;
     case 'json':
-      for (const text of decodedPieces(bytes))
-        yield isTerminal ? escapeUnprintableJson(text) : text;
+      for (const text of decodedPieces(bytes)) yield isTerminal ? escapeUnprintableJson(text) : text;
       break;
     case 'hex':
     case 'base64':
@@ -95,7 +98,9 @@ export function parseKey(text: string, format: TextFormat): Uint8Array {
   });
 }
 
-/** Parses a range bound or a prefix. An empty one is rejected, because it usually comes from an unset shell variable. */
+/**
+ * Parses a range bound or a prefix. An empty one is rejected, because it usually comes from an unset shell variable.
+ */
 export function parseBound(text: string, format: TextFormat): Uint8Array {
   const key = parseKey(text, format);
   if (text !== '') return key;
@@ -139,18 +144,15 @@ function jsonOfArgument(text: string): string {
     return text;
   } catch (error) {
     if (!/^\s*["'[{]/.test(text)) return JSON.stringify(text);
-    throw new NokvError(
-      'NOKV_INVALID',
-      `Cannot read an argument as JSON: ${jsonErrorReason(error)}`,
-      {
-        hint: `Put names and strings in double quotes, and the whole argument in single quotes: '{"name":"Ada"}'`,
-      },
-    );
+    throw new NokvError('NOKV_INVALID', `Cannot read an argument as JSON: ${jsonErrorReason(error)}`, {
+      hint: `Put names and strings in double quotes, and the whole argument in single quotes: '{"name":"Ada"}'`,
+    });
   }
 }
 
 /**
- * Node decodes arguments as UTF-8 and replaces invalid bytes with U+FFFD, so different inputs would become the same key.
+ * Node decodes arguments as UTF-8 and replaces invalid bytes with U+FFFD, so different inputs would become the same
+ * key.
  * @throws NokvError NOKV_INVALID if the text contains U+FFFD
  */
 function checkDecoded(text: string): void {

@@ -1,8 +1,9 @@
 /**
- * Converts values that JSON.stringify would reject or mangle. Bytes become base64, with a sibling field `NAME_utf8` if they are
- * printable text. A bigint becomes a string and a Set a list. A Map becomes an object if its keys are strings, and a list of
- * pairs otherwise.
+ * Converts values that JSON.stringify would reject or mangle. Bytes become base64, with a sibling field `NAME_utf8` if
+ * they are printable text. A bigint becomes a string and a Set a list. A Map becomes an object if its keys are strings,
+ * and a list of pairs otherwise.
  */
+
 import { asBuffer } from '../../base/bytes/bytes.js';
 import { printableText } from '../../base/text/escaped-text.js';
 

@@ -1,4 +1,5 @@
 /** Formats the start or end key of a region for a table cell. */
+
 import { formatKey, type KeyFormat } from './key-format.js';
 import { shortened } from './table.js';
 

@@ -1,4 +1,5 @@
 /** Formats the value of a row for a listing. */
+
 import type { ShownRow } from '../../transfer/app-data/app-view.js';
 import { formatPieces, type TextFormat } from './key-format.js';
 
@@ -8,11 +9,7 @@ export function valueFormatOf(row: ShownRow, chosen: TextFormat): TextFormat {
 }
 
 /** Yields the value, after a column with the type if the row is a Redis key. */
-export function* valuePieces(
-  row: ShownRow,
-  format: TextFormat,
-  isTerminal: boolean,
-): Generator<string, void, void> {
+export function* valuePieces(row: ShownRow, format: TextFormat, isTerminal: boolean): Generator<string, void, void> {
   if (row.type !== undefined) yield `${row.type}\t`;
   yield* formatPieces(row.value, valueFormatOf(row, format), isTerminal);
 }

@@ -1,7 +1,8 @@
 /**
- * Borderless tables. Text in the last column is wrapped to the line width. The table library takes more than linear time, so a
- * long table is streamed instead, with the column widths of its first rows and without wrapping.
+ * Borderless tables. Text in the last column is wrapped to the line width. The table library takes more than linear
+ * time, so a long table is streamed instead, with the column widths of its first rows and without wrapping.
  */
+
 import { harmlessCell } from '../../base/text/harmless-text.js';
 import { fold, LINE_WIDTH } from './fold.js';
 
@@ -68,10 +69,7 @@ export async function* tableLines(
   if (first !== undefined) yield* laidOutLines(columns, first);
 }
 
-async function* laidOutLines(
-  columns: readonly Column[],
-  rows: readonly Row[],
-): AsyncGenerator<string, void, void> {
+async function* laidOutLines(columns: readonly Column[], rows: readonly Row[]): AsyncGenerator<string, void, void> {
   const { default: Table } = await import('cli-table3');
   const table = new Table({
     head: [...headOf(columns)],
@@ -80,8 +78,7 @@ async function* laidOutLines(
     style: { head: [], border: [], 'padding-left': 0, 'padding-right': 0 },
   });
   const left = lastColumnWidth(columns, rows);
-  for (const row of rows)
-    table.push(row.map((cell, i) => cellText(cell, i === columns.length - 1, left)));
+  for (const row of rows) table.push(row.map((cell, i) => cellText(cell, i === columns.length - 1, left)));
   for (const line of table.toString().split('\n')) yield line.trimEnd();
 }
 

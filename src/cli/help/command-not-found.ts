@@ -1,15 +1,16 @@
 /**
- * Handles an unknown command, with status 127. On a terminal, oclif's plugin offers to run the suggested command. Elsewhere the
- * hint names that command, and nothing waits for input. A flag in place of a command, or an argument to a command that takes
- * none, is a usage error instead (status 2).
+ * Handles an unknown command, with status 127. On a terminal, oclif's plugin offers to run the suggested command.
+ * Elsewhere the hint names that command, and nothing waits for input. A flag in place of a command, or an argument to a
+ * command that takes none, is a usage error instead (status 2).
  */
+
 import type { Hook } from '@oclif/core/hooks';
 import type { Config } from '@oclif/core/interfaces';
 import { harmless, harmlessJson } from '../../base/text/harmless-text.js';
 import { shellWord } from '../../base/text/shell-word.js';
-import { isJsonRequested, JSON_SCHEMA } from '../format/envelope.js';
 import { EXIT_UNKNOWN_COMMAND, EXIT_USAGE } from '../command/exit-status.js';
 import { redactText } from '../command/redaction.js';
+import { isJsonRequested, JSON_SCHEMA } from '../format/envelope.js';
 import { strayArgumentHint, suggestCommand, wordsOfId } from './suggestion.js';
 
 const hook: Hook.CommandNotFound = async function (options) {
@@ -49,10 +50,12 @@ const hook: Hook.CommandNotFound = async function (options) {
   this.exit(EXIT_UNKNOWN_COMMAND);
 };
 
-/** Returns a view of the configuration in which the plugin finds only the suggestion, because it would choose by edit distance alone. */
+/**
+ * Returns a view of the configuration in which the plugin finds only the suggestion, because it would choose by edit
+ * distance alone.
+ */
 function offering(config: Config, meant: readonly string[], argv: readonly string[]): Config {
-  const isCommand = (i: number): boolean =>
-    config.findCommand(meant.slice(0, i + 1).join(':')) !== undefined;
+  const isCommand = (i: number): boolean => config.findCommand(meant.slice(0, i + 1).join(':')) !== undefined;
   const length = meant.findLastIndex((_, i) => isCommand(i)) + 1;
   const run = (): Promise<unknown> =>
     config.runCommand(meant.slice(0, length).join(':'), [...meant.slice(length), ...argv]);
@@ -63,11 +66,11 @@ function offering(config: Config, meant: readonly string[], argv: readonly strin
   }) as Config;
 }
 
-/** Returns the first extra word, and the names of the command's flags, if `words` start with a command that has no subcommands. */
-function strayArgument(
-  config: Config,
-  words: readonly string[],
-): { argument: string; flags: string[] } | undefined {
+/**
+ * Returns the first extra word, and the names of the command's flags, if `words` start with a command that has no
+ * subcommands.
+ */
+function strayArgument(config: Config, words: readonly string[]): { argument: string; flags: string[] } | undefined {
   for (let length = words.length - 1; length > 0; length--) {
     const prefix = words.slice(0, length).join(':');
     const found = config.findCommand(prefix);

@@ -1,4 +1,7 @@
-/** Builds the --json form of the help: a list of commands, plus the arguments and flags if the subject is one command. */
+/**
+ * Builds the --json form of the help: a list of commands, plus the arguments and flags if the subject is one command.
+ */
+
 import type { Config } from '@oclif/core/interfaces';
 
 /** A command as oclif's manifest describes it. */
@@ -30,9 +33,7 @@ function described(command: ManifestCommand, config: Config): object {
     flags: Object.values(flags)
       .filter(({ hidden }) => hidden !== true)
       .map(describedFlag),
-    examples: examples.map((example) =>
-      rendered(typeof example === 'string' ? example : example.command, config),
-    ),
+    examples: examples.map((example) => rendered(typeof example === 'string' ? example : example.command, config)),
   };
 }
 

@@ -1,14 +1,15 @@
 /**
- * Extends oclif's help: the root page groups commands by task, --json prints one document as for any command, and an unknown
- * command gets the same error as elsewhere.
+ * Extends oclif's help: the root page groups commands by task, --json prints one document as for any command, and an
+ * unknown command gets the same error as elsewhere.
  */
+
 import type { Command } from '@oclif/core/command';
 import { ExitError } from '@oclif/core/errors';
 import { Help as OclifHelp, standardizeIDFromArgv } from '@oclif/core/help';
-import { reportUnknownCommand } from './command-not-found.js';
+import { EXIT_UNKNOWN_COMMAND } from '../command/exit-status.js';
 import { withoutUnusedKeyFlags } from '../flags/key-rules.js';
 import { GLOBAL_FLAGS, isJsonRequested, JSON_SCHEMA } from '../format/envelope.js';
-import { EXIT_UNKNOWN_COMMAND } from '../command/exit-status.js';
+import { reportUnknownCommand } from './command-not-found.js';
 
 const VALUELESS: ReadonlySet<string> = new Set([...GLOBAL_FLAGS, '--help', '-h']);
 
@@ -61,7 +62,9 @@ class Help extends OclifHelp {
     this.log(`Run "${this.config.bin} COMMAND --help" for flags, subcommands and examples.`);
   }
 
-  /** A name such as `regions` is both a command and a topic. The topic's description covers both, so it is preferred. */
+  /**
+   * A name such as `regions` is both a command and a topic. The topic's description covers both, so it is preferred.
+   */
   #summaryOf(name: string): string {
     const command = this.config.findCommand(name);
     const topic = this.config.findTopic(name);
@@ -69,13 +72,11 @@ class Help extends OclifHelp {
   }
 
   /**
-   * Returns the id of the command or topic that help is requested for: the longest run of words that names a command. Flag values
-   * and arguments are ignored.
+   * Returns the id of the command or topic that help is requested for: the longest run of words that names a command.
+   * Flag values and arguments are ignored.
    */
   #subjectOf(argv: readonly string[]): string | undefined {
-    const first = argv.findIndex(
-      (word, i) => !word.startsWith('-') && !this.#isValue(word, argv[i - 1]),
-    );
+    const first = argv.findIndex((word, i) => !word.startsWith('-') && !this.#isValue(word, argv[i - 1]));
     if (first < 0) return undefined;
     const words = argv.slice(first);
     const end = words.findIndex((word) => word.startsWith('-'));
@@ -88,7 +89,10 @@ class Help extends OclifHelp {
     return id;
   }
 
-  /** True if `word` is the value of the preceding flag, as in `--workdir ./data --help`. The name of a command or topic never is. */
+  /**
+   * True if `word` is the value of the preceding flag, as in `--workdir ./data --help`. The name of a command or topic
+   * never is.
+   */
   #isValue(word: string, flag: string | undefined): boolean {
     if (flag?.startsWith('-') !== true || flag.includes('=') || VALUELESS.has(flag)) return false;
     return (this.config.findCommand(word) ?? this.config.findTopic(word)) === undefined;

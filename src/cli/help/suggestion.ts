@@ -1,7 +1,9 @@
 /**
- * Guesses what a user has meant by an unknown command or a stray argument. A command is matched word by word, so that a suggestion keeps
- * the subject that the user has named: "store list" leads to "stores", although "role list" has a smaller edit distance.
+ * Guesses what a user has meant by an unknown command or a stray argument. A command is matched word by word, so that a
+ * suggestion keeps the subject that the user has named: "store list" leads to "stores", although "role list" has a
+ * smaller edit distance.
  */
+
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { closestName } from '../../base/text/closest-name.js';
@@ -28,20 +30,21 @@ const CURRENT_NAME = 'CURRENT';
 const ADDRESS = /^([\w.-]+|\[[\da-f:]+\]):\d+(,.*)?$/i;
 const PATH = /[\\/]|^[.~]/;
 
-/** Splits the id that oclif has made of the leading words. It leaves the colons of addresses, URLs and drive letters alone. */
+/**
+ * Splits the id that oclif has made of the leading words. It leaves the colons of addresses, URLs and drive letters
+ * alone.
+ */
 export function wordsOfId(id: string): string[] {
   return id.split(/(?<!(?:\.[\w-]+|localhost|\])(?=:\d)|:[a-z](?=:[\\/])|\[[\da-f:]*):(?!\/\/)/i);
 }
 
 /** Returns the words of the command line that the user has most likely meant, or undefined if no command is near. */
-export function suggestCommand(
-  commands: readonly KnownCommand[],
-  typed: readonly string[],
-): string[] | undefined {
+export function suggestCommand(commands: readonly KnownCommand[], typed: readonly string[]): string[] | undefined {
   const [first = '', second, ...rest] = typed;
   if (typed.indexOf('help') > 0) return ['help', ...typed.filter((word) => word !== 'help')];
   const owners = commands.filter(({ id }) => id.endsWith(`:${first}`)).map(({ id }) => id);
-  // The verb may come first, as in "list stores". It must not end up as an argument, or "backups remove" would become "del backups".
+  // The verb may come first, as in "list stores". It must not end up as an argument, or "backups remove" would become
+  // "del backups".
   const swapped = second === undefined ? undefined : resolve(commands, [second, first], false);
   const isVerb = swapped !== undefined && commands.some(({ id }) => id === swapped.join(':'));
   if (isVerb) return [...swapped, ...rest];
@@ -92,11 +95,7 @@ function namesBelow(commands: readonly KnownCommand[], path: readonly string[]):
   return [...new Set(below.map(({ id }) => id.slice(prefix.length).split(':', 1).join()))];
 }
 
-function nameFor(
-  typed: string,
-  names: readonly string[],
-  allowsTypos: boolean,
-): string | undefined {
+function nameFor(typed: string, names: readonly string[], allowsTypos: boolean): string | undefined {
   const word = typed.toLowerCase();
   const forms = [word, `${word}s`, word.replace(/s$/, ''), word.replace(/es$/, '')];
   const synonyms = SYNONYMS.find((group) => group.includes(word)) ?? [];
@@ -110,16 +109,20 @@ function nameFor(
   );
 }
 
-/** True if `typed` contains at least half of the letters of `name`. Edit distance alone would suggest "top" for "foo". */
+/**
+ * True if `typed` contains at least half of the letters of `name`. Edit distance alone would suggest "top" for "foo".
+ */
 function hasHalfOf(typed: string, name: string): boolean {
   const letters = new Set(typed);
   return 2 * name.split('').filter((letter) => letters.has(letter)).length >= name.length;
 }
 
-/** Returns the one of `flags` whose value an argument appears to be, or undefined if it looks like no address and no path. */
+/**
+ * Returns the one of `flags` whose value an argument appears to be, or undefined if it looks like no address and no
+ * path.
+ */
 function flagFor(argument: string, flags: readonly string[]): string | undefined {
-  const first = (...names: string[]): string | undefined =>
-    names.find((name) => flags.includes(name));
+  const first = (...names: string[]): string | undefined => names.find((name) => flags.includes(name));
   const target = flags.includes('s3-endpoint') ? first('backup-to', 'from', 'to') : undefined;
   if (/^https?:\/\//.test(argument)) return first('expvar');
   if (argument.startsWith('s3://')) return target;

@@ -1,17 +1,15 @@
 /** Asks the user to confirm an irreversible action. */
+
 import { createInterface } from 'node:readline/promises';
 import { NokvError } from '../../base/errors.js';
 import { harmless } from '../../base/text/harmless-text.js';
 
 /**
- * Resolves if the user answers y or yes. `what` is the question, such as "Delete 5 rows", and `declined` is the error otherwise.
+ * Resolves if the user answers y or yes. `what` is the question, such as "Delete 5 rows", and `declined` is the error
+ * otherwise.
  * @throws NokvError NOKV_INVALID for any other answer or without a terminal; the signal's reason on abort
  */
-export async function confirm(
-  what: string,
-  signal: AbortSignal,
-  declined = 'Nothing was deleted',
-): Promise<void> {
+export async function confirm(what: string, signal: AbortSignal, declined = 'Nothing was deleted'): Promise<void> {
   const { stdin, stderr } = process;
   if (!stdin.isTTY || !stderr.isTTY) {
     throw new NokvError('NOKV_INVALID', `${what}? Cannot ask without a terminal`, {

@@ -1,11 +1,13 @@
 /**
- * FILE.checksum, which `nokv export --out FILE` writes and `nokv import FILE` checks (docs/internals/formats/json-lines.md):
+ * FILE.checksum, which `nokv export --out FILE` writes and `nokv import FILE` checks
+ * (docs/internals/formats/json-lines.md):
  *
  *   {"format":1,"rows":2,"sha256":"..."}
  *
- * The hash covers the file as it was exported. Every row has one canonical line, so the hash can also be computed from a copy that an
- * editor or another system has saved with other line ends, another encoding or other JSON spacing.
+ * The hash covers the file as it was exported. Every row has one canonical line, so the hash can also be computed from
+ * a copy that an editor or another system has saved with other line ends, another encoding or other JSON spacing.
  */
+
 import { createHash } from 'node:crypto';
 import { readFile, realpath, rm } from 'node:fs/promises';
 import { NokvError } from '../../base/errors.js';
@@ -22,10 +24,7 @@ const SUFFIX = '.checksum';
 const FOREIGN_CHECKSUM = /^\s*\w/;
 
 /** Passes the line that an export would have written for each row of a text to `onLine`. */
-type CanonicalLines = (
-  text: AsyncIterable<Uint8Array>,
-  onLine: (line: string | Uint8Array) => void,
-) => Promise<void>;
+type CanonicalLines = (text: AsyncIterable<Uint8Array>, onLine: (line: string | Uint8Array) => void) => Promise<void>;
 
 /** The encodings under which a file holds its keys and values as JSON. A part that is text or bytes has no entry. */
 export interface JsonEncodings {
@@ -39,8 +38,8 @@ interface Checksum extends JsonEncodings {
 }
 
 /**
- * Publishes an export that was written to `path`, and then its checksum. The checksum of an earlier export is removed first, so after a
- * crash the file has its own checksum or none. @throws a system error, with the path
+ * Publishes an export that was written to `path`, and then its checksum. The checksum of an earlier export is removed
+ * first, so after a crash the file has its own checksum or none. @throws a system error, with the path
  */
 export async function commitExport(
   file: OutputFile,
@@ -55,9 +54,7 @@ export async function commitExport(
   if (regularPath === undefined) return;
   const second = await file.createSibling(SUFFIX);
   try {
-    await second.line(
-      JSON.stringify({ format: FORMAT, rows, sha256: file.sha256(), ...encodings }),
-    );
+    await second.line(JSON.stringify({ format: FORMAT, rows, sha256: file.sha256(), ...encodings }));
     await second.commit();
   } finally {
     await second.dispose();
@@ -85,10 +82,7 @@ export async function checkExport(
   const hash = createHash('sha256');
   for await (const chunk of withProgress(reread(), isQuiet)) hash.update(chunk);
   if (hash.digest('hex') === expected.sha256) return;
-  const found = await checksumOfRows(
-    textChunks(withProgress(reread(), isQuiet), name),
-    canonicalLines,
-  );
+  const found = await checksumOfRows(textChunks(withProgress(reread(), isQuiet), name), canonicalLines);
   if (found.sha256 === expected.sha256) return;
   const what =
     found.rows === expected.rows
@@ -106,9 +100,7 @@ function checkEncodings(name: string, exported: JsonEncodings, given: JsonEncodi
     const encoding = exported[`${part}_encoding`];
     if (encoding === given[`${part}_encoding`]) continue;
     const how =
-      typeof encoding === 'string'
-        ? `with --${part}-encoding ${encoding}`
-        : `with its ${part}s as text or bytes`;
+      typeof encoding === 'string' ? `with --${part}-encoding ${encoding}` : `with its ${part}s as text or bytes`;
     throw new NokvError('NOKV_INVALID', `Cannot import ${name}: it was exported ${how}`, {
       hint: `Give the --${part}-encoding of the export. To convert the ${part}s on purpose, give --ignore-checksum`,
       details: { source: name },
@@ -116,10 +108,7 @@ function checkEncodings(name: string, exported: JsonEncodings, given: JsonEncodi
   }
 }
 
-async function* withProgress(
-  chunks: AsyncIterable<Uint8Array>,
-  isQuiet: boolean,
-): AsyncGenerator<Uint8Array> {
+async function* withProgress(chunks: AsyncIterable<Uint8Array>, isQuiet: boolean): AsyncGenerator<Uint8Array> {
   const progress = await startProgress({ label: 'Checking', format: formatBytes, isQuiet });
   try {
     let bytes = 0;
@@ -132,10 +121,7 @@ async function* withProgress(
   }
 }
 
-async function checksumOfRows(
-  text: AsyncIterable<Uint8Array>,
-  canonicalLines: CanonicalLines,
-): Promise<Checksum> {
+async function checksumOfRows(text: AsyncIterable<Uint8Array>, canonicalLines: CanonicalLines): Promise<Checksum> {
   const hash = createHash('sha256');
   let rows = 0;
   await canonicalLines(text, (line) => {
@@ -145,12 +131,9 @@ async function checksumOfRows(
   return { rows, sha256: hash.digest('hex') };
 }
 
-async function readChecksum(
-  path: string,
-): Promise<(Checksum & { readonly path: string }) | undefined> {
+async function readChecksum(path: string): Promise<(Checksum & { readonly path: string }) | undefined> {
   const bytes = await readFile(path).catch((error: unknown) => {
-    if (['ENOENT', 'ENAMETOOLONG'].includes((error as NodeJS.ErrnoException).code ?? ''))
-      return undefined;
+    if (['ENOENT', 'ENAMETOOLONG'].includes((error as NodeJS.ErrnoException).code ?? '')) return undefined;
     throw error;
   });
   if (bytes === undefined) return undefined;
@@ -167,9 +150,7 @@ async function readChecksum(
     };
   }
   const isNewer = typeof format === 'number' && format > FORMAT;
-  const why = isNewer
-    ? 'a newer version of nokv has written it'
-    : 'it is not the checksum of an export';
+  const why = isNewer ? 'a newer version of nokv has written it' : 'it is not the checksum of an export';
   throw new NokvError(isNewer ? 'NOKV_FORMAT' : 'NOKV_INVALID', `Cannot read ${path}: ${why}`, {
     hint: 'Give --ignore-checksum to import without the check',
     details: { path },

@@ -1,4 +1,5 @@
 /** Reads the stats of a running process from its HTTP endpoint (`/debug/vars`, as Go's expvar prints it). */
+
 import type { IncomingMessage } from 'node:http';
 import type { ClientTls } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
@@ -13,10 +14,15 @@ const FORBIDDEN = 403;
 const UNAVAILABLE = 503;
 const SCHEME = /^[a-z][a-z0-9+.-]*:\/\//i;
 
-/** Returns the texts of the TLS flags. It is called only for HTTPS, because their variables may be set for a plain endpoint too. */
+/**
+ * Returns the texts of the TLS flags. It is called only for HTTPS, because their variables may be set for a plain
+ * endpoint too.
+ */
 export type TlsSource = () => ClientTls | undefined;
 
-/** Returns the user and its password as "user:password". It is called only if the endpoint asks for them, or hides keys. */
+/**
+ * Returns the user and its password as "user:password". It is called only if the endpoint asks for them, or hides keys.
+ */
 export type LoginSource = () => string | undefined;
 
 interface Init {
@@ -53,8 +59,8 @@ function expvarUrl(text: string): URL {
 
 /**
  * Returns the field `NoKV.Stats` of the document, or the document itself if it is a bare stats object.
- * @throws NokvError NOKV_BUSY if the request fails or the response is truncated; NOKV_INVALID if the response holds no stats;
- * NOKV_DENIED
+ * @throws NokvError NOKV_BUSY if the request fails or the response is truncated; NOKV_INVALID if the response holds no
+ * stats; NOKV_DENIED
  */
 export async function fetchExpvar(
   text: string,
@@ -65,13 +71,9 @@ export async function fetchExpvar(
   const login = first.status === UNAUTHORIZED ? loginOf?.() : undefined;
   const response = login === undefined ? first : await requestAs(login, url, tls);
   if (first.status === UNAUTHORIZED && [UNAUTHORIZED, FORBIDDEN].includes(response.status)) {
-    throw new NokvError(
-      'NOKV_DENIED',
-      `Cannot read ${url.href}: it needs a user with the role monitor`,
-      {
-        hint: 'Give --user, and --password-file or NOKV_PASSWORD',
-      },
-    );
+    throw new NokvError('NOKV_DENIED', `Cannot read ${url.href}: it needs a user with the role monitor`, {
+      hint: 'Give --user, and --password-file or NOKV_PASSWORD',
+    });
   }
   if (first.status === FORBIDDEN && url.protocol === 'https:') {
     throw new NokvError('NOKV_DENIED', `Cannot read ${url.href}: it needs a client certificate`, {
@@ -79,30 +81,21 @@ export async function fetchExpvar(
     });
   }
   if (!response.ok) {
-    throw new NokvError(
-      'NOKV_BUSY',
-      `Cannot read ${url.href}: expvar request failed: ${response.status}`,
-      {
-        hint: 'Check the address',
-        details: { status: response.status },
-      },
-    );
+    throw new NokvError('NOKV_BUSY', `Cannot read ${url.href}: expvar request failed: ${response.status}`, {
+      hint: 'Check the address',
+      details: { status: response.status },
+    });
   }
   const stats = statsIn(await bodyOf(response, url));
   if (stats !== undefined && login === undefined && lacksKeyNames(stats)) {
     // The route needs no credentials, but it names the hot keys only to a caller who may read them.
     const reader = loginOf?.();
-    if (reader !== undefined)
-      return statsIn(await bodyOf(await requestAs(reader, url, tls), url)) ?? stats;
+    if (reader !== undefined) return statsIn(await bodyOf(await requestAs(reader, url, tls), url)) ?? stats;
   }
   if (stats !== undefined) return stats;
-  throw new NokvError(
-    'NOKV_INVALID',
-    `Cannot read ${url.href}: the response has no ${STATS_NAME}`,
-    {
-      hint: 'Give the address of the metrics server of a nokv process',
-    },
-  );
+  throw new NokvError('NOKV_INVALID', `Cannot read ${url.href}: the response has no ${STATS_NAME}`, {
+    hint: 'Give the address of the metrics server of a nokv process',
+  });
 }
 
 /**
@@ -115,7 +108,10 @@ export async function fetchHealthProblem(text: string, tls?: TlsSource): Promise
   return response.status === UNAVAILABLE ? body.trim() : '';
 }
 
-/** Requests a path relative to /debug/vars. With TLS flags, an address without a scheme is tried with HTTP, and then with HTTPS. */
+/**
+ * Requests a path relative to /debug/vars. With TLS flags, an address without a scheme is tried with HTTP, and then
+ * with HTTPS.
+ */
 async function get(
   text: string,
   path: string,
@@ -130,7 +126,10 @@ async function get(
   }
 }
 
-/** True if the server has accepted the connection and closed it without a response, as an HTTPS server does with a plain request. */
+/**
+ * True if the server has accepted the connection and closed it without a response, as an HTTPS server does with a plain
+ * request.
+ */
 function isClosedByServer(error: unknown): boolean {
   const code = rootCodeOf(error) ?? '';
   return ['UND_ERR_SOCKET', 'ECONNRESET', 'EPIPE'].includes(code) || code.startsWith('HPE_');
@@ -148,11 +147,7 @@ function requestAs(login: string, url: URL, tlsOf?: TlsSource): Promise<Response
   return request(url, url.protocol === 'https:' ? tlsOf?.() : undefined, headers);
 }
 
-async function request(
-  url: URL,
-  tls: ClientTls | undefined,
-  headers: Record<string, string> = {},
-): Promise<Response> {
+async function request(url: URL, tls: ClientTls | undefined, headers: Record<string, string> = {}): Promise<Response> {
   try {
     const init = { signal: AbortSignal.timeout(TIMEOUT_MS), headers };
     if (tls !== undefined) return await fetchWithTls(url, tls, init);
@@ -183,7 +178,9 @@ async function fetchWithTls(url: URL, tls: ClientTls, init: Init): Promise<Respo
   return new Response(message, { status: message.statusCode ?? UNAVAILABLE });
 }
 
-/** The server refuses a host name that it does not know, such as an alias in /etc/hosts, but accepts every IP address. */
+/**
+ * The server refuses a host name that it does not know, such as an alias in /etc/hosts, but accepts every IP address.
+ */
 async function fetchByAddress(url: URL, init: Init): Promise<Response> {
   const { lookup } = await import('node:dns/promises');
   const addresses = await lookup(url.hostname, { all: true });

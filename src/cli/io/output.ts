@@ -1,7 +1,8 @@
 /**
- * Standard output for long listings, written in batches and with backpressure. When the reader closes the pipe, as `| head` does,
- * the next batch reports that to the caller. A signal ends the wait for a stalled reader.
+ * Standard output for long listings, written in batches and with backpressure. When the reader closes the pipe, as
+ * `| head` does, the next batch reports that to the caller. A signal ends the wait for a stalled reader.
  */
+
 import { harmless } from '../../base/text/harmless-text.js';
 import { isClosedPipe } from '../../env/platform/processes.js';
 
@@ -22,10 +23,7 @@ export class Output {
   #isStalled = false;
 
   /** `signal` is called on every write. It returns undefined until the command has installed its signal handlers. */
-  constructor(
-    stream: NodeJS.WritableStream = process.stdout,
-    signal: () => AbortSignal | undefined = () => undefined,
-  ) {
+  constructor(stream: NodeJS.WritableStream = process.stdout, signal: () => AbortSignal | undefined = () => undefined) {
     this.#stream = stream;
     this.#signal = signal;
     stream.on('error', (error: NodeJS.ErrnoException) => {
@@ -67,12 +65,17 @@ export class Output {
     return this.line('');
   }
 
-  /** Flushes the buffer, then writes `data` without a newline. Resolves to false once the reader has closed the pipe. */
+  /**
+   * Flushes the buffer, then writes `data` without a newline. Resolves to false once the reader has closed the pipe.
+   */
   async write(data: string | Uint8Array): Promise<boolean> {
     return (await this.flush()) && this.#write(data);
   }
 
-  /** Writes the buffer and waits until the system has accepted it. Resolves to false once the reader has closed the pipe. */
+  /**
+   * Writes the buffer and waits until the system has accepted it. Resolves to false once the reader has closed the
+   * pipe.
+   */
   async flush(): Promise<boolean> {
     if (this.#isClosed || this.#isStalled) return false;
     if (this.#pending === '') return true;
@@ -92,8 +95,9 @@ export class Output {
       });
     });
     const signal = this.#signal();
-    if (signal === undefined) await written;
-    else if (!(await waitForWrite(signal, written))) {
+    if (signal === undefined) {
+      await written;
+    } else if (!(await waitForWrite(signal, written))) {
       this.#isStalled = true;
       signal.throwIfAborted();
     }

@@ -1,4 +1,5 @@
 /** The base class of commands that print a file shipped with the package. */
+
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { NokvError } from '../../base/errors.js';

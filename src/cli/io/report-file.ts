@@ -1,4 +1,8 @@
-/** Writes benchmark reports. The path is checked before the run, and a failed write afterwards does not lose the results. */
+/**
+ * Writes benchmark reports. The path is checked before the run, and a failed write afterwards does not lose the
+ * results.
+ */
+
 import { closeSync, openSync, statSync, unlinkSync, writeFileSync } from 'node:fs';
 import { IoError } from '../../base/errors.js';
 

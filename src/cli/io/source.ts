@@ -1,4 +1,5 @@
 /** The input of a command: a file, a named pipe, or standard input. */
+
 import { constants, openSync } from 'node:fs';
 import { type FileHandle, open as openFile, stat } from 'node:fs/promises';
 import { Socket } from 'node:net';
@@ -53,21 +54,18 @@ export async function openSource(call: string, file: string, signal: AbortSignal
   }
   return {
     name: resolve(file),
-    chunks: addAbortSignal(
-      signal,
-      handle.createReadStream({ highWaterMark: CHUNK_BYTES, autoClose: false }),
-    ),
+    chunks: addAbortSignal(signal, handle.createReadStream({ highWaterMark: CHUNK_BYTES, autoClose: false })),
     bytes: found.isFile() ? found.size : undefined,
     ...(found.isFile() ? { reread: () => chunksOf(handle, 0, CHUNK_BYTES, signal) } : {}),
     close: () => handle.close(),
   };
 }
 
-/** Reads the first `bytes` bytes or more, and returns them with a source that still begins at the first byte and replaces the given one. */
-export async function peeked(
-  source: Source,
-  bytes: number,
-): Promise<[head: Buffer, source: Source]> {
+/**
+ * Reads the first `bytes` bytes or more, and returns them with a source that still begins at the first byte and
+ * replaces the given one.
+ */
+export async function peeked(source: Source, bytes: number): Promise<[head: Buffer, source: Source]> {
   const iterator = source.chunks[Symbol.asyncIterator]();
   let head = Buffer.alloc(0);
   while (head.length < bytes) {
@@ -112,8 +110,8 @@ function isPipe(file: string): Promise<boolean> {
 }
 
 /**
- * Opens a named pipe as a non-blocking socket. As a regular file, both the open and the reads would block and could not be
- * cancelled.
+ * Opens a named pipe as a non-blocking socket. As a regular file, both the open and the reads would block and could not
+ * be cancelled.
  */
 function openPipe(file: string, signal: AbortSignal): Source {
   const descriptor = openSync(file, constants.O_RDONLY | constants.O_NONBLOCK);

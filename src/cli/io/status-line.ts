@@ -1,10 +1,11 @@
 /**
  * The last line of the terminal, on which a command shows what it is doing.
  *
- * Each write is complete by itself: the line changes no mode of the terminal, and does not hide the cursor. So Ctrl-C and Ctrl-Z keep
- * working, a background job is not suspended, and a killed process leaves nothing to restore. ora therefore only supplies the frames of the
- * spinner, and is loaded when the first line is shown.
+ * Each write is complete by itself: the line changes no mode of the terminal, and does not hide the cursor. So Ctrl-C
+ * and Ctrl-Z keep working, a background job is not suspended, and a killed process leaves nothing to restore. ora
+ * therefore only supplies the frames of the spinner, and is loaded when the first line is shown.
  */
+
 import type { Ora } from 'ora';
 import { harmless } from '../../base/text/harmless-text.js';
 import { isBackgroundJob } from '../../env/platform/processes.js';
@@ -16,10 +17,16 @@ const [NO_WRAP, WRAP] = ['\x1b[?7l', '\x1b[?7h'];
 /** The columns of the spinner, of the space after it, and of the ^C that the terminal echoes. */
 const MARGIN = 4;
 
-/** Returns the text for a line of `width` columns, or undefined to show nothing. `silentMs` is the time since the last other output. */
+/**
+ * Returns the text for a line of `width` columns, or undefined to show nothing. `silentMs` is the time since the last
+ * other output.
+ */
 export type StatusText = (width: number, silentMs: number) => string | undefined;
 
-/** True if a line can be redrawn on the stream. A terminal without a size (script, expect, some containers) is usually a log. */
+/**
+ * True if a line can be redrawn on the stream. A terminal without a size (script, expect, some containers) is usually a
+ * log.
+ */
 export function canRedraw(stream: NodeJS.WriteStream): boolean {
   return stream.isTTY && stream.columns > 0 && process.env['TERM'] !== 'dumb';
 }
@@ -59,9 +66,7 @@ export class StatusLine {
   add(text: StatusText): void {
     if (this.#texts.push(text) === 1) {
       const shared = this.#stream === process.stderr && process.stdout.isTTY;
-      this.#unhooks = [this.#stream, ...(shared ? [process.stdout] : [])].map((one) =>
-        this.#eraseBeforeWrites(one),
-      );
+      this.#unhooks = [this.#stream, ...(shared ? [process.stdout] : [])].map((one) => this.#eraseBeforeWrites(one));
       process.prependListener('exit', this.#erase);
       this.#outputMs = performance.now();
       this.#timer = setInterval(() => this.#draw(), REDRAW_MS).unref();
@@ -115,7 +120,10 @@ export class StatusLine {
     this.#isDrawing = false;
   }
 
-  /** Makes all other output to `stream` erase the line first, including that of libraries. Returns the function that undoes this. */
+  /**
+   * Makes all other output to `stream` erase the line first, including that of libraries. Returns the function that
+   * undoes this.
+   */
   #eraseBeforeWrites(stream: NodeJS.WriteStream): () => void {
     const original = Reflect.get(stream, 'write') as (...args: unknown[]) => boolean;
     stream.write = (data: string | Uint8Array, ...rest: unknown[]): boolean => {

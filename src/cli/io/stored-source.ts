@@ -1,4 +1,5 @@
 /** Input that can be read more than once: a file, or a temporary copy of data from a pipe or the network. */
+
 import { randomUUID } from 'node:crypto';
 import { type FileHandle, open, unlink } from 'node:fs/promises';
 import { tmpdir } from 'node:os';

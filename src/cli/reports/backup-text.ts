@@ -1,4 +1,5 @@
 /** The shared flags and output of the `nokv backup` commands. */
+
 import { integer, string } from '@oclif/core/flags';
 import type { BackupInfo } from '../../backup/list-backups.js';
 import type { LogCoverage } from '../../backup/log/coverage.js';
@@ -73,13 +74,7 @@ export interface ReportedLog {
   warnings?: readonly string[];
 }
 
-export function reportedLog({
-  windows,
-  lagMs,
-  endReason,
-  problems,
-  warnings,
-}: LogCoverage): ReportedLog {
+export function reportedLog({ windows, lagMs, endReason, problems, warnings }: LogCoverage): ReportedLog {
   return {
     windows: windows.map(({ fromMs, toMs, source }) => ({
       from: new Date(fromMs).toISOString(),

@@ -1,4 +1,5 @@
 /** Formats the SST files that `sst build` and `sst export` wrote, as JSON and as table rows. */
+
 import { relative } from 'node:path';
 import { formatBytes, formatCount } from '../../base/text/units.js';
 import type { BuiltTable } from '../../engine/external/built-table.js';
@@ -16,13 +17,7 @@ export interface ReportedBuild {
   range_deletes: number;
 }
 
-export const BUILT_COLUMNS: readonly Column[] = [
-  'FILE',
-  right('SIZE'),
-  right('ENTRIES'),
-  'FAMILY',
-  'KEYS',
-];
+export const BUILT_COLUMNS: readonly Column[] = ['FILE', right('SIZE'), right('ENTRIES'), 'FAMILY', 'KEYS'];
 
 export function reportedBuild(table: BuiltTable): ReportedBuild {
   const { file, bytes, columnFamily, first, last, entries, deletes, rangeDeletes } = table;
@@ -45,13 +40,7 @@ export function builtRow(
 ): string[] {
   const key = (one: Uint8Array): string => formatKey(one, format, isTerminal);
   const keys = `${key(first)} .. ${key(last)}`;
-  return [
-    isTerminal ? nearPath(file) : file,
-    formatBytes(bytes),
-    formatCount(entries),
-    column_family,
-    keys,
-  ];
+  return [isTerminal ? nearPath(file) : file, formatBytes(bytes), formatCount(entries), column_family, keys];
 }
 
 /** Shortens the path of a file below the current directory, so that the table fits a terminal. */

@@ -1,4 +1,5 @@
 /** The text output of the `cert` commands. */
+
 import { shellWord } from '../../base/text/shell-word.js';
 import { formatTime } from '../../base/text/time-text.js';
 import type { WrittenCertificate } from '../../config/certificates.js';

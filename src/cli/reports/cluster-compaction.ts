@@ -1,4 +1,5 @@
 /** The text and the JSON result of `nokv compact --cluster`. */
+
 import { NokvError } from '../../base/errors.js';
 import { formatBytes, formatCountOf, formatDuration } from '../../base/text/units.js';
 import type { StoreOutcome } from '../../client/admin/compact.js';

@@ -1,4 +1,5 @@
 /** Formats the stats of a cluster: its totals, the load of each store, and the storage engine of each store. */
+
 import { formatBytes, formatCount, formatCountOf } from '../../base/text/units.js';
 import { listAt, numberAt, type ShownStats, textAt } from '../../metrics/stats-fields.js';
 import { fieldLines } from '../format/fields.js';
@@ -28,11 +29,7 @@ export function clusterSections(report: ClusterReport): (string[] | Table)[] {
     ]),
     storeTable(stores),
     {
-      columns: [
-        'STORE',
-        ...['TABLES', 'VALUE LOG', 'WAL', 'RAFT LOG', 'R-AMP', 'STALLS'].map(right),
-        'PRESSURE',
-      ],
+      columns: ['STORE', ...['TABLES', 'VALUE LOG', 'WAL', 'RAFT LOG', 'R-AMP', 'STALLS'].map(right), 'PRESSURE'],
       rows: stores.flatMap(({ id, stats }) => (stats === null ? [] : [engineRow(id, stats)])),
     },
   ];

@@ -1,4 +1,5 @@
 /** One stored entry as a line: "put default key @seq = value". */
+
 import { formatTime } from '../../base/text/time-text.js';
 import type { DumpedEntry } from '../../engine/inspect/stored-entry.js';
 import { formatKey, formatPieces, type KeyFormat, OPEN_END } from '../format/key-format.js';
@@ -13,10 +14,7 @@ export interface EntryFormat {
 const JSON_FIELDS_BYTES = 64;
 
 /** Yields the line in pieces, because a large value may exceed the maximum length of a string. */
-export function* entryPieces(
-  entry: DumpedEntry,
-  format: EntryFormat,
-): Generator<string, void, void> {
+export function* entryPieces(entry: DumpedEntry, format: EntryFormat): Generator<string, void, void> {
   const { key: keyFormat, value: valueFormat, isTerminal } = format;
   const { value, pointer, value_bytes: bytes, expires_at_ms: expiryMs } = entry;
   const key = formatKey(entry.key, keyFormat, isTerminal);

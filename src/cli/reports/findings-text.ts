@@ -1,4 +1,5 @@
 /** Formats the findings of a workdir inspection as text. */
+
 import type { Finding } from '../../engine/inspect/findings.js';
 import { formatKey, formatRange, type KeyFormat } from '../format/key-format.js';
 
@@ -12,7 +13,10 @@ export function verdictOf(isSound: boolean, findings: readonly Finding[]): strin
   return isDamaged ? 'DAMAGED' : 'NEWER FORMAT';
 }
 
-/** True if not even the header of the manifest was read. A report is then empty, and its zeros say nothing about the database. */
+/**
+ * True if not even the header of the manifest was read. A report is then empty, and its zeros say nothing about the
+ * database.
+ */
 export function lacksManifest(findings: readonly Finding[]): boolean {
   return findings.some(
     ({ kind, file, offset }) =>
@@ -21,11 +25,7 @@ export function lacksManifest(findings: readonly Finding[]): boolean {
 }
 
 /** Returns one line per finding, such as "damage  00012.sst at 4096: block checksum mismatch, keys a .. k". */
-export function findingLines(
-  findings: readonly Finding[],
-  keyFormat: KeyFormat,
-  isTerminal: boolean,
-): string[] {
+export function findingLines(findings: readonly Finding[], keyFormat: KeyFormat, isTerminal: boolean): string[] {
   return findings.map(({ kind, file, offset, what, key_range: range }) => {
     const place = offset === 0 ? file : `${file} at ${offset}`;
     if (range === undefined) return `${kind.padEnd(7)} ${place}: ${what}`;

@@ -1,4 +1,5 @@
 /** Formats the result of `nokv find` as text. */
+
 import { formatTime } from '../../base/text/time-text.js';
 import { formatBytes } from '../../base/text/units.js';
 import type { FoundVersion } from '../../diagnose/inspect/find-key.js';
@@ -13,10 +14,7 @@ const ANSWERS: Readonly<Record<KeyHistory['reader_sees'], string>> = {
   unknown: 'what a reader sees is in doubt: something cannot be read',
 };
 
-export function familyLine(
-  { family, reader_sees: sees }: Omit<KeyHistory, 'versions'>,
-  key: string,
-): string {
+export function familyLine({ family, reader_sees: sees }: Omit<KeyHistory, 'versions'>, key: string): string {
   return `${key} in ${family}: ${ANSWERS[sees]}`;
 }
 
@@ -54,11 +52,7 @@ function placeText(one: FoundVersion, format: KeyFormat): string {
 /** The maximum number of compaction inputs to list as the origin of a table. */
 const TABLES_NAMED_MAX = 4;
 
-function originText({
-  how,
-  at_ms: at,
-  from_tables: from,
-}: NonNullable<FoundVersion['origin']>): string {
+function originText({ how, at_ms: at, from_tables: from }: NonNullable<FoundVersion['origin']>): string {
   const named = from.slice(0, TABLES_NAMED_MAX).map((one) => String(one).padStart(5, '0'));
   const more = from.length > TABLES_NAMED_MAX ? ` and ${from.length - TABLES_NAMED_MAX} more` : '';
   const source = from.length === 0 ? '' : ` from ${named.join(', ')}${more}`;

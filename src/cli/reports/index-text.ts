@@ -1,4 +1,5 @@
 /** Describes indexes for `nokv index list` and the shell. */
+
 import type { IndexInfo } from '../../indexes/types.js';
 
 /** An index, as --json prints it. An option appears only if the index has it. */
@@ -9,13 +10,7 @@ export interface ListedIndex extends Pick<IndexInfo, 'name' | 'fields' | 'unique
   readonly backfilled_rows: number | null;
 }
 
-export function listedIndex({
-  backfilledRows,
-  ignoreCase = [],
-  each,
-  sparse,
-  ...index
-}: IndexInfo): ListedIndex {
+export function listedIndex({ backfilledRows, ignoreCase = [], each, sparse, ...index }: IndexInfo): ListedIndex {
   return {
     ...index,
     ...(ignoreCase.length > 0 && { ignore_case: ignoreCase }),

@@ -1,4 +1,5 @@
 /** Draws the levels for a terminal, as one bar each over the same key space. */
+
 import type { LevelSpans } from '../../diagnose/inspect/level-spans.js';
 import { LINE_WIDTH } from '../format/fold.js';
 import { shortened } from '../format/table.js';
@@ -13,12 +14,8 @@ const OVERLAPS_MAX = 9;
 /** Returns a bar for each level that has tables, the keys at both ends, and a legend. */
 export function levelBars({ levels, firstKey, lastKey }: LevelSpans): string[] {
   const line = (label: string, text: string): string => label.padEnd(LABEL_WIDTH) + text;
-  const bars = levels.flatMap((tables, level) =>
-    tables.length === 0 ? [] : { level, bar: barOf(tables) },
-  );
-  const overlaps = bars.some(({ bar }) => /[\d+]/.test(bar))
-    ? `   2-${OVERLAPS_MAX}, + overlapping tables`
-    : '';
+  const bars = levels.flatMap((tables, level) => (tables.length === 0 ? [] : { level, bar: barOf(tables) }));
+  const overlaps = bars.some(({ bar }) => /[\d+]/.test(bar)) ? `   2-${OVERLAPS_MAX}, + overlapping tables` : '';
   return [
     line('LEVEL', 'KEY SPACE'),
     ...bars.map(({ level, bar }) => line(`L${level}`, bar)),
@@ -27,7 +24,10 @@ export function levelBars({ levels, firstKey, lastKey }: LevelSpans): string[] {
   ];
 }
 
-/** A cell shows how many tables cover its middle. A table that covers the middle of no cell still fills the cell in which it lies. */
+/**
+ * A cell shows how many tables cover its middle. A table that covers the middle of no cell still fills the cell in
+ * which it lies.
+ */
 function barOf(tables: LevelSpans['levels'][number]): string {
   const depths = new Array<number>(CELLS).fill(0);
   const cells = new Array<string>(CELLS).fill(EMPTY);
@@ -43,9 +43,7 @@ function barOf(tables: LevelSpans['levels'][number]): string {
       cells[cell] = shade;
     }
   }
-  return depths
-    .map((depth, cell) => (depth < 2 ? cells[cell] : depth > OVERLAPS_MAX ? '+' : depth))
-    .join('');
+  return depths.map((depth, cell) => (depth < 2 ? cells[cell] : depth > OVERLAPS_MAX ? '+' : depth)).join('');
 }
 
 /** Aligns two keys with the ends of the bars. A character outside Latin scripts may take two columns. */

@@ -1,4 +1,5 @@
 /** Formats the state of a manifest: as tables for a terminal, and as `name=value` lines for scripts. */
+
 import { formatBytes, formatCount, formatCountOf } from '../../base/text/units.js';
 import type { LevelSpans } from '../../diagnose/inspect/level-spans.js';
 import type { ManifestReport } from '../../engine/inspect/manifest-report.js';
@@ -8,9 +9,7 @@ import { levelBars } from './level-bars.js';
 import { bytes } from './stats-text.js';
 
 /** The engine's functions that give the name of a file from its number. */
-type FileNames = Readonly<
-  Record<'manifestName' | 'valueLogName' | 'walName', (fileNumber: number) => string>
->;
+type FileNames = Readonly<Record<'manifestName' | 'valueLogName' | 'walName', (fileNumber: number) => string>>;
 
 /** Returns the fields, the bars and the tables that a terminal shows. */
 export function manifestSections(
@@ -23,10 +22,7 @@ export function manifestSections(
     isReadable ? (isSealed ? 'sealed' : 'open') : 'unreadable';
   return [
     fieldLines([
-      [
-        'manifest',
-        `${manifestName(fileNumber ?? 0)}, ${formatBytes(size)}, ${formatCountOf(edits, 'edit')}`,
-      ],
+      ['manifest', `${manifestName(fileNumber ?? 0)}, ${formatBytes(size)}, ${formatCountOf(edits, 'edit')}`],
       ['format', report.format?.toString()],
       ['closed', report.is_clean_close ? 'cleanly' : 'no: in use, or left by a crash'],
       // The manifest learns of later writes only at a flush or a close.
@@ -85,10 +81,7 @@ export function manifestLines(report: ManifestReport): string[] {
         `values=${formatBytes(level.value_bytes)} ids=[${level.file_ids.join(' ')}]`,
     ),
     'WAL segments:',
-    ...report.wals.map(
-      (wal) =>
-        `- ${wal.file_number} bytes=${wal.bytes ?? '-'} ${wal.is_sealed ? 'sealed' : 'open'}`,
-    ),
+    ...report.wals.map((wal) => `- ${wal.file_number} bytes=${wal.bytes ?? '-'} ${wal.is_sealed ? 'sealed' : 'open'}`),
     'ValueLog segments:',
     ...report.value_logs.map(
       (log) =>

@@ -1,4 +1,8 @@
-/** Tells the operator which indexes a command has marked as needing a rebuild, and which collections it has left without a definition. */
+/**
+ * Tells the operator which indexes a command has marked as needing a rebuild, and which collections it has left without
+ * a definition.
+ */
+
 import { readableKey } from '../../base/text/escaped-text.js';
 import { shellWord } from '../../base/text/shell-word.js';
 import type { MarkedIndexes } from '../../indexes/tools/tools.js';

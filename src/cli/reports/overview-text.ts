@@ -1,4 +1,5 @@
 /** Formats the overview of a workdir, with which `nokv stats` begins on a terminal. */
+
 import { formatBytes, formatCount } from '../../base/text/units.js';
 import type { RowCount, WorkdirOverview } from '../../diagnose/inspect/workdir-overview.js';
 import type { Mode } from '../../engine/files/mode-file.js';

@@ -1,4 +1,5 @@
 /** The output of `nokv backup verify --replay`. */
+
 import type {
   DifferingKey,
   ReplayedStretch,
@@ -67,9 +68,7 @@ function reportedStretch(stretch: ReplayedStretch): ReportedStretch {
 export function replayLines({ stretches, unchecked }: ReportedReplay): string[] {
   return [
     ...stretches.flatMap(stretchLines),
-    ...unchecked.map(
-      ({ from, to, reason }) => `not replayed: ${from} to ${to}: ${REASONS[reason]}`,
-    ),
+    ...unchecked.map(({ from, to, reason }) => `not replayed: ${from} to ${to}: ${REASONS[reason]}`),
   ];
 }
 
@@ -77,15 +76,13 @@ function stretchLines(stretch: ReportedStretch): string[] {
   const { from, to, rows, difference } = stretch;
   const head = `replayed backup ${stretch.from_id} to ${stretch.to_id}, ${from} to ${to}`;
   if (stretch.is_equal) return [`${head}: equal, ${formatCountOf(rows, 'row')}`];
-  if (difference === null)
+  if (difference === null) {
     return [`${head}: DIFFERENT`, '  naming the keys needs room for a second copy in --temp-dir'];
+  }
   const { missing, changed, surplus, keys } = difference;
   return [
     `${head}: DIFFERENT`,
     `  ${formatCount(missing)} of ${formatCountOf(rows, 'row')} missing, ${formatCount(changed)} changed, ${formatCount(surplus)} surplus`,
-    ...keys.map(
-      ({ kind, family, key }) =>
-        `  ${kind} in ${family}: ${formatKey(key, 'auto', process.stdout.isTTY)}`,
-    ),
+    ...keys.map(({ kind, family, key }) => `  ${kind} in ${family}: ${formatKey(key, 'auto', process.stdout.isTTY)}`),
   ];
 }

@@ -1,19 +1,16 @@
 /** Reports what could not be read from a corrupt workdir. */
+
 import { NokvError } from '../../base/errors.js';
 import { formatCountOf } from '../../base/text/units.js';
 import type { SalvageReport } from '../../transfer/salvage.js';
-import { findingLines } from './findings-text.js';
 import { formatKey, type KeyFormat } from '../format/key-format.js';
+import { findingLines } from './findings-text.js';
 
 /** Matches the files that only list other files, and hold no rows. */
 const MANIFEST_FILE = /^(CURRENT|MANIFEST-\d+)$/;
 
 /** Returns the error for a command that found corruption or a newer format, or undefined if it found neither. */
-export function salvageError({
-  doubtful_rows,
-  lost_values,
-  findings,
-}: SalvageReport): NokvError | undefined {
+export function salvageError({ doubtful_rows, lost_values, findings }: SalvageReport): NokvError | undefined {
   const bad = findings.filter(({ kind }) => ['damage', 'missing', 'format'].includes(kind));
   if (bad.length === 0 && lost_values === 0) return undefined;
   const details = { findings: bad.length, lost_values };
@@ -21,18 +18,12 @@ export function salvageError({
     const message = 'Not everything could be read: some files have a newer format';
     return new NokvError('NOKV_FORMAT', message, { details });
   }
-  const isOnlyManifest = bad.every(
-    ({ kind, file }) => kind !== 'format' && MANIFEST_FILE.test(file),
-  );
+  const isOnlyManifest = bad.every(({ kind, file }) => kind !== 'format' && MANIFEST_FILE.test(file));
   if (isOnlyManifest && lost_values === 0 && doubtful_rows === 0) {
-    return new NokvError(
-      'NOKV_CORRUPTION',
-      'The workdir is damaged, but every row in its data files was read',
-      {
-        hint: 'Use the copy in place of the workdir. It is complete unless data files were deleted too',
-        details,
-      },
-    );
+    return new NokvError('NOKV_CORRUPTION', 'The workdir is damaged, but every row in its data files was read', {
+      hint: 'Use the copy in place of the workdir. It is complete unless data files were deleted too',
+      details,
+    });
   }
   return new NokvError('NOKV_CORRUPTION', 'Not everything could be read: the workdir is damaged', {
     hint: 'Restore the missing rows from a backup, if you have one',
@@ -59,9 +50,7 @@ export function salvageLines(
   if (lost_values > 0) lines.push(`${formatCountOf(lost_values, 'value')} cannot be read`);
   if (doubtful_rows > 0) {
     const done = isKeepingDoubtful ? 'kept' : 'left out (--keep-doubtful keeps them)';
-    lines.push(
-      `${formatCountOf(doubtful_rows, 'row')} ${done}: a newer value, or a delete, may be lost`,
-    );
+    lines.push(`${formatCountOf(doubtful_rows, 'row')} ${done}: a newer value, or a delete, may be lost`);
   }
   return lines;
 }
@@ -80,8 +69,5 @@ export function damagedCollectionLines(
     .slice(0, NAMED_MAX)
     .map(({ key, database }) => `  ${formatKey(key, keyFormat, true)} in database ${database}`);
   if (collections.length > NAMED_MAX) lines.push('  and others: see --json with --out');
-  return [
-    `${formatCountOf(collections.length, 'Redis collection')} may lack elements; ${effect}:`,
-    ...lines,
-  ];
+  return [`${formatCountOf(collections.length, 'Redis collection')} may lack elements; ${effect}:`, ...lines];
 }

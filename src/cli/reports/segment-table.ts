@@ -1,4 +1,7 @@
-/** Formats value-log segments: as one table with a legend for a terminal, and as rows with a reason each for scripts. */
+/**
+ * Formats value-log segments: as one table with a legend for a terminal, and as rows with a reason each for scripts.
+ */
+
 import { formatBytes, formatPercent } from '../../base/text/units.js';
 import type { ReportedSegment } from '../../engine/inspect/value-log-report.js';
 import { fieldLines } from '../format/fields.js';
@@ -44,7 +47,10 @@ export function watchedGarbageText(bytes: number): string {
   return `${reason} To keep less, lower changeHistoryMs or changeHistoryBytes.`;
 }
 
-/** Returns the table of all segments with their bars, and its legend. `ratio` is the share of garbage at which a segment is collected. */
+/**
+ * Returns the table of all segments with their bars, and its legend. `ratio` is the share of garbage at which a segment
+ * is collected.
+ */
 export function segmentSections(
   segments: readonly (ReportedSegment & { readonly bucket: number })[],
   ratio: number,
@@ -74,10 +80,7 @@ export function segmentSections(
       columns: columns.toSpliced(-1, 0, ''),
       rows: rows.map((row, at) => row.toSpliced(-1, 0, bars[at] ?? '')),
     },
-    fieldLines([
-      [GARBAGE, `garbage, beside ${LIVE} live values`],
-      ...verdictMeanings(segments, ratio),
-    ]),
+    fieldLines([[GARBAGE, `garbage, beside ${LIVE} live values`], ...verdictMeanings(segments, ratio)]),
   ];
 }
 
@@ -92,10 +95,7 @@ export function segmentsRemark(segments: readonly ReportedSegment[]): string | u
 }
 
 /** Returns each verdict that one of the segments has, with its meaning. */
-export function verdictMeanings(
-  segments: readonly ReportedSegment[],
-  ratio: number,
-): [string, string][] {
+export function verdictMeanings(segments: readonly ReportedSegment[], ratio: number): [string, string][] {
   const meanings = Object.entries(allMeanings(formatPercent(ratio, 1)));
   return meanings.filter(([name]) => segments.some(({ verdict }) => verdict === name));
 }

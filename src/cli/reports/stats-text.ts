@@ -1,18 +1,13 @@
 /**
- * Formats the stats object as text: the LSM levels, then the value log, write-ahead log, writes and background work. A metric
- * that only a running process has prints as `-` in a pipe, and is left out on a terminal. The object may come from another release, so
- * any field may be missing.
+ * Formats the stats object as text: the LSM levels, then the value log, write-ahead log, writes and background work. A
+ * metric that only a running process has prints as `-` in a pipe, and is left out on a terminal. The object may come
+ * from another release, so any field may be missing.
  */
+
+import { formatBytes, formatCount, formatCountOf, formatDuration, formatPercent } from '../../base/text/units.js';
 import { listAt, numberAt, type ShownStats, valueAt } from '../../metrics/stats-fields.js';
 import { LABEL_WIDTH } from '../format/fields.js';
 import { fold, LINE_WIDTH } from '../format/fold.js';
-import {
-  formatBytes,
-  formatCount,
-  formatCountOf,
-  formatDuration,
-  formatPercent,
-} from '../../base/text/units.js';
 import { right, type Table } from '../format/table.js';
 
 const NONE = '-';
@@ -55,12 +50,13 @@ const TRAFFIC: readonly LevelMetric[] = [
   { name: 'OUT/s', field: 'out_per_second', format: bytes },
 ];
 
-/** Returns the table of contents per level and, if available, the table of I/O. Each has one row per non-empty level, and a total. */
+/**
+ * Returns the table of contents per level and, if available, the table of I/O. Each has one row per non-empty level,
+ * and a total.
+ */
 export function levelTables(stats: ShownStats): Table[] {
   const levels = listAt(stats, 'lsm.levels');
-  const hasTraffic = levels.some((level) =>
-    TRAFFIC.some(({ field }) => numberAt(level, field) !== null),
-  );
+  const hasTraffic = levels.some((level) => TRAFFIC.some(({ field }) => numberAt(level, field) !== null));
   return [TREE, ...(hasTraffic ? [TRAFFIC] : [])].map((metrics) => levelTable(levels, metrics));
 }
 
@@ -71,9 +67,7 @@ function levelTable(levels: readonly ShownStats[], metrics: readonly LevelMetric
       `L${numberAt(level, 'level') ?? NONE}`,
       ...metrics.map(({ field, format }) => format(numberAt(level, field))),
     ]);
-  const total = metrics.map(({ field, format, hasTotal = true }) =>
-    hasTotal ? format(sumOf(levels, field)) : '',
-  );
+  const total = metrics.map(({ field, format, hasTotal = true }) => (hasTotal ? format(sumOf(levels, field)) : ''));
   const numbers = metrics.map(({ name }) => right(name));
   return { columns: ['LEVEL', ...numbers], rows: [...rows, ['total', ...total]] };
 }
@@ -179,11 +173,7 @@ function metricGroups(stats: ShownStats): MetricGroup[] {
       `other levels ${percent(at('cache.block_l1_hit_rate'))}`,
       bytes(at('cache.block.usedBytes')),
     ),
-    line(
-      'readers',
-      countOf(at('readers.snapshots'), 'snapshot'),
-      countOf(at('readers.scans'), 'scan'),
-    ),
+    line('readers', countOf(at('readers.snapshots'), 'snapshot'), countOf(at('readers.scans'), 'scan')),
   ];
 }
 
@@ -196,9 +186,7 @@ function hotLines(stats: ShownStats, kind: 'write' | 'read'): string[] {
   const refused = kind === 'write' ? `, ${count(at('clamps'))} refused` : '';
   const metrics = `${count(at('nodes'))} of ${countOf(at('node_cap'), 'counter')}`;
   const window = `window ${formatDuration(slots * slotMs)}, 1 in ${count(at('sampling'))}`;
-  const lines = [
-    `${`hot ${kind}s`.padEnd(11)} ${count(at('touches'))} touched, ${metrics}, ${window}${refused}`,
-  ];
+  const lines = [`${`hot ${kind}s`.padEnd(11)} ${count(at('touches'))} touched, ${metrics}, ${window}${refused}`];
   const keys = listAt(stats, `hot.${kind}_keys`);
   if (keys.length > 0) lines.push(kind === 'write' ? 'WriteHotKeys:' : 'ReadHotKeys:');
   for (const key of keys) lines.push(hotKeyLine(key));
@@ -253,9 +241,7 @@ function errorLines(stats: ShownStats): string[] {
   const error = valueAt(stats, 'compaction.last_error');
   if (typeof error === 'string') lines.push(`${'failure'.padEnd(11)} ${error}`);
   if (valueAt(stats, 'write.is_failed') === true) {
-    lines.push(
-      `${'failure'.padEnd(11)} writes stopped after a failure of the disk: reopen the database`,
-    );
+    lines.push(`${'failure'.padEnd(11)} writes stopped after a failure of the disk: reopen the database`);
   }
   return lines;
 }

@@ -1,9 +1,10 @@
 /** Describes what the export of one store's workdir lacks. */
+
 import { describeRange, type UserRange } from '../../base/key-range.js';
 import { formatTime } from '../../base/text/time-text.js';
+import { formatCount } from '../../base/text/units.js';
 import type { StoreGaps } from '../../transfer/store-snapshot.js';
 import { formatKey, type KeyFormat } from '../format/key-format.js';
-import { formatCount } from '../../base/text/units.js';
 
 /** The text names this many keys of a transaction. --json has all of them. */
 const KEYS_NAMED_MAX = 10;
@@ -13,10 +14,7 @@ export function gapLines(gaps: StoreGaps, format: KeyFormat): string[] {
   const rangeText = (range: UserRange): string => describeRange(range, keyText);
   const keysText = (keys: readonly Uint8Array[]): string => {
     const more = keys.length - KEYS_NAMED_MAX;
-    return (
-      keys.slice(0, KEYS_NAMED_MAX).map(keyText).join(', ') +
-      (more > 0 ? ` and ${formatCount(more)} more` : '')
-    );
+    return keys.slice(0, KEYS_NAMED_MAX).map(keyText).join(', ') + (more > 0 ? ` and ${formatCount(more)} more` : '');
   };
   return [
     ...gaps.missingRanges.map(
@@ -31,8 +29,7 @@ export function gapLines(gaps: StoreGaps, format: KeyFormat): string[] {
         `the export lacks transaction ${startTs} of ${formatTime(startMs)}, whose outcome is not known here: ${keysText(keys)}`,
     ),
     ...gaps.missingCollections.map(
-      (key) =>
-        `the export lacks the Redis collection ${keyText(key)}: this store lacks its elements`,
+      (key) => `the export lacks the Redis collection ${keyText(key)}: this store lacks its elements`,
     ),
   ];
 }

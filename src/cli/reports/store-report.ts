@@ -1,4 +1,5 @@
 /** Formats a store for the `nokv stores` commands. */
+
 import { formatBytes } from '../../base/text/units.js';
 import type { ReportedStore } from '../../rpc/messages/pd.js';
 import { right, type Row } from '../format/table.js';

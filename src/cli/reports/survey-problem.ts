@@ -1,16 +1,12 @@
 /** Sums up a survey of a cluster in one line, for `nokv top`, `nokv stats` and `nokv cluster health`. */
+
 import { formatCountOf } from '../../base/text/units.js';
 import type { ClusterSurvey } from '../../diagnose/survey.js';
 
 /** Returns the problems as a list such as "1 store down, 3 regions degraded", or '' if there are none. */
 export function surveyProblem(survey: ClusterSurvey): string {
   const { stores, regions, controlPlane, controlPlaneMembers, gaps } = survey;
-  const some = <T>(
-    all: readonly T[],
-    one: string,
-    what: string,
-    isSo: (item: T) => boolean,
-  ): string[] => {
+  const some = <T>(all: readonly T[], one: string, what: string, isSo: (item: T) => boolean): string[] => {
     const { length } = all.filter(isSo);
     return length === 0 ? [] : [`${formatCountOf(length, one)} ${what}`];
   };

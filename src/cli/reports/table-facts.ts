@@ -1,4 +1,5 @@
 /** Formats the properties of one SST file, for `sst inspect` and for the data browser. */
+
 import { formatTime } from '../../base/text/time-text.js';
 import { formatBytes } from '../../base/text/units.js';
 import type { ReportedTable } from '../../engine/inspect/table-report.js';
@@ -28,9 +29,11 @@ export function tableFacts(table: ReportedTable, keys: string): [string, string]
       : `${blocks.count}, ${formatBytes(blocks.bytes)}, restored ${formatBytes(blocks.payload_bytes)}`,
   );
   add('checksum', table.checksum ?? '-');
-  for (const { fid, bytes, count } of table.value_log)
+  for (const { fid, bytes, count } of table.value_log) {
     add('value log', `${fid}: ${count} records, ${formatBytes(bytes)}`);
-  for (const [name, value] of Object.entries(table.options ?? {}))
+  }
+  for (const [name, value] of Object.entries(table.options ?? {})) {
     add('option', `${name} = ${typeof value === 'string' ? value : JSON.stringify(value)}`);
+  }
   return facts;
 }

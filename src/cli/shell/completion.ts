@@ -1,4 +1,5 @@
 /** Tab completion in the shell, for commands, options, fixed words, collections, indexes and existing keys. */
+
 import { isUnprintable, readableKey } from '../../base/text/escaped-text.js';
 import { ENCODINGS } from '../flags/app-flags.js';
 import { formatKey, type TextFormat } from '../format/key-format.js';
@@ -49,9 +50,7 @@ export async function completeLine(
   if (names !== undefined && (command.words === 'collection' || last === '--index')) {
     const parent = before.slice(1).map(({ text }) => text);
     const lookup =
-      last === '--index'
-        ? names.indexNames()
-        : names.collectionNames(parent, AbortSignal.timeout(KEYS_MS));
+      last === '--index' ? names.indexNames() : names.collectionNames(parent, AbortSignal.timeout(KEYS_MS));
     const found = await withinDeadline(lookup).catch(() => []);
     return beginning(found.filter((one) => !isUnprintable(one)).map(asWord));
   }

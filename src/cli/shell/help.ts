@@ -1,4 +1,5 @@
 /** The commands of the shell, for `.help` and for completion. */
+
 import type { OptionNames } from './words.js';
 
 export interface ShellCommand {
@@ -84,9 +85,7 @@ const ALIASES: Readonly<Record<string, string>> = {
 };
 
 /** Looks up a command by its name or alias. Returns undefined if there is none. */
-export function shellCommand(
-  typed: string,
-): { readonly name: string; readonly command: ShellCommand } | undefined {
+export function shellCommand(typed: string): { readonly name: string; readonly command: ShellCommand } | undefined {
   const name = Object.hasOwn(ALIASES, typed) ? (ALIASES[typed] ?? '') : typed;
   const command = Object.hasOwn(SHELL_COMMANDS, name) ? SHELL_COMMANDS[name] : undefined;
   return command === undefined ? undefined : { name, command };

@@ -1,7 +1,8 @@
 /**
- * The shell's history file, readable only by its owner. It omits the values of `put` and lines that start with a space. Read and
- * write errors are ignored, because the shell works without a history.
+ * The shell's history file, readable only by its owner. It omits the values of `put` and lines that start with a space.
+ * Read and write errors are ignored, because the shell works without a history.
  */
+
 import { appendFileSync, readFileSync, writeFileSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
@@ -10,7 +11,10 @@ import { wordsOf } from './words.js';
 
 const LINES_MAX = 1000;
 
-/** Returns undefined for a user without a home directory, such as a user id in a container that the passwd file does not list. */
+/**
+ * Returns undefined for a user without a home directory, such as a user id in a container that the passwd file does not
+ * list.
+ */
 function defaultPath(): string | undefined {
   try {
     return join(homedir(), '.nokv_history');

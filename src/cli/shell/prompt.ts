@@ -1,7 +1,8 @@
 /**
- * The interactive prompt, which runs one command at a time, with history and completion. Ctrl-C stops the running command or
- * clears the line. Ctrl-D exits after the commands typed so far have finished.
+ * The interactive prompt, which runs one command at a time, with history and completion. Ctrl-C stops the running
+ * command or clears the line. Ctrl-D exits after the commands typed so far have finished.
  */
+
 import { createInterface, type Interface } from 'node:readline';
 import type { Completion } from './completion.js';
 import type { ShellHistory } from './history.js';
@@ -66,7 +67,8 @@ class Prompt {
     readline.on('SIGINT', () => {
       this.#interrupt();
     });
-    // readline suspends the process by itself only while this event has no listener, so the listener exists only while it must refuse.
+    // readline suspends the process by itself only while this event has no listener, so the listener exists only while
+    // it must refuse.
     const refuse = (): void => {
       this.#host.output.write(`\n(${this.#host.obstacleToSuspend()})\n`);
       if (this.#running === undefined) readline.prompt(true);

@@ -1,4 +1,5 @@
 /** Runs shell commands from `--exec` or standard input. The first error stops the script and reports its position. */
+
 import { NokvError } from '../../base/errors.js';
 import { failureOf } from '../command/failure.js';
 import type { Output } from '../io/output.js';

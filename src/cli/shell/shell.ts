@@ -1,31 +1,21 @@
 /**
- * The interpreter of `nokv shell`. It runs one line at a time against a ShellRowStore and prints to a sink, so it depends neither on
- * a terminal nor on the source of the lines.
+ * The interpreter of `nokv shell`. It runs one line at a time against a ShellRowStore and prints to a sink, so it
+ * depends neither on a terminal nor on the source of the lines.
  */
+
+import { NokvError } from '../../base/errors.js';
 import { closestName } from '../../base/text/closest-name.js';
 import { unescapeText } from '../../base/text/escaped-text.js';
-import { NokvError } from '../../base/errors.js';
 import { harmlessCell } from '../../base/text/harmless-text.js';
 import { formatTime } from '../../base/text/time-text.js';
 import { formatCountOf, formatDuration, parseDuration } from '../../base/text/units.js';
-import type {
-  EncodingFlags,
-  ShownPages,
-  ShownRange,
-  ShownRow,
-} from '../../transfer/app-data/app-view.js';
+import type { EncodingFlags, ShownPages, ShownRange, ShownRow } from '../../transfer/app-data/app-view.js';
 import type { IndexQuery } from '../../transfer/app-data/index-rows.js';
 import type { RowSearch } from '../../transfer/app-data/row-search.js';
 import type { ShellRowStore, ShellRowTransaction } from '../../transfer/rows/shell-store.js';
 import { ENCODINGS } from '../flags/app-flags.js';
 import { checkJsonBytes } from '../format/json-limit.js';
-import {
-  formatKey,
-  formatPieces,
-  type TextFormat,
-  parseKey,
-  parseText,
-} from '../format/key-format.js';
+import { formatKey, formatPieces, type TextFormat, parseKey, parseText } from '../format/key-format.js';
 import { jsonRowPieces } from '../format/row-json.js';
 import { valueFormatOf, valuePieces } from '../format/row-text.js';
 import { shortened, tableLines } from '../format/table.js';
@@ -64,7 +54,10 @@ const JSON_HINT = 'Choose another .mode';
 export class Shell {
   #store: ShellRowStore;
   readonly #chosen: Pick<ShellSettings, 'keyFormat' | 'valueFormat'>;
-  /** The encodings of each plain collection so far. They never carry over to another one, whose rows they could make unreadable. */
+  /**
+   * The encodings of each plain collection so far. They never carry over to another one, whose rows they could make
+   * unreadable.
+   */
   readonly #plainSelections = new Map<string, EncodingFlags>();
   readonly #sink: ShellSink;
   #settings: ShellSettings;
@@ -94,7 +87,8 @@ export class Shell {
   }
 
   /**
-   * Runs one line, ignoring empty lines and # comments. Resolves to false if the shell should exit. `signal` stops long listings.
+   * Runs one line, ignoring empty lines and # comments. Resolves to false if the shell should exit. `signal` stops long
+   * listings.
    * @throws NokvError; the signal's reason on abort
    */
   async execute(line: string, signal: AbortSignal): Promise<boolean> {
@@ -106,8 +100,7 @@ export class Shell {
     const startMs = performance.now();
     const given = parseWords(rest, command.options);
     const shouldContinue = await this.#run(name, given, signal);
-    if (this.#settings.isTimed)
-      await this.#sink.note(`(${formatDuration(performance.now() - startMs)})`);
+    if (this.#settings.isTimed) await this.#sink.note(`(${formatDuration(performance.now() - startMs)})`);
     return shouldContinue;
   }
 
@@ -207,12 +200,7 @@ export class Shell {
       }
       const value = valuePieces(row, valueFormat, isTerminal);
       const named = [`${formatKey(key, keyFormat, isTerminal)}\t`];
-      const pieces =
-        mode === 'json'
-          ? this.#jsonOf(row, false)
-          : keys.length === 1
-            ? value
-            : chained(named, value);
+      const pieces = mode === 'json' ? this.#jsonOf(row, false) : keys.length === 1 ? value : chained(named, value);
       if (!(await this.#sink.line(pieces))) return false;
       if (mode !== 'json' && row.expiresAt > 0) {
         await this.#sink.note(`expires ${formatTime(row.expiresAt)}`);
@@ -232,11 +220,9 @@ export class Shell {
       });
     }
     const { valueFormat } = this.#settings;
-    const [keyBytes, valueBytes] = [
-      this.#key(key),
-      parseText(textOf(value, valueFormat), valueFormat),
-    ];
-    // The target is chosen before the wait, because after Ctrl-C the next line may begin or end a transaction meanwhile.
+    const [keyBytes, valueBytes] = [this.#key(key), parseText(textOf(value, valueFormat), valueFormat)];
+    // The target is chosen before the wait, because after Ctrl-C the next line may begin or end a transaction
+    // meanwhile.
     const rows = this.#rows;
     await this.#store.checkWrite('put', [keyBytes], valueBytes);
     await rows.put(keyBytes, valueBytes, ttlMs);
@@ -292,16 +278,10 @@ export class Shell {
       const cells = (async function* () {
         for await (const row of rows) {
           const part = row.value.subarray(0, CELL_LENGTH_MAX + 3);
-          const value = shortened(
-            formatPart(part, row.value, valueFormatOf(row, valueFormat)),
-            CELL_LENGTH_MAX,
-          );
+          const value = shortened(formatPart(part, row.value, valueFormatOf(row, valueFormat)), CELL_LENGTH_MAX);
           yield keysOnly
             ? [keyOf(row)]
-            : [
-                keyOf(row),
-                row.type === undefined ? value : `${row.type.padEnd(TYPE_LENGTH)}  ${value}`,
-              ];
+            : [keyOf(row), row.type === undefined ? value : `${row.type.padEnd(TYPE_LENGTH)}  ${value}`];
         }
       })();
       for await (const line of tableLines(columns, cells)) {
@@ -312,8 +292,7 @@ export class Shell {
     for await (const row of rows) {
       const value = keysOnly ? [] : valuePieces(row, valueFormat, isTerminal);
       const text = keysOnly ? [keyOf(row)] : chained([`${keyOf(row)}\t`], value);
-      if (!(await this.#sink.line(mode === 'json' ? this.#jsonOf(row, keysOnly) : text)))
-        return false;
+      if (!(await this.#sink.line(mode === 'json' ? this.#jsonOf(row, keysOnly) : text))) return false;
     }
     return true;
   }
@@ -349,9 +328,9 @@ export class Shell {
     const query = indexQueryOf(given, Infinity);
     const search = this.#search(given, signal);
     let rows = 0;
-    if (query !== undefined && search === undefined)
+    if (query !== undefined && search === undefined) {
       rows = await (await this.#rows.indexes()).count(query, signal);
-    else {
+    } else {
       const { pages, note } = await this.#select(given, Infinity, true, search);
       for await (const page of pages) {
         rows += page.length;
@@ -396,8 +375,7 @@ export class Shell {
       keyFormat: view.isKeyJson === true ? 'json' : this.#chosen.keyFormat,
       valueFormat: view.isValueJson === true ? 'json' : this.#chosen.valueFormat,
     };
-    if (selection.isDefined !== true)
-      this.#plainSelections.set(JSON.stringify(selection.collection ?? []), selection);
+    if (selection.isDefined !== true) this.#plainSelections.set(JSON.stringify(selection.collection ?? []), selection);
   }
 
   async #indexes(): Promise<boolean> {
@@ -420,9 +398,7 @@ export class Shell {
     const isJson = this.#settings.mode === 'json';
     for (const { path, text, isDefined } of await this.#rows.collections(signal)) {
       const mark = isDefined && this.#settings.mode === 'table' ? '  (defined)' : '';
-      const line = isJson
-        ? JSON.stringify({ collection: path, ...(isDefined && { defined: true }) })
-        : text + mark;
+      const line = isJson ? JSON.stringify({ collection: path, ...(isDefined && { defined: true }) }) : text + mark;
       if (!(await this.#sink.line([line]))) return false;
     }
     return true;
@@ -444,9 +420,7 @@ export class Shell {
 
   *#jsonOf(row: ShownRow, isKeyOnly: boolean): Generator<string, void, void> {
     if (!isKeyOnly) checkJsonBytes(row.value.length, JSON_HINT);
-    yield* this.#store.view.isDecoding
-      ? [this.#store.decodedJson(row, isKeyOnly)]
-      : jsonRowPieces(row, isKeyOnly);
+    yield* this.#store.view.isDecoding ? [this.#store.decodedJson(row, isKeyOnly)] : jsonRowPieces(row, isKeyOnly);
   }
 }
 
@@ -465,8 +439,7 @@ export function keyOfWord(text: string, format: TextFormat): Uint8Array {
 function indexQueryOf({ words, options }: ParsedWords, limit: number): IndexQuery | undefined {
   const [index, from, to] = ['index', 'from', 'to'].map((name) => options.get(name));
   if (index === undefined) return undefined;
-  const jsonOf = (word: Argument): string =>
-    Buffer.from(parseText(textOf(word, 'json'), 'json')).toString();
+  const jsonOf = (word: Argument): string => Buffer.from(parseText(textOf(word, 'json'), 'json')).toString();
   return {
     index: index.text,
     values: words.map(jsonOf),
@@ -483,7 +456,10 @@ async function checkInterrupt(signal: AbortSignal): Promise<void> {
   signal.throwIfAborted();
 }
 
-/** In JSON, double quotes belong to the word, so that the key "42" is typed as it is printed and differs from the key 42. */
+/**
+ * In JSON, double quotes belong to the word, so that the key "42" is typed as it is printed and differs from the
+ * key 42.
+ */
 function textOf({ text, quote }: Argument, format: TextFormat): string {
   return format === 'json' && quote === '"' ? `"${text}"` : text;
 }
@@ -492,12 +468,12 @@ function* chained(...parts: readonly Iterable<string>[]): Generator<string, void
   for (const part of parts) yield* part;
 }
 
-/** Formats the start of a value. It is cut at a character boundary, because a partial character would make text print as binary. */
+/**
+ * Formats the start of a value. It is cut at a character boundary, because a partial character would make text print as
+ * binary.
+ */
 function formatPart(part: Uint8Array, whole: Uint8Array, format: TextFormat): string {
-  const shown =
-    part.length < whole.length && (format === 'auto' || format === 'json')
-      ? atCharacter(part)
-      : part;
+  const shown = part.length < whole.length && (format === 'auto' || format === 'json') ? atCharacter(part) : part;
   const text = [...formatPieces(shown, format, true)].join('');
   return shown.length < whole.length ? `${text}...` : text;
 }
@@ -508,12 +484,7 @@ function atCharacter(bytes: Uint8Array): Uint8Array {
   return end > 0 && (bytes[end - 1] as number) >= 0xc0 ? bytes.subarray(0, end - 1) : bytes;
 }
 
-function checkArgumentCount(
-  name: string,
-  words: readonly Argument[],
-  min: number,
-  max: number,
-): void {
+function checkArgumentCount(name: string, words: readonly Argument[], min: number, max: number): void {
   if (words.length >= min && words.length <= max) return;
   const { usage = name } = SHELL_COMMANDS[name] ?? {};
   throw new NokvError('NOKV_INVALID', `Cannot ${name}: the command is ${usage}`, {

@@ -1,7 +1,8 @@
 /**
- * Splits a shell line into words and options. Spaces separate words. A word that starts with ' or " extends to the matching
- * quote, and a doubled quote stands for one. Backslashes are left alone, because keys have their own escapes.
+ * Splits a shell line into words and options. Spaces separate words. A word that starts with ' or " extends to the
+ * matching quote, and a doubled quote stands for one. Backslashes are left alone, because keys have their own escapes.
  */
+
 import { NokvError } from '../../base/errors.js';
 
 export interface Word {
@@ -52,7 +53,10 @@ export interface ParsedWords {
   readonly lists: ReadonlyMap<string, readonly string[]>;
 }
 
-/** Parses `--limit 5`, `--limit=5` and `--reverse`. Everything after `--` is a plain word. @throws NokvError NOKV_INVALID */
+/**
+ * Parses `--limit 5`, `--limit=5` and `--reverse`. Everything after `--` is a plain word. @throws NokvError
+ * NOKV_INVALID
+ */
 export function parseWords(given: readonly Word[], names: OptionNames): ParsedWords {
   checkQuotes(given);
   const words: Argument[] = [];
@@ -61,24 +65,21 @@ export function parseWords(given: readonly Word[], names: OptionNames): ParsedWo
   const rest = [...given];
   for (let word = rest.shift(); word !== undefined; word = rest.shift()) {
     const { text, quote } = word;
-    if (quote !== '' || !text.startsWith('--')) words.push(word);
-    else if (text === '--') words.push(...rest.splice(0));
-    else {
+    if (quote !== '' || !text.startsWith('--')) {
+      words.push(word);
+    } else if (text === '--') {
+      words.push(...rest.splice(0));
+    } else {
       const [name = '', ...inline] = text.slice(2).split('=');
       const kind = Object.hasOwn(names, name) ? names[name] : undefined;
       if (kind === undefined) {
         const known = Object.keys(names).map((one) => `--${one}`);
-        const hint =
-          known.length === 0
-            ? ''
-            : `There ${known.length === 1 ? 'is' : 'are'} ${known.join(', ')}. `;
+        const hint = known.length === 0 ? '' : `There ${known.length === 1 ? 'is' : 'are'} ${known.join(', ')}. `;
         throw invalid(`there is no option --${name}`, `${hint}Quote a word that starts with --`);
       }
       const own = kind === 'switch' ? '' : inline.join('=');
-      const value =
-        kind === 'switch' || inline.length > 0 ? { text: own, quote: '' } : rest.shift();
-      if (value === undefined)
-        throw invalid(`--${name} has no value`, 'Put the value after the option');
+      const value = kind === 'switch' || inline.length > 0 ? { text: own, quote: '' } : rest.shift();
+      if (value === undefined) throw invalid(`--${name} has no value`, 'Put the value after the option');
       options.set(name, value);
       lists.set(name, [...(lists.get(name) ?? []), value.text]);
     }
@@ -86,12 +87,14 @@ export function parseWords(given: readonly Word[], names: OptionNames): ParsedWo
   return { words, options, lists };
 }
 
-/** Rejects unclosed quotes and 'a'b. Other shells read that as one word; read as two, it would make `del` delete the wrong keys. */
+/**
+ * Rejects unclosed quotes and 'a'b. Other shells read that as one word; read as two, it would make `del` delete the
+ * wrong keys.
+ */
 function checkQuotes(words: readonly Word[]): void {
   for (const [i, { text, start, quote, isClosed }] of words.entries()) {
     if (quote === '') continue;
-    if (!isClosed)
-      throw invalid(`a ${quote} is not closed`, 'Close the quote; double a quote to include it');
+    if (!isClosed) throw invalid(`a ${quote} is not closed`, 'Close the quote; double a quote to include it');
     const end = start + text.replaceAll(quote, quote + quote).length + 2;
     if (words[i + 1]?.start !== end) continue;
     throw invalid(

@@ -1,9 +1,10 @@
 /** The `nokv top` view of a cluster: its stores, and the unhealthy or busiest regions. */
-import type { ClusterSurvey, RegionSurvey, StoreSurvey } from '../../diagnose/survey.js';
+
 import { formatBytes } from '../../base/text/units.js';
+import type { ClusterSurvey, RegionSurvey, StoreSurvey } from '../../diagnose/survey.js';
+import { right, shortened, type Table } from '../format/table.js';
 import { bytes } from '../reports/stats-text.js';
 import { surveyProblem } from '../reports/survey-problem.js';
-import { right, shortened, type Table } from '../format/table.js';
 import { type Metric, section, type View } from './view.js';
 
 const REGIONS_SHOWN = 20;
@@ -27,8 +28,7 @@ export function clusterView(survey: () => Promise<ClusterSurvey>): View<ClusterS
 /** Returns the totals of a survey, and the figures of its stores and busiest regions. */
 export function clusterSample(survey: ClusterSurvey) {
   const { stores, regions } = survey;
-  const total = (name: 'reads' | 'writes' | 'bytes'): number =>
-    regions.reduce((sum, region) => sum + region[name], 0);
+  const total = (name: 'reads' | 'writes' | 'bytes'): number => regions.reduce((sum, region) => sum + region[name], 0);
   return {
     state: surveyProblem(survey) || 'ok',
     control_plane: survey.controlPlane,
@@ -76,12 +76,7 @@ function byUrgency(a: RegionSurvey, b: RegionSurvey): number {
 /** Returns the table of the stores and their load. */
 export function storeTable(stores: readonly ClusterSample['stores'][number][]): Table {
   return {
-    columns: [
-      'STORE',
-      'ADDRESS',
-      'STATE',
-      ...['LEADS', 'READS/s', 'WRITES/s', 'SIZE', 'FREE'].map(right),
-    ],
+    columns: ['STORE', 'ADDRESS', 'STATE', ...['LEADS', 'READS/s', 'WRITES/s', 'SIZE', 'FREE'].map(right)],
     rows: stores.map((store) => [
       store.id,
       store.address,

@@ -1,4 +1,5 @@
 /** The `nokv top` view of one process: a database, a Redis gateway, or a cluster node. */
+
 import { formatBytes, formatDuration } from '../../base/text/units.js';
 import {
   listAt,
@@ -9,8 +10,8 @@ import {
   textAt,
   valueAt,
 } from '../../metrics/stats-fields.js';
-import { bytes, count, duration, percent } from '../reports/stats-text.js';
 import { right, shortened } from '../format/table.js';
+import { bytes, count, duration, percent } from '../reports/stats-text.js';
 import { type Metric, section, type View } from './view.js';
 
 const KEY_WIDTH = 60;
@@ -74,13 +75,12 @@ async function details(sample: ProcessSample): Promise<string[]> {
 }
 
 /**
- * Computes the activity of a process between two readings of its stats, without I/O. A metric that the process lacks is null.
- * `elapsedMs` is the time between the readings. The process must not have restarted in between.
+ * Computes the activity of a process between two readings of its stats, without I/O. A metric that the process lacks is
+ * null. `elapsedMs` is the time between the readings. The process must not have restarted in between.
  */
 function processSample(before: ShownStats, stats: ShownStats, elapsedMs: number) {
   const at = (path: string): number | null => numberAt(stats, path);
-  const growth = (path: string): number =>
-    Math.max(0, (at(path) ?? 0) - (numberAt(before, path) ?? 0));
+  const growth = (path: string): number => Math.max(0, (at(path) ?? 0) - (numberAt(before, path) ?? 0));
   const rate = (path: string): number | null =>
     at(path) === null ? null : Math.round((1000 * growth(path)) / elapsedMs);
   const lookups = growth('cache.rows.hits') + growth('cache.rows.misses');
@@ -126,12 +126,10 @@ function stateOf(stats: ShownStats): string {
   const at = (path: string): number | null => numberAt(stats, path);
   if (valueAt(stats, 'raft.is_failed') === true) return 'FAILED the node has stopped';
   if (valueAt(stats, 'write.is_failed') === true) return 'FAILED writes are refused';
-  if ((at('disk.free_bytes') ?? Infinity) < (at('disk.reserve_bytes') ?? 0))
-    return 'FAILED the disk is full';
+  if ((at('disk.free_bytes') ?? Infinity) < (at('disk.reserve_bytes') ?? 0)) return 'FAILED the disk is full';
   const error = textAt(stats, 'compaction.last_error');
   if (error !== '') return `FAILED ${error}`;
   const mode = textAt(stats, 'write.throttle_mode');
-  if (mode === 'stop' || mode === 'slowdown')
-    return `${mode.toUpperCase()} ${textAt(stats, 'write.throttle_reason')}`;
+  if (mode === 'stop' || mode === 'slowdown') return `${mode.toUpperCase()} ${textAt(stats, 'write.throttle_reason')}`;
   return (at('raft.regions_without_leader') ?? 0) > 0 ? 'regions without a leader' : 'ok';
 }

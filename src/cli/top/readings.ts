@@ -1,7 +1,10 @@
-/** The polling loop of `nokv top`. After the first successful call, it yields failures as readings instead of stopping. */
+/**
+ * The polling loop of `nokv top`. After the first successful call, it yields failures as readings instead of stopping.
+ */
+
 import { setTimeout } from 'node:timers/promises';
-import { unlessAborted } from '../../base/time/aborted.js';
 import { NokvError } from '../../base/errors.js';
+import { unlessAborted } from '../../base/time/aborted.js';
 
 export type Reading<Sample> =
   | { readonly time: Date; readonly sample: Sample; readonly error?: undefined }
@@ -24,8 +27,6 @@ export async function* readings<Sample>(
       yield { time: new Date(), error };
     }
     // The timer rejects only when the signal aborts, which ends the loop.
-    await setTimeout(Math.max(0, nextMs - performance.now()), undefined, { signal }).catch(
-      () => undefined,
-    );
+    await setTimeout(Math.max(0, nextMs - performance.now()), undefined, { signal }).catch(() => undefined);
   }
 }

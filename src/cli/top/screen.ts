@@ -1,4 +1,5 @@
 /** A full-screen terminal view. The terminal is restored by `close`, on exit, and on a fatal signal. */
+
 import { harmless } from '../../base/text/harmless-text.js';
 import { FATAL_SIGNALS } from '../../env/platform/processes.js';
 
@@ -58,10 +59,7 @@ export class Screen {
   readonly #draw = (): void => {
     const { columns, rows } = process.stdout;
     const page = harmless(this.#page(columns).join('\n')).split('\n');
-    const lines = Array.from(
-      { length: rows },
-      (_, i) => CLEAR_LINE + (page[i] ?? '').slice(0, columns),
-    );
+    const lines = Array.from({ length: rows }, (_, i) => CLEAR_LINE + (page[i] ?? '').slice(0, columns));
     process.stdout.write(HOME + lines.join('\r\n'));
   };
 }

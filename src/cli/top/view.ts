@@ -1,4 +1,8 @@
-/** The interface between `nokv top` and what it watches, and the two renderings of the main metrics: a line of text, and graphs. */
+/**
+ * The interface between `nokv top` and what it watches, and the two renderings of the main metrics: a line of text, and
+ * graphs.
+ */
+
 import { type Column, type Row, tableLines } from '../format/table.js';
 
 export interface Metric<Sample> {
@@ -12,7 +16,9 @@ export interface Metric<Sample> {
 /** A source of samples. --json prints each sample as it is. */
 export interface View<Sample> {
   readonly metrics: readonly Metric<Sample>[];
-  /** Resolves to undefined if the rates need another reading. @throws (rejects) NokvError if the target does not answer */
+  /**
+   * Resolves to undefined if the rates need another reading. @throws (rejects) NokvError if the target does not answer
+   */
   sample(): Promise<Sample | undefined>;
   /** Returns the lines that the screen shows below the graphs, the most important first. */
   details(sample: Sample): Promise<string[]>;

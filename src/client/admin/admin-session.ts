@@ -1,8 +1,10 @@
 /**
  * The RPCs of one administrative operation. A session has its own connections, and reuses the ConnectionPool class
  * of the key-value client. It differs from that client in two ways: it addresses individual nodes, and it never
- * resends a request that changes something. Only the operation knows whether a request with an unknown outcome is safe to repeat.
+ * resends a request that changes something. Only the operation knows whether a request with an unknown outcome is safe
+ * to repeat.
  */
+
 import type { Env, SharedSecret } from '../../base/env.js';
 import { hasCode, NokvError } from '../../base/errors.js';
 import { backoffMs } from '../../base/time/backoff.js';
@@ -78,15 +80,10 @@ export class AdminSession {
   #identified: Promise<unknown> | undefined = undefined;
 
   /**
-   * The session connects as a client (store id 0) and demands no cluster id or store id. `records` binds it to one cluster. With the
-   * `identity` of another client, the session connects as that client does.
+   * The session connects as a client (store id 0) and demands no cluster id or store id. `records` binds it to one
+   * cluster. With the `identity` of another client, the session connects as that client does.
    */
-  constructor(
-    env: Env,
-    addresses: readonly string[],
-    credentials: AdminCredentials,
-    identity?: CallerIdentity,
-  ) {
+  constructor(env: Env, addresses: readonly string[], credentials: AdminCredentials, identity?: CallerIdentity) {
     this.env = env;
     this.addresses = addresses;
     const { tls, records = new ClientRecord(), sharedSecret } = credentials;
@@ -109,7 +106,10 @@ export class AdminSession {
     return new Poller(this.env.clock, { timeoutMs, delayMs, signal });
   }
 
-  /** Starts the time limit of an operation that repeats a refused request. The delays grow, to spare a node that is busy. */
+  /**
+   * Starts the time limit of an operation that repeats a refused request. The delays grow, to spare a node that is
+   * busy.
+   */
   backOff(timeoutMs: number): Poller {
     const delayMs = (attempts: number): number => backoffMs(attempts, RETRY_MS_MIN, RETRY_MS_MAX);
     return new Poller(this.env.clock, { timeoutMs, delayMs });
@@ -117,7 +117,8 @@ export class AdminSession {
 
   /**
    * Sends a request to one node and returns its response, which may be a refusal.
-   * @throws IoError if the node is unreachable; NokvError NOKV_TIMEOUT; NOKV_REFUSED if it is the wrong node or too old for the call
+   * @throws IoError if the node is unreachable; NokvError NOKV_TIMEOUT; NOKV_REFUSED if it is the wrong node or too old
+   * for the call
    */
   async send(address: string, call: Call, options: RequestOptions = {}): Promise<RpcResponse> {
     const { regionId = 0, rangeVersion = 0, term = 0, timeoutMs = REQUEST_TIMEOUT_MS } = options;
@@ -128,10 +129,10 @@ export class AdminSession {
     try {
       connection = await this.#pool.connect(endpoint);
     } catch (error) {
-      // A given address may be a load balancer, which leads to another node each time. The advertised address is then tried next.
+      // A given address may be a load balancer, which leads to another node each time. The advertised address is then
+      // tried next.
       if (endpoint.address !== address) this.#published.forget(address);
-      else if (!this.#published.isBehindMapping || !(await this.#findPublished(address)))
-        throw error;
+      else if (!this.#published.isBehindMapping || !(await this.#findPublished(address))) throw error;
       return this.send(address, call, options);
     }
     checkProtocol(address, connection, call);
@@ -140,7 +141,8 @@ export class AdminSession {
       return await this.#roundTrip(address, connection, request);
     } catch (error) {
       if (!isReused || connection.caller.channel.receivedMs > sentMs) throw error;
-      // The node has restarted or frozen since the connection was last used. A new dial reaches it or reports why it cannot.
+      // The node has restarted or frozen since the connection was last used. A new dial reaches it or reports why it
+      // cannot.
       connection.caller.close();
       if (!isPoll(call)) throw error;
       return this.send(address, call, options);
@@ -169,11 +171,7 @@ export class AdminSession {
     return this.#published.of(address) !== undefined;
   }
 
-  #roundTrip(
-    address: string,
-    connection: ClientConnection,
-    request: Request,
-  ): Promise<RpcResponse> {
+  #roundTrip(address: string, connection: ClientConnection, request: Request): Promise<RpcResponse> {
     return new Promise((resolve, reject) => {
       const timer = this.env.clock.setTimer(request.leftMs, () => {
         connection.cancel(id);
@@ -218,16 +216,15 @@ export class AdminSession {
   }
 
   /**
-   * Discovers all nodes and fetches their statuses. Each status lists more stores, which are followed in turn, because in a
-   * cluster with several regions no store has to know all others. An unreachable node has the status undefined. If `regionId` is
-   * PD_REGION, the result has PD's members instead of the stores.
+   * Discovers all nodes and fetches their statuses. Each status lists more stores, which are followed in turn, because
+   * in a cluster with several regions no store has to know all others. An unreachable node has the status undefined. If
+   * `regionId` is PD_REGION, the result has PD's members instead of the stores.
    * @throws NokvError NOKV_INVALID for a malformed address; the last failure if none of the addresses answers
    */
   async clusterStatus(regionId = 0, addresses = this.addresses): Promise<ClusterStatus> {
     const first = await this.#firstStatus(addresses, regionId);
     const nodes: { readonly store: StoreAddress; readonly status: NodeStatus | undefined }[] = [];
-    const isNew = ({ storeId }: StoreAddress): boolean =>
-      nodes.every(({ store }) => store.storeId !== storeId);
+    const isNew = ({ storeId }: StoreAddress): boolean => nodes.every(({ store }) => store.storeId !== storeId);
     for (let next = first.stores; next.length > 0;) {
       const requests = next.map(async (store) => {
         const status = await this.nodeStatus(store.address, { regionId }).catch(() => undefined);
@@ -242,8 +239,8 @@ export class AdminSession {
   }
 
   /**
-   * Returns the status of the first address that holds a replica, or else of the first one that answers. All addresses are parsed
-   * first, so that a malformed one throws even if an earlier one answers.
+   * Returns the status of the first address that holds a replica, or else of the first one that answers. All addresses
+   * are parsed first, so that a malformed one throws even if an earlier one answers.
    */
   async #firstStatus(addresses: readonly string[], regionId: number): Promise<NodeStatus> {
     addresses.forEach(addressOf);
@@ -263,13 +260,10 @@ export class AdminSession {
   }
 
   /**
-   * Returns the region's leader with a status that a quorum has confirmed, or undefined. A deposed leader may still believe that it
-   * leads, and would report an outdated configuration.
+   * Returns the region's leader with a status that a quorum has confirmed, or undefined. A deposed leader may still
+   * believe that it leads, and would report an outdated configuration.
    */
-  async confirmLeader(
-    cluster: ClusterStatus,
-    regionId: number,
-  ): Promise<ObservedReplica | undefined> {
+  async confirmLeader(cluster: ClusterStatus, regionId: number): Promise<ObservedReplica | undefined> {
     const leader = cluster.leader(regionId);
     if (leader === undefined) return undefined;
     const options = {
@@ -283,9 +277,9 @@ export class AdminSession {
   }
 
   /**
-   * The join handshake, which precedes every addition of a replica and every split. The store creates an uninitialized peer for the
-   * region and chooses its id, so that an id is never used twice. Returns that id, or 0 if the store reports no such peer. Repeating
-   * the request is harmless. @throws as `call`
+   * The join handshake, which precedes every addition of a replica and every split. The store creates an uninitialized
+   * peer for the region and chooses its id, so that an id is never used twice. Returns that id, or 0 if the store
+   * reports no such peer. Repeating the request is harmless. @throws as `call`
    */
   async createPeer(
     address: string,
@@ -302,8 +296,8 @@ export class AdminSession {
 }
 
 /**
- * True if a request has failed because a region's leader or epoch has changed since the statuses were fetched. Both errors are refusals,
- * so the request had no effect and may be repeated.
+ * True if a request has failed because a region's leader or epoch has changed since the statuses were fetched. Both
+ * errors are refusals, so the request had no effect and may be repeated.
  */
 export function isStaleRoute(error: unknown): boolean {
   return hasCode(error, 'NOKV_EPOCH') || hasCode(error, 'NOKV_NOT_LEADER');
@@ -317,23 +311,18 @@ export function isTemporaryRefusal(error: unknown): boolean {
 /** @throws NokvError NOKV_REFUSED, with the node's version in `details.protocol` */
 function checkProtocol(address: string, { caller }: ClientConnection, call: Call): void {
   if (caller.node.version >= (MIN_PROTOCOL[call.kind] ?? 0)) return;
-  throw new NokvError(
-    'NOKV_REFUSED',
-    `Cannot send this request to ${address}: its version is too old`,
-    {
-      hint: 'Upgrade that node to this release first; see docs/operations/upgrading.md',
-      details: { protocol: caller.node.version },
-    },
-  );
+  throw new NokvError('NOKV_REFUSED', `Cannot send this request to ${address}: its version is too old`, {
+    hint: 'Upgrade that node to this release first; see docs/operations/upgrading.md',
+    details: { protocol: caller.node.version },
+  });
 }
 
 /** True for the read-only requests that operations send repeatedly while they wait. */
-const isPoll = (call: Call): boolean =>
-  call.kind === 'status' || (call.kind === 'stores' && call.step === 'look');
+const isPoll = (call: Call): boolean => call.kind === 'status' || (call.kind === 'stores' && call.step === 'look');
 
 /**
- * True if the node is a store with an initialized replica (the role `waiting` is an uninitialized peer). Discovery prefers to
- * start at such a node, because a store without replicas may know no other store.
+ * True if the node is a store with an initialized replica (the role `waiting` is an uninitialized peer). Discovery
+ * prefers to start at such a node, because a store without replicas may know no other store.
  */
 const holdsReplica = ({ storeId, regions }: NodeStatus): boolean =>
   !isPdStore(storeId) && regions.some(({ role }) => role !== 'waiting' && role !== 'removed');
@@ -349,9 +338,10 @@ export function errorOf(failure: Failure | undefined): NokvError {
 }
 
 /**
- * The addresses at which a client reaches nodes from outside their network, such as the published ports of containers or the ends of
- * tunnels. Statuses name each node by its advertised address, which such a client cannot dial. Administrative operations keep using
- * those names, and only the connection goes to the published address, so a published address never ends up in the cluster.
+ * The addresses at which a client reaches nodes from outside their network, such as the published ports of containers
+ * or the ends of tunnels. Statuses name each node by its advertised address, which such a client cannot dial.
+ * Administrative operations keep using those names, and only the connection goes to the published address, so a
+ * published address never ends up in the cluster.
  */
 export class PublishedAddresses {
   /** True once a node has answered at another address than the one that it advertises. */

@@ -1,22 +1,19 @@
 /**
- * Cluster administration: the one entry point for the commands, PD's calls to stores, migration, the doctor and the simulator's
- * operators. It is internal, and the package does not export it.
+ * Cluster administration: the one entry point for the commands, PD's calls to stores, migration, the doctor and the
+ * simulator's operators. It is internal, and the package does not export it.
  *
- * Each method is one operation, which another file of this folder implements. An operation runs in its own AdminSession,
- * which keeps its connections until the operation ends, so a ClusterAdmin holds no resources and needs no `close`. Besides the errors
- * that the implementations list, each method rejects with the last connection failure if none of the addresses answers.
+ * Each method is one operation, which another file of this folder implements. An operation runs in its own
+ * AdminSession, which keeps its connections until the operation ends, so a ClusterAdmin holds no resources and needs no
+ * `close`. Besides the errors that the implementations list, each method rejects with the last connection failure if
+ * none of the addresses answers.
  */
+
 import type { Catalog } from '../../auth/catalog.js';
 import type { Env } from '../../base/env.js';
 import { createNodeEnv } from '../../env/node-env.js';
 import type { Call, Result } from '../../rpc/messages/calls.js';
 import type { DefaultIsolation } from '../../rpc/messages/cluster-record.js';
-import type {
-  ControlPlaneMember,
-  ReportedStore,
-  StoresCall,
-  StoresReport,
-} from '../../rpc/messages/pd.js';
+import type { ControlPlaneMember, ReportedStore, StoresCall, StoresReport } from '../../rpc/messages/pd.js';
 import type { NodeStatus, RegionStatus } from '../../rpc/messages/status.js';
 import { PD_REGION } from '../../rpc/pd-region.js';
 import { type ClusterFlags, credentialsOf, seedAddressesOf } from '../connect-to.js';
@@ -59,7 +56,9 @@ export class ClusterAdmin {
   readonly #addresses: readonly string[];
   readonly #credentials: AdminCredentials;
 
-  /** `addresses` are some nodes of the cluster; the others are discovered. Methods that take an address do not use them. */
+  /**
+   * `addresses` are some nodes of the cluster; the others are discovered. Methods that take an address do not use them.
+   */
   constructor(addresses: readonly string[], options: AdminOptions = {}) {
     this.#env = options.env ?? createNodeEnv();
     this.#addresses = addresses;
@@ -71,7 +70,10 @@ export class ClusterAdmin {
     return new ClusterAdmin(seedAddressesOf(flags), credentialsOf(flags));
   }
 
-  /** Returns the status of every store that was not removed, or of every PD member if `regionId` is that of PD's own region. */
+  /**
+   * Returns the status of every store that was not removed, or of every PD member if `regionId` is that of PD's own
+   * region.
+   */
   statuses(regionId = 0): Promise<Statuses> {
     return this.#run(async (session) => {
       const { nodes } = await session.clusterStatus(regionId);
@@ -84,12 +86,7 @@ export class ClusterAdmin {
   }
 
   /** Sends one request to one node, exactly once, and returns its result of the given kind. */
-  call<K extends Result['kind']>(
-    kind: K,
-    address: string,
-    call: Call,
-    options?: RequestOptions,
-  ): Promise<ResultOf<K>> {
+  call<K extends Result['kind']>(kind: K, address: string, call: Call, options?: RequestOptions): Promise<ResultOf<K>> {
     return this.#run((session) => session.call(kind, address, call, options));
   }
 
@@ -103,16 +100,11 @@ export class ClusterAdmin {
     return this.#run((session) => transferLeader(session, regionId, storeId));
   }
 
-  /** Runs only the join handshake on one store, and returns the new peer id. PD drives the rest of the change itself. */
-  createPeer(
-    address: string,
-    regionId: number,
-    clusterId: string,
-    timeoutMs?: number,
-  ): Promise<number> {
-    return this.#run((session) =>
-      session.createPeer(address, { clusterId }, { regionId, timeoutMs }),
-    );
+  /**
+   * Runs only the join handshake on one store, and returns the new peer id. PD drives the rest of the change itself.
+   */
+  createPeer(address: string, regionId: number, clusterId: string, timeoutMs?: number): Promise<number> {
+    return this.#run((session) => session.createPeer(address, { clusterId }, { regionId, timeoutMs }));
   }
 
   /** Adds a replica to a region, or replaces one, and waits until the new replica votes. */
@@ -134,7 +126,9 @@ export class ClusterAdmin {
     return this.#run((session) => mergeRegions(session, regionId, into, options));
   }
 
-  /** Returns PD's report of stores and operators, after PD has executed `call`. Waits up to `waitMs` for a PD leader. */
+  /**
+   * Returns PD's report of stores and operators, after PD has executed `call`. Waits up to `waitMs` for a PD leader.
+   */
   stores(call: StoresCall = LIST_STORES, waitMs?: number): Promise<StoresReport> {
     return this.#run((session) => callPd(session, session.addresses, call, waitMs));
   }
@@ -204,7 +198,10 @@ export class ClusterAdmin {
     return this.#run((session) => digestCluster(session, options));
   }
 
-  /** Reads and writes through the leaders of regions, without touching a row. Returns the reasons of the failures, by region id. */
+  /**
+   * Reads and writes through the leaders of regions, without touching a row. Returns the reasons of the failures, by
+   * region id.
+   */
   probe(targets: readonly ProbeTarget[]): Promise<ReadonlyMap<number, string>> {
     return this.#run((session) => probeRegions(session, targets));
   }

@@ -1,7 +1,10 @@
-/** Reads and changes the cluster record on all nodes of a cluster, for `nokv cluster info`, `upgrade`, `isolation` and the like. */
+/**
+ * Reads and changes the cluster record on all nodes of a cluster, for `nokv cluster info`, `upgrade`, `isolation` and
+ * the like.
+ */
+
 import { hasCode, NokvError } from '../../base/errors.js';
 import { causeClause } from '../../base/text/one-statement.js';
-import { isPdStore, pdMemberOf, pdStoreId } from '../../rpc/pd-region.js';
 import {
   BLANK_RECORD,
   CLUSTER_VERSION_MAX,
@@ -13,10 +16,11 @@ import {
   LEGACY_RECORD,
   mergeRecords,
 } from '../../rpc/messages/cluster-record.js';
-import { encryptionRuleOf, withEncryptionRule } from '../../rpc/messages/key-rule.js';
 import { HISTORY_MS_MAX, HISTORY_MS_MIN } from '../../rpc/messages/history-window.js';
+import { encryptionRuleOf, withEncryptionRule } from '../../rpc/messages/key-rule.js';
 import type { RestoreState } from '../../rpc/messages/restore-state.js';
 import type { NodeStatus, StoreAddress } from '../../rpc/messages/status.js';
+import { isPdStore, pdMemberOf, pdStoreId } from '../../rpc/pd-region.js';
 import type { AdminSession } from './admin-session.js';
 import { callPd, LIST_STORES, pdMembers, withoutRemovedStores } from './stores.js';
 
@@ -86,8 +90,7 @@ export async function raiseVersion(session: AdminSession): Promise<VersionChange
   const before = await readWithIdentity(session, ({ nodes, pdProblem }) => {
     const blockers = nodes.filter(({ versionMax }) => versionMax < CLUSTER_VERSION_MAX);
     const reasons = blockers.map(reasonOf);
-    if (pdProblem !== '')
-      reasons.push(`the control plane cannot be asked: ${causeClause(pdProblem)}`);
+    if (pdProblem !== '') reasons.push(`the control plane cannot be asked: ${causeClause(pdProblem)}`);
     if (reasons.length === 0) return;
     throw new NokvError('NOKV_REFUSED', `Cannot ${what}: ${reasons.join('; ')}`, {
       hint: 'Upgrade and start these nodes. If a store is permanently lost, run "nokv stores remove". See docs/operations/upgrading.md',
@@ -97,18 +100,17 @@ export async function raiseVersion(session: AdminSession): Promise<VersionChange
   const record = mergeRecords(before.record, { ...before.record, version: CLUSTER_VERSION_MAX });
   const after = await write(what, before, record, session);
   if (after.record.encryption === record.encryption) return { before, after };
-  // The encrypted stores have set the encryption rule. A plain backup trusts the record from now on, so the other stores need it at once.
+  // The encrypted stores have set the encryption rule. A plain backup trusts the record from now on, so the other
+  // stores need it at once.
   return { before, after: await write(what, after, after.record, session) };
 }
 
 /**
- * Changes the default isolation. A majority of the stores must answer, so that each change sees the one before it. The other
- * nodes learn of it when they return. @throws NokvError NOKV_REFUSED without that majority, or while a node is older
+ * Changes the default isolation. A majority of the stores must answer, so that each change sees the one before it. The
+ * other nodes learn of it when they return. @throws NokvError NOKV_REFUSED without that majority, or while a node is
+ * older
  */
-export async function setIsolation(
-  session: AdminSession,
-  isolation: DefaultIsolation,
-): Promise<ClusterSettings> {
+export async function setIsolation(session: AdminSession, isolation: DefaultIsolation): Promise<ClusterSettings> {
   const what = 'change the default isolation';
   const before = await readWithIdentity(session, ({ nodes }) => {
     // The clients of an older node would not learn of the change.
@@ -128,10 +130,7 @@ export async function setIsolation(
  * Changes the history window. A majority of the stores must answer, as for `setIsolation`.
  * @throws NokvError NOKV_INVALID outside the limits; NOKV_REFUSED without that majority, or below cluster version 2
  */
-export async function setHistory(
-  session: AdminSession,
-  historyMs: number,
-): Promise<ClusterSettings> {
+export async function setHistory(session: AdminSession, historyMs: number): Promise<ClusterSettings> {
   const what = 'change the history window';
   if (!Number.isInteger(historyMs) || historyMs < HISTORY_MS_MIN || historyMs > HISTORY_MS_MAX) {
     throw new NokvError('NOKV_INVALID', `Cannot ${what}: it must be from 1 minute to 30 days`, {
@@ -144,14 +143,12 @@ export async function setHistory(
 }
 
 /**
- * Lifts the encryption rule, or with `unset` lets the stores derive a lifted rule from their keys again. A rule that is in force stays,
- * because the stores cannot derive `all` while one of them is down. A majority of the stores must answer.
+ * Lifts the encryption rule, or with `unset` lets the stores derive a lifted rule from their keys again. A rule that is
+ * in force stays, because the stores cannot derive `all` while one of them is down. A majority of the stores must
+ * answer.
  * @throws NokvError NOKV_REFUSED without that majority, or below cluster version 4
  */
-export async function setEncryptionRule(
-  session: AdminSession,
-  rule: 'lifted' | 'unset',
-): Promise<ClusterSettings> {
+export async function setEncryptionRule(session: AdminSession, rule: 'lifted' | 'unset'): Promise<ClusterSettings> {
   const what = 'change the encryption rule';
   const before = await readForChange(what, session, CLUSTER_VERSION_OF_PROTOCOL_8);
   const revision = (before.record.encryption?.revision ?? 0) + 1;
@@ -160,7 +157,10 @@ export async function setEncryptionRule(
   return write(what, before, withEncryptionRule(before.record, next, revision), session);
 }
 
-/** Stores the state of a restore, and returns the settings afterwards. A later state of another process wins. @throws as `write` */
+/**
+ * Stores the state of a restore, and returns the settings afterwards. A later state of another process wins. @throws as
+ * `write`
+ */
 export function setRestore(
   session: AdminSession,
   before: ClusterSettings,
@@ -169,7 +169,10 @@ export function setRestore(
   return write('record the state of the restore', before, { ...before.record, restore }, session);
 }
 
-/** Reads the settings for a change that needs a cluster version. @throws NokvError NOKV_REFUSED below it, or without a majority */
+/**
+ * Reads the settings for a change that needs a cluster version. @throws NokvError NOKV_REFUSED below it, or without a
+ * majority
+ */
 export function readForChange(
   what: string,
   session: AdminSession,
@@ -212,7 +215,10 @@ async function readWithIdentity(
   }
 }
 
-/** Stores the record on all nodes that have answered. @throws NokvError NOKV_TIMEOUT unless a majority of the stores has it */
+/**
+ * Stores the record on all nodes that have answered. @throws NokvError NOKV_TIMEOUT unless a majority of the stores has
+ * it
+ */
 async function write(
   what: string,
   before: ClusterSettings,
@@ -220,9 +226,7 @@ async function write(
   session: AdminSession,
 ): Promise<ClusterSettings> {
   const writes = before.nodes.map((node) =>
-    node.record?.identity === record.identity
-      ? exchangeRecord(node, session, record)
-      : Promise.resolve(node),
+    node.record?.identity === record.identity ? exchangeRecord(node, session, record) : Promise.resolve(node),
   );
   const after = { ...before, ...merged(await Promise.all(writes)) };
   if (hasMajority(after.nodes)) return after;
@@ -240,9 +244,7 @@ function hasMajority(nodes: readonly NodeVersion[]): boolean {
 
 function reasonOf({ name, address, problem }: NodeVersion): string {
   const node = address === '' ? name : `${name} at ${address}`;
-  return problem === ''
-    ? `${node} runs an older version`
-    : `${node} cannot be asked: ${causeClause(problem)}`;
+  return problem === '' ? `${node} runs an older version` : `${node} cannot be asked: ${causeClause(problem)}`;
 }
 
 function merged(nodes: readonly NodeVersion[]): Pick<ClusterSettings, 'record' | 'nodes'> {
@@ -267,9 +269,7 @@ async function exchangeRecord(
     return { ...node, record, versionMax, nokvVersion };
   } catch (error) {
     const isOlder = error instanceof NokvError && error.details['protocol'] !== undefined;
-    return isOlder
-      ? { ...node, versionMax: CLUSTER_VERSION_MIN }
-      : { ...node, problem: messageOf(error) };
+    return isOlder ? { ...node, versionMax: CLUSTER_VERSION_MIN } : { ...node, problem: messageOf(error) };
   }
 }
 
@@ -288,7 +288,8 @@ async function nodesKnownToPd(
       const { stores } = await callPd(session, [relay], LIST_STORES, 0);
       return { nodes: [...members, ...stores], problem: '' };
     } catch (error) {
-      // A store without PD answers NOKV_INVALID. A store that is down is reported under its own name, not as a problem of PD.
+      // A store without PD answers NOKV_INVALID. A store that is down is reported under its own name, not as a problem
+      // of PD.
       const isAboutPd = !hasCode(error, 'NOKV_INVALID') && !hasCode(error, 'NOKV_IO');
       if (isAboutPd && error instanceof NokvError && error.retryable) problem = error.message;
     }
@@ -296,5 +297,4 @@ async function nodesKnownToPd(
   return { nodes: [], problem };
 }
 
-const messageOf = (error: unknown): string =>
-  error instanceof Error ? error.message : String(error);
+const messageOf = (error: unknown): string => (error instanceof Error ? error.message : String(error));

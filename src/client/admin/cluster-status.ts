@@ -1,4 +1,5 @@
 /** Combines the statuses of a cluster's nodes into a view of its regions and their leaders. Pure. */
+
 import { NokvError } from '../../base/errors.js';
 import { groupBy } from '../../base/group-by.js';
 import { compareStarts } from '../../base/key-range.js';
@@ -24,13 +25,18 @@ export interface ObservedReplica {
 /** One region, with the reports of its replicas. */
 export interface ObservedRegion {
   readonly regionId: number;
-  /** The replica with the most recent range and configuration: the leader, or else the one with the highest applied index. */
+  /**
+   * The replica with the most recent range and configuration: the leader, or else the one with the highest applied
+   * index.
+   */
   readonly best: ObservedReplica;
   /** All replicas whose nodes answer, including uninitialized ones. */
   readonly replicas: readonly ObservedReplica[];
 }
 
-/** The statuses of all nodes at one time. Leaders and ranges are resolved by the routing table of the key-value client. */
+/**
+ * The statuses of all nodes at one time. Leaders and ranges are resolved by the routing table of the key-value client.
+ */
 export class ClusterStatus {
   readonly nodes: Statuses;
   readonly #routes = new Routes();
@@ -55,7 +61,9 @@ export class ClusterStatus {
     return store && status && { node: store.address, storeId, status };
   }
 
-  /** Returns the leader of the highest term that any replica knows, provided that it answers and still claims to lead. */
+  /**
+   * Returns the leader of the highest term that any replica knows, provided that it answers and still claims to lead.
+   */
   leader(regionId: number): ObservedReplica | undefined {
     const replica = this.replica(regionId, this.#routes.leaderOf(regionId).store);
     return replica?.status.role === 'leader' ? replica : undefined;
@@ -106,9 +114,7 @@ export function observedRegions(statuses: Statuses): readonly ObservedRegion[] {
     const best = replicas.reduce((a, b) => (isMoreRecent(b.status, a.status) ? b : a));
     return { regionId, best, replicas };
   });
-  return regions.sort(
-    (a, b) => compareStarts(a.best.status.start, b.best.status.start) || a.regionId - b.regionId,
-  );
+  return regions.sort((a, b) => compareStarts(a.best.status.start, b.best.status.start) || a.regionId - b.regionId);
 }
 
 /** A deposed leader may still report that it leads, so the higher term wins between two leaders. */

@@ -1,4 +1,5 @@
 /** `nokv compact --cluster`: compacts the stores one after another. rpc/messages/compact.ts describes the protocol. */
+
 import { hasCode, NokvError } from '../../base/errors.js';
 import type { UserRange } from '../../base/key-range.js';
 import { formatBytes } from '../../base/text/units.js';
@@ -31,21 +32,21 @@ export interface CompactOptions {
 export interface StoreOutcome extends StoreAddress {
   /** `skipped` is a store of an earlier release. */
   readonly state: 'compacted' | 'skipped' | 'failed';
-  /** Set if the store has reached the end of its run. It has then failed only if it has left out work for lack of space. */
+  /**
+   * Set if the store has reached the end of its run. It has then failed only if it has left out work for lack of space.
+   */
   readonly result?: CompactResult;
   readonly error?: NokvError;
   readonly elapsedMs: number;
 }
 
 /**
- * A store that fails does not keep the others from being compacted. Closing the session stops the work of the current store.
- * @throws NokvError NOKV_NOT_FOUND for an unknown store; NOKV_BUSY if another command compacts one of the stores; NOKV_DENIED; the reason
- * of the signal
+ * A store that fails does not keep the others from being compacted. Closing the session stops the work of the current
+ * store.
+ * @throws NokvError NOKV_NOT_FOUND for an unknown store; NOKV_BUSY if another command compacts one of the stores;
+ * NOKV_DENIED; the reason of the signal
  */
-export function compactStores(
-  session: AdminSession,
-  options: CompactOptions,
-): Promise<StoreOutcome[]> {
+export function compactStores(session: AdminSession, options: CompactOptions): Promise<StoreOutcome[]> {
   const work = new ClusterCompaction(session, options).run();
   return options.signal === undefined ? work : unlessAborted(work, options.signal);
 }
@@ -87,7 +88,10 @@ class ClusterCompaction {
     return outcomes;
   }
 
-  /** Two commands would compact two stores at once, and so slow down a majority. A command that is between two stores is not seen. */
+  /**
+   * Two commands would compact two stores at once, and so slow down a majority. A command that is between two stores is
+   * not seen.
+   */
   async #refuseOtherRuns(stores: readonly StoreAddress[]): Promise<void> {
     const polls = stores.map((store) =>
       this.#send(store, { step: 'poll', runId: this.#runId }, 0).catch((error: unknown) => {
@@ -108,11 +112,7 @@ class ClusterCompaction {
     let beforeBytes: number | undefined;
     for (let starts = 0; starts < STARTS_MAX; starts++) {
       const replicated = await this.#replicatedIndexes(store.storeId);
-      let result = await this.#send(
-        store,
-        { step: 'start', runId, ...range, replicated },
-        RETURN_MS,
-      );
+      let result = await this.#send(store, { step: 'start', runId, ...range, replicated }, RETURN_MS);
       while (result.state !== 'absent' && result.state !== 'busy') {
         beforeBytes ??= result.beforeBytes;
         if (result.state === 'done') return { ...result, beforeBytes };
@@ -126,7 +126,9 @@ class ClusterCompaction {
     });
   }
 
-  /** Only a leader knows how far all replicas are. A region whose leader does not answer is left out, and keeps its log. */
+  /**
+   * Only a leader knows how far all replicas are. A region whose leader does not answer is left out, and keeps its log.
+   */
   async #replicatedIndexes(storeId: number): Promise<ReplicatedIndex[]> {
     const session = this.#session;
     this.#options.signal?.throwIfAborted();
@@ -151,10 +153,7 @@ class ClusterCompaction {
         if (response.failure?.isRetryable === true) throw errorOf(response.failure);
         return response;
       },
-      (error) =>
-        error instanceof NokvError &&
-        !hasCode(error, 'NOKV_REFUSED') &&
-        !hasCode(error, 'NOKV_DENIED'),
+      (error) => error instanceof NokvError && !hasCode(error, 'NOKV_REFUSED') && !hasCode(error, 'NOKV_DENIED'),
     );
     if (result?.kind === 'compact') return result;
     throw errorOf(failure);
@@ -180,7 +179,9 @@ function endingOfError(error: unknown): Ending {
   return isOld ? { state: 'skipped' } : { state: 'failed', error };
 }
 
-/** Returns the stores in the order of their ids, including those that do not answer. @throws NokvError NOKV_NOT_FOUND */
+/**
+ * Returns the stores in the order of their ids, including those that do not answer. @throws NokvError NOKV_NOT_FOUND
+ */
 function selectStores(statuses: Statuses, wanted: number | undefined): StoreAddress[] {
   const listed = answeredNodes(statuses).flatMap(({ status }) => status.stores);
   const ids = new Map(listed.map(({ address, storeId }) => [address, storeId]));

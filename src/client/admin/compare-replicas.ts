@@ -1,24 +1,15 @@
 /**
- * Checks whether the replicas of a region hold the same rows at one snapshot. Each replica hashes its own rows, page by page. The
- * first reachable replica determines where a page ends, and the others hash the same key range, so a mismatch is confined to one
- * page. That page is then searched for the first row that differs.
+ * Checks whether the replicas of a region hold the same rows at one snapshot. Each replica hashes its own rows, page by
+ * page. The first reachable replica determines where a page ends, and the others hash the same key range, so a mismatch
+ * is confined to one page. That page is then searched for the first row that differs.
  */
+
 import { NokvError } from '../../base/errors.js';
 import type { RowRange } from '../../base/key-range.js';
-import {
-  type DigestPage,
-  digestText,
-  type RowTotals,
-  sumOf,
-  sumOfPages,
-} from '../../engine/digest/row-digest.js';
+import { EMPTY_TOTALS, type FamilyTotals, publicFamilyOf } from '../../engine/digest/family-totals.js';
+import { type DigestPage, digestText, type RowTotals, sumOf, sumOfPages } from '../../engine/digest/row-digest.js';
 import { DATA_FAMILIES } from '../../engine/key.js';
 import type { FamilyName } from '../../engine/options.js';
-import {
-  EMPTY_TOTALS,
-  type FamilyTotals,
-  publicFamilyOf,
-} from '../../engine/digest/family-totals.js';
 
 /**
  * Fetches the digest of at most `rowsMax` rows from one replica. @throws (rejects) NokvError if the replica has become
@@ -48,8 +39,9 @@ const ANY_ROWS = Number.MAX_SAFE_INTEGER;
 const NARROWING_PAGE_ROWS = [1024, 32, 1] as const;
 
 /**
- * Returns one digest for each of `replicas`, in order. `onPage` is awaited before each page, with the bytes hashed so far.
- * `settle` is called when a page differs. It returns true if writes in flight may be the cause, and further reads will wait for them.
+ * Returns one digest for each of `replicas`, in order. `onPage` is awaited before each page, with the bytes hashed so
+ * far. `settle` is called when a page differs. It returns true if writes in flight may be the cause, and further reads
+ * will wait for them.
  * @throws NokvError NOKV_CHANGED if the snapshot has become older than the versions that the stores keep
  */
 export async function compareReplicas(
@@ -104,15 +96,10 @@ async function readFromEach(replicas: readonly Replica[], span: RowRange): Promi
 }
 
 /** Reads a page again if it shows a new difference. The first result stands unless all its replicas answer again. */
-async function confirmed(
-  found: PageTotals,
-  span: RowRange,
-  settle: () => Promise<boolean>,
-): Promise<PageTotals> {
+async function confirmed(found: PageTotals, span: RowRange, settle: () => Promise<boolean>): Promise<PageTotals> {
   const [, others] = majorityOf(found);
   try {
-    if (others.every(({ difference }) => difference !== undefined) || !(await settle()))
-      return found;
+    if (others.every(({ difference }) => difference !== undefined) || !(await settle())) return found;
     const again = await readFromEach([...found.keys()], span);
     return again.size === found.size ? again : found;
   } catch (error) {
@@ -121,7 +108,10 @@ async function confirmed(
   }
 }
 
-/** Returns a replica of the largest agreeing group, which in a tie is the earliest group, and all replicas outside that group. */
+/**
+ * Returns a replica of the largest agreeing group, which in a tie is the earliest group, and all replicas outside that
+ * group.
+ */
 function majorityOf(found: PageTotals): [Replica, readonly Replica[]] {
   const groups = new Map<string, Replica[]>();
   for (const [replica, totals] of found) {
@@ -132,12 +122,14 @@ function majorityOf(found: PageTotals): [Replica, readonly Replica[]] {
   return [most[0] as Replica, [...found.keys()].filter((replica) => !most.includes(replica))];
 }
 
-/** Narrows a mismatch to one row of `good` that differs in `other`, or to the gap after that row in which `other` has extra rows. */
+/**
+ * Narrows a mismatch to one row of `good` that differs in `other`, or to the gap after that row in which `other` has
+ * extra rows.
+ */
 async function narrowDifference(good: Replica, other: Replica, whole: RowRange): Promise<RowRange> {
   let span = whole;
   try {
-    for (const rowsMax of NARROWING_PAGE_ROWS)
-      span = await firstDifference(good, other, span, rowsMax);
+    for (const rowsMax of NARROWING_PAGE_ROWS) span = await firstDifference(good, other, span, rowsMax);
   } catch (error) {
     // A replica has become unreachable. The range found so far is still correct, only wider.
     if (!(error instanceof NokvError)) throw error;
@@ -145,12 +137,7 @@ async function narrowDifference(good: Replica, other: Replica, whole: RowRange):
   return span;
 }
 
-async function firstDifference(
-  good: Replica,
-  other: Replica,
-  span: RowRange,
-  rowsMax: number,
-): Promise<RowRange> {
+async function firstDifference(good: Replica, other: Replica, span: RowRange, rowsMax: number): Promise<RowRange> {
   for (let { start } = span; ;) {
     const { totals, next } = await readPage(good, { ...span, start }, rowsMax);
     const part = { ...span, start, end: next ?? span.end };

@@ -1,8 +1,10 @@
 /**
- * Adds, removes or replaces a replica of a region. To add one, the operation creates an uninitialized peer on the new store and sends
- * the configuration change to the leader. The leader adds the peer as a learner, sends it a Raft snapshot and promotes it, even if
- * the caller goes away. The operation polls the leader until the configuration is the requested one.
+ * Adds, removes or replaces a replica of a region. To add one, the operation creates an uninitialized peer on the new
+ * store and sends the configuration change to the leader. The leader adds the peer as a learner, sends it a Raft
+ * snapshot and promotes it, even if the caller goes away. The operation polls the leader until the configuration is the
+ * requested one.
  */
+
 import { hasCode, NokvError } from '../../base/errors.js';
 import { causeClause } from '../../base/text/one-statement.js';
 import type { ChangePeerCall } from '../../rpc/messages/admin.js';
@@ -13,7 +15,10 @@ import { type CopyProgress, CopyWait, STALL_MS } from './copy-wait.js';
 import { callPd, LIST_STORES } from './stores.js';
 
 const POLL_MS = 500;
-/** The operation tries for at least this long to submit the change, even if the caller does not want to wait for its completion. */
+/**
+ * The operation tries for at least this long to submit the change, even if the caller does not want to wait for its
+ * completion.
+ */
 const SUBMIT_TIMEOUT_MS = 10_000;
 const CONTINUES_HINT =
   'The change goes on in the cluster. Run the command again without --wait to wait as long as the copy advances';
@@ -24,7 +29,10 @@ const STALLED_HINT =
 export interface PeerChange {
   readonly region: number;
   readonly store: number;
-  /** How long to wait for the change to complete, in milliseconds. Undefined waits for an addition as long as its copy advances. */
+  /**
+   * How long to wait for the change to complete, in milliseconds. Undefined waits for an addition as long as its copy
+   * advances.
+   */
   readonly wait: number | undefined;
   /** The address of the added store. Default: the address that the cluster knows. */
   readonly addr?: string | undefined;
@@ -49,8 +57,9 @@ export interface PeerChangeResult {
 type Submitted = 'no' | 'maybe' | 'yes';
 
 /**
- * The request may be sent several times. That is harmless: it names the desired state of one store, and it is sent only while a
- * confirmed leader reports a different state. @throws NokvError NOKV_INVALID, NOKV_NOT_FOUND, NOKV_TIMEOUT; the reason of `signal`
+ * The request may be sent several times. That is harmless: it names the desired state of one store, and it is sent only
+ * while a confirmed leader reports a different state. @throws NokvError NOKV_INVALID, NOKV_NOT_FOUND, NOKV_TIMEOUT; the
+ * reason of `signal`
  */
 export async function changePeers(
   session: AdminSession,
@@ -90,10 +99,13 @@ export async function changePeers(
         failure = error instanceof Error ? error.message : '';
         copy?.recordFault(causeClause(failure));
       }
-    } else if (cluster !== undefined) copy?.observe(cluster, undefined);
+    } else if (cluster !== undefined) {
+      copy?.observe(cluster, undefined);
+    }
     const poller = submitted === 'yes' ? completion : submission;
-    if (copy !== undefined && (waitMs === undefined ? copy.isStalled : poller.isOver))
+    if (copy !== undefined && (waitMs === undefined ? copy.isStalled : poller.isOver)) {
       throw incomplete(copy.reason, copy.isStalled ? STALLED_HINT : CONTINUES_HINT);
+    }
     if (poller.isOver) {
       const why = submitted === 'yes' ? replicaProblem(cluster, change) : failure;
       throw incomplete(why, 'Check the region with nokv regions');
@@ -124,13 +136,17 @@ async function pollStatus(
 const incomplete = (why: string, hint: string): NokvError =>
   new NokvError('NOKV_TIMEOUT', `The configuration change has not completed: ${why}`, { hint });
 
-/** Decides what to do next. `role` is the store's role according to the leader, or undefined if the store has no peer there. */
+/**
+ * Decides what to do next. `role` is the store's role according to the leader, or undefined if the store has no peer
+ * there.
+ */
 export function nextStep(
   isAdded: boolean,
   role: Member['role'] | undefined,
   submitted: Submitted,
 ): 'send' | 'wait' | 'done' {
-  // If the state was the desired one from the start, the request is still sent, so that the leader explains why it is pointless.
+  // If the state was the desired one from the start, the request is still sent, so that the leader explains why it is
+  // pointless.
   if (role === (isAdded ? 'voter' : undefined)) return submitted === 'no' ? 'send' : 'done';
   // The learner is catching up. An earlier, interrupted command may have added it.
   if (isAdded && role === 'learner') return 'wait';
@@ -154,14 +170,10 @@ function removalOf(storeId: number): ChangePeerCall {
 }
 
 /**
- * Returns the address of a running store according to PD, or '' if PD is absent, is unreachable or knows no such store. The other
- * stores do not know a store that has never held a replica.
+ * Returns the address of a running store according to PD, or '' if PD is absent, is unreachable or knows no such store.
+ * The other stores do not know a store that has never held a replica.
  */
-async function addressFromPd(
-  session: AdminSession,
-  cluster: ClusterStatus,
-  storeId: number,
-): Promise<string> {
+async function addressFromPd(session: AdminSession, cluster: ClusterStatus, storeId: number): Promise<string> {
   const relays = answeredNodes(cluster.nodes).map(({ address }) => address);
   try {
     const { stores } = await callPd(session, relays, LIST_STORES, 0);
@@ -182,7 +194,10 @@ export function plainStore(storeId: number): NokvError {
   });
 }
 
-/** Creates the peer on the new store, and returns the request that adds it. @throws NokvError NOKV_INVALID; as `createPeer` */
+/**
+ * Creates the peer on the new store, and returns the request that adds it. @throws NokvError NOKV_INVALID; as
+ * `createPeer`
+ */
 async function prepareAddition(
   session: AdminSession,
   cluster: ClusterStatus,
@@ -190,22 +205,15 @@ async function prepareAddition(
 ): Promise<ChangePeerCall> {
   const known = cluster.store(storeId)?.address;
   // The request carries an address only if the leader may not know it.
-  const announced =
-    addr === '' && known === undefined ? await addressFromPd(session, cluster, storeId) : addr;
+  const announced = addr === '' && known === undefined ? await addressFromPd(session, cluster, storeId) : addr;
   const address = announced === '' ? known : announced;
   if (address === undefined) {
-    throw new NokvError(
-      'NOKV_INVALID',
-      `Cannot add store ${storeId}: it does not answer at any known address`,
-      {
-        hint: 'Start it with serve --join, and give its address with --addr HOST:PORT',
-      },
-    );
+    throw new NokvError('NOKV_INVALID', `Cannot add store ${storeId}: it does not answer at any known address`, {
+      hint: 'Start it with serve --join, and give its address with --addr HOST:PORT',
+    });
   }
-  const isGuarded =
-    keepsEncrypted === true && [...cluster.nodes.values()].some((status) => status?.isEncrypted);
-  if (isGuarded && (await session.nodeStatus(address)).isEncrypted !== true)
-    throw plainStore(storeId);
+  const isGuarded = keepsEncrypted === true && [...cluster.nodes.values()].some((status) => status?.isEncrypted);
+  if (isGuarded && (await session.nodeStatus(address)).isEncrypted !== true) throw plainStore(storeId);
   // A store that has not joined yet reports an empty cluster id.
   const ids = [...cluster.nodes.values()].map((status) => status?.clusterId ?? '');
   const clusterId = ids.find((id) => id !== '') ?? '';

@@ -1,9 +1,11 @@
 /**
  * Follows a new replica from the statuses of the stores, while it receives its Raft snapshot and catches up.
  *
- * The copy has stalled when it has not advanced for STALL_MS, and a known fault has lasted that long. Without a fault it gets a further
- * allowance by its size, because some phases have no byte count, and stores of older releases report none at all.
+ * The copy has stalled when it has not advanced for STALL_MS, and a known fault has lasted that long. Without a fault
+ * it gets a further allowance by its size, because some phases have no byte count, and stores of older releases report
+ * none at all.
  */
+
 import type { Clock } from '../../base/env.js';
 import { formatCountOf, formatDuration } from '../../base/text/units.js';
 import { snapshotText, unreportedText } from '../../rpc/messages/snapshot-text.js';
@@ -52,9 +54,7 @@ export class CopyWait {
 
   get isStalled(): boolean {
     const nowMs = this.#clock.monotonicMs();
-    return (
-      nowMs - this.#soundMs > STALL_MS || nowMs - this.#advancedMs > STALL_MS + this.#allowanceMs
-    );
+    return nowMs - this.#soundMs > STALL_MS || nowMs - this.#advancedMs > STALL_MS + this.#allowanceMs;
   }
 
   /** Says why the replica is not complete yet. */
@@ -79,7 +79,9 @@ export class CopyWait {
       isAdvancing = this.#watch.advances(own, all);
       this.#text = snapshotText(own);
       this.#allowanceMs = allowanceMsOf(own.totalBytes);
-    } else if (leader !== undefined) isAdvancing = this.#observeLeader(cluster, leader, all);
+    } else if (leader !== undefined) {
+      isAdvancing = this.#observeLeader(cluster, leader, all);
+    }
     this.#fault = isAdvancing ? '' : this.#faultOf(cluster, leader, own);
     const nowMs = this.#clock.monotonicMs();
     if (isAdvancing) this.#advancedMs = nowMs;
@@ -87,11 +89,7 @@ export class CopyWait {
   }
 
   /** Handles the times before and after a reported snapshot. Returns true if the replica has advanced. */
-  #observeLeader(
-    cluster: ClusterStatus,
-    leader: ObservedReplica,
-    all: readonly SnapshotStatus[],
-  ): boolean {
+  #observeLeader(cluster: ClusterStatus, leader: ObservedReplica, all: readonly SnapshotStatus[]): boolean {
     const { progress, committed, bytes } = leader.status;
     const match = progress.find(({ storeId }) => storeId === this.#storeId)?.match ?? 0;
     if (match === 0) {
@@ -99,9 +97,7 @@ export class CopyWait {
       this.#text = isReported ? 'waiting for the leader to send it' : unreportedText(bytes);
       this.#allowanceMs = allowanceMsOf(bytes);
       // A busy store lists only the first of its snapshots.
-      const isQueued = all.some(
-        (one) => one.fromStore === leader.storeId && one.bytesPerSecond > 0,
-      );
+      const isQueued = all.some((one) => one.fromStore === leader.storeId && one.bytesPerSecond > 0);
       return isQueued && isAnswering(leader, this.#storeId) && !this.#watch.isLooping;
     }
     const lag = Math.max(0, committed - match);
@@ -115,20 +111,16 @@ export class CopyWait {
     return isAdvancing;
   }
 
-  #faultOf(
-    cluster: ClusterStatus,
-    leader: ObservedReplica | undefined,
-    own: SnapshotStatus | undefined,
-  ): string {
+  #faultOf(cluster: ClusterStatus, leader: ObservedReplica | undefined, own: SnapshotStatus | undefined): string {
     const store = `store ${this.#storeId}`;
     if (cluster.store(this.#storeId) === undefined) return `${store} does not answer`;
     if (leader === undefined) return 'the region has no leader';
-    // A replica reports an earlier failure until it has installed a snapshot, and does not answer its leader while it does so.
+    // A replica reports an earlier failure until it has installed a snapshot, and does not answer its leader while it
+    // does so.
     if (own?.phase === 'installing' && !this.#watch.isLooping) return '';
     const problem = cluster.replica(this.#regionId, this.#storeId)?.status.problem ?? '';
     if (problem !== '') return `${store}: ${problem}`;
-    if (own !== undefined && own.problem !== '')
-      return `store ${own.fromStore} cannot send it: ${own.problem}`;
+    if (own !== undefined && own.problem !== '') return `store ${own.fromStore} cannot send it: ${own.problem}`;
     if (this.#watch.isLooping) return 'it starts over again and again';
     const isCutOff = reportsSnapshots(cluster, leader) && !isAnswering(leader, this.#storeId);
     return isCutOff ? `${store} does not answer the leader, store ${leader.storeId}` : '';

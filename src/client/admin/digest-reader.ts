@@ -1,7 +1,8 @@
 /**
- * The requests of `nokv regions verify` (digest-regions.ts): snapshots from the leaders, and digest pages from the replicas. The reader
- * waits for elections and restarts, and follows replicas to stores that have joined meanwhile.
+ * The requests of `nokv regions verify` (digest-regions.ts): snapshots from the leaders, and digest pages from the
+ * replicas. The reader waits for elections and restarts, and follows replicas to stores that have joined meanwhile.
  */
+
 import type { Clock } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { readableKey } from '../../base/text/escaped-text.js';
@@ -46,9 +47,10 @@ const STATUS_AGE_MS_MAX = 1_000;
 const NO_ANSWER = { code: 'NOKV_UNHEALTHY', message: 'does not answer', hint: '' } as const;
 
 /**
- * Returns the version at which the replicas are read. Migrated rows keep the versions of the embedded database, and some of those exceed
- * the version of a snapshot until the region has written. The read therefore uses the highest version below the snapshot's time. A write in
- * flight can get a lower version than that, and the replicas apply it at different times, so a difference has to be confirmed.
+ * Returns the version at which the replicas are read. Migrated rows keep the versions of the embedded database, and
+ * some of those exceed the version of a snapshot until the region has written. The read therefore uses the highest
+ * version below the snapshot's time. A write in flight can get a lower version than that, and the replicas apply it at
+ * different times, so a difference has to be confirmed.
  */
 function versionOf({ version, timeMs }: ReadSnapshot): number {
   return Math.max(version, timestampOf(timeMs) - 1);
@@ -112,7 +114,8 @@ export class DigestReader {
       const snapshot = leader && (await this.#snapshotFrom(leader));
       if (snapshot !== undefined) return snapshot;
       this.#cluster = undefined;
-      // A request to a silent node may take a whole timeout, so silent nodes are probed only after fresh statuses have failed.
+      // A request to a silent node may take a whole timeout, so silent nodes are probed only after fresh statuses have
+      // failed.
       if (!isCached) await this.#probe([...this.#silent]);
     }
     throw noLeader(key, regionId);
@@ -126,7 +129,8 @@ export class DigestReader {
     // The status is fetched after the read, so its applied index covers every write in the snapshot.
     const leader = await this.#nodeStatus(node);
     const region = leader?.regions.find((one) => one.regionId === regionId);
-    // With another epoch version, the region may have lost the wanted key, or gained keys that the snapshot does not cover.
+    // With another epoch version, the region may have lost the wanted key, or gained keys that the snapshot does not
+    // cover.
     if (leader === undefined || region?.rangeVersion !== rangeVersion) return undefined;
     const isSameLeader = region.role === 'leader' && region.term === response.term;
     if (!isSameLeader) return undefined;
@@ -164,12 +168,13 @@ export class DigestReader {
   }
 
   /**
-   * Checks that a replica which has failed is still a member of its region, by statuses that are younger than `ageMs`. Only a later epoch
-   * at the leader proves the contrary. @throws NokvError NOKV_EPOCH
+   * Checks that a replica which has failed is still a member of its region, by statuses that are younger than `ageMs`.
+   * Only a later epoch at the leader proves the contrary. @throws NokvError NOKV_EPOCH
    */
   async #mustBeMember(storeId: number, region: RegionStatus, ageMs: number): Promise<void> {
-    if (this.#cluster === undefined || this.#clock.monotonicMs() - this.#clusterMs >= ageMs)
+    if (this.#cluster === undefined || this.#clock.monotonicMs() - this.#clusterMs >= ageMs) {
       this.#cluster = await this.#clusterStatus();
+    }
     const now = this.#cluster.leaderOfKey(region.start)?.status;
     if (now === undefined || now.rangeVersion < region.rangeVersion) return;
     const hasLeft = now.memberVersion > region.memberVersion && !hasMemberOn(now, storeId);
@@ -183,7 +188,8 @@ export class DigestReader {
 
   /**
    * Reads one page from a replica, and waits if the replica lags or restarts. `timeMs` is the cluster time for expiry.
-   * @throws NokvError NOKV_EPOCH if the region has been split or merged, or the replica has moved; the failure of the replica
+   * @throws NokvError NOKV_EPOCH if the region has been split or merged, or the replica has moved; the failure of the
+   * replica
    */
   async page(
     { node, storeId }: { readonly node: string; readonly storeId: number },
@@ -205,8 +211,7 @@ export class DigestReader {
     }
     const { code, message, hint } = response?.failure ?? NO_ANSWER;
     // A store of release 880dfc0 refuses the families that it does not know. It has no rows in them.
-    if (code === 'NOKV_INVALID' && COLLECTION_FAMILIES.includes(family))
-      return { totals: NO_ROWS, next: undefined };
+    if (code === 'NOKV_INVALID' && COLLECTION_FAMILIES.includes(family)) return { totals: NO_ROWS, next: undefined };
     // A store that has never answered fails in each of its regions at once, so those regions share the statuses.
     await this.#mustBeMember(storeId, region, this.#reachable.has(node) ? 0 : STATUS_AGE_MS_MAX);
     throw new NokvError(code, message, { hint });

@@ -1,19 +1,22 @@
 /**
- * Computes and compares the digests of all replicas of a cluster, for `nokv regions verify`. Each region is read at a snapshot that
- * includes every acknowledged write. Each store hashes its own rows, so no rows cross the network.
+ * Computes and compares the digests of all replicas of a cluster, for `nokv regions verify`. Each region is read at a
+ * snapshot that includes every acknowledged write. Each store hashes its own rows, so no rows cross the network.
  *
- * The regions are found by walking the key space, so that each key is covered exactly once. A list of the reported regions would omit a
- * region whose stores do not answer, and would include regions that a merge or a recovery has replaced. If a region is
- * split or merged before its comparison ends, or one of its replicas moves, only its keys are compared again, at their first version.
+ * The regions are found by walking the key space, so that each key is covered exactly once. A list of the reported
+ * regions would omit a region whose stores do not answer, and would include regions that a merge or a recovery has
+ * replaced. If a region is split or merged before its comparison ends, or one of its replicas moves, only its keys are
+ * compared again, at their first version.
  *
- * Stores keep old versions for the history window. A region that takes longer continues at a newer snapshot. Its replicas are still
- * comparable, because all of them read each page at the same snapshot, but the digests no longer describe one state of the data.
+ * Stores keep old versions for the history window. A region that takes longer continues at a newer snapshot. Its
+ * replicas are still comparable, because all of them read each page at the same snapshot, but the digests no longer
+ * describe one state of the data.
  */
-import { unlessAborted } from '../../base/time/aborted.js';
+
 import type { Clock } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { FIRST_KEY, overlaps } from '../../base/key-range.js';
 import { rowName } from '../../base/rows/row-name.js';
+import { unlessAborted } from '../../base/time/aborted.js';
 import { addFamilies, type FamilyTotals, EMPTY_TOTALS } from '../../engine/digest/family-totals.js';
 import type { RegionStatus } from '../../rpc/messages/status.js';
 import type { AdminSession } from './admin-session.js';
@@ -40,7 +43,10 @@ export interface NodeDigest extends ReplicaDigest {
 export interface ClusterDigest {
   /** The digests cover the rows that have not expired at this wall time, in milliseconds. */
   readonly asOf: number;
-  /** False if a region took so long that it had to continue at a newer snapshot. Writes in flight at the start may count either way. */
+  /**
+   * False if a region took so long that it had to continue at a newer snapshot. Writes in flight at the start may count
+   * either way.
+   */
   readonly isOneSnapshot: boolean;
   /** The sum over one healthy replica of each region. Undefined if some region has no healthy replica. */
   readonly families: FamilyTotals | undefined;
@@ -66,10 +72,7 @@ interface ComparedRegion extends Pick<ClusterDigest, 'replicas' | 'isOneSnapshot
 const SNAPSHOT_AGE_MS_MAX = 420_000;
 
 /** @throws as `digestRegions`; the reason of `signal` */
-export async function digestCluster(
-  session: AdminSession,
-  options: DigestOptions,
-): Promise<ClusterDigest> {
+export async function digestCluster(session: AdminSession, options: DigestOptions): Promise<ClusterDigest> {
   const { signal = new AbortController().signal } = options;
   const send: DigestNodes['send'] = (node, call, request) =>
     unlessAborted(session.send(node, call, request), signal).catch((error: unknown) => {
@@ -83,20 +86,16 @@ export async function digestCluster(
 }
 
 /**
- * @throws NokvError NOKV_TIMEOUT if some keys have no leader; NOKV_CHANGED if `asOf` is older than the versions that the stores keep;
- * NOKV_EPOCH if the region of some key changes during each of several attempts
+ * @throws NokvError NOKV_TIMEOUT if some keys have no leader; NOKV_CHANGED if `asOf` is older than the versions that
+ * the stores keep; NOKV_EPOCH if the region of some key changes during each of several attempts
  */
-export async function digestRegions(
-  clock: Clock,
-  nodes: DigestNodes,
-  options: DigestOptions,
-): Promise<ClusterDigest> {
+export async function digestRegions(clock: Clock, nodes: DigestNodes, options: DigestOptions): Promise<ClusterDigest> {
   const reader = new DigestReader(clock, nodes);
   const snapshots = await walkRegions((key) => reader.snapshotOfKey(key));
-  // Digest calls take cluster time. Converting it here gives every replica the same time, even one that has not received the offset yet.
+  // Digest calls take cluster time. Converting it here gives every replica the same time, even one that has not
+  // received the offset yet.
   const offsetMs = Math.max(0, ...snapshots.map(({ leader }) => leader.clock?.offsetMs ?? 0));
-  const asOf =
-    options.asOf ?? Math.max(clock.nowMs(), ...snapshots.map(({ at }) => at.timeMs - offsetMs));
+  const asOf = options.asOf ?? Math.max(clock.nowMs(), ...snapshots.map(({ at }) => at.timeMs - offsetMs));
   const clusterMs = Math.min(asOf + offsetMs, Number.MAX_SAFE_INTEGER);
   let bytes = 0;
   const onBytes = (more: number): void => options.onProgress?.((bytes += more));
@@ -152,7 +151,8 @@ async function compareRegion(
   const includeWritesInFlight = async (): Promise<boolean> => {
     const later = await reader.laterSnapshot(first);
     if (later.at.version <= snapshot.at.version) return false;
-    // The replicas must reach the later applied index. The version does not rise, so that no later write can hide a difference.
+    // The replicas must reach the later applied index. The version does not rise, so that no later write can hide a
+    // difference.
     const version = Math.min(snapshot.version, later.at.version);
     snapshot = { ...later, version, takenMs: snapshot.takenMs };
     return true;
@@ -173,10 +173,7 @@ function totalsOf(compared: readonly ComparedRegion[]): FamilyTotals | undefined
 }
 
 /** Lists the replicas of a region, with the leader first. */
-function replicasOf({
-  region,
-  leader,
-}: RegionSnapshot): readonly Pick<NodeDigest, 'region' | 'storeId' | 'node'>[] {
+function replicasOf({ region, leader }: RegionSnapshot): readonly Pick<NodeDigest, 'region' | 'storeId' | 'node'>[] {
   const addresses = new Map(leader.stores.map((store) => [store.storeId, store.address]));
   const ids = region.members.map(({ storeId }) => storeId).sort((a, b) => a - b);
   return [leader.storeId, ...ids.filter((id) => id !== leader.storeId)].map((storeId) => {

@@ -1,4 +1,5 @@
 /** Starts the drain of a store, and follows it through PD's list of stores and operators. */
+
 import { NokvError } from '../../base/errors.js';
 import { formatCountOf } from '../../base/text/units.js';
 import type { ReportedOperator, ReportedStore, StoresReport } from '../../rpc/messages/pd.js';
@@ -56,23 +57,16 @@ export async function waitUntilDrained(
   const poller = session.poll(waitMs, POLL_MS);
   for (;;) {
     signal.throwIfAborted();
-    const progress = drainProgressOf(
-      await callPd(session, session.addresses, LIST_STORES),
-      storeId,
-    );
+    const progress = drainProgressOf(await callPd(session, session.addresses, LIST_STORES), storeId);
     const { store, move, refusals, failures } = progress;
     if (store.replicas === 0) return store;
     onProgress(progress);
     if (poller.isOver) {
       const why = refusals[0] ?? failures[0] ?? move;
       const left = formatCountOf(store.replicas, 'replica');
-      throw new NokvError(
-        'NOKV_TIMEOUT',
-        `Store ${storeId} still has ${left}${why && `: ${why}`}`,
-        {
-          hint: 'The drain continues in the background: see nokv pd operators',
-        },
-      );
+      throw new NokvError('NOKV_TIMEOUT', `Store ${storeId} still has ${left}${why && `: ${why}`}`, {
+        hint: 'The drain continues in the background: see nokv pd operators',
+      });
     }
     await poller.sleep();
   }
@@ -80,17 +74,13 @@ export async function waitUntilDrained(
 
 const hasEnded = ({ state }: ReportedOperator): boolean => state === 'done' || state === 'failed';
 
-function drainProgressOf(
-  { stores, operators, snapshots = [] }: StoresReport,
-  storeId: number,
-): DrainProgress {
+function drainProgressOf({ stores, operators, snapshots = [] }: StoresReport, storeId: number): DrainProgress {
   const store = stores.find((one) => one.storeId === storeId) ?? removedStore(storeId);
   const own = operators.filter(({ from }) => from === storeId);
   const moves = own.filter(({ state, kind }) => state === 'running' && kind === 'move');
   const copies = moves.flatMap(({ regionId, to }) => findSnapshot(snapshots, regionId, to) ?? []);
   const [[copy], [first]] = [copies.sort(byProgress), moves];
-  const unreported =
-    first === undefined ? '' : `region ${first.regionId} moves to store ${first.to}`;
+  const unreported = first === undefined ? '' : `region ${first.regionId} moves to store ${first.to}`;
   // The refusal for a region without a leader names no store. It may be the cause if PD does nothing else for this one.
   const leaderless = operators.filter(({ kind, from }) => kind === 'lead' && from === 0);
   const refused = (own.every(hasEnded) ? leaderless : own).filter((one) => one.state === 'refused');

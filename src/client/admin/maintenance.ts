@@ -1,4 +1,5 @@
 /** Rare maintenance operations: `nokv stores realign-time` and `nokv regions drop-history`. */
+
 import { NokvError } from '../../base/errors.js';
 import type { NodeStatus } from '../../rpc/messages/status.js';
 import { type AdminSession, isTemporaryRefusal } from './admin-session.js';
@@ -17,7 +18,8 @@ export interface Realignment {
 
 /**
  * Makes the cluster accept that its time is ahead of the wall clocks, by recording the difference as an offset
- * (docs/operations/time.md). The request goes to every store that answers, and the other stores learn the offset from those.
+ * (docs/operations/time.md). The request goes to every store that answers, and the other stores learn the offset from
+ * those.
  * @throws NokvError NOKV_REFUSED if no store with replicas answers; the refusal of a store
  */
 export async function realignTime(session: AdminSession): Promise<Realignment> {
@@ -43,8 +45,8 @@ export async function realignTime(session: AdminSession): Promise<Realignment> {
 const offsetOf = ({ clock }: NodeStatus): number => clock?.offsetMs ?? 0;
 
 /**
- * Allows a region to discard the old versions that an application wrote before its database was migrated. Resolves when the leader
- * reports the change. Returns false if the region kept no such versions. @throws NokvError NOKV_TIMEOUT
+ * Allows a region to discard the old versions that an application wrote before its database was migrated. Resolves when
+ * the leader reports the change. Returns false if the region kept no such versions. @throws NokvError NOKV_TIMEOUT
  */
 export async function dropHistory(session: AdminSession, regionId: number): Promise<boolean> {
   const poller = session.poll(DROP_TIMEOUT_MS, DROP_POLL_MS);
@@ -52,10 +54,9 @@ export async function dropHistory(session: AdminSession, regionId: number): Prom
     const leader = (await session.clusterStatus()).leader(regionId);
     if (leader !== undefined) {
       if (!leader.status.keepsHistory) return isSent;
-      // The command is idempotent. If it fails, for example because the leader has changed, the next round sends it again.
-      await session
-        .command(leader.node, { kind: 'drop-history' }, { regionId })
-        .catch(() => undefined);
+      // The command is idempotent. If it fails, for example because the leader has changed, the next round sends it
+      // again.
+      await session.command(leader.node, { kind: 'drop-history' }, { regionId }).catch(() => undefined);
       isSent = true;
     }
     if (poller.isOver) {

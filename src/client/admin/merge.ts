@@ -1,16 +1,13 @@
 /**
- * Merges a source region into an adjacent target region, for `nokv regions merge` and for PD's scheduler. The operation only starts
- * the merge and watches it. The stores commit it or roll it back by themselves, whatever happens to the caller.
+ * Merges a source region into an adjacent target region, for `nokv regions merge` and for PD's scheduler. The operation
+ * only starts the merge and watches it. The stores commit it or roll it back by themselves, whatever happens to the
+ * caller.
  */
+
 import { hasCode, NokvError } from '../../base/errors.js';
 import { containsRange } from '../../base/key-range.js';
 import { type AdminSession, isStaleRoute, isTemporaryRefusal } from './admin-session.js';
-import {
-  type ClusterStatus,
-  type ObservedRegion,
-  observedRegions,
-  type ObservedReplica,
-} from './cluster-status.js';
+import { type ClusterStatus, type ObservedRegion, observedRegions, type ObservedReplica } from './cluster-status.js';
 
 export interface MergeResult {
   /** The source, which no longer exists. */
@@ -20,7 +17,10 @@ export interface MergeResult {
 }
 
 export interface MergeOptions {
-  /** Does not wait for a busy region. PD's scheduler sets this, because it must confirm its leadership before it tries again. */
+  /**
+   * Does not wait for a busy region. PD's scheduler sets this, because it must confirm its leadership before it tries
+   * again.
+   */
   readonly failsIfBusy?: boolean;
 }
 
@@ -35,8 +35,9 @@ const POLL_MS = 50;
 
 /**
  * If `into` is 0, the target is a neighbour on the same stores. A merge whose response is lost is not sent again.
- * @throws NokvError NOKV_NOT_FOUND; NOKV_REFUSED if the regions cannot be merged; NOKV_IO if one of their stores is down; NOKV_BUSY if
- * a region stays busy or the stores rolled the merge back; NOKV_TIMEOUT if its outcome is still unknown
+ * @throws NokvError NOKV_NOT_FOUND; NOKV_REFUSED if the regions cannot be merged; NOKV_IO if one of their stores is
+ * down; NOKV_BUSY if a region stays busy or the stores rolled the merge back; NOKV_TIMEOUT if its outcome is still
+ * unknown
  */
 export async function mergeRegions(
   session: AdminSession,
@@ -68,10 +69,7 @@ export async function mergeRegions(
   throw new NokvError('NOKV_TIMEOUT', message, { hint: 'Check the regions with nokv regions' });
 }
 
-function outcomeOf(
-  cluster: ClusterStatus,
-  pair: MergePair,
-): 'committed' | 'rolled-back' | 'pending' {
+function outcomeOf(cluster: ClusterStatus, pair: MergePair): 'committed' | 'rolled-back' | 'pending' {
   const before = pair.source.status;
   const target = cluster.leader(pair.target.status.regionId);
   if (target !== undefined && containsRange(target.status, before)) return 'committed';
@@ -84,8 +82,7 @@ function outcomeOf(
 function choosePair(cluster: ClusterStatus, region: number, into: number): MergePair {
   const regions = observedRegions(cluster.nodes).filter(({ best }) => best.status.rangeVersion > 0);
   const index = regions.findIndex(({ regionId }) => regionId === region);
-  if (index < 0)
-    throw new NokvError('NOKV_NOT_FOUND', `Cannot merge: there is no region ${region}`);
+  if (index < 0) throw new NokvError('NOKV_NOT_FOUND', `Cannot merge: there is no region ${region}`);
   const source = requireLeader(cluster, region);
   const sourceStores = storeList(source);
   const neighbours = [regions[index - 1], regions[index + 1]].filter((one) => one !== undefined);
@@ -107,7 +104,10 @@ function choosePair(cluster: ClusterStatus, region: number, into: number): Merge
   });
 }
 
-/** Returns the subcommand that brings two regions on different stores one step closer. It never lowers a number of replicas. */
+/**
+ * Returns the subcommand that brings two regions on different stores one step closer. It never lowers a number of
+ * replicas.
+ */
 function nextMove(source: ObservedReplica, target: ObservedReplica): string {
   const onlyIn = (one: ObservedReplica, other: ObservedReplica): number | undefined =>
     storeIds(one).find((id) => !storeIds(other).includes(id));
@@ -132,8 +132,9 @@ const storeIds = ({ status }: ObservedReplica): number[] =>
 const storeList = (replica: ObservedReplica): string => storeIds(replica).join(', ');
 
 /**
- * Probes every store of the regions, and then sends the merge to the source's leader. The probe is a merge without a target, which
- * does nothing. A store that is too old for merges rejects it; such a store would halt at the first merge entry in its Raft log.
+ * Probes every store of the regions, and then sends the merge to the source's leader. The probe is a merge without a
+ * target, which does nothing. A store that is too old for merges rejects it; such a store would halt at the first merge
+ * entry in its Raft log.
  */
 async function submitMerge(
   session: AdminSession,

@@ -1,10 +1,11 @@
 /**
- * Probes whether the regions of a cluster can be read and written. A status only shows what a store believes, and a leader with a
- * stuck disk or frozen followers may believe that all is well.
+ * Probes whether the regions of a cluster can be read and written. A status only shows what a store believes, and a
+ * leader with a stuck disk or frozen followers may believe that all is well.
  *
- * The read probe is a get without keys, which the leader answers after a ReadIndex. The write probe is a write without operations,
- * which the leader commits and applies as a Raft entry without rows. Every release understands both.
+ * The read probe is a get without keys, which the leader answers after a ReadIndex. The write probe is a write without
+ * operations, which the leader commits and applies as a Raft entry without rows. Every release understands both.
  */
+
 import { NokvError } from '../../base/errors.js';
 import { groupBy } from '../../base/group-by.js';
 import { FAMILY_DEFAULT } from '../../engine/key.js';
@@ -44,11 +45,7 @@ export async function probeRegions(
   return failures;
 }
 
-async function probeStore(
-  session: AdminSession,
-  queue: ProbeTarget[],
-  failures: Map<number, string>,
-): Promise<void> {
+async function probeStore(session: AdminSession, queue: ProbeTarget[], failures: Map<number, string>): Promise<void> {
   let timeouts = 0;
   const work = async (): Promise<void> => {
     for (let target = queue.pop(); target !== undefined; target = queue.pop()) {
@@ -60,10 +57,7 @@ async function probeStore(
       const failure = await probeRegion(session, target);
       timeouts = failure?.error.code === 'NOKV_TIMEOUT' ? timeouts + 1 : 0;
       if (failure === undefined) continue;
-      failures.set(
-        status.regionId,
-        `cannot be ${failure.step} at store ${storeId}: ${failure.error.message}`,
-      );
+      failures.set(status.regionId, `cannot be ${failure.step} at store ${storeId}: ${failure.error.message}`);
     }
   };
   await Promise.all(Array.from({ length: PROBES_PER_STORE }, work));

@@ -1,11 +1,7 @@
 /** Classifies the health of each replica of a region, from the statuses of the nodes that answer. Pure. */
+
 import type { Member, RegionStatus } from '../../rpc/messages/status.js';
-import {
-  answeredNodes,
-  type ObservedRegion,
-  type ObservedReplica,
-  type Statuses,
-} from './cluster-status.js';
+import { answeredNodes, type ObservedRegion, type ObservedReplica, type Statuses } from './cluster-status.js';
 
 /** How many entries a replica may lag under write load before it counts as behind. */
 export const LAG_MAX = 100;
@@ -33,7 +29,9 @@ export interface ReplicaHealth {
   readonly problem: string;
 }
 
-/** Returns the address of each store by its id. An address at which the store has answered wins over an advertised one. */
+/**
+ * Returns the address of each store by its id. An address at which the store has answered wins over an advertised one.
+ */
 export function addressesOf(statuses: Statuses): ReadonlyMap<number, string> {
   const nodes = answeredNodes(statuses);
   const advertised = nodes.flatMap(({ status }) => status.stores);
@@ -55,10 +53,7 @@ export function replicaHealthOf(
       storeId,
       address: addresses.get(storeId) ?? '',
       isVoter: role === 'voter',
-      condition:
-        own === undefined
-          ? conditionIfMissing(storeId, answering)
-          : conditionOf(own.status, applied),
+      condition: own === undefined ? conditionIfMissing(storeId, answering) : conditionOf(own.status, applied),
       behind: own === undefined ? 0 : applied - own.status.applied,
       problem: own?.status.problem ?? '',
     };
@@ -85,10 +80,7 @@ export const answeringStores = (statuses: Statuses): ReadonlySet<number> =>
 export const REGION_PROBLEMS = ['no-leader', 'down-peer', 'lagging'] as const;
 export type RegionProblem = (typeof REGION_PROBLEMS)[number];
 
-export function problemsOf(
-  hasLeader: boolean,
-  members: readonly ReplicaHealth[],
-): readonly RegionProblem[] {
+export function problemsOf(hasLeader: boolean, members: readonly ReplicaHealth[]): readonly RegionProblem[] {
   const has = (...some: readonly ReplicaCondition[]): boolean =>
     members.some(({ condition }) => some.includes(condition));
   const found = { 'no-leader': !hasLeader, 'down-peer': has('silent', 'absent', 'failed') };

@@ -1,4 +1,5 @@
 /** Operations on the leadership of a region: waiting for a leader, and transferring the leadership to another store. */
+
 import { NokvError } from '../../base/errors.js';
 import type { RegionStatus } from '../../rpc/messages/status.js';
 import { type AdminSession, isTemporaryRefusal } from './admin-session.js';
@@ -15,7 +16,10 @@ export interface LeaderWait {
   readonly signal?: AbortSignal | undefined;
 }
 
-/** Returns the region as its leader reports it, or undefined if no leader is found in time. @throws the reason of `signal` */
+/**
+ * Returns the region as its leader reports it, or undefined if no leader is found in time. @throws the reason of
+ * `signal`
+ */
 export function waitForLeader(
   session: AdminSession,
   regionId: number,
@@ -23,24 +27,18 @@ export function waitForLeader(
 ): Promise<RegionStatus | undefined> {
   const find = async (): Promise<RegionStatus | undefined> => {
     const cluster = await session.clusterStatus(regionId);
-    const leader = isUnconfirmed
-      ? cluster.leader(regionId)
-      : await session.confirmLeader(cluster, regionId);
+    const leader = isUnconfirmed ? cluster.leader(regionId) : await session.confirmLeader(cluster, regionId);
     return leader?.status;
   };
   return session.poll(waitMs, ELECTION_POLL_MS, signal).until(find, (found) => found !== undefined);
 }
 
 /**
- * Sends the transfer to the current leader until `storeId` leads. Repeating it is harmless, because it names its target. Returns the
- * store that led before. @throws NokvError NOKV_INVALID if the store is no voter of the region, NOKV_NOT_FOUND, NOKV_TIMEOUT;
- * NOKV_BUSY or NOKV_NOT_LEADER if the request is still refused at the time limit
+ * Sends the transfer to the current leader until `storeId` leads. Repeating it is harmless, because it names its
+ * target. Returns the store that led before. @throws NokvError NOKV_INVALID if the store is no voter of the region,
+ * NOKV_NOT_FOUND, NOKV_TIMEOUT; NOKV_BUSY or NOKV_NOT_LEADER if the request is still refused at the time limit
  */
-export async function transferLeader(
-  session: AdminSession,
-  regionId: number,
-  storeId: number,
-): Promise<number> {
+export async function transferLeader(session: AdminSession, regionId: number, storeId: number): Promise<number> {
   let cluster = await session.clusterStatus();
   // The time limit starts only now, because a store that hangs can delay the statuses by the whole limit.
   const poller = session.poll(TRANSFER_TIMEOUT_MS, TRANSFER_POLL_MS);

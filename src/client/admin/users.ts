@@ -1,8 +1,8 @@
 /**
- * Reads and changes the users and roles of a cluster, for `nokv user` and `nokv role`. A change is a compare-and-swap of the catalog's row,
- * after which the new catalog is delivered to every node. See docs/internals/access-control.md.
+ * Reads and changes the users and roles of a cluster, for `nokv user` and `nokv role`. A change is a compare-and-swap
+ * of the catalog's row, after which the new catalog is delivered to every node. See docs/internals/access-control.md.
  */
-import { type Catalog, EMPTY_CATALOG } from '../../auth/catalog.js';
+
 import {
   CATALOG_KEY,
   decodeCatalog,
@@ -12,6 +12,7 @@ import {
   NO_CATALOG,
   peekCatalog,
 } from '../../auth/catalog-codec.js';
+import { type Catalog, EMPTY_CATALOG } from '../../auth/catalog.js';
 import type { Env } from '../../base/env.js';
 import { hasCode, NokvError } from '../../base/errors.js';
 import { FAMILY_REPLICATED_SYSTEM } from '../../engine/key.js';
@@ -26,26 +27,31 @@ const TIMEOUT_MS = 10_000;
 const RETRY_MS = 50;
 const ROW = { family: FAMILY_REPLICATED_SYSTEM, key: CATALOG_KEY };
 
-/** One of the functions of auth/catalog-edits.ts. It runs again if another administrator has changed the catalog meanwhile. */
+/**
+ * One of the functions of auth/catalog-edits.ts. It runs again if another administrator has changed the catalog
+ * meanwhile.
+ */
 export type CatalogEdit = (catalog: Catalog, env: Env) => Catalog | Promise<Catalog>;
 
 export interface CatalogChange {
   readonly before: Catalog;
   readonly after: Catalog;
-  /** The nodes that have not confirmed the change, such as "store 3". Each gets it as soon as it reaches another node. */
+  /**
+   * The nodes that have not confirmed the change, such as "store 3". Each gets it as soon as it reaches another node.
+   */
   readonly unconfirmed: readonly string[];
 }
 
-/** Returns the newest catalog that a node enforces. It needs no majority. @throws NokvError NOKV_DENIED, NOKV_INVALID without a secret */
+/**
+ * Returns the newest catalog that a node enforces. It needs no majority. @throws NokvError NOKV_DENIED, NOKV_INVALID
+ * without a secret
+ */
 export async function readCatalog(session: AdminSession): Promise<Catalog> {
   return decoded((await readCopies(session, (await readSettings(session)).nodes)).newest);
 }
 
 /** @throws as `readCatalog`, `readForChange` and `edit`; the errors of a write, whose outcome may be unknown */
-export async function changeCatalog(
-  session: AdminSession,
-  edit: CatalogEdit,
-): Promise<CatalogChange> {
+export async function changeCatalog(session: AdminSession, edit: CatalogEdit): Promise<CatalogChange> {
   const { nodes } = await readForChange(WHAT, session);
   const { newest, answered } = await readCopies(session, nodes);
   const cluster = await reachAs(session.env, session.addresses, session.identity, TIMEOUT_MS);
@@ -54,9 +60,7 @@ export async function changeCatalog(
     cluster.nodes.close();
   });
   const bytes = encodeCatalog(after);
-  const isDelivered = await Promise.all(
-    nodes.map((node) => deliver(session, node, bytes, answered.includes(node))),
-  );
+  const isDelivered = await Promise.all(nodes.map((node) => deliver(session, node, bytes, answered.includes(node))));
   const unconfirmed = nodes.filter((_, i) => isDelivered[i] !== true).map(({ name }) => name);
   return { before, after, unconfirmed };
 }
@@ -99,7 +103,10 @@ async function commit(
 const decoded = ({ revision, bytes }: EncodedCatalog): Catalog =>
   revision === 0 ? EMPTY_CATALOG : decodeCatalog(bytes);
 
-/** Returns the newest of the nodes' catalogs, and the nodes that have sent theirs. @throws the failure of the first node, if none has */
+/**
+ * Returns the newest of the nodes' catalogs, and the nodes that have sent theirs. @throws the failure of the first
+ * node, if none has
+ */
 async function readCopies(
   session: AdminSession,
   nodes: readonly NodeVersion[],
@@ -129,9 +136,10 @@ async function exchange(
 }
 
 /**
- * Resolves to true if the node enforces the catalog. The change may revoke the rights of this very session. The node then closes the
- * connection, and its denial of a second attempt is the confirmation. That holds only if the node accepted this session as an administrator
- * before the change (`wasAdmitted`), because a node that has missed the grant of that role denies the call too.
+ * Resolves to true if the node enforces the catalog. The change may revoke the rights of this very session. The node
+ * then closes the connection, and its denial of a second attempt is the confirmation. That holds only if the node
+ * accepted this session as an administrator before the change (`wasAdmitted`), because a node that has missed the grant
+ * of that role denies the call too.
  */
 async function deliver(
   session: AdminSession,

@@ -1,15 +1,18 @@
 /**
- * The admission control of a client. A backlog is the work that waits for one thing: for room to send to a region, for a running slot
- * (both in send-queues.ts), or for a turn slot (write/turn-slots.ts). Under lasting overload, a plain FIFO queue sends every call just
- * before its deadline, so the cluster works for callers that have given up, and writes end as `unknown`. A backlog therefore measures how
- * fast it drains, and has the excess refused on arrival.
+ * The admission control of a client. A backlog is the work that waits for one thing: for room to send to a region, for
+ * a running slot (both in send-queues.ts), or for a turn slot (write/turn-slots.ts). Under lasting overload, a plain
+ * FIFO queue sends every call just before its deadline, so the cluster works for callers that have given up, and writes
+ * end as `unknown`. A backlog therefore measures how fast it drains, and has the excess refused on arrival.
  *
- * A backlog becomes overloaded when a call has waited for nine tenths of the timeout, or when a new call would do so and the backlog is
- * not shrinking. It then stays overloaded until it is empty, and admits only the calls that can start within a quarter of their time.
+ * A backlog becomes overloaded when a call has waited for nine tenths of the timeout, or when a new call would do so
+ * and the backlog is not shrinking. It then stays overloaded until it is empty, and admits only the calls that can
+ * start within a quarter of their time.
  *
- * A stall is not overload: while no call succeeds, as during an election, calls wait as long as their deadlines allow. The exception is
- * a *starved* backlog, whose requests the store keeps refusing as overload because it serves other clients.
+ * A stall is not overload: while no call succeeds, as during an election, calls wait as long as their deadlines allow.
+ * The exception is a *starved* backlog, whose requests the store keeps refusing as overload because it serves other
+ * clients.
  */
+
 import { assert } from '../../base/assert.js';
 import type { Clock } from '../../base/env.js';
 import { BusyError } from '../../base/errors.js';
@@ -23,11 +26,14 @@ const MEASURED_MS = 1000;
 /** The number of samples over which the mean rate is taken. */
 const SAMPLES_MAX = 20;
 /**
- * The backlog counts as stalled when no call has succeeded for this long, and for OVERLOAD_SHARE of the timeout. An overloaded one does
- * so only after the whole timeout.
+ * The backlog counts as stalled when no call has succeeded for this long, and for OVERLOAD_SHARE of the timeout. An
+ * overloaded one does so only after the whole timeout.
  */
 const STALL_MS = 1000;
-/** Under overload, the share of its time that a call may wait, and the share of the timeout that it must have left when it starts. */
+/**
+ * Under overload, the share of its time that a call may wait, and the share of the timeout that it must have left when
+ * it starts.
+ */
 export const OVERLOAD_SHARE = 1 / 4;
 /** A call that could start with less than this share of the timeout left shows that the backlog is overloaded. */
 const LATE_SHARE = 1 / 10;
@@ -72,7 +78,10 @@ export class Backlog implements Work {
   /** When the backlog last stopped being empty. */
   #startMs = 0;
   #successMs = 0;
-  /** When the store first and last refused a request as overload since `forgetRefusals`. These times outlast an empty backlog. */
+  /**
+   * When the store first and last refused a request as overload since `forgetRefusals`. These times outlast an empty
+   * backlog.
+   */
   #firstRefusalMs = Number.POSITIVE_INFINITY;
   #lastRefusalMs = 0;
   #isOverloaded = false;
@@ -98,7 +107,10 @@ export class Backlog implements Work {
     this.cost -= cost;
   }
 
-  /** False if a new call with `leftMs` until its deadline must be refused. `ahead` is the part of the backlog that would go first. */
+  /**
+   * False if a new call with `leftMs` until its deadline must be refused. `ahead` is the part of the backlog that would
+   * go first.
+   */
   admits(leftMs: number, nowMs: number, ahead: Work = this): boolean {
     if (this.#isStarved(nowMs)) return ahead.calls === 0;
     if (!this.#isMeasured(nowMs)) return true;
@@ -107,14 +119,20 @@ export class Backlog implements Work {
     return !this.#isOverloaded || waitMs <= leftMs * OVERLOAD_SHARE;
   }
 
-  /** True if a waiting call that could start now must be refused, because it would probably be in flight at its deadline. */
+  /**
+   * True if a waiting call that could start now must be refused, because it would probably be in flight at its
+   * deadline.
+   */
   isTooLate(leftMs: number, nowMs: number): boolean {
     if (!this.#isMeasured(nowMs)) return false;
     if (leftMs < this.#timeoutMs * LATE_SHARE) this.#isOverloaded = true;
     return this.#isOverloaded && leftMs < this.#timeoutMs * OVERLOAD_SHARE;
   }
 
-  /** Records the success of a call that competes with the waiting ones. Without those, the rate would show only the demand. */
+  /**
+   * Records the success of a call that competes with the waiting ones. Without those, the rate would show only the
+   * demand.
+   */
   recordSuccess(cost: number, nowMs: number): void {
     this.forgetRefusals();
     if (this.isEmpty) return;
@@ -124,8 +142,7 @@ export class Backlog implements Work {
     this.#successMs = nowMs;
     const ms = nowMs - this.#sampleStartMs;
     if (ms < SAMPLE_MS) return;
-    if (this.#samples.push({ ms, arrivals: this.#arrivals, ...sample }) > SAMPLES_MAX)
-      this.#samples.shift();
+    if (this.#samples.push({ ms, arrivals: this.#arrivals, ...sample }) > SAMPLES_MAX) this.#samples.shift();
     this.#estimates = estimatesOf(this.#samples);
     this.#sample = { calls: 0, cost: 0 };
     this.#sampleStartMs = nowMs;
@@ -137,7 +154,9 @@ export class Backlog implements Work {
     this.#lastRefusalMs = nowMs;
   }
 
-  /** Ends a starvation, because the store has admitted a request, or because the client has stopped sending requests. */
+  /**
+   * Ends a starvation, because the store has admitted a request, or because the client has stopped sending requests.
+   */
   forgetRefusals(): void {
     this.#firstRefusalMs = Number.POSITIVE_INFINITY;
   }
@@ -154,19 +173,19 @@ export class Backlog implements Work {
   #isMeasured(nowMs: number): boolean {
     if (this.isEmpty || this.#samples.length < SAMPLES_MIN) return false;
     if (this.#sampleStartMs - this.#startMs < MEASURED_MS) return false;
-    // An overloaded store may serve other clients for a while. If the backlog stopped refusing then, it would send each call just before
-    // its deadline, and would never see a success again.
+    // An overloaded store may serve other clients for a while. If the backlog stopped refusing then, it would send each
+    // call just before its deadline, and would never see a success again.
     const share = this.#isOverloaded ? 1 : OVERLOAD_SHARE;
     return nowMs - this.#successMs < Math.max(STALL_MS, this.#timeoutMs * share);
   }
 
   /**
-   * True if new calls have replaced at most half of those that have succeeded since the end of some sample. The backlog is then the rest
-   * of a burst, and refusing the few calls beside it would gain nothing. The estimate would also be unreliable: the first samples of a
-   * burst include the loop that starts it and the growth of the congestion window.
+   * True if new calls have replaced at most half of those that have succeeded since the end of some sample. The backlog
+   * is then the rest of a burst, and refusing the few calls beside it would gain nothing. The estimate would also be
+   * unreliable: the first samples of a burst include the loop that starts it and the growth of the congestion window.
    *
-   * The length of the backlog cannot tell. It stays constant while a halved window drains, but also under a lasting overload that has
-   * reached a limit on the unfinished calls.
+   * The length of the backlog cannot tell. It stays constant while a halved window drains, but also under a lasting
+   * overload that has reached a limit on the unfinished calls.
    */
   #isShrinking(): boolean {
     let succeeded = this.#sample.calls;
@@ -188,21 +207,23 @@ export class Backlog implements Work {
     return this.#firstRefusalMs <= nowMs && nowMs - this.#lastRefusalMs <= REFUSAL_GAP_MS;
   }
 
-  /** The shortest time that the work takes by any estimate. The waiting calls may differ in size from the measured ones. */
+  /**
+   * The shortest time that the work takes by any estimate. The waiting calls may differ in size from the measured ones.
+   */
   #drainMs({ calls, cost }: Work): number {
     let ms = Number.POSITIVE_INFINITY;
-    for (const done of this.#estimates)
-      ms = Math.min(ms, (done.ms * calls) / done.calls, (done.ms * cost) / done.cost);
+    for (const done of this.#estimates) ms = Math.min(ms, (done.ms * calls) / done.calls, (done.ms * cost) / done.cost);
     return ms;
   }
 }
 
 /**
- * Returns the latest samples, and the sum of all those without a stall. A backlog is overloaded only if it is too long by each of them.
+ * Returns the latest samples, and the sum of all those without a stall. A backlog is overloaded only if it is too long
+ * by each of them.
  *
- * The sum gives the mean rate, so a short dip refuses nothing, and the latest samples show a recovery at once. Older samples must not
- * count by themselves. The best of them is far above the mean if the rate varies, so the backlog would admit calls that it has to refuse
- * seconds later.
+ * The sum gives the mean rate, so a short dip refuses nothing, and the latest samples show a recovery at once. Older
+ * samples must not count by themselves. The best of them is far above the mean if the rate varies, so the backlog would
+ * admit calls that it has to refuse seconds later.
  */
 function estimatesOf(samples: readonly Sample[]): Sample[] {
   const sum = { calls: 0, cost: 0, ms: 0 };
@@ -217,8 +238,9 @@ function estimatesOf(samples: readonly Sample[]): Sample[] {
 }
 
 /**
- * Returns the refusal of a call that has had no effect, and that the cluster cannot serve in time. The error has no stack frames, like
- * one from a store. Capturing them would be most of the cost of a refusal, and an overloaded client refuses most of its calls.
+ * Returns the refusal of a call that has had no effect, and that the cluster cannot serve in time. The error has no
+ * stack frames, like one from a store. Capturing them would be most of the cost of a refusal, and an overloaded client
+ * refuses most of its calls.
  */
 export function overloaded(name: string, timeoutMs: number): BusyError {
   const details = { queue: 'overload', limit: timeoutMs, backoffMs: RETRY_AFTER_MS };
@@ -232,8 +254,9 @@ export function overloaded(name: string, timeoutMs: number): BusyError {
 }
 
 /**
- * Reports refusals. A call is refused without any I/O, so a program that repeats it without a pause would block the event loop, and with it
- * the responses that end the overload. After some refusals, the next ones therefore wait for a turn of the event loop.
+ * Reports refusals. A call is refused without any I/O, so a program that repeats it without a pause would block the
+ * event loop, and with it the responses that end the overload. After some refusals, the next ones therefore wait for a
+ * turn of the event loop.
  */
 export class Refusals {
   readonly #budget: TurnBudget;

@@ -1,6 +1,6 @@
 /**
- * The context of one call of a client. Every layer passes it on, from the order of writes down to the connection, so a call has one
- * deadline, one age, one request id and one record of whether it may have taken effect.
+ * The context of one call of a client. Every layer passes it on, from the order of writes down to the connection, so a
+ * call has one deadline, one age, one request id and one record of whether it may have taken effect.
  *
  *   State       The call waits for                     In                     Next state
  *   ordered     earlier writes of its keys             write/write-order.ts   running, settled
@@ -11,10 +11,12 @@
  *   contending  its turn in the leaders' queues        write/write-turn.ts    running
  *   settled     nothing: its caller has the result     write/write-order.ts
  *
- * A context has at most one request at a time. Whatever else a call sends, such as a prewrite or the status check of a lock, runs in a
- * `step`. A step shares the call's deadline and age, but neither its request id nor its doubt. The call stays `running` meanwhile.
- * Only the plain writes of an application reach `ordered` and `settled`. Other calls end in `running`.
+ * A context has at most one request at a time. Whatever else a call sends, such as a prewrite or the status check of a
+ * lock, runs in a `step`. A step shares the call's deadline and age, but neither its request id nor its doubt. The call
+ * stays `running` meanwhile. Only the plain writes of an application reach `ordered` and `settled`. Other calls end in
+ * `running`.
  */
+
 import { assert, checksInvariants } from '../../base/assert.js';
 import type { Env } from '../../base/env.js';
 import { NokvError, TimeoutError } from '../../base/errors.js';
@@ -25,14 +27,7 @@ import { type Failure, OUT_OF_ORDER } from '../../rpc/messages/calls.js';
 import type { EvaluationTime } from './evaluation-time.js';
 import type { Frontier } from './frontier.js';
 
-export type CallState =
-  | 'ordered'
-  | 'running'
-  | 'queued'
-  | 'sent'
-  | 'backoff'
-  | 'contending'
-  | 'settled';
+export type CallState = 'ordered' | 'running' | 'queued' | 'sent' | 'backoff' | 'contending' | 'settled';
 
 const NEXT_STATES: Readonly<Record<CallState, readonly CallState[]>> = {
   ordered: ['running', 'settled'],
@@ -48,11 +43,13 @@ const NEXT_STATES: Readonly<Record<CallState, readonly CallState[]>> = {
  * The priority of a write in its client.
  *
  * - `ordinary`: admission control may refuse the write.
- * - `exempt`: the write is never refused, because other calls wait for it. It keeps its order, since the release of a lock must follow
- *   the acquisition that it undoes.
- * - `renewal`: the write is exempt, and also passes the earlier writes of its key, because it changes only the expiry of a lock.
+ * - `exempt`: the write is never refused, because other calls wait for it. It keeps its order, since the release of a
+ *   lock must follow the acquisition that it undoes.
+ * - `renewal`: the write is exempt, and also passes the earlier writes of its key, because it changes only the expiry
+ *   of a lock.
  *
- * A single request bypasses flow control by the rule that the nodes apply too, which is `isKeepAlive` in rpc/request-cost.ts.
+ * A single request bypasses flow control by the rule that the nodes apply too, which is `isKeepAlive` in
+ * rpc/request-cost.ts.
  */
 export type Priority = 'ordinary' | 'exempt' | 'renewal';
 
@@ -62,7 +59,10 @@ export type ContextEnv = Pick<Env, 'clock' | 'simulation'>;
 const PAUSE_MS_MIN = 2;
 const PAUSE_MS_MAX = 50;
 
-/** The refusal of a write that has had no effect, because one of its predecessors must go first. write-order.ts sends it again. */
+/**
+ * The refusal of a write that has had no effect, because one of its predecessors must go first. write-order.ts sends it
+ * again.
+ */
 export const OVERTAKING = new NokvError('NOKV_REFUSED', OUT_OF_ORDER.message, {
   details: OUT_OF_ORDER.details,
 });
@@ -71,15 +71,20 @@ export const isOutOfOrderFailure = ({ details }: Pick<Failure | NokvError, 'deta
   details['reason'] === OUT_OF_ORDER.details['reason'];
 
 /** True for `OVERTAKING`, and for the same refusal by a leader. */
-export const isOutOfOrder = (error: unknown): boolean =>
-  error instanceof NokvError && isOutOfOrderFailure(error);
+export const isOutOfOrder = (error: unknown): boolean => error instanceof NokvError && isOutOfOrderFailure(error);
 
-/** The error of a cancelled request. It is a timeout, so a call that shares a lock resolution with the cancelled one goes on by itself. */
+/**
+ * The error of a cancelled request. It is a timeout, so a call that shares a lock resolution with the cancelled one
+ * goes on by itself.
+ */
 export const CANCELLED = new TimeoutError('Cannot finish a request: it was cancelled', {
   outcome: 'none',
 });
 
-/** Ends a read whose result is no longer needed. The read shares this object with its steps, which run one after another. */
+/**
+ * Ends a read whose result is no longer needed. The read shares this object with its steps, which run one after
+ * another.
+ */
 export class Cancellation {
   isCancelled = false;
   /** Ends the latest request, unless it has settled. */
@@ -98,9 +103,15 @@ export class CallContext {
   readonly sinceMs: number;
   deadlineMs: number;
   priority: Priority = 'ordinary';
-  /** True if admission control has accepted the call, so that no queue refuses it on arrival. The call's steps do not inherit this. */
+  /**
+   * True if admission control has accepted the call, so that no queue refuses it on arrival. The call's steps do not
+   * inherit this.
+   */
   isAdmitted = false;
-  /** The sequence number that forms the request id together with the client id. It is 0 until a write is first queued, and then fixed. */
+  /**
+   * The sequence number that forms the request id together with the client id. It is 0 until a write is first queued,
+   * and then fixed.
+   */
   number = 0;
   /** The time of the earliest attempt that may still take effect. */
   firstSentMs = 0;
@@ -112,12 +123,15 @@ export class CallContext {
   evaluation: EvaluationTime | undefined = undefined;
   /** The unfinished writes that must take effect before this one, if there are any (write/write-order.ts). */
   predecessors: readonly CallContext[] | undefined = undefined;
-  /** True from the time at which an ordered write enters the call queue as a single request, until that fails or is bound to. */
+  /**
+   * True from the time at which an ordered write enters the call queue as a single request, until that fails or is
+   * bound to.
+   */
   isAhead = false;
   /**
-   * True once the call has reached the head of its region's queue. If its request is then repeated, is out of order or has a stale route,
-   * the next attempt goes ahead of the calls that have not waited yet. Any other end of the request resets this flag. A call that polls
-   * for a lock thus queues again, and does not use up the share of other keys.
+   * True once the call has reached the head of its region's queue. If its request is then repeated, is out of order or
+   * has a stale route, the next attempt goes ahead of the calls that have not waited yet. Any other end of the request
+   * resets this flag. A call that polls for a lock thus queues again, and does not use up the share of other keys.
    */
   hasWaited = false;
   /** Called whenever the call has entered the call queue. */
@@ -132,12 +146,7 @@ export class CallContext {
   /** The values at the last change of the state. They are recorded only if invariants are checked. */
   #checked: Pick<CallContext, 'number' | 'isInDoubt'> | undefined = undefined;
 
-  constructor(
-    env: ContextEnv,
-    name: string,
-    deadlineMs: number,
-    sinceMs = env.clock.monotonicMs(),
-  ) {
+  constructor(env: ContextEnv, name: string, deadlineMs: number, sinceMs = env.clock.monotonicMs()) {
     this.#env = env;
     this.name = name;
     this.deadlineMs = deadlineMs;
@@ -201,7 +210,10 @@ export class CallContext {
     return this.predecessors?.some(isBehind) === true;
   }
 
-  /** Allows a retry without a pause. `cause` is the error of the last attempt. @throws the error of `timeout` at the deadline */
+  /**
+   * Allows a retry without a pause. `cause` is the error of the last attempt. @throws the error of `timeout` at the
+   * deadline
+   */
   mustHaveTime(cause: Error): void {
     if (this.isOver) throw this.timeout(cause);
   }
@@ -212,7 +224,10 @@ export class CallContext {
     return new TimeoutError(message, { outcome: 'none', cause });
   }
 
-  /** Pauses before a retry, and then checks the deadline. Every retry loop does so. @throws (rejects) the error of `mustHaveTime` */
+  /**
+   * Pauses before a retry, and then checks the deadline. Every retry loop does so. @throws (rejects) the error of
+   * `mustHaveTime`
+   */
   async wait(cause: Error): Promise<void> {
     this.enter('backoff');
     await this.#env.clock.sleep(backoffMs(++this.#pauses, PAUSE_MS_MIN, PAUSE_MS_MAX));
@@ -221,9 +236,9 @@ export class CallContext {
   }
 
   /**
-   * Returns the error to report to the caller. Once an attempt is in doubt, no later failure proves that nothing was written. The
-   * error is then always a timeout with outcome `unknown`. The refusal is not attached as its cause, because `hasCode` could find
-   * a conflict there, and callers respond to a conflict by running the write again.
+   * Returns the error to report to the caller. Once an attempt is in doubt, no later failure proves that nothing was
+   * written. The error is then always a timeout with outcome `unknown`. The refusal is not attached as its cause,
+   * because `hasCode` could find a conflict there, and callers respond to a conflict by running the write again.
    */
   failure(error: unknown): unknown {
     if (!this.isInDoubt || !(error instanceof NokvError) || isOutOfOrder(error)) return error;
@@ -236,5 +251,4 @@ export class CallContext {
 const isBehind = ({ isAhead, state }: CallContext): boolean =>
   !isAhead || state === 'queued' || state === 'backoff' || state === 'contending';
 
-const isNewInQueue = ({ hasWaited, state }: CallContext): boolean =>
-  state === 'queued' && !hasWaited;
+const isNewInQueue = ({ hasWaited, state }: CallContext): boolean => state === 'queued' && !hasWaited;

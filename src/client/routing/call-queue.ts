@@ -1,16 +1,19 @@
 /**
- * The lower layer of routing and retries: sends each call to the leader of one region, and repeats it until it gets a final
- * response or its deadline passes. region-calls.ts, the layer above, chooses the region.
+ * The lower layer of routing and retries: sends each call to the leader of one region, and repeats it until it gets a
+ * final response or its deadline passes. region-calls.ts, the layer above, chooses the region.
  *
- * A request first waits for room in the queue of its region (send-queues.ts). One that keeps something alive (`isKeepAlive`) is sent at
- * once instead, and is never refused. call-context.ts lists the states of a call.
+ * A request first waits for room in the queue of its region (send-queues.ts). One that keeps something alive
+ * (`isKeepAlive`) is sent at once instead, and is never refused. call-context.ts lists the states of a call.
  *
- * A response that names another leader is followed at once. Other retryable failures and lost connections lead to an exponential
- * backoff with jitter. One polling loop handles the deadlines and backoffs of all calls, so a call needs no timer of its own.
+ * A response that names another leader is followed at once. Other retryable failures and lost connections lead to an
+ * exponential backoff with jitter. One polling loop handles the deadlines and backoffs of all calls, so a call needs no
+ * timer of its own.
  *
- * All attempts of a write carry the same request id, by which the stores deduplicate it. The outcome of a failed write depends on
- * all its attempts: it is `none` only if every attempt that was sent is known to have had no effect, and `unknown` otherwise.
+ * All attempts of a write carry the same request id, by which the stores deduplicate it. The outcome of a failed write
+ * depends on all its attempts: it is `none` only if every attempt that was sent is known to have had no effect, and
+ * `unknown` otherwise.
  */
+
 import { assert, checksInvariants } from '../../base/assert.js';
 import type { Env } from '../../base/env.js';
 import {
@@ -22,20 +25,15 @@ import {
   type Outcome,
   TimeoutError,
 } from '../../base/errors.js';
-import { causeClause } from '../../base/text/one-statement.js';
 import { containsKey } from '../../base/key-range.js';
 import { MIB } from '../../base/limits.js';
+import { causeClause } from '../../base/text/one-statement.js';
 import { backoffMs, withJitter } from '../../base/time/backoff.js';
+import { VERSION_OF_CHANGES, VERSION_OF_ESTIMATES, VERSION_OF_INGEST, VERSION_OF_UPDATES } from '../../rpc/format.js';
 import type { Call, Failure, Result, RpcResponse } from '../../rpc/messages/calls.js';
 import { isBulkCall } from '../../rpc/messages/ingest.js';
 import { usesUpdates } from '../../rpc/messages/kv.js';
 import type { ClientConnection } from '../../rpc/net/client-connection.js';
-import {
-  VERSION_OF_CHANGES,
-  VERSION_OF_ESTIMATES,
-  VERSION_OF_INGEST,
-  VERSION_OF_UPDATES,
-} from '../../rpc/format.js';
 import { isKeepAlive } from '../../rpc/request-cost.js';
 import { Refusals } from './backlog.js';
 import { CallContext, CANCELLED, isOutOfOrder } from './call-context.js';
@@ -54,7 +52,9 @@ export const CALLS_BYTES_MAX = 256 * MIB;
 const POLL_MS = 20;
 const BACKOFF_MS_MIN = 20;
 const BACKOFF_MS_MAX = 200;
-/** The limit on redirects without a backoff. It ends the loop between two nodes that each name the other as the leader. */
+/**
+ * The limit on redirects without a backoff. It ends the loop between two nodes that each name the other as the leader.
+ */
 const HOPS_MAX = 3;
 
 export class CallQueue implements CallOwner {
@@ -62,7 +62,10 @@ export class CallQueue implements CallOwner {
   readonly #env: Env;
   readonly #refusals: Refusals;
   readonly timeoutMs: number;
-  /** A clock that advances by one interval with each poll. It runs while calls are pending, but not while the event loop is blocked. */
+  /**
+   * A clock that advances by one interval with each poll. It runs while calls are pending, but not while the event loop
+   * is blocked.
+   */
   polledMs = 0;
   #nodes: Nodes | undefined = undefined;
   /**
@@ -106,8 +109,8 @@ export class CallQueue implements CallOwner {
   }
 
   /**
-   * Must be called before the first call is started. It is separate from the constructor because `Nodes` is created with a
-   * callback into this queue.
+   * Must be called before the first call is started. It is separate from the constructor because `Nodes` is created
+   * with a callback into this queue.
    */
   attach(nodes: Nodes): void {
     this.#nodes = nodes;
@@ -137,31 +140,22 @@ export class CallQueue implements CallOwner {
   }
 
   /**
-   * Runs a request of a call and resolves to its result. It ends at the deadline of the context, or after the queue's timeout.
+   * Runs a request of a call and resolves to its result. It ends at the deadline of the context, or after the queue's
+   * timeout.
    *
    * @param bytes The size of the payload, for the limits of the queue.
    * @param regionId The region whose leader gets the call. With 0, the store finds the region of the call's first key.
    * @param rangeVersion The epoch version that the region must have, or 0 for any.
    * @throws (rejects) the store's error, TimeoutError, BusyError or ClosedError
    */
-  run(
-    context: CallContext,
-    call: Call,
-    bytes = 0,
-    regionId = 0,
-    rangeVersion = 0,
-  ): Promise<Result> {
+  run(context: CallContext, call: Call, bytes = 0, regionId = 0, rangeVersion = 0): Promise<Result> {
     return new Promise((resolve, reject) => {
       this.start({ context, call, bytes, regionId, rangeVersion }, resolve, reject);
     });
   }
 
   /** Like `run`, with callbacks. Returns a handle for `drop`, or undefined if the call was not accepted. */
-  start(
-    what: CallPlan,
-    resolve: (result: Result) => void,
-    reject: (error: Error) => void,
-  ): PendingCall | undefined {
+  start(what: CallPlan, resolve: (result: Result) => void, reject: (error: Error) => void): PendingCall | undefined {
     const { context, call, bytes } = what;
     if (checksInvariants(this.#env)) {
       assert(context.state === 'running', 'call queue: a context has one request at a time');
@@ -177,8 +171,7 @@ export class CallQueue implements CallOwner {
       return undefined;
     }
     const isExempt = isKeepAlive(call);
-    const isFull =
-      this.#calls.size >= CALLS_MAX || (this.#bytes > 0 && this.#bytes + bytes > CALLS_BYTES_MAX);
+    const isFull = this.#calls.size >= CALLS_MAX || (this.#bytes > 0 && this.#bytes + bytes > CALLS_BYTES_MAX);
     if (isFull && !isExempt) {
       this.#refusals.report(tooMany(this.#calls.size), reject);
       return undefined;
@@ -199,14 +192,19 @@ export class CallQueue implements CallOwner {
     return pending;
   }
 
-  /** Abandons a call without invoking either of its callbacks. Only for calls whose outcome does not matter, such as reads. */
+  /**
+   * Abandons a call without invoking either of its callbacks. Only for calls whose outcome does not matter, such as
+   * reads.
+   */
   drop(pending: PendingCall): void {
     if (pending.isSettled) return;
     if (pending.connection !== undefined) this.#cancelAttempt(pending, pending.connection);
     this.#settle(pending);
   }
 
-  /** Rejects a request of a cancelled read. It may be a step of a lock resolution, which any later reader can complete. */
+  /**
+   * Rejects a request of a cancelled read. It may be a step of a lock resolution, which any later reader can complete.
+   */
   #cancel(pending: PendingCall): void {
     if (pending.isSettled) return;
     this.drop(pending);
@@ -224,15 +222,17 @@ export class CallQueue implements CallOwner {
   }
 
   /**
-   * Starts an attempt, or makes the call idle if no connection is ready. The connection buffers the attempt, and `isSent` becomes
-   * true only when it encodes the request (`PendingCall.request`). An attempt that ends before then has had no effect.
+   * Starts an attempt, or makes the call idle if no connection is ready. The connection buffers the attempt, and
+   * `isSent` becomes true only when it encodes the request (`PendingCall.request`). An attempt that ends before then
+   * has had no effect.
    */
   #send(pending: PendingCall, connection: ClientConnection | undefined): void {
-    const refusal =
-      connection === undefined ? this.#replaced(pending.call) : tooOld(connection, pending.call);
-    if (refusal !== undefined) this.#refuse(pending, refusal);
-    else if (connection === undefined) this.#makeIdle(pending);
-    else {
+    const refusal = connection === undefined ? this.#replaced(pending.call) : tooOld(connection, pending.call);
+    if (refusal !== undefined) {
+      this.#refuse(pending, refusal);
+    } else if (connection === undefined) {
+      this.#makeIdle(pending);
+    } else {
       pending.context.enter('sent');
       pending.isSent = false;
       pending.connection = connection;
@@ -245,20 +245,25 @@ export class CallQueue implements CallOwner {
     this.#idle.push(pending);
   }
 
-  /** A watch outlasts every timeout, so it has to end when no node is connected and its login fails or another cluster answers. */
+  /**
+   * A watch outlasts every timeout, so it has to end when no node is connected and its login fails or another cluster
+   * answers.
+   */
   #replaced({ kind }: Call): NokvError | undefined {
     return kind === 'changes' ? this.#nodes?.lastingRefusal : undefined;
   }
 
-  /** Rejects a request that is not in flight. If an earlier attempt is in doubt, `CallContext.failure` corrects the outcome. */
+  /**
+   * Rejects a request that is not in flight. If an earlier attempt is in doubt, `CallContext.failure` corrects the
+   * outcome.
+   */
   #refuse(pending: PendingCall, error: Error): void {
     const { context } = pending;
     const hasWaited = isOutOfOrder(error) || (context.hasWaited && isStaleEpoch(error));
     this.#settle(pending);
     context.hasWaited = hasWaited;
     // The successors of an admitted write must learn of its failure at once.
-    if (error instanceof BusyError && !context.isAdmitted)
-      this.#refusals.report(error, pending.reject);
+    if (error instanceof BusyError && !context.isAdmitted) this.#refusals.report(error, pending.reject);
     else pending.reject(error);
   }
 
@@ -275,8 +280,8 @@ export class CallQueue implements CallOwner {
   }
 
   /**
-   * Sends an idle call again. If a split or merge has removed its region from the routes, the call goes back to its caller for a new
-   * route, because the stores remember only a limited number of merged regions.
+   * Sends an idle call again. If a split or merge has removed its region from the routes, the call goes back to its
+   * caller for a new route, because the stores remember only a limited number of merged regions.
    */
   #retry(pending: PendingCall): void {
     const { regionId, context } = pending;
@@ -294,12 +299,11 @@ export class CallQueue implements CallOwner {
   }
 
   /**
-   * Settles the call, follows a redirect, or schedules a retry. The retry prefers another node, except after NOKV_BUSY, which
-   * reports overload and not a wrong route.
+   * Settles the call, follows a redirect, or schedules a retry. The retry prefers another node, except after NOKV_BUSY,
+   * which reports overload and not a wrong route.
    */
   #endAttempt(pending: PendingCall, response: RpcResponse, connection: ClientConnection): void {
-    const isElsewhere =
-      this.#nodes?.recordLeaderHint(response, connection, pending.regionId) ?? false;
+    const isElsewhere = this.#nodes?.recordLeaderHint(response, connection, pending.regionId) ?? false;
     if (response.result !== undefined) {
       this.#settle(pending);
       pending.succeed(response.result);
@@ -344,7 +348,10 @@ export class CallQueue implements CallOwner {
     this.#makeIdle(pending);
   }
 
-  /** Expires and retries calls for as long as there are any. Its sleep keeps the process alive, because a caller is waiting. */
+  /**
+   * Expires and retries calls for as long as there are any. Its sleep keeps the process alive, because a caller is
+   * waiting.
+   */
   async #poll(): Promise<void> {
     this.#isPolling = true;
     while (this.#calls.size > 0) {
@@ -355,8 +362,7 @@ export class CallQueue implements CallOwner {
         if (pending.deadlineMs <= nowMs) this.#expire(pending);
         else if (!this.#shortDeadlines.has(pending)) break;
       }
-      for (const pending of this.#shortDeadlines)
-        if (pending.deadlineMs <= nowMs) this.#expire(pending);
+      for (const pending of this.#shortDeadlines) if (pending.deadlineMs <= nowMs) this.#expire(pending);
       const isStuck = this.#nodes?.detectUnresponsive(nowMs);
       if (isStuck !== undefined) this.#resendStuck(isStuck);
       this.resumeIdle();
@@ -368,9 +374,9 @@ export class CallQueue implements CallOwner {
   }
 
   /**
-   * After a split or merge, returns the queued requests whose keys have left their region to their callers for a new route. Each of them
-   * would otherwise be sent only to be refused. Until then, the admission control of its new region would not see it, and the later writes
-   * of its key would overtake it.
+   * After a split or merge, returns the queued requests whose keys have left their region to their callers for a new
+   * route. Each of them would otherwise be sent only to be refused. Until then, the admission control of its new region
+   * would not see it, and the later writes of its key would overtake it.
    */
   #rerouteQueued(): void {
     const routes = this.#nodes?.routes;
@@ -381,14 +387,13 @@ export class CallQueue implements CallOwner {
       const key = isQueued && regionId !== 0 ? firstKeyOf(call) : undefined;
       if (key === undefined) continue;
       const route = routes.byId(regionId);
-      if (route === undefined || !containsKey(route, key))
-        this.#refuse(pending, noRoute(context.name));
+      if (route === undefined || !containsKey(route, key)) this.#refuse(pending, noRoute(context.name));
     }
   }
 
   /**
-   * Resends, without a backoff, the calls that wait on an unresponsive node which is not the known leader of their region. Calls
-   * to an unresponsive leader keep waiting until another leader is known or the connection breaks.
+   * Resends, without a backoff, the calls that wait on an unresponsive node which is not the known leader of their
+   * region. Calls to an unresponsive leader keep waiting until another leader is known or the connection breaks.
    */
   #resendStuck(isStuck: IsStuck): void {
     for (const pending of [...this.#calls]) {
@@ -408,8 +413,8 @@ export class CallQueue implements CallOwner {
   }
 
   /**
-   * Rejects a call with TimeoutError. If the nodes refuse this client's handshake, that refusal is the cause, because it explains
-   * more than the call's own last failure.
+   * Rejects a call with TimeoutError. If the nodes refuse this client's handshake, that refusal is the cause, because
+   * it explains more than the call's own last failure.
    */
   #expire(pending: PendingCall): void {
     const { connection, lastFailure } = pending;
@@ -477,8 +482,7 @@ const LATER_CALLS = {
 
 function laterCallOf(call: Call): keyof typeof LATER_CALLS | undefined {
   if (isBulkCall(call)) return 'ingest';
-  if (call.kind === 'write' || call.kind === 'prewrite')
-    return usesUpdates(call) ? 'update' : undefined;
+  if (call.kind === 'write' || call.kind === 'prewrite') return usesUpdates(call) ? 'update' : undefined;
   if (call.kind === 'get') return call.withVersions === true ? 'versions' : undefined;
   return call.kind === 'changes' || call.kind === 'estimate' ? call.kind : undefined;
 }

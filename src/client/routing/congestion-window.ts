@@ -1,12 +1,14 @@
 /**
- * The congestion window of a client for one region on one store: the cost of the requests that may be in flight. A store has to receive
- * a request before it can refuse it, so clients that simply retried would keep an overloaded store busy with refusals. Each region has
- * its own window, so that the requests to a region without progress do not hold up those to the others.
+ * The congestion window of a client for one region on one store: the cost of the requests that may be in flight. A
+ * store has to receive a request before it can refuse it, so clients that simply retried would keep an overloaded store
+ * busy with refusals. Each region has its own window, so that the requests to a region without progress do not hold up
+ * those to the others.
  *
- * The window follows TCP. It doubles with each round trip until the first sign of congestion, halves with each such sign, and
- * otherwise grows slowly. The signs are a refusal, and a response that has waited in a queue for a good part of the timeout. If the
- * store refuses even a single request, the window closes for a backoff.
+ * The window follows TCP. It doubles with each round trip until the first sign of congestion, halves with each such
+ * sign, and otherwise grows slowly. The signs are a refusal, and a response that has waited in a queue for a good part
+ * of the timeout. If the store refuses even a single request, the window closes for a backoff.
  */
+
 import type { Random } from '../../base/env.js';
 import { KIB } from '../../base/limits.js';
 import { backoffMs, withJitter } from '../../base/time/backoff.js';
@@ -21,7 +23,9 @@ const DELAY_SHARE = 1 / 10;
 const IDLE_MS = 5000;
 const PAUSE_MS_MIN = 20;
 export const PAUSE_MS_MAX = 2000;
-/** The refusal of a large request costs the store more, so the first pause grows by a millisecond for this much cost. */
+/**
+ * The refusal of a large request costs the store more, so the first pause grows by a millisecond for this much cost.
+ */
 const COST_PER_PAUSE_MS = KIB;
 
 /** A request, as far as a window knows it. */
@@ -88,9 +92,7 @@ export class CongestionWindow {
 
   #grow(cost: number): void {
     const isSlowStart = this.#halvedMs === Number.NEGATIVE_INFINITY;
-    const growth = isSlowStart
-      ? cost
-      : (cost * Math.max(cost, STEP_COST)) / Math.max(cost, this.#costMax);
+    const growth = isSlowStart ? cost : (cost * Math.max(cost, STEP_COST)) / Math.max(cost, this.#costMax);
     this.#costMax = Math.min(CLIENT_COST_MAX, this.#costMax + growth);
   }
 

@@ -1,16 +1,21 @@
 /**
  * Keeps a relative TTL from starting long before its write commits.
  *
- * A TTL starts at the time at which its write is evaluated. The leader of a region chooses that time itself, just before it proposes. A
- * two-phase commit takes it from its startTs, and a Redis gateway from its snapshot, and both may then wait for an election or for their
- * turn. They therefore check the age of that time before they ask to commit, and evaluate the write again if it is stale.
+ * A TTL starts at the time at which its write is evaluated. The leader of a region chooses that time itself, just
+ * before it proposes. A two-phase commit takes it from its startTs, and a Redis gateway from its snapshot, and both may
+ * then wait for an election or for their turn. They therefore check the age of that time before they ask to commit, and
+ * evaluate the write again if it is stale.
  *
  * The repeats are bounded, so a write commits even if every attempt is slow. The delay then counts against its TTL.
  */
+
 import type { Clock } from '../../base/env.js';
 import { ConflictError } from '../../base/errors.js';
 
-/** For each repeat, the share of the TTL that the attempt must have lost. The shares grow, so that an overload causes few repeats. */
+/**
+ * For each repeat, the share of the TTL that the attempt must have lost. The shares grow, so that an overload causes
+ * few repeats.
+ */
 const STALE_SHARES = [1 / 10, 1 / 4, 1 / 2];
 /** A healthy cluster may take this long, so a repeat would gain nothing. */
 const WAIT_MS_MIN = 50;
@@ -27,7 +32,10 @@ export const STALE_TIME = new ConflictError({
 export class EvaluationTime {
   /** The shortest relative TTL that the attempt writes, in milliseconds, or Infinity if it writes none. */
   ttlMs = Infinity;
-  /** The time that the attempt has spent in its own code, such as a script. A repeat would spend it again, so it is no reason for one. */
+  /**
+   * The time that the attempt has spent in its own code, such as a script. A repeat would spend it again, so it is no
+   * reason for one.
+   */
   computedMs = 0;
   readonly #clock: Clock;
   #sinceMs = 0;
@@ -41,15 +49,18 @@ export class EvaluationTime {
     return this.ttlMs !== Infinity;
   }
 
-  /** Begins an attempt. `sinceMs` is a monotonic time before the attempt requested its time, because the response may be delayed too. */
+  /**
+   * Begins an attempt. `sinceMs` is a monotonic time before the attempt requested its time, because the response may be
+   * delayed too.
+   */
   begin(sinceMs: number): void {
     this.#sinceMs = sinceMs;
     this.computedMs = 0;
   }
 
   /**
-   * Returns true, and counts a repeat, if the attempt is stale and must run again. It returns false if another attempt of the same
-   * duration would end after the monotonic time `endMs`.
+   * Returns true, and counts a repeat, if the attempt is stale and must run again. It returns false if another attempt
+   * of the same duration would end after the monotonic time `endMs`.
    */
   takeRepeat(endMs = Infinity): boolean {
     const share = STALE_SHARES[this.#repeats];

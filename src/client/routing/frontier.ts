@@ -1,4 +1,7 @@
-/** The furthest region border that the scans of one range have crossed. A repeated scan makes progress only beyond it. */
+/**
+ * The furthest region border that the scans of one range have crossed. A repeated scan makes progress only beyond it.
+ */
+
 import { compareArrays } from '../../base/bytes/bytes.js';
 
 export class Frontier {

@@ -1,19 +1,20 @@
 /**
- * Percolator's lock resolution. A call that meets another transaction's lock does not depend on that transaction's client, which
- * may have died. It resolves the lock itself:
+ * Percolator's lock resolution. A call that meets another transaction's lock does not depend on that transaction's
+ * client, which may have died. It resolves the lock itself:
  *
- * 1. It checks the transaction's status in the region of the primary key. That region rolls the transaction back if its locks have
- *    expired.
+ * 1. It checks the transaction's status in the region of the primary key. That region rolls the transaction back if its
+ *    locks have expired.
  * 2. If the transaction has committed or rolled back, it applies the same decision in the region where it met the lock.
  * 3. If the transaction is still open, the caller waits (docs/internals/waiting.md).
  *
- * Calls that meet the same lock at the same time share one resolution. For a user who may not write all keys, the node does steps 1 and 2
- * before it responds (node/access/lock-delegate.ts).
+ * Calls that meet the same lock at the same time share one resolution. For a user who may not write all keys, the node
+ * does steps 1 and 2 before it responds (node/access/lock-delegate.ts).
  */
+
 import { assert } from '../../base/assert.js';
 import { NokvError, TimeoutError } from '../../base/errors.js';
-import { CANCELLED } from './call-context.js';
 import type { ResolveCall, TransactionId, TransactionState } from '../../rpc/messages/txn.js';
+import { CANCELLED } from './call-context.js';
 import type { CallContext } from './call-context.js';
 
 /** A lock that a call has met, as described by a NOKV_KEY_LOCKED error. `isExpired` is true if the lock has expired. */
@@ -48,7 +49,10 @@ export interface Decision {
   readonly hasMore?: boolean;
 }
 
-/** Sends a commit, rollback, status check or heartbeat to the region that contains `key`. `context` is a step of its own. */
+/**
+ * Sends a commit, rollback, status check or heartbeat to the region that contains `key`. `context` is a step of its
+ * own.
+ */
 export type SendTxnStep = (
   key: Uint8Array,
   step: Omit<ResolveCall, 'kind' | 'key'>,
@@ -58,10 +62,7 @@ export type SendTxnStep = (
 export class LockResolver {
   readonly #settle: SendTxnStep;
   /** The resolutions in progress, by startTs and key. */
-  readonly #resolving = new Map<
-    string,
-    { readonly done: Promise<boolean>; readonly deadlineMs: number }
-  >();
+  readonly #resolving = new Map<string, { readonly done: Promise<boolean>; readonly deadlineMs: number }>();
 
   constructor(settle: SendTxnStep) {
     this.#settle = settle;
@@ -77,8 +78,8 @@ export class LockResolver {
       this.#resolving.set(name, { done, deadlineMs: context.deadlineMs });
       return done;
     }
-    // Sharing a resolution must neither keep this caller beyond its deadline nor fail it before then. So the caller does not join
-    // a resolution with a later deadline, and treats the timeout of an earlier one as undecided.
+    // Sharing a resolution must neither keep this caller beyond its deadline nor fail it before then. So the caller
+    // does not join a resolution with a later deadline, and treats the timeout of an earlier one as undecided.
     if (running.deadlineMs > context.deadlineMs) return this.#run(lock, context);
     return running.done.catch((error: unknown) => {
       // A cancelled read-ahead has learned nothing about the lock.
@@ -100,8 +101,9 @@ export class LockResolver {
   }
 
   /**
-   * Like `beforeRetry`, for a write that can queue instead of backing off. The write may try again at once only after its first lock, and
-   * only if that was left over from a decided transaction. Such a lock is common without any contention.
+   * Like `beforeRetry`, for a write that can queue instead of backing off. The write may try again at once only after
+   * its first lock, and only if that was left over from a decided transaction. Such a lock is common without any
+   * contention.
    * @throws (rejects) `error` if the write has to queue; TimeoutError at the deadline
    */
   async resolveOrThrow(error: unknown, isFirst: boolean, context: CallContext): Promise<void> {
@@ -111,13 +113,12 @@ export class LockResolver {
   }
 
   /**
-   * Like `resolve`, but goes on until the region of the lock holds no other lock of its transaction. `nextStep` returns the context
-   * of each request.
+   * Like `resolve`, but goes on until the region of the lock holds no other lock of its transaction. `nextStep` returns
+   * the context of each request.
    */
   async resolveAll(lock: LockInfo, nextStep: () => CallContext): Promise<void> {
     const decision = await this.#step(lock, nextStep());
-    if (decision.hasMore === true)
-      await resolveRegion(this.#settle, lock.transaction, decision, lock.key, nextStep);
+    if (decision.hasMore === true) await resolveRegion(this.#settle, lock.transaction, decision, lock.key, nextStep);
   }
 
   async #run(lock: LockInfo, context: CallContext): Promise<boolean> {
@@ -134,10 +135,7 @@ export class LockResolver {
   }
 }
 
-function stepOf(
-  transaction: TransactionId,
-  { state, commitTs }: Decision,
-): Parameters<SendTxnStep>[1] {
+function stepOf(transaction: TransactionId, { state, commitTs }: Decision): Parameters<SendTxnStep>[1] {
   assert(state !== 'open', 'lock-resolver: locks follow a recorded decision');
   return {
     transaction,

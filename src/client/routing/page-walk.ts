@@ -1,10 +1,12 @@
 /**
  * Reads one page of a scan, by walking over the regions of its range in scan direction until the page is full.
  *
- * A page may cross any number of empty regions, as after a large `clear`. The walk therefore keeps its position when a region splits or
- * merges, and each further region restarts its timeout. It also reads ahead, in as many regions as it has passed, so a page that ends in
- * its first or second region sends no needless request. The requests that are still ahead when the walk ends are cancelled.
+ * A page may cross any number of empty regions, as after a large `clear`. The walk therefore keeps its position when a
+ * region splits or merges, and each further region restarts its timeout. It also reads ahead, in as many regions as it
+ * has passed, so a page that ends in its first or second region sends no needless request. The requests that are still
+ * ahead when the walk ends are cancelled.
  */
+
 import { intersectRanges, type UserRange } from '../../base/key-range.js';
 import type { ReadSnapshot, ScanCall } from '../../rpc/messages/kv.js';
 import { type CallContext, Cancellation } from './call-context.js';
@@ -45,12 +47,7 @@ export class PageWalk {
   readonly #frontier: Frontier;
 
   /** A caller that may scan the range again within one call passes the same `frontier` each time. */
-  constructor(
-    regions: RegionCalls,
-    context: CallContext,
-    call: ScanCall,
-    frontier = new Frontier(),
-  ) {
+  constructor(regions: RegionCalls, context: CallContext, call: ScanCall, frontier = new Frontier()) {
     this.#frontier = frontier;
     this.#regions = regions;
     this.#context = context;
@@ -65,12 +62,15 @@ export class PageWalk {
       try {
         return await this.#walk();
       } catch (error) {
-        if (isStaleEpoch(error)) await this.#regions.refresh(this.#context, error);
-        else if (this.#call.at === undefined && isSnapshotUnavailable(error)) {
+        if (isStaleEpoch(error)) {
+          await this.#regions.refresh(this.#context, error);
+        } else if (this.#call.at === undefined && isSnapshotUnavailable(error)) {
           // The caller has not chosen the snapshot, so the page starts again at a new one.
           [this.#at, this.#rest, this.#rows, this.#bytes] = [undefined, this.#call, [], 0];
           await this.#context.wait(error as Error);
-        } else throw error;
+        } else {
+          throw error;
+        }
       }
     }
   }

@@ -1,21 +1,17 @@
 /**
  * Takes snapshots at timestamps from PD.
  *
- * A region that has lost PD refuses all timestamps below the first one that its leader receives afterwards, and a client that has waited
- * for PD usually gets its timestamp before that leader does (docs/internals/transactions.md). After such a wait, the client therefore
- * probes the regions until each has accepted a timestamp, and only then takes the snapshot. A probe is a read of no keys.
+ * A region that has lost PD refuses all timestamps below the first one that its leader receives afterwards, and a
+ * client that has waited for PD usually gets its timestamp before that leader does (docs/internals/transactions.md).
+ * After such a wait, the client therefore probes the regions until each has accepted a timestamp, and only then takes
+ * the snapshot. A probe is a read of no keys.
  *
- * All calls share the probes of one outage. Probes only make refusals rare, and no snapshot depends on them for its consistency. A region
- * that is unreachable, or that still cannot reach PD, is therefore left out after a short time.
+ * All calls share the probes of one outage. Probes only make refusals rare, and no snapshot depends on them for its
+ * consistency. A region that is unreachable, or that still cannot reach PD, is therefore left out after a short time.
  */
+
 import type { Env } from '../../base/env.js';
-import {
-  FIRST_KEY,
-  gapsBetween,
-  intersectRanges,
-  overlaps,
-  type UserRange,
-} from '../../base/key-range.js';
+import { FIRST_KEY, gapsBetween, intersectRanges, overlaps, type UserRange } from '../../base/key-range.js';
 import { FAMILY_DEFAULT } from '../../engine/key.js';
 import type { ReadSnapshot } from '../../rpc/messages/kv.js';
 import { CallContext } from './call-context.js';
@@ -60,8 +56,9 @@ export class PdSnapshots {
   }
 
   /**
-   * Returns a snapshot of the present, with a timestamp that no other caller gets. `range` has the keys that the caller will read. Without
-   * it, a large cluster is probed only as far as its routes are cached, because a probe wakes a hibernating region.
+   * Returns a snapshot of the present, with a timestamp that no other caller gets. `range` has the keys that the caller
+   * will read. Without it, a large cluster is probed only as far as its routes are cached, because a probe wakes a
+   * hibernating region.
    * @throws (rejects) TimeoutError if PD does not respond before the monotonic time `endMs`
    */
   async take(endMs: number, range?: UserRange): Promise<ReadSnapshot> {
@@ -74,8 +71,7 @@ export class PdSnapshots {
       return snapshotAt(first);
     }
     // A wait that began after the probes belongs to a new outage.
-    if (this.#probes === undefined || this.#probes.beganMs < timestamps.waitBeganMs)
-      this.#probes = new Probes(regions);
+    if (this.#probes === undefined || this.#probes.beganMs < timestamps.waitBeganMs) this.#probes = new Probes(regions);
     const probes = this.#probes;
     // Each further step gets half of the remaining time, so that the caller has time for its read.
     const halfMs = (): number => Math.max(0, endMs - regions.nowMs()) / 2;
@@ -87,9 +83,7 @@ export class PdSnapshots {
     await inTime(probes.ofRange(range));
     if (probes.acceptedMs < requestedMs) return snapshotAt(first);
     for (;;) {
-      const at = snapshotAt(
-        await timestamps.next(0, regions.nowMs() + halfMs()).catch(() => first),
-      );
+      const at = snapshotAt(await timestamps.next(0, regions.nowMs() + halfMs()).catch(() => first));
       // Only a held snapshot may reach a region long after it was taken, and can neither move nor start again.
       if (range !== ALL_KEYS || (await inTime(probes.confirm())) !== false) return at;
     }
@@ -114,7 +108,10 @@ class Probes {
     this.beganMs = regions.nowMs();
   }
 
-  /** Resolves when each region of the range, or else each one with a known route, has accepted a timestamp or has been left out. */
+  /**
+   * Resolves when each region of the range, or else each one with a known route, has accepted a timestamp or has been
+   * left out.
+   */
   ofRange(range: UserRange | undefined): Promise<void> {
     const probing = this.#byRange.get(range) ?? this.#probeRange(range);
     // The other ranges belong to one scan each.
@@ -123,9 +120,9 @@ class Probes {
   }
 
   /**
-   * Probes the accepting regions again, and resolves to false if one of them has refused. A region without writes accepts a probe even if
-   * its store has not heard from PD yet, and after its next write refuses all timestamps above the highest that it has seen. These probes
-   * are above every timestamp that a caller already has.
+   * Probes the accepting regions again, and resolves to false if one of them has refused. A region without writes
+   * accepts a probe even if its store has not heard from PD yet, and after its next write refuses all timestamps above
+   * the highest that it has seen. These probes are above every timestamp that a caller already has.
    */
   confirm(): Promise<boolean> {
     const regions = this.#regions;
@@ -155,11 +152,7 @@ class Probes {
   }
 
   /** Empties `left` with a limited number of concurrent probes, and starts none after `endMs`. */
-  async #forEach(
-    left: Route[],
-    endMs: number,
-    probe: (route: Route) => Promise<unknown>,
-  ): Promise<void> {
+  async #forEach(left: Route[], endMs: number, probe: (route: Route) => Promise<unknown>): Promise<void> {
     const probeLeft = async (): Promise<void> => {
       while (left.length > 0 && this.#regions.nowMs() < endMs) await probe(left.pop() as Route);
     };
@@ -174,8 +167,7 @@ class Probes {
     while (routes.list.length < routesMax && regions.nowMs() < endMs && !regions.queue.isClosed) {
       const gaps = gapsBetween(routes.list).filter((gap) => overlaps(gap, range));
       if (gaps.length === 0) return;
-      for (const gap of gaps)
-        routes.wanted.addMissing(intersectRanges(gap, range).start ?? FIRST_KEY);
+      for (const gap of gaps) routes.wanted.addMissing(intersectRanges(gap, range).start ?? FIRST_KEY);
       const known = routes.list.length;
       await regions.reloadRoutes();
       if (routes.list.length === known) await context.wait(noRoute(NAME));

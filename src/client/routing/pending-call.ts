@@ -1,4 +1,7 @@
-/** One request of a call, from its start in the call queue to its final response, through all redirects and failovers. */
+/**
+ * One request of a call, from its start in the call queue to its final response, through all redirects and failovers.
+ */
+
 import type { Call, Request, Result, RpcResponse } from '../../rpc/messages/calls.js';
 import { type Caller, WORST_DRIFT } from '../../rpc/net/caller.js';
 import type { PendingRequest, ClientConnection } from '../../rpc/net/client-connection.js';
@@ -31,14 +34,20 @@ export class PendingCall implements PendingRequest, WindowEntry {
   readonly regionId: number;
   /** The epoch version that the region must have, or 0 for any. */
   readonly rangeVersion: number;
-  /** The deadline of the context, or the queue's timeout if that ends earlier. Like all times here, it is on the monotonic clock. */
+  /**
+   * The deadline of the context, or the queue's timeout if that ends earlier. Like all times here, it is on the
+   * monotonic clock.
+   */
   deadlineMs: number;
   /** For the start of a watch: the time of each node's clock when the watch began. */
   readonly clocks: ReadonlyMap<Caller, number> | undefined;
   resolve: (result: Result) => void;
   reject: (error: Error) => void;
   readonly #owner: CallOwner;
-  /** The connection of the attempt in flight. `attemptId` identifies the attempt on that connection, so that it can be cancelled. */
+  /**
+   * The connection of the attempt in flight. `attemptId` identifies the attempt on that connection, so that it can be
+   * cancelled.
+   */
   connection: ClientConnection | undefined = undefined;
   attemptId = 0;
   /** True once the request of the current attempt has been sent. */
@@ -59,19 +68,11 @@ export class PendingCall implements PendingRequest, WindowEntry {
   hasSlot = false;
   isSettled = false;
 
-  constructor(
-    owner: CallOwner,
-    what: CallPlan,
-    resolve: (result: Result) => void,
-    reject: (error: Error) => void,
-  ) {
+  constructor(owner: CallOwner, what: CallPlan, resolve: (result: Result) => void, reject: (error: Error) => void) {
     this.call = what.call;
     this.context = what.context;
     this.bytes = what.bytes;
-    this.cost = costOf(
-      what.call,
-      what.call.kind === 'prewrite' ? sizeOfOperations(what.call.operations) : what.bytes,
-    );
+    this.cost = costOf(what.call, what.call.kind === 'prewrite' ? sizeOfOperations(what.call.operations) : what.bytes);
     this.regionId = what.regionId;
     this.rangeVersion = what.rangeVersion ?? 0;
     this.deadlineMs = what.context.deadlineMs;
@@ -82,8 +83,9 @@ export class PendingCall implements PendingRequest, WindowEntry {
   }
 
   /**
-   * Delivers the result of a settled call, and lets go of its payload. V8 keeps the outgrown tables of a Set or Map linked to each other
-   * until the next full collection, so all that a former member refers to would be promoted to the old generation.
+   * Delivers the result of a settled call, and lets go of its payload. V8 keeps the outgrown tables of a Set or Map
+   * linked to each other until the next full collection, so all that a former member refers to would be promoted to the
+   * old generation.
    */
   succeed(result: Result): void {
     this.resolve(result);
@@ -97,19 +99,20 @@ export class PendingCall implements PendingRequest, WindowEntry {
   }
 
   /**
-   * True if the request continues work that has begun: it is a retry, or the commit of a transaction that has read. The value does not
-   * change while the request is queued.
+   * True if the request continues work that has begun: it is a retry, or the commit of a transaction that has read. The
+   * value does not change while the request is queued.
    */
   get isUrgent(): boolean {
     const { call } = this;
     return (
-      this.context.hasWaited ||
-      this.context.isInDoubt ||
-      ('unchanged' in call && (call.unchanged?.length ?? 0) > 0)
+      this.context.hasWaited || this.context.isInDoubt || ('unchanged' in call && (call.unchanged?.length ?? 0) > 0)
     );
   }
 
-  /** True if any replica may serve this attempt. That holds for the first attempt of a read of the past; retries go to the leader. */
+  /**
+   * True if any replica may serve this attempt. That holds for the first attempt of a read of the past; retries go to
+   * the leader.
+   */
   get allowsAnyReplica(): boolean {
     const { call } = this;
     const isPast = (call.kind === 'get' || call.kind === 'scan') && call.at?.version === 0;

@@ -1,4 +1,5 @@
 /** Interprets the results and refusals of calls. */
+
 import { ConflictError, NokvError } from '../../base/errors.js';
 import { wallMsOf } from '../../base/time/timestamp.js';
 import type { Result } from '../../rpc/messages/calls.js';
@@ -6,15 +7,18 @@ import type { ReadSnapshot } from '../../rpc/messages/kv.js';
 
 export type ResultOf<K extends Result['kind']> = Extract<Result, { readonly kind: K }>;
 
-/** True if a region has refused a read because it cannot serve the snapshot, for example because the snapshot is too old. */
+/**
+ * True if a region has refused a read because it cannot serve the snapshot, for example because the snapshot is too
+ * old.
+ */
 export function isSnapshotUnavailable(error: unknown): boolean {
   const refusal = error instanceof NokvError && error.code === 'NOKV_CHANGED' ? error.cause : error;
   return refusal instanceof ConflictError && refusal.details['reason'] === 'history';
 }
 
 /**
- * Throws the error of a failed read. A region refuses a snapshot with the conflict of a transaction, which released clients rely on, but
- * a read commits nothing. A transaction turns the error into a conflict again.
+ * Throws the error of a failed read. A region refuses a snapshot with the conflict of a transaction, which released
+ * clients rely on, but a read commits nothing. A transaction turns the error into a conflict again.
  */
 export function throwReadError(cause: unknown): never {
   if (!(cause instanceof ConflictError) || !isSnapshotUnavailable(cause)) throw cause;
@@ -26,9 +30,10 @@ export function throwReadError(cause: unknown): never {
   });
 }
 
-/** True only for the refusal itself. `hasCode` would also match a timeout with that cause, whose write may be in doubt. */
-export const isStaleEpoch = (error: unknown): boolean =>
-  error instanceof NokvError && error.code === 'NOKV_EPOCH';
+/**
+ * True only for the refusal itself. `hasCode` would also match a timeout with that cause, whose write may be in doubt.
+ */
+export const isStaleEpoch = (error: unknown): boolean => error instanceof NokvError && error.code === 'NOKV_EPOCH';
 
 /** Returns the snapshot at a timestamp from PD, which is valid in all regions. */
 export const snapshotAt = (timestamp: number): ReadSnapshot => {
@@ -38,8 +43,5 @@ export const snapshotAt = (timestamp: number): ReadSnapshot => {
 /** Narrows a result to the expected kind. @throws NokvError NOKV_REFUSED for a result of another kind */
 export function resultOf<K extends Result['kind']>(kind: K, result: Result): ResultOf<K> {
   if (result.kind === kind) return result as ResultOf<K>;
-  throw new NokvError(
-    'NOKV_REFUSED',
-    'Cannot understand the node: the response does not match the request',
-  );
+  throw new NokvError('NOKV_REFUSED', 'Cannot understand the node: the response does not match the request');
 }

@@ -1,11 +1,14 @@
 /**
- * The client's region cache: the key range, stores and leader of each region. It is built from the nodes' status reports and
- * responses, and may be stale. A node that receives a misrouted call refuses it, and the client then updates the cache.
- * The cache has only the regions that the client has needed. A lookup that fails records its key for the next update.
+ * The client's region cache: the key range, stores and leader of each region. It is built from the nodes' status
+ * reports and responses, and may be stale. A node that receives a misrouted call refuses it, and the client then
+ * updates the cache. The cache has only the regions that the client has needed. A lookup that fails records its key for
+ * the next update.
  *
- * Higher epochs and terms replace lower ones. A cluster that was put back to an older copy has lower ones, so the cache is discarded when
- * a leader keeps contradicting it. If that leader was merely deposed, the client only has to fetch its routes again.
+ * Higher epochs and terms replace lower ones. A cluster that was put back to an older copy has lower ones, so the cache
+ * is discarded when a leader keeps contradicting it. If that leader was merely deposed, the client only has to fetch
+ * its routes again.
  */
+
 import { NokvError } from '../../base/errors.js';
 import { FIRST_KEY, isSameRange } from '../../base/key-range.js';
 import type { NodeStatus, RegionStatus } from '../../rpc/messages/status.js';
@@ -26,15 +29,17 @@ export interface Leader {
 
 const NO_LEADER: Leader = { store: 0, term: 0 };
 
-/** A leader that was deposed, or that lags behind a split or merge, usually agrees with the cache again within this time. */
+/**
+ * A leader that was deposed, or that lags behind a split or merge, usually agrees with the cache again within this
+ * time.
+ */
 const CONTRADICTION_MS_MAX = 3_000;
 
-/** The error of a call that lacks a current route. Its code makes the caller refresh the routes and send the call again. */
+/**
+ * The error of a call that lacks a current route. Its code makes the caller refresh the routes and send the call again.
+ */
 export function noRoute(name: string): NokvError {
-  return new NokvError(
-    'NOKV_EPOCH',
-    `Cannot ${name}: no node reports a region that contains the key`,
-  );
+  return new NokvError('NOKV_EPOCH', `Cannot ${name}: no node reports a region that contains the key`);
 }
 
 export class Routes {
@@ -70,8 +75,7 @@ export class Routes {
       if (region.rangeVersion === 0) continue;
       this.#learnRange(region);
       this.recordLeader(region.regionId, region.leaderStore, region.term);
-      if (region.role !== 'leader' || this.#contradictedMs(region, nowMs) < CONTRADICTION_MS_MAX)
-        continue;
+      if (region.role !== 'leader' || this.#contradictedMs(region, nowMs) < CONTRADICTION_MS_MAX) continue;
       this.#regions = new RegionMap((route) => route);
       this.#leaders.clear();
       this.#contradictions.clear();
@@ -100,8 +104,7 @@ export class Routes {
     const isOlder =
       known !== undefined &&
       (known.rangeVersion > rangeVersion ||
-        (known.rangeVersion === rangeVersion &&
-          (known.memberVersion >= memberVersion || !isSameRange(known, range))));
+        (known.rangeVersion === rangeVersion && (known.memberVersion >= memberVersion || !isSameRange(known, range))));
     if (isOlder) return;
     const [start, end] = [range.start?.slice(), range.end?.slice()];
     const stores = members.map(({ storeId }) => storeId);
@@ -126,7 +129,10 @@ export class Routes {
     if (lead.store === store) this.#leaders.set(regionId, { store: 0, term: lead.term });
   }
 
-  /** Records that a region has refused a call because its range has changed. Its own stores are asked first, and then all nodes. */
+  /**
+   * Records that a region has refused a call because its range has changed. Its own stores are asked first, and then
+   * all nodes.
+   */
   doubtRange(regionId: number): void {
     const route = this.byId(regionId);
     if (route === undefined) return;
@@ -151,7 +157,9 @@ export class Routes {
     return route;
   }
 
-  /** Returns the route that contains the last keys before `end`. An undefined `end` stands for the end of the key space. */
+  /**
+   * Returns the route that contains the last keys before `end`. An undefined `end` stands for the end of the key space.
+   */
   findBelow(end: Uint8Array | undefined): Route | undefined {
     const route = this.#regions.findBelow(end);
     if (route === undefined) this.wanted.addMissing(end);

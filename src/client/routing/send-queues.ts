@@ -1,15 +1,19 @@
 /**
- * The one place in which a request waits for room to be sent. Each region has a queue, whose head starts when it has both of these:
+ * The one place in which a request waits for room to be sent. Each region has a queue, whose head starts when it has
+ * both of these:
  *
  * - Room in the congestion window of its region and store (congestion-window.ts).
- * - One of the client's running slots. A request keeps its slot through its backoffs. The regions that lack a slot take turns.
+ * - One of the client's running slots. A request keeps its slot through its backoffs. The regions that lack a slot take
+ *   turns.
  *
- * The requests to a region that makes no progress keep their slots until they time out, and would block those to all other regions. Such
- * a stalled region therefore moves to a second pool of slots. Its first success moves it back.
+ * The requests to a region that makes no progress keep their slots until they time out, and would block those to all
+ * other regions. Such a stalled region therefore moves to a second pool of slots. Its first success moves it back.
  *
- * A request that cannot start in time is refused (backlog.ts), unless an earlier attempt of it may have taken effect. If requests
- * that were sent just before their deadlines keep timing out, the next such requests time out without being sent.
+ * A request that cannot start in time is refused (backlog.ts), unless an earlier attempt of it may have taken effect.
+ * If requests that were sent just before their deadlines keep timing out, the next such requests time out without being
+ * sent.
  */
+
 import { assert } from '../../base/assert.js';
 import type { Env } from '../../base/env.js';
 import { Fifo } from '../../base/fifo.js';
@@ -23,7 +27,10 @@ import { CongestionWindow } from './congestion-window.js';
 import type { PendingCall } from './pending-call.js';
 
 const RUNNING_BYTES_MAX = 64 * MIB;
-/** A region counts as stalled if requests wait for a slot, and none of its requests has succeeded for this share of the timeout. */
+/**
+ * A region counts as stalled if requests wait for a slot, and none of its requests has succeeded for this share of the
+ * timeout.
+ */
 const STALL_SHARE = 1 / 10;
 
 export interface SendHost {
@@ -53,7 +60,10 @@ class RegionQueue implements Usage {
   calls = 0;
   bytes = 0;
   pool: Pool;
-  /** The monotonic time of the last success, or of the start of the first request. It is Infinity for long polls, which never stall. */
+  /**
+   * The monotonic time of the last success, or of the start of the first request. It is Infinity for long polls, which
+   * never stall.
+   */
   progressMs = 0;
   /** When a request that had been sent late last timed out in flight. */
   missedMs = Number.NEGATIVE_INFINITY;
@@ -124,12 +134,7 @@ export class SendQueues {
   readonly #regions = new Map<number, RegionQueue>();
   #isAdvancing = false;
 
-  constructor(
-    env: Pick<Env, 'clock' | 'random'>,
-    host: SendHost,
-    callsMax: number,
-    timeoutMs: number,
-  ) {
+  constructor(env: Pick<Env, 'clock' | 'random'>, host: SendHost, callsMax: number, timeoutMs: number) {
     this.#env = env;
     this.#host = host;
     this.#callsMax = callsMax;
@@ -181,7 +186,8 @@ export class SendQueues {
       region.progressMs = Math.max(region.progressMs, nowMs);
       region.moveTo(this.#main, nowMs);
     }
-    // The store has admitted a write that it finds out of order. The window would otherwise stay shut while a line of them drains.
+    // The store has admitted a write that it finds out of order. The window would otherwise stay shut while a line of
+    // them drains.
     if (failure === undefined || isOutOfOrderFailure(failure)) {
       const { backlog, pool } = region;
       window?.onSuccess(pending, nowMs, !backlog.isEmpty && !pool.ready.has(region));
@@ -203,21 +209,26 @@ export class SendQueues {
     const sentMs = pending.enteredWindowMs;
     if (sentMs === undefined || !this.#isLate(pending, sentMs)) return;
     const region = this.#regionOf(pending);
-    // A call that polls for a lock is late without any overload, and so are its successors. The store still responds to such calls in time.
+    // A call that polls for a lock is late without any overload, and so are its successors. The store still responds to
+    // such calls in time.
     if (sentMs - region.lockedMs < this.#timeoutMs * OVERLOAD_SHARE) return;
     region.missedMs = this.#env.clock.monotonicMs();
   }
 
-  /** True if a request has used up most of its time at `atMs`. A call with a short timeout of its own is not late from its start. */
+  /**
+   * True if a request has used up most of its time at `atMs`. A call with a short timeout of its own is not late from
+   * its start.
+   */
   #isLate({ context, deadlineMs }: PendingCall, atMs: number): boolean {
     const timeoutMs = Math.min(this.#timeoutMs, deadlineMs - context.sinceMs);
     return deadlineMs - atMs < timeoutMs * OVERLOAD_SHARE;
   }
 
   /**
-   * True if a request is late, and late requests of its region have recently timed out in flight. After a stall, the head of a long queue
-   * is always close to its deadline. If such heads were sent, they would keep the store busy without one success, and admission control
-   * could never measure a rate. That state would last as long as the overload.
+   * True if a request is late, and late requests of its region have recently timed out in flight. After a stall, the
+   * head of a long queue is always close to its deadline. If such heads were sent, they would keep the store busy
+   * without one success, and admission control could never measure a rate. That state would last as long as the
+   * overload.
    */
   #isFutile({ missedMs }: RegionQueue, pending: PendingCall, nowMs: number): boolean {
     if (nowMs - missedMs >= this.#timeoutMs) return false;
@@ -240,22 +251,28 @@ export class SendQueues {
     this.#advance(region);
   }
 
-  /** Detects stalled regions, starts the requests whose window has opened or whose leader has changed, and drops what is unused. */
+  /**
+   * Detects stalled regions, starts the requests whose window has opened or whose leader has changed, and drops what is
+   * unused.
+   */
   poll(nowMs: number): void {
     const lacksSlots = this.#main.ready.size > 0;
     for (const [regionId, region] of this.#regions) {
       const { windows, backlog } = region;
       const isSilent = nowMs - region.progressMs >= this.#timeoutMs * STALL_SHARE;
       if (lacksSlots && isSilent && region.calls > 0) region.moveTo(this.#stalled, nowMs);
-      for (const [connection, window] of windows)
-        if (!connection.isOpen || (backlog.isEmpty && window.isIdle(nowMs)))
-          windows.delete(connection);
+      for (const [connection, window] of windows) {
+        if (!connection.isOpen || (backlog.isEmpty && window.isIdle(nowMs))) windows.delete(connection);
+      }
       this.#advance(region);
       if (region.calls + backlog.calls + windows.size === 0) this.#regions.delete(regionId);
     }
   }
 
-  /** Asserts that the slots and the backlogs count exactly these unsettled requests. A leak would block or refuse calls for good. */
+  /**
+   * Asserts that the slots and the backlogs count exactly these unsettled requests. A leak would block or refuse calls
+   * for good.
+   */
   checkInvariants(requests: Iterable<PendingCall>): void {
     let [running, queued] = [0, 0];
     for (const { hasSlot, isQueued, context } of requests) {
@@ -272,12 +289,14 @@ export class SendQueues {
 
   #regionOf({ regionId }: PendingCall): RegionQueue {
     let region = this.#regions.get(regionId);
-    if (region === undefined)
-      this.#regions.set(regionId, (region = new RegionQueue(this.#main, this.#timeoutMs)));
+    if (region === undefined) this.#regions.set(regionId, (region = new RegionQueue(this.#main, this.#timeoutMs)));
     return region;
   }
 
-  /** Starts a request that need not queue. One that the leader's window does not limit passes those that wait for that window. */
+  /**
+   * Starts a request that need not queue. One that the leader's window does not limit passes those that wait for that
+   * window.
+   */
   #tryStart(region: RegionQueue, pending: PendingCall, nowMs: number): boolean {
     const { pool, backlog, urgentWork } = region;
     if (!pending.hasSlot) {
@@ -289,7 +308,8 @@ export class SendQueues {
     const window = this.#windowOf(region, pending, connection);
     if (window?.hasRoom(pending, nowMs) === false) return false;
     if (window !== undefined && pending.hasSlot && urgentWork.calls > 0) return false;
-    // The store may have recovered while the client had no request for it, so earlier refusals must not refuse a new burst.
+    // The store may have recovered while the client had no request for it, so earlier refusals must not refuse a new
+    // burst.
     if (region.calls + backlog.calls === 0) backlog.forgetRefusals();
     this.#start(region, pending, connection, window, nowMs);
     return true;
@@ -317,7 +337,10 @@ export class SendQueues {
     }
   }
 
-  /** Starts or refuses the heads of a region until one has to wait. With `isGranted`, the region gets the next slot of its pool. */
+  /**
+   * Starts or refuses the heads of a region until one has to wait. With `isGranted`, the region gets the next slot of
+   * its pool.
+   */
   #drain(region: RegionQueue, isGranted: boolean): void {
     let isNext = isGranted;
     for (let head = region.head; head !== undefined; head = region.head) {
@@ -346,12 +369,15 @@ export class SendQueues {
   #refuseHead(head: PendingCall, backlog: Backlog, nowMs: number): boolean {
     if (!mayBeRefused(head)) return false;
     const { context, deadlineMs } = head;
-    if (backlog.isTooLate(deadlineMs - nowMs, nowMs)) this.#shed(head);
-    else if (context.wouldOvertake) {
+    if (backlog.isTooLate(deadlineMs - nowMs, nowMs)) {
+      this.#shed(head);
+    } else if (context.wouldOvertake) {
       // The successors of this write are next in the queue, and must not be sent either.
       context.isAhead = false;
       this.#host.refuse(head, OVERTAKING);
-    } else return false;
+    } else {
+      return false;
+    }
     return true;
   }
 
@@ -367,8 +393,9 @@ export class SendQueues {
   ): CongestionWindow | undefined {
     if (connection === undefined || !isNewWork(call)) return undefined;
     let window = windows.get(connection);
-    if (window === undefined)
+    if (window === undefined) {
       windows.set(connection, (window = new CongestionWindow(this.#timeoutMs, this.#env.random)));
+    }
     return window;
   }
 
@@ -384,8 +411,7 @@ export class SendQueues {
     nowMs: number,
   ): void {
     if (!pending.hasSlot) {
-      if (region.calls === 0)
-        region.progressMs = pending.call.kind === 'changes' ? Infinity : nowMs;
+      if (region.calls === 0) region.progressMs = pending.call.kind === 'changes' ? Infinity : nowMs;
       pending.hasSlot = pending.context.hasWaited = true;
       add(region, 1, pending.bytes);
       add(region.pool, 1, pending.bytes);
@@ -400,14 +426,12 @@ export class SendQueues {
     pending.hasSlot = false;
     add(region, -1, -pending.bytes);
     add(region.pool, -1, -pending.bytes);
-    if (region.calls === 0 && region.pool !== this.#main)
-      region.moveTo(this.#main, this.#env.clock.monotonicMs());
+    if (region.calls === 0 && region.pool !== this.#main) region.moveTo(this.#main, this.#env.clock.monotonicMs());
   }
 }
 
 /** A write in doubt is never refused, because only a response can tell its outcome. */
-const mayBeRefused = ({ call, context }: PendingCall): boolean =>
-  isNewWork(call) && !context.isInDoubt;
+const mayBeRefused = ({ call, context }: PendingCall): boolean => isNewWork(call) && !context.isInDoubt;
 
 /** Returns the oldest request of a list that has not settled. */
 function headOf(fifo: Fifo<PendingCall>): PendingCall | undefined {

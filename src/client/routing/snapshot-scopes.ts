@@ -1,11 +1,12 @@
 /**
  * Tracks the key range for which each snapshot is valid.
  *
- * A timestamp from PD is valid for all keys. A snapshot that a region names is valid only for the range that the region had at
- * that time: the other half of an earlier split, or a neighbour that is merged in later, may hold acknowledged writes with later
- * versions. The read that takes such a snapshot therefore sends the epoch of its route, and every later read at the snapshot must
- * lie within that route.
+ * A timestamp from PD is valid for all keys. A snapshot that a region names is valid only for the range that the region
+ * had at that time: the other half of an earlier split, or a neighbour that is merged in later, may hold acknowledged
+ * writes with later versions. The read that takes such a snapshot therefore sends the epoch of its route, and every
+ * later read at the snapshot must lie within that route.
  */
+
 import { NokvError } from '../../base/errors.js';
 import { containsRead } from '../../base/key-range.js';
 import type { GetCall, ReadSnapshot, ScanCall } from '../../rpc/messages/kv.js';
@@ -22,8 +23,9 @@ export class SnapshotScopes {
   }
 
   /**
-   * Binds a snapshot given as a wall time to the one region that the whole read touches. That region may then serve a time at which
-   * PD was down. A read that spans regions is never bound, because their versions have no common order at such a time.
+   * Binds a snapshot given as a wall time to the one region that the whole read touches. That region may then serve a
+   * time at which PD was down. A read that spans regions is never bound, because their versions have no common order at
+   * such a time.
    */
   bindToRegion(at: ReadSnapshot | undefined, route: Route | undefined): ReadSnapshot | undefined {
     if (at?.version !== 0 || this.#spanning.has(at)) return at;

@@ -1,7 +1,8 @@
 /**
- * Collects the keys whose routes the client lacks or doubts, and turns them into the next status request. A cluster may have 100,000
- * regions, so the client fetches only the regions near these keys.
+ * Collects the keys whose routes the client lacks or doubts, and turns them into the next status request. A cluster may
+ * have 100,000 regions, so the client fetches only the regions near these keys.
  */
+
 import { compareArrays } from '../../base/bytes/bytes.js';
 import { FIRST_KEY } from '../../base/key-range.js';
 import { NEAR_KEYS_MAX, type NearKeys } from '../../rpc/messages/admin.js';
@@ -38,7 +39,10 @@ export class WantedRoutes {
     this.#add(key, undefined);
   }
 
-  /** Records the start of a route that may be out of date. `stores` are the stores that should know better, or undefined for all. */
+  /**
+   * Records the start of a route that may be out of date. `stores` are the stores that should know better, or undefined
+   * for all.
+   */
   addDoubted(start: Uint8Array | undefined, stores: readonly number[] | undefined): void {
     this.#add(start ?? FIRST_KEY, stores);
   }
@@ -54,14 +58,15 @@ export class WantedRoutes {
     this.#keys.push(key && new Uint8Array(key));
   }
 
-  /** Returns the request for the collected keys, and starts a new collection. `routes` is the number of cached routes. */
+  /**
+   * Returns the request for the collected keys, and starts a new collection. `routes` is the number of cached routes.
+   */
   take(nowMs: number, routes: number): RouteRequest {
     if (this.#keys.length === 0) this.#add(FIRST_KEY, undefined);
     let count = this.#countMin;
     if (this.#hasMiss) {
       // A gap that no node can fill must not make the requests grow.
-      const isAdvancing =
-        nowMs - this.#lastMiss.ms < READ_AHEAD_MS && routes > this.#lastMiss.routes;
+      const isAdvancing = nowMs - this.#lastMiss.ms < READ_AHEAD_MS && routes > this.#lastMiss.routes;
       count = this.#count = isAdvancing ? Math.min(2 * this.#count, NEARBY_REGIONS_MAX) : count;
       this.#lastMiss = { ms: nowMs, routes };
     }

@@ -1,11 +1,10 @@
 /**
- * The commit of one attempt of a managed transaction, or of a batch of Redis commands, on a cluster. After a conflict, the retry waits for
- * its turn in the leaders' queues (contention.ts). The retries of one client first line up by key (engine/txn/wait-lines.ts), so only the
- * oldest of them queues there.
+ * The commit of one attempt of a managed transaction, or of a batch of Redis commands, on a cluster. After a conflict,
+ * the retry waits for its turn in the leaders' queues (contention.ts). The retries of one client first line up by key
+ * (engine/txn/wait-lines.ts), so only the oldest of them queues there.
  */
+
 import { ConflictError } from '../../base/errors.js';
-import { conflictOn } from '../../engine/shown-key.js';
-import { CONTENDED_KEYS_MAX, type Ticket } from '../../engine/txn/wait-lines.js';
 import {
   containsKey,
   FIRST_KEY,
@@ -14,12 +13,14 @@ import {
   type RowRange,
   type UserRange,
 } from '../../base/key-range.js';
+import { conflictOn } from '../../engine/shown-key.js';
+import { CONTENDED_KEYS_MAX, type Ticket } from '../../engine/txn/wait-lines.js';
 import type { Result } from '../../rpc/messages/calls.js';
 import { isAtomicOperation, type Unchanged, type WriteCall } from '../../rpc/messages/kv.js';
 import { type Contention, isGuard } from '../write/contention.js';
 import { rangeAsRead } from '../write/reserve-rows.js';
-import { rowName } from './write-buffer.js';
 import { contendedKey, readsOf } from '../write/write-turn.js';
+import { rowName } from './write-buffer.js';
 
 /** An attempt remembers the bounds of this many scans. */
 const SCANS_MAX = 100;
@@ -53,13 +54,9 @@ export class ManagedAttempt {
   }
 
   /** @throws (rejects) ConflictError if the commit has to yield; the errors of `send` */
-  async commit(
-    ticket: Ticket,
-    call: WriteCall,
-    send: (contention: Contention) => Promise<Result>,
-  ): Promise<Result> {
-    // A write without a read set cannot conflict with the holder of a line. The transaction to which the holder of a reservation would
-    // yield may be waiting for that reservation.
+  async commit(ticket: Ticket, call: WriteCall, send: (contention: Contention) => Promise<Result>): Promise<Result> {
+    // A write without a read set cannot conflict with the holder of a line. The transaction to which the holder of a
+    // reservation would yield may be waiting for that reservation.
     const isBlind = (call.unchanged ?? []).length === 0;
     if (!isBlind && this.#contention.holder === undefined) checkTurn(ticket, call);
     try {
@@ -91,8 +88,8 @@ export class ManagedAttempt {
   }
 
   /**
-   * Returns the bounds of the scans that have found a changed row, within the regions of that read. The next attempt may find other rows
-   * there, as a consumer does when the head of its queue has moved.
+   * Returns the bounds of the scans that have found a changed row, within the regions of that read. The next attempt
+   * may find other rows there, as a consumer does when the head of its queue has moved.
    */
   #scansAround({ family, rows }: Unchanged): Unchanged[] {
     const isKey = 'key' in rows;
@@ -102,20 +99,17 @@ export class ManagedAttempt {
       end: last && this.#calls.rangeOf(last)?.end,
     };
     return this.#scans
-      .filter(
-        (scan) =>
-          scan.family === family && (isKey ? containsKey(scan, rows.key) : overlaps(scan, rows)),
-      )
+      .filter((scan) => scan.family === family && (isKey ? containsKey(scan, rows.key) : overlaps(scan, rows)))
       .map((scan) => rangeAsRead({ family, ...intersectRanges(scan, regions) }));
   }
 }
 
-/** @throws ConflictError if the commit would overtake a transaction of this client that has waited for one of its keys */
+/**
+ * @throws ConflictError if the commit would overtake a transaction of this client that has waited for one of its keys
+ */
 function checkTurn(ticket: Ticket, call: WriteCall): void {
   if (!ticket.mayHaveToYield) return;
-  const held = call.operations.find(
-    (one) => !isAtomicOperation(one) && ticket.mustYield(rowName(one.family, one.key)),
-  );
+  const held = call.operations.find((one) => !isAtomicOperation(one) && ticket.mustYield(rowName(one.family, one.key)));
   if (held === undefined) return;
   ticket.want(rowName(held.family, held.key));
   wantWrittenKeys(ticket, call);
@@ -125,6 +119,5 @@ function checkTurn(ticket: Ticket, call: WriteCall): void {
 
 function wantWrittenKeys(ticket: Ticket, { operations }: WriteCall): void {
   const exclusive = operations.filter((one) => !isAtomicOperation(one));
-  for (const { family, key } of exclusive.slice(0, CONTENDED_KEYS_MAX))
-    ticket.want(rowName(family, key));
+  for (const { family, key } of exclusive.slice(0, CONTENDED_KEYS_MAX)) ticket.want(rowName(family, key));
 }

@@ -1,7 +1,9 @@
 /**
- * The ranges that a batch or a transaction deletes. A set is immutable, so savepoints and open scans can keep it without a copy.
- * Ranges that overlap or touch are merged, because a store would count their common rows twice against its limit.
+ * The ranges that a batch or a transaction deletes. A set is immutable, so savepoints and open scans can keep it
+ * without a copy. Ranges that overlap or touch are merged, because a store would count their common rows twice against
+ * its limit.
  */
+
 import { compareArrays } from '../../base/bytes/bytes.js';
 import { compareStarts, FIRST_KEY, type RowRange } from '../../base/key-range.js';
 
@@ -25,8 +27,7 @@ export class RangeSet {
     const met = this.list.slice(before.length, this.list.length - after.length);
     const [first = range, last = range] = [met[0], met.at(-1)];
     const isFirstLower = compareStarts(first.start, range.start) < 0;
-    const isLastHigher =
-      range.end !== undefined && (last.end === undefined || compareArrays(last.end, range.end) > 0);
+    const isLastHigher = range.end !== undefined && (last.end === undefined || compareArrays(last.end, range.end) > 0);
     const { start } = isFirstLower ? first : range;
     const { end } = isLastHigher ? last : range;
     return new RangeSet([...before, { family: range.family, start, end }, ...after]);
@@ -42,8 +43,7 @@ export class RangeSet {
     while (low < high) {
       const middle = (low + high) >>> 1;
       const range = this.list[middle] as RowRange;
-      if ((family - range.family || compareArrays(key, range.start ?? FIRST_KEY)) < 0)
-        high = middle;
+      if ((family - range.family || compareArrays(key, range.start ?? FIRST_KEY)) < 0) high = middle;
       else low = middle + 1;
     }
     const range = this.list[low - 1];

@@ -1,19 +1,16 @@
 /**
- * The read set of a transaction. The commit is refused if any of these rows has changed since the transaction's snapshot.
+ * The read set of a transaction. The commit is refused if any of these rows has changed since the transaction's
+ * snapshot.
  *
- * A commit request has size limits, but a transaction may read any amount. A read set that outgrows the limits is merged into
- * ranges that cover it. A merged range can cause a false conflict with a write to a key that was not read, but it never misses a
- * conflict.
+ * A commit request has size limits, but a transaction may read any amount. A read set that outgrows the limits is
+ * merged into ranges that cover it. A merged range can cause a false conflict with a write to a key that was not read,
+ * but it never misses a conflict.
  */
+
 import { compareArrays } from '../../base/bytes/bytes.js';
 import { compareStarts, FIRST_KEY, type UserRange } from '../../base/key-range.js';
 import { keyAfter } from '../../engine/key-range.js';
-import {
-  type KeyOrRange,
-  type Unchanged,
-  UNCHANGED_BYTES_MAX,
-  UNCHANGED_MAX,
-} from '../../rpc/messages/kv.js';
+import { type KeyOrRange, type Unchanged, UNCHANGED_BYTES_MAX, UNCHANGED_MAX } from '../../rpc/messages/kv.js';
 import type { RowKey } from '../../rpc/messages/txn.js';
 import { rowName } from './write-buffer.js';
 
@@ -68,7 +65,10 @@ export class ReadSet {
     this.#bytes = totalBytes(this.#ranges);
   }
 
-  /** Returns the rows that the commit must validate: the reads and the written keys. `since` is the version of the snapshot. */
+  /**
+   * Returns the rows that the commit must validate: the reads and the written keys. `since` is the version of the
+   * snapshot.
+   */
   dependencies(written: readonly RowKey[], since: number): Unchanged[] {
     const keys = new Map(this.#keys);
     for (const { family, key } of written) {
@@ -81,16 +81,17 @@ export class ReadSet {
   }
 }
 
-const fits = (count: number, bytes: number): boolean =>
-  count <= UNCHANGED_MAX && bytes <= UNCHANGED_BYTES_MAX;
+const fits = (count: number, bytes: number): boolean => count <= UNCHANGED_MAX && bytes <= UNCHANGED_BYTES_MAX;
 
 const bytesOf = (rows: KeyOrRange): number =>
   'key' in rows ? rows.key.length : (rows.start?.length ?? 0) + (rows.end?.length ?? 0);
 
-const totalBytes = (reads: readonly Read[]): number =>
-  reads.reduce((sum, { rows }) => sum + bytesOf(rows), 0);
+const totalBytes = (reads: readonly Read[]): number => reads.reduce((sum, { rows }) => sum + bytesOf(rows), 0);
 
-/** Returns a few ranges that cover all reads and fill at most half of a request. The widest gaps between the reads stay uncovered. */
+/**
+ * Returns a few ranges that cover all reads and fill at most half of a request. The widest gaps between the reads stay
+ * uncovered.
+ */
 function merged(reads: readonly Read[]): ReadRange[] {
   const sorted = reads.map(asRange).sort(byStart);
   const ranges = joined(sorted, (last, next) => !isApart(last, next));
@@ -118,10 +119,7 @@ const isApart = ({ rows: { end } }: ReadRange, { rows: { start } }: ReadRange): 
   end !== undefined && compareArrays(end, start ?? FIRST_KEY) < 0;
 
 /** Joins each of the sorted ranges to its predecessor if both are in the same family and `shallJoin` returns true. */
-function joined(
-  sorted: readonly ReadRange[],
-  shallJoin: (last: ReadRange, next: ReadRange) => boolean,
-): ReadRange[] {
+function joined(sorted: readonly ReadRange[], shallJoin: (last: ReadRange, next: ReadRange) => boolean): ReadRange[] {
   const result: ReadRange[] = [];
   for (const next of sorted) {
     const last = result.at(-1);

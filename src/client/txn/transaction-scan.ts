@@ -1,15 +1,16 @@
 /**
- * A scan within a transaction. It merges the transaction's buffered writes, as they were when the scan was opened, with the
- * stored rows at the transaction's snapshot. Before each seek and when it ends, it reports the range that it has covered
- * for the read set.
+ * A scan within a transaction. It merges the transaction's buffered writes, as they were when the scan was opened, with
+ * the stored rows at the transaction's snapshot. Before each seek and when it ends, it reports the range that it has
+ * covered for the read set.
  */
+
 import { checkNumeric } from '../../base/arguments.js';
 import { assert } from '../../base/assert.js';
 import { compareArrays, detach } from '../../base/bytes/bytes.js';
 import { containsKey, isEmptyRange, type UserRange } from '../../base/key-range.js';
-import { type ClusterScan, rangeFrom, type Row, type ScanPlan } from '../cluster-scan.js';
 import { keyAfter } from '../../engine/key-range.js';
 import type { Key } from '../../requests/types.js';
+import { type ClusterScan, rangeFrom, type Row, type ScanPlan } from '../cluster-scan.js';
 import { type OwnWrite, rowAfter } from './own-write.js';
 import type { RangeSet } from './range-set.js';
 
@@ -35,8 +36,8 @@ export interface TransactionScanParts {
 }
 
 /**
- * An open scan that includes its transaction's own writes. Iterate over it with `for await`, or call `next` or `take` and then
- * `close`.
+ * An open scan that includes its transaction's own writes. Iterate over it with `for await`, or call `next` or `take`
+ * and then `close`.
  */
 export class TransactionScan implements AsyncIterable<Row> {
   readonly #parts: TransactionScanParts;
@@ -48,7 +49,10 @@ export class TransactionScan implements AsyncIterable<Row> {
   /** The stored row that has been read but not returned yet. */
   #next: Row | undefined;
   #isStoredOver: boolean;
-  /** The rows that a failed `take` had collected, in reverse order. The caller must get them if it reads on after the error. */
+  /**
+   * The rows that a failed `take` had collected, in reverse order. The caller must get them if it reads on after the
+   * error.
+   */
   readonly #undelivered: Row[];
   #left: number;
   /** A copy of the last key that was returned since the last seek. The caller owns the row and may change it. */
@@ -109,7 +113,10 @@ export class TransactionScan implements AsyncIterable<Row> {
     return undefined;
   }
 
-  /** Continues at the first row at or after `key` in scan direction. See `ClusterScan.seek`. @throws TypeError, RangeError */
+  /**
+   * Continues at the first row at or after `key` in scan direction. See `ClusterScan.seek`. @throws TypeError,
+   * RangeError
+   */
   seek(key: Key): void {
     const range = rangeFrom(this.#parts.plan, key);
     if (this.#isClosed || this.#left === 0) return;
@@ -182,7 +189,9 @@ export class TransactionScan implements AsyncIterable<Row> {
     return { key, value: isKeysOnly ? NOTHING : detach(value, 0, value.length), expiresAt };
   }
 
-  /** Returns the next `count` rows, or fewer if the scan ends. @throws (rejects) the errors of `ClusterTransaction.get` */
+  /**
+   * Returns the next `count` rows, or fewer if the scan ends. @throws (rejects) the errors of `ClusterTransaction.get`
+   */
   async take(count: number): Promise<Row[]> {
     checkNumeric(count, 'Cannot take rows: count');
     const rows: Row[] = [];
@@ -229,7 +238,9 @@ export class TransactionScan implements AsyncIterable<Row> {
     this.#parts.onEnd(this);
   }
 
-  /** Reports the range that the scan has covered since the last seek. `isWhole` is true if the scan has reached its end. */
+  /**
+   * Reports the range that the scan has covered since the last seek. `isWhole` is true if the scan has reached its end.
+   */
   #reportRead(isWhole: boolean): void {
     const { plan, onRead } = this.#parts;
     const { start, end } = this.#range;
@@ -240,7 +251,10 @@ export class TransactionScan implements AsyncIterable<Row> {
   }
 }
 
-/** Negative if the buffered write comes first, and positive if the stored row does. 0 means the same key, where the write wins. */
+/**
+ * Negative if the buffered write comes first, and positive if the stored row does. 0 means the same key, where the
+ * write wins.
+ */
 function orderOf(own: OwnWrite | undefined, stored: Row | undefined, isReverse: boolean): number {
   if (own === undefined) return 1;
   if (stored === undefined) return -1;

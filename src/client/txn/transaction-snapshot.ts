@@ -1,31 +1,30 @@
 /**
- * The snapshot of a cluster transaction, and the reads at it. The first read takes the snapshot. The other reads wait only until it is
- * known: a timestamp from PD is known before the first read is sent, and the snapshot of a cluster's only region comes with the response.
- * A first read that fails after PD has answered therefore keeps its snapshot.
+ * The snapshot of a cluster transaction, and the reads at it. The first read takes the snapshot. The other reads wait
+ * only until it is known: a timestamp from PD is known before the first read is sent, and the snapshot of a cluster's
+ * only region comes with the response. A first read that fails after PD has answered therefore keeps its snapshot.
  *
- * A region refuses the timestamps of a time at which it could not reach PD. Nothing runs a `view` again, so a read-only transaction moves
- * to a new snapshot by itself, if none of the rows that it has read has changed or expired by then. All its results are then those of the
- * new snapshot. Every get and every page of a scan passes through this file, which records it before the transaction sees the result.
+ * A region refuses the timestamps of a time at which it could not reach PD. Nothing runs a `view` again, so a read-only
+ * transaction moves to a new snapshot by itself, if none of the rows that it has read has changed or expired by then.
+ * All its results are then those of the new snapshot. Every get and every page of a scan passes through this file,
+ * which records it before the transaction sees the result.
  */
+
 import { detach } from '../../base/bytes/bytes.js';
 import type { Env } from '../../base/env.js';
 import { hasCode } from '../../base/errors.js';
 import { MIB } from '../../base/limits.js';
 import { keyAfter } from '../../engine/key-range.js';
 import type { Call, Result } from '../../rpc/messages/calls.js';
-import type {
-  FoundValue,
-  ReadSnapshot,
-  ScanCall,
-  ScanResult,
-  Unchanged,
-} from '../../rpc/messages/kv.js';
+import type { FoundValue, ReadSnapshot, ScanCall, ScanResult, Unchanged } from '../../rpc/messages/kv.js';
 import type { CallContext } from '../routing/call-context.js';
 import { resultOf } from '../routing/results.js';
 import type { Contention } from '../write/contention.js';
 import { ReadSet } from './read-set.js';
 
-/** A read-only transaction records this many keys and pages of scans, with keys of this total size. Beyond that, it no longer moves. */
+/**
+ * A read-only transaction records this many keys and pages of scans, with keys of this total size. Beyond that, it no
+ * longer moves.
+ */
 export const RECORDED_READS_MAX = 10_000;
 const RECORDED_BYTES_MAX = MIB;
 
@@ -53,7 +52,9 @@ export interface SnapshotHost {
     at: ReadSnapshot,
     contention?: Contention,
   ): Promise<ReadValues>;
-  /** Takes a snapshot of the present that is valid for all keys, and reads these keys at it. See `RowReader.readFirst`. */
+  /**
+   * Takes a snapshot of the present that is valid for all keys, and reads these keys at it. See `RowReader.readFirst`.
+   */
   readFirst(
     name: string,
     family: number,
@@ -89,20 +90,16 @@ export class TransactionSnapshot {
     this.#reads = owner.isReadOnly ? new ReadSet() : undefined;
   }
 
-  get(
-    name: string,
-    family: number,
-    keys: readonly Uint8Array[],
-    contention?: Contention,
-  ): Promise<ReadValues> {
+  get(name: string, family: number, keys: readonly Uint8Array[], contention?: Contention): Promise<ReadValues> {
     const read = (): Promise<ReadValues> =>
       this.#taking?.then((at) => this.#host.read(name, family, keys, at, contention)) ??
       this.#readFirst(name, family, keys, contention);
     if (this.#reads === undefined) return read();
     return this.#untilServed(name, read, (reads, { values }) => {
       // One key beyond the limit is enough to end the recording.
-      for (let i = 0; i < keys.length && fits(reads); i++)
+      for (let i = 0; i < keys.length && fits(reads); i++) {
         reads.addKey(family, copyOf(keys[i] as Uint8Array), values[i]?.expiresAt ?? 0);
+      }
     });
   }
 
@@ -122,12 +119,7 @@ export class TransactionSnapshot {
     return this.#taking as Promise<ReadSnapshot>;
   }
 
-  #readFirst(
-    name: string,
-    family: number,
-    keys: readonly Uint8Array[],
-    contention?: Contention,
-  ): Promise<ReadValues> {
+  #readFirst(name: string, family: number, keys: readonly Uint8Array[], contention?: Contention): Promise<ReadValues> {
     let reading!: Promise<ReadValues>;
     const taking = new Promise<ReadSnapshot>((resolve, reject) => {
       reading = this.#host.readFirst(name, family, keys, contention, resolve);
@@ -150,8 +142,9 @@ export class TransactionSnapshot {
     read: () => Promise<T>,
     record: (reads: ReadSet, result: T) => void,
   ): Promise<T> {
-    if (this.#hasRecords && this.#host.env.simulation?.buggify('early move of a view') === true)
+    if (this.#hasRecords && this.#host.env.simulation?.buggify('early move of a view') === true) {
       await this.#move(this.#host.begin(name));
+    }
     for (let context: CallContext | undefined; ;) {
       const reading = read();
       const used = this.#taking;
@@ -159,7 +152,8 @@ export class TransactionSnapshot {
         const result = await reading;
         // Another read has begun to move the snapshot meanwhile, and its validation does not include this result.
         if (used !== this.#taking) continue;
-        // A snapshot that a region has named cannot be validated in other regions. No outage of PD makes a region refuse it.
+        // A snapshot that a region has named cannot be validated in other regions. No outage of PD makes a region
+        // refuse it.
         if (result.at.regionId !== 0) this.#reads = undefined;
         if (this.#reads !== undefined) record(this.#reads, result);
         if (this.#reads !== undefined && !fits(this.#reads)) this.#reads = undefined;
@@ -181,8 +175,8 @@ export class TransactionSnapshot {
   }
 
   /**
-   * Moves to a new snapshot if the recorded reads hold there, and otherwise keeps the old one and returns false. All other reads wait
-   * meanwhile. @throws (rejects) the errors of `SnapshotHost.validate`
+   * Moves to a new snapshot if the recorded reads hold there, and otherwise keeps the old one and returns false. All
+   * other reads wait meanwhile. @throws (rejects) the errors of `SnapshotHost.validate`
    */
   async #move(context: CallContext): Promise<boolean> {
     const [reads, taking] = [this.#reads, this.#taking];
@@ -208,20 +202,23 @@ export class TransactionSnapshot {
   }
 }
 
-const fits = ({ size, bytes }: ReadSet): boolean =>
-  size <= RECORDED_READS_MAX && bytes <= RECORDED_BYTES_MAX;
+const fits = ({ size, bytes }: ReadSet): boolean => size <= RECORDED_READS_MAX && bytes <= RECORDED_BYTES_MAX;
 
 /** The caller may reuse a key, and the key of a row would keep its whole response alive. */
 const copyOf = (key: Uint8Array): Uint8Array => detach(key, 0, key.length);
 
-/** Records the range that a page covers, with the earliest expiry time of its rows. The range also catches rows that are inserted. */
+/**
+ * Records the range that a page covers, with the earliest expiry time of its rows. The range also catches rows that are
+ * inserted.
+ */
 function recordPage(reads: ReadSet, call: ScanCall, { rows, isEnd }: ScanResult): void {
   let { start, end } = call;
   const last = isEnd ? undefined : rows.at(-1)?.key;
   if (last !== undefined && call.isReverse) start = last;
   else if (last !== undefined) end = keyAfter(last) ?? end;
   let earliest = 0;
-  for (const { expiresAt } of rows)
+  for (const { expiresAt } of rows) {
     if (expiresAt !== 0 && (earliest === 0 || expiresAt < earliest)) earliest = expiresAt;
+  }
   reads.addRange(call.family, { start: start && copyOf(start), end: end && copyOf(end) }, earliest);
 }

@@ -1,4 +1,8 @@
-/** Finds a later snapshot at which the reads of a read-only transaction still hold, with the validation of a two-phase commit. */
+/**
+ * Finds a later snapshot at which the reads of a read-only transaction still hold, with the validation of a two-phase
+ * commit.
+ */
+
 import type { ReadSnapshot, Unchanged } from '../../rpc/messages/kv.js';
 import type { CallContext } from '../routing/call-context.js';
 import { REFUSING_MS } from '../routing/pd-snapshots.js';
@@ -8,11 +12,13 @@ import { noRoute } from '../routing/routes.js';
 import { splitWrite } from '../write/split-write.js';
 
 /**
- * Takes a snapshot of the present, and returns it if no row of these reads has changed or expired by then. Otherwise, or if a region can
- * no longer tell, it returns undefined. Unlike a commit, the caller holds no locks, so it can wait for those of others without a deadlock.
+ * Takes a snapshot of the present, and returns it if no row of these reads has changed or expired by then. Otherwise,
+ * or if a region can no longer tell, it returns undefined. Unlike a commit, the caller holds no locks, so it can wait
+ * for those of others without a deadlock.
  *
- * `context` begins at the first refusal of a read. If the regions still refuse new snapshots some time later, this function also returns
- * undefined. The read then fails with its conflict, after which applications run a view again, and not with a timeout.
+ * `context` begins at the first refusal of a read. If the regions still refuse new snapshots some time later, this
+ * function also returns undefined. The read then fails with its conflict, after which applications run a view again,
+ * and not with a timeout.
  * @throws (rejects) the errors of `ClusterCalls.run`
  */
 export function validateAtNewSnapshot(

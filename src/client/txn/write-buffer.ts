@@ -1,13 +1,11 @@
-/** The write buffer of a transaction: the last write of each key, the deleted ranges, and an undo log for savepoints. */
+/**
+ * The write buffer of a transaction: the last write of each key, the deleted ranges, and an undo log for savepoints.
+ */
+
 import { NokvError, TransactionTooLargeError } from '../../base/errors.js';
 import { FIRST_KEY, type RowRange, type UserRange } from '../../base/key-range.js';
 import { rowName } from '../../base/rows/row-name.js';
-import {
-  CLEAR_RANGES_MAX,
-  type RowOperation,
-  WRITE_BYTES_MAX,
-  WRITE_OPERATIONS_MAX,
-} from '../../rpc/messages/kv.js';
+import { CLEAR_RANGES_MAX, type RowOperation, WRITE_BYTES_MAX, WRITE_OPERATIONS_MAX } from '../../rpc/messages/kv.js';
 import { combinedWrite, type OwnWrite } from './own-write.js';
 import { RangeSet } from './range-set.js';
 
@@ -35,7 +33,9 @@ interface Saved {
 
 export class WriteBuffer {
   readonly #writes = new Map<string, OwnWrite>();
-  /** The names of the writes in key order, as of the last call of `within`, and the names that have been added since. */
+  /**
+   * The names of the writes in key order, as of the last call of `within`, and the names that have been added since.
+   */
   #order: { readonly sorted: string[]; readonly added: string[] } | undefined;
   /** The undo log, which is kept from the first savepoint on. */
   readonly #undo: Undo[] = [];
@@ -69,9 +69,7 @@ export class WriteBuffer {
    */
   add(given: RowOperation, timeMs = 0): void {
     const isUpdate = given.type === 'put' && given.update !== undefined;
-    const operation = isUpdate
-      ? combinedWrite(this.find(given.family, given.key), given, timeMs)
-      : given;
+    const operation = isUpdate ? combinedWrite(this.find(given.family, given.key), given, timeMs) : given;
     const name = rowName(operation.family, operation.key);
     const before = this.#writes.get(name);
     const bytes = this.#bytes + sizeOf(operation) - (before === undefined ? 0 : sizeOf(before));
@@ -85,7 +83,10 @@ export class WriteBuffer {
     this.#bytes = bytes;
   }
 
-  /** Buffers a range delete, which replaces the earlier writes in the range. @throws TransactionTooLargeError, as `add` does */
+  /**
+   * Buffers a range delete, which replaces the earlier writes in the range. @throws TransactionTooLargeError, as `add`
+   * does
+   */
   deleteRange(range: RowRange): void {
     const deleted = this.#deleted.with(range);
     const [bytes, ranges] = [this.#bytes + deleted.bytes, deleted.list.length];
@@ -100,16 +101,14 @@ export class WriteBuffer {
 
   /** Returns the writes within a range of one family, in key order. */
   within(family: number, range: UserRange): OwnWrite[] {
-    if (this.#order === undefined || this.#order.added.length > INSERTED_MAX)
+    if (this.#order === undefined || this.#order.added.length > INSERTED_MAX) {
       this.#order = { sorted: [...this.#writes.keys()].sort(), added: [] };
+    }
     const { sorted, added } = this.#order;
     for (const name of added.splice(0)) sorted.splice(placeOf(sorted, name), 0, name);
     const start = rowName(family, range.start ?? FIRST_KEY);
-    const end =
-      range.end === undefined ? String.fromCharCode(family + 1) : rowName(family, range.end);
-    return sorted
-      .slice(placeOf(sorted, start), placeOf(sorted, end))
-      .map((name) => this.#writes.get(name) as OwnWrite);
+    const end = range.end === undefined ? String.fromCharCode(family + 1) : rowName(family, range.end);
+    return sorted.slice(placeOf(sorted, start), placeOf(sorted, end)).map((name) => this.#writes.get(name) as OwnWrite);
   }
 
   savepoint(): ClusterSavepoint {
@@ -118,7 +117,10 @@ export class WriteBuffer {
     return savepoint;
   }
 
-  /** Undoes the writes since a savepoint and drops later savepoints. @throws NokvError NOKV_INVALID for an unknown savepoint */
+  /**
+   * Undoes the writes since a savepoint and drops later savepoints. @throws NokvError NOKV_INVALID for an unknown
+   * savepoint
+   */
   rollbackTo(wanted: ClusterSavepoint): void {
     const at = this.#savepoints.findIndex(({ savepoint }) => savepoint === wanted);
     const found = this.#savepoints[at];

@@ -1,4 +1,5 @@
 /** Lets the commands use defined collections on a client without encodings. */
+
 import { BYTE_ROWS } from '../../encoding/call-options.js';
 import type { ClusterClient } from '../cluster-client.js';
 import { ClientView } from './client-view.js';

@@ -1,7 +1,8 @@
 /**
- * The views of a cluster client and of its transactions. They add to those of src/views what an embedded database does differently.
- * Programs see them through the interfaces in typed-client.ts and typed-transaction.ts.
+ * The views of a cluster client and of its transactions. They add to those of src/views what an embedded database does
+ * differently. Programs see them through the interfaces in typed-client.ts and typed-transaction.ts.
  */
+
 import { rangeError } from '../../base/errors.js';
 import { forwardMethods } from '../../base/forward-methods.js';
 import { isLayered } from '../../base/rows/transaction-layer.js';
@@ -9,11 +10,11 @@ import { storedRange } from '../../encoding/call-options.js';
 import { behindName, innerPrefix, nameAt } from '../../encoding/collection-prefix.js';
 import type { RowFormat } from '../../encoding/row-format.js';
 import { mustBeMeant } from '../../engine/key-range.js';
-import type { Key, WriteOptions } from '../../requests/types.js';
-import type { DecodedReads, IndexHost, PlainView } from '../../indexes/host.js';
 import { listedNames, notACollection } from '../../indexes/format/layout.js';
+import type { DecodedReads, IndexHost, PlainView } from '../../indexes/host.js';
 import type { LiveHost } from '../../lists/feeds.js';
 import type { LockHost } from '../../locks/host.js';
+import type { Key, WriteOptions } from '../../requests/types.js';
 import type { RangeEstimate } from '../../rpc/messages/kv.js';
 import { HandleView } from '../../views/handle-view.js';
 import { TransactionView } from '../../views/transaction-view.js';
@@ -83,9 +84,7 @@ export class ClientView extends HandleView<ClusterClient, ClusterTransaction> {
       prefix: format.prefix,
       viewOf: (other) => new ClientView(client, other) as unknown as PlainView,
       viewIn: (transaction, place) =>
-        this.viewOf(transaction as unknown as ClusterTransaction).in(
-          place,
-        ) as unknown as DecodedReads,
+        this.viewOf(transaction as unknown as ClusterTransaction).in(place) as unknown as DecodedReads,
       ...client.byteIndexHost,
     };
   }
@@ -132,16 +131,14 @@ export class ClientTransactionView extends TransactionView<ClusterTransaction> {
   }
 
   in(place: unknown): ClientTransactionView {
-    if (isLayered(place))
-      return place.joinTransaction(this.rows, this.client) as ClientTransactionView;
+    if (isLayered(place)) return place.joinTransaction(this.rows, this.client) as ClientTransactionView;
     return new ClientTransactionView(this.client, this.rows, formatOfPlace(this.client, place));
   }
 }
 
 /** @throws TypeError if `place` is not a collection; RangeError if it belongs to another client */
 function formatOfPlace(client: ClusterClient, place: unknown): RowFormat {
-  if (!(place instanceof ClientView || place instanceof ClientTransactionView))
-    throw notACollection(place);
+  if (!(place instanceof ClientView || place instanceof ClientTransactionView)) throw notACollection(place);
   if (place.client === client) return place.format;
   throw rangeError('Cannot use collection: it belongs to another client');
 }

@@ -1,4 +1,5 @@
 /** Connects the reads of the views (src/views) to the cluster client. */
+
 import { detach } from '../../base/bytes/bytes.js';
 import { ChunkSource } from '../../lists/chunk-source.js';
 import { encodeCursor } from '../../paging/cursor.js';

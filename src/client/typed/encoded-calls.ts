@@ -1,31 +1,21 @@
 /**
- * The overloads for calls that pass their own encodings, which take their types from those encodings. Each public type of a client, a
- * collection or a transaction is the intersection of an interface in this file and a type with one plain signature for each call.
+ * The overloads for calls that pass their own encodings, which take their types from those encodings. Each public type
+ * of a client, a collection or a transaction is the intersection of an interface in this file and a type with one plain
+ * signature for each call.
  * api/overloads.ts declares the methods that the embedded database has in the same form.
  *
  * Each method declares a plain overload next to the generic one, for two reasons:
- * - TypeScript checks a mock, such as `{ get: async () => bytes }`, against each part of an intersection. It ignores the type parameters
- *   of a method only if that part overloads the method.
- * - TypeScript can call a method of a union, such as the type of `isLocal ? await open(path) : await connect(address)`, only if it finds
- *   a common signature. So the plain overload has only the options that the embedded database accepts too.
+ * - TypeScript checks a mock, such as `{ get: async () => bytes }`, against each part of an intersection. It ignores
+ *   the type parameters of a method only if that part overloads the method.
+ * - TypeScript can call a method of a union, such as the type of `isLocal ? await open(path) : await connect(address)`,
+ *   only if it finds a common signature. So the plain overload has only the options that the embedded database accepts
+ *   too.
  */
+
 import type { DatabaseOperation } from '../../api/database.js';
-import type {
-  BufferedModify,
-  BufferedWrites,
-  Finds,
-  KeyReads,
-  RowMethods,
-} from '../../api/overloads.js';
+import type { BufferedModify, BufferedWrites, Finds, KeyReads, RowMethods } from '../../api/overloads.js';
 import type { DeleteChange, PutChange, Watch } from '../../base/rows/change.js';
-import type {
-  As,
-  Asked,
-  NamesEncoding,
-  SomeEncodings,
-  WithKeys,
-  WithValue,
-} from '../../encoding/types.js';
+import type { As, Asked, NamesEncoding, SomeEncodings, WithKeys, WithValue } from '../../encoding/types.js';
 import type { WriteOptions } from '../../requests/types.js';
 import type { RangeEstimate } from '../../rpc/messages/kv.js';
 import type {
@@ -76,10 +66,11 @@ type Encoded<O> = { [M in keyof O]: O[M] & NamesEncoding };
 
 /** `X` names the options that the embedded call lacks, and `S` is the type of a scan without encodings of its own. */
 interface EncodedReads<K, V, X extends string, S>
-  extends
-    KeyReads<K, V, 'async', ReadOptions<X | 'reuse'>, Encoded<ReadOptions>>,
-    Finds<K, V, Omit<FindScan, X>> {
-  /** Opens a scan over a range of keys, whose rows all come from one snapshot. Close the scan if you do not read it to the end. */
+  extends KeyReads<K, V, 'async', ReadOptions<X | 'reuse'>, Encoded<ReadOptions>>, Finds<K, V, Omit<FindScan, X>> {
+  /**
+   * Opens a scan over a range of keys, whose rows all come from one snapshot. Close the scan if you do not read it to
+   * the end.
+   */
   scan<KE extends Asked = undefined, VE extends Asked = undefined>(
     options: WithKeys<ClusterScanOptions, As<K, KE>> & SomeEncodings<KE, VE>,
   ): TypedScan<As<K, KE>, As<V, VE>>;
@@ -96,14 +87,11 @@ interface EncodedReads<K, V, X extends string, S>
 export interface EncodedRowCalls<K, V, S, W>
   extends
     EncodedReads<K, V, 'asOf' | 'staleMs', S>,
-    RowMethods<
-      K,
-      V,
-      Promise<RangeEstimate>,
-      RowOptions<K, V, 'asOf' | 'staleMs'>,
-      Encoded<RowOptions<K, V>>
-    > {
-  /** Applies all operations atomically, also across regions. If several operations write the same key, the last one wins. */
+    RowMethods<K, V, Promise<RangeEstimate>, RowOptions<K, V, 'asOf' | 'staleMs'>, Encoded<RowOptions<K, V>>> {
+  /**
+   * Applies all operations atomically, also across regions. If several operations write the same key, the last one
+   * wins.
+   */
   batch<KE extends Asked = undefined, VE extends Asked = undefined>(
     operations: readonly DatabaseOperation<As<K, KE>, As<V, VE>>[],
     options: WriteOptions & SomeEncodings<KE, VE>,
@@ -111,7 +99,8 @@ export interface EncodedRowCalls<K, V, S, W>
   batch(operations: readonly DatabaseOperation<K, V>[], options?: WriteOptions): Promise<void>;
 
   /** Streams the changes to a range, starting now or after the token `after`. See docs/guides/watch.md. */
-  // `Mocked` is `never` in a call. TypeScript reads it as `any` when it checks a mock, which may therefore return a `ClusterWatch`.
+  // `Mocked` is `never` in a call. TypeScript reads it as `any` when it checks a mock, which may therefore return a
+  // `ClusterWatch`.
   watch<KE extends Asked = undefined, VE extends Asked = undefined, Mocked = never>(
     options: WithKeys<ClusterWatchOptions, As<K, KE>> & SomeEncodings<KE, VE>,
   ): Watch<RowChange<As<K, KE>, As<V, VE>> | NoInfer<Mocked>>;

@@ -1,24 +1,22 @@
 /**
- * Adds collections and per-call encodings to the byte-level client, as api/encoded-db.ts does for the engine. A call without encodings
- * goes straight to the base class. The command line uses the base class alone, which saves it from loading the encodings.
+ * Adds collections and per-call encodings to the byte-level client, as api/encoded-db.ts does for the engine. A call
+ * without encodings goes straight to the base class. The command line uses the base class alone, which saves it from
+ * loading the encodings.
  */
+
 import type { DatabaseOperation } from '../../api/database.js';
 import { forwardMethods } from '../../base/forward-methods.js';
 import { BYTE_ROWS, isEncodedBatch } from '../../encoding/call-options.js';
 import { overrideEncodedMethods } from '../../encoding/encoded-methods.js';
-import type { BatchInput, Key, WriteOptions } from '../../requests/types.js';
 import type { IndexHost } from '../../indexes/host.js';
 import type { FindOptions, FoundPage } from '../../lists/types.js';
 import type { Election, Lock, LockOptions } from '../../locks/types.js';
+import type { BatchInput, Key, WriteOptions } from '../../requests/types.js';
 import { HANDLE_VIEW_CALLS } from '../../views/handle-view.js';
 import { ClusterClient } from '../cluster-client.js';
 import type { ClusterScan } from '../cluster-scan.js';
 import type { ClusterPageOptions, ClusterReadOptions } from '../options.js';
-import type {
-  ClusterBeginOptions,
-  ClusterTransaction,
-  TransactionHost,
-} from '../txn/transaction.js';
+import type { ClusterBeginOptions, ClusterTransaction, TransactionHost } from '../txn/transaction.js';
 import type { ClusterWatch } from '../watch/cluster-watch.js';
 import { ClientView } from './client-view.js';
 import type { EncodedRowCalls } from './encoded-calls.js';
@@ -31,11 +29,12 @@ type BaseBody<T> = (transaction: ClusterTransaction) => T | Promise<T>;
 type OptionsOf<M extends 'transaction' | 'update' | 'view'> = Parameters<ClusterClient[M]>[1];
 
 /**
- * A client of a cluster, as `connect` returns it without encodings. With encodings it is a `TypedClient`, which has the same calls.
+ * A client of a cluster, as `connect` returns it without encodings. With encodings it is a `TypedClient`, which has the
+ * same calls.
  *
- * Reads are linearizable unless they name a past state. A write resolves when a majority of the replicas has synced it, and is applied only
- * once, however often the client has to send it. The client retries each call through elections and region changes until `timeoutMs` has
- * passed. See docs/reference/guarantees.md.
+ * Reads are linearizable unless they name a past state. A write resolves when a majority of the replicas has synced it,
+ * and is applied only once, however often the client has to send it. The client retries each call through elections and
+ * region changes until `timeoutMs` has passed. See docs/reference/guarantees.md.
  * @throws NOKV_TIMEOUT from every call that does not finish within the `timeoutMs` of `connect`.
  * @throws NOKV_BUSY from every call, if too many calls are waiting.
  * @throws NOKV_DENIED from every call for which the user lacks a permission.
@@ -49,8 +48,9 @@ export type ByteClient = EncodedRowCalls<Uint8Array, Uint8Array, ClusterScan, Cl
 /** The calls that `EncodedClient` forwards to its view. */
 export interface ForwardedCalls extends ClientViewCalls<Uint8Array, Uint8Array> {
   /**
-   * Returns one page of the rows that `scan` would return, and a cursor for the next page. The cursor is undefined after the last page.
-   * Pass it with the same range and direction. Each page reads its own snapshot. See docs/guides/paging.md.
+   * Returns one page of the rows that `scan` would return, and a cursor for the next page. The cursor is undefined
+   * after the last page. Pass it with the same range and direction. Each page reads its own snapshot. See
+   * docs/guides/paging.md.
    * @example
    * ```ts
    * for (const name of ['ada', 'alan', 'grace']) await db.put(`user:${name}`, name);
@@ -65,8 +65,8 @@ export interface ForwardedCalls extends ClientViewCalls<Uint8Array, Uint8Array> 
   page(options?: ClusterPageOptions): Promise<ClusterPage>;
 
   /**
-   * Returns one page of the rows that match a filter, and a cursor for the next page. The filter runs in this process, so every examined
-   * row crosses the network. See docs/guides/lists.md.
+   * Returns one page of the rows that match a filter, and a cursor for the next page. The filter runs in this process,
+   * so every examined row crosses the network. See docs/guides/lists.md.
    * @example
    * ```ts
    * await db.put('ticket:1', { status: 'closed' });
@@ -88,7 +88,10 @@ export class EncodedClient extends ClusterClient {
     forwardMethods(this, HANDLE_VIEW_CALLS, (client) => client.#view);
   }
 
-  /** True if keys and values have no encoding. The Level and keyv adapters accept only such a client or collection. @internal */
+  /**
+   * True if keys and values have no encoding. The Level and keyv adapters accept only such a client or
+   * collection. @internal
+   */
   get hasByteRows(): boolean {
     return true;
   }
@@ -123,10 +126,7 @@ export class EncodedClient extends ClusterClient {
     return super.lock(name, options) as Promise<Lock<ByteTransaction>>;
   }
 
-  override tryLock(
-    name: string,
-    options?: LockOptions,
-  ): Promise<Lock<ByteTransaction> | undefined> {
+  override tryLock(name: string, options?: LockOptions): Promise<Lock<ByteTransaction> | undefined> {
     return super.tryLock(name, options) as Promise<Lock<ByteTransaction> | undefined>;
   }
 
@@ -141,17 +141,11 @@ export class EncodedClient extends ClusterClient {
   }
 
   /** The same as `getMany`. */
-  getManyAsync(
-    keys: readonly Key[],
-    options?: ClusterReadOptions,
-  ): Promise<(Uint8Array | undefined)[]> {
+  getManyAsync(keys: readonly Key[], options?: ClusterReadOptions): Promise<(Uint8Array | undefined)[]> {
     return this.getMany(keys, options);
   }
 
-  override batch(
-    operations: readonly (BatchInput | DatabaseOperation)[],
-    options?: WriteOptions,
-  ): Promise<void> {
+  override batch(operations: readonly (BatchInput | DatabaseOperation)[], options?: WriteOptions): Promise<void> {
     return isEncodedBatch(operations, options)
       ? this.#view.batch(operations, options)
       : super.batch(operations as readonly BatchInput[], options);

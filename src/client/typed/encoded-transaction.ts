@@ -1,4 +1,8 @@
-/** Adds collections and per-call encodings to the byte-level transaction. A call without encodings goes straight to the base class. */
+/**
+ * Adds collections and per-call encodings to the byte-level transaction. A call without encodings goes straight to the
+ * base class.
+ */
+
 import type { HasView, ViewBox, ViewOf } from '../../api/view-types.js';
 import { forwardMethods } from '../../base/forward-methods.js';
 import { settleLayout } from '../../base/object-layout.js';
@@ -9,20 +13,16 @@ import type { Key } from '../../requests/types.js';
 import { TRANSACTION_VIEW_CALLS } from '../../views/transaction-view.js';
 import type { ClusterClient } from '../cluster-client.js';
 import type { ClusterPageOptions, ClusterReadOptions } from '../options.js';
-import {
-  type ClusterBeginOptions,
-  ClusterTransaction,
-  type TransactionHost,
-} from '../txn/transaction.js';
 import type { TransactionScan } from '../txn/transaction-scan.js';
+import { type ClusterBeginOptions, ClusterTransaction, type TransactionHost } from '../txn/transaction.js';
 import { ClientTransactionView } from './client-view.js';
 import type { EncodedTransactionCalls } from './encoded-calls.js';
 import type { ClusterPage } from './typed-scan.js';
 import type { TypedTransaction } from './typed-transaction.js';
 
 /**
- * A group of reads and writes that commits atomically, also across regions. Its reads see one snapshot and its own writes. The client
- * buffers the writes until the commit. See docs/guides/transactions.md.
+ * A group of reads and writes that commits atomically, also across regions. Its reads see one snapshot and its own
+ * writes. The client buffers the writes until the commit. See docs/guides/transactions.md.
  * @interface
  */
 export type ByteTransaction = EncodedTransactionCalls<Uint8Array, Uint8Array, TransactionScan> &
@@ -43,11 +43,7 @@ export class EncodedTransaction extends ClusterTransaction {
     forwardMethods(this, TRANSACTION_VIEW_CALLS, (transaction) => transaction.#view);
   }
 
-  constructor(
-    client: ClusterClient,
-    host: TransactionHost,
-    options: Required<ClusterBeginOptions>,
-  ) {
+  constructor(client: ClusterClient, host: TransactionHost, options: Required<ClusterBeginOptions>) {
     super(host, options);
     this.#view = new ClientTransactionView(client, this, BYTE_ROWS);
     // The spare instances must not start timers.
@@ -55,9 +51,7 @@ export class EncodedTransaction extends ClusterTransaction {
   }
 
   /** Returns a view of this transaction on a plain collection, a defined collection or an index. */
-  in<CK, CV, B extends ViewBox = [unknown]>(
-    place: Place<CK, CV> | HasView<B>,
-  ): ViewOf<B, TypedTransaction<CK, CV>> {
+  in<CK, CV, B extends ViewBox = [unknown]>(place: Place<CK, CV> | HasView<B>): ViewOf<B, TypedTransaction<CK, CV>> {
     return this.#view.in(place) as unknown as TypedTransaction<CK, CV>;
   }
 
@@ -67,10 +61,7 @@ export class EncodedTransaction extends ClusterTransaction {
   }
 
   /** The same as `getMany`. */
-  getManyAsync(
-    keys: readonly Key[],
-    options?: ClusterReadOptions,
-  ): Promise<(Uint8Array | undefined)[]> {
+  getManyAsync(keys: readonly Key[], options?: ClusterReadOptions): Promise<(Uint8Array | undefined)[]> {
     return this.getMany(keys, options);
   }
 }

@@ -1,4 +1,7 @@
-/** The types of the cluster client with key and value encodings, and of its collections. client-view.ts implements them. */
+/**
+ * The types of the cluster client with key and value encodings, and of its collections. client-view.ts implements them.
+ */
+
 import type { DatabaseOperation, HandleCalls } from '../../api/database.js';
 import type { Watch } from '../../base/rows/change.js';
 import type { Given } from '../../encoding/encoding.js';
@@ -11,14 +14,13 @@ import type {
   WithKeys,
   WithValue,
 } from '../../encoding/types.js';
-import type { AtomicOptions, WriteOptions } from '../../requests/types.js';
 import type { Filtered } from '../../lists/types.js';
 import type { Election, Lock, LockOptions } from '../../locks/types.js';
+import type { AtomicOptions, WriteOptions } from '../../requests/types.js';
 import type { RangeEstimate } from '../../rpc/messages/kv.js';
 import type { NodeStatus } from '../../rpc/messages/status.js';
 import type { ClusterTransactionOptions } from '../cluster-client.js';
 import type { ClusterSnapshot } from '../cluster-snapshot.js';
-import type { ClusterWatchOptions } from '../watch/cluster-watch.js';
 import type {
   ClusterCountOptions,
   ClusterCountRange,
@@ -28,16 +30,14 @@ import type {
   ClusterRange,
 } from '../options.js';
 import type { ClusterBeginOptions } from '../txn/transaction.js';
+import type { ClusterWatchOptions } from '../watch/cluster-watch.js';
 import type { EncodedRowCalls, RowChange } from './encoded-calls.js';
 import type { TypedReads } from './typed-reads.js';
 import type { TypedScan } from './typed-scan.js';
 import type { TypedTransaction } from './typed-transaction.js';
 
 /** A put or a delete in a batch. `DatabaseOperation` also includes range deletes and atomic operations. */
-export type TypedBatchInput<K, V> = Extract<
-  DatabaseOperation<K, V>,
-  { readonly type: 'put' | 'del' }
->;
+export type TypedBatchInput<K, V> = Extract<DatabaseOperation<K, V>, { readonly type: 'put' | 'del' }>;
 
 type Body<K, V, T> = (transaction: TypedTransaction<K, V>) => T | Promise<T>;
 type RowCalls<K, V> = EncodedRowCalls<K, V, TypedScan<K, V>, Watch<RowChange<K, V>>>;
@@ -48,8 +48,8 @@ type RowCalls<K, V> = EncodedRowCalls<K, V, TypedScan<K, V>, Watch<RowChange<K, 
  */
 export type ClusterCollection<K, V> = RowCalls<K, V> & CollectionCalls<K, V>;
 /**
- * The client that `connect` returns when `keyEncoding` or `valueEncoding` is set. Its calls take and return keys of type `K` and values of
- * type `V` instead of bytes.
+ * The client that `connect` returns when `keyEncoding` or `valueEncoding` is set. Its calls take and return keys of
+ * type `K` and values of type `V` instead of bytes.
  * @interface
  */
 export type TypedClient<K, V> = RowCalls<K, V> & TypedClientCalls<K, V>;
@@ -86,10 +86,7 @@ export interface CollectionCalls<K, V> extends TypedReads<K, V>, ClientViewCalls
   batch(operations: readonly DatabaseOperation<K, V>[], options?: WriteOptions): Promise<void>;
 
   /** Returns the exact number of rows in a range. See `ClusterClient.count`. */
-  count(
-    range?: WithKeys<ClusterCountRange, K> & Filtered<K, V>,
-    options?: ClusterCountOptions,
-  ): Promise<number>;
+  count(range?: WithKeys<ClusterCountRange, K> & Filtered<K, V>, options?: ClusterCountOptions): Promise<number>;
 
   /** Estimates the number of rows and bytes in a range. See `ClusterClient.estimate`. */
   estimate(range?: WithKeys<ClusterRange, K>): Promise<RangeEstimate>;
@@ -113,10 +110,7 @@ export interface CollectionCalls<K, V> extends TypedReads<K, V>, ClientViewCalls
   update<T>(fn: Body<K, V, T>, options?: Omit<ClusterTransactionOptions, 'retries'>): Promise<T>;
 
   /** Runs `fn` in a read-only transaction and resolves to its result. */
-  view<T>(
-    fn: Body<K, V, T>,
-    options?: Omit<ClusterBeginOptions, 'readOnly' | 'isolation'>,
-  ): Promise<T>;
+  view<T>(fn: Body<K, V, T>, options?: Omit<ClusterBeginOptions, 'readOnly' | 'isolation'>): Promise<T>;
 
   /** Acquires a lock, and waits for it in the order of arrival. See docs/guides/locks.md. */
   lock(name: string, options?: LockOptions): Promise<Lock<TypedTransaction<K, V>>>;
@@ -131,8 +125,9 @@ export interface CollectionCalls<K, V> extends TypedReads<K, V>, ClientViewCalls
 /** The calls that a client without encodings has with the same signatures as a collection. */
 export interface ClientViewCalls<K, V> extends HandleCalls<K, V, 'async'> {
   /**
-   * Returns a collection: a named key space with the same calls for rows, transactions, watches and locks. It inherits the encodings that
-   * `options` does not set. A collection is only a key prefix, so it needs no creating or closing. See docs/guides/encodings.md.
+   * Returns a collection: a named key space with the same calls for rows, transactions, watches and locks. It inherits
+   * the encodings that `options` does not set. A collection is only a key prefix, so it needs no creating or closing.
+   * See docs/guides/encodings.md.
    * @example
    * ```ts
    * const users = db.collection('users');
@@ -151,10 +146,7 @@ export interface ClientViewCalls<K, V> extends HandleCalls<K, V, 'async'> {
     options?: CallEncodings<KE, VE>,
   ): ClusterCollection<As<K, KE>, As<V, VE>>;
   collection<CK extends K, CV extends V>(name: string): ClusterCollection<CK, CV>;
-  collection<CK, CV>(
-    name: string,
-    options: CollectionEncodings<K, V, CK, CV>,
-  ): ClusterCollection<CK, CV>;
+  collection<CK, CV>(name: string, options: CollectionEncodings<K, V, CK, CV>): ClusterCollection<CK, CV>;
   collection<CK, CV>(name: string, options: TypedEncodings<CK, CV>): ClusterCollection<CK, CV>;
 
   /** Returns the sorted names of the non-empty collections at this level, without their nested collections. */

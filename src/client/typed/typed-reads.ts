@@ -1,14 +1,10 @@
 /** The types of the reads that typed clients and typed transactions share. */
+
 import type { Given } from '../../encoding/encoding.js';
 import type { Range, WithKeys } from '../../encoding/types.js';
 import type { FindOptions, FoundPage } from '../../lists/types.js';
 import type { RowEntry } from '../../requests/types.js';
-import type {
-  ClusterGetOptions,
-  ClusterPageOptions,
-  ClusterReadOptions,
-  ClusterScanOptions,
-} from '../options.js';
+import type { ClusterGetOptions, ClusterPageOptions, ClusterReadOptions, ClusterScanOptions } from '../options.js';
 import type { ClusterPage, TypedScan } from './typed-scan.js';
 
 export interface TypedReads<K, V> {

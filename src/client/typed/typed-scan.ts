@@ -1,4 +1,5 @@
 /** A scan that decodes the rows of a cluster scan or a transaction scan. */
+
 import type { Given } from '../../encoding/encoding.js';
 import type { RowFormat } from '../../encoding/row-format.js';
 import type { Page } from '../../paging/types.js';
@@ -26,7 +27,8 @@ export function decodeRow<K, V>(row: Row, format: RowFormat, isKeysOnly: boolean
   return { ...row, key, value: (isKeysOnly ? undefined : format.valueFrom(row.value, key)) as V };
 }
 
-// This is an interface, so that a wrapper of a client may return a scan of bytes where a `TypedScan` of bytes is expected.
+// This is an interface, so that a wrapper of a client may return a scan of bytes where a `TypedScan` of bytes is
+// expected.
 /** An open scan with decoded rows. Iterate over it with `for await`, or call `next` or `take` and then `close`. */
 export interface TypedScan<K, V> extends AsyncIterable<TypedRow<K, V>> {
   /** Returns the next row, or undefined at the end. */

@@ -1,12 +1,14 @@
 /**
- * Watch tokens. A token encodes a position in the cluster's order of changes. If more changes of the same version follow, it also
- * contains the key of the last delivered change.
+ * Watch tokens. A token encodes a position in the cluster's order of changes. If more changes of the same version
+ * follow, it also contains the key of the last delivered change.
  *
  *   c VERSION ~ IDENTITY                  VERSION in base 36; IDENTITY, the cluster's identity, in hexadecimal
  *   c VERSION . FAMILY KEY ~ IDENTITY     FAMILY as one hexadecimal digit; KEY in base64url
  *
- * Older clients, and clients of a cluster that has no identity yet, omit the identity. Every cluster accepts such a token.
+ * Older clients, and clients of a cluster that has no identity yet, omit the identity. Every cluster accepts such a
+ * token.
  */
+
 import { asBuffer } from '../../base/bytes/bytes.js';
 import { NokvError, typeError } from '../../base/errors.js';
 import { KEY_BYTES_MAX } from '../../base/limits.js';
@@ -16,11 +18,7 @@ import { identityText } from '../../rpc/messages/cluster-record.js';
 const TOKEN = /^c([0-9a-z]{1,11})(?:\.([0-9a-f])([A-Za-z0-9_-]*))?(?:~([0-9a-f]{13,14}))?$/;
 
 /** Encodes a position as a token. `identity` is the cluster's identity, or 0 if it is not known. */
-export function tokenOf(
-  { version, key }: ChangePosition,
-  family: number,
-  identity: number,
-): string {
+export function tokenOf({ version, key }: ChangePosition, family: number, identity: number): string {
   const cluster = identity === 0 ? '' : `~${identityText(identity)}`;
   const whole = `c${version.toString(36)}`;
   if (key === undefined) return whole + cluster;

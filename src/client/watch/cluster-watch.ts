@@ -1,20 +1,21 @@
 /**
- * The async iterator that `ClusterClient.watch` returns. It hands out the batches of a RangeFeed (range-feed.ts describes the
- * protocol) as single changes with tokens. It fetches a batch only when the consumer waits for one, and buffers only that batch,
- * so a slow consumer delays neither writers nor other watchers.
+ * The async iterator that `ClusterClient.watch` returns. It hands out the batches of a RangeFeed (range-feed.ts
+ * describes the protocol) as single changes with tokens. It fetches a batch only when the consumer waits for one, and
+ * buffers only that batch, so a slow consumer delays neither writers nor other watchers.
  */
+
 import { checkCallbacks } from '../../base/arguments.js';
 import { detach } from '../../base/bytes/bytes.js';
 import type { Change, Watch, WatchOptions } from '../../base/rows/change.js';
+import { keyRangeOf } from '../../engine/key-range.js';
+import type { FamilyName } from '../../engine/options.js';
 import { familyOf } from '../../requests/families.js';
 import { checkNames } from '../../requests/option-names.js';
 import type { Key } from '../../requests/types.js';
-import type { FamilyName } from '../../engine/options.js';
 import type { ChangedRow, ChangePosition } from '../../rpc/messages/changes.js';
-import { positionOf, tokenOf } from './change-token.js';
 import { ownValue } from '../cluster-scan.js';
-import { keyRangeOf } from '../../engine/key-range.js';
 import type { PendingCall } from '../routing/pending-call.js';
+import { positionOf, tokenOf } from './change-token.js';
 import { type ChangeBatch, RangeFeed } from './range-feed.js';
 import type { Watcher, WatchCalls } from './watch-calls.js';
 
@@ -57,14 +58,15 @@ export class ClusterWatch implements Watch, Watcher {
   /** The error that ended the watch. Only the next call of `next` rejects with it. */
   #failure: { readonly reason: unknown } | undefined = undefined;
 
-  /** Starts the watch at once. @throws TypeError, RangeError or NokvError NOKV_INVALID for invalid options; ClosedError */
+  /**
+   * Starts the watch at once. @throws TypeError, RangeError or NokvError NOKV_INVALID for invalid options; ClosedError
+   */
   constructor(calls: WatchCalls, options: ClusterWatchOptions) {
     checkNames(options, NAMES);
     checkCallbacks(options);
     const { after, signal, ...range } = options;
     const family = familyOf(options);
-    const position =
-      after === undefined ? undefined : positionOf(after, family, calls.nodes.record.identity);
+    const position = after === undefined ? undefined : positionOf(after, family, calls.nodes.record.identity);
     this.#calls = calls;
     this.#family = family;
     this.#feed = new RangeFeed(calls, this, { family, ...keyRangeOf(range) });
@@ -90,8 +92,8 @@ export class ClusterWatch implements Watch, Watcher {
   }
 
   /**
-   * The token from which a new watch would continue, or undefined while the starting position is not known. It also advances
-   * while nothing changes.
+   * The token from which a new watch would continue, or undefined while the starting position is not known. It also
+   * advances while nothing changes.
    */
   get token(): string | undefined {
     if (this.#at === this.#rows.length && this.#to !== undefined) {
@@ -106,8 +108,8 @@ export class ClusterWatch implements Watch, Watcher {
 
   /**
    * Waits for the next change.
-   * @throws (rejects) NokvError NOKV_HISTORY_GONE if the position is older than the retained history; ClosedError; the reason of
-   * the signal
+   * @throws (rejects) NokvError NOKV_HISTORY_GONE if the position is older than the retained history; ClosedError; the
+   * reason of the signal
    */
   next(): Promise<IteratorResult<Change, undefined>> {
     if (this.#waiters.length === 0) {
@@ -144,7 +146,10 @@ export class ClusterWatch implements Watch, Watcher {
     }
   }
 
-  /** Checks the caller's token again, because the client may have learned the cluster's identity only after the watch began. */
+  /**
+   * Checks the caller's token again, because the client may have learned the cluster's identity only after the watch
+   * began.
+   */
   #checkToken(): void {
     if (this.#unchecked === undefined) return;
     positionOf(this.#unchecked, this.#family, this.#calls.nodes.record.identity);

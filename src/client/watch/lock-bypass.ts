@@ -1,11 +1,13 @@
 /**
- * Delivers the changes of a range early while the lock of a slow transaction holds up its feed (range-feed.ts). It serves consumers that
- * need a change soon, and tolerate repeated and reordered changes, such as cache invalidation. `watch` and backups must not use it.
+ * Delivers the changes of a range early while the lock of a slow transaction holds up its feed (range-feed.ts). It
+ * serves consumers that need a change soon, and tolerate repeated and reordered changes, such as cache invalidation.
+ * `watch` and backups must not use it.
  *
- * The bypass polls each region on its own, from the position of the feed, and asks the leader to pass old locks. It may miss changes, so
- * the feed still delivers every change afterwards. A change is delivered early only while the feed has not reached it. The last delivery
- * of each key is therefore always its newest change.
+ * The bypass polls each region on its own, from the position of the feed, and asks the leader to pass old locks. It may
+ * miss changes, so the feed still delivers every change afterwards. A change is delivered early only while the feed has
+ * not reached it. The last delivery of each key is therefore always its newest change.
  */
+
 import { type ChangedRow, type ChangePosition, PASS_LOCKS } from '../../rpc/messages/changes.js';
 import type { PendingCall } from '../routing/pending-call.js';
 import { cutAtRegions, type Part, type RegionPart } from './range-feed.js';
@@ -22,7 +24,10 @@ export class LockBypass implements Watcher {
   readonly #onRow: (row: ChangedRow) => void;
   /** The version up to which the feed has delivered changes. */
   #feedVersion = 0;
-  /** The bypass ends when the feed has passed this version, which covers the lock and all changes that were delivered early. */
+  /**
+   * The bypass ends when the feed has passed this version, which covers the lock and all changes that were delivered
+   * early.
+   */
   #goal = 0;
 
   constructor(calls: WatchCalls, family: number, onRow: (row: ChangedRow) => void) {
@@ -50,7 +55,9 @@ export class LockBypass implements Watcher {
     this.#calls.leave(this);
   }
 
-  /** Follows a part until `stop` rejects its request. A part that spans regions continues as one part for each region. */
+  /**
+   * Follows a part until `stop` rejects its request. A part that spans regions continues as one part for each region.
+   */
   async #follow(part: Part): Promise<unknown> {
     let regions: readonly RegionPart[] = [];
     for (let { after } = part; regions.length <= 1;) {

@@ -1,18 +1,21 @@
 /**
- * The change feed of a key range. It merges the changes of all regions in the range into one order, by version and then by key.
- * The changes of a transaction are therefore consecutive, even across regions, but a batch may end in the middle of them.
+ * The change feed of a key range. It merges the changes of all regions in the range into one order, by version and then
+ * by key. The changes of a transaction are therefore consecutive, even across regions, but a batch may end in the
+ * middle of them.
  *
- * The only state is the position up to which all changes have been delivered. Every request names that position, so any leader
- * can serve it, and the feed continues through failovers, splits and merges.
+ * The only state is the position up to which all changes have been delivered. Every request names that position, so any
+ * leader can serve it, and the feed continues through failovers, splits and merges.
  *
  * A range within one region is followed with a simple long poll. A range that spans regions advances in rounds:
  *
- *   1. The feed long-polls every region until one reports changes. That region's resolved timestamp (`closed` in its response)
- *      becomes the goal of the round.
- *   2. The feed requests the changes up to the goal from all regions. Each region then accepts no more writes at or below the goal.
- *   3. The feed merges the pages, and delivers the changes up to the lowest position that all regions have reached. It fetches
- *      more pages until that position is the goal.
+ *   1. The feed long-polls every region until one reports changes. That region's resolved timestamp (`closed` in its
+ *      response) becomes the goal of the round.
+ *   2. The feed requests the changes up to the goal from all regions. Each region then accepts no more writes at or
+ *      below the goal.
+ *   3. The feed merges the pages, and delivers the changes up to the lowest position that all regions have reached. It
+ *      fetches more pages until that position is the goal.
  */
+
 import { compareArrays } from '../../base/bytes/bytes.js';
 import { hasCode } from '../../base/errors.js';
 import type { RowRange, UserRange } from '../../base/key-range.js';
@@ -24,8 +27,8 @@ import {
   OLDEST_KEPT,
 } from '../../rpc/messages/changes.js';
 import type { Caller } from '../../rpc/net/caller.js';
-import { noRoute, type Routes } from '../routing/routes.js';
 import { lockOf } from '../routing/lock-resolver.js';
+import { noRoute, type Routes } from '../routing/routes.js';
 import type { Watcher, WatchCalls } from './watch-calls.js';
 
 /** Consecutive changes in the order of the feed. */
@@ -48,8 +51,8 @@ export interface RegionPart extends Part {
 interface Beginning {
   readonly version: number;
   /**
-   * No region of the watch may begin later than this version. It lies below every lock and change that this region has had since
-   * the watch began. It is Infinity if the region imposes no limit.
+   * No region of the watch may begin later than this version. It lies below every lock and change that this region has
+   * had since the watch began. It is Infinity if the region imposes no limit.
    */
   readonly limit: number;
 }
@@ -70,7 +73,9 @@ interface Page {
 
 /** An idle feed advances its position at this interval, so that the position does not fall behind the safe point. */
 const IDLE_MS = 60_000;
-/** The pause after a round, per region, if there are more than FEW_REGIONS. Every round sends a request to each of them. */
+/**
+ * The pause after a round, per region, if there are more than FEW_REGIONS. Every round sends a request to each of them.
+ */
 const PACE_MS = 1;
 const FEW_REGIONS = 10;
 
@@ -81,8 +86,8 @@ export class RangeFeed {
   /** The parts of the range in key order. The list is empty until the starting position is known. */
   #parts: readonly Part[] = [];
   /**
-   * The long polls by `nameOf` their part. A poll can outlive a round, so its response may report changes that are already
-   * delivered.
+   * The long polls by `nameOf` their part. A poll can outlive a round, so its response may report changes that are
+   * already delivered.
    */
   readonly #polls = new Map<string, LongPoll>();
   #onPollEnd: () => void = () => undefined;
@@ -105,8 +110,8 @@ export class RangeFeed {
   }
 
   /**
-   * Starts the feed with the writes since the monotonic time `sinceMs`. That time is converted to the clock of each connected
-   * node once, so that retries ask for the same instant.
+   * Starts the feed with the writes since the monotonic time `sinceMs`. That time is converted to the clock of each
+   * connected node once, so that retries ask for the same instant.
    * @throws (rejects) errors that a retry cannot fix
    */
   beginNow(sinceMs: number): Promise<void> {
@@ -132,13 +137,12 @@ export class RangeFeed {
   }
 
   /**
-   * Prepares a retry. A guessed start is a safe point, so the next step of that safe point passes it, although the history since the
-   * call is still kept. A feed that has not moved yet therefore asks for its start again.
+   * Prepares a retry. A guessed start is a safe point, so the next step of that safe point passes it, although the
+   * history since the call is still kept. A feed that has not moved yet therefore asks for its start again.
    * @throws (rejects) errors that a retry cannot fix
    */
   async #recover(error: unknown): Promise<void> {
-    if (this.#beginAgain === undefined || !hasCode(error, 'NOKV_HISTORY_GONE'))
-      return this.#calls.recover(error);
+    if (this.#beginAgain === undefined || !hasCode(error, 'NOKV_HISTORY_GONE')) return this.#calls.recover(error);
     const refused = lowestVersionOf(this.#parts);
     await this.#beginAgain();
     if (lowestVersionOf(this.#parts) <= refused) throw error;
@@ -146,8 +150,9 @@ export class RangeFeed {
   }
 
   /**
-   * Asks each region which version it had at `sinceMs`. In these responses, `closed` is not the resolved timestamp. It equals
-   * `to.version` if the region imposes no limit, is 0 if the version is a guess, and is otherwise the `limit` of the Beginning.
+   * Asks each region which version it had at `sinceMs`. In these responses, `closed` is not the resolved timestamp. It
+   * equals `to.version` if the region imposes no limit, is 0 if the version is a guess, and is otherwise the `limit` of
+   * the Beginning.
    */
   #fetchBeginnings(
     regions: readonly RegionPart[],
@@ -168,13 +173,12 @@ export class RangeFeed {
   }
 
   /**
-   * Yields the batches of the feed. A batch may be empty. After an error, `recover` resolves the blocking lock or refreshes the
-   * routes, and the feed continues from its position. `onLock` is called each time that a lock holds the feed up.
+   * Yields the batches of the feed. A batch may be empty. After an error, `recover` resolves the blocking lock or
+   * refreshes the routes, and the feed continues from its position. `onLock` is called each time that a lock holds the
+   * feed up.
    * @throws (rejects) errors that a retry cannot fix
    */
-  async *batches(
-    onLock?: (parts: readonly Part[], startTs: number) => void,
-  ): AsyncGenerator<ChangeBatch, never, void> {
+  async *batches(onLock?: (parts: readonly Part[], startTs: number) => void): AsyncGenerator<ChangeBatch, never, void> {
     for (;;) {
       try {
         const parts = cutAtRegions(this.#calls.nodes.routes, this.#parts);
@@ -189,8 +193,9 @@ export class RangeFeed {
   }
 
   /**
-   * Fetches the next batch when the whole range lies in one region, whose own order is then the order of the feed. An idle feed
-   * asks for all changes up to a recent timestamp from PD (`present`, 0 if there is none), which advances its position.
+   * Fetches the next batch when the whole range lies in one region, whose own order is then the order of the feed. An
+   * idle feed asks for all changes up to a recent timestamp from PD (`present`, 0 if there is none), which advances its
+   * position.
    */
   async #follow(part: RegionPart): Promise<ChangeBatch> {
     const waitMs = this.#calls.waitMs();
@@ -207,8 +212,8 @@ export class RangeFeed {
   }
 
   /**
-   * Requests the changes after the part's position. With `upTo` 0, the region long-polls for any change. With `bytesMax` 0, the
-   * response has no rows, and only shows whether changes exist.
+   * Requests the changes after the part's position. With `upTo` 0, the region long-polls for any change. With
+   * `bytesMax` 0, the response has no rows, and only shows whether changes exist.
    */
   #fetch(part: RegionPart, upTo: number, waitMs: number, bytesMax: number): Promise<ChangesResult> {
     const { regionId, start, end, after } = part;
@@ -224,22 +229,16 @@ export class RangeFeed {
     const isPast = this.#parts.every(({ after }) => comparePositions(after, to) <= 0);
     this.#parts = isPast
       ? [{ start, end, after: to }]
-      : this.#parts.map((part) =>
-          comparePositions(part.after, to) < 0 ? { ...part, after: to } : part,
-        );
+      : this.#parts.map((part) => (comparePositions(part.after, to) < 0 ? { ...part, after: to } : part));
   }
 
   /**
-   * Runs one round. After `beginNow`, the parts may be at different positions. The round then skips the long polls, and brings
-   * all parts to the highest version among them.
+   * Runs one round. After `beginNow`, the parts may be at different positions. The round then skips the long polls, and
+   * brings all parts to the highest version among them.
    */
   async *#round(parts: readonly RegionPart[]): AsyncGenerator<ChangeBatch, void, void> {
-    const isSame = parts.every(
-      ({ after }) => comparePositions(after, (parts[0] as Part).after) === 0,
-    );
-    const goal = isSame
-      ? await this.#awaitGoal(parts)
-      : Math.max(...parts.map(({ after }) => after.version));
+    const isSame = parts.every(({ after }) => comparePositions(after, (parts[0] as Part).after) === 0);
+    const goal = isSame ? await this.#awaitGoal(parts) : Math.max(...parts.map(({ after }) => after.version));
     const bytesMax = this.#calls.pageBytes(parts.length);
     const load = async (part: RegionPart): Promise<Page> => {
       if (part.after.key === undefined && part.after.version >= goal) {
@@ -250,9 +249,7 @@ export class RangeFeed {
     };
     let pages = await Promise.all(parts.map(load));
     for (;;) {
-      const to = pages
-        .map((page) => page.to)
-        .reduce((a, b) => (comparePositions(a, b) <= 0 ? a : b));
+      const to = pages.map((page) => page.to).reduce((a, b) => (comparePositions(a, b) <= 0 ? a : b));
       const isDue = (row: ChangedRow): boolean => comparePositions(row, to) <= 0;
       const rows = pages.flatMap((page) => page.rows.filter(isDue));
       rows.sort(comparePositions);
@@ -271,15 +268,15 @@ export class RangeFeed {
   }
 
   /**
-   * Long-polls the regions until one has changes, or until the feed is idle. Resolves to the goal of the next round. A poll
-   * returns no rows, so its `to` stops short of `closed` if the region has changes.
+   * Long-polls the regions until one has changes, or until the feed is idle. Resolves to the goal of the next round. A
+   * poll returns no rows, so its `to` stops short of `closed` if the region has changes.
    */
   async #awaitGoal(parts: readonly RegionPart[]): Promise<number> {
     const byName = new Map(parts.map((part) => [nameOf(part), part]));
     for (const name of this.#polls.keys()) if (!byName.has(name)) this.#polls.delete(name);
     for (;;) {
-      // The listener is set before the responses are checked, because more of them may arrive while PD is asked for the time
-      // below.
+      // The listener is set before the responses are checked, because more of them may arrive while PD is asked for the
+      // time below.
       const answered = new Promise<void>((resolve) => {
         this.#onPollEnd = resolve;
       });
@@ -297,7 +294,9 @@ export class RangeFeed {
         const hasChanges = to.key !== undefined || to.version < closed;
         if (hasChanges && comparePositions(part.after, { version: closed, key: undefined }) < 0) {
           goal = Math.max(goal, closed);
-        } else this.#startPoll(name, part, parts.length);
+        } else {
+          this.#startPoll(name, part, parts.length);
+        }
       }
       if (goal === 0 && this.#isIdle) goal = await this.#calls.present();
       if (goal > 0) return goal;
@@ -325,8 +324,8 @@ export class RangeFeed {
 }
 
 /**
- * Cuts the parts at the region boundaries. While no routes are known, the parts get region id 0, which lets the store find the
- * region.
+ * Cuts the parts at the region boundaries. While no routes are known, the parts get region id 0, which lets the store
+ * find the region.
  * @throws NokvError NOKV_EPOCH if the cached routes have a gap
  */
 export function cutAtRegions(routes: Routes, parts: readonly Part[]): RegionPart[] {
@@ -336,8 +335,7 @@ export function cutAtRegions(routes: Routes, parts: readonly Part[]): RegionPart
     for (let from = start; ;) {
       const route = routes.find(from);
       if (route === undefined) throw noRoute('watch');
-      const isLast =
-        route.end === undefined || (end !== undefined && compareArrays(route.end, end) >= 0);
+      const isLast = route.end === undefined || (end !== undefined && compareArrays(route.end, end) >= 0);
       const { regionId } = route;
       found.push({ regionId, start: from, end: isLast ? end : route.end, after });
       if (isLast) return found;
@@ -352,9 +350,9 @@ const lowestVersionOf = (parts: readonly Part[]): number =>
   parts.reduce((least, { after }) => Math.min(least, after.version), Infinity);
 
 /**
- * A replica that started after the call of `watch` can only guess its starting version, and names the oldest version that it
- * keeps. The other regions must go back as far, or the transactions in between would be reported in part. Safe points differ
- * between regions, so the guess is replaced by the oldest version that all of them keep.
+ * A replica that started after the call of `watch` can only guess its starting version, and names the oldest version
+ * that it keeps. The other regions must go back as far, or the transactions in between would be reported in part. Safe
+ * points differ between regions, so the guess is replaced by the oldest version that all of them keep.
  */
 async function replaceGuesses(
   answers: readonly ChangesResult[],
@@ -366,14 +364,13 @@ async function replaceGuesses(
   if (answers.length === 1 || !answers.some(isGuess)) return beginnings;
   const oldest = await fetchOldest();
   const version = oldest.reduce((most, { to }) => Math.max(most, to.version), 0);
-  return beginnings.map((one, i) =>
-    isGuess(answers[i] as ChangesResult) ? { version, limit: version } : one,
-  );
+  return beginnings.map((one, i) => (isGuess(answers[i] as ChangesResult) ? { version, limit: version } : one));
 }
 
 /**
- * Returns the starting position of each region. Each starts at its own version. A transaction that is committed in one region and
- * still locked in another would lie on both sides of the start, so all regions start before such transactions.
+ * Returns the starting position of each region. Each starts at its own version. A transaction that is committed in one
+ * region and still locked in another would lie on both sides of the start, so all regions start before such
+ * transactions.
  */
 function firstParts(regions: readonly Part[], beginnings: readonly Beginning[]): Part[] {
   const latest = beginnings.reduce((least, { limit }) => Math.min(least, limit), Infinity);
@@ -395,5 +392,4 @@ function comparePositions(a: ChangePosition, b: ChangePosition): number {
 const hex = (bytes: Uint8Array | undefined): string => Buffer.from(bytes ?? []).toString('hex');
 
 /** The key of a part in `#polls`. A split or merge changes it, so the polls of the old ranges are discarded. */
-const nameOf = ({ regionId, start, end }: RegionPart): string =>
-  `${regionId} ${hex(start)} ${hex(end)}`;
+const nameOf = ({ regionId, start, end }: RegionPart): string => `${regionId} ${hex(start)} ${hex(end)}`;

@@ -1,14 +1,16 @@
 /**
- * Sends the change requests of all watches of a client. Long polls would occupy the slots of ordinary calls, so they have their own
- * CallQueue on the same connections. The requests that start a watch or run a round have another one, and never wait for a poll to end.
+ * Sends the change requests of all watches of a client. Long polls would occupy the slots of ordinary calls, so they
+ * have their own CallQueue on the same connections. The requests that start a watch or run a round have another one,
+ * and never wait for a poll to end.
  */
+
 import type { Env } from '../../base/env.js';
 import { ClosedError, hasCode, lacksDescriptors, NokvError } from '../../base/errors.js';
 import { KIB, MIB } from '../../base/limits.js';
 import { type ChangesCall, type ChangesResult, PASS_LOCKS } from '../../rpc/messages/changes.js';
 import type { Caller } from '../../rpc/net/caller.js';
-import { CallQueue } from '../routing/call-queue.js';
 import { type ClusterCalls, resultOf } from '../cluster-calls.js';
+import { CallQueue } from '../routing/call-queue.js';
 import { lockOf } from '../routing/lock-resolver.js';
 import type { Nodes } from '../routing/nodes.js';
 import type { PendingCall } from '../routing/pending-call.js';
@@ -24,8 +26,9 @@ export interface Watcher {
 /** The timeout of one request, including its long poll. */
 const CALL_MS = 20_000;
 /**
- * The limits on long polls and on the other requests, for all nodes together. A node accepts 4,096 requests per connection, and ordinary
- * calls count too. If nearly all of them go to one node, that node may refuse the excess as overloaded.
+ * The limits on long polls and on the other requests, for all nodes together. A node accepts 4,096 requests per
+ * connection, and ordinary calls count too. If nearly all of them go to one node, that node may refuse the excess as
+ * overloaded.
  */
 const POLLS_MAX = 3_000;
 const FETCHES_MAX = 1_000;
@@ -86,8 +89,8 @@ export class WatchCalls {
   }
 
   /**
-   * Returns a recent timestamp from PD, to which idle feeds can advance. It is 0 if PD does not respond, or if the cluster has a
-   * single region, which needs no timestamp.
+   * Returns a recent timestamp from PD, to which idle feeds can advance. It is 0 if PD does not respond, or if the
+   * cluster has a single region, which needs no timestamp.
    */
   present(): Promise<number> {
     const { nowMs } = this;
@@ -103,7 +106,10 @@ export class WatchCalls {
     return this.#pollCount < POLLS_MAX && regions <= POLLS_MAX ? WAIT_MS : WAIT_MS_SHORT;
   }
 
-  /** Requests changes from the leader of a region. @throws (rejects) ClosedError if the watch has ended; the errors of `CallQueue.run` */
+  /**
+   * Requests changes from the leader of a region. @throws (rejects) ClosedError if the watch has ended; the errors of
+   * `CallQueue.run`
+   */
   async fetch(
     watcher: Watcher,
     regionId: number,
@@ -141,8 +147,8 @@ export class WatchCalls {
   }
 
   /**
-   * Prepares a retry after an error: resolves the lock that was met, or refreshes the routes. @throws (rejects) errors that a
-   * retry cannot fix
+   * Prepares a retry after an error: resolves the lock that was met, or refreshes the routes. @throws (rejects) errors
+   * that a retry cannot fix
    */
   async recover(error: unknown): Promise<void> {
     const isOver = !(error instanceof NokvError) || error instanceof ClosedError;
@@ -153,7 +159,9 @@ export class WatchCalls {
       if (!isSettled) await this.#env.clock.sleep(RETRY_MS);
     } else if (isPassing(error)) {
       await Promise.race([this.nodes.refresh(), this.#env.clock.sleep(RETRY_MS)]);
-    } else throw error;
+    } else {
+      throw error;
+    }
   }
 
   sleep(ms: number): Promise<void> {

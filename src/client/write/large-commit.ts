@@ -1,13 +1,15 @@
 /**
- * Commits a write that is too large for one log entry, in one region or several. It is the two-phase commit of two-phase-commit.ts with
- * these differences, as in TiDB's large transactions:
+ * Commits a write that is too large for one log entry, in one region or several. It is the two-phase commit of
+ * two-phase-commit.ts with these differences, as in TiDB's large transactions:
  *
- * - The client prewrites, validates and resolves in batches, one after another. Each batch is a short request, so the regions serve other
- *   clients in between. Only clients of the written rows wait.
+ * - The client prewrites, validates and resolves in batches, one after another. Each batch is a short request, so the
+ *   regions serve other clients in between. Only clients of the written rows wait.
  * - The primary key is locked first. Heartbeats then keep the transaction alive, however long the other batches take.
- * - Each request has its own deadline, and each batch is routed when it is sent. A split or merge therefore repeats only one batch.
+ * - Each request has its own deadline, and each batch is routed when it is sent. A split or merge therefore repeats
+ *   only one batch.
  * - The call returns when the locks are resolved, so that a client cannot pile them up.
  */
+
 import { assert } from '../../base/assert.js';
 import { MIB } from '../../base/limits.js';
 import { rowName } from '../../base/rows/row-name.js';
@@ -27,8 +29,8 @@ export interface LargeCommitHost extends TwoPhaseHost {
   readonly timeoutMs: number;
   regionOf(key: Uint8Array): number;
   /**
-   * Calls `send` for each region's part of a write, until it returns an index other than -1, which is then the result. It starts again
-   * with new routes if a region has changed, so `send` must be idempotent.
+   * Calls `send` for each region's part of a write, until it returns an index other than -1, which is then the result.
+   * It starts again with new routes if a region has changed, so `send` must be idempotent.
    */
   forEachPart(write: Write, send: (part: WritePart) => Promise<number>): Promise<number>;
 }
@@ -50,23 +52,21 @@ interface Batches {
   readonly validations: readonly Batch[];
 }
 
-/** Returns -1 if the write has committed, and otherwise the index of a read that has changed. @throws (rejects) as `twoPhaseCommit` */
+/**
+ * Returns -1 if the write has committed, and otherwise the index of a read that has changed. @throws (rejects) as
+ * `twoPhaseCommit`
+ */
 export function largeCommit(host: LargeCommitHost, given: LargeWrite): Promise<number> {
   const first = primaryOf(given.operations);
   assert(first !== undefined, 'large commit: something is written');
   const primary = { family: first.family, key: first.key };
   const write = { ...given, conditions: [] };
-  const batches = batchesOf(
-    write,
-    first,
-    host.env.simulation?.knob('transactionStepRows', STEP_ROWS) ?? STEP_ROWS,
-  );
+  const batches = batchesOf(write, first, host.env.simulation?.knob('transactionStepRows', STEP_ROWS) ?? STEP_ROWS);
   return commitWithRetries(
     host,
     CallContext.begin(host.env, 'commit', RETRY_TIMEOUTS * host.timeoutMs),
     0,
-    (startTs, commitTsMs) =>
-      new LargeCommit(host, { startTs, primary }, { write, commitTsMs }, batches),
+    (startTs, commitTsMs) => new LargeCommit(host, { startTs, primary }, { write, commitTsMs }, batches),
   );
 }
 
@@ -82,9 +82,7 @@ class LargeCommit extends Commit {
     plan: { readonly write: Write; readonly commitTsMs: number },
     batches: Batches,
   ) {
-    super(host, id, { ...plan, parts: [], locking: [] }, () =>
-      CallContext.begin(host.env, 'commit', host.timeoutMs),
-    );
+    super(host, id, { ...plan, parts: [], locking: [] }, () => CallContext.begin(host.env, 'commit', host.timeoutMs));
     this.#host = host;
     this.#batches = batches;
   }
@@ -107,9 +105,7 @@ class LargeCommit extends Commit {
     for (const batch of this.#batches.validations) {
       const unmet = await this.#host.forEachPart(batch, async (part) => {
         const changed = await this.changed(part, part.unchanged, commitTs);
-        return changed === undefined
-          ? -1
-          : (part.indexes[part.unchanged.indexOf(changed)] as number);
+        return changed === undefined ? -1 : (part.indexes[part.unchanged.indexOf(changed)] as number);
       });
       if (unmet >= 0) return batch.indexes[unmet] as number;
     }
@@ -130,19 +126,12 @@ class LargeCommit extends Commit {
 }
 
 /**
- * Divides a write. The rows that were also read are locked before the others, so that a conflict shows early. Each of the two kinds is
- * in key order, which the lock tables of the stores rely on for fast searches.
+ * Divides a write. The rows that were also read are locked before the others, so that a conflict shows early. Each of
+ * the two kinds is in key order, which the lock tables of the stores rely on for fast searches.
  */
-function batchesOf(
-  { operations, unchanged = [] }: Write,
-  primary: RowOperation,
-  rowsMax: number,
-): Batches {
+function batchesOf({ operations, unchanged = [] }: Write, primary: RowOperation, rowsMax: number): Batches {
   const rows = new Map(
-    operations.map((operation) => [
-      rowName(operation.family, operation.key),
-      { operation, reads: [] as number[] },
-    ]),
+    operations.map((operation) => [rowName(operation.family, operation.key), { operation, reads: [] as number[] }]),
   );
   assert(rows.size === operations.length, 'large commit: no row is written twice');
   const validations = new BatchList(rowsMax);
@@ -166,8 +155,7 @@ function batchesOf(
     batch.operations.push(operation);
     for (const i of reads) addRead(batch, unchanged[i] as Unchanged, i);
   };
-  for (const names of [[rowName(primary.family, primary.key)], sorted.filter(isRead), sorted])
-    names.forEach(add);
+  for (const names of [[rowName(primary.family, primary.key)], sorted.filter(isRead), sorted]) names.forEach(add);
   return { prewrites: prewrites.list, validations: validations.list };
 }
 

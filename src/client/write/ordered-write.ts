@@ -1,4 +1,8 @@
-/** The place of one plain write in the order of its client (write-order.ts): its predecessors, its successors and its line. */
+/**
+ * The place of one plain write in the order of its client (write-order.ts): its predecessors, its successors and its
+ * line.
+ */
+
 import { rowName } from '../../base/rows/row-name.js';
 import { PREDECESSORS_MAX, type Result } from '../../rpc/messages/calls.js';
 import type { WriteCall } from '../../rpc/messages/kv.js';
@@ -13,9 +17,9 @@ const NO_ROWS: readonly string[] = [];
 const NO_WAITERS: readonly (() => void)[] = [];
 
 /**
- * The writes that follow one first write. A line limits those that are sent early, because one refused request makes the leader refuse
- * all that follow it. Each such refusal lowers the limit by one, and each finished write raises it by one. Without locks, a line
- * therefore wastes at most RUNNING_MAX requests plus one for each of its writes.
+ * The writes that follow one first write. A line limits those that are sent early, because one refused request makes
+ * the leader refuse all that follow it. Each such refusal lowers the limit by one, and each finished write raises it by
+ * one. Without locks, a line therefore wastes at most RUNNING_MAX requests plus one for each of its writes.
  */
 class Line {
   limit = RUNNING_MAX;
@@ -29,8 +33,8 @@ class Line {
   #slowSinceMs = Number.POSITIVE_INFINITY;
 
   /**
-   * Records the end of a write that was called at `calledMs`. The line is slow once its writes have taken half of the timeout for a tenth
-   * of it. The writes that end together after an election or a `clear` therefore cause no refusal.
+   * Records the end of a write that was called at `calledMs`. The line is slow once its writes have taken half of the
+   * timeout for a tenth of it. The writes that end together after an election or a `clear` therefore cause no refusal.
    */
   recordProgress(calledMs: number, nowMs: number, timeoutMs: number): void {
     const isPrompt = nowMs - calledMs <= timeoutMs / 2;
@@ -61,12 +65,20 @@ export class OrderedWrite {
   readonly send: SendWrite;
   resolve!: (result: Result) => void;
   reject!: (error: unknown) => void;
-  /** False for a range delete, which takes several steps, and for an exempt write, which overtakes other calls in the client. */
+  /**
+   * False for a range delete, which takes several steps, and for an exempt write, which overtakes other calls in the
+   * client.
+   */
   readonly isPipelined: boolean;
   hasFailed = false;
-  /** A write that has settled finishes only after its predecessors, because its successors must still wait for those. */
+  /**
+   * A write that has settled finishes only after its predecessors, because its successors must still wait for those.
+   */
   isFinished = false;
-  /** False if nothing has happened to the predecessors since the last attempt began, so that another one would be refused again. */
+  /**
+   * False if nothing has happened to the predecessors since the last attempt began, so that another one would be
+   * refused again.
+   */
   hasChance = true;
   /** It may still list finished writes while `awaited` exceeds PREDECESSORS_MAX. */
   predecessors: OrderedWrite[] | undefined = undefined;
@@ -119,8 +131,8 @@ export class OrderedWrite {
   }
 
   /**
-   * Replaces each predecessor that has failed by its own predecessors. A leader would refuse every request that names a write which it
-   * has not evaluated, so each write that is shed would otherwise empty the pipeline of its key.
+   * Replaces each predecessor that has failed by its own predecessors. A leader would refuse every request that names a
+   * write which it has not evaluated, so each write that is shed would otherwise empty the pipeline of its key.
    */
   skipFailedPredecessors(): void {
     if (this.awaited > PREDECESSORS_MAX || this.predecessors?.some(hasFailed) !== true) return;
@@ -129,8 +141,9 @@ export class OrderedWrite {
       failed.successors?.splice(failed.successors.lastIndexOf(this), 1);
       this.predecessors = this.predecessors.filter((earlier) => earlier !== failed);
       this.awaited--;
-      for (const earlier of failed.predecessors ?? [])
+      for (const earlier of failed.predecessors ?? []) {
         if (!earlier.isFinished && !this.predecessors.includes(earlier)) this.#link(earlier);
+      }
       this.hasChance = true;
     }
     this.updatePredecessors();
@@ -139,9 +152,11 @@ export class OrderedWrite {
   /** Drops the finished predecessors from the list, and from the requests that have yet to be sent. */
   updatePredecessors(): void {
     if (this.predecessors === undefined || this.awaited > PREDECESSORS_MAX) return;
-    if (this.awaited === 0) this.predecessors = undefined;
-    else if (this.awaited < this.predecessors.length)
+    if (this.awaited === 0) {
+      this.predecessors = undefined;
+    } else if (this.awaited < this.predecessors.length) {
       this.predecessors = this.predecessors.filter(({ isFinished }) => !isFinished);
+    }
     this.context.predecessors = this.predecessors?.map(({ context }) => context);
   }
 
@@ -150,7 +165,10 @@ export class OrderedWrite {
     this.context.deadlineMs = Math.max(this.context.deadlineMs, context.deadlineMs);
   }
 
-  /** Returns true if the write may be sent although it has predecessors. A write that lacks only room joins the stalled ones. */
+  /**
+   * Returns true if the write may be sent although it has predecessors. A write that lacks only room joins the stalled
+   * ones.
+   */
   mayStartEarly(): boolean {
     if (!this.isPipelined || !this.hasChance || this.awaited > PREDECESSORS_MAX) return false;
     if (this.predecessors?.every(({ context }) => context.isAhead) !== true) return false;
@@ -160,17 +178,19 @@ export class OrderedWrite {
   }
 
   /**
-   * Called when this write is out of order. The leader will refuse its successors in flight too, so no write may be sent behind them.
-   * Otherwise each refused write would be repeated only after its successor has left, and a busy line would send all its writes twice.
+   * Called when this write is out of order. The leader will refuse its successors in flight too, so no write may be
+   * sent behind them. Otherwise each refused write would be repeated only after its successor has left, and a busy line
+   * would send all its writes twice.
    */
   holdBackSuccessors(): void {
     const doomed: OrderedWrite[] = [this];
     for (const { successors } of doomed) {
-      for (const later of successors ?? [])
+      for (const later of successors ?? []) {
         if (later.context.isAhead && later.context.state === 'sent') {
           later.context.isAhead = false;
           doomed.push(later);
         }
+      }
     }
   }
 
@@ -178,7 +198,10 @@ export class OrderedWrite {
     return new Promise((resolve) => (this.#waiters ??= []).push(resolve));
   }
 
-  /** A dead write in the old generation must not keep its payload and all later writes of its key alive (see `PendingCall.succeed`). */
+  /**
+   * A dead write in the old generation must not keep its payload and all later writes of its key alive (see
+   * `PendingCall.succeed`).
+   */
   finish(): void {
     this.isFinished = true;
     this.call = NO_CALL;

@@ -1,7 +1,8 @@
 /**
- * The client's side of reservations (raftstore/write/reservations.ts). A reservation is only advice, so this file ignores failures: the
- * caller then goes on without its turn, and its own calls report an outage.
+ * The client's side of reservations (raftstore/write/reservations.ts). A reservation is only advice, so this file
+ * ignores failures: the caller then goes on without its turn, and its own calls report an outage.
  */
+
 import { hasCode, TimeoutError } from '../../base/errors.js';
 import { compareStarts, type RowRange } from '../../base/key-range.js';
 import type { Result } from '../../rpc/messages/calls.js';
@@ -20,7 +21,10 @@ const RENEWED_READS_MAX = 100;
 export interface ReserveRequest extends Pick<ReserveCall, 'holder' | 'leaseMs' | 'reads'> {
   /** The monotonic time at which the application's call began. */
   readonly sinceMs: number;
-  /** In a region in which the user may not write all of `reads`, the first of these lists that the user may write is reserved. */
+  /**
+   * In a region in which the user may not write all of `reads`, the first of these lists that the user may write is
+   * reserved.
+   */
   readonly fallbacks: readonly (readonly Unchanged[])[];
   /** The approximate size of the write and its reservation. */
   readonly bytes: number;
@@ -29,7 +33,10 @@ export interface ReserveRequest extends Pick<ReserveCall, 'holder' | 'leaseMs' |
 }
 
 export interface Reserved {
-  /** True if a request has timed out, because of an outage or a lock that lasts. After other failures the caller just has no turn. */
+  /**
+   * True if a request has timed out, because of an outage or a lock that lasts. After other failures the caller just
+   * has no turn.
+   */
   readonly hasTimedOut: boolean;
   release(): void;
 }
@@ -44,8 +51,8 @@ export function rangeAsRead({ family, start, end }: RowRange): Unchanged {
 }
 
 /**
- * Waits in the leaders' queues until the rows are reserved and free of locks, or until the monotonic time `endMs`. Resolves to undefined
- * if the call has not even got a slot by then (turn-slots.ts). It never rejects.
+ * Waits in the leaders' queues until the rows are reserved and free of locks, or until the monotonic time `endMs`.
+ * Resolves to undefined if the call has not even got a slot by then (turn-slots.ts). It never rejects.
  */
 export async function reserveRows(
   regions: RegionCalls,
@@ -58,9 +65,7 @@ export async function reserveRows(
   const freeSlot = await slots.take(lostIn?.route.regionId ?? 0, request.bytes, endMs);
   if (freeSlot === undefined) return undefined;
   // All clients reserve regions in key order, so that they do not wait for each other in a cycle.
-  const parts = split(regions, request.reads).toSorted((a, b) =>
-    compareStarts(a.route.start, b.route.start),
-  );
+  const parts = split(regions, request.reads).toSorted((a, b) => compareStarts(a.route.start, b.route.start));
   let hasTimedOut = false;
   for (const { route, unchanged } of parts) {
     let error = await waitForTurn(regions, request, route, unchanged, endMs);
@@ -74,8 +79,9 @@ export async function reserveRows(
   }
   const release = (): void => {
     const untilMs = regions.nowMs() + request.leaseMs;
-    for (const { route } of parts)
+    for (const { route } of parts) {
       sendOnce(regions, callOf(regions, request, []), route, untilMs).catch(() => undefined);
+    }
     freeSlot();
   };
   if (!request.isRenewed) return { hasTimedOut, release };
@@ -85,7 +91,9 @@ export async function reserveRows(
 const split = ({ routes }: RegionCalls, unchanged: readonly Unchanged[]): readonly WritePart[] =>
   splitWrite(routes, { conditions: [], unchanged, operations: [] }) ?? [];
 
-/** Repeats the call for as long as the leader reports a line. Resolves to the error of the last call, if it has failed. */
+/**
+ * Repeats the call for as long as the leader reports a line. Resolves to the error of the last call, if it has failed.
+ */
 async function waitForTurn(
   regions: RegionCalls,
   request: ReserveRequest,
@@ -114,7 +122,8 @@ function renewUntilReleased(
   release: () => void,
 ): () => void {
   const state = { isOver: false, renewing: Promise.resolve() as Promise<unknown> };
-  // A renewal names only the first reads, which it reserves again at a new leader. It is refused once the holder has locked them.
+  // A renewal names only the first reads, which it reserves again at a new leader. It is refused once the holder has
+  // locked them.
   const renew = ({ route, unchanged }: WritePart): Promise<Result> => {
     const call = callOf(regions, request, unchanged.slice(0, RENEWED_READS_MAX));
     return sendOnce(regions, call, route, regions.nowMs() + request.leaseMs);
@@ -134,12 +143,8 @@ function renewUntilReleased(
 }
 
 /** Unlike `RegionCalls.send`, this rejects when the call meets a lock. */
-const sendOnce = (
-  { env, queue }: RegionCalls,
-  call: ReserveCall,
-  route: Route,
-  endMs: number,
-): Promise<Result> => queue.run(new CallContext(env, 'reserve', endMs), call, 0, route.regionId);
+const sendOnce = ({ env, queue }: RegionCalls, call: ReserveCall, route: Route, endMs: number): Promise<Result> =>
+  queue.run(new CallContext(env, 'reserve', endMs), call, 0, route.regionId);
 
 function callOf(
   regions: RegionCalls,

@@ -1,4 +1,5 @@
 /** Divides a write into one part per region, according to the cached routes. It sends no requests. */
+
 import { compareArrays } from '../../base/bytes/bytes.js';
 import type { RowRange, UserRange } from '../../base/key-range.js';
 import type { Condition, RowOperation, Unchanged, WriteCall } from '../../rpc/messages/kv.js';
@@ -16,7 +17,10 @@ export interface WritePart {
   readonly indexes: number[];
 }
 
-/** A shortcut for the most frequent write, which is one operation without a check. Returns undefined for any other, or without a route. */
+/**
+ * A shortcut for the most frequent write, which is one operation without a check. Returns undefined for any other, or
+ * without a route.
+ */
 export function routeOfOneKey(routes: Routes, write: Write): Route | undefined {
   const { operations, conditions, unchanged, clears } = write;
   const others = conditions.length + (unchanged?.length ?? 0) + (clears?.length ?? 0);
@@ -52,13 +56,10 @@ export function splitWrite(routes: Routes, write: Write): readonly WritePart[] |
   (write.unchanged ?? []).forEach((read, i) => {
     const index = write.conditions.length + i;
     if ('key' in read.rows) addRead(routes.find(read.rows.key), read, index);
-    else
-      for (const [route, rows] of piecesOf(routes, read.rows))
-        addRead(route, { ...read, rows }, index);
+    else for (const [route, rows] of piecesOf(routes, read.rows)) addRead(route, { ...read, rows }, index);
   });
   for (const range of write.clears ?? []) {
-    for (const [route, rows] of piecesOf(routes, range))
-      partOf(route)?.clears.push({ family: range.family, ...rows });
+    for (const [route, rows] of piecesOf(routes, range)) partOf(route)?.clears.push({ family: range.family, ...rows });
   }
   for (const operation of write.operations) {
     partOf(routes.find(operation.key))?.operations.push(operation);
@@ -73,8 +74,7 @@ function piecesOf(routes: Routes, rows: UserRange): readonly [Route | undefined,
   for (let start = rows.start; ;) {
     if (start !== undefined && end !== undefined && compareArrays(start, end) >= 0) break;
     const route = routes.find(start);
-    const isLast =
-      route?.end === undefined || (end !== undefined && compareArrays(end, route.end) <= 0);
+    const isLast = route?.end === undefined || (end !== undefined && compareArrays(end, route.end) <= 0);
     pieces.push([route, { start, end: isLast ? end : route.end }]);
     if (isLast) break;
     start = route.end;

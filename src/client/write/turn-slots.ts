@@ -1,12 +1,16 @@
 /**
- * Limits the calls of one client that wait in the leaders' queues or hold a reservation. The requests of such a call bypass flow control
- * (`isKeepAlive`), because other calls may be waiting for its turn to end. The call therefore waits here instead, before it holds anything.
+ * Limits the calls of one client that wait in the leaders' queues or hold a reservation. The requests of such a call
+ * bypass flow control (`isKeepAlive`), because other calls may be waiting for its turn to end. The call therefore waits
+ * here instead, before it holds anything.
  *
- * The calls that wait for a stalled region or a lasting lock would take all slots, and starve the calls of other regions. Each region
- * therefore has its own line. A free slot goes to the region that has the fewest, and a region gets its first slot even beyond the limits.
+ * The calls that wait for a stalled region or a lasting lock would take all slots, and starve the calls of other
+ * regions. Each region therefore has its own line. A free slot goes to the region that has the fewest, and a region
+ * gets its first slot even beyond the limits.
  *
- * The waiters of a line form a backlog (routing/backlog.ts), by which write-turn.ts refuses the plain writes that would wait too long.
+ * The waiters of a line form a backlog (routing/backlog.ts), by which write-turn.ts refuses the plain writes that would
+ * wait too long.
  */
+
 import { assert, checksInvariants } from '../../base/assert.js';
 import type { Clock } from '../../base/env.js';
 import { LEASE_MS_MAX } from '../../rpc/messages/txn.js';
@@ -22,7 +26,10 @@ const POLL_MS = 100;
 
 interface Slot {
   readonly bytes: number;
-  /** The monotonic time at which the slot is taken back. Its call may hang, wait for a stalled region, or await a call that waits here. */
+  /**
+   * The monotonic time at which the slot is taken back. Its call may hang, wait for a stalled region, or await a call
+   * that waits here.
+   */
   readonly untilMs: number;
 }
 
@@ -55,14 +62,17 @@ export class TurnSlots {
     this.#timeoutMs = timeoutMs;
   }
 
-  /** False if a write that has lost in this region, with `leftMs` until its deadline, would have to wait too long for a slot. */
+  /**
+   * False if a write that has lost in this region, with `leftMs` until its deadline, would have to wait too long for a
+   * slot.
+   */
   admits(regionId: number, leftMs: number): boolean {
     return this.#lines.get(regionId)?.backlog.admits(leftMs, this.#clock.monotonicMs()) !== false;
   }
 
   /**
-   * Waits for a slot for a write of `bytes` that has lost in this region. Resolves to a function that frees the slot, or to undefined at
-   * the monotonic time `endMs`.
+   * Waits for a slot for a write of `bytes` that has lost in this region. Resolves to a function that frees the slot,
+   * or to undefined at the monotonic time `endMs`.
    */
   take(regionId: number, bytes: number, endMs: number): Promise<(() => void) | undefined> {
     return new Promise((resolve) => {
@@ -108,10 +118,10 @@ export class TurnSlots {
       this.#count++;
       this.#bytes += slot.bytes;
       waiter.resolve(() => {
-        // A call that has kept its slot until its deadline has waited for a lock or an outage, which is no measure of the capacity.
+        // A call that has kept its slot until its deadline has waited for a lock or an outage, which is no measure of
+        // the capacity.
         const nowMs = this.#clock.monotonicMs();
-        if (line.slots.has(slot) && nowMs < waiter.endMs)
-          line.backlog.recordSuccess(slot.bytes, nowMs);
+        if (line.slots.has(slot) && nowMs < waiter.endMs) line.backlog.recordSuccess(slot.bytes, nowMs);
         this.#free(line, slot);
       });
     }

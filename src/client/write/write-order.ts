@@ -1,24 +1,30 @@
 /**
- * Makes the overlapping plain writes of one client take effect in the order of their calls, although the caller awaits none of them.
+ * Makes the overlapping plain writes of one client take effect in the order of their calls, although the caller awaits
+ * none of them.
  *
- * The *predecessors* of a write are the unfinished earlier writes with which it shares a key. A write that waited for all of them would
- * cost a hot key one round trip each. It is therefore sent *early*, as soon as each predecessor runs as a single request. It names
- * their request ids, and the leader evaluates it only after all of them (raftstore/write/request-evaluator.ts). So the order does not
- * depend on routes, leaders or connections. Stores before protocol version 5 get no such ids, and keep only the order of arrival.
+ * The *predecessors* of a write are the unfinished earlier writes with which it shares a key. A write that waited for
+ * all of them would cost a hot key one round trip each. It is therefore sent *early*, as soon as each predecessor runs
+ * as a single request. It names their request ids, and the leader evaluates it only after all of them
+ * (raftstore/write/request-evaluator.ts). So the order does not depend on routes, leaders or connections. Stores before
+ * protocol version 5 get no such ids, and keep only the order of arrival.
  *
- * The leader refuses a write that has overtaken a predecessor, without an effect. That write is sent again when a predecessor is sent
- * again or finishes. The successors of a write that waits for a lock thus arrive behind each of its attempts, and pass with it unless
- * another lock arrives between them.
+ * The leader refuses a write that has overtaken a predecessor, without an effect. That write is sent again when a
+ * predecessor is sent again or finishes. The successors of a write that waits for a lock thus arrive behind each of its
+ * attempts, and pass with it unless another lock arrives between them.
  *
- * Admission control decides before a write gets a place in the order, so a refusal does not interrupt the writes of its key. It considers
- * the backlog of the write's region, and the number and size of all unfinished writes. A slow line counts only with a strict timeout.
+ * Admission control decides before a write gets a place in the order, so a refusal does not interrupt the writes of its
+ * key. It considers the backlog of the write's region, and the number and size of all unfinished writes. A slow line
+ * counts only with a strict timeout.
  *
- * The timeout of a waiting write starts again whenever a write ahead ends, unless that write has timed out or was refused as overload. A
- * long line therefore does not time out while it moves, and during an outage its writes do not each wait for a timeout of their own.
+ * The timeout of a waiting write starts again whenever a write ahead ends, unless that write has timed out or was
+ * refused as overload. A long line therefore does not time out while it moves, and during an outage its writes do not
+ * each wait for a timeout of their own.
  *
- * A write waits only for earlier plain writes, and transactions never wait here once they have begun, so there is no cycle.
+ * A write waits only for earlier plain writes, and transactions never wait here once they have begun, so there is no
+ * cycle.
  * docs/reference/open-and-connect.md lists what remains unordered.
  */
+
 import { assert, checksInvariants } from '../../base/assert.js';
 import { detach } from '../../base/bytes/bytes.js';
 import { BusyError, TimeoutError } from '../../base/errors.js';
@@ -70,21 +76,17 @@ export class WriteOrder {
   }
 
   /**
-   * Admits a write, and sends it in its order. With `send`, that function runs instead, and `call` only names the ranges that it deletes.
-   * The values of the puts are copied here, and only after admission, so that a refusal is cheap.
-   * @throws (rejects) the errors of `send`; BusyError if the write cannot be served in time; TimeoutError if its predecessors end too late
+   * Admits a write, and sends it in its order. With `send`, that function runs instead, and `call` only names the
+   * ranges that it deletes. The values of the puts are copied here, and only after admission, so that a refusal is
+   * cheap.
+   * @throws (rejects) the errors of `send`; BusyError if the write cannot be served in time; TimeoutError if its
+   * predecessors end too late
    */
-  run(
-    context: CallContext,
-    call: WriteCall,
-    bytes: number,
-    send = this.#host.send,
-  ): Promise<Result> {
+  run(context: CallContext, call: WriteCall, bytes: number, send = this.#host.send): Promise<Result> {
     if (context.priority === 'renewal') return send(context, withOwnValues(call), bytes);
     const write = new OrderedWrite(context, call, bytes, send);
     const refusal = context.priority === 'ordinary' ? this.#refusalOf(write) : undefined;
-    if (refusal !== undefined)
-      return new Promise((_, reject) => this.#refusals.report(refusal, reject));
+    if (refusal !== undefined) return new Promise((_, reject) => this.#refusals.report(refusal, reject));
     context.isAdmitted = true;
     write.call = withOwnValues(call);
     if (write.isPipelined) context.onQueued = () => this.#onQueued(write);
@@ -108,21 +110,26 @@ export class WriteOrder {
 
   /** Returns the error with which admission control refuses a new write, or undefined if it admits the write. */
   #refusalOf({ context, call, bytes, rows }: OrderedWrite): BusyError | undefined {
-    if (this.#count >= CALLS_MAX || (this.#bytes > 0 && this.#bytes + bytes > CALLS_BYTES_MAX))
+    if (this.#count >= CALLS_MAX || (this.#bytes > 0 && this.#bytes + bytes > CALLS_BYTES_MAX)) {
       return tooMany(this.#count);
-    if (this.#host.isTimeoutStrict && this.#hasSlowLine(rows))
-      return overloaded(context.name, this.#host.timeoutMs);
+    }
+    if (this.#host.isTimeoutStrict && this.#hasSlowLine(rows)) return overloaded(context.name, this.#host.timeoutMs);
     const first = call.operations[0];
     if (first === undefined || this.#host.admits(first.key)) return undefined;
     return overloaded(context.name, this.#host.timeoutMs);
   }
 
-  /** Each batch across regions gives its successors more time, so only a refusal bounds the wait in a line of such batches. */
+  /**
+   * Each batch across regions gives its successors more time, so only a refusal bounds the wait in a line of such
+   * batches.
+   */
   #hasSlowLine(rows: readonly string[]): boolean {
     return rows.some((row) => this.#latest.get(row)?.line?.isSlow === true);
   }
 
-  /** Resolves when the writes of a key that have been called so far have finished. Returns undefined if there are none. */
+  /**
+   * Resolves when the writes of a key that have been called so far have finished. Returns undefined if there are none.
+   */
   untilFinished(family: number, key: Uint8Array): Promise<void> | undefined {
     return this.#latestOf(rowName(family, key))?.untilFinished();
   }
@@ -138,12 +145,14 @@ export class WriteOrder {
     this.#latest.set(row, write);
   }
 
-  /** The write replaces the keys and spans within its range, because a later write that waits for it also waits for their writes. */
+  /**
+   * The write replaces the keys and spans within its range, because a later write that waits for it also waits for
+   * their writes.
+   */
   #indexRange(write: OrderedWrite, range: RowRange): void {
     const { family } = range;
     const start = rowName(family, range.start ?? FIRST_KEY);
-    const end =
-      range.end === undefined ? rowName(family + 1, FIRST_KEY) : rowName(family, range.end);
+    const end = range.end === undefined ? rowName(family + 1, FIRST_KEY) : rowName(family, range.end);
     if (start >= end) return;
     for (const [row, earlier] of this.#latest) {
       if (row < start || row >= end) continue;
@@ -153,11 +162,7 @@ export class WriteOrder {
     const first = this.#spanIndex(start);
     const pieces: Span[] = [{ start, end, write }];
     let next = first;
-    for (
-      let old = this.#spans[next];
-      old !== undefined && old.start < end;
-      old = this.#spans[++next]
-    ) {
+    for (let old = this.#spans[next]; old !== undefined && old.start < end; old = this.#spans[++next]) {
       write.follow(old.write);
       if (old.start < start) pieces.unshift({ ...old, end: start });
       if (old.end > end) pieces.push({ ...old, start: end });
@@ -182,13 +187,12 @@ export class WriteOrder {
     for (const write of writes) if (!write.isRunning) this.#changed.push(write);
     if (this.#isAdvancing || this.#changed.length === 0) return;
     this.#isAdvancing = true;
-    // The list grows during the loop. Recursion could overflow the stack, because each write of a hot key starts the next one.
+    // The list grows during the loop. Recursion could overflow the stack, because each write of a hot key starts the
+    // next one.
     for (const write of this.#changed) {
       const { context } = write;
-      if (context.state === 'ordered' && (write.awaited === 0 || write.mayStartEarly()))
-        this.#start(write);
-      if (context.state === 'settled' && write.awaited === 0 && !write.isFinished)
-        this.#finish(write);
+      if (context.state === 'ordered' && (write.awaited === 0 || write.mayStartEarly())) this.#start(write);
+      if (context.state === 'settled' && write.awaited === 0 && !write.isFinished) this.#finish(write);
     }
     this.#changed = [];
     this.#isAdvancing = false;
@@ -228,7 +232,9 @@ export class WriteOrder {
           write.holdBackSuccessors();
           context.enter('ordered');
           if (line !== undefined) line.limit--;
-        } else this.#fail(write, error);
+        } else {
+          this.#fail(write, error);
+        }
         this.#advance([write]);
       },
     );
@@ -236,7 +242,8 @@ export class WriteOrder {
 
   #onQueued(write: OrderedWrite): void {
     const { context, line, successors } = write;
-    // A write that is queued again has met a lock or a new route. All its successors must pass with it, before the next lock appears.
+    // A write that is queued again has met a lock or a new route. All its successors must pass with it, before the next
+    // lock appears.
     if (context.isAhead && line !== undefined) line.limit = RUNNING_MAX;
     context.isAhead = true;
     if (successors === undefined) return;
@@ -256,8 +263,9 @@ export class WriteOrder {
 
   #fail(write: OrderedWrite, error: unknown): void {
     const { context, successors = NO_WRITES } = write;
-    if (checksInvariants(this.#host.env) && error instanceof BusyError)
+    if (checksInvariants(this.#host.env) && error instanceof BusyError) {
       assert(!context.isInDoubt, 'write order: a write in doubt is not reported as refused');
+    }
     this.#settle(write, !(error instanceof TimeoutError || error instanceof BusyError));
     write.hasFailed = true;
     write.reject(error);
@@ -272,8 +280,7 @@ export class WriteOrder {
     this.#count--;
     this.#bytes -= write.bytes;
     for (const row of write.rows) if (this.#latest.get(row) === write) this.#latest.delete(row);
-    if ((write.call.clears?.length ?? 0) > 0)
-      this.#spans = this.#spans.filter((span) => span.write !== write);
+    if ((write.call.clears?.length ?? 0) > 0) this.#spans = this.#spans.filter((span) => span.write !== write);
     const { successors = NO_WRITES, line } = write;
     write.finish();
     if (this.#count === 0 && checksInvariants(this.#host.env)) {

@@ -1,27 +1,31 @@
 /**
- * The one loop in which a write waits for its turn (docs/internals/waiting.md). Batches across regions, commits, range deletes and
- * ingests all need it. An attempt that meets a lock or a reservation has had no effect. The write then waits for its turn in the
- * leaders' queues, and tries again.
+ * The one loop in which a write waits for its turn (docs/internals/waiting.md). Batches across regions, commits, range
+ * deletes and ingests all need it. An attempt that meets a lock or a reservation has had no effect. The write then
+ * waits for its turn in the leaders' queues, and tries again.
  */
+
 import { compareArrays } from '../../base/bytes/bytes.js';
 import { ConflictError, TimeoutError } from '../../base/errors.js';
-import { reservedConflict } from '../../engine/shown-key.js';
-import { Ticket, WaitLines } from '../../engine/txn/wait-lines.js';
 import { containsKey, FIRST_KEY } from '../../base/key-range.js';
 import { rowName } from '../../base/rows/row-name.js';
+import { reservedConflict } from '../../engine/shown-key.js';
+import { Ticket, WaitLines } from '../../engine/txn/wait-lines.js';
 import { hasAtomicOperation, type Unchanged } from '../../rpc/messages/kv.js';
 import { overloaded } from '../routing/backlog.js';
 import type { CallContext } from '../routing/call-context.js';
-import { Contention, type ContentionHost, isGuard, WAIT_TIMEOUTS_MAX } from './contention.js';
 import { STALE_TIME } from '../routing/evaluation-time.js';
 import { lockOf } from '../routing/lock-resolver.js';
+import { Contention, type ContentionHost, isGuard, WAIT_TIMEOUTS_MAX } from './contention.js';
 import { asRead } from './reserve-rows.js';
 import type { Write } from './split-write.js';
 
 export interface TurnPlan {
   readonly context: CallContext;
   readonly write: Write;
-  /** The place in the queues of a caller that may run again after a conflict. That caller also ends the last reservation. */
+  /**
+   * The place in the queues of a caller that may run again after a conflict. That caller also ends the last
+   * reservation.
+   */
   readonly contention?: Contention | undefined;
 }
 
@@ -34,17 +38,21 @@ export function contendedKey(error: unknown): Uint8Array | undefined {
   return typeof reserved === 'string' ? Buffer.from(reserved, 'hex') : lockOf(error)?.key;
 }
 
-/** Returns the reads of a write that cover a key. A rival for a written key probably only updates it, which leaves a set of keys valid. */
+/**
+ * Returns the reads of a write that cover a key. A rival for a written key probably only updates it, which leaves a set
+ * of keys valid.
+ */
 export function readsOf({ unchanged = [], operations }: Write, key: Uint8Array): Unchanged[] {
   const isKey = (row: { readonly key: Uint8Array }): boolean => compareArrays(row.key, key) === 0;
   return unchanged.filter(({ rows, listedAtMs }) =>
-    'key' in rows
-      ? isKey(rows)
-      : containsKey(rows, key) && (listedAtMs === undefined || !operations.some(isKey)),
+    'key' in rows ? isKey(rows) : containsKey(rows, key) && (listedAtMs === undefined || !operations.some(isKey)),
   );
 }
 
-/** Returns the refusal that a skipped attempt stands for. It names a point read, if there is one, so that the caller reads again. */
+/**
+ * Returns the refusal that a skipped attempt stands for. It names a point read, if there is one, so that the caller
+ * reads again.
+ */
 function expectedLoss({ unchanged = [], operations }: Write): ConflictError {
   const row = unchanged.map(({ rows }) => rows).find((rows) => 'key' in rows) ?? operations[0];
   return reservedConflict(row?.key ?? FIRST_KEY, 0);
@@ -54,13 +62,19 @@ function expectedLoss({ unchanged = [], operations }: Write): ConflictError {
 const NO_TURN = new Error('a leader has granted no turn');
 
 export interface TurnHost extends ContentionHost {
-  /** False if a write that has lost on this key, with `leftMs` until its deadline, would have to wait too long for a turn slot. */
+  /**
+   * False if a write that has lost on this key, with `leftMs` until its deadline, would have to wait too long for a
+   * turn slot.
+   */
   admits(key: Uint8Array, leftMs: number): boolean;
 }
 
 export class WriteTurns {
   readonly #host: TurnHost;
-  /** The lines of this client's patient writes. They are not those of its transactions, because a commit may hold a turn there. */
+  /**
+   * The lines of this client's patient writes. They are not those of its transactions, because a commit may hold a turn
+   * there.
+   */
   readonly #lines: WaitLines;
 
   constructor(host: TurnHost) {
@@ -69,9 +83,10 @@ export class WriteTurns {
   }
 
   /**
-   * Runs `attempt` until it ends in another way than by a lock or a reservation. It skips the first attempt if the caller expects a loss.
-   * @throws (rejects) ConflictError if the caller should read again; TimeoutError if the turn comes too late; BusyError if too many
-   * writes wait for a turn; the errors of `attempt`
+   * Runs `attempt` until it ends in another way than by a lock or a reservation. It skips the first attempt if the
+   * caller expects a loss.
+   * @throws (rejects) ConflictError if the caller should read again; TimeoutError if the turn comes too late; BusyError
+   * if too many writes wait for a turn; the errors of `attempt`
    */
   async run<T>(plan: TurnPlan, attempt: Attempt<T>): Promise<T> {
     const startMs = this.#host.clock.monotonicMs();
@@ -81,8 +96,9 @@ export class WriteTurns {
       return await attempt(plan.contention?.holder);
     } catch (error) {
       const key = this.#keyToWaitFor(plan, error);
-      if (mayBeRefused(plan) && !this.#host.admits(key, plan.context.leftMs))
+      if (mayBeRefused(plan) && !this.#host.admits(key, plan.context.leftMs)) {
         throw overloaded(plan.context.name, this.#host.calls.timeoutMs);
+      }
       const contention = plan.contention ?? new Contention(this.#host, plan.context.sinceMs);
       // A plain write has no function to rerun.
       if (plan.contention === undefined) contention.mayRerun = false;
@@ -103,19 +119,13 @@ export class WriteTurns {
   }
 
   /** Reserves and tries again, after an attempt has failed with `lost`. */
-  async #repeat<T>(
-    plan: TurnPlan,
-    contention: Contention,
-    lost: unknown,
-    attempt: Attempt<T>,
-  ): Promise<T> {
+  async #repeat<T>(plan: TurnPlan, contention: Contention, lost: unknown, attempt: Attempt<T>): Promise<T> {
     const { calls, clock } = this.#host;
     const { context } = plan;
     const patientMs = clock.monotonicMs() + WAIT_TIMEOUTS_MAX * calls.timeoutMs;
     const waiting = isPatient(plan) ? context.step(context.name, patientMs) : context;
     for (let error = lost as Error; ;) {
-      if (!(await contend(context, contention.reserve(waiting.deadlineMs))))
-        throw waiting.timeout(error);
+      if (!(await contend(context, contention.reserve(waiting.deadlineMs)))) throw waiting.timeout(error);
       waiting.mustHaveTime(error);
       if (!context.isInDoubt && contention.evaluation?.takeRepeat() === true) throw STALE_TIME;
       const startMs = clock.monotonicMs();
@@ -126,12 +136,15 @@ export class WriteTurns {
         this.#onLoss(plan, contention, this.#keyToWaitFor(plan, cause), startMs);
         error = cause as Error;
       }
-      // A reservation has no effect if the routes are stale or a leader is at its limits, so the further rounds back off.
+      // A reservation has no effect if the routes are stale or a leader is at its limits, so the further rounds back
+      // off.
       await waiting.wait(error);
     }
   }
 
-  /** @throws `error` unless the write should wait for its turn; ConflictError if the caller should read again instead */
+  /**
+   * @throws `error` unless the write should wait for its turn; ConflictError if the caller should read again instead
+   */
   #keyToWaitFor({ write, context, contention }: TurnPlan, error: unknown): Uint8Array {
     const key = contendedKey(error);
     if (key === undefined || !this.#host.calls.hasClusterVersion2) throw error;
@@ -158,15 +171,15 @@ async function contend<T>(context: CallContext, waiting: T | Promise<T>): Promis
 }
 
 /**
- * True for the writes that are made for long lines: those of managed transactions and Redis commands, and atomic operations. They first
- * line up within their client, and get a new deadline at each turn. Any other write keeps its deadline.
+ * True for the writes that are made for long lines: those of managed transactions and Redis commands, and atomic
+ * operations. They first line up within their client, and get a new deadline at each turn. Any other write keeps its
+ * deadline.
  */
-const isPatient = ({ contention, write }: TurnPlan): boolean =>
-  contention !== undefined || hasAtomicOperation(write);
+const isPatient = ({ contention, write }: TurnPlan): boolean => contention !== undefined || hasAtomicOperation(write);
 
 /**
- * True for an application's plain write that keeps its deadline. Admission control decides only after such a write has lost, because the
- * writes that do not lose need no turn, and must not be refused for those that wait for a lock.
+ * True for an application's plain write that keeps its deadline. Admission control decides only after such a write has
+ * lost, because the writes that do not lose need no turn, and must not be refused for those that wait for a lock.
  */
 function mayBeRefused(plan: TurnPlan): boolean {
   const { isAdmitted, isInDoubt, priority } = plan.context;

@@ -1,7 +1,9 @@
 /**
- * Groups the changes of a round into transactions, in bounded memory. A round that does not fit is divided into several sorted runs,
- * whose versions overlap. That suffices, because a restore selects changes by their own time, and needs only each key's changes in order.
+ * Groups the changes of a round into transactions, in bounded memory. A round that does not fit is divided into several
+ * sorted runs, whose versions overlap. That suffices, because a restore selects changes by their own time, and needs
+ * only each key's changes in order.
  */
+
 import { MIB } from '../../base/limits.js';
 import type { ChangedRow } from '../../rpc/messages/changes.js';
 import type { FamilyPage } from './round-reader.js';
@@ -13,13 +15,15 @@ export interface FamilyChange extends ChangedRow {
 /** The heap that the objects of one change take. */
 const CHANGE_BYTES = 320;
 
-export const bytesOf = ({ key, value }: ChangedRow): number =>
-  CHANGE_BYTES + key.length + (value?.length ?? 0);
+export const bytesOf = ({ key, value }: ChangedRow): number => CHANGE_BYTES + key.length + (value?.length ?? 0);
 
 /** A view would keep its whole response in memory. A large value is most of its response anyway. */
 const own = (bytes: Uint8Array): Uint8Array => (bytes.length < MIB ? new Uint8Array(bytes) : bytes);
 
-/** Yields the changes of the pages in runs that are sorted by version. A run ends with the change that reaches `bytesMax`. */
+/**
+ * Yields the changes of the pages in runs that are sorted by version. A run ends with the change that reaches
+ * `bytesMax`.
+ */
 export async function* sortedRuns(
   pages: AsyncIterable<FamilyPage> | Iterable<FamilyPage>,
   bytesMax: number,

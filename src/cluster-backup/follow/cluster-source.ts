@@ -1,15 +1,9 @@
 /**
- * The changes of a whole cluster, for the follow loop of the change log. The source advances in rounds: it takes a timestamp, surveys the
- * stores (ts-resolver.ts), plans what to read (round-plan.ts), and reads that (round-reader.ts). See docs/internals/backups.md.
+ * The changes of a whole cluster, for the follow loop of the change log. The source advances in rounds: it takes a
+ * timestamp, surveys the stores (ts-resolver.ts), plans what to read (round-plan.ts), and reads that (round-reader.ts).
+ * See docs/internals/backups.md.
  */
-import { unlessAborted } from '../../base/time/aborted.js';
-import { assert } from '../../base/assert.js';
-import type { Env } from '../../base/env.js';
-import { hasCode, NokvError } from '../../base/errors.js';
-import { MIB } from '../../base/limits.js';
-import type { AdminSession } from '../../client/admin/admin-session.js';
-import { type HistoryHold, holdHistory, readNothing } from '../../client/history-hold.js';
-import type { ReachedCluster } from '../../client/reach-cluster.js';
+
 import {
   BATCH_BYTES,
   type ChangeBatch,
@@ -19,8 +13,16 @@ import {
   type LogPoint,
   type SourceIdentity,
 } from '../../backup/log/change-source.js';
-import { newIdentity } from '../../engine/files/unique-identity.js';
+import { assert } from '../../base/assert.js';
+import type { Env } from '../../base/env.js';
+import { hasCode, NokvError } from '../../base/errors.js';
+import { MIB } from '../../base/limits.js';
+import { unlessAborted } from '../../base/time/aborted.js';
 import { wallMsOf } from '../../base/time/timestamp.js';
+import type { AdminSession } from '../../client/admin/admin-session.js';
+import { type HistoryHold, holdHistory, readNothing } from '../../client/history-hold.js';
+import type { ReachedCluster } from '../../client/reach-cluster.js';
+import { newIdentity } from '../../engine/files/unique-identity.js';
 import type { ChangedRow } from '../../rpc/messages/changes.js';
 import type { PlainTargetGuard } from '../plain-target-guard.js';
 import { haveReached, StoreWitness } from '../store-witness.js';
@@ -37,6 +39,7 @@ import {
 import { HeldPosition } from './held-position.js';
 import { HistoryMarker } from './history-marker.js';
 import { markerId } from './log-marker.js';
+import type { ResolvedRange, ResolvedTs } from './resolved-ts.js';
 import {
   catchUpSpan,
   type Floors,
@@ -47,7 +50,6 @@ import {
   type RoundPlan,
 } from './round-plan.js';
 import { type FamilyPage, readRound, type RoundReading } from './round-reader.js';
-import type { ResolvedRange, ResolvedTs } from './resolved-ts.js';
 import { TsResolver } from './ts-resolver.js';
 
 export interface ClusterSourceParts extends ReachedCluster {
@@ -97,7 +99,10 @@ interface Goal {
 
 const SORT_BYTES = 16 * MIB;
 const TIMESTAMP_MS = 5_000;
-/** The position in an idle single region is at most this old, so that PD's safe point has not passed it when the region splits. */
+/**
+ * The position in an idle single region is at most this old, so that PD's safe point has not passed it when the region
+ * splits.
+ */
 const POSITION_AGE_MS_MAX = 60_000;
 
 export class ClusterSource implements ChangeSource {
@@ -107,20 +112,29 @@ export class ClusterSource implements ChangeSource {
   readonly #resolver: TsResolver;
   #held: HeldPosition | undefined;
   #cursor: Cursor | undefined;
-  /** True once a store has reported that PD orders the writes. Otherwise the cluster may have one region that assigns its own versions. */
+  /**
+   * True once a store has reported that PD orders the writes. Otherwise the cluster may have one region that assigns
+   * its own versions.
+   */
   #usesPd = false;
   /** The latest snapshot that such a region has given out. No write that it begins later commits into that snapshot. */
   #snapshot = 0;
   /**
-   * The last point that the target has, and its floors. They outlast an error, because a region's unordered interval may reach back
-   * over the whole history window, and every outage of PD would log all those changes again.
+   * The last point that the target has, and its floors. They outlast an error, because a region's unordered interval
+   * may reach back over the whole history window, and every outage of PD would log all those changes again.
    */
   #stored: Pick<Cursor, 'point' | 'floors'> | undefined;
-  /** The marker of the last `begin` or `resume`. It outlasts an error, because it may have a proof that the position cannot record. */
+  /**
+   * The marker of the last `begin` or `resume`. It outlasts an error, because it may have a proof that the position
+   * cannot record.
+   */
   #marker: HistoryMarker | undefined;
   /** Undefined from the first round on, because the cluster may be rolled back while the follower runs. */
   #lastBackupMs: number | undefined;
-  /** The cluster's wall time minus the monotonic clock, as of the last round. The follower's own wall clock may be wrong. */
+  /**
+   * The cluster's wall time minus the monotonic clock, as of the last round. The follower's own wall clock may be
+   * wrong.
+   */
   #leadMs: number | undefined;
   /** The calls of `fetchLatestMs` that wait for a round. */
   readonly #latestWaiters = new Set<(latestMs: number) => void>();
@@ -163,10 +177,8 @@ export class ClusterSource implements ChangeSource {
     const witness = new StoreWitness(point.stores);
     const last = this.#marker;
     const marker = proof.counter > 0 ? this.#newMarker(last?.ownId, proof) : last;
-    if (marker === undefined || (proof.counter === 0 && marker.ownId !== proof.id))
-      throw unproven();
-    if (this.#held === undefined)
-      this.#take(await this.#holdFrom(point, signal), point.checkpointMs);
+    if (marker === undefined || (proof.counter === 0 && marker.ownId !== proof.id)) throw unproven();
+    if (this.#held === undefined) this.#take(await this.#holdFrom(point, signal), point.checkpointMs);
     this.#startAt(point, { era, marker, witness, quietFrom });
   }
 
@@ -182,8 +194,9 @@ export class ClusterSource implements ChangeSource {
   }
 
   /**
-   * The follower's own clock may be behind the cluster's, so the first round that begins after this call gives the time. That time is
-   * also above the last checkpoint, because a write that the log has missed so far gets the first millisecond after it.
+   * The follower's own clock may be behind the cluster's, so the first round that begins after this call gives the
+   * time. That time is also above the last checkpoint, because a write that the log has missed so far gets the first
+   * millisecond after it.
    */
   fetchLatestMs(signal: AbortSignal): Promise<number> {
     return new Promise((resolve) => {
@@ -200,8 +213,9 @@ export class ClusterSource implements ChangeSource {
     for (;;) {
       cursor.batches ??= this.#round(cursor, signal);
       const { done, value } = await unlessAborted(cursor.batches.next(), signal);
-      if (done === true) cursor.batches = undefined;
-      else {
+      if (done === true) {
+        cursor.batches = undefined;
+      } else {
         cursor.point = value.point ?? cursor.point;
         return value;
       }
@@ -210,14 +224,14 @@ export class ClusterSource implements ChangeSource {
 
   stored(point: LogPoint): void {
     const { sequence, checkpointMs } = point;
-    if (this.#cursor?.point.sequence === sequence)
-      this.#stored = { point, floors: this.#cursor.floors };
+    if (this.#cursor?.point.sequence === sequence) this.#stored = { point, floors: this.#cursor.floors };
     this.#held?.advance(this.#usesPd ? lateWriteLimitOf(sequence) : sequence, checkpointMs);
   }
 
   async fullBackup(signal: AbortSignal): Promise<void> {
     const { timestamp } = await this.#parts.fullBackup(signal);
-    // A backup becomes the base of the log when the position has passed it, which no write may bring about in an idle region.
+    // A backup becomes the base of the log when the position has passed it, which no write may bring about in an idle
+    // region.
     this.#snapshot = Math.max(this.#snapshot, timestamp);
   }
 
@@ -234,25 +248,29 @@ export class ClusterSource implements ChangeSource {
   }
 
   #startAt(point: LogPoint, proofs: Proofs): void {
-    // The first request needs no timestamp. It reveals a recovery, after which PD may refuse to issue one above the position.
+    // The first request needs no timestamp. It reveals a recovery, after which PD may refuse to issue one above the
+    // position.
     this.#usesPd = false;
     this.#marker = proofs.marker;
     const stored = this.#stored;
     const floors =
-      stored !== undefined && stored.point.sequence <= point.sequence
-        ? stored.floors
-        : new Map<string, number>();
+      stored !== undefined && stored.point.sequence <= point.sequence ? stored.floors : new Map<string, number>();
     this.#cursor = { ...proofs, point, floors, span: undefined, batches: undefined };
   }
 
-  /** The hold is not checked. Only a region that has changed needs the history, and the plan of the first round checks that. */
+  /**
+   * The hold is not checked. Only a region that has changed needs the history, and the plan of the first round checks
+   * that.
+   */
   #holdFrom({ sequence }: LogPoint, signal: AbortSignal): Promise<HistoryHold> {
     const { env, calls } = this.#parts;
     const timestamp = calls.isSplit ? lateWriteLimitOf(sequence) : sequence;
     return unlessAborted(holdHistory(env, calls, { timestamp, isChecked: false }), signal);
   }
 
-  /** @throws (rejects) NokvError NOKV_REFUSED during a restore; the errors of `TsResolver.resolveTs` and `checkSameEra` */
+  /**
+   * @throws (rejects) NokvError NOKV_REFUSED during a restore; the errors of `TsResolver.resolveTs` and `checkSameEra`
+   */
   async #resolveTs(
     { witness, era }: Pick<Cursor, 'witness'> & { readonly era?: Era },
     timestamp: number,
@@ -274,7 +292,8 @@ export class ClusterSource implements ChangeSource {
       const startMs = env.clock.monotonicMs();
       const resolved = await this.#resolveTs(cursor, timestamp, signal);
       const { maxVersion = 0, ownTimeMs = 0 } = resolved.ranges[0] ?? {};
-      // The other replicas may have reported their terms earlier, so they prove the leadership only for the start of the survey.
+      // The other replicas may have reported their terms earlier, so they prove the leadership only for the start of
+      // the survey.
       const timeMs = ownTimeMs - Math.floor(env.clock.monotonicMs() - startMs);
       const version = Math.max(point.sequence, timestamp, maxVersion);
       if (ownTimeMs - wallMsOf(version) > POSITION_AGE_MS_MAX) {
@@ -295,8 +314,9 @@ export class ClusterSource implements ChangeSource {
     const { era, marker, point, quietFrom } = cursor;
     const earlierWaiters = [...this.#latestWaiters];
     // A survey without a timestamp does not wait for the apply of acknowledged writes.
-    if (earlierWaiters.length > 0 && !this.#usesPd)
+    if (earlierWaiters.length > 0 && !this.#usesPd) {
       await unlessAborted(readNothing(this.#parts.calls, undefined), signal);
+    }
     const goal = await this.#nextGoal(cursor, signal);
     this.#held?.setTime(goal.timeMs - era.offsetMs);
     this.#leadMs = goal.timeMs - era.offsetMs - this.#parts.env.clock.monotonicMs();
@@ -305,9 +325,7 @@ export class ClusterSource implements ChangeSource {
       resolve(Math.max(lastWriteMsOf(goal) - era.offsetMs, point.checkpointMs + 1));
     }
     const isProven = goal.resolved.ranges.every(
-      (range) =>
-        marker.isLastWriteOf(range) ||
-        (range.maxVersion <= quietFrom && range.unordered.to <= point.sequence),
+      (range) => marker.isLastWriteOf(range) || (range.maxVersion <= quietFrom && range.unordered.to <= point.sequence),
     );
     if (isProven) return goal;
     await marker.raise();
@@ -364,8 +382,9 @@ export class ClusterSource implements ChangeSource {
   }
 
   /**
-   * Moves the marks of a quorum of each region past the changes that a round has read. Every later quorum then includes a store that
-   * either has those changes or is behind its mark. Returns the nonces of the backups whose history the stores still have.
+   * Moves the marks of a quorum of each region past the changes that a round has read. Every later quorum then includes
+   * a store that either has those changes or is behind its mark. Returns the nonces of the backups whose history the
+   * stores still have.
    */
   async #markStores(
     cursor: Cursor,
@@ -381,11 +400,11 @@ export class ClusterSource implements ChangeSource {
     return [...new Set(proven.map(({ nonce }) => nonce))];
   }
 
-  /** Yields the changes with the times of their versions. A transaction may lie in several runs, so no batch has a point. */
-  async *#ordered(
-    { era, point }: Cursor,
-    reading: RoundReading,
-  ): AsyncGenerator<ChangeBatch, void, void> {
+  /**
+   * Yields the changes with the times of their versions. A transaction may lie in several runs, so no batch has a
+   * point.
+   */
+  async *#ordered({ era, point }: Cursor, reading: RoundReading): AsyncGenerator<ChangeBatch, void, void> {
     const { sortBytes = SORT_BYTES } = this.#parts;
     const rest = { point: undefined, hasMore: true, isInterleaved: true };
     for await (const run of sortedRuns(readOrdered(reading, point.sequence), sortBytes)) {
@@ -397,8 +416,9 @@ export class ClusterSource implements ChangeSource {
           yield { transactions, ...rest };
           [transactions, bytes] = [[], 0];
         }
-        if (transactions.at(-1)?.sequence !== sequence)
+        if (transactions.at(-1)?.sequence !== sequence) {
           transactions.push({ timeMs: wallMsOf(sequence) - era.offsetMs, sequence, changes: [] });
+        }
         transactions.at(-1)?.changes.push(loggedChangeOf(change.family, change, era));
         bytes += bytesOf(change);
       }
@@ -408,10 +428,7 @@ export class ClusterSource implements ChangeSource {
 }
 
 /** Reads an ordered round, in which no change may lie at or below the position. @throws (rejects) as `readRound` */
-async function* readOrdered(
-  reading: RoundReading,
-  position: number,
-): AsyncGenerator<FamilyPage, void, void> {
+async function* readOrdered(reading: RoundReading, position: number): AsyncGenerator<FamilyPage, void, void> {
   let isHidden = false;
   try {
     for await (const page of readRound(reading)) {
@@ -420,22 +437,19 @@ async function* readOrdered(
       yield page;
     }
   } catch (cause) {
-    // The read may begin below the position, where the safe point is free to pass it. The next plan decides whether there is a gap.
+    // The read may begin below the position, where the safe point is free to pass it. The next plan decides whether
+    // there is a gap.
     if (!hasCode(cause, 'NOKV_HISTORY_GONE')) throw cause;
     const message = 'Cannot read the latest changes: the safe point has advanced';
     throw new NokvError('NOKV_BUSY', message, { retryable: true, cause });
   }
   if (!isHidden) return;
-  const message =
-    'The cluster has written below the end of the log, as after a rebuild of PD with earlier clocks';
+  const message = 'The cluster has written below the end of the log, as after a rebuild of PD with earlier clocks';
   throw new NokvError('NOKV_HISTORY_GONE', message);
 }
 
 /** Streams all planned changes as the parts of one transaction at the end of the stretch. */
-async function* unordered(
-  { era, point }: Cursor,
-  reading: RoundReading,
-): AsyncGenerator<ChangeBatch, void, void> {
+async function* unordered({ era, point }: Cursor, reading: RoundReading): AsyncGenerator<ChangeBatch, void, void> {
   const { upTo } = reading;
   const timeMs = wallMsOf(upTo) - era.offsetMs;
   const unknown = { afterMs: point.checkpointMs, beforeMs: timeMs };
@@ -447,12 +461,10 @@ async function* unordered(
 }
 
 /** The cluster time of the last write up to a goal. */
-const lastWriteMsOf = ({ resolved, version }: Goal): number =>
-  wallMsOf(quietFromOf(resolved.ranges, version));
+const lastWriteMsOf = ({ resolved, version }: Goal): number => wallMsOf(quietFromOf(resolved.ranges, version));
 
 /** The last millisecond whose versions are all at most `sequence`. */
-const checkpointOf = (sequence: number, era: Era): number =>
-  wallMsOf(sequence + 1) - 1 - era.offsetMs;
+const checkpointOf = (sequence: number, era: Era): number => wallMsOf(sequence + 1) - 1 - era.offsetMs;
 
 /** The point after a version. */
 function pointAt(sequence: number, { era, quietFrom, marker, witness }: Proofs): LogPoint {

@@ -1,7 +1,9 @@
 /**
- * What a cluster's log records beside its timestamp: the counters of the events after which the log cannot be continued (the era), and
- * the evidence that the cluster still has the log's history. docs/internals/formats/change-log.md has the text. Pure.
+ * What a cluster's log records beside its timestamp: the counters of the events after which the log cannot be continued
+ * (the era), and the evidence that the cluster still has the log's history. docs/internals/formats/change-log.md has
+ * the text. Pure.
  */
+
 import { NokvError } from '../../base/errors.js';
 import type { ResolvedTs } from './resolved-ts.js';
 
@@ -23,9 +25,7 @@ export interface Position {
 const POSITION = /^(\d{1,16}) (\d{1,16}) (\d{1,16}) (\d{1,16}) (\d{1,15}) ([0-9a-f]{16}\S*)$/;
 
 export function encodePosition({ era, quietFrom, marker }: Position): string {
-  return [era.bans, era.restoreRevision, era.offsetMs, quietFrom, marker.counter, marker.id].join(
-    ' ',
-  );
+  return [era.bans, era.restoreRevision, era.offsetMs, quietFrom, marker.counter, marker.id].join(' ');
 }
 
 /** @throws NokvError NOKV_HISTORY_GONE for the text of another release, so that a new chain begins */
@@ -33,8 +33,7 @@ export function decodePosition(text: string): Position {
   const [, ...fields] = POSITION.exec(text) ?? [];
   const id = fields.pop();
   if (id === undefined) throw unproven();
-  const [bans = 0, restoreRevision = 0, offsetMs = 0, quietFrom = 0, counter = 0] =
-    fields.map(Number);
+  const [bans = 0, restoreRevision = 0, offsetMs = 0, quietFrom = 0, counter = 0] = fields.map(Number);
   return { era: { bans, restoreRevision, offsetMs }, quietFrom, marker: { id, counter } };
 }
 
@@ -49,8 +48,7 @@ export function checkSameEra(era: Era, now: Era): void {
   if (now.bans > era.bans) {
     throw gap('The cluster was recovered from lost stores, which can take back writes');
   }
-  if (now.restoreRevision > era.restoreRevision)
-    throw gap('A backup was restored into the cluster');
+  if (now.restoreRevision > era.restoreRevision) throw gap('A backup was restored into the cluster');
   if (now.offsetMs > era.offsetMs) throw gap('The time of the cluster was realigned');
 }
 

@@ -1,27 +1,22 @@
-/** Connects to a cluster and writes its change log to a target. This is `nokv backup follow` without the command line. */
+/**
+ * Connects to a cluster and writes its change log to a target. This is `nokv backup follow` without the command line.
+ */
+
+import { FollowedTarget } from '../../backup/log/followed-target.js';
+import { type FollowerOptions, type LogFollower, startFollower } from '../../backup/log/follower.js';
 import type { Env } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import type { ObjectStore } from '../../base/object-store.js';
 import { AdminSession } from '../../client/admin/admin-session.js';
 import type { Credentials } from '../../client/credentials.js';
 import { reachCluster } from '../../client/reach-cluster.js';
-import { FollowedTarget } from '../../backup/log/followed-target.js';
-import {
-  type FollowerOptions,
-  type LogFollower,
-  startFollower,
-} from '../../backup/log/follower.js';
-import {
-  ClientRecord,
-  CLUSTER_VERSION_OF_PROTOCOL_4,
-  type ClusterRecord,
-} from '../../rpc/messages/cluster-record.js';
-import { ANY_READER } from './log-marker.js';
+import { ClientRecord, CLUSTER_VERSION_OF_PROTOCOL_4, type ClusterRecord } from '../../rpc/messages/cluster-record.js';
 import { connectAndBackUp } from '../backup-cluster.js';
 import { PlainTargetGuard } from '../plain-target-guard.js';
 import { patiently } from '../snapshot-tables.js';
 import { ClusterSource } from './cluster-source.js';
 import { restoreRunning } from './era.js';
+import { ANY_READER } from './log-marker.js';
 
 export interface FollowClusterOptions extends FollowerOptions {
   readonly credentials?: Credentials | undefined;
@@ -34,10 +29,11 @@ export interface FollowClusterOptions extends FollowerOptions {
 const MAX_LAG_MS = 3_600_000;
 
 /**
- * Continues the log of this cluster in the target, or begins one with a full backup. The follower closes its connections when it ends.
- * The caller closes the store. `bytesPerSecond` limits the log and the full backups separately.
- * @throws (rejects) NokvError NOKV_REFUSED below cluster version 2 or during a restore; the errors of `connect`, `PlainTargetGuard`
- * and `startFollower`
+ * Continues the log of this cluster in the target, or begins one with a full backup. The follower closes its
+ * connections when it ends. The caller closes the store. `bytesPerSecond` limits the log and the full backups
+ * separately.
+ * @throws (rejects) NokvError NOKV_REFUSED below cluster version 2 or during a restore; the errors of `connect`,
+ * `PlainTargetGuard` and `startFollower`
  */
 export async function followCluster(
   env: Env,

@@ -1,7 +1,9 @@
 /**
- * Keeps the cluster's history after the end of the log, up to a limit. The limit has a timer of its own, because the follow loop calls
- * nothing while its target is down. A log beyond the limit has no gap for that reason alone: the history window may still cover it.
+ * Keeps the cluster's history after the end of the log, up to a limit. The limit has a timer of its own, because the
+ * follow loop calls nothing while its target is down. A log beyond the limit has no gap for that reason alone: the
+ * history window may still cover it.
  */
+
 import type { Env, Timer } from '../../base/env.js';
 import { hasCode, NokvError } from '../../base/errors.js';
 import type { HistoryHold } from '../../client/history-hold.js';
@@ -60,8 +62,9 @@ export class HeldPosition {
     this.#timer?.cancel();
     const lagMs = this.#clock.monotonicMs() + this.#leadMs - this.#storedMs;
     this.#isOverdue = lagMs >= this.#maxLagMs;
-    if (this.#isOverdue) this.#hold.release();
-    else {
+    if (this.#isOverdue) {
+      this.#hold.release();
+    } else {
       this.#hold.resume();
       const delayMs = Math.min(Math.ceil(this.#maxLagMs - lagMs), 2 ** 31 - 1);
       this.#timer = this.#clock.setTimer(delayMs, () => this.#schedule());

@@ -1,29 +1,35 @@
 /**
- * Proves that a cluster still has the history that its log holds. Timestamps, terms and versions cannot prove that, because a cluster that
- * was put back to an older copy passes them all again. The follower therefore keeps a counter in a row of the cluster:
+ * Proves that a cluster still has the history that its log holds. Timestamps, terms and versions cannot prove that,
+ * because a cluster that was put back to an older copy passes them all again. The follower therefore keeps a counter in
+ * a row of the cluster:
  *
- * 1. Before it reads changes, it raises the counter, on the condition that the row has not changed since it was checked.
+ * 1. Before it reads changes, it raises the counter, on the condition that the row has not changed since it was
+ *    checked.
  * 2. After it has read them, it checks the row again, and records the counter in the log's position.
  *
- * A copy of the cluster that lacks a logged change was taken before step 1, so its counter is below that of the position. Each run of a
- * follower raises only a marker of its own, so a run that continues an older copy of the target cannot bring the counter back.
+ * A copy of the cluster that lacks a logged change was taken before step 1, so its counter is below that of the
+ * position. Each run of a follower raises only a marker of its own, so a run that continues an older copy of the target
+ * cannot bring the counter back.
  *
- * The marker speaks only for its own region. store-witness.ts notices a rollback of some of the stores, if they report their runs.
+ * The marker speaks only for its own region. store-witness.ts notices a rollback of some of the stores, if they report
+ * their runs.
  *
- * Stores of earlier releases refuse the row to a user who may only read. The proof is then that some store has kept running from each
- * round to the next (restart-witness.ts). Such a proof cannot be recorded, so the position has the counter 0.
+ * Stores of earlier releases refuse the row to a user who may only read. The proof is then that some store has kept
+ * running from each round to the next (restart-witness.ts). Such a proof cannot be recorded, so the position has the
+ * counter 0.
  */
+
 import { GONE_BACK } from '../../backup/log/change-source.js';
 import type { Env } from '../../base/env.js';
 import { hasCode, NokvError } from '../../base/errors.js';
+import { containsKey } from '../../base/key-range.js';
 import { resultOf } from '../../client/cluster-calls.js';
 import type { ReachedCluster } from '../../client/reach-cluster.js';
 import { FAMILY_REPLICATED_SYSTEM } from '../../engine/key.js';
-import { containsKey } from '../../base/key-range.js';
 import type { FoundValue } from '../../rpc/messages/kv.js';
-import { markerCounter, markerKey, markerPut } from './log-marker.js';
 import { RestartWitness } from '../restart-witness.js';
 import type { MarkerState } from './era.js';
+import { markerCounter, markerKey, markerPut } from './log-marker.js';
 import type { ResolvedRange } from './resolved-ts.js';
 
 /** The call as errors name it. */
@@ -79,8 +85,8 @@ export class HistoryMarker {
   }
 
   /**
-   * Checks the proof at the end of a round. `ranges` are its resolved ranges. A region whose highest version is unchanged has the same
-   * row, so an idle round sends no request and wakes no region.
+   * Checks the proof at the end of a round. `ranges` are its resolved ranges. A region whose highest version is
+   * unchanged has the same row, so an idle round sends no request and wakes no region.
    * @throws (rejects) NokvError NOKV_HISTORY_GONE; the errors of a call
    */
   async check(ranges: readonly ResolvedRange[], hasRead: boolean): Promise<void> {
@@ -140,7 +146,6 @@ function rolledBack(): NokvError {
 }
 
 function restarted(): NokvError {
-  const message =
-    'All stores have restarted, and the follower may not write the marker that would prove their history';
+  const message = 'All stores have restarted, and the follower may not write the marker that would prove their history';
   return new NokvError('NOKV_HISTORY_GONE', message);
 }

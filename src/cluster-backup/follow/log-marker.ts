@@ -5,17 +5,22 @@
  *   key    "backup/log/", the first 4 of those digits, "/" and the owner, in the notes family
  *   value  the 16 digits, a space, and a decimal counter
  *
- * A full backup writes its nonce (backup/log/bases.ts) in the same form, so that the stores accept it from every user who may take a
- * backup. All backups share the row NONCE_KEY, because the follower reads every version of it. The value of that row may go on with a
- * space and the marks of the stores from which the backup has read (store-witness.ts).
+ * A full backup writes its nonce (backup/log/bases.ts) in the same form, so that the stores accept it from every user
+ * who may take a backup. All backups share the row NONCE_KEY, because the follower reads every version of it. The value
+ * of that row may go on with a space and the marks of the stores from which the backup has read (store-witness.ts).
  *
- * A user who may only read all keys may write the rows that have that user as their owner, so their number and size are bounded.
+ * A user who may only read all keys may write the rows that have that user as their owner, so their number and size are
+ * bounded.
  */
+
 import { compareArrays } from '../../base/bytes/bytes.js';
 import { FAMILY_REPLICATED_SYSTEM } from '../../engine/key.js';
 import type { PutOperation, RowOperation } from '../../rpc/messages/kv.js';
 
-/** The owner for a follower that does not know its user's name, because only its certificate has it. No user can have this name. */
+/**
+ * The owner for a follower that does not know its user's name, because only its certificate has it. No user can have
+ * this name.
+ */
 export const ANY_READER = '*';
 
 const DIGITS = 16;
@@ -36,20 +41,20 @@ export interface Nonce {
 const textOf = (bytes: Uint8Array, bytesMax = BYTES_MAX): string =>
   bytes.length > bytesMax ? '' : Buffer.from(bytes).toString('latin1');
 
-export const markerKey = (id: string): Uint8Array =>
-  Buffer.from(`backup/log/${id.slice(0, 4)}${id.slice(DIGITS)}`);
+export const markerKey = (id: string): Uint8Array => Buffer.from(`backup/log/${id.slice(0, 4)}${id.slice(DIGITS)}`);
 
 export const NONCE_KEY: Uint8Array = Buffer.from(`backup/log/0000/${ANY_READER}`);
 
-/** Makes a marker's id from 16 random hexadecimal digits. Its key is never NONCE_KEY, which every full backup overwrites. */
-export const markerId = (digits: string, owner: string): string =>
-  `${digits.replace(/^0000/, '0001')}/${owner}`;
+/**
+ * Makes a marker's id from 16 random hexadecimal digits. Its key is never NONCE_KEY, which every full backup
+ * overwrites.
+ */
+export const markerId = (digits: string, owner: string): string => `${digits.replace(/^0000/, '0001')}/${owner}`;
 
 export const markerPut = (id: string, counter: number): PutOperation =>
   putOf(markerKey(id), `${id.slice(0, DIGITS)} ${counter}`);
 
-export const noncePut = ({ nonce, marks }: Nonce): PutOperation =>
-  putOf(NONCE_KEY, `${nonce} 0 ${marks}`.trimEnd());
+export const noncePut = ({ nonce, marks }: Nonce): PutOperation => putOf(NONCE_KEY, `${nonce} 0 ${marks}`.trimEnd());
 
 /** Decodes a value of the row NONCE_KEY. */
 export function nonceOf(value: Uint8Array | undefined): Nonce | undefined {
@@ -72,8 +77,7 @@ export function markerCounter(id: string, value: Uint8Array | undefined): number
 export function isMarkerPutOf(operation: RowOperation, user: string | undefined): boolean {
   if (operation.type !== 'put' || operation.family !== FAMILY_REPLICATED_SYSTEM) return false;
   if (operation.update !== undefined) return false;
-  if (compareArrays(operation.key, NONCE_KEY) === 0 && nonceOf(operation.value) !== undefined)
-    return true;
+  if (compareArrays(operation.key, NONCE_KEY) === 0 && nonceOf(operation.value) !== undefined) return true;
   if (!VALUE.test(textOf(operation.value))) return false;
   const [, owner] = KEY.exec(textOf(operation.key)) ?? [];
   return owner !== undefined && (owner === user || owner === ANY_READER);

@@ -1,4 +1,8 @@
-/** Decides from the resolved ranges which changes the follower reads next. Pure. docs/internals/backups.md gives the reasons. */
+/**
+ * Decides from the resolved ranges which changes the follower reads next. Pure. docs/internals/backups.md gives the
+ * reasons.
+ */
+
 import { NokvError } from '../../base/errors.js';
 import { EPOCH_MS, timestampOf, wallMsOf } from '../../base/time/timestamp.js';
 import type { ResolvedRange } from './resolved-ts.js';
@@ -12,7 +16,9 @@ export interface RoundPlan {
   readonly ranges: readonly ChangedRange[];
   /** The highest version to read. */
   readonly upTo: number;
-  /** False if the versions up to `upTo` have no common order across regions, so that only their end is a valid snapshot. */
+  /**
+   * False if the versions up to `upTo` have no common order across regions, so that only their end is a valid snapshot.
+   */
   readonly isOrdered: boolean;
 }
 
@@ -31,7 +37,10 @@ export function floorsOf(ranges: readonly ResolvedRange[]): Floors {
   return new Map(ranges.map((one) => [nameOf(one), one.maxVersion]));
 }
 
-/** Returns the version after which the ranges have no change up to `upTo`. A rebuilt PD continues above it, but maybe not above `upTo`. */
+/**
+ * Returns the version after which the ranges have no change up to `upTo`. A rebuilt PD continues above it, but maybe
+ * not above `upTo`.
+ */
 export function quietFromOf(ranges: readonly ResolvedRange[], upTo: number): number {
   const highest = ranges.reduce((most, { maxVersion }) => Math.max(most, maxVersion), 0);
   return Math.min(upTo, highest);
@@ -43,9 +52,9 @@ export function lateWriteLimitOf(position: number): number {
 }
 
 /**
- * Plans the round after `position`, for ranges that are resolved at `goal`. Returns undefined if the next valid snapshot lies beyond
- * the goal. The log saw no change after `quietFrom`. The round reads from there, to find the writes that a rebuilt PD has put below the
- * position.
+ * Plans the round after `position`, for ranges that are resolved at `goal`. Returns undefined if the next valid
+ * snapshot lies beyond the goal. The log saw no change after `quietFrom`. The round reads from there, to find the
+ * writes that a rebuilt PD has put below the position.
  * @throws NokvError NOKV_HISTORY_GONE
  */
 export function planRound(
@@ -66,8 +75,9 @@ export function planRound(
 }
 
 /**
- * Returns how many versions of a backlog the next round reads. `last` is that number of the previous round, if it left a backlog. Every
- * round scans the whole backlog, so there must be few. But the lag shrinks only when a round ends, so the first one is short.
+ * Returns how many versions of a backlog the next round reads. `last` is that number of the previous round, if it left
+ * a backlog. Every round scans the whole backlog, so there must be few. But the lag shrinks only when a round ends, so
+ * the first one is short.
  */
 export function catchUpSpan(backlog: number, last: number | undefined): number {
   const span = last === undefined ? Math.ceil(backlog / 8) : 3 * last;
@@ -90,7 +100,8 @@ function changedRangeOf(
     const message = `Region ${range.regionId} no longer keeps the changes after the end of the log`;
     throw new NokvError('NOKV_HISTORY_GONE', message);
   }
-  // A leader whose clock was far behind may have written below today's safe point. Only the store can tell, so the read begins
-  // below it. The version `from` is either an older one, or directly follows a timestamp of PD and is covered by the check above.
+  // A leader whose clock was far behind may have written below today's safe point. Only the store can tell, so the read
+  // begins below it. The version `from` is either an older one, or directly follows a timestamp of PD and is covered by
+  // the check above.
   return { ...range, above: Math.min(kept, Math.max(above, Math.min(unordered.from, safePoint))) };
 }

@@ -1,25 +1,23 @@
 /**
- * Reads the changes of one round from the leaders. It sends one request at a time to each store, which covers many regions and column
- * families. When a range has split, merged or moved, the reader resolves the timestamp again and continues where it was.
+ * Reads the changes of one round from the leaders. It sends one request at a time to each store, which covers many
+ * regions and column families. When a range has split, merged or moved, the reader resolves the timestamp again and
+ * continues where it was.
  */
+
 import { compareArrays } from '../../base/bytes/bytes.js';
 import { hasCode, NokvError } from '../../base/errors.js';
+import { byStart, containsKey } from '../../base/key-range.js';
 import { MIB } from '../../base/limits.js';
 import { lowerBound } from '../../base/lower-bound.js';
 import type { AdminSession } from '../../client/admin/admin-session.js';
 import { REDIS_EMPTY_KEY } from '../../engine/digest/empty-key.js';
 import { DATA_FAMILIES, FAMILY_REPLICATED_SYSTEM } from '../../engine/key.js';
-import { byStart, containsKey } from '../../base/key-range.js';
 import type { ChangedRow } from '../../rpc/messages/changes.js';
-import {
-  HISTORY_PARTS_MAX,
-  type HistoryPage,
-  type HistoryPart,
-} from '../../rpc/messages/follow.js';
+import { HISTORY_PARTS_MAX, type HistoryPage, type HistoryPart } from '../../rpc/messages/follow.js';
 import type { StoreWitness } from '../store-witness.js';
 import { type Nonce, NONCE_KEY, nonceOf } from './log-marker.js';
-import type { ChangedRange } from './round-plan.js';
 import type { ResolvedRange } from './resolved-ts.js';
+import type { ChangedRange } from './round-plan.js';
 
 /** Changes of one column family. The changes of a key arrive in the order of their versions, also across pages. */
 export interface FamilyPage {
@@ -55,8 +53,8 @@ const RETRY_MS = 100;
 const FAILURES_MAX = 20;
 
 /**
- * @throws (rejects) NokvError NOKV_HISTORY_GONE, or NOKV_BUSY if the round has to be planned again; the errors of `resolveAgain`; a store's
- * persistent error
+ * @throws (rejects) NokvError NOKV_HISTORY_GONE, or NOKV_BUSY if the round has to be planned again; the errors of
+ * `resolveAgain`; a store's persistent error
  */
 export async function* readRound(reading: RoundReading): AsyncGenerator<FamilyPage, void, void> {
   const { upTo } = reading;
@@ -87,8 +85,7 @@ export async function* readRound(reading: RoundReading): AsyncGenerator<FamilyPa
     parts = [...unfinished, ...later].filter(({ after }) => after.version <= upTo);
     failures = failure === undefined ? 0 : failures + 1;
     if (failure === undefined) continue;
-    if (failures >= FAILURES_MAX || hasCode(failure.reason, 'NOKV_HISTORY_GONE'))
-      throw failure.reason;
+    if (failures >= FAILURES_MAX || hasCode(failure.reason, 'NOKV_HISTORY_GONE')) throw failure.reason;
     await reading.session.env.clock.sleep(RETRY_MS);
     const ranges = await reading.resolveAgain();
     parts = parts.flatMap((part) => relocate(part, ranges));
@@ -128,13 +125,11 @@ function nextRequests(parts: readonly Part[]): { requests: Part[][]; later: Part
   return { requests: [...byStore.values()], later };
 }
 
-async function send(
-  { session, witness, upTo }: RoundReading,
-  parts: readonly Part[],
-): Promise<readonly HistoryPage[]> {
+async function send({ session, witness, upTo }: RoundReading, parts: readonly Part[]): Promise<readonly HistoryPage[]> {
   const { address, regionId } = parts[0] as Part;
   const call = { kind: 'history', parts, upTo, bytesMax: PAGE_BYTES } as const;
-  // A failure belongs to the first part. The region id tells the store which replica to repair if that failure is corruption.
+  // A failure belongs to the first part. The region id tells the store which replica to repair if that failure is
+  // corruption.
   const options = { regionId, timeoutMs: REQUEST_MS };
   const { pages } = await witness.observe(() => session.call('history', address, call, options));
   return pages.slice(0, parts.length);
@@ -146,8 +141,7 @@ function relocate(part: Part, ranges: readonly ResolvedRange[]): Part[] {
   const pieces: Part[] = [];
   for (let { start } = part; ; at++) {
     const { address, regionId, term, end } = ranges[at] as ResolvedRange;
-    const isLast =
-      end === undefined || (part.end !== undefined && compareArrays(part.end, end) <= 0);
+    const isLast = end === undefined || (part.end !== undefined && compareArrays(part.end, end) <= 0);
     pieces.push({ ...part, address, regionId, term, start, end: isLast ? part.end : end });
     if (isLast) return pieces;
     start = end;
@@ -155,11 +149,7 @@ function relocate(part: Part, ranges: readonly ResolvedRange[]): Part[] {
 }
 
 const outdated = (regionId: number): NokvError =>
-  new NokvError(
-    'NOKV_BUSY',
-    `Cannot read the latest changes: region ${regionId} has lost contact with PD`,
-    {
-      retryable: true,
-      hint: 'The follower reads them again',
-    },
-  );
+  new NokvError('NOKV_BUSY', `Cannot read the latest changes: region ${regionId} has lost contact with PD`, {
+    retryable: true,
+    hint: 'The follower reads them again',
+  });

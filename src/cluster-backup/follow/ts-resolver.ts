@@ -1,7 +1,9 @@
 /**
- * Finds, for every key, a leader that has applied all writes up to a timestamp. It asks each store once, and again only while some
- * range is not resolved, so a store that is down delays nothing that has a quorum without it. See docs/internals/backups.md.
+ * Finds, for every key, a leader that has applied all writes up to a timestamp. It asks each store once, and again only
+ * while some range is not resolved, so a store that is down delays nothing that has a quorum without it. See
+ * docs/internals/backups.md.
  */
+
 import { NokvError } from '../../base/errors.js';
 import { causeClause } from '../../base/text/one-statement.js';
 import type { AdminSession } from '../../client/admin/admin-session.js';
@@ -11,7 +13,10 @@ import type { StoreWitness } from '../store-witness.js';
 import { type ResolvedRange, type ResolvedTs, ResolveTsAnswers } from './resolved-ts.js';
 
 const RESOLVE_MS = 10_000;
-/** The pause before a store is asked again. It is longer than a store waits for its leaders, so that slower answers arrive first. */
+/**
+ * The pause before a store is asked again. It is longer than a store waits for its leaders, so that slower answers
+ * arrive first.
+ */
 const RETRY_MS = 300;
 
 export class TsResolver {
@@ -24,21 +29,17 @@ export class TsResolver {
   readonly #seeds = new Map<string, number>();
 
   /** Every request carries the result of `logLagMs`, from which the cluster page and the doctor take the lag. */
-  constructor(
-    session: AdminSession,
-    calls: ClusterCalls,
-    logLagMs = (): number | undefined => undefined,
-  ) {
+  constructor(session: AdminSession, calls: ClusterCalls, logLagMs = (): number | undefined => undefined) {
     this.#logLagMs = logLagMs;
     this.#session = session;
     this.#calls = calls;
   }
 
   /**
-   * The cluster must have given out `timestamp` before this call. With 0, this call only finds the leaders. The witness sees every
-   * answer, including those that arrive after the call has ended. `ResolveTsAnswers` explains `read`.
-   * @throws (rejects) NokvError NOKV_TIMEOUT if some range stays unresolved, NOKV_HISTORY_GONE if a store has gone back; the reason of
-   * the signal
+   * The cluster must have given out `timestamp` before this call. With 0, this call only finds the leaders. The witness
+   * sees every answer, including those that arrive after the call has ended. `ResolveTsAnswers` explains `read`.
+   * @throws (rejects) NokvError NOKV_TIMEOUT if some range stays unresolved, NOKV_HISTORY_GONE if a store has gone
+   * back; the reason of the signal
    */
   async resolveTs(
     timestamp: number,
@@ -111,12 +112,8 @@ export class TsResolver {
 }
 
 function unresolved(key: Uint8Array | undefined, cause: unknown): NokvError {
-  const where =
-    key === undefined
-      ? 'the first region'
-      : `the region at key 0x${Buffer.from(key).toString('hex')}`;
-  const last =
-    cause instanceof Error ? `. The last failed request: ${causeClause(cause.message)}` : '';
+  const where = key === undefined ? 'the first region' : `the region at key 0x${Buffer.from(key).toString('hex')}`;
+  const last = cause instanceof Error ? `. The last failed request: ${causeClause(cause.message)}` : '';
   const message = `Cannot follow the cluster: ${where} has no leader, no contact with PD, or an open transaction${last}`;
   const hint =
     'Run "nokv doctor". Once the region is back, a running follower continues, and a stopped one can be started again';

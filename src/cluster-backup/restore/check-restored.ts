@@ -1,12 +1,13 @@
 /**
- * Compares a cluster with the state that a finished restore gave it. The check only reads. It holds no snapshot, so clients may write
- * meanwhile, and each row counts as it is when the check reaches it. See docs/internals/backups.md.
+ * Compares a cluster with the state that a finished restore gave it. The check only reads. It holds no snapshot, so
+ * clients may write meanwhile, and each row counts as it is when the check reaches it. See docs/internals/backups.md.
  */
+
 import { BACKUP_FAMILIES } from '../../backup/cluster-backup.js';
+import type { RestorePlan } from '../../backup/log/restore-plan.js';
 import { END_OF_ROWS, type ExpectedRow, LogOverlay } from '../../backup/restore/log-overlay.js';
 import type { RestoreMeter } from '../../backup/restore/restore-meter.js';
 import { isEqual, partsOf, type RestoreTable } from '../../backup/restore/restore-parts.js';
-import type { RestorePlan } from '../../backup/log/restore-plan.js';
 import { crc32Of } from '../../base/bytes/crc32.js';
 import type { Env } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
@@ -49,7 +50,8 @@ export class RestoredCheck {
 
   /**
    * Returns a warning that says what differs, or undefined if nothing does. `tables` are those of the full backup.
-   * @throws (rejects) NokvError NOKV_DIFFERENT if most of the unexpired rows are gone; the errors of the target and of reads
+   * @throws (rejects) NokvError NOKV_DIFFERENT if most of the unexpired rows are gone; the errors of the target and of
+   * reads
    */
   async run(tables: readonly RestoreTable[]): Promise<string | undefined> {
     const sorted: RestoreTable[] = [];
@@ -81,14 +83,12 @@ export class RestoredCheck {
     for (const table of tables) {
       await meter.pace(table.bytes);
       for (const row of rowsOf(table, await table.read(meter.signal))) {
-        for (; row.name >= overlay.end; overlay = await this.#overlayFrom(overlay.end))
-          yield* overlay.takeRows();
+        for (; row.name >= overlay.end; overlay = await this.#overlayFrom(overlay.end)) yield* overlay.takeRows();
         if (!overlay.hides(row.name)) yield row;
       }
       meter.add(table.bytes);
     }
-    for (; overlay.end !== END_OF_ROWS; overlay = await this.#overlayFrom(overlay.end))
-      yield* overlay.takeRows();
+    for (; overlay.end !== END_OF_ROWS; overlay = await this.#overlayFrom(overlay.end)) yield* overlay.takeRows();
     yield* overlay.takeRows();
   }
 
@@ -130,10 +130,7 @@ export class RestoredCheck {
     const { equal, changed, missing } = this.#counts;
     const rows = equal + changed + missing;
     const internal = this.#internal;
-    const added = Math.max(
-      0,
-      this.#clusterRows - equal - changed - internal.equal - internal.changed,
-    );
+    const added = Math.max(0, this.#clusterRows - equal - changed - internal.equal - internal.changed);
     const hasInternal = internal.missing + internal.changed > 0;
     if (changed + missing + added === 0 && !hasInternal) return undefined;
     const text =
@@ -154,17 +151,12 @@ export class RestoredCheck {
   }
 }
 
-function* rowsOf(
-  { family, name }: RestoreTable,
-  bytes: Uint8Array,
-): Generator<ExpectedRow, void, void> {
+function* rowsOf({ family, name }: RestoreTable, bytes: Uint8Array): Generator<ExpectedRow, void, void> {
   const table = PlainTable.of(bytes, name);
   try {
     for (let row = table.next(); row !== undefined; row = table.next()) {
       const key = userKeyOf(row.keyBytes.subarray(row.keyStart, row.keyStart + row.keyLength));
-      const sum = crc32Of(
-        row.valueBytes.subarray(row.valueStart, row.valueStart + row.valueLength),
-      );
+      const sum = crc32Of(row.valueBytes.subarray(row.valueStart, row.valueStart + row.valueLength));
       yield { name: rowName(family, key), sum, expiresAt: row.expiresAt };
     }
   } finally {
@@ -174,11 +166,12 @@ function* rowsOf(
 
 const keyOf = ({ name }: ExpectedRow): Uint8Array => Buffer.from(name.slice(1), 'latin1');
 
-/** Returns the row as `define` with `adopt` would have moved it, or undefined unless it belongs to a plain collection. */
+/**
+ * Returns the row as `define` with `adopt` would have moved it, or undefined unless it belongs to a plain collection.
+ */
 function asAdopted(row: ExpectedRow): ExpectedRow | undefined {
   const stored = keyOf(row);
-  const own =
-    row.name.charCodeAt(0) === FAMILY_DEFAULT ? splitCollectionKey(stored)?.key : undefined;
+  const own = row.name.charCodeAt(0) === FAMILY_DEFAULT ? splitCollectionKey(stored)?.key : undefined;
   if (own === undefined || classifyKey(stored) !== undefined) return undefined;
   const prefix = collectionPrefix(stored.subarray(0, stored.length - own.length), ROWS_NAME);
   const key = Buffer.concat([prefix, own]);
@@ -186,8 +179,9 @@ function asAdopted(row: ExpectedRow): ExpectedRow | undefined {
 }
 
 /**
- * True for the entries and the metadata of indexes, which every update or rebuild replaces, and for the internal rows of Redis. The
- * elements of a Redis collection do not carry the expiry time of their key, and a gateway deletes them once that key is gone.
+ * True for the entries and the metadata of indexes, which every update or rebuild replaces, and for the internal rows
+ * of Redis. The elements of a Redis collection do not carry the expiry time of their key, and a gateway deletes them
+ * once that key is gone.
  */
 function isInternal(row: ExpectedRow): boolean {
   const [family, key] = [row.name.charCodeAt(0), keyOf(row)];

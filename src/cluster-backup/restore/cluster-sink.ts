@@ -1,12 +1,13 @@
 /** Writes the tables and the logged changes of a restore into a cluster. */
+
+import { bytesOf, type LoggedChange } from '../../backup/log/change-source.js';
+import type { RestoreTable, TableSink, TimedTotals } from '../../backup/restore/restore-parts.js';
 import type { Env } from '../../base/env.js';
 import type { RowRange } from '../../base/key-range.js';
 import { MIB } from '../../base/limits.js';
 import { rowName } from '../../base/rows/row-name.js';
-import { clearedRange, clearRange } from '../../client/ranges.js';
 import type { ClusterCalls } from '../../client/cluster-calls.js';
-import { bytesOf, type LoggedChange } from '../../backup/log/change-source.js';
-import type { RestoreTable, TableSink, TimedTotals } from '../../backup/restore/restore-parts.js';
+import { clearedRange, clearRange } from '../../client/ranges.js';
 import type { BackupTotals } from '../../engine/digest/backup-digest.js';
 import { digestText, NO_ROWS, sumOf } from '../../engine/digest/row-digest.js';
 import { familyNameOf, NO_ROWS as NO_KEYS } from '../../raftstore/read/region-reader.js';
@@ -47,21 +48,24 @@ export class ClusterSink implements TableSink {
     return { atMs, ...(await this.#digest(range, () => Promise.resolve(atMs))) };
   }
 
-  /** Like `digest`, for a cluster in use. Each page has its own time, because the safe point may pass the start of a long pass. */
+  /**
+   * Like `digest`, for a cluster in use. Each page has its own time, because the safe point may pass the start of a
+   * long pass.
+   */
   digestInUse(range: RowRange): Promise<BackupTotals> {
     return this.#digest(range, () => this.#timeMs(true));
   }
 
-  /** A read reports the cluster's time. The stores would refuse a digest as of this machine's clock if that is too far behind. */
+  /**
+   * A read reports the cluster's time. The stores would refuse a digest as of this machine's clock if that is too far
+   * behind.
+   */
   async #timeMs(needsRead: boolean): Promise<number> {
     if (needsRead) await this.#calls.run('restore', NO_KEYS, 0);
     return Math.max(this.#env.clock.nowMs(), this.#calls.clusterMs);
   }
 
-  async #digest(
-    { family, start: first, end }: RowRange,
-    timeOfPage: () => Promise<number>,
-  ): Promise<BackupTotals> {
+  async #digest({ family, start: first, end }: RowRange, timeOfPage: () => Promise<number>): Promise<BackupTotals> {
     let [sum, start] = [NO_ROWS, first];
     do {
       this.#signal?.throwIfAborted();
@@ -73,7 +77,10 @@ export class ClusterSink implements TableSink {
     return { rows: sum.rows, digest: digestText(sum) };
   }
 
-  /** Takes changes in order. They are all written only after `flush`. No client can read yet, so they need not be atomic. */
+  /**
+   * Takes changes in order. They are all written only after `flush`. No client can read yet, so they need not be
+   * atomic.
+   */
   async apply(changes: readonly LoggedChange[]): Promise<void> {
     for (const change of changes) {
       if (change.type === 'deleteRange') {

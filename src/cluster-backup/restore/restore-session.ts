@@ -1,26 +1,24 @@
 /**
- * The connection of one restore to its cluster, and the changes of the restore's state in the cluster record. That state closes the gate
- * of the stores (raftstore/cluster/restore-gate.ts), and tells a later run where to continue. See docs/internals/backups.md.
+ * The connection of one restore to its cluster, and the changes of the restore's state in the cluster record. That
+ * state closes the gate of the stores (raftstore/cluster/restore-gate.ts), and tells a later run where to continue. See
+ * docs/internals/backups.md.
  */
+
+import { BACKUP_FAMILIES } from '../../backup/cluster-backup.js';
+import { wholeRangeOf } from '../../backup/restore/restore-parts.js';
 import type { Env } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { AdminSession } from '../../client/admin/admin-session.js';
 import { readForChange, setRestore } from '../../client/admin/cluster-settings.js';
-import { holdHistory } from '../../client/history-hold.js';
 import { type ClusterCalls, isSnapshotUnavailable, resultOf } from '../../client/cluster-calls.js';
 import type { Credentials } from '../../client/credentials.js';
+import { holdHistory } from '../../client/history-hold.js';
 import { reachCluster, type ReachedCluster } from '../../client/reach-cluster.js';
 import { CallContext } from '../../client/routing/call-context.js';
-import { BACKUP_FAMILIES } from '../../backup/cluster-backup.js';
-import { wholeRangeOf } from '../../backup/restore/restore-parts.js';
 import { FAMILY_REPLICATED_SYSTEM } from '../../engine/key.js';
 import { ClientRecord } from '../../rpc/messages/cluster-record.js';
 import type { ReadSnapshot } from '../../rpc/messages/kv.js';
-import {
-  laterRestore,
-  type RestoreState,
-  RUNS_PER_REVISION,
-} from '../../rpc/messages/restore-state.js';
+import { laterRestore, type RestoreState, RUNS_PER_REVISION } from '../../rpc/messages/restore-state.js';
 
 export interface ClusterAddress extends Credentials {
   /** Some nodes of the cluster. */
@@ -59,7 +57,10 @@ export class RestoreSession {
     this.#records = records;
   }
 
-  /** Connects as an ordinary client. @throws (rejects) the errors of `connect`; NokvError NOKV_REFUSED below cluster version 2 */
+  /**
+   * Connects as an ordinary client. @throws (rejects) the errors of `connect`; NokvError NOKV_REFUSED below cluster
+   * version 2
+   */
   static async open(env: Env, { addresses, ...keys }: ClusterAddress): Promise<RestoreSession> {
     const records = new RestorerRecord();
     const admin = new AdminSession(env, addresses, { ...keys, records });
@@ -84,22 +85,19 @@ export class RestoreSession {
   }
 
   /**
-   * Closes the gate for all clients but this session, which includes an earlier run of the restore. When the call resolves, each write
-   * of those clients has been applied, or never will be.
+   * Closes the gate for all clients but this session, which includes an earlier run of the restore. When the call
+   * resolves, each write of those clients has been applied, or never will be.
    */
   async claim(fields: Pick<RestoreState, 'value' | 'step' | 'backup' | 'atMs'>): Promise<void> {
     const random = this.#env.random.u32() % RUNS_PER_REVISION;
     const run = (this.state.revision + 1) * RUNS_PER_REVISION + random;
     await this.#change({ ...fields, run });
     this.#records.restoreRun = run;
-    // A leader proposes writes in the order of their arrival. This one has no operations, and its read set takes it to every region.
+    // A leader proposes writes in the order of their arrival. This one has no operations, and its read set takes it to
+    // every region.
     const rows = { start: undefined, end: undefined };
     const unchanged = [{ family: FAMILY_REPLICATED_SYSTEM, rows, since: 0, expiresAt: 0 }];
-    await this.calls.run(
-      'restore',
-      { kind: 'write', conditions: [], unchanged, operations: [] },
-      0,
-    );
+    await this.calls.run('restore', { kind: 'write', conditions: [], unchanged, operations: [] }, 0);
   }
 
   advance(step: number): Promise<void> {
@@ -118,8 +116,8 @@ export class RestoreSession {
   }
 
   /**
-   * Returns a snapshot that contains every acknowledged write. After an outage of PD, a region refuses timestamps until its leader has
-   * reached PD again, so the call waits for that. @throws (rejects) TimeoutError
+   * Returns a snapshot that contains every acknowledged write. After an outage of PD, a region refuses timestamps until
+   * its leader has reached PD again, so the call waits for that. @throws (rejects) TimeoutError
    */
   async present(): Promise<ReadSnapshot> {
     const context = new CallContext(this.#env, WHAT, this.calls.nowMs() + CALL_TIMEOUT_MS);
@@ -146,7 +144,10 @@ export class RestoreSession {
     return false;
   }
 
-  /** @throws (rejects) NokvError NOKV_REFUSED if another process has changed the state; NOKV_TIMEOUT without a majority of the stores */
+  /**
+   * @throws (rejects) NokvError NOKV_REFUSED if another process has changed the state; NOKV_TIMEOUT without a majority
+   * of the stores
+   */
   async #change(fields: Partial<RestoreState>): Promise<void> {
     const before = await readForChange(WHAT, this.admin);
     const found = before.record.restore;

@@ -1,9 +1,12 @@
 /**
- * Splits an empty cluster by the sizes of a backup's tables, and scatters the new regions over the stores. Moving an empty region costs
- * little, and all stores then share the work of the restore.
+ * Splits an empty cluster by the sizes of a backup's tables, and scatters the new regions over the stores. Moving an
+ * empty region costs little, and all stores then share the work of the restore.
  *
- * Both steps only save time: a region that stays too large splits by itself, and PD balances the stores. So a failure is only logged.
+ * Both steps only save time: a region that stays too large splits by itself, and PD balances the stores. So a failure
+ * is only logged.
  */
+
+import type { RestoreTable } from '../../backup/restore/restore-parts.js';
 import { compareArrays, EMPTY_BYTES } from '../../base/bytes/bytes.js';
 import { hasCode, NokvError } from '../../base/errors.js';
 import type { AdminSession } from '../../client/admin/admin-session.js';
@@ -11,7 +14,6 @@ import { observedRegions } from '../../client/admin/cluster-status.js';
 import { changePeers } from '../../client/admin/conf-change.js';
 import { splitRegion } from '../../client/admin/split.js';
 import { callPd, LIST_STORES } from '../../client/admin/stores.js';
-import type { RestoreTable } from '../../backup/restore/restore-parts.js';
 import { dividesGroup, keyBetween, OVERLOAD_MAX } from '../../raftstore/region/split-key.js';
 import type { ReportedStore } from '../../rpc/messages/pd.js';
 
@@ -57,7 +59,10 @@ export async function spreadRegions(
   }
 }
 
-/** Returns ascending keys that cut the tables of all column families into regions of about `regionBytes`, and keep key groups whole. */
+/**
+ * Returns ascending keys that cut the tables of all column families into regions of about `regionBytes`, and keep key
+ * groups whole.
+ */
 export function splitKeysOf(
   tables: readonly Pick<RestoreTable, 'first' | 'bytes'>[],
   regionBytes: number,
@@ -119,7 +124,10 @@ async function scatter(
   });
 }
 
-/** Returns the moves, by region id, that even out the replicas of the stores. No move takes a replica to a host that has another one. */
+/**
+ * Returns the moves, by region id, that even out the replicas of the stores. No move takes a replica to a host that has
+ * another one.
+ */
 export function planMoves(
   regions: readonly RegionVoters[],
   stores: readonly Pick<ReportedStore, 'storeId' | 'host'>[],
@@ -134,8 +142,7 @@ export function planMoves(
     let placed = voters;
     for (const from of [...voters].sort((a, b) => countOf(b) - countOf(a))) {
       const others = placed.filter((id) => id !== from);
-      const hostCount = (id: number): number =>
-        new Set([...others, id].map((one) => hosts.get(one))).size;
+      const hostCount = (id: number): number => new Set([...others, id].map((one) => hosts.get(one))).size;
       const [to] = [...hosts.keys()]
         .filter((id) => !voters.includes(id) && !others.includes(id))
         .filter((id) => hostCount(id) >= hostCount(from))
@@ -163,9 +170,7 @@ async function inParallel<T>(
       await work(queue.pop() as T);
     }
   };
-  const workers = Array.from({ length: CONCURRENCY }, () =>
-    worker().catch((error: unknown) => failures.push(error)),
-  );
+  const workers = Array.from({ length: CONCURRENCY }, () => worker().catch((error: unknown) => failures.push(error)));
   await Promise.all(workers);
   if (failures.length > 0) throw failures[0];
 }

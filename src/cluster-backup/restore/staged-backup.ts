@@ -1,30 +1,27 @@
 /**
- * Presents the backup of a workdir as tables for a cluster. Such a backup consists of the files of an LSM tree, with deletes, old versions
- * and value-log pointers. So it is restored into a temporary workdir, and each table is built from the visible rows when it is needed.
+ * Presents the backup of a workdir as tables for a cluster. Such a backup consists of the files of an LSM tree, with
+ * deletes, old versions and value-log pointers. So it is restored into a temporary workdir, and each table is built
+ * from the visible rows when it is needed.
  */
-import type { Env, Fs } from '../../base/env.js';
-import { NokvError } from '../../base/errors.js';
-import { FIRST_KEY, type RowRange } from '../../base/key-range.js';
-import { MIB } from '../../base/limits.js';
-import type { ObjectStore } from '../../base/object-store.js';
+
 import { BACKUP_FAMILIES } from '../../backup/cluster-backup.js';
 import type { BackupRecord } from '../../backup/format.js';
 import { copyBackup } from '../../backup/restore/copy-backup.js';
 import { openBorrowing, scanOf } from '../../backup/restore/database-sink.js';
 import type { RestoreMeter } from '../../backup/restore/restore-meter.js';
 import { type RestoreTable, wholeRangeOf } from '../../backup/restore/restore-parts.js';
-import {
-  newStagingPath,
-  removeAbandoned,
-  stagingEnv,
-  withStaging,
-} from '../../backup/restore/staging-directory.js';
+import { newStagingPath, removeAbandoned, stagingEnv, withStaging } from '../../backup/restore/staging-directory.js';
+import type { Env, Fs } from '../../base/env.js';
+import { NokvError } from '../../base/errors.js';
+import { FIRST_KEY, type RowRange } from '../../base/key-range.js';
+import { MIB } from '../../base/limits.js';
+import type { ObjectStore } from '../../base/object-store.js';
 import type { Db } from '../../engine/db.js';
 import { ContentDigest } from '../../engine/digest/content-digest.js';
 import { digestText } from '../../engine/digest/row-digest.js';
 import type { Snapshot } from '../../engine/read/snapshot.js';
-import { SYSTEM_FAMILY } from '../../requests/families.js';
 import { STORE_KEY } from '../../raftstore/region/store-rows.js';
+import { SYSTEM_FAMILY } from '../../requests/families.js';
 import { identityText } from '../../rpc/messages/cluster-record.js';
 import { type PlainRow, tableOfRows } from './table-of-rows.js';
 
@@ -34,7 +31,9 @@ const ROW_BYTES = 16;
 /** The event loop gets a turn after this many steps of a digest. */
 const TURN_STEPS = 16;
 
-/** The directory has the same name in every run for a cluster, so that the next run removes what a killed one has left. */
+/**
+ * The directory has the same name in every run for a cluster, so that the next run removes what a killed one has left.
+ */
 export function stagingPath(fs: Fs, parent: string, identity: number): string {
   return fs.join(parent, stagingName(identity));
 }
@@ -42,8 +41,8 @@ export function stagingPath(fs: Fs, parent: string, identity: number): string {
 const stagingName = (identity: number): string => `nokv-restore-${identityText(identity)}`;
 
 /**
- * Returns a new staging path for the check of a finished restore, and removes what killed checks have left. Each check has its own
- * directory, because several start scripts may repeat the restore at once. @throws (rejects) IoError
+ * Returns a new staging path for the check of a finished restore, and removes what killed checks have left. Each check
+ * has its own directory, because several start scripts may repeat the restore at once. @throws (rejects) IoError
  */
 export async function newCheckPath(env: Env, parent: string, identity: number): Promise<string> {
   const prefix = `${stagingName(identity)}-check-`;
@@ -53,7 +52,8 @@ export async function newCheckPath(env: Env, parent: string, identity: number): 
 
 /**
  * Stages a backup in `directory`, passes its tables to `work`, and removes the directory.
- * @throws (rejects) NokvError NOKV_INVALID for the backup of a cluster node; the errors of a restore into a workdir, and of `work`
+ * @throws (rejects) NokvError NOKV_INVALID for the backup of a cluster node; the errors of a restore into a workdir,
+ * and of `work`
  */
 export function withStagedTables<T>(
   env: Env,
@@ -85,7 +85,10 @@ export function withStagedTables<T>(
   });
 }
 
-/** Opens a restored backup as a source of rows for a cluster. @throws (rejects) NokvError NOKV_INVALID for the backup of a cluster node */
+/**
+ * Opens a restored backup as a source of rows for a cluster. @throws (rejects) NokvError NOKV_INVALID for the backup of
+ * a cluster node
+ */
 export async function openStaged(env: Env, workdir: string, id: number): Promise<Db> {
   const db = await openBorrowing(env, workdir, { readOnly: true });
   try {
@@ -109,9 +112,7 @@ async function* tablesIn(
   while (start !== undefined) {
     const totals = new ContentDigest();
     const sizeOf = (): number => totals.bytes + totals.rows * ROW_BYTES;
-    const walk = db
-      .entryReader()
-      .digest(scanOf({ family, start, end }), snapshot.createdMs, totals);
+    const walk = db.entryReader().digest(scanOf({ family, start, end }), snapshot.createdMs, totals);
     const first: Uint8Array = start;
     try {
       let isMore = walk.step();

@@ -1,4 +1,5 @@
 /** Builds an external table in memory, for `ingestIntoCluster`. */
+
 import type { Env } from '../../base/env.js';
 import { KIND_PUT } from '../../engine/entry.js';
 import { MemoryFile } from '../../engine/external/memory-file.js';

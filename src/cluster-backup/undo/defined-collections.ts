@@ -1,11 +1,14 @@
 /**
- * Undoes the rows of defined collections (docs/internals/indexes.md). An old index entry may contradict a row that is left alone, so an
- * undo never writes one. The state of the collection decides what happens instead:
+ * Undoes the rows of defined collections (docs/internals/indexes.md). An old index entry may contradict a row that is
+ * left alone, so an undo never writes one. The state of the collection decides what happens instead:
  *
  * - It is defined now: its rows go through the index layer, and its definition stays as it is.
- * - It has no definition now: its rows are written alone. The old definition follows them, with its indexes marked for a rebuild.
- * - It has been adopted or has got other encodings since: its rows are left alone, because the old ones do not fit the definition.
+ * - It has no definition now: its rows are written alone. The old definition follows them, with its indexes marked for
+ *   a rebuild.
+ * - It has been adopted or has got other encodings since: its rows are left alone, because the old ones do not fit the
+ *   definition.
  */
+
 import { hasCode } from '../../base/errors.js';
 import { prefixEnd, type RowRange, successorOf } from '../../base/key-range.js';
 import { splitCollectionKey } from '../../base/rows/collection-key.js';
@@ -19,14 +22,10 @@ import {
   isSameEncodings,
   withStaleIndexes,
 } from '../../indexes/format/definition.js';
-import { DryRun } from '../../indexes/tools/dry-run.js';
 import { internalPrefixOf } from '../../indexes/format/layout.js';
+import { DryRun } from '../../indexes/tools/dry-run.js';
 import { keysAt, storedDefinitions } from '../../indexes/tools/stored-definitions.js';
-import {
-  type Outcome,
-  type StoredChange,
-  StoredWriter,
-} from '../../indexes/tools/stored-writer.js';
+import { type Outcome, type StoredChange, StoredWriter } from '../../indexes/tools/stored-writer.js';
 import { classifyKey, type MarkedIndexes } from '../../indexes/tools/tools.js';
 import type { FoundValue } from '../../rpc/messages/kv.js';
 import { FixWriter } from './fix-writer.js';
@@ -64,11 +63,7 @@ const rangeOf = (prefix: Uint8Array): RowRange => {
   return { family: FAMILY_DEFAULT, start: prefix, end: prefixEnd(prefix) };
 };
 
-async function firstIn(
-  calls: UndoCalls,
-  range: RowRange,
-  at: State,
-): Promise<FoundValue | undefined> {
+async function firstIn(calls: UndoCalls, range: RowRange, at: State): Promise<FoundValue | undefined> {
   for await (const [row] of calls.pages(range, at)) return row;
   return undefined;
 }
@@ -83,8 +78,8 @@ async function definitionAt(
 }
 
 /**
- * Returns the rows that `--collection` selects if the collection is defined now or was defined `before`, and otherwise undefined.
- * `prefixOf` returns the encoded key prefix, without that of the collection.
+ * Returns the rows that `--collection` selects if the collection is defined now or was defined `before`, and otherwise
+ * undefined. `prefixOf` returns the encoded key prefix, without that of the collection.
  */
 export async function definedRanges(
   { place, calls, before }: Pick<DefinedUndoOptions, 'place' | 'calls' | 'before'>,
@@ -154,8 +149,7 @@ export class DefinedUndo {
   take(key: Uint8Array, wanted: FoundValue | undefined): boolean {
     const { collection, kind } = this.#parts.get(key) ?? {};
     if (collection === undefined) return false;
-    if (this.#options.dryRun !== undefined && (kind !== 'row' || collection.dry?.isFull !== false))
-      return false;
+    if (this.#options.dryRun !== undefined && (kind !== 'row' || collection.dry?.isFull !== false)) return false;
     if (kind === 'row') {
       collection.changes.push({ key, value: wanted?.value, expiresAt: wanted?.expiresAt ?? 0 });
       return true;
@@ -215,8 +209,9 @@ export class DefinedUndo {
     }
     const collections = [...plain.values()];
     const paths = collections.map(({ path }) => path);
-    for (const [i, bytes] of (await storedDefinitions(this.#options.place, paths)).entries())
+    for (const [i, bytes] of (await storedDefinitions(this.#options.place, paths)).entries()) {
       if (bytes !== undefined) for (const key of collections[i]?.keys ?? []) this.#strays.add(key);
+    }
   }
 
   async #collectionAt(path: readonly string[]): Promise<Collection> {
@@ -253,12 +248,13 @@ export class DefinedUndo {
     return (await firstIn(calls, rangeOf(keys.plainPrefix), before)) === undefined;
   }
 
-  /** A version in a transaction would not show that an absent row has been put and deleted since, so the stores test the keys. */
+  /**
+   * A version in a transaction would not show that an absent row has been put and deleted since, so the stores test the
+   * keys.
+   */
   async #areUnchanged(changes: readonly StoredChange[]): Promise<boolean[]> {
     const { calls, since } = this.#options;
-    await calls.pace(
-      changes.reduce((sum, { key, value }) => sum + key.length + (value?.length ?? 0), 0),
-    );
+    await calls.pace(changes.reduce((sum, { key, value }) => sum + key.length + (value?.length ?? 0), 0));
     const results: boolean[] = [];
     const writer = new FixWriter(calls, since);
     for (const [i, { key }] of changes.entries()) {
@@ -273,11 +269,6 @@ export class DefinedUndo {
     const { onRestored, onLeft } = this.#options;
     if (outcome === 'written') onRestored(value === undefined);
     else if (outcome === 'changed') onLeft(key, 'written-later');
-    else
-      onLeft(
-        key,
-        hasCode(outcome, 'NOKV_DUPLICATE') ? 'duplicate' : 'unindexable',
-        outcome.message,
-      );
+    else onLeft(key, hasCode(outcome, 'NOKV_DUPLICATE') ? 'duplicate' : 'unindexable', outcome.message);
   }
 }

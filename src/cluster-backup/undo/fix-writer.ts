@@ -1,4 +1,7 @@
-/** Writes the fixes of an undo in batches. Each fix applies only if its key has not been written since a given version. */
+/**
+ * Writes the fixes of an undo in batches. Each fix applies only if its key has not been written since a given version.
+ */
+
 import type { Condition, RowOperation } from '../../rpc/messages/kv.js';
 import { stagingLost } from './collections.js';
 import { BATCH_BYTES, BATCH_ROWS, bytesOfAll, type UndoCalls } from './undo-calls.js';
@@ -26,10 +29,7 @@ export class FixWriter {
 
   /** Adds a fix to the open batch. If the fix does not fit, that batch is written, and the fix begins the next one. */
   async add(fix: Fix): Promise<void> {
-    const [bytes, rows] = [
-      fix.key.length + bytesOfAll(fix.operations),
-      Math.max(1, fix.operations.length),
-    ];
+    const [bytes, rows] = [fix.key.length + bytesOfAll(fix.operations), Math.max(1, fix.operations.length)];
     const isFull = this.#bytes + bytes > BATCH_BYTES || this.#rows + rows > BATCH_ROWS;
     const full = isFull ? this.#take() : [];
     this.#fixes.push(fix);
@@ -69,7 +69,8 @@ export class FixWriter {
       return;
     }
     (fixes[unmet] as Fix).onEnd(false);
-    // A store names only one conflict. Halving the rest keeps many conflicts from sending the whole batch again for each of them.
+    // A store names only one conflict. Halving the rest keeps many conflicts from sending the whole batch again for
+    // each of them.
     const rest = fixes.filter((_, i) => i !== unmet);
     await this.#write(rest.slice(0, rest.length >> 1));
     await this.#write(rest.slice(rest.length >> 1));

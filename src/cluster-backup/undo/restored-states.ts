@@ -1,20 +1,19 @@
-/** Gives an undo the past states that the cluster no longer has. Each is an ordinary restore into a temporary workdir. */
+/**
+ * Gives an undo the past states that the cluster no longer has. Each is an ordinary restore into a temporary workdir.
+ */
+
 import { scanOf } from '../../backup/restore/database-sink.js';
+import { type ChosenBackup, chooseSource } from '../../backup/restore/restore-source.js';
 import { restoreWith } from '../../backup/restore/restore-workdir.js';
+import { stagingEnv, withStaging } from '../../backup/restore/staging-directory.js';
+import { type TargetOptions, withTarget } from '../../backup/target/target.js';
+import { keysOf, withKeys } from '../../base/encryption-keys/keys.js';
 import type { Env } from '../../base/env.js';
 import { NokvError, refineHint } from '../../base/errors.js';
-import { type ChosenBackup, chooseSource } from '../../backup/restore/restore-source.js';
-import { type TargetOptions, withTarget } from '../../backup/target/target.js';
 import type { RowRange } from '../../base/key-range.js';
-import { keysOf, withKeys } from '../../base/encryption-keys/keys.js';
 import type { Db } from '../../engine/db.js';
-import {
-  CLUSTER_VERSION_OF_PROTOCOL_4,
-  type ClusterRecord,
-  identityText,
-} from '../../rpc/messages/cluster-record.js';
+import { CLUSTER_VERSION_OF_PROTOCOL_4, type ClusterRecord, identityText } from '../../rpc/messages/cluster-record.js';
 import type { FoundRow } from '../../rpc/messages/kv.js';
-import { stagingEnv, withStaging } from '../../backup/restore/staging-directory.js';
 import { openStaged, stagingPath } from '../restore/staged-backup.js';
 
 export interface UndoBackups extends TargetOptions {
@@ -111,16 +110,11 @@ export function withRestorer<T>(
     if (doubt !== undefined) onWarning?.(doubt);
     return new RestoredState(db, log?.timeMs ?? backup.record.createdMs, backup.kind === 'cluster');
   };
-  return withStaging(env, directory, () =>
-    work(restore).finally(() => Promise.all(opened.map((db) => db.close()))),
-  );
+  return withStaging(env, directory, () => work(restore).finally(() => Promise.all(opened.map((db) => db.close()))));
 }
 
 /** The backup of an embedded database may precede a migration. Nothing records which database a cluster was made of. */
-function checkOrigin(
-  { id, kind, record }: ChosenBackup,
-  { identity, version }: ClusterRecord,
-): void {
+function checkOrigin({ id, kind, record }: ChosenBackup, { identity, version }: ClusterRecord): void {
   if (kind === 'cluster' && record.identity !== identity) {
     const identities = `identity ${identityText(record.identity)}, not ${identityText(identity)}`;
     throw new NokvError(
@@ -133,8 +127,9 @@ function checkOrigin(
     );
   }
   // The backup may hold Redis layouts that older gateways would misread.
-  if (version < CLUSTER_VERSION_OF_PROTOCOL_4)
+  if (version < CLUSTER_VERSION_OF_PROTOCOL_4) {
     throw new NokvError('NOKV_REFUSED', 'Cannot undo from a backup: that needs cluster version 2', {
       hint: 'Run "nokv cluster upgrade"',
     });
+  }
 }

@@ -1,4 +1,5 @@
 /** Maps the keys that an undo selects to ranges of rows. */
+
 import { intersectRanges, isEmptyRange, type RowRange } from '../../base/key-range.js';
 import { REDIS_EMPTY_KEY } from '../../engine/digest/empty-key.js';
 import { keyRangeOf } from '../../engine/key-range.js';
@@ -6,9 +7,10 @@ import { FAMILY_DEFAULT, FAMILY_REPLICATED_SYSTEM } from '../../engine/key.js';
 import { KEY_ROWS, rowKeyOf, spansOf } from '../../redis/keyspace/row-keys.js';
 
 /**
- * Returns the rows of the keys that begin with `prefix`. With a `database`, these are the keys of that Redis database. Without one,
- * they are the rows with that prefix, so an empty prefix covers all databases. The result never includes element, owner or due rows,
- * because a collection is undone as a whole, through its head. `end` is an exclusive bound of the rows.
+ * Returns the rows of the keys that begin with `prefix`. With a `database`, these are the keys of that Redis database.
+ * Without one, they are the rows with that prefix, so an empty prefix covers all databases. The result never includes
+ * element, owner or due rows, because a collection is undone as a whole, through its head. `end` is an exclusive bound
+ * of the rows.
  */
 export function selectedRows(
   family: number,

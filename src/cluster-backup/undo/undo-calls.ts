@@ -1,4 +1,5 @@
 /** The reads and writes of an undo. All of them share one rate limit and one abort signal. */
+
 import { compareArrays } from '../../base/bytes/bytes.js';
 import type { Clock } from '../../base/env.js';
 import { NokvError, TimeoutError } from '../../base/errors.js';
@@ -6,20 +7,14 @@ import { isEmptyRange, type RowRange } from '../../base/key-range.js';
 import { KIB } from '../../base/limits.js';
 import { Poller } from '../../base/time/poll.js';
 import { RateLimiter } from '../../base/time/rate-limiter.js';
-import { isHistoryGone } from '../../client/history-hold.js';
 import { isSnapshotUnavailable, resultOf } from '../../client/cluster-calls.js';
+import { isHistoryGone } from '../../client/history-hold.js';
 import type { ReachedCluster } from '../../client/reach-cluster.js';
 import { atWallTime, scanInRegion } from '../../client/scan-in-region.js';
 import { keyAfter } from '../../engine/key-range.js';
 import type { Call, Result } from '../../rpc/messages/calls.js';
-import type {
-  FoundRow,
-  FoundValue,
-  ReadSnapshot,
-  RowOperation,
-  WriteCall,
-} from '../../rpc/messages/kv.js';
 import { CLUSTER_VERSION_OF_PROTOCOL_4 } from '../../rpc/messages/cluster-record.js';
+import type { FoundRow, FoundValue, ReadSnapshot, RowOperation, WriteCall } from '../../rpc/messages/kv.js';
 import { RestoredState } from './restored-states.js';
 
 /** The limits of one page of a read, and of one write. A single row may exceed the size. */
@@ -55,12 +50,7 @@ export class UndoCalls {
   readonly #signal: AbortSignal | undefined;
 
   /** `offsetMs` is the cluster's time minus wall time. */
-  constructor(
-    clock: Clock,
-    cluster: ReachedCluster,
-    offsetMs: number,
-    { bytesPerSecond, signal }: CallLimits,
-  ) {
+  constructor(clock: Clock, cluster: ReachedCluster, offsetMs: number, { bytesPerSecond, signal }: CallLimits) {
     this.#clock = clock;
     this.#cluster = cluster;
     this.#offsetMs = offsetMs;
@@ -105,7 +95,10 @@ export class UndoCalls {
     }
   }
 
-  /** Returns the values of the leading keys: of as many as lie in one region and fit into one response, and of at least one. */
+  /**
+   * Returns the values of the leading keys: of as many as lie in one region and fit into one response, and of at least
+   * one.
+   */
   async values(
     family: number,
     sortedKeys: readonly Uint8Array[],
@@ -128,8 +121,9 @@ export class UndoCalls {
   }
 
   /**
-   * Reads at a snapshot. After an outage of PD, a region may refuse a timestamp that it has served before, but it still serves its wall
-   * time. That read can also show writes of the same millisecond, which is safe, because a fix of such a key fails its condition.
+   * Reads at a snapshot. After an outage of PD, a region may refuse a timestamp that it has served before, but it still
+   * serves its wall time. That read can also show writes of the same millisecond, which is safe, because a fix of such
+   * a key fails its condition.
    */
   async #read<T>(at: ReadSnapshot, read: (at: ReadSnapshot) => Promise<T>): Promise<T> {
     try {
@@ -156,7 +150,8 @@ export class UndoCalls {
       try {
         return resultOf('write', await this.#run({ kind: 'write', ...write }, bytes)).unmet;
       } catch (error) {
-        // A region that has lost PD for a moment refuses the startTs of a two-phase commit. The next attempt takes a new one.
+        // A region that has lost PD for a moment refuses the startTs of a two-phase commit. The next attempt takes a
+        // new one.
         if (!isSnapshotUnavailable(error)) throw error;
         if (poller.isOver) throw pdUnreachable(error);
       }
@@ -248,13 +243,7 @@ export function isSameRow(a: FoundValue | undefined, b: FoundValue | undefined):
   return a.expiresAt === b.expiresAt && Buffer.compare(a.value, b.value) === 0;
 }
 
-export function bytesOf({
-  key,
-  value,
-}: {
-  readonly key: Uint8Array;
-  readonly value?: Uint8Array;
-}): number {
+export function bytesOf({ key, value }: { readonly key: Uint8Array; readonly value?: Uint8Array }): number {
   return key.length + (value?.length ?? 0);
 }
 
@@ -262,11 +251,6 @@ export function bytesOfAll(operations: readonly RowOperation[]): number {
   return operations.reduce((sum, one) => sum + bytesOf(one), 0);
 }
 
-export function putOf(
-  family: number,
-  key: Uint8Array,
-  value: Uint8Array,
-  expiresAt = 0,
-): RowOperation {
+export function putOf(family: number, key: Uint8Array, value: Uint8Array, expiresAt = 0): RowOperation {
   return { type: 'put', family, key, value, ttlMs: 0, expiresAt };
 }

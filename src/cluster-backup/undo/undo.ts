@@ -1,22 +1,27 @@
 /**
  * Puts the keys of a prefix back as they were at an earlier time, with ordinary writes (docs/operations/undo.md).
  *
- * An undo compares three snapshots: `before` the mistake, `after` it, and the `present` at the start of the undo. Without an end of the
- * mistake, the last two are the same. A key that differs between `before` and `after` is written back, on the condition that it has
- * not been written since `after`. The undo keeps no state: a second run finds that the keys which are back need nothing.
+ * An undo compares three snapshots: `before` the mistake, `after` it, and the `present` at the start of the undo.
+ * Without an end of the mistake, the last two are the same. A key that differs between `before` and `after` is written
+ * back, on the condition that it has not been written since `after`. The undo keeps no state: a second run finds that
+ * the keys which are back need nothing.
  *
- * `before` may come from a backup. So may `after`, if the cluster no longer has it. The cluster then cannot tell whether a key was written
- * since, so the undo compares the key's content with the present instead, and requires that it has not been written since the present.
+ * `before` may come from a backup. So may `after`, if the cluster no longer has it. The cluster then cannot tell
+ * whether a key was written since, so the undo compares the key's content with the present instead, and requires that
+ * it has not been written since the present.
  *
- * A cluster that an earlier release has migrated does not know when its history begins, and shows the migrated rows at any earlier time.
- * So the change log of the embedded database takes precedence there. If it does not cover `after`, no migrated row is overwritten.
+ * A cluster that an earlier release has migrated does not know when its history begins, and shows the migrated rows at
+ * any earlier time. So the change log of the embedded database takes precedence there. If it does not cover `after`, no
+ * migrated row is overwritten.
  */
+
 import { assert } from '../../base/assert.js';
 import { EMPTY_BYTES } from '../../base/bytes/bytes.js';
 import type { Env } from '../../base/env.js';
 import { hasCode, NokvError } from '../../base/errors.js';
-import { timeText } from '../../base/text/time-text.js';
 import type { RowRange } from '../../base/key-range.js';
+import { timeText } from '../../base/text/time-text.js';
+import { lastTimestampOf, TIMESTAMP_MIN } from '../../base/time/timestamp.js';
 import { ClusterClient } from '../../client/cluster-client.js';
 import { type HistoryHold, holdHistory, isHistoryGone } from '../../client/history-hold.js';
 import type { ReachedCluster } from '../../client/reach-cluster.js';
@@ -24,49 +29,28 @@ import { atWallTime } from '../../client/scan-in-region.js';
 import { bytePlaceOf } from '../../client/typed/byte-place.js';
 import { FAMILY_DEFAULT, FAMILY_REPLICATED_SYSTEM } from '../../engine/key.js';
 import type { FamilyName } from '../../engine/options.js';
-import { familyOf } from '../../requests/families.js';
 import type { Encodings } from '../../indexes/format/definition.js';
 import { classifyKey, type MarkedIndexes, rebuildMarked } from '../../indexes/tools/tools.js';
-import { lastTimestampOf, TIMESTAMP_MIN } from '../../base/time/timestamp.js';
+import { databaseOf, keyOfRow } from '../../redis/keyspace/row-keys.js';
+import { familyOf } from '../../requests/families.js';
 import type { ClusterRecord } from '../../rpc/messages/cluster-record.js';
 import { historyMsOf } from '../../rpc/messages/history-window.js';
+import { type FoundValue, type ReadSnapshot, type RowOperation, WRITE_BYTES_MAX } from '../../rpc/messages/kv.js';
 import { migrationTimeOf } from '../../rpc/messages/restore-state.js';
-import { databaseOf, keyOfRow } from '../../redis/keyspace/row-keys.js';
-import {
-  type FoundValue,
-  type ReadSnapshot,
-  type RowOperation,
-  WRITE_BYTES_MAX,
-} from '../../rpc/messages/kv.js';
-import {
-  checkAt,
-  CollectionCopy,
-  hasLargeElement,
-  idIn,
-  isSameContent,
-  type KeyState,
-} from './collections.js';
+import { checkAt, CollectionCopy, hasLargeElement, idIn, isSameContent, type KeyState } from './collections.js';
 import { definedRanges, type DefinedReason, DefinedUndo } from './defined-collections.js';
 import { type Fix, FixWriter } from './fix-writer.js';
 import { RestoredState, type Restorer, type UndoBackups, withRestorer } from './restored-states.js';
 import { selectedRows } from './spans.js';
-import {
-  bytesOfAll,
-  isSameRow,
-  pairsOf,
-  putOf,
-  type RowPair,
-  type State,
-  UndoCalls,
-} from './undo-calls.js';
+import { bytesOfAll, isSameRow, pairsOf, putOf, type RowPair, type State, UndoCalls } from './undo-calls.js';
 
 export interface UndoOptions {
   readonly prefix: Uint8Array;
   /** An exclusive upper bound of the rows. */
   readonly end?: Uint8Array | undefined;
   /**
-   * The collection that `prefix` lies in. If it is or was defined, its rows are selected instead, by the result of `prefixOf`: an encoded
-   * key prefix, or undefined for the whole collection.
+   * The collection that `prefix` lies in. If it is or was defined, its rows are selected instead, by the result of
+   * `prefixOf`: an encoded key prefix, or undefined for the whole collection.
    */
   readonly collection?:
     | {
@@ -77,7 +61,9 @@ export interface UndoOptions {
   /** The Redis database of the keys. By default the prefix selects rows, as in a scan. */
   readonly database?: number | undefined;
   readonly columnFamily?: FamilyName;
-  /** The wall time to return to, in milliseconds. Only `backups` have a default, which is the time of the full backup. */
+  /**
+   * The wall time to return to, in milliseconds. Only `backups` have a default, which is the time of the full backup.
+   */
   readonly asOf?: number | undefined;
   /** Takes the state of `asOf` from backups instead of from the cluster's history. */
   readonly backups?: UndoBackups | undefined;
@@ -85,9 +71,15 @@ export interface UndoOptions {
   readonly until?: number | undefined;
   /** Counts and lists, but writes nothing. */
   readonly isDryRun?: boolean;
-  /** Leaves a key alone if its old value does not fit into a write. By default, such a key makes the undo refuse before it writes. */
+  /**
+   * Leaves a key alone if its old value does not fit into a write. By default, such a key makes the undo refuse before
+   * it writes.
+   */
   readonly skipTooLarge?: boolean;
-  /** If set, the undo counts first, and passes the counts to this function unless there is nothing to write. It rejects to cancel. */
+  /**
+   * If set, the undo counts first, and passes the counts to this function unless there is nothing to write. It rejects
+   * to cancel.
+   */
   readonly confirm?: ((counts: UndoCounts) => Promise<void>) | undefined;
   /** Called once before the first read, with the two times of `UndoResult`. */
   readonly onStart?: (untilMs: number, asOfMs: number) => void;
@@ -104,7 +96,10 @@ export interface LeftKey {
   /** The key as clients know it. */
   readonly key: Uint8Array;
   readonly database: number;
-  /** The key was or may have been written after the mistake, or its old value, or one of its elements, does not fit into one write. */
+  /**
+   * The key was or may have been written after the mistake, or its old value, or one of its elements, does not fit into
+   * one write.
+   */
   readonly reason: 'too-large' | DefinedReason;
   /** The message with which an index has refused the old row. */
   readonly problem?: string | undefined;
@@ -152,14 +147,10 @@ const SAFE_POINT_LAG_MS = 600_000;
 
 /**
  * Runs an undo. Each key changes atomically, but the range as a whole does not.
- * @throws (rejects) NokvError NOKV_INVALID for times in the wrong order, NOKV_CHANGED if the cluster no longer has the state of `asOf`;
- * NOKV_REFUSED for a value that is too large; the errors of cluster calls; the reason of `signal`
+ * @throws (rejects) NokvError NOKV_INVALID for times in the wrong order, NOKV_CHANGED if the cluster no longer has the
+ * state of `asOf`; NOKV_REFUSED for a value that is too large; the errors of cluster calls; the reason of `signal`
  */
-export async function undoRange(
-  env: Env,
-  cluster: ReachedCluster,
-  options: UndoOptions,
-): Promise<UndoResult> {
+export async function undoRange(env: Env, cluster: ReachedCluster, options: UndoOptions): Promise<UndoResult> {
   const { asOf, until = Infinity, backups, signal } = options;
   const { record } = cluster.nodes;
   const now = await holdHistory(env, cluster.calls, { isChecked: false });
@@ -229,12 +220,11 @@ function knowsItsStart({ restore }: ClusterRecord): boolean {
   return migrationTimeOf(restore) > 0 || restore.finishedTs > 0;
 }
 
-/** Chooses between the cluster and the change log. `isDated` is true if the cluster provably existed at the end of the mistake. */
-async function chooseEnd(
-  ofCluster: End | undefined,
-  isDated: boolean,
-  restoreEnd: () => Promise<End>,
-): Promise<End> {
+/**
+ * Chooses between the cluster and the change log. `isDated` is true if the cluster provably existed at the end of the
+ * mistake.
+ */
+async function chooseEnd(ofCluster: End | undefined, isDated: boolean, restoreEnd: () => Promise<End>): Promise<End> {
   if (ofCluster === undefined) return restoreEnd();
   if (isDated) return ofCluster;
   return restoreEnd().catch((error: unknown) => {
@@ -255,9 +245,7 @@ async function runPasses(
   const { before } = snapshots;
   const defined =
     collection && columnFamily === 'default'
-      ? await definedRanges({ place, calls, before }, collection.path, collection.prefixOf).catch(
-          explain,
-        )
+      ? await definedRanges({ place, calls, before }, collection.path, collection.prefixOf).catch(explain)
       : undefined;
   const ranges = defined ?? selectedRows(familyOf({ columnFamily }), prefix, database, end);
   const pass = (more: Partial<PassOptions>): Promise<UndoCounts> =>
@@ -323,18 +311,17 @@ function explain(error: unknown): never {
 }
 
 function historyGone(cause?: unknown): NokvError {
-  return new NokvError(
-    'NOKV_CHANGED',
-    'Cannot undo: the cluster no longer has the state of that time',
-    {
-      hint: '"nokv cluster history" shows how long it keeps old versions. For an earlier time, give --from with your backups',
-      cause,
-    },
-  );
+  return new NokvError('NOKV_CHANGED', 'Cannot undo: the cluster no longer has the state of that time', {
+    hint: '"nokv cluster history" shows how long it keeps old versions. For an earlier time, give --from with your backups',
+    cause,
+  });
 }
 
 interface PassOptions extends UndoOptions {
-  /** For the dry run that precedes every undo: it does not test the rows against the indexes, which would double the reads. */
+  /**
+   * For the dry run that precedes every undo: it does not test the rows against the indexes, which would double the
+   * reads.
+   */
   readonly skipsIndexes?: boolean;
 }
 
@@ -357,13 +344,7 @@ class UndoPass {
   readonly #left: LeftKey[] = [];
   #lastLeft: Pick<Fix, 'family' | 'key'> | undefined;
 
-  constructor(
-    env: Env,
-    place: object,
-    calls: UndoCalls,
-    snapshots: Snapshots,
-    options: PassOptions,
-  ) {
+  constructor(env: Env, place: object, calls: UndoCalls, snapshots: Snapshots, options: PassOptions) {
     this.#env = env;
     this.#calls = calls;
     this.#snapshots = snapshots;
@@ -374,10 +355,7 @@ class UndoPass {
       calls,
       before: snapshots.before,
       since: snapshots.since,
-      dryRun:
-        options.isDryRun === true
-          ? { hasLaterWrites: snapshots.after !== snapshots.present }
-          : undefined,
+      dryRun: options.isDryRun === true ? { hasLaterWrites: snapshots.after !== snapshots.present } : undefined,
       onRestored: (isDeleted) => this.#counts[isDeleted ? 'deleted' : 'restored']++,
       onLeft: (key, reason, problem) => this.#leave(FAMILY_DEFAULT, key, reason, problem),
       onMarked: options.onMarked,
@@ -392,13 +370,8 @@ class UndoPass {
         isRedisFamily(range.family) && idIn(row) !== undefined;
       for await (const pairs of pairsOf(calls.pages(range, before), calls.pages(range, after))) {
         const isDefault = range.family === FAMILY_DEFAULT;
-        const changed = pairs.filter(
-          ({ first, second }) => !isSameRow(first, second) || hasElements(first),
-        );
-        await this.#undoPage(
-          range.family,
-          isDefault ? await this.#defined.begin(changed) : changed,
-        );
+        const changed = pairs.filter(({ first, second }) => !isSameRow(first, second) || hasElements(first));
+        await this.#undoPage(range.family, isDefault ? await this.#defined.begin(changed) : changed);
         await this.#defined.write();
         this.#counts.examined += (isDefault ? pairs.filter(isCounted) : pairs).length;
         await this.#report();
@@ -406,11 +379,10 @@ class UndoPass {
     }
     await this.#defined.finish();
     await this.#writer.flush();
-    // Below the safe point every condition fails. This read reports a lapsed hold, which would otherwise look like later writes.
+    // Below the safe point every condition fails. This read reports a lapsed hold, which would otherwise look like
+    // later writes.
     const last = this.#lastLeft;
-    const oldest =
-      [before, after].find((one): one is ReadSnapshot => !(one instanceof RestoredState)) ??
-      present;
+    const oldest = [before, after].find((one): one is ReadSnapshot => !(one instanceof RestoredState)) ?? present;
     if (last !== undefined) await calls.values(last.family, [last.key], oldest);
     await this.#report();
     return this.#counts;
@@ -430,18 +402,12 @@ class UndoPass {
           ? rest.map(({ second }) => second)
           : await this.#calls.values(family, keys, present, mayPrecedeMigration);
       const page = rest;
-      await forEachIndex(values.length, (i) =>
-        this.#undoKey(family, page[i] as RowPair, values[i]),
-      );
+      await forEachIndex(values.length, (i) => this.#undoKey(family, page[i] as RowPair, values[i]));
       rest = rest.slice(values.length);
     }
   }
 
-  async #undoKey(
-    family: number,
-    { key, first, second }: RowPair,
-    third: FoundValue | undefined,
-  ): Promise<void> {
+  async #undoKey(family: number, { key, first, second }: RowPair, third: FoundValue | undefined): Promise<void> {
     const snapshots = this.#snapshots;
     const { nowMs } = this.#calls;
     // A row that has expired by now counts as absent in every snapshot.
@@ -481,41 +447,31 @@ class UndoPass {
     const { after, present } = this.#snapshots;
     if (this.#defined.isRedefined(key)) return this.#leave(family, key, 'redefined');
     const operation: RowOperation =
-      wanted === undefined
-        ? { type: 'del', family, key }
-        : putOf(family, key, wanted.value, wanted.expiresAt);
+      wanted === undefined ? { type: 'del', family, key } : putOf(family, key, wanted.value, wanted.expiresAt);
     const [wantedId, replacedId] = isRedisFamily(family) ? [idIn(wanted), idIn(replaced)] : [];
-    const release = (): RowOperation[] =>
-      replacedId === undefined ? [] : [checkAt(this.#calls.nowMs, replacedId)];
-    if (bytesOfAll([operation, ...release()]) > WRITE_BYTES_MAX)
-      return this.#leave(family, key, 'too-large');
+    const release = (): RowOperation[] => (replacedId === undefined ? [] : [checkAt(this.#calls.nowMs, replacedId)]);
+    if (bytesOfAll([operation, ...release()]) > WRITE_BYTES_MAX) return this.#leave(family, key, 'too-large');
     const onEnd = (isApplied: boolean): void => {
       if (isApplied) this.#counts[wanted === undefined ? 'deleted' : 'restored']++;
       else this.#leave(family, key, 'written-later');
     };
     if (this.#options.skipsIndexes !== true && this.#defined.take(key, wanted)) return;
     if (this.#options.isDryRun === true) {
-      if (
-        wantedId !== undefined &&
-        (await hasLargeElement(this.#calls, wantedId, this.#snapshots.before))
-      )
+      if (wantedId !== undefined && (await hasLargeElement(this.#calls, wantedId, this.#snapshots.before))) {
         return this.#leave(family, key, 'too-large');
+      }
       // A write without operations only checks that the key is untouched.
-      return after === present
-        ? onEnd(true)
-        : this.#writer.add({ family, key, operations: [], onEnd });
+      return after === present ? onEnd(true) : this.#writer.add({ family, key, operations: [], onEnd });
     }
     const fixOf = (operations: readonly RowOperation[]): Fix => {
       return { family, key, operations: [...operations, ...release()], onEnd };
     };
     if (wanted === undefined || wantedId === undefined) return this.#writer.add(fixOf([operation]));
-    // A later write to a collection may have left its head as it was. This check saves a copy that could not be published.
-    if (
-      after !== present &&
-      replacedId !== undefined &&
-      !(await this.#writer.isUntouched(family, key))
-    )
+    // A later write to a collection may have left its head as it was. This check saves a copy that could not be
+    // published.
+    if (after !== present && replacedId !== undefined && !(await this.#writer.isUntouched(family, key))) {
       return onEnd(false);
+    }
     const copy = new CollectionCopy(this.#env, this.#calls, rowOf(family, key), wanted);
     const publication = (): Fix => fixOf(copy.publication(family, key, rowOf(family, key)));
     if (!(await this.#copy(copy, publication))) this.#leave(family, key, 'too-large');
@@ -559,20 +515,21 @@ class UndoPass {
 const isCounted = ({ key }: RowPair): boolean => (classifyKey(key)?.kind ?? 'row') === 'row';
 
 /** Redis keys are in the default family, except for the empty key of database 0. */
-const isRedisFamily = (family: number): boolean =>
-  family === FAMILY_DEFAULT || family === FAMILY_REPLICATED_SYSTEM;
+const isRedisFamily = (family: number): boolean => family === FAMILY_DEFAULT || family === FAMILY_REPLICATED_SYSTEM;
 
 /** The row key by which the gateway knows a stored key. */
 const rowOf = (family: number, key: Uint8Array): Uint8Array =>
   family === FAMILY_REPLICATED_SYSTEM ? EMPTY_BYTES : key;
 
-/** Runs `step` for 0 to `count` - 1, several at a time. After a failure it starts no more steps, and waits for the running ones. */
+/**
+ * Runs `step` for 0 to `count` - 1, several at a time. After a failure it starts no more steps, and waits for the
+ * running ones.
+ */
 async function forEachIndex(count: number, step: (index: number) => Promise<void>): Promise<void> {
   const failures: unknown[] = [];
   let next = 0;
   const work = async (): Promise<void> => {
-    while (next < count && failures.length === 0)
-      await step(next++).catch((error: unknown) => failures.push(error));
+    while (next < count && failures.length === 0) await step(next++).catch((error: unknown) => failures.push(error));
   };
   await Promise.all(Array.from({ length: PARALLEL_KEYS }, work));
   if (failures.length > 0) throw failures[0];

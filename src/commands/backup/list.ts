@@ -1,3 +1,7 @@
+import { describeBackups } from '../../backup/backups.js';
+import { BaseCommand } from '../../cli/command/base-command.js';
+import { backupTargetFlags, targetOptionsOf } from '../../cli/flags/backup-target-flags.js';
+import { tableLines } from '../../cli/format/table.js';
 import {
   BACKUP_COLUMNS,
   backupRow,
@@ -8,10 +12,6 @@ import {
   type ReportedLog,
   reportedLog,
 } from '../../cli/reports/backup-text.js';
-import { BaseCommand } from '../../cli/command/base-command.js';
-import { backupTargetFlags, targetOptionsOf } from '../../cli/flags/backup-target-flags.js';
-import { tableLines } from '../../cli/format/table.js';
-import { describeBackups } from '../../backup/backups.js';
 
 interface Report {
   backups: (ListedBackupReport | { id: number; error: string })[];
@@ -20,8 +20,7 @@ interface Report {
 }
 
 export default class BackupList extends BaseCommand<typeof BackupList> {
-  static override summary =
-    'List the backups in a target, and the times that its change log covers.';
+  static override summary = 'List the backups in a target, and the times that its change log covers.';
   static override description =
     'The oldest backup comes first. SIZE is what a restore would read. The backups of a workdir share files, so the target is smaller ' +
     'than the sum. DATABASE is the same for all backups of one database or cluster; the numbers follow the oldest backups, so a prune ' +
@@ -41,9 +40,7 @@ export default class BackupList extends BaseCommand<typeof BackupList> {
       'error' in one ? one : { ...reportedBackup(one), database: one.database ?? null },
     );
     if (backups.length === 0) this.log('no backup yet');
-    const rows = backups.map((one) =>
-      'error' in one ? [String(one.id), one.error] : backupRow(one),
-    );
+    const rows = backups.map((one) => ('error' in one ? [String(one.id), one.error] : backupRow(one)));
     if (rows.length > 0) for await (const line of tableLines(BACKUP_COLUMNS, rows)) this.log(line);
     const report: Report = { backups };
     if (found.encryption !== undefined) {

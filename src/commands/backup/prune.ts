@@ -1,14 +1,14 @@
 import { integer } from '@oclif/core/flags';
-import { NokvError } from '../../base/errors.js';
-import { durationFlag } from '../../cli/flags/common-flags.js';
-import { foldOnTerminal } from '../../cli/format/fold.js';
-import { toggle } from '../../cli/flags/flag-builders.js';
-import { backupsFlag } from '../../cli/reports/backup-text.js';
-import { BaseCommand } from '../../cli/command/base-command.js';
-import { backupTargetFlags, targetOptionsOf } from '../../cli/flags/backup-target-flags.js';
-import { formatBytes, formatCountOf } from '../../base/text/units.js';
 import { pruneBackups } from '../../backup/backups.js';
 import type { PruneResult } from '../../backup/prune-backups.js';
+import { NokvError } from '../../base/errors.js';
+import { formatBytes, formatCountOf } from '../../base/text/units.js';
+import { BaseCommand } from '../../cli/command/base-command.js';
+import { backupTargetFlags, targetOptionsOf } from '../../cli/flags/backup-target-flags.js';
+import { durationFlag } from '../../cli/flags/common-flags.js';
+import { toggle } from '../../cli/flags/flag-builders.js';
+import { foldOnTerminal } from '../../cli/format/fold.js';
+import { backupsFlag } from '../../cli/reports/backup-text.js';
 
 interface Report {
   kept: readonly number[];
@@ -56,8 +56,7 @@ export default class BackupPrune extends BaseCommand<typeof BackupPrune> {
       env: 'NOKV_PRUNE_DRY_RUN',
     }),
     'across-databases': toggle({
-      description:
-        'count the backups of all databases together, which may remove every backup of an abandoned one',
+      description: 'count the backups of all databases together, which may remove every backup of an abandoned one',
       env: 'NOKV_ACROSS_DATABASES',
     }),
     ...backupTargetFlags,
@@ -67,16 +66,13 @@ export default class BackupPrune extends BaseCommand<typeof BackupPrune> {
     const { flags, signal } = this;
     const { from, keep, 'keep-within': keepWithinMs, 'dry-run': dryRun } = flags;
     if (keep === undefined && keepWithinMs === undefined) {
-      throw new NokvError(
-        'NOKV_INVALID',
-        'Cannot prune: neither --keep nor --keep-within is given',
-        {
-          hint: 'Say what to keep, as with --keep-within 30d or --keep 7',
-        },
-      );
+      throw new NokvError('NOKV_INVALID', 'Cannot prune: neither --keep nor --keep-within is given', {
+        hint: 'Say what to keep, as with --keep-within 30d or --keep 7',
+      });
     }
-    if (keepWithinMs !== undefined && keepWithinMs <= 0)
+    if (keepWithinMs !== undefined && keepWithinMs <= 0) {
       throw new NokvError('NOKV_INVALID', 'Cannot prune: --keep-within must be longer than 0');
+    }
     const rules = { keepWithinMs, acrossDatabases: flags['across-databases'] };
     const options = { ...targetOptionsOf(flags), ...rules, dryRun, signal };
     const result = await this.withProgress({ label: 'Pruning' }, (onProgress) =>
@@ -104,28 +100,25 @@ export default class BackupPrune extends BaseCommand<typeof BackupPrune> {
     const { keptForRestore = [], warnings = [] } = result;
     const chunks = removedChunks ? ` and ${formatCountOf(removedChunks, 'log chunk')}` : '';
     const amount = `${formatCountOf(removed.length, 'backup')}${chunks}, ${formatBytes(removedBytes)}`;
-    if (!dryRun) this.log(`removed ${amount}; ${kept.length} left`);
-    else {
+    if (!dryRun) {
+      this.log(`removed ${amount}; ${kept.length} left`);
+    } else {
       this.log(`would remove ${amount}; ${kept.length} would be left`);
       const ids = removed.length === 0 ? [] : foldOnTerminal(`ids: ${removed.join(', ')}`, 2);
       for (const line of ids) this.log(line);
     }
     for (const warning of warnings) this.note(warning);
-    if (keptForLog.length > 0)
-      this.note(`kept because the change log needs them: ${keptForLog.join(', ')}`);
-    if (keptForRestore.length > 0)
+    if (keptForLog.length > 0) this.note(`kept because the change log needs them: ${keptForLog.join(', ')}`);
+    if (keptForRestore.length > 0) {
       this.note(`kept because an unfinished restore needs them: ${keptForRestore.join(', ')}`);
+    }
     if (damaged.length > 0) {
       const flag = keep === undefined ? '--keep-within' : '--keep';
-      this.note(
-        `damaged backups do not count towards ${flag}: ${damaged.join(', ')}; see "nokv backup verify"`,
-      );
+      this.note(`damaged backups do not count towards ${flag}: ${damaged.join(', ')}; see "nokv backup verify"`);
     }
     const counted = kept.length - damaged.length - keptForLog.length - keptForRestore.length;
     if (keepWithinMs === undefined && keep !== undefined && counted > keep) {
-      this.note(
-        `more than ${keep} are left: some are of other databases, or cannot be read; see "nokv backup list"`,
-      );
+      this.note(`more than ${keep} are left: some are of other databases, or cannot be read; see "nokv backup list"`);
     }
   }
 }

@@ -1,17 +1,17 @@
 import { custom, string } from '@oclif/core/flags';
 import { restoreBackup } from '../../backup/backups.js';
+import type { RestoredBackup } from '../../backup/restore/restore-result.js';
+import type { RestoreOptions } from '../../backup/restore/restore-workdir.js';
 import { NokvError, refineHint } from '../../base/errors.js';
+import { formatBytes, formatCountOf } from '../../base/text/units.js';
 import { BaseCommand } from '../../cli/command/base-command.js';
 import { backupTargetFlags, targetOptionsOf } from '../../cli/flags/backup-target-flags.js';
 import { clusterFlags } from '../../cli/flags/common-flags.js';
 import { toggle } from '../../cli/flags/flag-builders.js';
+import { hasOnlyBackupKey } from '../../cli/flags/key-flags.js';
 import { rateLimitFlag } from '../../cli/flags/rate-flag.js';
 import { parseTime } from '../../cli/flags/time-flag.js';
-import { formatBytes, formatCountOf } from '../../base/text/units.js';
-import { hasOnlyBackupKey } from '../../cli/flags/key-flags.js';
 import { idFlag, type ReportedBackup, reportedBackup } from '../../cli/reports/backup-text.js';
-import type { RestoreOptions } from '../../backup/restore/restore-workdir.js';
-import type { RestoredBackup } from '../../backup/restore/restore-result.js';
 
 interface RestoreReport extends ReportedBackup {
   at?: string;
@@ -42,8 +42,7 @@ export default class BackupRestore extends BaseCommand<typeof BackupRestore> {
   static override flags = {
     from: string({
       aliases: ['backups'],
-      description:
-        'directory or s3://bucket/prefix that holds the backups; required except with --abandon',
+      description: 'directory or s3://bucket/prefix that holds the backups; required except with --abandon',
       env: 'NOKV_BACKUPS',
       helpValue: 'TARGET',
     }),
@@ -64,15 +63,13 @@ export default class BackupRestore extends BaseCommand<typeof BackupRestore> {
     })(),
     'rate-limit': rateLimitFlag,
     'staging-dir': string({
-      description:
-        "with --cluster, the directory in which a workdir's backup is unpacked meanwhile",
+      description: "with --cluster, the directory in which a workdir's backup is unpacked meanwhile",
       env: 'NOKV_STAGING_DIR',
       helpValue: 'DIR',
       default: '.',
     }),
     abandon: toggle({
-      description:
-        'with --cluster, delete the rows of an unfinished restore, and admit clients again',
+      description: 'with --cluster, delete the rows of an unfinished restore, and admit clients again',
       env: 'NOKV_RESTORE_ABANDON',
     }),
     ...clusterFlags,
@@ -100,8 +97,7 @@ export default class BackupRestore extends BaseCommand<typeof BackupRestore> {
     }
     if (restored.warning !== undefined) this.caution(restored.warning);
     if (flags.to === undefined) await this.#noteMissingUsers();
-    else if (hasOnlyBackupKey())
-      this.note('the new workdir is not encrypted; --encryption-key-file would encrypt it');
+    else if (hasOnlyBackupKey()) this.note('the new workdir is not encrypted; --encryption-key-file would encrypt it');
     return report;
   }
 
@@ -147,13 +143,7 @@ export default class BackupRestore extends BaseCommand<typeof BackupRestore> {
   }
 }
 
-function reportOf({
-  atMs,
-  compared,
-  wasRestored,
-  warning,
-  ...backup
-}: RestoredBackup): RestoreReport {
+function reportOf({ atMs, compared, wasRestored, warning, ...backup }: RestoredBackup): RestoreReport {
   return {
     ...reportedBackup(backup),
     ...(atMs === undefined ? {} : { at: new Date(atMs).toISOString() }),

@@ -1,11 +1,12 @@
 /** `nokv bench transfer`: turns the flags into settings, runs the benchmark and publishes the reports. */
+
 import { boolean, integer, option, string } from '@oclif/core/flags';
+import { loadOptions } from '../../api/open-workdir.js';
+import { formatDuration } from '../../base/text/units.js';
 import { planReports, publish } from '../../bench/publish.js';
 import type { JsonReport } from '../../bench/report.js';
-import { runTransfers, type TransferCluster } from '../../bench/transfer.js';
 import { TRANSFER_DEFAULTS as DEFAULTS, transferSettings } from '../../bench/transfer-settings.js';
-import { bytesFlag, clusterFlags, durationFlag } from '../../cli/flags/common-flags.js';
-import { formatDuration } from '../../base/text/units.js';
+import { runTransfers, type TransferCluster } from '../../bench/transfer.js';
 import {
   benchReportFlags,
   benchRunFlags,
@@ -15,11 +16,11 @@ import {
   MeasuringCommand,
   readText,
 } from '../../cli/command/measuring-command.js';
+import { bytesFlag, clusterFlags, durationFlag } from '../../cli/flags/common-flags.js';
 import { inGroup } from '../../cli/flags/flag-builders.js';
 import { ClusterAdmin } from '../../client/admin/cluster-admin.js';
-import { reportRegions } from '../../diagnose/region-report.js';
 import { connectTo } from '../../client/connect-to.js';
-import { loadOptions } from '../../api/open-workdir.js';
+import { reportRegions } from '../../diagnose/region-report.js';
 
 const DATABASE = 'DATABASE';
 
@@ -102,8 +103,7 @@ export default class BenchTransfer extends MeasuringCommand<typeof BenchTransfer
       valueSize: flags['value-size'],
       seed: flags.seed,
       // A cluster always syncs a write before acknowledging it.
-      durability:
-        flags.cluster === undefined ? (flags.durability ?? options.durability ?? 'os') : 'disk',
+      durability: flags.cluster === undefined ? (flags.durability ?? options.durability ?? 'os') : 'disk',
     });
     const reports = planReports(flags, readText);
     const workdir = benchWorkdir(flags.workdir);

@@ -1,8 +1,9 @@
 /** `nokv bench ycsb`: turns the flags into settings, runs the benchmark and publishes the reports. */
+
 import { basename } from 'node:path';
 import { boolean, integer, option, string } from '@oclif/core/flags';
+import { loadOptions } from '../../api/open-workdir.js';
 import { NokvError } from '../../base/errors.js';
-import { hasWorkdirKey } from '../../cli/flags/key-flags.js';
 import { READ_MODES } from '../../bench/engine.js';
 import {
   checkInstalled,
@@ -19,7 +20,6 @@ import { DEFAULTS, type GivenSettings, resolveSettings } from '../../bench/setti
 import { VALUE_DATA } from '../../bench/values.js';
 import { DISTRIBUTIONS } from '../../bench/workloads.js';
 import { runHere, runYcsb } from '../../bench/ycsb.js';
-import { bytesFlag, clusterFlags } from '../../cli/flags/common-flags.js';
 import {
   benchReportFlags,
   benchRunFlags,
@@ -29,16 +29,15 @@ import {
   MeasuringCommand,
   readText,
 } from '../../cli/command/measuring-command.js';
+import { bytesFlag, clusterFlags } from '../../cli/flags/common-flags.js';
 import { inGroup } from '../../cli/flags/flag-builders.js';
+import { hasWorkdirKey } from '../../cli/flags/key-flags.js';
 import { connectTo } from '../../client/connect-to.js';
-import { loadOptions } from '../../api/open-workdir.js';
 
 const number = (text: string): Promise<number> => {
   const value = Number(text);
   if (text.trim() !== '' && Number.isFinite(value)) return Promise.resolve(value);
-  return Promise.reject(
-    new NokvError('NOKV_INVALID', `Cannot read number "${text}"`, { hint: 'Write it like 0.99' }),
-  );
+  return Promise.reject(new NokvError('NOKV_INVALID', `Cannot read number "${text}"`, { hint: 'Write it like 0.99' }));
 };
 
 export default class BenchYcsb extends MeasuringCommand<typeof BenchYcsb> {
@@ -76,8 +75,7 @@ export default class BenchYcsb extends MeasuringCommand<typeof BenchYcsb> {
         helpValue: 'LETTERS',
       }),
       mix: string({
-        description:
-          'custom workload: weights for read, update, insert, scan and rmw (default none)',
+        description: 'custom workload: weights for read, update, insert, scan and rmw (default none)',
         env: 'NOKV_BENCH_MIX',
         helpValue: 'WEIGHTS',
       }),
@@ -87,8 +85,7 @@ export default class BenchYcsb extends MeasuringCommand<typeof BenchYcsb> {
         options: DISTRIBUTIONS,
       })(),
       'property-file': string({
-        description:
-          'YCSB core property file with a workload and settings; flags override it (default none)',
+        description: 'YCSB core property file with a workload and settings; flags override it (default none)',
         env: 'NOKV_BENCH_PROPERTY_FILE',
         helpValue: 'FILE',
       }),
@@ -118,18 +115,15 @@ export default class BenchYcsb extends MeasuringCommand<typeof BenchYcsb> {
         env: 'NOKV_BENCH_RATE',
       }),
       fresh: boolean({
-        description:
-          'load a new database for every workload (default: load once, and run workloads with inserts last)',
+        description: 'load a new database for every workload (default: load once, and run workloads with inserts last)',
         env: 'NOKV_BENCH_FRESH',
       }),
       'no-settle': boolean({
-        description:
-          'start each workload while flushes and compactions still run (default: wait for them)',
+        description: 'start each workload while flushes and compactions still run (default: wait for them)',
         env: 'NOKV_BENCH_NO_SETTLE',
       }),
       transactions: boolean({
-        description:
-          'run each read-modify-write as a transaction, retried on conflict (default: a read, then a write)',
+        description: 'run each read-modify-write as a transaction, retried on conflict (default: a read, then a write)',
         env: 'NOKV_BENCH_TRANSACTIONS',
       }),
       seed: integer({
@@ -156,8 +150,7 @@ export default class BenchYcsb extends MeasuringCommand<typeof BenchYcsb> {
         env: 'NOKV_BENCH_VALUE_MAX',
       }),
       'value-std': bytesFlag({
-        description:
-          'standard deviation of the normal distribution (default: a quarter of --value-size)',
+        description: 'standard deviation of the normal distribution (default: a quarter of --value-size)',
         env: 'NOKV_BENCH_VALUE_STD',
       }),
       'value-percentiles': string({
@@ -165,8 +158,7 @@ export default class BenchYcsb extends MeasuringCommand<typeof BenchYcsb> {
         env: 'NOKV_BENCH_VALUE_PERCENTILES',
       }),
       'value-data': option({
-        description:
-          'content of the values: random bytes, or JSON text that compresses to about half (default random)',
+        description: 'content of the values: random bytes, or JSON text that compresses to about half (default random)',
         env: 'NOKV_BENCH_VALUE_DATA',
         options: VALUE_DATA,
       })(),
@@ -175,8 +167,7 @@ export default class BenchYcsb extends MeasuringCommand<typeof BenchYcsb> {
         env: 'NOKV_BENCH_VALUE_COMPRESSIBILITY',
       }),
       'insert-order': option({
-        description:
-          'order of the loaded keys: hashed is random, and ordered is ascending (default hashed)',
+        description: 'order of the loaded keys: hashed is random, and ordered is ascending (default hashed)',
         env: 'NOKV_BENCH_INSERT_ORDER',
         options: ['hashed', 'ordered'] as const,
       })(),
@@ -205,8 +196,7 @@ export default class BenchYcsb extends MeasuringCommand<typeof BenchYcsb> {
         default: 'nokv',
       }),
       durability: option({
-        description:
-          'what an acknowledged write survives: os, a process crash; disk, a power loss (default os)',
+        description: 'what an acknowledged write survives: os, a process crash; disk, a power loss (default os)',
         env: 'NOKV_BENCH_DURABILITY',
         options: ['os', 'disk'] as const,
       })(),
@@ -257,15 +247,14 @@ export default class BenchYcsb extends MeasuringCommand<typeof BenchYcsb> {
     const workdir = benchWorkdir(flags.workdir);
     checkReports(workdir, [flags.csv, flags.html]);
     const moduleDirectory = process.cwd();
-    for (const name of ignoredProperties)
-      this.note(`property ${name} is not supported, and is ignored`);
-    for (const name of readingAlone)
-      this.note(`${name} reads on one thread, and ignores --readers`);
+    for (const name of ignoredProperties) this.note(`property ${name} is not supported, and is ignored`);
+    for (const name of readingAlone) this.note(`${name} reads on one thread, and ignores --readers`);
     await checkInstalled(engines, moduleDirectory);
 
     const progress = this.phases();
     const { rounds } = flags;
-    // With an exported NOKV_CLUSTER, the user may have meant a workdir, so the flag must not admit a load to an application's cluster.
+    // With an exported NOKV_CLUSTER, the user may have meant a workdir, so the flag must not admit a load to an
+    // application's cluster.
     const isOverwriting = flags.overwrite && (connect === undefined || this.isGiven('cluster'));
     const request = { settings, engines, rounds, workdir, isOverwriting, moduleDirectory, connect };
     let rows: BenchRow[];
@@ -332,7 +321,10 @@ export default class BenchYcsb extends MeasuringCommand<typeof BenchYcsb> {
   }
 }
 
-/** Only NoKV would use the key, so the comparison would be between encrypted and plain files. @throws NokvError NOKV_INVALID */
+/**
+ * Only NoKV would use the key, so the comparison would be between encrypted and plain files. @throws NokvError
+ * NOKV_INVALID
+ */
 function checkEncryptable(engines: EngineName[]): EngineName[] {
   if (!hasWorkdirKey() || engines.every((engine) => engine === 'nokv')) return engines;
   throw new NokvError('NOKV_INVALID', 'Cannot measure other engines with an encryption key', {

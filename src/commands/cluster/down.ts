@@ -1,6 +1,6 @@
 import { NokvError } from '../../base/errors.js';
-import { homeFlag } from '../../cli/flags/cluster-flags.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
+import { homeFlag } from '../../cli/flags/cluster-flags.js';
 import { toggle } from '../../cli/flags/flag-builders.js';
 
 const GRACE_MS = 5000;

@@ -1,6 +1,6 @@
 import { string } from '@oclif/core/args';
-import { clusterFlags } from '../../cli/flags/common-flags.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
+import { clusterFlags } from '../../cli/flags/common-flags.js';
 import { type EncryptionRule, encryptionRuleOf } from '../../rpc/messages/key-rule.js';
 
 const TEXTS: Readonly<Record<EncryptionRule, string>> = {
@@ -38,10 +38,9 @@ export default class ClusterEncryption extends InspectingCommand<typeof ClusterE
       : admin.setEncryptionRule(action === 'lift' ? 'lifted' : 'unset'));
     const rule = encryptionRuleOf(record);
     await this.text(TEXTS[rule]);
-    if (record.version < CLUSTER_VERSION_OF_PROTOCOL_8)
-      this.note(
-        `the rule needs cluster version ${CLUSTER_VERSION_OF_PROTOCOL_8}; run "nokv cluster upgrade"`,
-      );
+    if (record.version < CLUSTER_VERSION_OF_PROTOCOL_8) {
+      this.note(`the rule needs cluster version ${CLUSTER_VERSION_OF_PROTOCOL_8}; run "nokv cluster upgrade"`);
+    }
     return { rule };
   }
 }

@@ -1,9 +1,9 @@
 import { NokvError } from '../../base/errors.js';
 import { accessArguments } from '../../base/text/access-arguments.js';
 import { shellWord } from '../../base/text/shell-word.js';
+import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 import { homeFlag } from '../../cli/flags/cluster-flags.js';
 import { clusterFlags, durationFlag } from '../../cli/flags/common-flags.js';
-import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 import { surveyProblem } from '../../cli/reports/survey-problem.js';
 
 export default class ClusterHealth extends InspectingCommand<typeof ClusterHealth> {
@@ -48,15 +48,10 @@ export default class ClusterHealth extends InspectingCommand<typeof ClusterHealt
 
   async #checkRemote(cluster: string): Promise<string> {
     const { ClusterSurveyor } = await import('../../diagnose/cluster-surveyor.js');
-    const problem = await new ClusterSurveyor(this.flags).untilHealthy(
-      this.flags.wait,
-      surveyProblem,
-    );
+    const problem = await new ClusterSurveyor(this.flags).untilHealthy(this.flags.wait, surveyProblem);
     if (problem === '') return problem;
     const hint = `"nokv doctor --cluster ${shellWord(cluster)}${accessArguments(this.flags)}" explains each problem`;
-    this.failWith(
-      new NokvError('NOKV_UNHEALTHY', `The cluster is not healthy: ${problem}`, { hint }),
-    );
+    this.failWith(new NokvError('NOKV_UNHEALTHY', `The cluster is not healthy: ${problem}`, { hint }));
     return problem;
   }
 }

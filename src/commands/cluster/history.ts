@@ -1,7 +1,7 @@
 import { string } from '@oclif/core/args';
+import { formatDuration, parseDuration } from '../../base/text/units.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 import { clusterFlags } from '../../cli/flags/common-flags.js';
-import { formatDuration, parseDuration } from '../../base/text/units.js';
 import { historyMsOf } from '../../rpc/messages/history-window.js';
 
 export default class ClusterHistory extends InspectingCommand<typeof ClusterHistory> {
@@ -26,9 +26,7 @@ export default class ClusterHistory extends InspectingCommand<typeof ClusterHist
     const wantedMs = duration === undefined ? undefined : Math.round(parseDuration(duration));
     const { ClusterAdmin } = await import('../../client/admin/cluster-admin.js');
     const admin = ClusterAdmin.fromFlags(this.flags);
-    const { record } = await (wantedMs === undefined
-      ? admin.settings()
-      : admin.setHistory(wantedMs));
+    const { record } = await (wantedMs === undefined ? admin.settings() : admin.setHistory(wantedMs));
     const historyMs = historyMsOf(record);
     await this.text(`the history window is ${formatDuration(historyMs)}`);
     return { history_ms: historyMs };

@@ -1,7 +1,7 @@
-import { clusterFlags } from '../../cli/flags/common-flags.js';
-import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 import { causeClause } from '../../base/text/one-statement.js';
 import { formatDuration } from '../../base/text/units.js';
+import { InspectingCommand } from '../../cli/command/inspecting-command.js';
+import { clusterFlags } from '../../cli/flags/common-flags.js';
 import { historyMsOf } from '../../rpc/messages/history-window.js';
 import { restoreText } from '../../rpc/messages/restore-state.js';
 
@@ -31,10 +31,7 @@ export default class ClusterInfo extends InspectingCommand<typeof ClusterInfo> {
     if (restore !== null) await this.text(`restore     ${restore}; clients are refused`);
     for (const { name: node, address, versionMax, nokvVersion, problem } of nodes) {
       const release = nokvVersion === undefined ? '' : `  nokv ${nokvVersion}`;
-      const state =
-        problem === ''
-          ? `supports version ${versionMax}`
-          : `cannot be asked: ${causeClause(problem)}`;
+      const state = problem === '' ? `supports version ${versionMax}` : `cannot be asked: ${causeClause(problem)}`;
       await this.text(`${node.padEnd(10)}  ${address}  ${state}${release}`);
     }
     if (pdProblem !== '') await this.text(`pd          cannot be asked: ${causeClause(pdProblem)}`);

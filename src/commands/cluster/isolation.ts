@@ -1,6 +1,6 @@
 import { string } from '@oclif/core/args';
-import { clusterFlags } from '../../cli/flags/common-flags.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
+import { clusterFlags } from '../../cli/flags/common-flags.js';
 
 export default class ClusterIsolation extends InspectingCommand<typeof ClusterIsolation> {
   static override summary = 'Show or change the default transaction isolation of a cluster.';

@@ -1,13 +1,10 @@
-import { homeFlag } from '../../cli/flags/cluster-flags.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
+import { homeFlag } from '../../cli/flags/cluster-flags.js';
 import type { PlaygroundNode } from '../../playground/playground.js';
 
 export default class ClusterPs extends InspectingCommand<typeof ClusterPs> {
   static override summary = 'List the nodes of a local cluster.';
-  static override examples = [
-    '<%= config.bin %> cluster ps',
-    '<%= config.bin %> cluster ps --json',
-  ];
+  static override examples = ['<%= config.bin %> cluster ps', '<%= config.bin %> cluster ps --json'];
   static override flags = { home: homeFlag };
 
   override async run(): Promise<{ home: string; nodes: readonly PlaygroundNode[] }> {

@@ -1,15 +1,12 @@
 import { Args } from '@oclif/core';
-import { homeFlag } from '../../cli/flags/cluster-flags.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
+import { homeFlag } from '../../cli/flags/cluster-flags.js';
 
 const READY_MS = 30_000;
 
 export default class ClusterStart extends InspectingCommand<typeof ClusterStart> {
   static override summary = 'Start the stopped nodes of a local cluster, or one node.';
-  static override examples = [
-    '<%= config.bin %> cluster start',
-    '<%= config.bin %> cluster start node-2',
-  ];
+  static override examples = ['<%= config.bin %> cluster start', '<%= config.bin %> cluster start node-2'];
   static override args = { node: Args.string({ description: 'name of a node (default all)' }) };
   static override flags = { home: homeFlag };
 

@@ -1,14 +1,11 @@
 import { Args } from '@oclif/core';
+import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 import { homeFlag } from '../../cli/flags/cluster-flags.js';
 import { durationFlag } from '../../cli/flags/common-flags.js';
-import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 
 export default class ClusterStop extends InspectingCommand<typeof ClusterStop> {
   static override summary = 'Stop a local cluster or one node, keeping data and ports.';
-  static override examples = [
-    '<%= config.bin %> cluster stop',
-    '<%= config.bin %> cluster stop node-2',
-  ];
+  static override examples = ['<%= config.bin %> cluster stop', '<%= config.bin %> cluster stop node-2'];
   static override args = { node: Args.string({ description: 'name of a node (default all)' }) };
   static override flags = {
     home: homeFlag,

@@ -1,5 +1,6 @@
 import { integer, option, string } from '@oclif/core/flags';
 import { shellWord } from '../../base/text/shell-word.js';
+import { formatDuration } from '../../base/text/units.js';
 import { BaseCommand } from '../../cli/command/base-command.js';
 import { STARTING_NODES } from '../../cli/command/long-work.js';
 import { cacheFlags } from '../../cli/flags/cache-flags.js';
@@ -11,7 +12,6 @@ import {
   PD_COUNTS,
 } from '../../cli/flags/cluster-flags.js';
 import { durationFlag } from '../../cli/flags/common-flags.js';
-import { formatDuration } from '../../base/text/units.js';
 import { toggle } from '../../cli/flags/flag-builders.js';
 import type { PlaygroundSpec } from '../../playground/local-topology.js';
 import type { PlaygroundNode } from '../../playground/playground.js';
@@ -41,8 +41,7 @@ export default class ClusterUp extends BaseCommand<typeof ClusterUp> {
   static override flags = {
     home: homeFlag,
     config: string({
-      description:
-        'topology file with the nodes and regions of the cluster; NOKV_CONFIG does not apply (default none)',
+      description: 'topology file with the nodes and regions of the cluster; NOKV_CONFIG does not apply (default none)',
       env: 'NOKV_CLUSTER_UP_CONFIG',
       helpValue: 'FILE',
       exclusive: ['nodes', 'regions', 'split', 'region-size', 'pd'],
@@ -107,10 +106,7 @@ export default class ClusterUp extends BaseCommand<typeof ClusterUp> {
       ...(cluster.isFromFile ? { config: cluster.file } : {}),
     };
     await this.#printReady(result);
-    if (
-      cluster.isFromFile &&
-      result.nodes.every(({ kind, metrics }) => kind !== 'pd' || metrics === null)
-    ) {
+    if (cluster.isFromFile && result.nodes.every(({ kind, metrics }) => kind !== 'pd' || metrics === null)) {
       this.note(
         `there is no cluster page, because PD has no "http_addr". To get one, add an address such as "http_addr": "127.0.0.1:24170" ` +
           `beside the "addr" of PD in ${cluster.file}, then stop the cluster and start it again`,
@@ -134,8 +130,7 @@ export default class ClusterUp extends BaseCommand<typeof ClusterUp> {
     const { bin } = this.config;
     const kept = config === undefined ? 'data' : 'logs';
     await this.output.line(`cluster ready in ${formatDuration(ms)}, ${kept} in ${home}`);
-    if (config !== undefined)
-      await this.output.line(`completed file for other commands: ${config}`);
+    if (config !== undefined) await this.output.line(`completed file for other commands: ${config}`);
     await this.output.line('');
     const width = Math.max(...nodes.map(({ name }) => name.length));
     for (const { name, address } of nodes) {
@@ -153,8 +148,7 @@ export default class ClusterUp extends BaseCommand<typeof ClusterUp> {
       ?.redis?.split(':')
       .at(-1);
     if (redis !== undefined) await this.output.line(`  redis  redis-cli -p ${redis} get hello`);
-    else if (config !== undefined)
-      await this.output.line(`  redis  ${bin} redis --raft-config ${shellWord(config)}`);
+    else if (config !== undefined) await this.output.line(`  redis  ${bin} redis --raft-config ${shellWord(config)}`);
     await this.output.line(`  disk   ${bin} stats --workdir ${shellWord(nodes[0]?.workdir ?? '')}`);
     const where = this.flags.home === DEFAULT_HOME ? '' : ` --home ${shellWord(home)}`;
     const end = this.flags.detach ? `${bin} cluster stop${where}` : 'Ctrl-C';

@@ -1,5 +1,5 @@
-import { clusterFlags } from '../../cli/flags/common-flags.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
+import { clusterFlags } from '../../cli/flags/common-flags.js';
 
 export default class ClusterUpgrade extends InspectingCommand<typeof ClusterUpgrade> {
   static override summary = 'Raise the cluster version after all nodes have been upgraded.';

@@ -1,7 +1,7 @@
 import { integer } from '@oclif/core/flags';
+import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 import { configFlag, scopeFlag } from '../../cli/flags/cluster-flags.js';
 import { optionalWorkdirFlag } from '../../cli/flags/common-flags.js';
-import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 import type { Report } from '../../config/topology-parse.js';
 
 type Initialized = ({ store_id: number } | { pd_member: number }) & {
@@ -37,8 +37,7 @@ export default class ConfigCatalog extends InspectingCommand<typeof ConfigCatalo
     workdir: optionalWorkdirFlag,
   };
 
-  readonly #report: Report = (level, text) =>
-    level === 'warn' ? this.caution(text) : this.note(text);
+  readonly #report: Report = (level, text) => (level === 'warn' ? this.caution(text) : this.note(text));
 
   override run(): Promise<Initialized> {
     const { store, 'pd-member': member = 1 } = this.flags;
@@ -48,13 +47,7 @@ export default class ConfigCatalog extends InspectingCommand<typeof ConfigCatalo
   async #initMember(member: number): Promise<Initialized> {
     const { readPdConfig } = await import('../../node/pd/pd-config.js');
     const { bootstrapPd } = await import('../../node/pd/bootstrap-pd.js');
-    const place = readPdConfig(
-      this.flags.config,
-      member,
-      this.flags.scope,
-      this.flags.workdir,
-      this.#report,
-    );
+    const place = readPdConfig(this.flags.config, member, this.flags.scope, this.flags.workdir, this.#report);
     await bootstrapPd(member, place);
     await this.text(`${place.workdir} belongs to PD member ${member}`);
     return { pd_member: member, workdir: place.workdir, members: [...place.addresses.keys()] };

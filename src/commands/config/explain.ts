@@ -1,7 +1,7 @@
 import { integer } from '@oclif/core/flags';
 import { NokvError } from '../../base/errors.js';
-import { configFlag, scopeFlag } from '../../cli/flags/cluster-flags.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
+import { configFlag, scopeFlag } from '../../cli/flags/cluster-flags.js';
 
 interface Setting {
   readonly name: string;
@@ -44,11 +44,7 @@ export default class ConfigExplain extends InspectingCommand<typeof ConfigExplai
       names.find((name) => fields[name] === value && value !== undefined) ??
       names.find((name) => String(fields[name]).replaceAll('{id}', String(id)) === value) ??
       'default';
-    const setting = (
-      name: string,
-      value: string | undefined,
-      names: readonly string[],
-    ): Setting => ({
+    const setting = (name: string, value: string | undefined, names: readonly string[]): Setting => ({
       name,
       value: value ?? null,
       from: fieldOf(value, names),

@@ -1,12 +1,7 @@
 import { integer, option, string } from '@oclif/core/flags';
 import { shellWord } from '../../base/text/shell-word.js';
-import {
-  initialRegionFlags,
-  configFlag,
-  initialRegionsOf,
-  PD_COUNTS,
-} from '../../cli/flags/cluster-flags.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
+import { initialRegionFlags, configFlag, initialRegionsOf, PD_COUNTS } from '../../cli/flags/cluster-flags.js';
 import type { Topology } from '../../config/topology.js';
 
 /** The offset of PD's ports from the port of the first store. */
@@ -62,10 +57,7 @@ export default class ConfigInit extends InspectingCommand<typeof ConfigInit> {
       host,
       ports: portsFrom(port, nodes),
       workdirTemplate: './nokv-store-{id}',
-      pd:
-        pdCount > 0
-          ? { ports: portsFrom(port + PD_OFFSET, pdCount), workdirTemplate: './nokv-{name}' }
-          : undefined,
+      pd: pdCount > 0 ? { ports: portsFrom(port + PD_OFFSET, pdCount), workdirTemplate: './nokv-{name}' } : undefined,
       ...initialRegionsOf(this.flags),
     });
     writeTopology(config, topology);
@@ -87,5 +79,4 @@ export default class ConfigInit extends InspectingCommand<typeof ConfigInit> {
   }
 }
 
-const portsFrom = (first: number, count: number): number[] =>
-  Array.from({ length: count }, (_, i) => first + i);
+const portsFrom = (first: number, count: number): number[] => Array.from({ length: count }, (_, i) => first + i);

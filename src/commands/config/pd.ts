@@ -1,7 +1,7 @@
 import { integer, option } from '@oclif/core/flags';
 import { NokvError } from '../../base/errors.js';
-import { configFlag, scopeFlag } from '../../cli/flags/cluster-flags.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
+import { configFlag, scopeFlag } from '../../cli/flags/cluster-flags.js';
 
 export default class ConfigPd extends InspectingCommand<typeof ConfigPd> {
   static override summary = 'Print the addresses or workdirs of PD from a topology file.';
@@ -42,9 +42,7 @@ export default class ConfigPd extends InspectingCommand<typeof ConfigPd> {
         hint: `It has ${all.map((one) => one.id).join(', ')}`,
       });
     }
-    const values = wanted.map(
-      ({ address, workdir, http }) => ({ addr: address, workdir, http })[field],
-    );
+    const values = wanted.map(({ address, workdir, http }) => ({ addr: address, workdir, http })[field]);
     if (values.includes(undefined)) {
       throw new NokvError('NOKV_NOT_FOUND', `${config} names no ${field} of "pd" for ${scope}`, {
         hint: 'Add it to the file, or choose another --field or --scope',

@@ -1,5 +1,5 @@
-import { configFlag } from '../../cli/flags/cluster-flags.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
+import { configFlag } from '../../cli/flags/cluster-flags.js';
 import { regionBound } from '../../cli/format/region-bound.js';
 import type { TopologyRegion } from '../../config/topology.js';
 

@@ -1,5 +1,5 @@
-import { configFlag } from '../../cli/flags/cluster-flags.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
+import { configFlag } from '../../cli/flags/cluster-flags.js';
 import type { TopologyStore } from '../../config/topology.js';
 
 export default class ConfigStores extends InspectingCommand<typeof ConfigStores> {
@@ -18,11 +18,7 @@ export default class ConfigStores extends InspectingCommand<typeof ConfigStores>
     const rows = topology.stores.map((store) => [
       store.store_id,
       ...(['host', 'docker'] as const).flatMap((scope) => {
-        const {
-          address,
-          listen,
-          workdir = '-',
-        } = withWorkdirOnHost(resolveStore(topology, store, scope), scope);
+        const { address, listen, workdir = '-' } = withWorkdirOnHost(resolveStore(topology, store, scope), scope);
         return [address, listen, workdir];
       }),
     ]);

@@ -1,6 +1,6 @@
-import { configFlag } from '../../cli/flags/cluster-flags.js';
 import { formatCountOf } from '../../base/text/units.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
+import { configFlag } from '../../cli/flags/cluster-flags.js';
 import type { Report } from '../../config/topology-parse.js';
 
 export default class ConfigValidate extends InspectingCommand<typeof ConfigValidate> {
@@ -36,9 +36,7 @@ export default class ConfigValidate extends InspectingCommand<typeof ConfigValid
     ];
     // Scripts may look for "is fine", so piped output always has it.
     const verdict =
-      this.isTerminal && warnings > 0
-        ? `has ${formatCountOf(warnings, 'warning')}; it describes`
-        : 'is fine:';
+      this.isTerminal && warnings > 0 ? `has ${formatCountOf(warnings, 'warning')}; it describes` : 'is fine:';
     await this.text(`${this.flags.config} ${verdict} ${found.join(', ')}`);
     return { file: this.flags.config, stores, regions, pd };
   }

@@ -5,11 +5,7 @@ import { definedCollectionFlag } from '../../cli/flags/app-flags.js';
 import { targetFlags } from '../../cli/flags/common-flags.js';
 import { right, type Row } from '../../cli/format/table.js';
 import type { IndexCheck } from '../../indexes/types.js';
-import {
-  type CollectionPath,
-  formatPath,
-  prefixOfPath,
-} from '../../transfer/app-data/collections.js';
+import { type CollectionPath, formatPath, prefixOfPath } from '../../transfer/app-data/collections.js';
 import { openCollections, type OpenedCollection } from '../../transfer/app-data/index-rows.js';
 import { openRowsToRead } from '../../transfer/rows/open-rows.js';
 
@@ -22,10 +18,7 @@ interface CheckedCollection {
   indexes: readonly IndexCheck[];
 }
 
-const COLUMNS = [
-  ...['COLLECTION', 'INDEX', 'STATE'],
-  ...['ROWS', 'ENTRIES', 'MISSING', 'EXTRA'].map(right),
-];
+const COLUMNS = [...['COLLECTION', 'INDEX', 'STATE'], ...['ROWS', 'ENTRIES', 'MISSING', 'EXTRA'].map(right)];
 
 export default class IndexCheckCommand extends InspectingCommand<typeof IndexCheckCommand> {
   static override summary = 'Compare the indexes of defined collections with their rows.';
@@ -44,8 +37,9 @@ export default class IndexCheckCommand extends InspectingCommand<typeof IndexChe
     const collections: CheckedCollection[] = [];
     const store = await openRowsToRead(this.flags, this.watchedSignal);
     try {
-      for (const opened of await openCollections(store, this.flags.collection))
+      for (const opened of await openCollections(store, this.flags.collection)) {
         collections.push(await this.#check(opened));
+      }
     } finally {
       await store.close();
     }
@@ -53,8 +47,9 @@ export default class IndexCheckCommand extends InspectingCommand<typeof IndexChe
     if (rows.length === 0 && this.isTerminal) await this.text('There are no defined collections.');
     else await this.table(COLUMNS, rows);
     await this.output.flush();
-    for (const { collection, stray_rows: strays } of collections)
+    for (const { collection, stray_rows: strays } of collections) {
       if (strays > 0) this.caution(strayText(collection, strays));
+    }
     const failed = collections.filter(({ consistent }) => !consistent);
     if (failed.length > 0) this.failWith(inconsistency(failed));
     return { collections };
@@ -64,8 +59,7 @@ export default class IndexCheckCommand extends InspectingCommand<typeof IndexChe
     const format = (count: number): string => formatCountOf(count, 'row');
     const { isConsistent, rows, strayRows, indexes } = await this.withProgress(
       { label: `Checking ${formatPath(path)}`, format },
-      (update) =>
-        collection.check({ signal: this.signal, onProgress: (done) => update(done.rows) }),
+      (update) => collection.check({ signal: this.signal, onProgress: (done) => update(done.rows) }),
     );
     return { collection: path, consistent: isConsistent, rows, stray_rows: strayRows, indexes };
   }

@@ -1,7 +1,7 @@
 import { string } from '@oclif/core/args';
-import { unlessAborted } from '../../base/time/aborted.js';
 import { NokvError } from '../../base/errors.js';
 import { harmlessCell } from '../../base/text/harmless-text.js';
+import { unlessAborted } from '../../base/time/aborted.js';
 import { BaseCommand } from '../../cli/command/base-command.js';
 import { definedCollectionFlag } from '../../cli/flags/app-flags.js';
 import { optionsFlag, targetFlags } from '../../cli/flags/common-flags.js';

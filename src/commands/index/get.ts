@@ -63,10 +63,7 @@ export default class IndexGet extends ListingCommand<typeof IndexGet> {
       const collection = await openCollection(store, this.flags.collection);
       const flags = await withDefinition(store, this.flags);
       const codec = await openRowCodec(flags);
-      const { fields, pages } = await queryIndex(
-        collection,
-        search ? { ...query, limit: Infinity } : query,
-      );
+      const { fields, pages } = await queryIndex(collection, search ? { ...query, limit: Infinity } : query);
       const isKeyOnly = flags['keys-only'];
       const found = searchStored(codec, pages, { limit: query.limit, keysOnly: isKeyOnly }, search);
       const rows = await this.printRows(found, {

@@ -1,7 +1,7 @@
 import { string } from '@oclif/core/args';
 import { NokvError } from '../../base/errors.js';
-import { formatCountOf } from '../../base/text/units.js';
 import { harmlessCell } from '../../base/text/harmless-text.js';
+import { formatCountOf } from '../../base/text/units.js';
 import { BaseCommand } from '../../cli/command/base-command.js';
 import { definedCollectionFlag } from '../../cli/flags/app-flags.js';
 import { optionsFlag, targetFlags } from '../../cli/flags/common-flags.js';
@@ -38,8 +38,7 @@ export default class IndexRebuild extends BaseCommand<typeof IndexRebuild> {
     const store = await openRowsToWrite(flags, flags.options, { createIfMissing: false });
     try {
       const rows = await openCollection(store, flags.collection);
-      const names =
-        args.index === undefined ? (await rows.indexes()).map(({ name }) => name) : [args.index];
+      const names = args.index === undefined ? (await rows.indexes()).map(({ name }) => name) : [args.index];
       if (names.length === 0) this.note('the collection has no indexes');
       const indexes: RebuiltIndex[] = [];
       const refusals: NokvError[] = [];

@@ -1,6 +1,6 @@
 import { formatBytes, formatCountOf } from '../../base/text/units.js';
-import { workdirFlag } from '../../cli/flags/common-flags.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
+import { workdirFlag } from '../../cli/flags/common-flags.js';
 import { verdictOf } from '../../cli/reports/findings-text.js';
 import { checkManifest } from '../../diagnose/inspect/workdir.js';
 

@@ -1,8 +1,8 @@
 import { integer } from '@oclif/core/flags';
 import { formatTime } from '../../base/text/time-text.js';
 import { formatBytes } from '../../base/text/units.js';
-import { keyFormatFlag, workdirFlag } from '../../cli/flags/common-flags.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
+import { keyFormatFlag, workdirFlag } from '../../cli/flags/common-flags.js';
 import { formatRange } from '../../cli/format/key-format.js';
 import { dumpManifest } from '../../diagnose/inspect/workdir.js';
 
@@ -67,10 +67,8 @@ export default class ManifestDump extends InspectingCommand<typeof ManifestDump>
     }
     for (const id of edit.add_wals) yield `+ log ${id}`;
     for (const log of edit.seal_wals) yield `sealed log ${log.file_number} at ${log.bytes}`;
-    for (const log of edit.add_value_logs)
-      yield `+ value log ${log.file_number} bucket ${log.bucket}`;
-    for (const log of edit.seal_value_logs)
-      yield `sealed value log ${log.file_number} at ${log.bytes}`;
+    for (const log of edit.add_value_logs) yield `+ value log ${log.file_number} bucket ${log.bucket}`;
+    for (const log of edit.seal_value_logs) yield `sealed value log ${log.file_number} at ${log.bytes}`;
     for (const log of edit.discards) yield `garbage in value log ${log.file_number}: ${log.bytes}`;
     for (const id of edit.remove_value_logs) yield `- value log ${id}`;
     if (edit.is_clean_close) yield 'closed cleanly';

@@ -1,5 +1,5 @@
-import { workdirFlag } from '../../cli/flags/common-flags.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
+import { workdirFlag } from '../../cli/flags/common-flags.js';
 import { lacksManifest } from '../../cli/reports/findings-text.js';
 import { manifestLines, manifestSections } from '../../cli/reports/manifest-text.js';
 import { readManifestAndLevels } from '../../diagnose/inspect/level-spans.js';
@@ -20,9 +20,11 @@ export default class Manifest extends InspectingCommand<typeof Manifest> {
 
   override async run(): Promise<Report> {
     const { report, spans } = readManifestAndLevels(this.flags.workdir);
-    if (!this.isTerminal) await this.sections([manifestLines(report)]);
-    else if (!lacksManifest(report.findings))
+    if (!this.isTerminal) {
+      await this.sections([manifestLines(report)]);
+    } else if (!lacksManifest(report.findings)) {
       await this.sections(manifestSections(report, spans, { manifestName, valueLogName, walName }));
+    }
     await this.showFindings(report.findings);
     return report;
   }

@@ -1,9 +1,5 @@
 import { string } from '@oclif/core/flags';
-import {
-  continuation,
-  type CopyDisplay,
-  CopyingCommand,
-} from '../../cli/command/copying-command.js';
+import { continuation, type CopyDisplay, CopyingCommand } from '../../cli/command/copying-command.js';
 import { copyWaitFlag } from '../../cli/flags/common-flags.js';
 import { replicaChangeFlags } from '../../cli/flags/migrate-flags.js';
 import type { ExpandedTarget, TargetOutcome } from '../../migrate/replicas.js';

@@ -1,6 +1,6 @@
 import { NokvError } from '../../base/errors.js';
-import { workdirFlag } from '../../cli/flags/common-flags.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
+import { workdirFlag } from '../../cli/flags/common-flags.js';
 import { toggle } from '../../cli/flags/flag-builders.js';
 import type { Finding } from '../../engine/inspect/findings.js';
 import type { Plan } from '../../migrate/plan.js';
@@ -25,7 +25,8 @@ export default class MigratePlan extends InspectingCommand<typeof MigratePlan> {
 
   override async run(): Promise<object> {
     let plan = await this.#plan();
-    // Check the data only if the plan has no blockers. A running writer, for example, would change the files during the check.
+    // Check the data only if the plan has no blockers. A running writer, for example, would change the files during the
+    // check.
     if (this.flags.full && plan.eligible) plan = await this.#plan(await this.#check());
     await this.text(`Workdir   ${plan.workdir}`);
     await this.text(`Mode      ${plan.mode}`);

@@ -18,9 +18,7 @@ export default class MigrateRemovePeer extends InspectingCommand<typeof MigrateR
     const { flags } = this;
     const { cluster, region, store, peer, wait: waitMs } = flags;
     const removed = await removeReplica({ ...flags, waitMs }, { store, peer });
-    await this.text(
-      `store ${removed.store} is out; members are stores ${removed.voters.join(', ')}`,
-    );
+    await this.text(`store ${removed.store} is out; members are stores ${removed.voters.join(', ')}`);
     return {
       leader_addr: cluster,
       region_id: region,

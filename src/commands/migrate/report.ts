@@ -1,5 +1,5 @@
-import { workdirFlag } from '../../cli/flags/common-flags.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
+import { workdirFlag } from '../../cli/flags/common-flags.js';
 import { statusFlags } from '../../cli/flags/migrate-flags.js';
 import type { MigrationReport } from '../../migrate/status.js';
 
@@ -24,9 +24,7 @@ export default class MigrateReport extends InspectingCommand<typeof MigrateRepor
     const yesNo = (holds: boolean): string => (holds ? 'yes' : 'no');
     await this.text(`Workdir  ${report.workdir}`);
     await this.text(`Stage    ${report.stage}: ${report.summary}`);
-    await this.text(
-      `Ready    init ${yesNo(report.ready_for_init)}, serve ${yesNo(report.ready_for_serve)}`,
-    );
+    await this.text(`Ready    init ${yesNo(report.ready_for_init)}, serve ${yesNo(report.ready_for_serve)}`);
     for (const blocker of plan?.blockers ?? []) await this.text(`Blocker  ${blocker}`);
     for (const warning of [...(plan?.warnings ?? []), ...status.warnings]) {
       await this.text(`Warning  ${warning}`);

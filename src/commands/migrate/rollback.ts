@@ -1,6 +1,6 @@
+import { formatDuration } from '../../base/text/units.js';
 import { BaseCommand } from '../../cli/command/base-command.js';
 import { workdirFlag } from '../../cli/flags/common-flags.js';
-import { formatDuration } from '../../base/text/units.js';
 
 export default class MigrateRollback extends BaseCommand<typeof MigrateRollback> {
   static override summary = 'Turn a migrated workdir back into an embedded database.';

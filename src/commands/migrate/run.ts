@@ -1,11 +1,11 @@
 import { integer, option, string } from '@oclif/core/flags';
 import { NokvError } from '../../base/errors.js';
-import { shellWord } from '../../base/text/shell-word.js';
-import { type CopyDisplay, CopyingCommand } from '../../cli/command/copying-command.js';
 import { accessArguments, type AccessFlags } from '../../base/text/access-arguments.js';
+import { shellWord } from '../../base/text/shell-word.js';
+import { formatDuration } from '../../base/text/units.js';
+import { type CopyDisplay, CopyingCommand } from '../../cli/command/copying-command.js';
 import { homeFlag, PD_COUNTS } from '../../cli/flags/cluster-flags.js';
 import { copyWaitFlag, workdirFlag } from '../../cli/flags/common-flags.js';
-import { formatDuration } from '../../base/text/units.js';
 import { inGroup, toggle } from '../../cli/flags/flag-builders.js';
 import { credentialFlags, recoverFlag } from '../../cli/flags/migrate-flags.js';
 import type { Migrated, RunOptions } from '../../migrate/run.js';
@@ -68,8 +68,7 @@ export default class MigrateRun extends CopyingCommand<typeof MigrateRun> {
         dependsOn: ['nodes'],
       }),
       addr: string({
-        description:
-          'address on which this machine serves the workdir, which other nodes also connect to',
+        description: 'address on which this machine serves the workdir, which other nodes also connect to',
         env: 'NOKV_LISTEN_ADDR',
         helpValue: 'HOST:PORT',
         default: '127.0.0.1:20160',
@@ -108,8 +107,7 @@ export default class MigrateRun extends CopyingCommand<typeof MigrateRun> {
       );
       const [first] = migrated.stores;
       const place = `--workdir ${shellWord(migrated.workdir)} --store ${first?.store_id} --addr ${flags.addr}`;
-      const pd =
-        options.pdNodes === undefined ? '' : ` --pd ${shellWord(options.pdNodes.join(','))}`;
+      const pd = options.pdNodes === undefined ? '' : ` --pd ${shellWord(options.pdNodes.join(','))}`;
       const open = flags['let-everybody-in'] ? ' --let-everybody-in' : '';
       const keyFile = flags['encryption-key-file'];
       const key = keyFile === undefined ? '' : ` --encryption-key-file ${shellWord(keyFile)}`;
@@ -148,30 +146,28 @@ export default class MigrateRun extends CopyingCommand<typeof MigrateRun> {
     return this.whileCopying('Migrating', work, leftBehind, () => begun.length > 0);
   }
 
-  /** Describes the state after an interruption. The first step converts the workdir, and the second one starts to serve it. */
+  /**
+   * Describes the state after an interruption. The first step converts the workdir, and the second one starts to serve
+   * it.
+   */
   #leftBehind(begun: readonly string[], done: readonly string[]): string {
     const again = 'Run the same command again to continue';
     if (begun.length === 0) return `This run has not changed the workdir. ${again}.`;
     const { bin } = this.config;
     const { nodes, home, workdir } = this.flags;
-    const finished =
-      done.length === 0
-        ? 'The conversion of the workdir is incomplete.'
-        : `Done: ${done.join('; ')}.`;
-    if (begun.length === 1)
+    const finished = done.length === 0 ? 'The conversion of the workdir is incomplete.' : `Done: ${done.join('; ')}.`;
+    if (begun.length === 1) {
       return `${finished} ${again}, or undo it: ${bin} migrate rollback --workdir ${shellWord(workdir)}`;
-    if (nodes !== undefined)
+    }
+    if (nodes !== undefined) {
       return `${finished} The workdir is no longer served, so an unfinished copy will start over. ${again}.`;
+    }
     const stop = `${bin} cluster stop --home ${shellWord(home)}`;
     return `${finished} The nodes keep running, and finish a copy that has begun. ${again}, or stop them: ${stop}`;
   }
 
   /** Prints the result and keeps serving until SIGINT or SIGTERM. */
-  async #serveUntilSignal(
-    migrated: Migrated,
-    start: string,
-    stop: () => Promise<void>,
-  ): Promise<undefined> {
+  async #serveUntilSignal(migrated: Migrated, start: string, stop: () => Promise<void>): Promise<undefined> {
     this.reloadOnHangup();
     await this.#show(migrated, start, 'Ctrl-C');
     if (this.jsonEnabled()) await this.jsonLine({ event: 'ready', ...migrated });
@@ -191,18 +187,16 @@ export default class MigrateRun extends CopyingCommand<typeof MigrateRun> {
       await this.output.line(`${formatDuration(ms).padStart(8)}  ${step}`);
     }
     await this.output.line('');
-    for (const { store_id: store, addr } of stores)
-      await this.output.line(`  store ${store}  ${addr}`);
-    for (const { store_id: store, reason } of missing)
+    for (const { store_id: store, addr } of stores) await this.output.line(`  store ${store}  ${addr}`);
+    for (const { store_id: store, reason } of missing) {
       await this.output.line(`  store ${store}  has no copy: ${reason}`);
+    }
     const [first] = stores;
     await this.output.line('');
     await this.output.line(
       `  connect  import { connect } from 'nokv/client'; await connect('${first?.addr}'${connectOptions(this.flags)})`,
     );
-    await this.output.line(
-      `  look     ${bin} regions --cluster ${first?.addr}${accessArguments(this.flags)}`,
-    );
+    await this.output.line(`  look     ${bin} regions --cluster ${first?.addr}${accessArguments(this.flags)}`);
     await this.output.line(`  start    ${start}`);
     await this.output.line(`  stop     ${end}`);
   }
@@ -210,10 +204,11 @@ export default class MigrateRun extends CopyingCommand<typeof MigrateRun> {
 
 const STOP_MS = 10_000;
 
-const listOf = (text: string | undefined): string[] | undefined =>
-  text?.split(',').map((one) => one.trim());
+const listOf = (text: string | undefined): string[] | undefined => text?.split(',').map((one) => one.trim());
 
-/** The nodes of a local cluster run without a secret, so the migration would fail after it has converted the workdir. */
+/**
+ * The nodes of a local cluster run without a secret, so the migration would fail after it has converted the workdir.
+ */
 function refuseSecret(flags: AccessFlags & { readonly secret: string | undefined }): void {
   if ((flags.secret ?? flags['secret-file']) === undefined) return;
   throw new NokvError('NOKV_INVALID', 'Cannot use a secret for a cluster on this machine', {

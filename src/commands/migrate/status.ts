@@ -1,5 +1,5 @@
-import { workdirFlag } from '../../cli/flags/common-flags.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
+import { workdirFlag } from '../../cli/flags/common-flags.js';
 import { statusFlags } from '../../cli/flags/migrate-flags.js';
 import type { MigrationStatus } from '../../migrate/status.js';
 
@@ -48,9 +48,7 @@ function statusLines(status: MigrationStatus): string[] {
     lines.push(
       [
         'Runtime',
-        process.stdout.isTTY
-          ? `${addr} ${role}`
-          : `${addr} known=${known} hosted=${hosted} leader=${leader}`,
+        process.stdout.isTTY ? `${addr} ${role}` : `${addr} known=${known} hosted=${hosted} leader=${leader}`,
       ],
       ['Leader', `store ${runtime.leader_store_id}`],
       ['Peers', members.join(', ')],

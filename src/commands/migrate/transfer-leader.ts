@@ -15,9 +15,7 @@ export default class MigrateTransferLeader extends InspectingCommand<typeof Migr
     const { flags } = this;
     const { cluster, region, store, peer, wait: waitMs } = flags;
     const { from, to } = await transferLeadership({ ...flags, waitMs }, { store, peer });
-    await this.text(
-      `store ${to} leads region ${region}${from === to ? ' already' : `, not store ${from}`}`,
-    );
+    await this.text(`store ${to} leads region ${region}${from === to ? ' already' : `, not store ${from}`}`);
     return { leader_addr: cluster, region_id: region, from_store_id: from, leader_store_id: to };
   }
 }

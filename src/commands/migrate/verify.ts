@@ -1,7 +1,7 @@
-import { hiddenFlags } from '../../cli/flags/flag-builders.js';
-import { DigestCommand } from '../regions/verify.js';
 import { clusterFlags, optionalWorkdirFlag } from '../../cli/flags/common-flags.js';
+import { hiddenFlags } from '../../cli/flags/flag-builders.js';
 import { digestTimeFlag } from '../../cli/flags/time-flag.js';
+import { DigestCommand } from '../regions/verify.js';
 
 export default class MigrateVerify extends DigestCommand<typeof MigrateVerify> {
   static override summary = 'Print a digest of all live rows of a workdir.';

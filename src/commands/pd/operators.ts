@@ -1,6 +1,6 @@
-import { clusterFlags } from '../../cli/flags/common-flags.js';
 import { formatDuration } from '../../base/text/units.js';
 import { CopyingCommand } from '../../cli/command/copying-command.js';
+import { clusterFlags } from '../../cli/flags/common-flags.js';
 import type { ReportedOperator } from '../../rpc/messages/pd.js';
 
 export default class PdOperators extends CopyingCommand<typeof PdOperators> {
@@ -19,8 +19,9 @@ export default class PdOperators extends CopyingCommand<typeof PdOperators> {
     const { ClusterAdmin } = await import('../../client/admin/cluster-admin.js');
     const { copyOf, snapshotJson } = await import('../../diagnose/snapshot-report.js');
     const { operators, snapshots = [] } = await ClusterAdmin.fromFlags(this.flags).stores();
-    if (operators.length === 0) await this.text('nothing to do');
-    else {
+    if (operators.length === 0) {
+      await this.text('nothing to do');
+    } else {
       await this.table(
         ['STATE', 'WHAT', 'REGION', 'FROM', 'TO', 'TOOK', 'WHY'],
         operators.map((operator) => [

@@ -1,6 +1,6 @@
 import { integer } from '@oclif/core/flags';
-import { workdirFlag } from '../../cli/flags/common-flags.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
+import { workdirFlag } from '../../cli/flags/common-flags.js';
 import type { DumpedPart } from '../../diagnose/inspect/raft-dump.js';
 
 export default class RaftDump extends InspectingCommand<typeof RaftDump> {
@@ -25,10 +25,9 @@ export default class RaftDump extends InspectingCommand<typeof RaftDump> {
     const { dumpRaftLog } = await import('../../diagnose/inspect/raft-dump.js');
     const { workdir, limit } = this.flags;
     const all = await dumpRaftLog(workdir);
-    if (all.length === 0)
-      await this.explainEmpty(
-        `There is no Raft record in ${workdir}. Only a cluster node has a Raft log.`,
-      );
+    if (all.length === 0) {
+      await this.explainEmpty(`There is no Raft record in ${workdir}. Only a cluster node has a Raft log.`);
+    }
     const records = all.slice(0, limit);
     for (const record of records) {
       this.signal.throwIfAborted();
@@ -47,9 +46,7 @@ function textOf(part: DumpedPart): string {
   if (part.term !== null) words.push(`term ${part.term}`, `committed ${String(part.committed)}`);
   if (part.begins_behind !== null) words.push(`begins behind ${part.begins_behind}`);
   if (part.first_index !== null) {
-    words.push(
-      `entries ${part.first_index} to ${String(part.last_index)}, ${part.entry_bytes} bytes`,
-    );
+    words.push(`entries ${part.first_index} to ${String(part.last_index)}, ${part.entry_bytes} bytes`);
   }
   return words.join(' ');
 }

@@ -1,11 +1,11 @@
 import { string as stringArgument } from '@oclif/core/args';
-import { toggle } from '../../cli/flags/flag-builders.js';
-import type { RecoveryReport } from '../../client/admin/recover/apply.js';
 import { NokvError } from '../../base/errors.js';
+import { formatCountOf } from '../../base/text/units.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 import { clusterFlags, durationFlag } from '../../cli/flags/common-flags.js';
+import { toggle } from '../../cli/flags/flag-builders.js';
 import { markReporter } from '../../cli/reports/marked-indexes.js';
-import { formatCountOf } from '../../base/text/units.js';
+import type { RecoveryReport } from '../../client/admin/recover/apply.js';
 
 const REGION_COLUMNS = ['START', 'END', 'REGION', 'REBUILT FROM'];
 const TRANSACTION_COLUMNS = ['TRANSACTION', 'PRIMARY KEY', 'OUTCOME'];
@@ -49,8 +49,7 @@ export default class RecoverApply extends InspectingCommand<typeof RecoverApply>
     const { flags, args, signal } = this;
     const plan = readPlanFile(args.file);
     if (!flags.yes) {
-      const message =
-        'Cannot recover without --yes: a recovery bans stores for good, and can lose acknowledged writes';
+      const message = 'Cannot recover without --yes: a recovery bans stores for good, and can lose acknowledged writes';
       throw new NokvError('NOKV_INVALID', message, {
         hint: 'Read what "nokv recover plan" has printed, then add --yes',
       });
@@ -84,17 +83,9 @@ export default class RecoverApply extends InspectingCommand<typeof RecoverApply>
     };
   }
 
-  async #show(
-    { bannedStores, regions, transactions }: RecoveryReport,
-    mayHaveLost: boolean,
-  ): Promise<void> {
+  async #show({ bannedStores, regions, transactions }: RecoveryReport, mayHaveLost: boolean): Promise<void> {
     const regionRows = regions.map(({ start, end, regionId, storeId, isEmpty }) => {
-      return [
-        start ?? '(start)',
-        end ?? '(end)',
-        String(regionId),
-        isEmpty ? 'nothing' : `store ${storeId}`,
-      ];
+      return [start ?? '(start)', end ?? '(end)', String(regionId), isEmpty ? 'nothing' : `store ${storeId}`];
     });
     if (regions.length > 0) await this.table(REGION_COLUMNS, regionRows);
     const transactionRows = transactions.map(({ startTs, primaryKey, commitTs }) => {
@@ -105,11 +96,12 @@ export default class RecoverApply extends InspectingCommand<typeof RecoverApply>
       `Rebuilt ${formatCountOf(regions.length, 'region')}. Every key has a region with a leader.`,
       0,
     );
-    if (mayHaveLost)
+    if (mayHaveLost) {
       await this.paragraph(
         'Transactions from the time of the loss may lack some of their keys, whether they are listed or not.',
         0,
       );
+    }
     await this.paragraph(
       `Banned stores: ${bannedStores.join(', ')}. Move their workdirs aside before those machines run again.`,
       0,

@@ -1,22 +1,19 @@
 import { parse, resolve } from 'node:path';
 import { custom, string } from '@oclif/core/flags';
-import { shellWord } from '../../base/text/shell-word.js';
 import { accessArguments } from '../../base/text/access-arguments.js';
+import { shellWord } from '../../base/text/shell-word.js';
 import { formatTime } from '../../base/text/time-text.js';
-import { toggle } from '../../cli/flags/flag-builders.js';
-import type { PlannedRange, RecoveryPlan } from '../../client/admin/recover/plan.js';
+import { formatCountOf } from '../../base/text/units.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 import { clusterFlags } from '../../cli/flags/common-flags.js';
-import { formatCountOf } from '../../base/text/units.js';
+import { toggle } from '../../cli/flags/flag-builders.js';
+import type { PlannedRange, RecoveryPlan } from '../../client/admin/recover/plan.js';
 
 const storeIdsFlag = custom<readonly number[]>({
   helpValue: 'IDS',
   parse: (text) => {
-    if (/^ *[1-9]\d{0,11}( *, *[1-9]\d{0,11})* *$/.test(text))
-      return Promise.resolve(text.split(',').map(Number));
-    return Promise.reject(
-      new Error('Expected store ids that are separated by commas, such as 2,3'),
-    );
+    if (/^ *[1-9]\d{0,11}( *, *[1-9]\d{0,11})* *$/.test(text)) return Promise.resolve(text.split(',').map(Number));
+    return Promise.reject(new Error('Expected store ids that are separated by commas, such as 2,3'));
   },
 });
 
@@ -54,9 +51,7 @@ export default class RecoverPlan extends InspectingCommand<typeof RecoverPlan> {
     const { writePlanFile } = await import('../../client/admin/recover/recover-at.js');
     const { flags, signal } = this;
     const options = { signal, allowUnknownStores: flags['allow-unknown-stores'] };
-    const plan = await this.keepAlive(
-      writePlanFile(flags, flags['lost-stores'], parse(resolve(flags.out)), options),
-    );
+    const plan = await this.keepAlive(writePlanFile(flags, flags['lost-stores'], parse(resolve(flags.out)), options));
     await this.#show(plan);
     return {
       file: flags.out,
@@ -69,9 +64,9 @@ export default class RecoverPlan extends InspectingCommand<typeof RecoverPlan> {
 
   async #show({ ranges, lostStores, clusterVersion }: RecoveryPlan): Promise<void> {
     const empty = ranges.filter(({ source }) => source === null).length;
-    if (ranges.length === 0)
+    if (ranges.length === 0) {
       await this.text('Every region still has its majority, so no write is lost.');
-    else {
+    } else {
       await this.table(COLUMNS, ranges.map(rangeRow));
       await this.text('');
       await this.paragraph(
@@ -93,15 +88,13 @@ export default class RecoverPlan extends InspectingCommand<typeof RecoverPlan> {
         0,
       );
     }
-    if (clusterVersion === 1)
+    if (clusterVersion === 1) {
       await this.paragraph(
         'The recovery raises the cluster version to 2, after which no node can go back to an older release.',
         0,
       );
-    await this.paragraph(
-      `The recovery bans these stores for good: ${lostStores.join(', ')}. To carry it out:`,
-      0,
-    );
+    }
+    await this.paragraph(`The recovery bans these stores for good: ${lostStores.join(', ')}. To carry it out:`, 0);
     const more = (empty > 0 ? ' --allow-empty-ranges' : '') + accessArguments(this.flags);
     const cluster = shellWord(this.flags.cluster ?? 'ADDRESSES');
     await this.text(
@@ -115,12 +108,7 @@ function rangeRow({ start, end, source }: PlannedRange): readonly string[] {
   if (source === null) return [...bounds, '-', 'none', 'all rows'];
   const { regionId, storeId, lastWriteMs, isCorrupt } = source;
   const writes = lastWriteMs === 0 ? 'all writes' : `writes after ${formatTime(lastWriteMs)}`;
-  return [
-    ...bounds,
-    String(regionId),
-    `store ${storeId}`,
-    isCorrupt ? `${writes}, and corrupt rows` : writes,
-  ];
+  return [...bounds, String(regionId), `store ${storeId}`, isCorrupt ? `${writes}, and corrupt rows` : writes];
 }
 
 function rangeJson({ start, end, source }: PlannedRange): object {

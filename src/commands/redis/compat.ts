@@ -3,16 +3,12 @@ import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 
 export default class RedisCompat extends InspectingCommand<typeof RedisCompat> {
   static override summary = 'List the commands of Redis 7 and their support status.';
-  static override examples = [
-    '<%= config.bin %> redis compat',
-    '<%= config.bin %> redis compat --json',
-  ];
+  static override examples = ['<%= config.bin %> redis compat', '<%= config.bin %> redis compat --json'];
 
   override async run(): Promise<object> {
     const { redisCompatibility } = await import('../../node/redis/redis-node.js');
     const commands = redisCompatibility();
-    const count = (support: string): number =>
-      commands.filter((command) => command.support === support).length;
+    const count = (support: string): number => commands.filter((command) => command.support === support).length;
     await this.table(
       ['COMMAND', 'GROUP', 'SUPPORT', 'NOTE'],
       commands.map(({ name, group, support, note }) => [name, group, support, note]),

@@ -5,12 +5,13 @@ import { string as stringArgument } from '@oclif/core/args';
 import { string } from '@oclif/core/flags';
 import { NokvError } from '../../base/errors.js';
 import { readableKey } from '../../base/text/escaped-text.js';
+import { formatBytes, formatCount, formatCountOf, formatDuration } from '../../base/text/units.js';
 import { BaseCommand } from '../../cli/command/base-command.js';
 import { amongFilesFlag, optionsFlag, targetFlags } from '../../cli/flags/common-flags.js';
-import { formatBytes, formatCount, formatCountOf, formatDuration } from '../../base/text/units.js';
 import { inGroup, toggle } from '../../cli/flags/flag-builders.js';
 import { openSource } from '../../cli/io/source.js';
 import { StoredSource } from '../../cli/io/stored-source.js';
+import type { RedisStore } from '../../node/redis/redis-store.js';
 import { type AofFiles, isBaseName } from '../../transfer/redis-import/aof-files.js';
 import {
   type Survey,
@@ -19,14 +20,8 @@ import {
   surveyRdb,
   writeRdb,
 } from '../../transfer/redis-import/import-rdb.js';
-import {
-  aofFilesOf,
-  downloadFrom,
-  openTarget,
-  replayFiles,
-} from '../../transfer/redis-import/open-import.js';
+import { aofFilesOf, downloadFrom, openTarget, replayFiles } from '../../transfer/redis-import/open-import.js';
 import { parseRedisUrl, type RedisUrl } from '../../transfer/redis-import/redis-url.js';
-import type { RedisStore } from '../../node/redis/redis-store.js';
 
 /** The maximum number of skipped items to report. The rest are counted. */
 const NAMED_MAX = 10;
@@ -54,8 +49,7 @@ interface ImportSummary {
 }
 
 export default class RedisImport extends BaseCommand<typeof RedisImport> {
-  static override summary =
-    'Import the data of an RDB file, an AOF directory or a running Redis server.';
+  static override summary = 'Import the data of an RDB file, an AOF directory or a running Redis server.';
   static override description =
     'The command copies all types, databases, expiry times and function libraries, and replaces existing keys. It checks the whole ' +
     'source before the first write. Each key is written atomically, so you can rerun an interrupted import. A missing ' +
@@ -81,8 +75,7 @@ export default class RedisImport extends BaseCommand<typeof RedisImport> {
       env: 'NOKV_KEEP_EXISTING',
     }),
     'skip-unsupported': toggle({
-      description:
-        'skip and count keys and AOF commands that NoKV cannot store, such as module types',
+      description: 'skip and count keys and AOF commands that NoKV cannot store, such as module types',
       env: 'NOKV_SKIP_UNSUPPORTED',
     }),
     ...inGroup('SOURCE', {
@@ -98,8 +91,7 @@ export default class RedisImport extends BaseCommand<typeof RedisImport> {
         noCacheDefault: true,
       }),
       'source-tls-ca': string({
-        description:
-          'CA certificate to verify the source server, PEM (default: the CAs that Node trusts)',
+        description: 'CA certificate to verify the source server, PEM (default: the CAs that Node trusts)',
         env: 'NOKV_SOURCE_TLS_CA',
         helpValue: 'FILE',
       }),
@@ -138,8 +130,8 @@ export default class RedisImport extends BaseCommand<typeof RedisImport> {
 
   async #import(url: RedisUrl | undefined): Promise<Omit<ImportSummary, 'elapsed_ms'>> {
     const { flags, signal } = this;
-    // For a server, open the target first, so that the server creates no snapshot for a locked target. For a file, open the
-    // target last, so that an invalid file creates no workdir.
+    // For a server, open the target first, so that the server creates no snapshot for a locked target. For a file, open
+    // the target last, so that an invalid file creates no workdir.
     if (url !== undefined) this.#target = await openTarget(flags);
     const source = await (url === undefined ? this.#openPath() : this.#download(url));
     const pass = { onlyDb: url?.db, signal };
@@ -241,13 +233,8 @@ export default class RedisImport extends BaseCommand<typeof RedisImport> {
   }
 
   async #openFile(): Promise<StoredSource> {
-    const { name, chunks, bytes, close } = await openSource(
-      'import',
-      this.args.source,
-      this.signal,
-    );
-    const stored =
-      bytes === undefined ? this.#copy(name, chunks, bytes) : this.#keep(StoredSource.ofFile(name));
+    const { name, chunks, bytes, close } = await openSource('import', this.args.source, this.signal);
+    const stored = bytes === undefined ? this.#copy(name, chunks, bytes) : this.#keep(StoredSource.ofFile(name));
     return stored.finally(close);
   }
 
@@ -255,22 +242,13 @@ export default class RedisImport extends BaseCommand<typeof RedisImport> {
     const { flags, signal } = this;
     const onNote = (text: string): void => this.note(text);
     if (url.db !== undefined) onNote(`only database ${url.db} is imported, as the URL says`);
-    return downloadFrom(
-      url,
-      flags,
-      { isScan: flags.scan, signal, onNote },
-      ({ method, chunks, bytes }) => {
-        this.#method = method;
-        return this.#copy(url.name, chunks, bytes);
-      },
-    );
+    return downloadFrom(url, flags, { isScan: flags.scan, signal, onNote }, ({ method, chunks, bytes }) => {
+      this.#method = method;
+      return this.#copy(url.name, chunks, bytes);
+    });
   }
 
-  #copy(
-    name: string,
-    chunks: AsyncIterable<Uint8Array>,
-    bytes: number | undefined,
-  ): Promise<StoredSource> {
+  #copy(name: string, chunks: AsyncIterable<Uint8Array>, bytes: number | undefined): Promise<StoredSource> {
     return this.#runPhase('Receiving', bytes, (onProgress) =>
       this.#keep(StoredSource.copyOf(name, chunks, onProgress)),
     );
@@ -314,25 +292,18 @@ export default class RedisImport extends BaseCommand<typeof RedisImport> {
 function summaryText(summary: ImportSummary): string {
   const { keys, bytes, elapsed_ms } = summary;
   const rate = formatCount(Math.round((1000 * keys) / Math.max(elapsed_ms, 1)));
-  const parts = [
-    formatCountOf(keys, 'key'),
-    formatBytes(bytes),
-    formatDuration(elapsed_ms),
-    `${rate} keys/s`,
-  ];
+  const parts = [formatCountOf(keys, 'key'), formatBytes(bytes), formatDuration(elapsed_ms), `${rate} keys/s`];
   const add = (count: number, noun: string, fate: string): void => {
     if (count > 0) parts.push(`${formatCountOf(count, noun)} ${fate}`);
   };
-  const otherFate =
-    summary.method === 'aof' ? 'of the AOF left out' : 'of functions or modules left out';
+  const otherFate = summary.method === 'aof' ? 'of the AOF left out' : 'of functions or modules left out';
   add(summary.replaced_keys, 'existing key', 'replaced');
   add(summary.kept_keys, 'existing key', 'kept');
   add(summary.expired_keys, 'expired key', 'left out');
   add(summary.unsupported_keys, 'unsupported key', 'left out');
   add(summary.other_left_out, 'record', otherFate);
-  if (summary.libraries > 0)
-    parts.push(
-      `${formatCount(summary.libraries)} function ${summary.libraries === 1 ? 'library' : 'libraries'}`,
-    );
+  if (summary.libraries > 0) {
+    parts.push(`${formatCount(summary.libraries)} function ${summary.libraries === 1 ? 'library' : 'libraries'}`);
+  }
   return parts.join(', ');
 }

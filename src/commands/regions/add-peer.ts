@@ -1,6 +1,6 @@
 import { string } from '@oclif/core/flags';
-import { confChangeFlags, copyWaitFlag } from '../../cli/flags/common-flags.js';
 import { CopyingCommand } from '../../cli/command/copying-command.js';
+import { confChangeFlags, copyWaitFlag } from '../../cli/flags/common-flags.js';
 
 export default class RegionsAddPeer extends CopyingCommand<typeof RegionsAddPeer> {
   static override summary = 'Add a replica of a region on another store.';

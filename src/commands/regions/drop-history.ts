@@ -1,6 +1,6 @@
 import { integer } from '@oclif/core/flags';
-import { clusterFlags } from '../../cli/flags/common-flags.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
+import { clusterFlags } from '../../cli/flags/common-flags.js';
 
 export default class RegionsDropHistory extends InspectingCommand<typeof RegionsDropHistory> {
   static override summary = 'Stop keeping all old versions of a migrated database.';

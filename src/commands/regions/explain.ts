@@ -1,8 +1,8 @@
-import { clusterFlags } from '../../cli/flags/common-flags.js';
-import { fold, LINE_WIDTH } from '../../cli/format/fold.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
-import type { Explanation } from '../../diagnose/explain-region.js';
+import { clusterFlags } from '../../cli/flags/common-flags.js';
 import { idArgument } from '../../cli/flags/id-argument.js';
+import { fold, LINE_WIDTH } from '../../cli/format/fold.js';
+import type { Explanation } from '../../diagnose/explain-region.js';
 
 /** The width of the label column. */
 const LABEL_WIDTH = 10;

@@ -1,6 +1,6 @@
 import { integer } from '@oclif/core/flags';
-import { clusterFlags } from '../../cli/flags/common-flags.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
+import { clusterFlags } from '../../cli/flags/common-flags.js';
 import { idArgument } from '../../cli/flags/id-argument.js';
 
 export default class RegionsMerge extends InspectingCommand<typeof RegionsMerge> {
@@ -29,10 +29,7 @@ export default class RegionsMerge extends InspectingCommand<typeof RegionsMerge>
 
   override async run(): Promise<{ region: number; into: number }> {
     const { ClusterAdmin } = await import('../../client/admin/cluster-admin.js');
-    const merged = await ClusterAdmin.fromFlags(this.flags).merge(
-      this.args.region,
-      this.flags.into,
-    );
+    const merged = await ClusterAdmin.fromFlags(this.flags).merge(this.args.region, this.flags.into);
     await this.text(`region ${merged.region} is part of region ${merged.into}`);
     return { region: merged.region, into: merged.into };
   }

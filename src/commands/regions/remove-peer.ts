@@ -1,5 +1,5 @@
-import { confChangeFlags } from '../../cli/flags/common-flags.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
+import { confChangeFlags } from '../../cli/flags/common-flags.js';
 
 export default class RegionsRemovePeer extends InspectingCommand<typeof RegionsRemovePeer> {
   static override summary = 'Remove the replica of a region from a store.';

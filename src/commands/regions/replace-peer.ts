@@ -1,6 +1,6 @@
 import { integer, string } from '@oclif/core/flags';
-import { confChangeFlags, copyWaitFlag } from '../../cli/flags/common-flags.js';
 import { CopyingCommand } from '../../cli/command/copying-command.js';
+import { confChangeFlags, copyWaitFlag } from '../../cli/flags/common-flags.js';
 
 export default class RegionsReplacePeer extends CopyingCommand<typeof RegionsReplacePeer> {
   static override summary = 'Move a replica of a region to another store.';

@@ -1,6 +1,6 @@
 import { string } from '@oclif/core/args';
-import { clusterFlags, keyFormatFlag } from '../../cli/flags/common-flags.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
+import { clusterFlags, keyFormatFlag } from '../../cli/flags/common-flags.js';
 import { parseKey } from '../../cli/format/key-format.js';
 
 export default class RegionsSplit extends InspectingCommand<typeof RegionsSplit> {

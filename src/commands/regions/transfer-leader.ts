@@ -1,6 +1,6 @@
 import { integer } from '@oclif/core/flags';
-import { clusterFlags } from '../../cli/flags/common-flags.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
+import { clusterFlags } from '../../cli/flags/common-flags.js';
 
 export default class RegionsTransferLeader extends InspectingCommand<typeof RegionsTransferLeader> {
   static override summary = 'Transfer the leadership of a region to another store.';
@@ -26,8 +26,7 @@ export default class RegionsTransferLeader extends InspectingCommand<typeof Regi
     const { ClusterAdmin } = await import('../../client/admin/cluster-admin.js');
     const { store: to, region } = this.flags;
     const from = await ClusterAdmin.fromFlags(this.flags).transferLeader(region, to);
-    const said =
-      from === to ? `store ${to} leads already` : `store ${to} leads, not ${from} any more`;
+    const said = from === to ? `store ${to} leads already` : `store ${to} leads, not ${from} any more`;
     await this.text(said);
     return { region, from, to };
   }

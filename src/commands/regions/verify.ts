@@ -4,18 +4,18 @@ import type { RowRange } from '../../base/key-range.js';
 import { formatTime } from '../../base/text/time-text.js';
 import { formatBytes, formatCount } from '../../base/text/units.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
-import { formatKey } from '../../cli/format/key-format.js';
-import { right } from '../../cli/format/table.js';
-import { digestText } from '../../engine/digest/row-digest.js';
-import { openDb } from '../../engine/db.js';
-import { createNodeEnv } from '../../index.js';
-import { digestDatabase } from '../../migrate/digest-database.js';
-import { FAMILIES, type FamilyTotals, sumOfFamilies } from '../../engine/digest/family-totals.js';
-import type { ClusterFlags } from '../../client/connect-to.js';
-import type { ClusterDigest, NodeDigest } from '../../client/admin/digest-regions.js';
 import { clusterFlags } from '../../cli/flags/common-flags.js';
 import { digestTimeFlag } from '../../cli/flags/time-flag.js';
+import { formatKey } from '../../cli/format/key-format.js';
+import { right } from '../../cli/format/table.js';
+import type { ClusterDigest, NodeDigest } from '../../client/admin/digest-regions.js';
+import type { ClusterFlags } from '../../client/connect-to.js';
+import { openDb } from '../../engine/db.js';
+import { FAMILIES, type FamilyTotals, sumOfFamilies } from '../../engine/digest/family-totals.js';
+import { digestText } from '../../engine/digest/row-digest.js';
 import { familyName } from '../../engine/key.js';
+import { createNodeEnv } from '../../index.js';
+import { digestDatabase } from '../../migrate/digest-database.js';
 
 /** The flags that DigestCommand reads. Exactly one of `workdir` and `cluster` is set. */
 interface DigestFlags extends ClusterFlags {
@@ -23,7 +23,10 @@ interface DigestFlags extends ClusterFlags {
   readonly 'as-of': number | undefined;
 }
 
-/** The base of `regions verify` and `migrate verify`. Both print a digest of all live rows, and the former compares replicas. */
+/**
+ * The base of `regions verify` and `migrate verify`. Both print a digest of all live rows, and the former compares
+ * replicas.
+ */
 export abstract class DigestCommand<T extends typeof Command> extends InspectingCommand<T> {
   /** Prints the digest of the workdir or of the cluster. Returns the result for --json. */
   protected digest(flags: DigestFlags): Promise<object> {
@@ -104,8 +107,7 @@ export abstract class DigestCommand<T extends typeof Command> extends Inspecting
     );
     const different = replicas.filter(({ difference }) => difference !== undefined);
     const unknown = replicas.filter(({ problem }) => problem !== '');
-    const namesOf = (some: readonly NodeDigest[]): string =>
-      [...new Set(some.map(({ node }) => node))].join(', ');
+    const namesOf = (some: readonly NodeDigest[]): string => [...new Set(some.map(({ node }) => node))].join(', ');
     if (different.length > 0) {
       this.failWith(new NokvError('NOKV_DIFFERENT', `Replicas differ: ${namesOf(different)}`));
     } else if (unknown.length > 0) {

@@ -37,9 +37,7 @@ export default class RoleGrant extends CatalogCommand<typeof RoleGrant> {
     const [{ role }, { access }] = [this.args, this.flags];
     const { prefix, more, text } = grantedKeysOf(namedKeysOf(this.args.prefix, this.flags));
     const grant = { prefix, isWritable: access === 'read-write' };
-    const change = await usersAt(this.flags).changeCatalog((catalog) =>
-      grantPrefix(catalog, role, grant, ...more),
-    );
+    const change = await usersAt(this.flags).changeCatalog((catalog) => grantPrefix(catalog, role, grant, ...more));
     return this.showChange(change, `role ${role} has ${access} access to ${text}`);
   }
 }

@@ -27,9 +27,7 @@ export default class RoleRevoke extends CatalogCommand<typeof RoleRevoke> {
     const { revokePrefix } = await import('../../auth/catalog-edits.js');
     const { role } = this.args;
     const { prefix, more, text } = grantedKeysOf(namedKeysOf(this.args.prefix, this.flags));
-    const change = await usersAt(this.flags).changeCatalog((catalog) =>
-      revokePrefix(catalog, role, prefix, ...more),
-    );
+    const change = await usersAt(this.flags).changeCatalog((catalog) => revokePrefix(catalog, role, prefix, ...more));
     return this.showChange(change, `role ${role} no longer has a grant of ${text}`);
   }
 }

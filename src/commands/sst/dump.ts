@@ -1,11 +1,11 @@
 import { string as stringArg } from '@oclif/core/args';
 import { integer, string } from '@oclif/core/flags';
-import { toggle } from '../../cli/flags/flag-builders.js';
-import { entryPieces, jsonBytesOf } from '../../cli/reports/dumped-entry.js';
-import { columnFamilyFlag, keyFormatFlag, valueFormatFlag } from '../../cli/flags/common-flags.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
+import { columnFamilyFlag, keyFormatFlag, valueFormatFlag } from '../../cli/flags/common-flags.js';
+import { toggle } from '../../cli/flags/flag-builders.js';
 import { checkJsonBytes } from '../../cli/format/json-limit.js';
 import { parseBound, parseKey } from '../../cli/format/key-format.js';
+import { entryPieces, jsonBytesOf } from '../../cli/reports/dumped-entry.js';
 import { dumpTable } from '../../diagnose/inspect/workdir.js';
 
 const JSON_HINT = 'Omit --json, or give --keys-only';

@@ -1,16 +1,11 @@
 import { string } from '@oclif/core/flags';
-import { BaseCommand } from '../../cli/command/base-command.js';
-import { toggle } from '../../cli/flags/flag-builders.js';
-import {
-  BUILT_COLUMNS,
-  builtRow,
-  reportedBuild,
-  type ReportedBuild,
-} from '../../cli/reports/built-tables.js';
-import { bytesFlag, workdirFlag } from '../../cli/flags/common-flags.js';
 import { formatBytes, formatCountOf } from '../../base/text/units.js';
+import { BaseCommand } from '../../cli/command/base-command.js';
+import { bytesFlag, workdirFlag } from '../../cli/flags/common-flags.js';
+import { toggle } from '../../cli/flags/flag-builders.js';
 import { rangeOfFlags, rangeFlags } from '../../cli/flags/range-flags.js';
 import { tableLines } from '../../cli/format/table.js';
+import { BUILT_COLUMNS, builtRow, reportedBuild, type ReportedBuild } from '../../cli/reports/built-tables.js';
 import { type BuiltTable, open } from '../../index.js';
 
 /** The result, as --json prints it. */
@@ -97,8 +92,9 @@ export default class SstExport extends BaseCommand<typeof SstExport> {
   async #print({ tables, entries, bytes }: ExportSummary): Promise<void> {
     const format = this.flags['key-format'];
     const rows = tables.map((table) => builtRow(table, format, process.stdout.isTTY));
-    if (rows.length > 0 || !process.stdout.isTTY)
+    if (rows.length > 0 || !process.stdout.isTTY) {
       for await (const line of tableLines(BUILT_COLUMNS, rows)) this.log(line);
+    }
     this.note(`${formatCountOf(entries, 'entry', 'entries')}, ${formatBytes(bytes)}`);
   }
 }

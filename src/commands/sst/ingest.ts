@@ -3,40 +3,33 @@ import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { string as stringArg } from '@oclif/core/args';
 import { boolean } from '@oclif/core/flags';
+import { openWorkdir } from '../../api/open-workdir.js';
 import type { Env } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
+import { formatBytes, formatCount, formatCountOf, formatDuration } from '../../base/text/units.js';
 import { BaseCommand } from '../../cli/command/base-command.js';
 import { amongFilesFlag, optionsFlag, targetFlags } from '../../cli/flags/common-flags.js';
 import { toggle } from '../../cli/flags/flag-builders.js';
 import { rateLimitFlag } from '../../cli/flags/rate-flag.js';
-import { formatBytes, formatCount, formatCountOf, formatDuration } from '../../base/text/units.js';
+import { type Column, right, tableLines } from '../../cli/format/table.js';
 import { startProgress } from '../../cli/io/progress.js';
 import { mustBeFiles } from '../../cli/io/source.js';
-import { type Column, right, tableLines } from '../../cli/format/table.js';
+import { markReporter } from '../../cli/reports/marked-indexes.js';
+import type { ReachedCluster } from '../../client/reach-cluster.js';
 import type { Db } from '../../engine/db.js';
-import type { BuiltTable } from '../../engine/external/built-table.js';
-import type { IngestedTable } from '../../engine/external/ingest.js';
-import { checkForeign } from '../../engine/external/ingest-sources.js';
 import { refusePlainSource } from '../../engine/encryption/single-files.js';
+import type { BuiltTable } from '../../engine/external/built-table.js';
+import { checkForeign } from '../../engine/external/ingest-sources.js';
+import type { IngestedTable } from '../../engine/external/ingest.js';
 import { settledFile } from '../../engine/files/settled-path.js';
 import type { TableMeta } from '../../engine/table-meta.js';
 import { FORMAT_REDIS_7_4 } from '../../engine/write/format-gate.js';
-import type { ReachedCluster } from '../../client/reach-cluster.js';
-import { markReporter } from '../../cli/reports/marked-indexes.js';
 import type { IngestMarks } from '../../transfer/defined/mark-ingested.js';
-import { openWorkdir } from '../../api/open-workdir.js';
 
 /** The interval between progress updates. */
 const POLL_MS = 200;
 
-const COLUMNS: readonly Column[] = [
-  'FILE',
-  right('AS'),
-  'LEVEL',
-  right('SIZE'),
-  right('ENTRIES'),
-  'FAMILY',
-];
+const COLUMNS: readonly Column[] = ['FILE', right('AS'), 'LEVEL', right('SIZE'), right('ENTRIES'), 'FAMILY'];
 
 interface ReportedIngest {
   file: string;
@@ -141,8 +134,8 @@ export default class SstIngest extends BaseCommand<typeof SstIngest> {
   }
 
   /**
-   * Runs `ingest` on the files, with a marked copy in place of each that holds a definition. The result names the given files. `ingest`
-   * never sees the original of a copy, so `checkOriginal` must refuse one that --move may not remove.
+   * Runs `ingest` on the files, with a marked copy in place of each that holds a definition. The result names the given
+   * files. `ingest` never sees the original of a copy, so `checkOriginal` must refuse one that --move may not remove.
    */
   async #withMarkedTables(
     env: Env,
@@ -177,8 +170,9 @@ export default class SstIngest extends BaseCommand<typeof SstIngest> {
   /** With --move, removes the files, and returns those that remain. */
   async #moveAway({ fs }: Env, files: readonly string[]): Promise<string[]> {
     const leftBehind: string[] = [];
-    for (const file of this.flags.move ? new Set(files) : [])
+    for (const file of this.flags.move ? new Set(files) : []) {
       await fs.removeLater(file).catch(() => leftBehind.push(file));
+    }
     return leftBehind;
   }
 
@@ -198,9 +192,7 @@ export default class SstIngest extends BaseCommand<typeof SstIngest> {
     });
     const beforeWrites = (): Promise<void> => marks.before(env.fs, files);
     return this.withProgress({ label: 'Ingesting', total }, (onProgress) =>
-      marks.after(
-        ingestFilesIntoCluster(env, calls, files, { ...options, beforeWrites, onProgress }),
-      ),
+      marks.after(ingestFilesIntoCluster(env, calls, files, { ...options, beforeWrites, onProgress })),
     );
   }
 
@@ -221,15 +213,12 @@ export default class SstIngest extends BaseCommand<typeof SstIngest> {
     const poll = setInterval(() => progress.update(files.length), POLL_MS);
     try {
       const { env, tree } = db.parts;
-      if (env.encryption !== undefined)
-        for (const file of files) refusePlainSource(env.fs, settledFile(env.fs, file));
+      if (env.encryption !== undefined) for (const file of files) refusePlainSource(env.fs, settledFile(env.fs, file));
       if (tree.formatVersion < FORMAT_REDIS_7_4) {
         const { refuseNewLayoutsIn } = await import('../../transfer/check-layouts.js');
         await refuseNewLayoutsIn(env, files, signal);
       }
-      const marks = await this.#marks(async () =>
-        (await import('../../api/byte-place.js')).bytePlaceOf(db),
-      );
+      const marks = await this.#marks(async () => (await import('../../api/byte-place.js')).bytePlaceOf(db));
       const ingest = async (paths: readonly string[]): Promise<Ingested> => {
         await marks.before(env.fs, paths);
         return marks.after(db.ingest(paths, { move, verify, signal }));
@@ -254,13 +243,10 @@ export default class SstIngest extends BaseCommand<typeof SstIngest> {
     ]);
     // A cluster reports no file number and no level, so a terminal leaves those two columns out.
     const isShort = process.stdout.isTTY && this.flags.workdir === undefined;
-    const shown = <T>(cells: readonly T[]): readonly T[] =>
-      isShort ? cells.toSpliced(1, 2) : cells;
+    const shown = <T>(cells: readonly T[]): readonly T[] => (isShort ? cells.toSpliced(1, 2) : cells);
     for await (const line of tableLines(shown(COLUMNS), rows.map(shown))) this.log(line);
     for (const file of left_behind) this.note(`could not be removed: ${file}`);
-    this.note(
-      `${formatCountOf(entries, 'entry', 'entries')}, ${formatBytes(bytes)}, ${formatDuration(elapsed_ms)}`,
-    );
+    this.note(`${formatCountOf(entries, 'entry', 'entries')}, ${formatBytes(bytes)}, ${formatDuration(elapsed_ms)}`);
   }
 }
 

@@ -1,9 +1,9 @@
 import { string } from '@oclif/core/args';
-import { keyFormatFlag, optionalWorkdirFlag } from '../../cli/flags/common-flags.js';
 import { formatBytes, formatCount } from '../../base/text/units.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
-import { formatRange } from '../../cli/format/key-format.js';
+import { keyFormatFlag, optionalWorkdirFlag } from '../../cli/flags/common-flags.js';
 import { requireWorkdir } from '../../cli/flags/one-of.js';
+import { formatRange } from '../../cli/format/key-format.js';
 import { right } from '../../cli/format/table.js';
 import { tableFacts } from '../../cli/reports/table-facts.js';
 import { readTableFile, readTables } from '../../diagnose/inspect/workdir.js';
@@ -28,14 +28,15 @@ export default class SstInspect extends InspectingCommand<typeof SstInspect> {
     const { workdir } = this.flags;
     const report = await this.withProgress({ label: 'Reading' }, (onProgress) => {
       const options = { signal: this.signal, onProgress };
-      return file === undefined
-        ? readTables(requireWorkdir(workdir), options)
-        : readTableFile(file, options);
+      return file === undefined ? readTables(requireWorkdir(workdir), options) : readTableFile(file, options);
     });
-    if (file !== undefined) for (const table of report.tables) await this.#describe(table);
-    else if (this.isTerminal && report.tables.length === 0)
+    if (file !== undefined) {
+      for (const table of report.tables) await this.#describe(table);
+    } else if (this.isTerminal && report.tables.length === 0) {
       await this.explainEmpty('The workdir has no readable SST files.', report.findings);
-    else await this.#list(report.tables);
+    } else {
+      await this.#list(report.tables);
+    }
     await this.showFindings(report.findings, this.flags['key-format']);
     return report;
   }
@@ -46,15 +47,7 @@ export default class SstInspect extends InspectingCommand<typeof SstInspect> {
 
   async #list(tables: readonly Table[]): Promise<void> {
     await this.table(
-      [
-        'LEVEL',
-        right('FILE'),
-        right('SIZE'),
-        right('ENTRIES'),
-        right('DELETES'),
-        right('SEQ'),
-        'KEYS',
-      ],
+      ['LEVEL', right('FILE'), right('SIZE'), right('ENTRIES'), right('DELETES'), right('SEQ'), 'KEYS'],
       tables.map((table) => [
         `L${table.level ?? '-'}`,
         table.file_number,
@@ -68,7 +61,6 @@ export default class SstInspect extends InspectingCommand<typeof SstInspect> {
   }
 
   async #describe(table: Table): Promise<void> {
-    for (const [label, text] of tableFacts(table, this.#keys(table)))
-      await this.text(`${label.padEnd(18)} ${text}`);
+    for (const [label, text] of tableFacts(table, this.#keys(table))) await this.text(`${label.padEnd(18)} ${text}`);
   }
 }

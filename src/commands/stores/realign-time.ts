@@ -1,6 +1,6 @@
-import { clusterFlags } from '../../cli/flags/common-flags.js';
 import { formatDuration } from '../../base/text/units.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
+import { clusterFlags } from '../../cli/flags/common-flags.js';
 
 export default class StoresRealignTime extends InspectingCommand<typeof StoresRealignTime> {
   static override summary = 'Repair expiresAt and asOf after the cluster time jumped ahead.';

@@ -24,12 +24,7 @@ export default class StoresRejoin extends InspectingCommand<typeof StoresRejoin>
     const { ClusterAdmin } = await import('../../client/admin/cluster-admin.js');
     const { rejoinStore } = await import('../../node/store/rejoin.js');
     const admin = ClusterAdmin.fromFlags(this.flags);
-    const { storeId, oldFiles } = await rejoinStore(
-      this.flags.workdir,
-      admin,
-      undefined,
-      this.signal,
-    );
+    const { storeId, oldFiles } = await rejoinStore(this.flags.workdir, admin, undefined, this.signal);
     await this.text(`store ${storeId} is empty, and gets its replicas back when you start it`);
     if (oldFiles !== undefined) {
       await this.text(`the old files are in ${oldFiles}`);

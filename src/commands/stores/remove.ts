@@ -1,5 +1,5 @@
-import { clusterFlags } from '../../cli/flags/common-flags.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
+import { clusterFlags } from '../../cli/flags/common-flags.js';
 import { idArgument } from '../../cli/flags/id-argument.js';
 
 export default class StoresRemove extends InspectingCommand<typeof StoresRemove> {

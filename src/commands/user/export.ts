@@ -1,8 +1,8 @@
 import { string } from '@oclif/core/args';
 import { NokvError } from '../../base/errors.js';
+import { formatCountOf } from '../../base/text/units.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 import { clusterFlags } from '../../cli/flags/common-flags.js';
-import { formatCountOf } from '../../base/text/units.js';
 
 export default class UserExport extends InspectingCommand<typeof UserExport> {
   static override summary = 'Save the users and roles of a cluster to a file.';
@@ -29,9 +29,7 @@ export default class UserExport extends InspectingCommand<typeof UserExport> {
       });
     }
     writeUsersFile(file, catalog);
-    await this.text(
-      `exported ${formatCountOf(users, 'user')} and ${formatCountOf(roles, 'role')} to ${file}`,
-    );
+    await this.text(`exported ${formatCountOf(users, 'user')} and ${formatCountOf(roles, 'role')} to ${file}`);
     return { revision: catalog.revision, users, roles };
   }
 }

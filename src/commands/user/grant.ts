@@ -1,9 +1,4 @@
-import {
-  CatalogCommand,
-  type Changed,
-  roleArgument,
-  userArgument,
-} from '../../cli/command/catalog-command.js';
+import { CatalogCommand, type Changed, roleArgument, userArgument } from '../../cli/command/catalog-command.js';
 import { targetFlags } from '../../cli/flags/common-flags.js';
 
 export default class UserGrant extends CatalogCommand<typeof UserGrant> {
@@ -22,9 +17,7 @@ export default class UserGrant extends CatalogCommand<typeof UserGrant> {
     const { usersAt } = await import('../../node/access/users-at.js');
     const { grantRole } = await import('../../auth/catalog-edits.js');
     const { user, role } = this.args;
-    const change = await usersAt(this.flags).changeCatalog((catalog) =>
-      grantRole(catalog, user, role),
-    );
+    const change = await usersAt(this.flags).changeCatalog((catalog) => grantRole(catalog, user, role));
     return this.showChange(change, `user ${user} has the role ${role}`);
   }
 }

@@ -1,7 +1,7 @@
 import { string } from '@oclif/core/args';
+import { formatCountOf } from '../../base/text/units.js';
 import { CatalogCommand, type Changed } from '../../cli/command/catalog-command.js';
 import { clusterFlags } from '../../cli/flags/common-flags.js';
-import { formatCountOf } from '../../base/text/units.js';
 
 export default class UserImport extends CatalogCommand<typeof UserImport> {
   static override summary = 'Load exported users and roles into a cluster that has none.';
@@ -22,9 +22,7 @@ export default class UserImport extends CatalogCommand<typeof UserImport> {
     const { importCatalog } = await import('../../auth/catalog-edits.js');
     const { readUsersFile } = await import('../../config/users-file.js');
     const saved = readUsersFile(this.args.file);
-    const change = await ClusterAdmin.fromFlags(this.flags).changeCatalog((catalog) =>
-      importCatalog(catalog, saved),
-    );
+    const change = await ClusterAdmin.fromFlags(this.flags).changeCatalog((catalog) => importCatalog(catalog, saved));
     const [users, roles] = [saved.users.length, saved.roles.length];
     const line = `imported ${formatCountOf(users, 'user')} and ${formatCountOf(roles, 'role')}`;
     return this.showChange(change, line);

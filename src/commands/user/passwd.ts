@@ -47,8 +47,7 @@ export default class UserPasswd extends CatalogCommand<typeof UserPasswd> {
         password: null,
       };
     }
-    const password =
-      file === undefined ? generatePassword() : readPasswordFile(file, '--new-password-file');
+    const password = file === undefined ? generatePassword() : readPasswordFile(file, '--new-password-file');
     const edit = keepsOld ? edits.addPassword : edits.replacePassword;
     const change = await admin.changeCatalog((catalog, env) => edit(env, catalog, user, password));
     const line = `user ${user} has a new password${keepsOld ? '; the old one is still valid' : ''}`;

@@ -16,8 +16,9 @@ export default class UserRemove extends CatalogCommand<typeof UserRemove> {
     const { removeUser } = await import('../../auth/catalog-edits.js');
     const { user } = this.args;
     const change = await usersAt(this.flags).changeCatalog((catalog) => removeUser(catalog, user));
-    if (change.after.users.length === 0 && this.flags.workdir === undefined)
+    if (change.after.users.length === 0 && this.flags.workdir === undefined) {
       this.caution('the cluster has no users any more, so its metrics need no credentials');
+    }
     return this.showChange(change, `user ${user} is removed`);
   }
 }

@@ -1,15 +1,9 @@
-import {
-  CatalogCommand,
-  type Changed,
-  roleArgument,
-  userArgument,
-} from '../../cli/command/catalog-command.js';
+import { CatalogCommand, type Changed, roleArgument, userArgument } from '../../cli/command/catalog-command.js';
 import { targetFlags } from '../../cli/flags/common-flags.js';
 
 export default class UserRevoke extends CatalogCommand<typeof UserRevoke> {
   static override summary = 'Take a role from a user.';
-  static override description =
-    'The change also applies to open connections. See docs/operations/security.md.';
+  static override description = 'The change also applies to open connections. See docs/operations/security.md.';
   static override examples = [
     '<%= config.bin %> user revoke orders orders-rw --cluster 127.0.0.1:20170 --secret-file nokv.secret',
     '<%= config.bin %> user revoke alice admin --json',
@@ -21,9 +15,7 @@ export default class UserRevoke extends CatalogCommand<typeof UserRevoke> {
     const { usersAt } = await import('../../node/access/users-at.js');
     const { revokeRole } = await import('../../auth/catalog-edits.js');
     const { user, role } = this.args;
-    const change = await usersAt(this.flags).changeCatalog((catalog) =>
-      revokeRole(catalog, user, role),
-    );
+    const change = await usersAt(this.flags).changeCatalog((catalog) => revokeRole(catalog, user, role));
     return this.showChange(change, `user ${user} no longer has the role ${role}`);
   }
 }

@@ -1,6 +1,6 @@
-import { optionsFlag, ratioFlag, workdirFlag } from '../../cli/flags/common-flags.js';
 import { formatBytes } from '../../base/text/units.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
+import { optionsFlag, ratioFlag, workdirFlag } from '../../cli/flags/common-flags.js';
 import { toggle } from '../../cli/flags/flag-builders.js';
 import { right } from '../../cli/format/table.js';
 import {
@@ -42,8 +42,7 @@ export default class VlogGc extends InspectingCommand<typeof VlogGc> {
     const result = isDryRun
       ? planCollection(workdir, ratio)
       : await collectValueLog(workdir, ratio, options, this.signal);
-    if (this.isTerminal && result.segments.length === 0)
-      await this.explainEmpty(NO_SEGMENTS, result.findings);
+    if (this.isTerminal && result.segments.length === 0) await this.explainEmpty(NO_SEGMENTS, result.findings);
     else await this.#print(result);
     await this.showFindings(result.findings);
     return result;
@@ -52,8 +51,9 @@ export default class VlogGc extends InspectingCommand<typeof VlogGc> {
   async #print(result: Collection): Promise<void> {
     const { segments, bytes_before: before, bytes_after: after } = result;
     const outcomes = this.isTerminal ? this.#outcomes(result) : [];
-    if (this.isTerminal) await this.sections(segmentSections(outcomes, result.ratio, valueLogName));
-    else {
+    if (this.isTerminal) {
+      await this.sections(segmentSections(outcomes, result.ratio, valueLogName));
+    } else {
       const rows = segments.map((segment) => [segment.bucket, ...segmentRow(segment)]);
       await this.table([right('BUCKET'), ...SEGMENT_COLUMNS], rows);
     }
@@ -66,13 +66,13 @@ export default class VlogGc extends InspectingCommand<typeof VlogGc> {
       .filter(({ verdict }) => verdict === 'watched')
       .reduce((sum, { garbage_bytes: bytes }) => sum + bytes, 0);
     if (watched > 0) await this.paragraph(watchedGarbageText(watched), 0);
-    else if (this.isTerminal && after >= before && result.findings.length === 0)
-      await this.paragraph(COMPACT_FIRST, 0);
+    else if (this.isTerminal && after >= before && result.findings.length === 0) await this.paragraph(COMPACT_FIRST, 0);
   }
 
   /**
-   * The result describes the segments before the collection flushed, when values that only a memtable pointed to counted as garbage.
-   * So a segment that remains is shown as it is now, and one that is gone gets the verdict that freed it.
+   * The result describes the segments before the collection flushed, when values that only a memtable pointed to
+   * counted as garbage. So a segment that remains is shown as it is now, and one that is gone gets the verdict that
+   * freed it.
    */
   #outcomes({ segments, ratio, is_dry_run: isDryRun }: Collection): Collection['segments'] {
     if (isDryRun) return segments;

@@ -1,6 +1,6 @@
-import { ratioFlag, workdirFlag } from '../../cli/flags/common-flags.js';
 import { formatBytes } from '../../base/text/units.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
+import { ratioFlag, workdirFlag } from '../../cli/flags/common-flags.js';
 import {
   NO_SEGMENTS,
   SEGMENT_COLUMNS,

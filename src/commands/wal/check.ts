@@ -1,7 +1,7 @@
 import { string } from '@oclif/core/args';
-import { optionalWorkdirFlag } from '../../cli/flags/common-flags.js';
 import { formatBytes, formatCount } from '../../base/text/units.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
+import { optionalWorkdirFlag } from '../../cli/flags/common-flags.js';
 import { requireWorkdir } from '../../cli/flags/one-of.js';
 import { right } from '../../cli/format/table.js';
 import { checkLogFile, checkLogs } from '../../diagnose/inspect/workdir.js';
@@ -22,11 +22,12 @@ export default class WalCheck extends InspectingCommand<typeof WalCheck> {
 
   override async run(): Promise<Report> {
     const { file } = this.args;
-    const report =
-      file === undefined ? checkLogs(requireWorkdir(this.flags.workdir)) : checkLogFile(file);
-    if (this.isTerminal && report.segments.length === 0)
+    const report = file === undefined ? checkLogs(requireWorkdir(this.flags.workdir)) : checkLogFile(file);
+    if (this.isTerminal && report.segments.length === 0) {
       await this.explainEmpty('The write-ahead log has no segments.', report.findings);
-    else await this.#list(report);
+    } else {
+      await this.#list(report);
+    }
     await this.showFindings(report.findings);
     return report;
   }

@@ -1,16 +1,12 @@
 import { string } from '@oclif/core/args';
 import { integer } from '@oclif/core/flags';
-import { toggle } from '../../cli/flags/flag-builders.js';
-import { entryPieces, jsonBytesOf } from '../../cli/reports/dumped-entry.js';
-import {
-  keyFormatFlag,
-  optionalWorkdirFlag,
-  valueFormatFlag,
-} from '../../cli/flags/common-flags.js';
 import { formatCountOf } from '../../base/text/units.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
-import { checkJsonBytes } from '../../cli/format/json-limit.js';
+import { keyFormatFlag, optionalWorkdirFlag, valueFormatFlag } from '../../cli/flags/common-flags.js';
+import { toggle } from '../../cli/flags/flag-builders.js';
 import { requireWorkdir } from '../../cli/flags/one-of.js';
+import { checkJsonBytes } from '../../cli/format/json-limit.js';
+import { entryPieces, jsonBytesOf } from '../../cli/reports/dumped-entry.js';
 import { dumpLogFile, dumpLogs } from '../../diagnose/inspect/workdir.js';
 
 type Dump = ReturnType<typeof dumpLogs>;
@@ -44,10 +40,7 @@ export default class WalDump extends InspectingCommand<typeof WalDump> {
     const { flags, signal } = this;
     const { file } = this.args;
     const isKeyOnly = flags['keys-only'];
-    const dump =
-      file === undefined
-        ? dumpLogs(requireWorkdir(flags.workdir), isKeyOnly)
-        : dumpLogFile(file, isKeyOnly);
+    const dump = file === undefined ? dumpLogs(requireWorkdir(flags.workdir), isKeyOnly) : dumpLogFile(file, isKeyOnly);
     const limit = flags.limit ?? Number.POSITIVE_INFINITY;
     let records = 0;
     for (const record of dump.records) {
@@ -56,8 +49,7 @@ export default class WalDump extends InspectingCommand<typeof WalDump> {
       if (!(await this.#print(record))) return;
       records++;
     }
-    if (records === 0 && limit > 0)
-      await this.explainEmpty('The write-ahead log has no records.', dump.findings);
+    if (records === 0 && limit > 0) await this.explainEmpty('The write-ahead log has no records.', dump.findings);
     await this.showFindings(dump.findings, flags['key-format']);
     if (this.jsonEnabled()) await this.jsonLine({ end: true, records, findings: dump.findings });
   }
@@ -79,8 +71,7 @@ export default class WalDump extends InspectingCommand<typeof WalDump> {
       `${record.file_number} @${record.offset} ${record.type} ${record.bytes} bytes, ` +
         `${formatCountOf(record.entries.length, 'entry', 'entries')}, synced through ${record.synced_through}`,
     );
-    for (const entry of record.entries)
-      isRead = await output.linePieces(indented(entryPieces(entry, format)));
+    for (const entry of record.entries) isRead = await output.linePieces(indented(entryPieces(entry, format)));
     return isRead;
   }
 }

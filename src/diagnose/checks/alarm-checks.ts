@@ -1,4 +1,5 @@
 /** Turns the alarms of nodes into the doctor's findings, one for each kind. The id of a finding is that kind. */
+
 import { groupBy } from '../../base/group-by.js';
 import { formatDuration } from '../../base/text/units.js';
 import type { AlarmText } from '../../rpc/messages/alarm-text.js';
@@ -14,8 +15,7 @@ export function alarmFindings(alarms: readonly AlarmText[], cluster?: string): F
       summary: `A node ${meaning}.`,
       evidence: own.map(({ text, ageMs }) => `${text} (for ${formatDuration(ageMs)})`),
       advice: cluster === undefined ? help : withCluster(help, cluster),
-      commands:
-        cluster === undefined ? [] : commands.map((command) => `${command} --cluster ${cluster}`),
+      commands: cluster === undefined ? [] : commands.map((command) => `${command} --cluster ${cluster}`),
     };
   });
 }

@@ -1,7 +1,9 @@
 /**
- * What the doctor says about backups. It is no finding, so it changes neither the exit status nor the list that scripts read.
- * A database knows only the backups that have left a record in it, so the words never claim that there is no backup.
+ * What the doctor says about backups. It is no finding, so it changes neither the exit status nor the list that scripts
+ * read. A database knows only the backups that have left a record in it, so the words never claim that there is no
+ * backup.
  */
+
 import { recordedAgeMs } from '../../pd/ui/format.js';
 import type { BackupSurvey } from '../survey.js';
 
@@ -27,18 +29,13 @@ export const BACKUP_NOTICES = {
   workdir: (path: string): string =>
     `${NO_BACKUP_RECORDED} A backup leaves no record here if it may not write to the workdir, uses another path, or runs release ` +
     `0.9.0 or earlier. ${howToBackUp(`--workdir ${path}`)}`,
-  cluster: (cluster: string): string =>
-    `${NO_BACKUP_RECORDED} ${howToBackUp(`--cluster ${cluster}`)}`,
+  cluster: (cluster: string): string => `${NO_BACKUP_RECORDED} ${howToBackUp(`--cluster ${cluster}`)}`,
   unanswered: 'No node has said when the last full backup was taken.',
-  process:
-    'This process does not know the last full backup. Run the doctor with --workdir or --cluster.',
+  process: 'This process does not know the last full backup. Run the doctor with --workdir or --cluster.',
 } as const;
 
 /** `notice` applies if the survey has no full backup. */
-export function backupStatusOf(
-  { nowMs, lastFullMs, logLagMs }: BackupSurvey,
-  notice: string,
-): BackupStatus {
+export function backupStatusOf({ nowMs, lastFullMs, logLagMs }: BackupSurvey, notice: string): BackupStatus {
   return {
     last_full_ms: lastFullMs ?? null,
     last_full_age_ms: lastFullMs === undefined ? null : recordedAgeMs(nowMs - lastFullMs),

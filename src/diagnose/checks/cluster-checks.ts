@@ -1,11 +1,12 @@
 /**
- * Derives the doctor's findings from a cluster survey, without I/O. Regions with the same problem share one finding, which
- * explains the first of them.
+ * Derives the doctor's findings from a cluster survey, without I/O. Regions with the same problem share one finding,
+ * which explains the first of them.
  */
+
 import { accessArguments, type AccessFlags } from '../../base/text/access-arguments.js';
 import { shellWord } from '../../base/text/shell-word.js';
-import type { ClusterSurvey, RegionTrouble } from '../survey.js';
 import { formatCountOf, formatDuration } from '../../base/text/units.js';
+import type { ClusterSurvey, RegionTrouble } from '../survey.js';
 import { alarmFindings } from './alarm-checks.js';
 import { BACKUP_NOTICES, backupStatusOf } from './backup-status.js';
 import { type Candidate, type Diagnosis, diagnosisOf, type Finding } from './diagnosis.js';
@@ -47,8 +48,7 @@ const REGION_RULES: readonly RegionRule[] = [
     trouble: 'cut-off-peer',
     id: 'replica-cut-off',
     severity: 'warning',
-    summary:
-      'Replicas are running, but do not answer their leaders. One more failure may stop their regions.',
+    summary: 'Replicas are running, but do not answer their leaders. One more failure may stop their regions.',
     advice: 'Check the network between the stores, and the log of the store that does not answer.',
   },
   {
@@ -62,8 +62,7 @@ const REGION_RULES: readonly RegionRule[] = [
     trouble: 'not-redundant',
     id: 'not-redundant',
     severity: 'warning',
-    summary:
-      'Regions have too few replicas after a recovery. One more failure may stop them, or lose their data.',
+    summary: 'Regions have too few replicas after a recovery. One more failure may stop them, or lose their data.',
     advice:
       'Start stores with --join and new store ids. PD then adds replicas; without PD, run "nokv regions add-peer". ' +
       'See docs/operations/disasters.md.',
@@ -98,13 +97,8 @@ export function diagnoseCluster(survey: ClusterSurvey, flags: ClusterFlags): Dia
   const cluster = shellWord(target) + accessArguments(flags);
   const overview = `${formatCountOf(stores.length, 'store')}, ${formatCountOf(regions.length, 'region')}, control plane: ${controlPlane}`;
   // The alarm names the reserve of the store, which is larger than that of its engine.
-  const fullNodes = new Set(
-    survey.alarms.filter(({ kind }) => kind === 'disk-full').map(({ node }) => node),
-  );
-  const notice =
-    survey.backups?.isUnanswered === true
-      ? BACKUP_NOTICES.unanswered
-      : BACKUP_NOTICES.cluster(cluster);
+  const fullNodes = new Set(survey.alarms.filter(({ kind }) => kind === 'disk-full').map(({ node }) => node));
+  const notice = survey.backups?.isUnanswered === true ? BACKUP_NOTICES.unanswered : BACKUP_NOTICES.cluster(cluster);
   const backups = survey.backups && backupStatusOf(survey.backups, notice);
   return diagnosisOf({ kind: 'cluster', target, overview, ...(backups && { backups }) }, [
     ...alarmFindings(survey.alarms, cluster),
@@ -113,9 +107,7 @@ export function diagnoseCluster(survey: ClusterSurvey, flags: ClusterFlags): Dia
     ...probeFindings(survey, cluster),
     ...stores
       .filter(({ id }) => !fullNodes.has(`store ${id}`))
-      .map((store) =>
-        checkDisk(store, `The disk of store ${store.id}`, `nokv top --cluster ${cluster}`),
-      ),
+      .map((store) => checkDisk(store, `The disk of store ${store.id}`, `nokv top --cluster ${cluster}`)),
     ...REGION_RULES.map((rule) => checkRegions(rule, survey, cluster)),
     checkExposure(survey.exposedFiles),
     ...checkEncryption(survey),
@@ -136,9 +128,7 @@ function checkPdVoters({ missingVotes }: ClusterSurvey): Candidate {
 
 function possibleFindings(survey: ClusterSurvey, cluster: string): Candidate[] {
   const storesIn = (...states: string[]): string[] =>
-    survey.stores
-      .filter(({ state }) => states.includes(state))
-      .map(({ id, address }) => `store ${id} at ${address}`);
+    survey.stores.filter(({ state }) => states.includes(state)).map(({ id, address }) => `store ${id} at ${address}`);
   return [
     {
       id: 'control-plane-down',
@@ -180,8 +170,7 @@ function possibleFindings(survey: ClusterSurvey, cluster: string): Candidate[] {
       severity: 'warning',
       summary: 'Stores are running, but do not report to PD.',
       evidence: storesIn('silent', 'dead'),
-      advice:
-        'This is normal for a few seconds after a start. If it lasts, check their --pd flag and the network.',
+      advice: 'This is normal for a few seconds after a start. If it lasts, check their --pd flag and the network.',
       commands: [`nokv stores --cluster ${cluster}`],
     },
     ...clockFindings(survey, cluster),
@@ -268,26 +257,18 @@ function clockFindings({ clocks }: ClusterSurvey, cluster: string): Candidate[] 
       severity: 'warning',
       summary: 'The clocks of some stores differ from those of the others.',
       evidence: wrongClocks.map(
-        ({ id, aheadMs }) =>
-          `store ${id} is ${formatDuration(Math.abs(aheadMs))} ${aheadMs > 0 ? 'ahead' : 'behind'}`,
+        ({ id, aheadMs }) => `store ${id} is ${formatDuration(Math.abs(aheadMs))} ${aheadMs > 0 ? 'ahead' : 'behind'}`,
       ),
       advice: 'Synchronize their clocks. The cluster ignores them only while they are a minority.',
     },
   ];
 }
 
-function checkRegions(
-  { trouble, ...rule }: RegionRule,
-  survey: ClusterSurvey,
-  cluster: string,
-): Finding | undefined {
-  const ids = survey.regions
-    .filter(({ troubles }) => troubles.includes(trouble))
-    .map(({ id }) => id);
+function checkRegions({ trouble, ...rule }: RegionRule, survey: ClusterSurvey, cluster: string): Finding | undefined {
+  const ids = survey.regions.filter(({ troubles }) => troubles.includes(trouble)).map(({ id }) => id);
   const [first] = ids;
   if (first === undefined) return undefined;
-  const listed =
-    ids.slice(0, REGION_IDS_MAX).join(', ') + (ids.length > REGION_IDS_MAX ? ', ...' : '');
+  const listed = ids.slice(0, REGION_IDS_MAX).join(', ') + (ids.length > REGION_IDS_MAX ? ', ...' : '');
   const reasons = survey.explain(first);
   return {
     ...rule,
@@ -295,7 +276,8 @@ function checkRegions(
       `${formatCountOf(ids.length, 'region')}: ${listed}`,
       ...reasons.map((text) => `region ${first}: ${text}`),
     ],
-    // The explanation offers commands that change members or drop history. Those need a decision, so they are not repeated here.
+    // The explanation offers commands that change members or drop history. Those need a decision, so they are not
+    // repeated here.
     commands: [`nokv regions explain ${first} --cluster ${cluster}`],
   };
 }

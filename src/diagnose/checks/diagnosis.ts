@@ -1,4 +1,5 @@
 /** What `nokv doctor` reports, in the shape that --json prints. docs/operations/doctor.md lists the findings. */
+
 import { NokvError } from '../../base/errors.js';
 import { formatCount } from '../../base/text/units.js';
 import type { BackupStatus } from './backup-status.js';
@@ -53,9 +54,7 @@ export function diagnosisOf(
 
 function firstLines(lines: readonly string[]): readonly string[] {
   const more = lines.length - EVIDENCE_LINES_MAX;
-  return more > 1
-    ? [...lines.slice(0, EVIDENCE_LINES_MAX), `and ${formatCount(more)} more`]
-    : lines;
+  return more > 1 ? [...lines.slice(0, EVIDENCE_LINES_MAX), `and ${formatCount(more)} more`] : lines;
 }
 
 /** The error codes of findings that get the same exit status as in `nokv check`. */
@@ -68,12 +67,8 @@ const CODES: Readonly<Record<string, NokvError['code']>> = {
 export function errorOf({ findings }: Diagnosis): NokvError | undefined {
   const ids = findings.filter(({ severity }) => severity !== 'note').map(({ id }) => id);
   if (ids[0] === undefined) return undefined;
-  return new NokvError(
-    CODES[ids[0]] ?? 'NOKV_UNHEALTHY',
-    `Not healthy: ${[...new Set(ids)].join(', ')}`,
-    {
-      hint: 'Each finding says what to do',
-      details: { findings: ids.length },
-    },
-  );
+  return new NokvError(CODES[ids[0]] ?? 'NOKV_UNHEALTHY', `Not healthy: ${[...new Set(ids)].join(', ')}`, {
+    hint: 'Each finding says what to do',
+    details: { findings: ids.length },
+  });
 }

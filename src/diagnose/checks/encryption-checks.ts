@@ -1,13 +1,10 @@
 /** The findings about the plain files that remain in a cluster with encrypted stores. */
+
 import type { ClusterSurvey } from '../survey.js';
 import type { Candidate } from './diagnosis.js';
 
 /** A cluster without an encrypted store has none of these findings. */
-export function checkEncryption({
-  stores,
-  plainMembers = [],
-  plainFolders = [],
-}: ClusterSurvey): Candidate[] {
+export function checkEncryption({ stores, plainMembers = [], plainFolders = [] }: ClusterSurvey): Candidate[] {
   if (!stores.some(({ isEncrypted }) => isEncrypted)) return [];
   const plain = stores.filter(({ state, isEncrypted }) => state !== 'down' && !isEncrypted);
   return [
@@ -24,17 +21,14 @@ export function checkEncryption({
       severity: 'warning',
       summary: 'Encrypted stores still have their earlier rows in plain files.',
       evidence: plainFolders,
-      advice:
-        'Delete each folder once its store has all its replicas again. See docs/operations/encryption.md.',
+      advice: 'Delete each folder once its store has all its replicas again. See docs/operations/encryption.md.',
     },
     {
       id: 'plain-control-plane',
       severity: 'warning',
-      summary:
-        'Stores are encrypted, but these PD members keep the boundaries of regions in plain files.',
+      summary: 'Stores are encrypted, but these PD members keep the boundaries of regions in plain files.',
       evidence: plainMembers,
-      advice:
-        'Replace each of them by a member with a key, one at a time. See docs/operations/encryption.md.',
+      advice: 'Replace each of them by a member with a key, one at a time. See docs/operations/encryption.md.',
     },
   ];
 }

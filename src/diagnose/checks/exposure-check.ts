@@ -1,4 +1,5 @@
 /** The finding about the files of nodes that all users of their machines may read. */
+
 import type { Candidate } from './diagnosis.js';
 
 /** `paths` are workdirs, private keys and secret files. */

@@ -1,11 +1,10 @@
-/** Derives the doctor's findings from the stats of a process, without I/O. The thresholds match monitoring/nokv-rules.yml. */
+/**
+ * Derives the doctor's findings from the stats of a process, without I/O. The thresholds match
+ * monitoring/nokv-rules.yml.
+ */
+
 import { shellWord } from '../../base/text/shell-word.js';
-import {
-  formatBytes,
-  formatCountOf,
-  formatDuration,
-  formatPercent,
-} from '../../base/text/units.js';
+import { formatBytes, formatCountOf, formatDuration, formatPercent } from '../../base/text/units.js';
 import {
   listAt,
   numberAt,
@@ -39,7 +38,10 @@ export interface ProcessFacts {
 }
 
 interface Rule extends Omit<Finding, 'evidence' | 'commands'> {
-  /** Returns the evidence, or false or '' if the rule does not apply. `at` reads a metric, and returns 0 if it is missing. */
+  /**
+   * Returns the evidence, or false or '' if the rule does not apply. `at` reads a metric, and returns 0 if it is
+   * missing.
+   */
   readonly evidence: (at: (path: string) => number, facts: ProcessFacts) => string | false;
   /** The command that shows details. */
   readonly command?: 'stats' | 'top';
@@ -57,14 +59,12 @@ const REPEATED_MISSES_SHARE_MIN = 0.05;
 const REPEATED_MISSES_PER_SECOND_MIN = 10;
 
 const BEHIND = 'If it lasts, write less, or give the process a faster disk or more cores.';
-const ASK_CLUSTER =
-  'Run "nokv doctor --cluster" with the address of a store: it names the stores and regions.';
+const ASK_CLUSTER = 'Run "nokv doctor --cluster" with the address of a store: it names the stores and regions.';
 
 const throttled =
   (mode: string): Rule['evidence'] =>
   (_, { stats }) =>
-    textAt(stats, 'write.throttle_mode') === mode &&
-    (textAt(stats, 'write.throttle_reason') || mode);
+    textAt(stats, 'write.throttle_mode') === mode && (textAt(stats, 'write.throttle_reason') || mode);
 
 const counted =
   (one: string, ...paths: string[]): Rule['evidence'] =>
@@ -79,11 +79,9 @@ const tlsProblem =
   (at, { stats }) =>
     at('raft.store_id') === 0 && textAt(stats, `tls.${field}`);
 
-const RENEW =
-  'Replace the TLS files, and send SIGHUP to the process; see docs/operations/security.md.';
+const RENEW = 'Replace the TLS files, and send SIGHUP to the process; see docs/operations/security.md.';
 
-const tooOld = (ageMs: number): string | false =>
-  ageMs > READER_AGE_MS_MAX && `open for ${formatDuration(ageMs)}`;
+const tooOld = (ageMs: number): string | false => ageMs > READER_AGE_MS_MAX && `open for ${formatDuration(ageMs)}`;
 
 const repeatedMisses: Rule['evidence'] = (at) => {
   const misses = at('cache.block.repeatedMisses');
@@ -102,8 +100,7 @@ const RULES: readonly Rule[] = [
     id: 'writes-failed',
     severity: 'error',
     summary: 'Writes are refused after a failure of the disk.',
-    evidence: (_, { stats }) =>
-      valueAt(stats, 'write.is_failed') === true && 'write.is_failed is true',
+    evidence: (_, { stats }) => valueAt(stats, 'write.is_failed') === true && 'write.is_failed is true',
     advice: 'Check the disk and the log of the process. Then restart the process.',
   },
   {
@@ -111,8 +108,7 @@ const RULES: readonly Rule[] = [
     severity: 'error',
     summary: 'The last flush or compaction failed.',
     evidence: (_, { stats }) => textAt(stats, 'compaction.last_error'),
-    advice:
-      'Remove the cause. To check for corruption, run "nokv doctor --workdir" on its directory.',
+    advice: 'Remove the cause. To check for corruption, run "nokv doctor --workdir" on its directory.',
     command: 'stats',
   },
   {
@@ -150,8 +146,7 @@ const RULES: readonly Rule[] = [
       const count = at('write.sync_latency.count') + at('raft.sync_latency.count');
       const ms = count < SYNC_COUNT_MIN ? 0 : (p99Ms(syncHistograms(stats)) ?? 0);
       return (
-        ms > SYNC_MS_MAX &&
-        `p99 of ${formatCountOf(count, 'sync')} since the start is over ${formatDuration(ms / 2)}`
+        ms > SYNC_MS_MAX && `p99 of ${formatCountOf(count, 'sync')} since the start is over ${formatDuration(ms / 2)}`
       );
     },
     advice: 'Check whether syncs are still slow. If so, the disk is overloaded or failing.',
@@ -160,8 +155,7 @@ const RULES: readonly Rule[] = [
   {
     id: 'index-cache-small',
     severity: 'warning',
-    summary:
-      'The indexes and filters of the tables do not fit into their cache, so reads are slower.',
+    summary: 'The indexes and filters of the tables do not fit into their cache, so reads are slower.',
     evidence: (at, { stats }) =>
       valueAt(stats, 'cache.index.isTooSmall') === true &&
       `the tables in the cache need about ${formatBytes(at('cache.index.neededBytes'))}, ` +
@@ -183,8 +177,7 @@ const RULES: readonly Rule[] = [
     severity: 'warning',
     summary: 'An old transaction keeps deleted and replaced rows on disk.',
     evidence: (at) => tooOld(at('txn.oldest_age_ms')),
-    advice:
-      'Commit or roll back every transaction. The option transactionTimeoutMs ends forgotten ones.',
+    advice: 'Commit or roll back every transaction. The option transactionTimeoutMs ends forgotten ones.',
   },
   {
     id: 'cache-small',

@@ -1,11 +1,12 @@
 /**
- * Derives the doctor's findings from a workdir survey, without I/O. A command that writes is suggested only if it would be
- * accepted.
+ * Derives the doctor's findings from a workdir survey, without I/O. A command that writes is suggested only if it would
+ * be accepted.
  */
+
 import { MIB } from '../../base/limits.js';
 import { shellWord } from '../../base/text/shell-word.js';
-import type { WorkdirSurvey } from '../survey.js';
 import { formatBytes, formatPercent } from '../../base/text/units.js';
+import type { WorkdirSurvey } from '../survey.js';
 import { BACKUP_NOTICES, backupStatusOf } from './backup-status.js';
 import { type Candidate, type Diagnosis, diagnosisOf, type Finding } from './diagnosis.js';
 import { checkDisk } from './disk-check.js';
@@ -18,15 +19,14 @@ const RECLAIM_SHARE_MIN = 0.3;
 export function diagnoseWorkdir(survey: WorkdirSurvey, isQuick = false): Diagnosis {
   const { path, state, role, holder, totalBytes } = survey;
   const isNewer = survey.problems.some(({ kind }) => kind === 'format');
-  const depth =
-    isQuick || isNewer || state === 'restoring' ? 'rows not checked' : 'all files checked';
+  const depth = isQuick || isNewer || state === 'restoring' ? 'rows not checked' : 'all files checked';
   const who = state === 'running' ? `; open in ${holder}` : '';
   const overview = `${state}, ${role}, ${formatBytes(totalBytes)}, ${depth}${who}`;
   const fatal = fatalFindings(survey);
-  // With a corrupt manifest, every table looks orphaned and an open would not recover, so the lesser checks would mislead.
+  // With a corrupt manifest, every table looks orphaned and an open would not recover, so the lesser checks would
+  // mislead.
   const isReadable = fatal.every(({ evidence }) => evidence.length === 0);
-  const backups =
-    survey.backups && backupStatusOf(survey.backups, BACKUP_NOTICES.workdir(shellWord(path)));
+  const backups = survey.backups && backupStatusOf(survey.backups, BACKUP_NOTICES.workdir(shellWord(path)));
   return diagnosisOf({ kind: 'workdir', target: path, overview, ...(backups && { backups }) }, [
     ...fatal,
     checkDisk(survey, 'The disk', command('space', survey)),
@@ -121,8 +121,7 @@ function stateFindings(survey: WorkdirSurvey): Candidate[] {
       severity: 'warning',
       summary: 'This is a copy of a database that was not closed.',
       evidence: state === 'copied' ? [`LOCK is a copy of the lock of ${holder}`] : [],
-      advice:
-        'If that process was writing, the copy may miss rows. Copy a running database with "nokv backup create".',
+      advice: 'If that process was writing, the copy may miss rows. Copy a running database with "nokv backup create".',
     },
     {
       id: 'tracked-by-git',
@@ -140,8 +139,7 @@ function stateFindings(survey: WorkdirSurvey): Candidate[] {
       severity: 'note',
       summary: 'The lock is from another machine, container or boot.',
       evidence: state === 'locked' ? [`LOCK names ${holder}`] : [],
-      advice:
-        'Do not delete LOCK. The next open finds out whether that process still runs, or says what to do.',
+      advice: 'Do not delete LOCK. The next open finds out whether that process still runs, or says what to do.',
     },
   ];
 }
@@ -181,8 +179,7 @@ function crash(survey: WorkdirSurvey): Candidate | undefined {
       `${formatBytes(walBytes)} of log to replay`,
       ...problemLines(survey, 'tail'),
     ],
-    advice:
-      'Start your program again. It recovers automatically: there is nothing to repair or delete.',
+    advice: 'Start your program again. It recovers automatically: there is nothing to repair or delete.',
   };
 }
 
@@ -191,16 +188,13 @@ function reclaimableSpace(survey: WorkdirSurvey): Finding | undefined {
   // The two estimates may count the same segments.
   const bytes = Math.max(compactBytes, collectBytes);
   // A cluster node keeps old versions for MVCC reads, and collects them itself.
-  if (role !== 'standalone' || bytes < Math.max(RECLAIM_BYTES_MIN, RECLAIM_SHARE_MIN * totalBytes))
-    return undefined;
+  if (role !== 'standalone' || bytes < Math.max(RECLAIM_BYTES_MIN, RECLAIM_SHARE_MIN * totalBytes)) return undefined;
   const isOpen = mayBeOpen(survey);
   return {
     id: 'reclaimable-space',
     severity: 'note',
     summary: 'Old versions and deleted rows take much of the space.',
-    evidence: [
-      `about ${formatBytes(bytes)} of ${formatBytes(totalBytes)} (${formatPercent(bytes, totalBytes)})`,
-    ],
+    evidence: [`about ${formatBytes(bytes)} of ${formatBytes(totalBytes)} (${formatPercent(bytes, totalBytes)})`],
     advice: `The database frees it over time. To free it now, ${isOpen ? 'call db.compact() in the process' : 'compact it'}.`,
     commands: (isOpen ? ['space'] : ['compact', 'vlog gc']).map((name) => command(name, survey)),
   };

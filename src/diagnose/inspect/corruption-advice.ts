@@ -1,4 +1,5 @@
 /** Finds the regions that the corrupt files of a node affect, and the step that repairs the workdir. It only reads. */
+
 import type { Fs } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { byStart } from '../../base/key-range.js';
@@ -13,14 +14,20 @@ import { readRegionRows } from './stored-regions.js';
 export interface CorruptionAdvice {
   /** Undefined for an embedded database. */
   readonly hint: string | undefined;
-  /** The ids of the regions that each corrupt file may affect, in key order. It is empty unless a store's metadata is readable. */
+  /**
+   * The ids of the regions that each corrupt file may affect, in key order. It is empty unless a store's metadata is
+   * readable.
+   */
   readonly regions: ReadonlyMap<string, readonly number[]>;
 }
 
 /** The deepest files of a workdir are the segments of the value log, in vlog/BUCKET. */
 const DEPTH_MAX = 3;
 
-/** `file` is the path of a single inspected file, and overrides `workdir`. The advice is empty if the workdir cannot be read. */
+/**
+ * `file` is the path of a single inspected file, and overrides `workdir`. The advice is empty if the workdir cannot be
+ * read.
+ */
 export async function adviseOnCorruption(
   { file, workdir }: { readonly file?: string | undefined; readonly workdir?: string | undefined },
   findings: readonly Finding[],
@@ -37,20 +44,13 @@ export async function adviseOnCorruption(
 }
 
 function workdirOf(fs: Fs, file: string): string | undefined {
-  for (
-    let depth = 1, path = fs.join(file, '..');
-    depth <= DEPTH_MAX;
-    depth++, path = fs.join(path, '..')
-  )
+  for (let depth = 1, path = fs.join(file, '..'); depth <= DEPTH_MAX; depth++, path = fs.join(path, '..')) {
     if (hasMode(fs, path) || hasDatabase(fs, path)) return path;
+  }
   return undefined;
 }
 
-async function adviceFor(
-  fs: Fs,
-  workdir: string,
-  findings: readonly Finding[],
-): Promise<CorruptionAdvice> {
+async function adviceFor(fs: Fs, workdir: string, findings: readonly Finding[]): Promise<CorruptionAdvice> {
   const hint = corruptionHint(fs, workdir);
   const regions = new Map<string, number[]>();
   const stored = hint !== undefined && hasMode(fs, workdir) ? await replicasIn(workdir) : undefined;
@@ -66,9 +66,7 @@ async function adviceFor(
   const isOnlyReplica = replicas.some(isAlone);
   const hasReplicatedRegions = !replicas.every(isAlone);
   const addresses = new Map(replicas.flatMap((replica) => [...replica.addresses]));
-  const others = [...addresses].flatMap(([id, address]) =>
-    id === storeId || address === '' ? [] : address,
-  );
+  const others = [...addresses].flatMap(([id, address]) => (id === storeId || address === '' ? [] : address));
   return {
     hint: corruptionHint(fs, workdir, { isOnlyReplica, hasReplicatedRegions, others }),
     regions,
@@ -78,9 +76,7 @@ async function adviceFor(
 const isAlone = ({ stores }: RegionMeta): boolean => stores.size === 1;
 
 /** Resolves to undefined if the corruption keeps the metadata from being read. */
-async function replicasIn(
-  workdir: string,
-): Promise<{ storeId: number; replicas: RegionMeta[] } | undefined> {
+async function replicasIn(workdir: string): Promise<{ storeId: number; replicas: RegionMeta[] } | undefined> {
   try {
     const { storeId, rows } = await readRegionRows(workdir);
     return { storeId, replicas: rows.filter(({ state }) => state === 'live').sort(byStart) };
@@ -92,9 +88,7 @@ async function replicasIn(
 
 /** Logs, system rows, and ranges that span column families may concern any region. */
 function mayAffect({ key_range: range }: Finding, { start, end }: RegionMeta): boolean {
-  if (range === undefined || range.lower_family !== undefined || range.isSystem === true)
-    return true;
-  const isBefore =
-    start !== undefined && range.is_open_ended !== true && Buffer.compare(range.upper, start) < 0;
+  if (range === undefined || range.lower_family !== undefined || range.isSystem === true) return true;
+  const isBefore = start !== undefined && range.is_open_ended !== true && Buffer.compare(range.upper, start) < 0;
   return !isBefore && (end === undefined || Buffer.compare(range.lower, end) < 0);
 }

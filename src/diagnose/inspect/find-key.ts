@@ -1,22 +1,22 @@
-/** Collects everything that a workdir stores about one key, for `nokv find`. It only reads, and works while a process is writing. */
+/**
+ * Collects everything that a workdir stores about one key, for `nokv find`. It only reads, and works while a process is
+ * writing.
+ */
+
 import { NokvError } from '../../base/errors.js';
+import { TIMESTAMP_MIN, wallMsOf } from '../../base/time/timestamp.js';
+import { MEMBER_MODES, readMode } from '../../engine/files/mode-file.js';
 import { mustHoldFiles, unusedFiles } from '../../engine/inspect/check-workdir.js';
 import type { Finding } from '../../engine/inspect/findings.js';
-import {
-  KeyFinder,
-  type KeyHistory,
-  type StoredVersion,
-} from '../../engine/inspect/key-history.js';
+import { KeyFinder, type KeyHistory, type StoredVersion } from '../../engine/inspect/key-history.js';
 import { listLostRanges } from '../../engine/inspect/lost-range-findings.js';
 import { type Inspection, openInspection } from '../../engine/inspect/open-inspection.js';
 import { isDataFile } from '../../engine/inspect/workdir-files.js';
 import { FAMILY_DEFAULT, FAMILY_LOCK, FAMILY_WRITE } from '../../engine/key.js';
-import { MEMBER_MODES, readMode } from '../../engine/files/mode-file.js';
 import type { FamilyName } from '../../engine/options.js';
-import { TIMESTAMP_MIN, wallMsOf } from '../../base/time/timestamp.js';
+import { createNodeEnv } from '../../env/node-env.js';
 import { familyOf } from '../../requests/families.js';
 import type { keyInCluster, KeyInCluster } from './key-in-cluster.js';
-import { createNodeEnv } from '../../env/node-env.js';
 
 /** The result of `nokv find`. docs/operations/find.md lists the fields. */
 export interface FoundKey {
@@ -98,8 +98,8 @@ async function inspectCluster(
 }
 
 /**
- * Lists the obsolete files, which are not searched and which the next open removes. With a corrupt manifest, all files are
- * searched.
+ * Lists the obsolete files, which are not searched and which the next open removes. With a corrupt manifest, all files
+ * are searched.
  */
 function strays(inspection: Inspection): string[] {
   return unusedFiles(inspection)

@@ -1,14 +1,15 @@
 /** Reads how much history a store keeps, from its workdir and without modifying it. The store may be running. */
+
 import type { Env } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
-import { createNodeEnv } from '../../env/node-env.js';
+import { wallMsOf } from '../../base/time/timestamp.js';
 import { FAMILY_SYSTEM } from '../../engine/key.js';
 import type { History } from '../../engine/read/snapshot.js';
 import { openClusterDb } from '../../engine/region/cluster-db.js';
+import { createNodeEnv } from '../../env/node-env.js';
 import { ClusterState } from '../../raftstore/cluster/cluster-state.js';
 import { decodeRegionMeta } from '../../raftstore/region/metadata.js';
 import { decodeStoreRow, regionKey, STORE_KEY } from '../../raftstore/region/store-rows.js';
-import { wallMsOf } from '../../base/time/timestamp.js';
 import { storedFloor } from '../../raftstore/txn/safe-point-floor.js';
 import { historyMsOf } from '../../rpc/messages/history-window.js';
 
@@ -45,10 +46,8 @@ export async function readKeptHistory(env: Env, workdir: string): Promise<KeptHi
 
 /** Reads a workdir of this machine. Returns undefined for an embedded database, and for a corrupt workdir. */
 export function keptHistoryOf(workdir: string): Promise<KeptHistory | undefined> {
-  return readKeptHistory(createNodeEnv({ keepAccessTimes: true }), workdir).catch(
-    (error: unknown) => {
-      if (error instanceof NokvError) return undefined;
-      throw error;
-    },
-  );
+  return readKeptHistory(createNodeEnv({ keepAccessTimes: true }), workdir).catch((error: unknown) => {
+    if (error instanceof NokvError) return undefined;
+    throw error;
+  });
 }

@@ -1,22 +1,17 @@
 /**
- * Lays out ranges of encoded keys on one axis, for the pictures of the levels. The bytes of keys give no useful scale: a common prefix
- * would squeeze a whole collection into one point. So the axis keeps the order of the bounds, and each table claims a share of its length,
- * spread over the gaps between the bounds that the table covers. Two ranges overlap on the axis exactly if their keys overlap.
+ * Lays out ranges of encoded keys on one axis, for the pictures of the levels. The bytes of keys give no useful scale:
+ * a common prefix would squeeze a whole collection into one point. So the axis keeps the order of the bounds, and each
+ * table claims a share of its length, spread over the gaps between the bounds that the table covers. Two ranges overlap
+ * on the axis exactly if their keys overlap.
  */
+
 import { asBuffer } from '../../base/bytes/bytes.js';
 import { isInternalName, splitCollectionKey } from '../../base/rows/collection-key.js';
 import { META_NAME } from '../../base/rows/definition-key.js';
 import { escapeUnprintable, readableKey } from '../../base/text/escaped-text.js';
 import { decodeOrdered } from '../../encoding/ordered.js';
 import { reportedRangeOf } from '../../engine/inspect/findings.js';
-import {
-  commitRecordsOf,
-  DATA_FAMILIES,
-  FAMILY_DEFAULT,
-  familyName,
-  locksOf,
-  ROW_FAMILIES,
-} from '../../engine/key.js';
+import { commitRecordsOf, DATA_FAMILIES, FAMILY_DEFAULT, familyName, locksOf, ROW_FAMILIES } from '../../engine/key.js';
 
 /** A half-open range of encoded keys. */
 export interface EncodedRange {
@@ -30,9 +25,15 @@ export interface AxisRange {
   readonly upper: number;
 }
 
-/** Each table claims a length of 1. The gaps between bounds divide this much more for each table, so that no two bounds coincide. */
+/**
+ * Each table claims a length of 1. The gaps between bounds divide this much more for each table, so that no two bounds
+ * coincide.
+ */
 const GAPS_SHARE = 0.1;
-/** The further length that a table can claim in `coreWidths`. A table with more gaps claims none, which keeps the cost linear. */
+/**
+ * The further length that a table can claim in `coreWidths`. A table with more gaps claims none, which keeps the cost
+ * linear.
+ */
 const [CORE_WEIGHT, CORE_GAPS_MAX] = [3, 256];
 /** The families without user data get at most this share of the axis, if it has user data too. */
 const BOOKKEEPING_SHARE_MAX = 0.15;
@@ -52,8 +53,7 @@ export class KeyAxis {
   /** The bounds of `marks` get positions too, but the marks claim no length. */
   constructor(tables: readonly EncodedRange[], marks: readonly EncodedRange[] = []) {
     const owners = new Map<string, EncodedRange>();
-    for (const range of [...marks, ...tables])
-      owners.set(textOf(range.upper), range).set(textOf(range.lower), range);
+    for (const range of [...marks, ...tables]) owners.set(textOf(range.upper), range).set(textOf(range.lower), range);
     const sorted = [...owners].sort(([a], [b]) => (a < b ? -1 : 1));
     this.#indexes = new Map(sorted.map(([text], index) => [text, index]));
     this.#owners = sorted.map(([, range]) => range);
@@ -69,7 +69,10 @@ export class KeyAxis {
     return { lower: indexOf(lower), upper: indexOf(upper) };
   }
 
-  /** Returns the key of a bound as printable text, with its collection, and with its column family unless that is the default. */
+  /**
+   * Returns the key of a bound as printable text, with its collection, and with its column family unless that is the
+   * default.
+   */
   labelOf(index: number): string {
     const owner = this.#owners[index] as EncodedRange;
     const keys = reportedRangeOf(owner.lower, owner.upper);
@@ -98,10 +101,12 @@ function positionsOf(bounds: readonly string[], tables: readonly AxisRange[]): n
   return ends.map((one) => one / (ends.at(-1) || 1));
 }
 
-/** Narrows the gaps that begin outside the user's data. Most flushes of a store end among its own few keys, which would fill the axis. */
+/**
+ * Narrows the gaps that begin outside the user's data. Most flushes of a store end among its own few keys, which would
+ * fill the axis.
+ */
 function limitBookkeeping(bounds: readonly string[], widths: readonly number[]): number[] {
-  const isData = (gap: number): boolean =>
-    DATA_FAMILIES.includes((bounds[gap] as string).charCodeAt(0));
+  const isData = (gap: number): boolean => DATA_FAMILIES.includes((bounds[gap] as string).charCodeAt(0));
   let [data, others] = [0, 0];
   for (const [gap, width] of widths.entries()) {
     if (isData(gap)) data += width;
@@ -113,8 +118,9 @@ function limitBookkeeping(bounds: readonly string[], widths: readonly number[]):
 }
 
 /**
- * Returns an extra width for each gap. Flushes of random keys all begin near the first key and end near the last, and equal gaps would draw
- * them as a pyramid. A gap from a lower bound to an upper bound lies inside tables, so it grows with its share of their keys' distance.
+ * Returns an extra width for each gap. Flushes of random keys all begin near the first key and end near the last, and
+ * equal gaps would draw them as a pyramid. A gap from a lower bound to an upper bound lies inside tables, so it grows
+ * with its share of their keys' distance.
  */
 function coreWidths(bounds: readonly string[], tables: readonly AxisRange[]): Float64Array {
   const widths = new Float64Array(bounds.length);
@@ -134,7 +140,10 @@ function coreWidths(bounds: readonly string[], tables: readonly AxisRange[]): Fl
   return widths;
 }
 
-/** Returns the gaps between a lower bound and the next bound of a table, if that is an upper bound. Marks may lie between the two. */
+/**
+ * Returns the gaps between a lower bound and the next bound of a table, if that is an upper bound. Marks may lie
+ * between the two.
+ */
 function coreGaps(tables: readonly AxisRange[]): Set<number> {
   const lowers = new Set(tables.map(({ lower }) => lower));
   const uppers = new Set(tables.map(({ upper }) => upper));
@@ -150,8 +159,7 @@ function coreGaps(tables: readonly AxisRange[]): Set<number> {
 /** Reads four bytes of a bound as a number that ascends with the keys. The end of the bound sorts before the byte 0. */
 function numberOf(bound: string, start: number): number {
   let value = 0;
-  for (let at = start; at < start + 4; at++)
-    value = 257 * value + (at < bound.length ? bound.charCodeAt(at) + 1 : 0);
+  for (let at = start; at < start + 4; at++) value = 257 * value + (at < bound.length ? bound.charCodeAt(at) + 1 : 0);
   return value;
 }
 
@@ -170,18 +178,21 @@ function keyLabel(whole: Uint8Array): string {
   const more = stored.length < whole.length ? '…' : '';
   const split = splitCollectionKey(stored);
   if (split === undefined) return readableKey(stored) + more;
-  if (split.names.at(-1) === META_NAME)
+  if (split.names.at(-1) === META_NAME) {
     return escapeUnprintable([...split.names.slice(0, -1), '(definition)'].join(' › '));
+  }
   const names = split.names.flatMap((name) => (isInternalName(name) ? partName(name) : name));
-  const key =
-    (split.names.some(isInternalName) && orderedText(split.key)) || readableKey(split.key);
+  const key = (split.names.some(isInternalName) && orderedText(split.key)) || readableKey(split.key);
   return escapeUnprintable([...names, key].join(' › ')) + more;
 }
 
 /** Names an index of a defined collection by its id (indexes/format/layout.ts). The rows need no name. */
 const partName = (name: string): string[] => (name[1] === 'i' ? [`(index ${name.slice(2)})`] : []);
 
-/** The keys of a defined collection usually have the ordered encoding. Returns undefined unless this one is a string, number or tuple. */
+/**
+ * The keys of a defined collection usually have the ordered encoding. Returns undefined unless this one is a string,
+ * number or tuple.
+ */
 function orderedText(key: Uint8Array): string | undefined {
   try {
     const value = decodeOrdered(key);

@@ -1,4 +1,5 @@
 /** Places the current tables of a workdir on one key axis, for the bars of `nokv manifest`. */
+
 import { type ManifestReport, manifestReport } from '../../engine/inspect/manifest-report.js';
 import type { Version } from '../../engine/manifest/version.js';
 import { KeyAxis } from './key-axis.js';
@@ -12,7 +13,9 @@ export interface LevelSpans {
   readonly lastKey: string;
 }
 
-/** Returns the state that the manifest describes. `spans` is undefined without tables. @throws NokvError NOKV_NOT_FOUND */
+/**
+ * Returns the state that the manifest describes. `spans` is undefined without tables. @throws NokvError NOKV_NOT_FOUND
+ */
 export function readManifestAndLevels(workdir: string): {
   report: ManifestReport;
   spans: LevelSpans | undefined;

@@ -1,21 +1,18 @@
 /**
- * The tables that the edits of a manifest have added and removed. It reads the manifest and lists the directory, and opens no other file,
- * so it works on a database that cannot be opened.
+ * The tables that the edits of a manifest have added and removed. It reads the manifest and lists the directory, and
+ * opens no other file, so it works on a database that cannot be opened.
  *
- * A live writer deletes a file only after the edit that removes it. So a file counts as missing or corrupt only if a manifest that was
- * read afterwards still names it.
+ * A live writer deletes a file only after the edit that removes it. So a file counts as missing or corrupt only if a
+ * manifest that was read afterwards still names it.
  */
+
 import { runSliced } from '../../base/time/sliced-work.js';
+import { tableName } from '../../engine/files/file-names.js';
 import type { Finding } from '../../engine/inspect/findings.js';
 import { FILE_MISSING } from '../../engine/inspect/findings.js';
 import type { Inspection } from '../../engine/inspect/open-inspection.js';
 import { ReadOnlyFs } from '../../engine/inspect/read-only-fs.js';
-import {
-  inspectNamedTable,
-  recordedTable,
-  type ReportedTable,
-} from '../../engine/inspect/table-report.js';
-import { tableName } from '../../engine/files/file-names.js';
+import { inspectNamedTable, recordedTable, type ReportedTable } from '../../engine/inspect/table-report.js';
 import type { VersionEdit } from '../../engine/manifest/version-edit.js';
 import type { TableMeta } from '../../engine/table-meta.js';
 import { unlockWorkdir } from '../../engine/unlock-workdir.js';
@@ -63,8 +60,7 @@ function placementsOf(edits: readonly VersionEdit[]): Placement[] {
   const all: Placement[] = [];
   const latest = new Map<number, Placement>();
   for (const [index, { removeTables = [], addTables = [] }] of edits.entries()) {
-    for (const { fileNumber } of removeTables)
-      (latest.get(fileNumber) as Placement).removed = index;
+    for (const { fileNumber } of removeTables) (latest.get(fileNumber) as Placement).removed = index;
     for (const { level, meta } of addTables) {
       const placement = { meta, level, added: index, removed: undefined };
       all.push(placement);
@@ -101,7 +97,9 @@ export interface PlacedTable {
   readonly findings: readonly Finding[];
 }
 
-/** Reads and verifies every block of a table, as `sst inspect` does. @throws (rejects) IoError; the reason of the signal */
+/**
+ * Reads and verifies every block of a table, as `sst inspect` does. @throws (rejects) IoError; the reason of the signal
+ */
 export async function readPlacedTable(
   workdir: string,
   { meta, level, removed }: Placement,
@@ -111,8 +109,7 @@ export async function readPlacedTable(
     const { fs, clock } = unlockWorkdir(inspectorEnv(), workdir);
     const work = inspectNamedTable(new ReadOnlyFs(fs), workdir, meta, level);
     const { table, findings } = await runSliced(work, clock, { signal });
-    if (findings.length === 0 || stillNamed(workdir, [meta]).length > 0)
-      return { table, isRemoved: false, findings };
+    if (findings.length === 0 || stillNamed(workdir, [meta]).length > 0) return { table, isRemoved: false, findings };
   }
   return { table: recordedTable(meta, level), isRemoved: true, findings: [] };
 }

@@ -1,4 +1,8 @@
-/** Answers the first questions about a workdir: its rows, size, format and mode, and whether a process has it open. It only reads. */
+/**
+ * Answers the first questions about a workdir: its rows, size, format and mode, and whether a process has it open. It
+ * only reads.
+ */
+
 import type { Env } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { MIB } from '../../base/limits.js';
@@ -6,15 +10,15 @@ import { type Db, openDb } from '../../engine/db.js';
 import { LOCK_NAME } from '../../engine/files/file-names.js';
 import { type Mode, readMode, STANDALONE } from '../../engine/files/mode-file.js';
 import { type Inspection, openInspection } from '../../engine/inspect/open-inspection.js';
+import { sumOfStoredBytes } from '../../engine/inspect/workdir-files.js';
+import { type KeyIds, keyIdsOf } from '../../engine/inspect/workdir-stats.js';
 import { estimateRange } from '../../engine/read/range-estimate.js';
 import { rangeOf } from '../../engine/requests.js';
-import { familyOf } from '../../requests/families.js';
-import { sumOfStoredBytes } from '../../engine/inspect/workdir-files.js';
 import { sightLock } from '../../env/lock/lock-sighting.js';
 import { createNodeEnv } from '../../env/node-env.js';
 import { FORMAT_VERSION } from '../../log/format-version.js';
+import { familyOf } from '../../requests/families.js';
 import type { WorkdirSurvey } from '../survey.js';
-import { type KeyIds, keyIdsOf } from '../../engine/inspect/workdir-stats.js';
 
 export interface RowCount {
   readonly count: number;
@@ -23,8 +27,8 @@ export interface RowCount {
 
 export interface WorkdirOverview extends Pick<WorkdirSurvey, 'state' | 'holder' | 'totalBytes'> {
   /**
-   * The rows of the default column family. 'corrupt' if a corrupt file prevents the count. Undefined if they cannot be read for another
-   * reason, and for a cluster node, whose files also hold old versions and transaction records.
+   * The rows of the default column family. 'corrupt' if a corrupt file prevents the count. Undefined if they cannot be
+   * read for another reason, and for a cluster node, whose files also hold old versions and transaction records.
    */
   readonly rows: RowCount | 'corrupt' | undefined;
   /** Undefined if the header of the manifest cannot be read. */
@@ -37,7 +41,10 @@ export interface WorkdirOverview extends Pick<WorkdirSurvey, 'state' | 'holder' 
   readonly encryption?: KeyIds | undefined;
 }
 
-/** Rows are counted only within both limits, which keeps the count below a few tenths of a second. Otherwise they are estimated. */
+/**
+ * Rows are counted only within both limits, which keeps the count below a few tenths of a second. Otherwise they are
+ * estimated.
+ */
 export const COUNTED_ENTRIES_MAX = 100_000;
 const COUNTED_TABLE_BYTES_MAX = 32 * MIB;
 
@@ -74,11 +81,10 @@ export function ownerOf(inspection: Inspection): Pick<WorkdirSurvey, 'state' | '
   const { env, workdir, manifest, version } = inspection;
   const lock = sightLock(env.fs.join(workdir, LOCK_NAME), env.host);
   if (lock !== undefined) return { state: LOCKED_STATES[lock.state], holder: lock.holder };
-  if (manifest.findings.some(({ kind }) => kind !== 'tail'))
-    return { state: 'unreadable', holder: '' };
-  // A restore writes a manifest without a close. Every open for writing begins a WAL segment, so no such open has followed.
-  const isUnopened =
-    version.wals.size === 0 && !inspection.files.some(({ kind }) => kind === 'wal');
+  if (manifest.findings.some(({ kind }) => kind !== 'tail')) return { state: 'unreadable', holder: '' };
+  // A restore writes a manifest without a close. Every open for writing begins a WAL segment, so no such open has
+  // followed.
+  const isUnopened = version.wals.size === 0 && !inspection.files.some(({ kind }) => kind === 'wal');
   return { state: version.isCleanClose || isUnopened ? 'stopped' : 'crashed', holder: '' };
 }
 
@@ -101,11 +107,9 @@ function countOrEstimate(db: Db): RowCount {
   const { entries, lsm } = db.stats();
   const tableBytes = lsm.levels.reduce((sum, level) => sum + level.size_bytes, 0);
   const state = db.parts.state();
-  if (
-    state !== undefined &&
-    (entries > COUNTED_ENTRIES_MAX || tableBytes > COUNTED_TABLE_BYTES_MAX)
-  )
+  if (state !== undefined && (entries > COUNTED_ENTRIES_MAX || tableBytes > COUNTED_TABLE_BYTES_MAX)) {
     return { count: estimateRange(state, rangeOf(familyOf({}), {})).rows, isExact: false };
+  }
   let count = 0;
   for (const _ of db.scan({ keysOnly: true })) count++;
   return { count, isExact: true };

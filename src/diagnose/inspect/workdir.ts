@@ -1,17 +1,14 @@
 /**
- * The entry points through which commands inspect a workdir. They run the engine's inspectors in the real environment. Except for
- * `collectValueLog`, they open files read-only and preserve access times where the system allows it.
+ * The entry points through which commands inspect a workdir. They run the engine's inspectors in the real environment.
+ * Except for `collectValueLog`, they open files read-only and preserve access times where the system allows it.
  */
+
+import type { Env } from '../../base/env.js';
 import { aborted } from '../../base/time/aborted.js';
 import { runSliced, type SliceOptions } from '../../base/time/sliced-work.js';
-import type { Env } from '../../base/env.js';
-import {
-  checkWorkdir as checkWith,
-  type CheckOptions,
-  type CheckReport,
-} from '../../engine/inspect/check-workdir.js';
 import { MODE_NAME } from '../../engine/files/file-names.js';
 import { hasMode, hasRaftLog } from '../../engine/files/mode-file.js';
+import { checkWorkdir as checkWith, type CheckOptions, type CheckReport } from '../../engine/inspect/check-workdir.js';
 import { FILE_MISSING, type Finding } from '../../engine/inspect/findings.js';
 import {
   checkManifest as checkManifestOf,
@@ -21,11 +18,7 @@ import {
   type ManifestReport,
   manifestReport,
 } from '../../engine/inspect/manifest-report.js';
-import {
-  type Inspection,
-  type InspectionScope,
-  openInspection,
-} from '../../engine/inspect/open-inspection.js';
+import { type Inspection, type InspectionScope, openInspection } from '../../engine/inspect/open-inspection.js';
 import { measureSpace, type SpaceReport } from '../../engine/inspect/space-report.js';
 import {
   dumpTableFile,
@@ -54,11 +47,11 @@ import { type KeyIds, keyIdsOf, workdirStats } from '../../engine/inspect/workdi
 import { encodeKey } from '../../engine/key.js';
 import { type FamilyName, resolveOptions } from '../../engine/options.js';
 import type { History } from '../../engine/read/snapshot.js';
-import { familyOf } from '../../requests/families.js';
 import type { WorkdirStats } from '../../engine/stats.js';
 import { sumOfBytes } from '../../engine/table-meta.js';
 import type { SegmentReport } from '../../engine/vlog/gc-picker.js';
 import { createNodeEnv } from '../../env/node-env.js';
+import { familyOf } from '../../requests/families.js';
 
 /** Returns the real environment, which preserves access times. */
 export function inspectorEnv(): Env {
@@ -66,11 +59,7 @@ export function inspectorEnv(): Env {
 }
 
 /** Opens an inspection of the workdir, calls `read` with it, and closes it. */
-export function inspect<T>(
-  workdir: string,
-  scope: InspectionScope,
-  read: (inspection: Inspection) => T,
-): T {
+export function inspect<T>(workdir: string, scope: InspectionScope, read: (inspection: Inspection) => T): T {
   const inspection = openInspection(inspectorEnv(), workdir, scope);
   try {
     return read(inspection);
@@ -106,17 +95,18 @@ export function checkManifest(workdir: string): ManifestCheck {
   return inspect(workdir, {}, checkManifestOf);
 }
 
-/** Describes each value log segment, and what garbage collection at `ratio` would do with it. @throws NokvError NOKV_NOT_FOUND */
+/**
+ * Describes each value log segment, and what garbage collection at `ratio` would do with it. @throws NokvError
+ * NOKV_NOT_FOUND
+ */
 export function readValueLog(workdir: string, ratio: number): ValueLogReport {
   return inspect(workdir, { tables: false }, (inspection) => valueLogReport(inspection, ratio));
 }
 
-/** Returns a breakdown of the workdir's disk usage. `kept` is the safe point of a node. @throws NokvError NOKV_NOT_FOUND */
-export async function readSpace(
-  workdir: string,
-  kept?: History,
-  options: CheckOptions = {},
-): Promise<SpaceReport> {
+/**
+ * Returns a breakdown of the workdir's disk usage. `kept` is the safe point of a node. @throws NokvError NOKV_NOT_FOUND
+ */
+export async function readSpace(workdir: string, kept?: History, options: CheckOptions = {}): Promise<SpaceReport> {
   const ratio = resolveOptions({}).valueLogGcRatio;
   const inspection = openInspection(inspectorEnv(), workdir);
   try {
@@ -127,10 +117,7 @@ export async function readSpace(
 }
 
 /** Returns the properties of every table in a workdir. @throws NokvError NOKV_NOT_FOUND */
-export async function readTables(
-  workdir: string,
-  { signal, onProgress }: CheckOptions = {},
-): Promise<TablesReport> {
+export async function readTables(workdir: string, { signal, onProgress }: CheckOptions = {}): Promise<TablesReport> {
   const inspection = openInspection(inspectorEnv(), workdir, { logs: false, valueLog: false });
   try {
     const total = sumOfBytes(inspection.version.levels.flat());
@@ -157,7 +144,10 @@ export interface DumpBounds {
   readonly isKeyOnly: boolean;
 }
 
-/** Returns the entries of a table file. The caller must close the dump. @throws NokvError NOKV_NOT_FOUND, CorruptionError */
+/**
+ * Returns the entries of a table file. The caller must close the dump. @throws NokvError NOKV_NOT_FOUND,
+ * CorruptionError
+ */
 export function dumpTable(path: string, bounds: DumpBounds): TableDump {
   const { from, to, family, isKeyOnly } = bounds;
   const byte = familyOf({ columnFamily: family });
@@ -190,9 +180,9 @@ export function dumpLogFile(path: string, isKeyOnly: boolean): WalDump {
 }
 
 /**
- * Opens the database for writing, with the options from `optionsFile` if it is given, and garbage-collects the value log segments
- * whose share of garbage is at least `ratio`. Aborting the signal stops it between two steps, and it rejects with the signal's
- * reason.
+ * Opens the database for writing, with the options from `optionsFile` if it is given, and garbage-collects the value
+ * log segments whose share of garbage is at least `ratio`. Aborting the signal stops it between two steps, and it
+ * rejects with the signal's reason.
  * @throws NokvError NOKV_NOT_FOUND, LockedError; the errors of `loadOptions`
  */
 export async function collectValueLog(
@@ -260,10 +250,7 @@ function isKept({ verdict }: SegmentReport): boolean {
 }
 
 /** Verifies the checksums of all files, including the Raft log. @throws NokvError NOKV_NOT_FOUND */
-export async function checkWorkdir(
-  workdir: string,
-  options: CheckOptions = {},
-): Promise<CheckReport> {
+export async function checkWorkdir(workdir: string, options: CheckOptions = {}): Promise<CheckReport> {
   const report = await checkWith(inspectorEnv(), workdir, options);
   const { checkRaftLog } = await import('./check-raft-log.js');
   const inLog = await checkRaftLog(inspectorEnv(), workdir, options.signal);

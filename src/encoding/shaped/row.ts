@@ -1,4 +1,8 @@
-/** The row that a shaped decoder (shapes.ts) is reading, and the strings in it. No decoder calls the application, so one row is enough. */
+/**
+ * The row that a shaped decoder (shapes.ts) is reading, and the strings in it. No decoder calls the application, so one
+ * row is enough.
+ */
+
 import { isUtf8 } from 'node:buffer';
 import { KIB } from '../../base/limits.js';
 
@@ -19,7 +23,10 @@ export const CURSOR = {
   /** The offset after the last value that was read, and the length of the row. */
   at: 0,
   end: 0,
-  /** The names that were recognized, and the calls of native code. They tell whether the decoder was faster than the general one. */
+  /**
+   * The names that were recognized, and the calls of native code. They tell whether the decoder was faster than the
+   * general one.
+   */
   names: 0,
   calls: 0,
 };
@@ -30,7 +37,10 @@ type TextMaker = (start: number) => string;
 const TEXT_MAKERS = new Array<TextMaker | undefined>(SHORT_TEXT_MAX + 1).fill(undefined);
 
 const SHARED_TEXTS = new Array<string>(2 ** SHARED_BITS).fill('');
-/** For each slot, the three words of the string that was seen last, and its length plus STORED if SHARED_TEXTS has that string. */
+/**
+ * For each slot, the three words of the string that was seen last, and its length plus STORED if SHARED_TEXTS has that
+ * string.
+ */
 const SHARED_WORDS = new Int32Array(4 * SHARED_TEXTS.length);
 const STORED = 0x100;
 /** The mask at index `n + 8` keeps the first `n` bytes of a word, for `n` from -8 to SHARED_TEXT_MAX. */
@@ -58,7 +68,10 @@ export function compile(parameters: string, body: string): unknown {
   return new Function(parameters, body);
 }
 
-/** No string refers to other memory. A slice of one string of the whole row would be faster, but would keep that row alive. */
+/**
+ * No string refers to other memory. A slice of one string of the whole row would be faster, but would keep that row
+ * alive.
+ */
 export function asciiText(start: number, end: number): string {
   const length = end - start;
   if (length <= SHARED_TEXT_MAX) return sharedText(start, length);
@@ -67,19 +80,18 @@ export function asciiText(start: number, end: number): string {
   return latin1Slice.call(BYTES, start, end);
 }
 
-/** Returns the same string for a value that recurs, such as a status, as `JSON.parse` does. That saves the memory of kept rows. */
+/**
+ * Returns the same string for a value that recurs, such as a status, as `JSON.parse` does. That saves the memory of
+ * kept rows.
+ */
 function sharedText(start: number, length: number): string {
   const first = VIEW.getInt32(start, true) & (MASKS[length + 8] as number);
   const second = VIEW.getInt32(start + 4, true) & (MASKS[length + 4] as number);
   const third = VIEW.getInt32(start + 8, true) & (MASKS[length] as number);
-  const hash = Math.imul(
-    Math.imul(first ^ Math.imul(second, 0x85eb_ca6b), 0xc2b2_ae35) ^ third,
-    0x9e37_79b1,
-  );
+  const hash = Math.imul(Math.imul(first ^ Math.imul(second, 0x85eb_ca6b), 0xc2b2_ae35) ^ third, 0x9e37_79b1);
   const slot = hash >>> (32 - SHARED_BITS);
   const at = 4 * slot;
-  const isSame =
-    SHARED_WORDS[at] === first && SHARED_WORDS[at + 1] === second && SHARED_WORDS[at + 2] === third;
+  const isSame = SHARED_WORDS[at] === first && SHARED_WORDS[at + 1] === second && SHARED_WORDS[at + 2] === third;
   if (isSame && SHARED_WORDS[at + 3] === STORED + length) return SHARED_TEXTS[slot] as string;
   const text = shortText(start, length);
   // Only a string that has recurred is stored, because each stored string makes work for the garbage collector.
@@ -100,9 +112,7 @@ function textMaker(length: number): TextMaker {
   const codes = Array.from({ length }, (_, i) => `b[s+${i}]`);
   // V8 saves most checks if the array is a constant, and if the mask tells it the range of the offset.
   const code = `const b = bytes; return (s) => (s &= 0xffff, String.fromCharCode(${codes.join()}))`;
-  return (TEXT_MAKERS[length] = (compile('bytes', code) as (bytes: Uint8Array) => TextMaker)(
-    BYTES,
-  ));
+  return (TEXT_MAKERS[length] = (compile('bytes', code) as (bytes: Uint8Array) => TextMaker)(BYTES));
 }
 
 /** Returns undefined if the bytes are not valid UTF-8. */

@@ -1,4 +1,5 @@
 /** A node in the tree of property names that a shaped decoder (shapes.ts) remembers. */
+
 import { VIEW } from './row.js';
 
 /** A shape has at most this many successors. A further one replaces the last of them. */
@@ -7,15 +8,11 @@ const SUCCESSORS_MAX = 24;
 export type ObjectMaker = (values: unknown[]) => object;
 
 /**
- * Reads the rest of an object, from the stored name at offset `at` on, and leaves the cursor after it. `values` holds the fields that
- * precede that name. `count` is the number of all fields, or an upper limit if the encoding does not store it.
+ * Reads the rest of an object, from the stored name at offset `at` on, and leaves the cursor after it. `values` holds
+ * the fields that precede that name. `count` is the number of all fields, or an upper limit if the encoding does not
+ * store it.
  */
-export type Trace = (
-  at: number,
-  values: unknown[] | undefined,
-  depth: number,
-  count: number,
-) => object | undefined;
+export type Trace = (at: number, values: unknown[] | undefined, depth: number, count: number) => object | undefined;
 
 /** The names with which an object begins. */
 export class Shape {
@@ -24,8 +21,8 @@ export class Shape {
   readonly name: string;
   readonly fields: number;
   /**
-   * The stored bytes of that name, as words of four bytes. `head` is the first word, and `mask` removes its excess if `length` is below 4.
-   * `words` has the others. The last of them ends with the name, so it may overlap the one before.
+   * The stored bytes of that name, as words of four bytes. `head` is the first word, and `mask` removes its excess if
+   * `length` is below 4. `words` has the others. The last of them ends with the name, so it may overlap the one before.
    */
   readonly length: number;
   readonly mask: number;
@@ -51,8 +48,7 @@ export class Shape {
     this.length = length;
     this.mask = length >= 4 ? -1 : (1 << (8 * length)) - 1;
     this.head = VIEW.getInt32(at, true) & this.mask;
-    for (let i = 4; i < length; i += 4)
-      this.words.push(VIEW.getInt32(at + Math.min(i, length - 4), true));
+    for (let i = 4; i < length; i += 4) this.words.push(VIEW.getInt32(at + Math.min(i, length - 4), true));
   }
 
   /** Returns the shapes from the empty one to this one, so that the index of each is its number of fields. */
@@ -79,16 +75,14 @@ export class Shape {
   #hasWordsAt(at: number): boolean {
     const { words, length } = this;
     const last = words.length - 1;
-    for (let i = 0; i < last; i++)
-      if (VIEW.getInt32(at + 4 + 4 * i, true) !== words[i]) return false;
+    for (let i = 0; i < last; i++) if (VIEW.getInt32(at + 4 + 4 * i, true) !== words[i]) return false;
     return last < 0 || VIEW.getInt32(at + length - 4, true) === words[last];
   }
 
   /** Adds a successor at the end, where a name that never returns is the next to be replaced. */
   add(successor: Shape): void {
     let last = this.first;
-    for (let count = 2; last?.next !== undefined && count < SUCCESSORS_MAX; count++)
-      last = last.next;
+    for (let count = 2; last?.next !== undefined && count < SUCCESSORS_MAX; count++) last = last.next;
     if (last === undefined) this.first = successor;
     else last.next = successor;
   }

@@ -1,4 +1,5 @@
 /** The shaped decoder (shapes.ts) of JSON without white space, as `JSON.stringify` writes it. */
+
 import { asciiText, BYTES, CURSOR, utf8Text, VIEW } from './row.js';
 import { Shape } from './shape.js';
 import { DEPTH_MAX, FIELDS_MAX, Shapes } from './shapes.js';
@@ -68,16 +69,10 @@ function readObject(at: number, empty: Shape, depth: number): object | undefined
   return readFields(at, empty, new Array<unknown>(empty.expected), depth);
 }
 
-function readFields(
-  start: number,
-  from: Shape,
-  values: unknown[],
-  depth: number,
-): object | undefined {
+function readFields(start: number, from: Shape, values: unknown[], depth: number): object | undefined {
   let shape = from;
   for (let at = start; !passEnd(at); at = CURSOR.at) {
-    if (shape !== from && shape.trace !== undefined)
-      return shape.trace(at, values, depth, FIELDS_MAX);
+    if (shape !== from && shape.trace !== undefined) return shape.trace(at, values, depth, FIELDS_MAX);
     const next: Shape | undefined = shape.successorAt(at) ?? learnName(shape, at);
     if (next === undefined) return undefined;
     CURSOR.names++;
@@ -96,8 +91,7 @@ function passEnd(at: number): boolean {
 
 /** The stored form of a name includes the brace or comma before it, and its colon. */
 function learnName(shape: Shape, at: number): Shape | undefined {
-  const isName =
-    BYTES[at] === (shape.fields === 0 ? OPEN_OBJECT : COMMA) && BYTES[at + 1] === QUOTE;
+  const isName = BYTES[at] === (shape.fields === 0 ? OPEN_OBJECT : COMMA) && BYTES[at + 1] === QUOTE;
   const name = isName && JSON_SHAPES.mayLearn ? readText(at + 2) : undefined;
   if (name === undefined || BYTES[CURSOR.at] !== COLON) return undefined;
   return JSON_SHAPES.learn(shape, name, at, CURSOR.at + 1);
@@ -123,7 +117,8 @@ function readArray(start: number, place: Shape, depth: number): unknown[] | unde
 function readText(start: number): string | undefined {
   for (let at = start; ; at += 4) {
     const word = VIEW.getInt32(at, true);
-    // The lowest mark is exact: it is the top bit of the first byte that is a quote, a backslash, a control character or not ASCII.
+    // The lowest mark is exact: it is the top bit of the first byte that is a quote, a backslash, a control character
+    // or not ASCII.
     const quotes = (word ^ 0x2222_2222) - 0x0101_0101;
     const backslashes = (word ^ 0x5c5c_5c5c) - 0x0101_0101;
     const marks = (quotes | backslashes | (word - 0x2020_2020) | word) & 0x8080_8080;
@@ -164,17 +159,18 @@ function readDigits(start: number): number | undefined {
   let byte = BYTES[at] as number;
   // Integer arithmetic is several times as fast, but holds only nine digits.
   let head = 0;
-  for (; byte >= ZERO && byte <= NINE && at - first < 9; byte = BYTES[++at] as number)
+  for (; byte >= ZERO && byte <= NINE && at - first < 9; byte = BYTES[++at] as number) {
     head = (Math.imul(head, 10) + byte - ZERO) | 0;
+  }
   let value = head;
-  for (; byte >= ZERO && byte <= NINE; byte = BYTES[++at] as number)
-    value = 10 * value + (byte - ZERO);
+  for (; byte >= ZERO && byte <= NINE; byte = BYTES[++at] as number) value = 10 * value + (byte - ZERO);
   let digits = at - first;
   if (digits === 0 || (digits > 1 && BYTES[first] === ZERO)) return undefined;
   if (byte === POINT) {
     const point = at;
-    for (byte = BYTES[++at] as number; byte >= ZERO && byte <= NINE; byte = BYTES[++at] as number)
+    for (byte = BYTES[++at] as number; byte >= ZERO && byte <= NINE; byte = BYTES[++at] as number) {
       value = 10 * value + (byte - ZERO);
+    }
     if (at === point + 1) return undefined;
     digits += at - point - 1;
     if (digits <= DIGITS_MAX) value /= POWERS[at - point - 1] as number;

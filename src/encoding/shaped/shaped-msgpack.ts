@@ -1,4 +1,8 @@
-/** The shaped decoder (shapes.ts) of MessagePack. It reads the types that JSON has, dates, and properties that are undefined. */
+/**
+ * The shaped decoder (shapes.ts) of MessagePack. It reads the types that JSON has, dates, and properties that are
+ * undefined.
+ */
+
 import { asciiText, BYTES, CURSOR, utf8Text, VIEW } from './row.js';
 import { Shape } from './shape.js';
 import { DEPTH_MAX, FIELDS_MAX, Shapes } from './shapes.js';
@@ -48,9 +52,7 @@ function readValue(start: number, place: Shape, depth: number): unknown {
 
 function readString(at: number, place: Shape, depth: number): unknown {
   const type = BYTES[at] as number;
-  return type >= FIXSTR && type < NIL
-    ? readText(at + 1, type - FIXSTR)
-    : readValue(at, place, depth);
+  return type >= FIXSTR && type < NIL ? readText(at + 1, type - FIXSTR) : readValue(at, place, depth);
 }
 
 function readScalar(type: number, at: number): unknown {
@@ -137,13 +139,7 @@ function readObject(start: number, count: number, place: Shape, depth: number): 
   return readFields(start, empty, new Array<unknown>(count), depth + 1, count);
 }
 
-function readFields(
-  start: number,
-  from: Shape,
-  values: unknown[],
-  depth: number,
-  count: number,
-): object | undefined {
+function readFields(start: number, from: Shape, values: unknown[], depth: number, count: number): object | undefined {
   let shape = from;
   for (let at = start; !passEnd(at, shape.fields, count); at = CURSOR.at) {
     if (shape !== from && shape.trace !== undefined) return shape.trace(at, values, depth, count);

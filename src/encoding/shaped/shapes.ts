@@ -1,11 +1,13 @@
 /**
- * Remembers the property names of rows, so that JSON and MessagePack decode faster than with their general decoders. Those spend most of
- * their time on making a string of each name and looking it up. A shaped decoder compares the stored bytes with the names that it expects
- * next, and creates each object with a compiled object literal. The most frequent shapes are compiled as a whole (trace.ts).
+ * Remembers the property names of rows, so that JSON and MessagePack decode faster than with their general decoders.
+ * Those spend most of their time on making a string of each name and looking it up. A shaped decoder compares the
+ * stored bytes with the names that it expects next, and creates each object with a compiled object literal. The most
+ * frequent shapes are compiled as a whole (trace.ts).
  *
- * A shaped decoder never reports an error. It returns undefined for everything that is malformed, unusual or not compiled yet, and the
- * general decoder then gives the result. See docs/internals/decoding.md.
+ * A shaped decoder never reports an error. It returns undefined for everything that is malformed, unusual or not
+ * compiled yet, and the general decoder then gives the result. See docs/internals/decoding.md.
  */
+
 import { MIB } from '../../base/limits.js';
 import { compile, CURSOR, loadRow, ROW_BYTES_MAX } from './row.js';
 import { type ObjectMaker, Shape } from './shape.js';
@@ -21,7 +23,10 @@ export const TRACE_USES = 2000;
 
 /** All shapes are dropped when their estimated memory reaches this size. */
 export const SIZE_MAX = 4 * MIB;
-/** The estimates for a name with its inner shape, for each of its bytes, for a compiled literal, and for each field of that. */
+/**
+ * The estimates for a name with its inner shape, for each of its bytes, for a compiled literal, and for each field of
+ * that.
+ */
 const NAME_SIZE = 320;
 const NAME_BYTE_SIZE = 4;
 const LITERAL_SIZE = 2048;
@@ -30,7 +35,10 @@ const FIELD_SIZE = 128;
 const TRACE_SIZE = 4096;
 const TRACE_FIELD_SIZE = 1024;
 
-/** The decoder learns one name, compiles one literal and compiles one trace in this many rows. Each has a token bucket of BURST_ROWS. */
+/**
+ * The decoder learns one name, compiles one literal and compiles one trace in this many rows. Each has a token bucket
+ * of BURST_ROWS.
+ */
 const ROWS_PER_NAME = 16;
 const ROWS_PER_COMPILE = 512;
 const ROWS_PER_TRACE = 4096;
@@ -38,11 +46,17 @@ const BURST_ROWS = 32_768;
 
 /** A program that reads fewer rows would lose more to the JIT compiler than it gains. */
 export const FIRST_PAUSE_ROWS = 2000;
-/** When `#balance` falls below the negative of this, the decoder pauses. Each further pause is twice as long as the last. */
+/**
+ * When `#balance` falls below the negative of this, the decoder pauses. Each further pause is twice as long as the
+ * last.
+ */
 const BALANCE_MAX = 1024;
 const PAUSE_ROWS_MIN = 256;
 export const PAUSE_ROWS_MAX = 16_384;
-/** The costs of a call of native code, of scanning a byte, and of a failed attempt, in units of what one recognized name saves. */
+/**
+ * The costs of a call of native code, of scanning a byte, and of a failed attempt, in units of what one recognized name
+ * saves.
+ */
 const CALL_COST = 3;
 const BYTES_COST = 1 / 128;
 const FAILURE_COST = 2;
@@ -66,7 +80,10 @@ export class Shapes {
   #nextPauseRows = PAUSE_ROWS_MIN;
   #isForbidden = false;
 
-  /** `isGeneralFast` is true if the general decoder is native code, which reads long strings faster than the shaped one does. */
+  /**
+   * `isGeneralFast` is true if the general decoder is native code, which reads long strings faster than the shaped one
+   * does.
+   */
   constructor(syntax: Syntax, isGeneralFast: boolean) {
     this.#isGeneralFast = isGeneralFast;
     this.#syntax = syntax;
@@ -125,11 +142,14 @@ export class Shapes {
     return this.#learnRows >= ROWS_PER_NAME;
   }
 
-  /** Adds a successor whose name is stored at [at, end) of the row. Returns undefined if the general decoder must read the row. */
+  /**
+   * Adds a successor whose name is stored at [at, end) of the row. Returns undefined if the general decoder must read
+   * the row.
+   */
   learn(shape: Shape, name: string, at: number, end: number): Shape | undefined {
     if (end - at > NAME_BYTES_MAX || shape.fields === FIELDS_MAX) return undefined;
-    // A literal takes "__proto__" for the prototype, even where Object.prototype lacks that property. msgpackr assigns properties, which
-    // inherited ones can intercept.
+    // A literal takes "__proto__" for the prototype, even where Object.prototype lacks that property. msgpackr assigns
+    // properties, which inherited ones can intercept.
     if (name === '__proto__' || name in Object.prototype) return undefined;
     this.#learnRows -= ROWS_PER_NAME;
     const successor = new Shape(shape, name, at, end - at);
@@ -138,13 +158,14 @@ export class Shapes {
     const empty = successor.path()[0] as Shape;
     empty.expected = Math.max(empty.expected, successor.fields);
     this.#grow(NAME_SIZE + NAME_BYTE_SIZE * (end - at));
-    // A name where another has stood may be data, such as an id. The rest of the row is worth learning only if that name returns.
+    // A name where another has stood may be data, such as an id. The rest of the row is worth learning only if that
+    // name returns.
     return isBranch ? undefined : successor;
   }
 
   /**
-   * Returns the object with these values, or undefined if its shape is too rare to be compiled now. The caller has read the fields after
-   * the shape `from` without a trace.
+   * Returns the object with these values, or undefined if its shape is too rare to be compiled now. The caller has read
+   * the fields after the shape `from` without a trace.
    */
   objectOf(shape: Shape, values: unknown[], from: Shape): object | undefined {
     shape.uses++;
@@ -173,7 +194,10 @@ export class Shapes {
     this.#grow(TRACE_SIZE + TRACE_FIELD_SIZE * last.fields);
   }
 
-  /** Adds to the estimated memory, and drops all shapes at the limit. The decoder then learns again those that are still in use. */
+  /**
+   * Adds to the estimated memory, and drops all shapes at the limit. The decoder then learns again those that are still
+   * in use.
+   */
   #grow(size: number): void {
     this.size += size;
     if (this.size < SIZE_MAX) return;

@@ -1,4 +1,5 @@
 /** Decodes short ASCII strings, such as most keys, faster than a call into Node. */
+
 import { BYTES, shortText } from './row.js';
 import { FIRST_PAUSE_ROWS } from './shapes.js';
 

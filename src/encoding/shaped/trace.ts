@@ -1,7 +1,8 @@
 /**
- * Compiles the most frequent shape of an object into straight-line code, which takes about a fifth less time than a walk of the tree.
- * A trace compares each stored name with the one that it expects, and keeps the values in variables. At the first difference, it hands
- * the values that it has read to the walk, so no value is decoded twice. This is the trace of {"id":7,"user":"ann"}:
+ * Compiles the most frequent shape of an object into straight-line code, which takes about a fifth less time than a
+ * walk of the tree. A trace compares each stored name with the one that it expects, and keeps the values in variables.
+ * At the first difference, it hands the values that it has read to the walk, so no value is decoded twice. This is the
+ * trace of {"id":7,"user":"ann"}:
  *
  *   (at, v, depth, count) => {
  *     let v0, v1, fields = 0;
@@ -15,12 +16,17 @@
  *     return readFields(at, path[fields], [v0, v1], depth, count);
  *   }
  *
- * The only stored data in the code are the quoted names of the literal. The bytes of the names and the shapes are constants of the closure.
+ * The only stored data in the code are the quoted names of the literal. The bytes of the names and the shapes are
+ * constants of the closure.
  */
+
 import { compile, CURSOR, VIEW } from './row.js';
 import type { Shape, Trace } from './shape.js';
 
-/** Reads the value at an offset of the row, and leaves the cursor after it. `place` is the shape whose last name it belongs to. */
+/**
+ * Reads the value at an offset of the row, and leaves the cursor after it. `place` is the shape whose last name it
+ * belongs to.
+ */
 export type ValueReader = (at: number, place: Shape, depth: number) => unknown;
 
 /** The functions of one encoding. Each reader returns undefined if the general decoder must read the row. */
@@ -31,7 +37,9 @@ export interface Syntax {
   readonly readNumber: ValueReader;
   /** If the value at this offset is a stored `undefined`, this moves the cursor past it and returns true. */
   readonly passUndefined: (at: number) => boolean;
-  /** If the object ends at this offset, after this many fields, this moves the cursor past that end and returns true. */
+  /**
+   * If the object ends at this offset, after this many fields, this moves the cursor past that end and returns true.
+   */
   readonly passEnd: (at: number, fields: number, count: number) => boolean;
   /** Like a Trace, but walks the tree from `shape` on. It reads at least one field before it enters a trace. */
   readonly readFields: (
@@ -44,8 +52,7 @@ export interface Syntax {
 }
 
 /** The first `start` values are in the array `v`, and the others are in variables. */
-const valueOf = (field: number, start: number): string =>
-  field < start ? `v[${field}]` : `v${field}`;
+const valueOf = (field: number, start: number): string => (field < start ? `v[${field}]` : `v${field}`);
 
 /** Returns the code of an object literal. See `valueOf` for `start`. */
 export function literalOf(shape: Shape, start: number): string {
@@ -53,7 +60,10 @@ export function literalOf(shape: Shape, start: number): string {
   return `{${names.map(({ name }, i) => `${JSON.stringify(name)}:${valueOf(i, start)}`).join()}}`;
 }
 
-/** Compiles the trace that leads from the first `start` fields of `last` to its end. `sample` has the types that its values will have. */
+/**
+ * Compiles the trace that leads from the first `start` fields of `last` to its end. `sample` has the types that its
+ * values will have.
+ */
 export function compileTrace(syntax: Syntax, last: Shape, start: number, sample: unknown[]): Trace {
   const path = last.path();
   const constants: unknown[] = [];
@@ -85,10 +95,7 @@ function stepOf(shape: Shape, sample: unknown[], constant: (value: unknown) => s
   const differences = [
     `count < ${fields}`,
     `(VIEW.getInt32(at, true) & ${mask}) !== ${constant(head)}`,
-    ...words.map(
-      (word, i) =>
-        `VIEW.getInt32(at + ${Math.min(4 + 4 * i, length - 4)}, true) !== ${constant(word)}`,
-    ),
+    ...words.map((word, i) => `VIEW.getInt32(at + ${Math.min(4 + 4 * i, length - 4)}, true) !== ${constant(word)}`),
   ];
   const type = typeof sample[fields - 1];
   const read = type === 'string' ? 'readString' : type === 'number' ? 'readNumber' : 'readValue';

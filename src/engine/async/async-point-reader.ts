@@ -1,23 +1,24 @@
 /**
- * Asynchronous point reads. A read sees the database as of its call, whenever it completes: it keeps the sequence number and the time of
- * the call, and retains the memtables, tables and value-log segments while it waits for the disk. Later writes, compactions and the
- * closing of its snapshot therefore do not affect it.
+ * Asynchronous point reads. A read sees the database as of its call, whenever it completes: it keeps the sequence
+ * number and the time of the call, and retains the memtables, tables and value-log segments while it waits for the
+ * disk. Later writes, compactions and the closing of its snapshot therefore do not affect it.
  *
  * The methods return a promise only if the read has to wait for the disk.
  */
+
 import { detach } from '../../base/bytes/bytes.js';
 import type { Clock } from '../../base/env.js';
 import { ClosedError } from '../../base/errors.js';
 import { SEQ_MAX } from '../../base/limits.js';
+import { checkKeys } from '../../requests/checks.js';
+import { familyOf } from '../../requests/families.js';
+import { NAMES } from '../../requests/option-names.js';
+import type { Key } from '../../requests/types.js';
 import { KeyBuffer } from '../key.js';
 import { limitsOf } from '../read/read-limits.js';
 import type { PointReader, ReadState } from '../read/read-view.js';
 import type { SnapshotRegistry } from '../read/snapshot.js';
 import type { ReadOptions } from '../requests.js';
-import { checkKeys } from '../../requests/checks.js';
-import { familyOf } from '../../requests/families.js';
-import { NAMES } from '../../requests/option-names.js';
-import type { Key } from '../../requests/types.js';
 import { ABORTED, LOOKUP } from './async-read.js';
 import type { DiskReads } from './disk-reads.js';
 
@@ -89,7 +90,10 @@ export class AsyncPointReader {
     return this.#readEach('has', keys, options, this.#has);
   }
 
-  /** Resolves when no call waits for the disk. Later calls block, so that they cannot hold off the closing of the database. */
+  /**
+   * Resolves when no call waits for the disk. Later calls block, so that they cannot hold off the closing of the
+   * database.
+   */
   drain(): Promise<void> {
     return new Promise((resolve) => {
       this.#onDrained = resolve;
@@ -108,12 +112,7 @@ export class AsyncPointReader {
     return { family, state: at.pinned?.state ?? state, seq, versionMax, createdMs, isNewest };
   }
 
-  #readEach<T>(
-    call: string,
-    given: readonly Key[],
-    options: ReadOptions,
-    lookUp: Lookup<T>,
-  ): T[] | Promise<T[]> {
+  #readEach<T>(call: string, given: readonly Key[], options: ReadOptions, lookUp: Lookup<T>): T[] | Promise<T[]> {
     const keys = checkKeys(given);
     if (keys.length === 0) return [];
     const view = this.#viewOf(call, options);
@@ -144,9 +143,7 @@ export class AsyncPointReader {
       try {
         while (next < keys.length && errors.length === 0) {
           const index = next++;
-          const result = this.#host.reads
-            .newRead(LOOKUP)
-            .run(() => lookUp(view, keys[index] as Key));
+          const result = this.#host.reads.newRead(LOOKUP).run(() => lookUp(view, keys[index] as Key));
           results[index] = result instanceof Promise ? await result : result;
         }
       } catch (error) {
@@ -186,7 +183,10 @@ export class AsyncPointReader {
     return this.#host.reader.has(state, this.#key, seq, versionMax, createdMs, pinned);
   };
 
-  /** True if the key has not been written since the call, so that its value may enter the row cache. The state must be current. */
+  /**
+   * True if the key has not been written since the call, so that its value may enter the row cache. The state must be
+   * current.
+   */
   #isUnchanged({ state, seq }: View, key: KeyBuffer): boolean {
     const visibleSeq = this.#host.visibleSeq();
     if (visibleSeq === seq) return true;

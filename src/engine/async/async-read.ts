@@ -1,11 +1,12 @@
 /**
- * Runs synchronous read code without blocking on the disk. The code is attempted, the bytes that it misses are fetched, and it is
- * attempted again, until it completes (read-gate.ts). The fetched bytes stay with this object, so the read makes progress even if no
- * cache takes them.
+ * Runs synchronous read code without blocking on the disk. The code is attempted, the bytes that it misses are fetched,
+ * and it is attempted again, until it completes (read-gate.ts). The fetched bytes stay with this object, so the read
+ * makes progress even if no cache takes them.
  *
- * Each attempt repeats the work of the previous one, and the fetched bytes take memory. A read that exceeds the limits of its policy
- * therefore completes with blocking reads.
+ * Each attempt repeats the work of the previous one, and the fetched bytes take memory. A read that exceeds the limits
+ * of its policy therefore completes with blocking reads.
  */
+
 import type { Clock, FsFile } from '../../base/env.js';
 import { KIB, MIB } from '../../base/limits.js';
 import type { FetchBudget } from './fetch-budget.js';
@@ -25,7 +26,10 @@ export interface ReadPolicy {
   readonly roundsMax: number;
   /** The limit on the time that the repeated attempts of one run may spend before they are aborted, in milliseconds. */
   readonly repeatedMsMax: number;
-  /** True if the object serves many runs over one snapshot. It then reads ahead, and keeps recent bytes for the next run. */
+  /**
+   * True if the object serves many runs over one snapshot. It then reads ahead, and keeps recent bytes for the next
+   * run.
+   */
   readonly isSequential: boolean;
 }
 
@@ -33,7 +37,10 @@ export interface ReadPolicy {
 export const LOOKUP: ReadPolicy = { roundsMax: 256, repeatedMsMax: Infinity, isSequential: false };
 /** For a scan, in which each run advances by at least one key. */
 export const SCAN: ReadPolicy = { ...LOOKUP, isSequential: true };
-/** For a request to a server. It may read any number of rows, and repeating that could hold the thread longer than the disk would. */
+/**
+ * For a request to a server. It may read any number of rows, and repeating that could hold the thread longer than the
+ * disk would.
+ */
 export const REQUEST: ReadPolicy = { roundsMax: 32, repeatedMsMax: 20, isSequential: false };
 
 /** The result of an attempt that has missed bytes. */
@@ -41,12 +48,18 @@ export const ABORTED = Symbol('aborted');
 
 /** A run fetches no more once it has this many bytes. A single value may be larger. */
 const RUN_BYTES_MAX = 16 * MIB;
-/** The ranges of one round. Code that catches READ_DEFERRED, goes on to other keys and then rethrows it has them fetched together. */
+/**
+ * The ranges of one round. Code that catches READ_DEFERRED, goes on to other keys and then rethrows it has them fetched
+ * together.
+ */
 export const ROUND_RANGES_MAX = 256;
 const READAHEAD_BYTES = 256 * KIB;
 /** A scan joins ranges that lie at most this far apart into one fetch. */
 const JOINED_GAP_BYTES = 4 * KIB;
-/** What a sequential read keeps between runs. A scan seeks all its sources again after an abort, and finds their blocks here. */
+/**
+ * What a sequential read keeps between runs. A scan seeks all its sources again after an abort, and finds their blocks
+ * here.
+ */
 const KEPT_BYTES_MAX = 2 * MIB;
 const KEPT_EXTENTS_MAX = 128;
 
@@ -61,7 +74,10 @@ interface Extent extends FileRange {
 const GAP_BYTES_MAX = 16 * KIB;
 
 export class AsyncRead implements Attempt, Requester {
-  /** The owner sets this when it no longer wants the result, so that queued fetches are dropped. `work` must then return at once. */
+  /**
+   * The owner sets this when it no longer wants the result, so that queued fetches are dropped. `work` must then return
+   * at once.
+   */
   isCancelled = false;
   readonly #host: AsyncReadHost;
   readonly #policy: ReadPolicy;
@@ -80,8 +96,9 @@ export class AsyncRead implements Attempt, Requester {
   }
 
   /**
-   * Calls `work` until it completes. The result is a promise only if the first call, which is synchronous, was aborted. `work` must have
-   * no effect that matters when it is aborted, and must check that the database is still open. Only one run may be active at a time.
+   * Calls `work` until it completes. The result is a promise only if the first call, which is synchronous, was aborted.
+   * `work` must have no effect that matters when it is aborted, and must check that the database is still open. Only
+   * one run may be active at a time.
    * @throws (or rejects with) the errors of `work`
    */
   run<T>(work: () => T): T | Promise<T> {
@@ -135,7 +152,8 @@ export class AsyncRead implements Attempt, Requester {
     if (isFull || missing.some((other) => contains(other, range))) return;
     // After a failure the scan reads only what it needs, because the bad sector may lie beyond that.
     const extents = this.#readsAhead ? this.#extents : undefined;
-    // The readahead keeps doubling within one run. Otherwise the many versions of one key would be passed again for every fetch.
+    // The readahead keeps doubling within one run. Otherwise the many versions of one key would be passed again for
+    // every fetch.
     const bytesMax = Math.max(READAHEAD_BYTES, this.#runBytes);
     const fetched = extents?.withReadahead(range, bytesMax) ?? range;
     const last = this.#readsAhead ? missing.at(-1) : undefined;
@@ -156,8 +174,9 @@ export class AsyncRead implements Attempt, Requester {
     try {
       for (let rounds = 1; ; rounds++) {
         await this.#fetchMissing();
-        if (rounds >= roundsMax || repeatedMs > repeatedMsMax || this.#runBytes >= RUN_BYTES_MAX)
+        if (rounds >= roundsMax || repeatedMs > repeatedMsMax || this.#runBytes >= RUN_BYTES_MAX) {
           return this.runBlocking(work);
+        }
         const startMs = clock.monotonicMs();
         const result = this.attempt(work);
         if (result !== ABORTED) return result;
@@ -181,10 +200,9 @@ export class AsyncRead implements Attempt, Requester {
 
   #fetch(range: FileRange): Promise<void> {
     const { fetcher } = this.#host;
-    // Readahead may reach records that were not complete when it began. This scan never reads them, but a newer one could.
-    const fetched = this.#policy.isSequential
-      ? fetcher.fetch(range, [this])
-      : fetcher.fetchShared(range, this);
+    // Readahead may reach records that were not complete when it began. This scan never reads them, but a newer one
+    // could.
+    const fetched = this.#policy.isSequential ? fetcher.fetch(range, [this]) : fetcher.fetchShared(range, this);
     return fetched.then(
       // A read that has joined a dropped fetch misses the range again in its next attempt.
       (bytes) => bytes && (this.#extents ??= new Extents()).add(range, bytes),
@@ -220,8 +238,8 @@ class Extents {
   }
 
   /**
-   * Copies the bytes from `position` on, up to the first byte that was not fetched, and returns their number. The bytes may come from
-   * several extents.
+   * Copies the bytes from `position` on, up to the first byte that was not fetched, and returns their number. The bytes
+   * may come from several extents.
    */
   copy(file: FsFile, target: Uint8Array, start: number, length: number, position: number): number {
     this.#copies++;
@@ -245,8 +263,8 @@ class Extents {
   }
 
   /**
-   * Adds readahead to a missing range that continues an extent, forward or backward. The result is twice as long as that extent, up
-   * to `bytesMax`. Any other range is returned as it is.
+   * Adds readahead to a missing range that continues an extent, forward or backward. The result is twice as long as
+   * that extent, up to `bytesMax`. Any other range is returned as it is.
    */
   withReadahead(range: FileRange, bytesMax: number): FileRange {
     const { file, position } = range;
@@ -282,8 +300,7 @@ class Extents {
   #find(file: FsFile, at: number): Extent | undefined {
     for (let i = this.#all.length - 1; i >= 0; i--) {
       const extent = this.#all[i] as Extent;
-      if (extent.file === file && extent.position <= at && at < extent.position + extent.length)
-        return extent;
+      if (extent.file === file && extent.position <= at && at < extent.position + extent.length) return extent;
     }
     return undefined;
   }

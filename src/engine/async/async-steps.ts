@@ -1,18 +1,20 @@
 /**
- * The state that a scan needs in order to advance without blocking. A deferred read leaves the scan's cursor in the middle of a move, so
- * the scan seeks to the row after the last one that it has returned. The fetched bytes are read ahead and kept for a while
- * (async-read.ts), so that such seeks are rare and find their blocks in memory.
+ * The state that a scan needs in order to advance without blocking. A deferred read leaves the scan's cursor in the
+ * middle of a move, so the scan seeks to the row after the last one that it has returned. The fetched bytes are read
+ * ahead and kept for a while (async-read.ts), so that such seeks are rare and find their blocks in memory.
  *
- * Any number of dead keys, and of entries that are newer than the snapshot, may lie between two rows. The seek therefore goes to the last
- * key that the cursor has reported. A scan also pauses a long move in order to yield to the event loop, and continues it without a seek.
+ * Any number of dead keys, and of entries that are newer than the snapshot, may lie between two rows. The seek
+ * therefore goes to the last key that the cursor has reported. A scan also pauses a long move in order to yield to the
+ * event loop, and continues it without a seek.
  */
+
 import { compareBytes, copyBytes } from '../../base/bytes/bytes.js';
 import type { Clock } from '../../base/env.js';
 import { KIB, MIB } from '../../base/limits.js';
 import { KIND_VALUE_POINTER } from '../entry.js';
 import type { EntryCursor, ProgressListener } from '../iterators/entry-cursor.js';
-import { keySuccessor } from '../key.js';
 import { KeyMemory } from '../iterators/key-memory.js';
+import { keySuccessor } from '../key.js';
 import type { CacheUse, ValueLogReader } from '../vlog/reader.js';
 import { pointerLength } from '../vlog/value-pointer.js';
 import { type AsyncRead, SCAN } from './async-read.js';
@@ -25,8 +27,8 @@ const AHEAD_BYTES_MAX = 512 * KIB;
 /** Only the first values of a scan enter the cache, so that a long scan evicts little. */
 const FILL_BYTES_MAX = MIB;
 /**
- * A scan pauses at the next key after this many dead keys and entries that are newer than its snapshot. It skips at most 64 cleared ranges
- * among them, so that their fetches fit into `SCAN.roundsMax`.
+ * A scan pauses at the next key after this many dead keys and entries that are newer than its snapshot. It skips at
+ * most 64 cleared ranges among them, so that their fetches fit into `SCAN.roundsMax`.
  */
 export const CHUNK_ENTRIES = 1024;
 
@@ -49,7 +51,10 @@ export class AsyncSteps<T> implements ProgressListener {
   /** The last encoded key that was marked or reported is #key.bytes[0, #keyLength). */
   #key = new KeyMemory();
   #keyLength = 0;
-  /** Where a seek has to continue the scan, in relation to that key. Undefined if this attempt has not moved beyond the last target. */
+  /**
+   * Where a seek has to continue the scan, in relation to that key. Undefined if this attempt has not moved beyond the
+   * last target.
+   */
   #resume: 'at' | 'after' | undefined = undefined;
   #entriesLeft: number = CHUNK_ENTRIES;
   /** The same during `requestValuesAhead`, whose moves are no progress of the scan. */
@@ -72,7 +77,8 @@ export class AsyncSteps<T> implements ProgressListener {
     this.#cursor = cursor;
     this.#valueLog = valueLog;
     this.#isReverse = isReverse;
-    // V8 allocates a function literal that is assigned to a property in the old generation, where it would keep the scan alive.
+    // V8 allocates a function literal that is assigned to a property in the old generation, where it would keep the
+    // scan alive.
     const attempt = (): T | Error => {
       try {
         return step(this);
@@ -121,7 +127,8 @@ export class AsyncSteps<T> implements ProgressListener {
     this.#reads.rowsSinceTurn += count;
     this.#entriesLeft -= count;
     this.#resume = 'at';
-    // A pause drops fetched bytes and restarts the limits of the run. The scan therefore pauses only where it has reached a further key.
+    // A pause drops fetched bytes and restarts the limits of the run. The scan therefore pauses only where it has
+    // reached a further key.
     if (compareBytes(key, start, length, this.#key.bytes, 0, this.#keyLength) === 0) return;
     this.#reserveKey(length);
     copyBytes(key, start, this.#key.bytes, 0, length);
@@ -165,8 +172,8 @@ export class AsyncSteps<T> implements ProgressListener {
   }
 
   /**
-   * Requests the values of up to `rowsMax` further rows, so that they are fetched together with the one that was just deferred. It moves
-   * the cursor. Errors are dropped, because the scan meets them again when it gets there.
+   * Requests the values of up to `rowsMax` further rows, so that they are fetched together with the one that was just
+   * deferred. It moves the cursor. Errors are dropped, because the scan meets them again when it gets there.
    */
   requestValuesAhead(rowsMax: number): void {
     const cursor = this.#cursor;

@@ -1,12 +1,14 @@
 /**
- * Times the blocking reads of a database, and decides from them whether the disk is slow. A read from the page cache is several times
- * cheaper if it blocks, so callers that have the choice read asynchronously only while the disk is slow.
+ * Times the blocking reads of a database, and decides from them whether the disk is slow. A read from the page cache is
+ * several times cheaper if it blocks, so callers that have the choice read asynchronously only while the disk is slow.
  *
- * The monitor keeps a debt. A slow read adds the time that it blocked the thread, and a fast read repays what an asynchronous read would
- * have cost in addition. When the debt reaches its limit, the disk counts as slow for a while. Asynchronous reads cannot show that the
- * disk has recovered, because their times include the delay of the event loop. So blocking reads resume after that period, with the debt
- * still at its limit, and one more slow read starts the next period.
+ * The monitor keeps a debt. A slow read adds the time that it blocked the thread, and a fast read repays what an
+ * asynchronous read would have cost in addition. When the debt reaches its limit, the disk counts as slow for a while.
+ * Asynchronous reads cannot show that the disk has recovered, because their times include the delay of the event loop.
+ * So blocking reads resume after that period, with the debt still at its limit, and one more slow read starts the next
+ * period.
  */
+
 import type { Clock, Fs, FsFile } from '../../base/env.js';
 
 /** A read is slow if it takes longer than this, plus the time to copy its bytes at FAST_BYTES_PER_MS. */
@@ -16,7 +18,10 @@ const FAST_BYTES_PER_MS = 500_000;
 const DEBT_MS_PER_READ_MAX = 0.75;
 const DEBT_MS_MAX = 2;
 const REPAID_MS_PER_READ = 0.01;
-/** The disk counts as slow for this multiple of the last slow read, so that the next blocking read takes a small share of the time. */
+/**
+ * The disk counts as slow for this multiple of the last slow read, so that the next blocking read takes a small share
+ * of the time.
+ */
 const PERIOD_FACTOR = 100;
 const PERIOD_MS_MIN = 1000;
 const PERIOD_MS_MAX = 60_000;

@@ -1,10 +1,12 @@
 /**
- * Bounds the memory that asynchronous reads hold for fetched bytes, however many callers there are. A read that does not fit waits,
- * in the order of arrival, and has no buffer meanwhile.
+ * Bounds the memory that asynchronous reads hold for fetched bytes, however many callers there are. A read that does
+ * not fit waits, in the order of arrival, and has no buffer meanwhile.
  *
- * A read keeps its bytes until it ends, and may need more on the way. Reads that hold memory could therefore wait for each other
- * forever. To prevent that, the oldest holder never waits, so the budget can be exceeded by the bytes of one read.
+ * A read keeps its bytes until it ends, and may need more on the way. Reads that hold memory could therefore wait for
+ * each other forever. To prevent that, the oldest holder never waits, so the budget can be exceeded by the bytes of one
+ * read.
  */
+
 import { Fifo } from '../../base/fifo.js';
 
 interface Claim {
@@ -17,7 +19,10 @@ export class FetchBudget {
   readonly #bytesMax: number;
   /** The bytes of each holder, oldest holder first. */
   readonly #holders = new Map<object, number>();
-  /** The claims of holders that need more. They are served before new reads, because they are closer to giving memory back. */
+  /**
+   * The claims of holders that need more. They are served before new reads, because they are closer to giving memory
+   * back.
+   */
   readonly #growing = new Map<object, Claim>();
   readonly #waiting = new Fifo<Claim>();
   #bytes = 0;
@@ -26,7 +31,10 @@ export class FetchBudget {
     this.#bytesMax = bytesMax;
   }
 
-  /** Adds `bytes` to what `owner` holds. Returns a promise if the owner has to wait for them. An owner makes one claim at a time. */
+  /**
+   * Adds `bytes` to what `owner` holds. Returns a promise if the owner has to wait for them. An owner makes one claim
+   * at a time.
+   */
   take(owner: object, bytes: number): Promise<void> | undefined {
     const isHolder = this.#holders.has(owner);
     const isNext = isHolder || (this.#growing.size === 0 && this.#waiting.first === undefined);

@@ -1,10 +1,12 @@
 /**
- * Fetches byte ranges of files in the thread pool. The pool also runs the syncs of the logs and the application's own file calls, in the
- * order of arrival. So only a few fetches are submitted at a time, and the others wait here, where they delay nothing else.
+ * Fetches byte ranges of files in the thread pool. The pool also runs the syncs of the logs and the application's own
+ * file calls, in the order of arrival. So only a few fetches are submitted at a time, and the others wait here, where
+ * they delay nothing else.
  */
+
 import type { FsFile } from '../../base/env.js';
-import { readAsyncFrom } from '../files/read-async.js';
 import { Fifo } from '../../base/fifo.js';
+import { readAsyncFrom } from '../files/read-async.js';
 
 /** The bytes [position, position + length) of a file. */
 export interface FileRange {
@@ -33,7 +35,10 @@ export function isSameRange(a: FileRange, b: FileRange): boolean {
 }
 
 export class Fetcher {
-  /** The unfinished fetches that other reads may join, by position. Of two ranges at one position, only the first is listed. */
+  /**
+   * The unfinished fetches that other reads may join, by position. Of two ranges at one position, only the first is
+   * listed.
+   */
   readonly #shared = new Map<number, SharedFetch>();
   readonly #waiting = new Fifo<() => void>();
   /** How many more fetches may be submitted. */
@@ -45,8 +50,8 @@ export class Fetcher {
   }
 
   /**
-   * Returns the bytes of a range, which are fewer at the end of the file. Returns undefined, and leaves the disk alone, if all
-   * requesters have been cancelled while the fetch was queued. @throws (rejects) IoError
+   * Returns the bytes of a range, which are fewer at the end of the file. Returns undefined, and leaves the disk alone,
+   * if all requesters have been cancelled while the fetch was queued. @throws (rejects) IoError
    */
   async fetch(
     { file, position, length }: FileRange,
@@ -67,8 +72,8 @@ export class Fetcher {
   }
 
   /**
-   * Like `fetch`, but joins an unfinished fetch of the same range, such as the index that all first lookups of a table need. The bytes
-   * of the range must no longer change in the file, and the caller must not modify the result.
+   * Like `fetch`, but joins an unfinished fetch of the same range, such as the index that all first lookups of a table
+   * need. The bytes of the range must no longer change in the file, and the caller must not modify the result.
    */
   fetchShared(range: FileRange, requester: Requester): Promise<Uint8Array | undefined> {
     const { position } = range;

@@ -1,25 +1,30 @@
 /**
- * The gate through which a database reads its tables and value-log segments. It is all that the read path needs in order to run
- * asynchronously: there is no second, asynchronous version of a lookup or a cursor.
+ * The gate through which a database reads its tables and value-log segments. It is all that the read path needs in
+ * order to run asynchronously: there is no second, asynchronous version of a lookup or a cursor.
  *
- * An asynchronous read (async-read.ts) runs the ordinary synchronous code as an "attempt". During an attempt, `FsFile.read` does not
- * touch the disk. It copies bytes that were fetched for this read, or else it throws READ_DEFERRED. The missing bytes are then fetched
- * in the thread pool, and the code runs again from its beginning. Checksums are verified by that code, as for any other read. An
- * I/O error of the fetch is thrown by the `read` call that repeats the request.
+ * An asynchronous read (async-read.ts) runs the ordinary synchronous code as an "attempt". During an attempt,
+ * `FsFile.read` does not touch the disk. It copies bytes that were fetched for this read, or else it throws
+ * READ_DEFERRED. The missing bytes are then fetched in the thread pool, and the code runs again from its beginning.
+ * Checksums are verified by that code, as for any other read. An I/O error of the fetch is thrown by the `read` call
+ * that repeats the request.
  *
  * Code that reads a table or a segment on behalf of a lookup or a scan must therefore guarantee the following:
  *
- * 1. It survives an exception from any `read`, as it must survive an IoError. It gives back cache slots, windows and references, and
- *    marks nothing as loaded or verified before the read has returned. After the exception, the target holds arbitrary bytes.
- * 2. It lets READ_DEFERRED pass unchanged, and does not remember it as a failure. The exception is not a NokvError, so a handler that
- *    checks for IoError or CorruptionError is safe. A cursor may be invalid afterwards, but a seek must make it work again.
- * 3. It reads only bytes that no longer change. In the active value-log segment, those end with the newest visible record.
- * 4. It neither starts background work nor calls the application synchronously, because their reads would be deferred too. Such a
- *    call goes into a microtask or a timer, or through `ReadGate.blocking`.
+ * 1. It survives an exception from any `read`, as it must survive an IoError. It gives back cache slots, windows and
+ *    references, and marks nothing as loaded or verified before the read has returned. After the exception, the target
+ *    holds arbitrary bytes.
+ * 2. It lets READ_DEFERRED pass unchanged, and does not remember it as a failure. The exception is not a NokvError, so
+ *    a handler that checks for IoError or CorruptionError is safe. A cursor may be invalid afterwards, but a seek must
+ *    make it work again.
+ * 3. It reads only bytes that no longer change. In the active value-log segment, those end with the newest visible
+ *    record.
+ * 4. It neither starts background work nor calls the application synchronously, because their reads would be deferred
+ *    too. Such a call goes into a microtask or a timer, or through `ReadGate.blocking`.
  * 5. It reads through the file that the tree has opened, and does not open and close a file within one lookup.
  *
  * The sizes and offsets of the reads may differ from one attempt to the next, for example because a cache has changed.
  */
+
 import type { Fs, FsFile } from '../../base/env.js';
 import type { DiskMonitor } from './disk-monitor.js';
 

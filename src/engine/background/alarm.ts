@@ -1,8 +1,10 @@
 /**
- * Wakes background work at wall-clock times. Timers follow the monotonic clock, which may stand still while the machine sleeps, so an
- * alarm looks at the wall clock from time to time. The pauses grow with the time that it has waited. An idle database therefore costs
- * next to nothing, and a test that runs all of its fake timers ends after some hundreds of them.
+ * Wakes background work at wall-clock times. Timers follow the monotonic clock, which may stand still while the machine
+ * sleeps, so an alarm looks at the wall clock from time to time. The pauses grow with the time that it has waited. An
+ * idle database therefore costs next to nothing, and a test that runs all of its fake timers ends after some hundreds
+ * of them.
  */
+
 import type { Clock, Timer } from '../../base/env.js';
 import type { TrustedClock } from './trusted-clock.js';
 
@@ -32,8 +34,8 @@ export class Alarm {
   }
 
   /**
-   * Replaces the trusted times at which `onDue` is called. Infinity means never. While one of them lies in the past, for example because
-   * a snapshot blocks the work, the call is repeated after each pause.
+   * Replaces the trusted times at which `onDue` is called. Infinity means never. While one of them lies in the past,
+   * for example because a snapshot blocks the work, the call is repeated after each pause.
    */
   set(times: readonly number[]): void {
     const firstMs = times.reduce((min, ms) => Math.min(min, ms), Infinity);
@@ -51,8 +53,7 @@ export class Alarm {
     }
     const nowMs = this.#time.nowMs();
     let delayMs = Math.max(PAUSE_MS_MIN, Math.ceil(PAUSE_SHARE * this.#waitedMs));
-    for (const ms of this.#times)
-      if (ms > nowMs) delayMs = Math.min(delayMs, Math.max(DELAY_MS_MIN, ms - nowMs));
+    for (const ms of this.#times) if (ms > nowMs) delayMs = Math.min(delayMs, Math.max(DELAY_MS_MIN, ms - nowMs));
     const firesMs = this.#clock.monotonicMs() + delayMs;
     // Frequent calls of `set` must not postpone the timer.
     if (this.#timer !== undefined && this.#firesMs <= firesMs) return;

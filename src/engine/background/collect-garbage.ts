@@ -1,9 +1,13 @@
 /** Manual garbage collection of the value log. */
+
+import type { WriteQueue } from '../write/write-queue.js';
 import type { Background } from './background.js';
 import type { CompactionRunner } from './compaction-runner.js';
-import type { WriteQueue } from '../write/write-queue.js';
 
-/** Collects until no segment has a garbage ratio of at least `ratio`. The memtables must be flushed. @throws the errors of a write */
+/**
+ * Collects until no segment has a garbage ratio of at least `ratio`. The memtables must be flushed. @throws the errors
+ * of a write
+ */
 export async function collectGarbage(
   ratio: number,
   compaction: CompactionRunner,

@@ -1,14 +1,18 @@
 /**
- * Frees expired rows for a write that a full disk would refuse, while the clock is not trusted yet after an open (trusted-clock.ts). A
- * program that never runs for that long could otherwise not free the rows of its last run.
+ * Frees expired rows for a write that a full disk would refuse, while the clock is not trusted yet after an open
+ * (trusted-clock.ts). A program that never runs for that long could otherwise not free the rows of its last run.
  *
- * A sweep picks the earliest time that makes room (compaction/sweep-job.ts), and then removes *every* entry that has expired by that time.
- * If the clock turns out to be wrong, a row and its index entries are thus either both gone or both present. For the same reason:
+ * A sweep picks the earliest time that makes room (compaction/sweep-job.ts), and then removes *every* entry that has
+ * expired by that time. If the clock turns out to be wrong, a row and its index entries are thus either both gone or
+ * both present. For the same reason:
  *
- * - The trusted time does not move. Ordinary compactions would go on from there, and they drop entries only in some of the tables.
+ * - The trusted time does not move. Ordinary compactions would go on from there, and they drop entries only in some of
+ *   the tables.
  * - The time of a sweep stays fixed if the clock is corrected meanwhile, even for a snapshot that is taken after that.
- * - All writes wait until the sweep has ended. No new row can fall under its time, and `close`, which waits for them, cannot cut it short.
+ * - All writes wait until the sweep has ended. No new row can fall under its time, and `close`, which waits for them,
+ *   cannot cut it short.
  */
+
 import { NokvError } from '../../base/errors.js';
 import { Poller } from '../../base/time/poll.js';
 import { hasExpired } from '../compaction/garbage.js';
@@ -23,14 +27,20 @@ import type { CompactionPlan, CompactionRunner } from './compaction-runner.js';
 const RELEASE_WAIT = { delayMs: 20, timeoutMs: 3000 };
 /** A sweep should not stop halfway, so its steps wait this long in total for the scans that have begun during it. */
 const SCAN_WAIT_MS = 30_000;
-/** After a sweep that has not helped, writes are refused at once for this many times as long as it took, and at least for the minimum. */
+/**
+ * After a sweep that has not helped, writes are refused at once for this many times as long as it took, and at least
+ * for the minimum.
+ */
 const PAUSE_FACTOR = 4;
 const PAUSE_MS_MIN = 1000;
 
 export interface SweepHost {
   /** Describes the memtables that are not flushed yet. */
   memtables(): MemtableMetrics[];
-  /** Flushes the memtables and seals the active value-log segment, ahead of the waiting writes. @throws NokvError, RangeError */
+  /**
+   * Flushes the memtables and seals the active value-log segment, ahead of the waiting writes. @throws NokvError,
+   * RangeError
+   */
   flush(): Promise<void>;
   /** @see Background.compactAll */
   compactAll(pick: () => CompactionPlan | undefined): Promise<void>;
@@ -64,13 +74,12 @@ export class ExpirySweep {
   }
 
   /**
-   * Starts a sweep for a write that needs `bytes`, unless it could not help. Returns true if the write must wait for it.
-   * `missingBytes` returns how much space that write lacks at the time of its call.
+   * Starts a sweep for a write that needs `bytes`, unless it could not help. Returns true if the write must wait for
+   * it. `missingBytes` returns how much space that write lacks at the time of its call.
    */
   begin(bytes: number, missingBytes: () => number): boolean {
     if (this.#running !== undefined) return true;
-    const isPaused =
-      bytes >= this.#pause.bytes && this.#core.env.clock.monotonicMs() < this.#pause.untilMs;
+    const isPaused = bytes >= this.#pause.bytes && this.#core.env.clock.monotonicMs() < this.#pause.untilMs;
     if (isPaused || !this.isPossible() || missingBytes() <= 0) return false;
     this.#running = this.#run(bytes, missingBytes);
     return true;
@@ -118,36 +127,25 @@ export class ExpirySweep {
     if (missing <= 0) return true;
     const plan = isReleased ? await this.#runner.planSweep(missing) : undefined;
     // The clock may have been corrected while the job has read the tables.
-    if (
-      plan === undefined ||
-      plan.expiredByMs > (this.#runner.sweepLimitMs() ?? this.#runner.time.nowMs())
-    )
+    if (plan === undefined || plan.expiredByMs > (this.#runner.sweepLimitMs() ?? this.#runner.time.nowMs())) {
       return false;
+    }
     if (plan.expiredByMs > this.#runner.time.nowMs()) {
-      env.log.write(
-        'warn',
-        'disk is full, so expired rows are removed before the clock is trusted',
-        {
-          workdir,
-          expiredByMs: plan.expiredByMs,
-          missingBytes: Math.ceil(missing),
-        },
-      );
+      env.log.write('warn', 'disk is full, so expired rows are removed before the clock is trusted', {
+        workdir,
+        expiredByMs: plan.expiredByMs,
+        missingBytes: Math.ceil(missing),
+      });
     }
     await this.#carryOut(plan);
-    return (
-      (await this.#until(() => missingBytes() <= 0)) ||
-      (plan.tables.length > 0 && missingBytes() < missing)
-    );
+    return (await this.#until(() => missingBytes() <= 0)) || (plan.tables.length > 0 && missingBytes() < missing);
   }
 
   async #carryOut({ expiredByMs, tables, segments }: SweepPlan): Promise<void> {
     const runner = this.#runner;
     this.#scanWaitLeftMs = SCAN_WAIT_MS;
-    for (const step of tables)
-      await this.#tryStep(step, () => runner.pickExpired(expiredByMs, step.fileNumber));
-    for (const step of segments)
-      await this.#tryStep(step, () => runner.pickEmptying(new Set([step.fileNumber])));
+    for (const step of tables) await this.#tryStep(step, () => runner.pickExpired(expiredByMs, step.fileNumber));
+    for (const step of segments) await this.#tryStep(step, () => runner.pickEmptying(new Set([step.fileNumber])));
     // This takes the tables that have lacked room so far, and those that a manual compaction has written meanwhile.
     await this.#host.compactAll(() => runner.pickExpired(expiredByMs));
   }
@@ -162,7 +160,10 @@ export class ExpirySweep {
     await this.#host.compactAll(pick).catch(passFullDisk);
   }
 
-  /** Waits for the deletion of obsolete files, and briefly for the readers that still hold some. Returns the last result of `isDone`. */
+  /**
+   * Waits for the deletion of obsolete files, and briefly for the readers that still hold some. Returns the last result
+   * of `isDone`.
+   */
   #until(isDone: () => boolean, timeoutMs = RELEASE_WAIT.timeoutMs): Promise<boolean> {
     const { env, tree } = this.#core;
     const probe = (): Promise<boolean> => tree.remover.drained().then(isDone);

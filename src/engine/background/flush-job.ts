@@ -1,34 +1,24 @@
 /**
- * The flush job writes one sealed memtable to one L0 table, and drops the versions that no reader needs. It runs in a worker
- * thread, which shares the memtable's arenas and only reads them.
+ * The flush job writes one sealed memtable to one L0 table, and drops the versions that no reader needs. It runs in a
+ * worker thread, which shares the memtable's arenas and only reads them.
  *
- * On any error, the job deletes the partial file and rethrows. The memtable and its WAL segment stay, so the flush can be retried
- * with another file number.
+ * On any error, the job deletes the partial file and rethrows. The memtable and its WAL segment stay, so the flush can
+ * be retried with another file number.
  */
-import type { JobEnv } from '../../base/env.js';
+
 import { detach } from '../../base/bytes/bytes.js';
+import type { JobEnv } from '../../base/env.js';
 import { DropRules, KeptFragments } from '../compaction/drop-rules.js';
 import { ALL_KEYS, type FlushJob, type FlushResult } from '../compaction/job-spec.js';
 import { Rewriter } from '../compaction/rewriter.js';
 import type { TableAccess } from '../compaction/table-access.js';
 import { TableOutputs } from '../compaction/table-outputs.js';
-import {
-  entryKeyLength,
-  entryKeyStart,
-  entrySeq,
-  entryValueLength,
-  entryValueStart,
-  entryVersion,
-} from '../entry.js';
+import { entryKeyLength, entryKeyStart, entrySeq, entryValueLength, entryValueStart, entryVersion } from '../entry.js';
 import { Memtable } from '../memtable/memtable.js';
 import { RangeTombstones } from '../range-tombstones.js';
 
 /** Runs the job; the generator's return value is its result. */
-export function* runFlush(
-  spec: FlushJob,
-  env: JobEnv,
-  access: TableAccess,
-): Generator<void, FlushResult, void> {
+export function* runFlush(spec: FlushJob, env: JobEnv, access: TableAccess): Generator<void, FlushResult, void> {
   const memtable = Memtable.attach(spec.memtable);
   const tombstones = tombstonesOf(memtable);
   const olderRanges = spec.olderRanges ?? [ALL_KEYS];

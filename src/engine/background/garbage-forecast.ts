@@ -1,13 +1,14 @@
 /**
- * Predicts when the entries of a table become garbage. The forecast is computed while the table is written. A value becomes garbage when
- * it expires. In a cluster store, where the safe point advances by itself, a version also becomes garbage when the safe point reaches the
- * next newer version of its key, and a tombstone in the bottom level when the safe point reaches the tombstone. With the forecast, the
- * compaction picker knows what a rewrite would free without reading the table.
+ * Predicts when the entries of a table become garbage. The forecast is computed while the table is written. A value
+ * becomes garbage when it expires. In a cluster store, where the safe point advances by itself, a version also becomes
+ * garbage when the safe point reaches the next newer version of its key, and a tombstone in the bottom level when the
+ * safe point reaches the tombstone. With the forecast, the compaction picker knows what a rewrite would free without
+ * reading the table.
  */
 
 /**
- * Each list gives the points from which some, a quarter and half of the table's bytes are garbage. A list is shorter if a share
- * is never reached.
+ * Each list gives the points from which some, a quarter and half of the table's bytes are garbage. A list is shorter if
+ * a share is never reached.
  */
 export interface GarbageForecast {
   /** The points as safe-point versions, for shadowed versions and tombstones. */
@@ -44,9 +45,7 @@ export function forecastOf(json: unknown): GarbageForecast | undefined {
 
 function isPointList(json: unknown): json is number[] {
   if (!Array.isArray(json) || json.length > SHARES.length) return false;
-  return json.every(
-    (point, i) => Number.isSafeInteger(point) && point >= 0 && (i === 0 || point >= json[i - 1]),
-  );
+  return json.every((point, i) => Number.isSafeInteger(point) && point >= 0 && (i === 0 || point >= json[i - 1]));
 }
 
 /** Makes the forecast of a table that is being written. */
@@ -60,8 +59,8 @@ export class ForecastBuilder {
   }
 
   /**
-   * Records that an entry of `bytes`, including its separated value, becomes garbage at safe point `version` or at time `atMs`.
-   * Either may be NEVER.
+   * Records that an entry of `bytes`, including its separated value, becomes garbage at safe point `version` or at time
+   * `atMs`. Either may be NEVER.
    */
   note(bytes: number, version: number, atMs: number): void {
     if (version !== NEVER) this.#versions.add(version, bytes);
@@ -79,15 +78,19 @@ export class ForecastBuilder {
 const FLOAT = new Float32Array(1);
 const FLOAT_BITS = new Int32Array(FLOAT.buffer);
 
-/** Returns the sign, the exponent and four bits of the mantissa, so a slot spans at most a sixteenth of its distance from the origin. */
+/**
+ * Returns the sign, the exponent and four bits of the mantissa, so a slot spans at most a sixteenth of its distance
+ * from the origin.
+ */
 export function slotOf(distance: number): number {
   FLOAT[0] = distance;
   return (FLOAT_BITS[0] as number) >> 19;
 }
 
 /**
- * A histogram of bytes by version or time. Its slots widen with their distance from an origin, so that one row that lives for years does
- * not blur the forecast of those that live for minutes. A slot counts at its highest point, so the forecast is never too early.
+ * A histogram of bytes by version or time. Its slots widen with their distance from an origin, so that one row that
+ * lives for years does not blur the forecast of those that live for minutes. A slot counts at its highest point, so the
+ * forecast is never too early.
  */
 class BytesByPoint {
   readonly #slots = new Map<number, { last: number; bytes: number }>();
@@ -103,8 +106,9 @@ class BytesByPoint {
     if (point < this.#first) this.#first = point;
     const index = slotOf(point - (this.#origin ??= point));
     const slot = this.#slots.get(index);
-    if (slot === undefined) this.#slots.set(index, { last: point, bytes });
-    else {
+    if (slot === undefined) {
+      this.#slots.set(index, { last: point, bytes });
+    } else {
       slot.bytes += bytes;
       if (point > slot.last) slot.last = point;
     }

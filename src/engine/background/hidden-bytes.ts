@@ -1,27 +1,30 @@
 /**
- * Estimates how many bytes range deletes hide in older tables, values in the value log included. A range delete is one small entry, so no
- * size or count of its memtable or table shows what a compaction would free. The indexes give a table's average row. A few large values
- * among many small rows barely raise that average, so the first hidden rows are read too.
- * Policy: docs/internals/compaction.md.
+ * Estimates how many bytes range deletes hide in older tables, values in the value log included. A range delete is one
+ * small entry, so no size or count of its memtable or table shows what a compaction would free. The indexes give a
+ * table's average row. A few large values among many small rows barely raise that average, so the first hidden rows are
+ * read too. Policy: docs/internals/compaction.md.
  */
+
 import { compareBytes } from '../../base/bytes/bytes.js';
 import type { EncodedRange } from '../../base/key-range.js';
 import { MIB, SEQ_MAX } from '../../base/limits.js';
 import type { Retention } from '../compaction/drop-rules.js';
 import { rangesMeet } from '../encoded-ranges.js';
 import { KIND_VALUE_POINTER } from '../entry.js';
-import type { LoggedMemtable } from '../write/logged-memtable.js';
-import { estimateTableBytes } from '../read/range-estimate.js';
 import type { TombstoneSet } from '../range-tombstones.js';
+import { estimateTableBytes } from '../read/range-estimate.js';
 import { rawValueLogBytes } from '../table-meta.js';
 import type { Level, OpenTable, TreeVersion } from '../tree-version.js';
 import { pointerLength } from '../vlog/value-pointer.js';
+import type { LoggedMemtable } from '../write/logged-memtable.js';
 
 /** Fewer hidden bytes than this do not justify a flush or a compaction. */
 export const HIDDEN_BYTES_MIN = 8 * MIB;
 /** The maximum number of ranges examined per memtable or table, because this code runs on the main thread. */
 const FRAGMENTS_MAX = 2048;
-/** The entries that one estimate may read. A seek counts as SEEK_ENTRIES of them, and each KiB of a value as one more. */
+/**
+ * The entries that one estimate may read. A seek counts as SEEK_ENTRIES of them, and each KiB of a value as one more.
+ */
 const ENTRIES_MAX = 8192;
 const SEEK_ENTRIES = 128;
 
@@ -36,8 +39,8 @@ export function mayHideMuch(tree: TreeVersion, active: LoggedMemtable): boolean 
 }
 
 /**
- * True if the memtable's range tombstones hide much data that those in tables do not already hide. @throws CorruptionError,
- * IoError
+ * True if the memtable's range tombstones hide much data that those in tables do not already hide. @throws
+ * CorruptionError, IoError
  */
 export function hidesMuch(tree: TreeVersion, active: LoggedMemtable): boolean {
   return hiddenBy(active.rangeTombstones(), tree, tree.tombstones) >= HIDDEN_BYTES_MIN;
@@ -110,12 +113,9 @@ function valueBytesIn(
       if (compareBytes(keyBytes, keyStart, keyLength, upper, 0, upper.length) >= 0) break;
       budget.entries -= cursor.valueLength >> 10;
       if (kind !== KIND_VALUE_POINTER) continue;
-      if (
-        !except.some((set) =>
-          set.covers(keyBytes, keyStart, keyLength, version, seq, SEQ_MAX, SEQ_MAX),
-        )
-      )
+      if (!except.some((set) => set.covers(keyBytes, keyStart, keyLength, version, seq, SEQ_MAX, SEQ_MAX))) {
         bytes += pointerLength(cursor.valueBytes, cursor.valueStart);
+      }
     }
   } finally {
     cursor.close();

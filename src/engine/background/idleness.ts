@@ -1,7 +1,9 @@
 /**
- * Decides when a database is idle, so that it runs the compactions that only reclaim space. A trickle of writes, such as a heartbeat, does
- * not prevent that. A purge does, although its deletes are tiny, because a cleanup would copy the rows that are deleted next.
+ * Decides when a database is idle, so that it runs the compactions that only reclaim space. A trickle of writes, such
+ * as a heartbeat, does not prevent that. A purge does, although its deletes are tiny, because a cleanup would copy the
+ * rows that are deleted next.
  */
+
 import { KIB } from '../../base/limits.js';
 import type { LoggedMemtable } from '../write/logged-memtable.js';
 

@@ -1,7 +1,9 @@
 /**
- * Counts the table bytes that enter and leave each level, since the database was opened and within the last minute. Every version
- * edit (flush, compaction, move) is counted, so bytes in minus bytes out always equals the change in the level's size.
+ * Counts the table bytes that enter and leave each level, since the database was opened and within the last minute.
+ * Every version edit (flush, compaction, move) is counted, so bytes in minus bytes out always equals the change in the
+ * level's size.
  */
+
 import { LEVEL_COUNT } from '../../base/limits.js';
 
 /** The last minute is kept in slots of five seconds. */
@@ -23,10 +25,7 @@ export class LevelTraffic {
   readonly #in = new Float64Array(LEVEL_COUNT);
   readonly #out = new Float64Array(LEVEL_COUNT);
   /** Each slot holds the incoming bytes of every level, followed by the outgoing bytes of every level. */
-  readonly #slots: Float64Array[] = Array.from(
-    { length: SLOTS },
-    () => new Float64Array(2 * LEVEL_COUNT),
-  );
+  readonly #slots: Float64Array[] = Array.from({ length: SLOTS }, () => new Float64Array(2 * LEVEL_COUNT));
   /** The number (time / SLOT_MS) of the newest slot in use. */
   #newest: number;
 
@@ -49,8 +48,7 @@ export class LevelTraffic {
   flow(level: number, nowMs: number): LevelFlow {
     this.#moveTo(nowMs);
     const seconds = Math.max(SLOT_MS, Math.min(WINDOW_MS, nowMs - this.#openedMs)) / 1000;
-    const recent = (at: number): number =>
-      this.#slots.reduce((sum, slot) => sum + (slot[at] as number), 0) / seconds;
+    const recent = (at: number): number => this.#slots.reduce((sum, slot) => sum + (slot[at] as number), 0) / seconds;
     return {
       bytesIn: this.#in[level] as number,
       bytesOut: this.#out[level] as number,

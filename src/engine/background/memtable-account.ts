@@ -1,10 +1,12 @@
 /**
- * Reports the memtable memory of one database to the budget of its thread (memtable/memtable-budget.ts), and releases that memory when
- * the budget asks for it or the database has become idle.
+ * Reports the memtable memory of one database to the budget of its thread (memtable/memtable-budget.ts), and releases
+ * that memory when the budget asks for it or the database has become idle.
  *
- * The account covers what a release can free: the resident pages of the active arena and of the free arenas. A sealed memtable does not
- * count, because its flush is already due. A release drops the free arenas, and flushes the active memtable without recycling its arena.
+ * The account covers what a release can free: the resident pages of the active arena and of the free arenas. A sealed
+ * memtable does not count, because its flush is already due. A release drops the free arenas, and flushes the active
+ * memtable without recycling its arena.
  */
+
 import { memtableBudgetFor } from '../../base/default-sizes.js';
 import type { Clock, Timer } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
@@ -41,7 +43,9 @@ export class MemtableAccount implements Tenant {
   readonly #pool: ArenaPool;
   readonly #budget: MemtableBudget;
   readonly #host: AccountHost;
-  /** The WAL segment of the memtable at the last update, and the size of that memtable at which the next update is due. */
+  /**
+   * The WAL segment of the memtable at the last update, and the size of that memtable at which the next update is due.
+   */
   #logNumber = -1;
   #dueBytes = 0;
   /** Defers a flush until the write that has exceeded the budget is over. */
@@ -64,8 +68,7 @@ export class MemtableAccount implements Tenant {
     this.#budget = budget;
     this.#host = host;
     core.pool.onRelease = (touchedBytes) => {
-      if (2 * touchedBytes >= core.options.memtableBytes && core.pool.freeResidentBytes > 0)
-        budget.markBusy(this);
+      if (2 * touchedBytes >= core.options.memtableBytes && core.pool.freeResidentBytes > 0) budget.markBusy(this);
       this.#update();
     };
   }
@@ -77,7 +80,8 @@ export class MemtableAccount implements Tenant {
     this.#dueBytes = memtable.cursor + STEP_BYTES;
     this.#hasGrown = true;
     this.#update();
-    // Flushes advance only in turns of the event loop. Each database yields after some megabytes, which is too rare if many of them write.
+    // Flushes advance only in turns of the event loop. Each database yields after some megabytes, which is too rare if
+    // many of them write.
     if (this.#budget.isTight) this.#host.yieldTurn();
   }
 

@@ -1,7 +1,9 @@
 /**
- * Predicts when a flush of the active memtable frees enough disk space. Until its flush, a memtable keeps its WAL segment, and every
- * value-log segment that it may point into. The prediction uses a sample of the entries, and decides only when to flush.
+ * Predicts when a flush of the active memtable frees enough disk space. Until its flush, a memtable keeps its WAL
+ * segment, and every value-log segment that it may point into. The prediction uses a sample of the entries, and decides
+ * only when to flush.
  */
+
 import { compareArrays } from '../../base/bytes/bytes.js';
 import { MIB } from '../../base/limits.js';
 import type { DeletedValues } from '../compaction/deleted-values.js';
@@ -53,7 +55,9 @@ export function mayHoldGarbage({ memtable, usedBytes, separatedBytes }: LoggedMe
   return separatedBytes >= WHEN_IDLE.bytes || (usedBytes >= WHEN_IDLE.bytes && memtable.hasExpiry);
 }
 
-/** Returns the wall time from which enough of the WAL segment has expired for an idle database to flush it, or NEVER. */
+/**
+ * Returns the wall time from which enough of the WAL segment has expired for an idle database to flush it, or NEVER.
+ */
 export function logDueMs({ memtable, usedBytes, view }: LoggedMemtable): number {
   if (usedBytes < WHEN_IDLE.bytes || !memtable.hasExpiry) return NEVER;
   const samples = sampledEntries(memtable).map((at) => ({
@@ -64,8 +68,9 @@ export function logDueMs({ memtable, usedBytes, view }: LoggedMemtable): number 
 }
 
 /**
- * Returns the wall time from which the value-log segments that cannot be collected yet hold enough garbage: 0 if they do already, or
- * NEVER. An overwritten value counts if the newer entry has a sequence number up to `seqMax`. Requires that no memtable is sealed.
+ * Returns the wall time from which the value-log segments that cannot be collected yet hold enough garbage: 0 if they
+ * do already, or NEVER. An overwritten value counts if the newer entry has a sequence number up to `seqMax`. Requires
+ * that no memtable is sealed.
  */
 export function valuesDueMs(
   active: LoggedMemtable,
@@ -100,14 +105,11 @@ export function mayDeleteMuch(tree: TreeVersion, { memtable }: LoggedMemtable): 
 }
 
 /**
- * True if the memtable's deletes hide much data in tables. If they are most of its writes, each first counts as an average row of the
- * tables whose ranges contain its key, which needs no read. If that is not enough, `values` looks for large values.
+ * True if the memtable's deletes hide much data in tables. If they are most of its writes, each first counts as an
+ * average row of the tables whose ranges contain its key, which needs no read. If that is not enough, `values` looks
+ * for large values.
  */
-export function deletesMuch(
-  tree: TreeVersion,
-  active: LoggedMemtable,
-  values: DeletedValues,
-): boolean {
+export function deletesMuch(tree: TreeVersion, active: LoggedMemtable, values: DeletedValues): boolean {
   if (!mayDeleteMuch(tree, active)) return false;
   const { memtable } = active;
   const { keys, weight } = deletedKeysOf(active, true);
@@ -115,8 +117,9 @@ export function deletesMuch(
   for (const key of memtable.isMostlyDeletes ? keys : []) {
     for (const run of tree.sortedRuns) {
       const meta = run.metas[run.indexFor(key, 0, key.length)];
-      if (meta !== undefined && meta.entries > 0 && compareArrays(meta.lower, key) <= 0)
+      if (meta !== undefined && meta.entries > 0 && compareArrays(meta.lower, key) <= 0) {
         bytes += diskBytes([meta]) / meta.entries;
+      }
     }
   }
   if (weight * bytes >= HIDDEN_BYTES_MIN) return true;
@@ -124,8 +127,9 @@ export function deletesMuch(
 }
 
 /**
- * Returns a sample of the deleted keys, as views of the arena, and the number of deletes that each stands for. `isInTables` leaves out the
- * rows that were also written in this memtable, like the jobs of a short queue, because they are probably in no table.
+ * Returns a sample of the deleted keys, as views of the arena, and the number of deletes that each stands for.
+ * `isInTables` leaves out the rows that were also written in this memtable, like the jobs of a short queue, because
+ * they are probably in no table.
  */
 export function deletedKeysOf(
   { memtable, data, view }: LoggedMemtable,
@@ -139,17 +143,12 @@ export function deletedKeysOf(
   const offsets = thinned(listed, SAMPLE_MAX);
   const keys = offsets
     .filter((at) => !isInTables || entryNext(view, at) === 0)
-    .map((at) =>
-      data.subarray(entryKeyStart(view, at), entryKeyStart(view, at) + entryKeyLength(view, at)),
-    );
+    .map((at) => data.subarray(entryKeyStart(view, at), entryKeyStart(view, at) + entryKeyLength(view, at)));
   return { keys, weight: tombstones / Math.max(1, offsets.length) };
 }
 
 function sampledEntries(memtable: Memtable): readonly number[] {
-  return thinned(
-    memtable.metrics().entries <= 4 * SAMPLE_MAX ? allEntries(memtable) : memtable.samples,
-    SAMPLE_MAX,
-  );
+  return thinned(memtable.metrics().entries <= 4 * SAMPLE_MAX ? allEntries(memtable) : memtable.samples, SAMPLE_MAX);
 }
 
 function expiryOf(view: DataView, at: number): number {

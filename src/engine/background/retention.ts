@@ -1,4 +1,5 @@
 /** What flush and compaction jobs must keep readable, as of now. */
+
 import type { Env } from '../../base/env.js';
 import type { Retention } from '../compaction/drop-rules.js';
 import type { SnapshotRegistry } from '../read/snapshot.js';
@@ -28,7 +29,10 @@ export class RetentionSource {
     return this.at(this.#env.clock.nowMs());
   }
 
-  /** Returns the retention of a job that judges expiry by the wall time `localMs`, unless a snapshot or the safe point is older. */
+  /**
+   * Returns the retention of a job that judges expiry by the wall time `localMs`, unless a snapshot or the safe point
+   * is older.
+   */
   at(localMs: number): Retention {
     const visible = this.#visibleSeq();
     const pinned = this.#snapshots.pinned().filter((seq) => seq < visible);

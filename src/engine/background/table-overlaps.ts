@@ -1,4 +1,8 @@
-/** Tells the picker whether one table has keys within the bounds of another. Tables never change, so each pair is examined once. */
+/**
+ * Tells the picker whether one table has keys within the bounds of another. Tables never change, so each pair is
+ * examined once.
+ */
+
 import { NokvError } from '../../base/errors.js';
 import { touches } from '../compaction/cold-ranges.js';
 import type { TableMeta } from '../table-meta.js';

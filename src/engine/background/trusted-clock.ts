@@ -1,8 +1,10 @@
 /**
- * The time by which the background work of an embedded database drops expired rows. A read under a wrong clock hides a row only until
- * the clock is corrected, but a flush or compaction deletes it for good. This time therefore never exceeds the wall clock, and follows it
- * forward only after the wall clock has kept its lead over the monotonic clock for a while. docs/internals/compaction.md has the rules.
+ * The time by which the background work of an embedded database drops expired rows. A read under a wrong clock hides a
+ * row only until the clock is corrected, but a flush or compaction deletes it for good. This time therefore never
+ * exceeds the wall clock, and follows it forward only after the wall clock has kept its lead over the monotonic clock
+ * for a while. docs/internals/compaction.md has the rules.
  */
+
 import type { Clock } from '../../base/env.js';
 import { OPEN_HOLD_MS, provenTimeOf } from '../manifest/edit-times.js';
 
@@ -27,7 +29,10 @@ export class TrustedClock {
   /** The trusted offset, followed by the higher ones that the wall clock has shown since. Both fields ascend. */
   readonly #leads: Lead[];
 
-  /** `editTimes` are the times in the manifest (edit-times.ts). They are undefined for a new workdir, which has no rows to lose. */
+  /**
+   * `editTimes` are the times in the manifest (edit-times.ts). They are undefined for a new workdir, which has no rows
+   * to lose.
+   */
   constructor(clock: Clock, editTimes: readonly number[] | undefined) {
     this.#clock = clock;
     const [wallMs, monotonicMs] = [clock.nowMs(), clock.monotonicMs()];
@@ -50,7 +55,10 @@ export class TrustedClock {
     return Math.min(wallMs, Math.floor(monotonicMs + (leads[0] as Lead).offsetMs));
   }
 
-  /** Returns the time that would be trusted without the hold after the open, which includes no leap. Undefined once that hold is over. */
+  /**
+   * Returns the time that would be trusted without the hold after the open, which includes no leap. Undefined once that
+   * hold is over.
+   */
   withoutOpenHoldMs(): number | undefined {
     this.nowMs();
     const lead = this.#leads[1];
@@ -62,9 +70,7 @@ export class TrustedClock {
   doubtEndsMs(): number {
     this.nowMs();
     const { offsetMs, trustedFromMs } = this.#leads.at(-1) as Lead;
-    return this.#leads.length === 1
-      ? Infinity
-      : Math.round((trustedFromMs + offsetMs) / 1000) * 1000;
+    return this.#leads.length === 1 ? Infinity : Math.round((trustedFromMs + offsetMs) / 1000) * 1000;
   }
 
   #observe(offsetMs: number, monotonicMs: number): void {
@@ -74,7 +80,8 @@ export class TrustedClock {
       leads.push({ offsetMs, trustedFromMs: monotonicMs + LEAP_HOLD_MS });
       return;
     }
-    // After a correction, the clock is back at an earlier offset, give or take the drift. That offset has held all the time.
+    // After a correction, the clock is back at an earlier offset, give or take the drift. That offset has held all the
+    // time.
     while (offsetMs - (leads.at(-2)?.offsetMs ?? -Infinity) < STEP_MS_MIN) leads.pop();
     (leads.at(-1) as Lead).offsetMs = offsetMs;
     if (stepMs <= -STEP_MS_MIN) this.onSetBack();

@@ -1,35 +1,38 @@
 /**
- * A cache of verified blocks and of rows (row-cache.ts) under one byte budget. The memory consists of slabs ("chunks") of 1 MiB
- * instead of one allocation per block, so the budget bounds real memory use. A chunk holds rows, or is divided into slots of one
- * size class. The chunks, the slot arrays and the row index together stay below the budget.
+ * A cache of verified blocks and of rows (row-cache.ts) under one byte budget. The memory consists of slabs ("chunks")
+ * of 1 MiB instead of one allocation per block, so the budget bounds real memory use. A chunk holds rows, or is divided
+ * into slots of one size class. The chunks, the slot arrays and the row index together stay below the budget.
  *
  *   slot number = chunk * slotsPerChunk + index;  bytes at chunks[chunk][index * slot size]
  *
- * A lookup needs no hashing: every table owns an Int32Array from block to slot (BlockOwner.slots), which the cache clears on
- * eviction.
+ * A lookup needs no hashing: every table owns an Int32Array from block to slot (BlockOwner.slots), which the cache
+ * clears on eviction.
  *
- * Each size class evicts by S3-FIFO (Yang et al., "FIFO queues are all you need for cache eviction", SOSP 2023). New blocks enter
- * a small queue (a tenth of the class). Blocks that are hit there move to the main queue. The others are evicted but remembered
- * in a ghost list, and go straight to the main queue if they return. The main queue gives a block one more round per hit, up to
- * three. A scan therefore passes only through the small queue, and a hit writes one byte without relinking anything.
+ * Each size class evicts by S3-FIFO (Yang et al., "FIFO queues are all you need for cache eviction", SOSP 2023). New
+ * blocks enter a small queue (a tenth of the class). Blocks that are hit there move to the main queue. The others are
+ * evicted but remembered in a ghost list, and go straight to the main queue if they return. The main queue gives a
+ * block one more round per hit, up to three. A scan therefore passes only through the small queue, and a hit writes one
+ * byte without relinking anything.
  *
- * A class without free memory steals a chunk from another class if it has no chunk yet, or if that chunk is empty or has fewer
- * hits than its own (sampled once per chunk's worth of evictions). The row cache competes in the same way.
+ * A class without free memory steals a chunk from another class if it has no chunk yet, or if that chunk is empty or
+ * has fewer hits than its own (sampled once per chunk's worth of evictions). The row cache competes in the same way.
  *
- * Admission: a point read admits a block only on a second request soon afterwards (`reserveAgain`). The same applies to scans once
- * memory is full, because most blocks are not worth the copy and the eviction.
+ * Admission: a point read admits a block only on a second request soon afterwards (`reserveAgain`). The same applies to
+ * scans once memory is full, because most blocks are not worth the copy and the eviction.
  *
- * Lookups of many different cold rows give their block a high hit count, so such blocks would displace the hot rows. While the cache
- * prefers rows (row-preference.ts), a lookup that caches its row therefore does not count as a hit on its block (`onRow`).
+ * Lookups of many different cold rows give their block a high hit count, so such blocks would displace the hot rows.
+ * While the cache prefers rows (row-preference.ts), a lookup that caches its row therefore does not count as a hit on
+ * its block (`onRow`).
  *
- * A *dense* block holds pointers to values many times its size. It is admitted at once and its hits count DENSE_WORTH times, because the
- * row cache would need that much more memory for the same hits. The blocks of resident tables (residency.ts) and the pages of their hash
- * indexes get the same preference. They take ordinary slots, so the budget covers them, and they are evicted once they are no longer
- * read.
+ * A *dense* block holds pointers to values many times its size. It is admitted at once and its hits count DENSE_WORTH
+ * times, because the row cache would need that much more memory for the same hits. The blocks of resident tables
+ * (residency.ts) and the pages of their hash indexes get the same preference. They take ordinary slots, so the budget
+ * covers them, and they are evicted once they are no longer read.
  *
- * The cache is synchronous and belongs to one thread. There is no pinning: the bytes of a slot are *borrowed* until the next
- * reserve, drop or row insertion, and a caller that needs them longer must copy them.
+ * The cache is synchronous and belongs to one thread. There is no pinning: the bytes of a slot are *borrowed* until the
+ * next reserve, drop or row insertion, and a caller that needs them longer must copy them.
  */
+
 import { assert, INVARIANTS } from '../../base/assert.js';
 import { viewOf } from '../../base/bytes/codec.js';
 import type { Memory } from '../../base/env.js';
@@ -39,9 +42,9 @@ import { BufferPool } from './buffer-pool.js';
 import { ChunkSource, FIRST_CHUNKS } from './chunk-source.js';
 import { fingerprint, GhostList } from './ghost-list.js';
 import { Residency, type ResidencyStats } from './residency.js';
+import { type ChunkLender, RowCache, rowIndexBytes } from './row-cache.js';
 import { RowPreference } from './row-preference.js';
 import { SizeClasses, SLOT_BYTES_MIN } from './size-classes.js';
-import { type ChunkLender, RowCache, rowIndexBytes } from './row-cache.js';
 
 const NONE = -1;
 /** The cache remembers this many of the blocks from which the latest rows have come. */
@@ -94,8 +97,8 @@ export interface BlockCacheStats {
   readonly rejected: number;
   readonly chunksMoved: number;
   /**
-   * An estimate of the gets that missed the full cache, and that a cache of up to about eight times the size would have served. It
-   * is based on a sample of the gets that read a block which an earlier get had read. Scans do not count.
+   * An estimate of the gets that missed the full cache, and that a cache of up to about eight times the size would have
+   * served. It is based on a sample of the gets that read a block which an earlier get had read. Scans do not count.
    */
   readonly repeatedMisses?: number;
   readonly resident: ResidencyStats;
@@ -134,7 +137,10 @@ export class BlockCache implements ChunkLender {
   readonly #chunkSlotBytes: Uint32Array;
   /** Slots in use of each chunk. */
   readonly #chunkUsed: Uint16Array;
-  /** This array and the following ones are indexed by slot. They grow with each of the first chunks, and then to their full size. */
+  /**
+   * This array and the following ones are indexed by slot. They grow with each of the first chunks, and then to their
+   * full size.
+   */
   #state: Uint8Array = new Uint8Array(0);
   /** Block owner's id. */
   #owner: Uint32Array = new Uint32Array(0);
@@ -165,21 +171,19 @@ export class BlockCache implements ChunkLender {
   #stealHand = 0;
 
   /**
-   * A budget below one 64 KiB chunk and its bookkeeping disables the cache. `memory`, if given, pre-faults chunks before they are
-   * needed.
+   * A budget below one 64 KiB chunk and its bookkeeping disables the cache. `memory`, if given, pre-faults chunks
+   * before they are needed.
    */
   constructor(budgetBytes: number, memory?: Memory) {
     let chunkBytes = CHUNK_BYTES_MAX;
-    while (chunkBytes > CHUNK_BYTES_MIN && chunkBytes * CHUNKS_WANTED > budgetBytes)
-      chunkBytes /= 2;
+    while (chunkBytes > CHUNK_BYTES_MIN && chunkBytes * CHUNKS_WANTED > budgetBytes) chunkBytes /= 2;
     this.budgetBytes = budgetBytes;
     this.chunkBytes = chunkBytes;
     this.#slotsPerChunk = chunkBytes / SLOT_BYTES_MIN;
     this.#slotShift = 31 - Math.clz32(this.#slotsPerChunk);
     const indexBytes = rowIndexBytes(budgetBytes);
     this.chunksMax = Math.floor(
-      Math.max(0, budgetBytes - indexBytes) /
-        (chunkBytes + this.#slotsPerChunk * META_BYTES_PER_SLOT),
+      Math.max(0, budgetBytes - indexBytes) / (chunkBytes + this.#slotsPerChunk * META_BYTES_PER_SLOT),
     );
     this.#classes = new SizeClasses(chunkBytes);
     this.#states = Array.from(this.#classes.sizes, () => new ClassState());
@@ -243,10 +247,7 @@ export class BlockCache implements ChunkLender {
 
   /** Start of a slot's bytes in its chunk. */
   startOf(slot: number): number {
-    return (
-      (slot & (this.#slotsPerChunk - 1)) *
-      (this.#chunkSlotBytes[slot >>> this.#slotShift] as number)
-    );
+    return (slot & (this.#slotsPerChunk - 1)) * (this.#chunkSlotBytes[slot >>> this.#slotShift] as number);
   }
 
   lengthOf(slot: number): number {
@@ -286,15 +287,14 @@ export class BlockCache implements ChunkLender {
       this.#ghosts.add(print);
       return NONE;
     }
-    if (length <= this.#classes.bytesMax && this.chunksMax > 0 && !this.#mayStart(length))
-      return NONE;
+    if (length <= this.#classes.bytesMax && this.chunksMax > 0 && !this.#mayStart(length)) return NONE;
     return this.reserve(owner, block, length);
   }
 
   /**
    * The row cache calls this after it has stored a row, which most likely comes from the block of the latest request.
-   * While rows are preferred, that request does not count as a use of the block. A cached block loses the hit again. A refused block
-   * moves from the ghost list to a much shorter list, so that only an immediate second request admits it.
+   * While rows are preferred, that request does not count as a use of the block. A cached block loses the hit again. A
+   * refused block moves from the ghost list to a much shorter list, so that only an immediate second request admits it.
    */
   onRow(): void {
     const preference = this.#preference;
@@ -303,8 +303,7 @@ export class BlockCache implements ChunkLender {
     this.#touched = NONE;
     this.#missed = 0;
     if (touched !== NONE) preference.countHit(this.#chunks.length);
-    else if (missed !== 0)
-      preference.countMiss(this.#chunks.length, missed, this.#missedBytes, !this.hasRoom);
+    else if (missed !== 0) preference.countMiss(this.#chunks.length, missed, this.#missedBytes, !this.hasRoom);
     else return;
     if (!preference.prefersRows || this.hasRoom) return;
     if (touched === NONE) {
@@ -369,8 +368,7 @@ export class BlockCache implements ChunkLender {
 
   /** A slot for (owner, item), in its queue; -1 when rejected. */
   #take({ id: owner, isDense, isResident }: BlockOwner, item: number, length: number): number {
-    const slot =
-      length > this.#classes.bytesMax || this.chunksMax === 0 ? NONE : this.#claim(length);
+    const slot = length > this.#classes.bytesMax || this.chunksMax === 0 ? NONE : this.#claim(length);
     if (slot === NONE) {
       this.#rejected++;
       return NONE;
@@ -389,8 +387,8 @@ export class BlockCache implements ChunkLender {
   }
 
   /**
-   * Throttles a class that would have to steal its first chunk: returns true only once per START_CHUNKS chunks' worth of
-   * requests. Even random reads repeat a block now and then, and each stolen chunk costs a thousand cached rows.
+   * Throttles a class that would have to steal its first chunk: returns true only once per START_CHUNKS chunks' worth
+   * of requests. Even random reads repeat a block now and then, and each stolen chunk costs a thousand cached rows.
    */
   #mayStart(length: number): boolean {
     const index = this.#classes.classOf(length);
@@ -471,9 +469,10 @@ export class BlockCache implements ChunkLender {
   }
 
   /**
-   * Steals a chunk of another class if this class has none, or if that chunk is empty or has fewer hits than this class's own.
-   * Sampling a chunk also ages it, because a class without inserts never ages its own blocks. A class without hits, as during a
-   * scan, neither steals nor ages chunks, unless point reads have shown that more memory would bring it hits.
+   * Steals a chunk of another class if this class has none, or if that chunk is empty or has fewer hits than this
+   * class's own. Sampling a chunk also ages it, because a class without inserts never ages its own blocks. A class
+   * without hits, as during a scan, neither steals nor ages chunks, unless point reads have shown that more memory
+   * would bring it hits.
    */
   #maybeSteal(index: number, state: ClassState): void {
     const perChunk = Math.floor(this.chunkBytes / (this.#classes.sizes[index] as number));
@@ -576,9 +575,7 @@ export class BlockCache implements ChunkLender {
   /** Frees one slot of a class by S3-FIFO. Requires one in use. */
   #evict(state: ClassState): void {
     for (let step = 0; ; step++) {
-      const isSmall =
-        state.mainTail === NONE ||
-        (state.smallTail !== NONE && state.smallCount * 10 > state.slots);
+      const isSmall = state.mainTail === NONE || (state.smallTail !== NONE && state.smallCount * 10 > state.slots);
       const slot = isSmall ? state.smallTail : state.mainTail;
       const bits = this.#state[slot] as number;
       const isKept = (bits & HITS) >= (isSmall ? PROMOTION_HITS : 1);

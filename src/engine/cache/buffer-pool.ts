@@ -2,6 +2,7 @@
  * Private buffers of cursors and of reads that bypass the cache, kept for reuse: a fresh buffer per scan
  * would cost more than the scan's first block. Holds at most 16 buffers of 16 to 256 KiB.
  */
+
 import { INVARIANTS } from '../../base/assert.js';
 import { KIB, MIB } from '../../base/limits.js';
 

@@ -1,16 +1,17 @@
 /**
  * Allocates the memory of a cache as equal-sized chunks, up to a limit. Each chunk is handed out once.
  *
- * Chunks are cut from regions: first a single chunk, which is all that a small database needs, then a few, then all the rest at
- * once. Few allocations matter because every 32 MiB of new array buffers triggers a full garbage collection, and a large
- * allocation triggers several: a 512 MiB cache that grew by doubling caused 14. Unused parts of a region need not be resident. If
- * the address space is limited, regions get smaller.
+ * Chunks are cut from regions: first a single chunk, which is all that a small database needs, then a few, then all the
+ * rest at once. Few allocations matter because every 32 MiB of new array buffers triggers a full garbage collection,
+ * and a large allocation triggers several: a 512 MiB cache that grew by doubling caused 14. Unused parts of a region
+ * need not be resident. If the address space is limited, regions get smaller.
  *
- * The first touch of a page costs 2.4 us (fault, zeroing, accounting), as much as reading a 4 KiB row, or a fifth of the time of
- * a filling cache. Upcoming chunks are therefore pre-faulted off this thread (Memory). Several are prepared at once, because
- * completion is reported in a later turn of the event loop and one turn may serve thousands of reads. A chunk is unavailable
- * while it is being prepared; a request during that time gets a later chunk.
+ * The first touch of a page costs 2.4 us (fault, zeroing, accounting), as much as reading a 4 KiB row, or a fifth of
+ * the time of a filling cache. Upcoming chunks are therefore pre-faulted off this thread (Memory). Several are prepared
+ * at once, because completion is reported in a later turn of the event loop and one turn may serve thousands of reads.
+ * A chunk is unavailable while it is being prepared; a request during that time gets a later chunk.
  */
+
 import type { Memory } from '../../base/env.js';
 import { MIB } from '../../base/limits.js';
 

@@ -1,6 +1,7 @@
 /**
- * The ghost queue of S3-FIFO. It remembers blocks that were evicted from the small queue, so that their return counts as reuse.
- * It is a fixed table of 32-bit fingerprints in FIFO buckets of four. A false match only costs one undeserved promotion.
+ * The ghost queue of S3-FIFO. It remembers blocks that were evicted from the small queue, so that their return counts
+ * as reuse. It is a fixed table of 32-bit fingerprints in FIFO buckets of four. A false match only costs one undeserved
+ * promotion.
  */
 const WAYS = 4;
 

@@ -1,17 +1,20 @@
 /**
- * Keeps the indexes and filters of open tables within a byte budget. The databases of a thread that have the default `indexCacheBytes`
- * share one pool, and each other database has its own (table-cache.ts).
+ * Keeps the indexes and filters of open tables within a byte budget. The databases of a thread that have the default
+ * `indexCacheBytes` share one pool, and each other database has its own (table-cache.ts).
  *
- * Filters are evicted before indexes. A lookup without a filter reads at most one block in vain, whereas a lookup without an index must
- * read and decode the whole index. Filters that have rejected no key go first, which are usually those of the last level. Indexes are
- * evicted by the CLOCK algorithm. The index that was just loaded is never evicted, so a read always makes progress.
+ * Filters are evicted before indexes. A lookup without a filter reads at most one block in vain, whereas a lookup
+ * without an index must read and decode the whole index. Filters that have rejected no key go first, which are usually
+ * those of the last level. Indexes are evicted by the CLOCK algorithm. The index that was just loaded is never evicted,
+ * so a read always makes progress.
  *
- * The memory of an evicted index or filter is reused, within the budget. The index of a 64 MiB table takes several hundred KiB outside the
- * V8 heap. The garbage collector lets up to 64 MB of such buffers pile up, and fragmentation keeps freed ones from returning to
- * the system.
+ * The memory of an evicted index or filter is reused, within the budget. The index of a 64 MiB table takes several
+ * hundred KiB outside the V8 heap. The garbage collector lets up to 64 MB of such buffers pile up, and fragmentation
+ * keeps freed ones from returning to the system.
  *
- * The shared pool holds its readers weakly, so that a database which the program has dropped without closing it can be collected.
+ * The shared pool holds its readers weakly, so that a database which the program has dropped without closing it can be
+ * collected.
  */
+
 import { assert } from '../../base/assert.js';
 import { KIB, MIB } from '../../base/limits.js';
 import { type Held, type Hold, holdStrongly } from '../../base/thread-memory.js';
@@ -140,7 +143,10 @@ export class IndexPool {
     return this.#bytes + roundUp(bytes) <= this.bytesMax;
   }
 
-  /** Evicts what has not been used since the last attempt, to make room for the filter of `reader`. Returns true if there is room. */
+  /**
+   * Evicts what has not been used since the last attempt, to make room for the filter of `reader`. Returns true if
+   * there is room.
+   */
   tryRoomFor(bytes: number, reader: TableReader): boolean {
     this.#dropFilters(roundUp(bytes), false);
     for (const slot of [...this.#loaded]) {

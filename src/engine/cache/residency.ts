@@ -1,20 +1,26 @@
 /**
- * Decides which tables are resident. The block cache takes every block of a resident table and prefers it to other data, and the table
- * gets a hash index (sst/table-lookup.ts). Residency reserves no memory and pins nothing. It is a plan that keeps the resident tables
- * within a share of the cache, so that they do not evict each other.
+ * Decides which tables are resident. The block cache takes every block of a resident table and prefers it to other
+ * data, and the table gets a hash index (sst/table-lookup.ts). Residency reserves no memory and pins nothing. It is a
+ * plan that keeps the resident tables within a share of the cache, so that they do not evict each other.
  *
- * The measure is lookups per byte. If all keys are read equally often, the tables with the fewest bytes per entry therefore come first.
- * Time is counted in lookups: a period has one lookup for each BYTES_PER_LOOKUP of the share, and all counts are halved after it. A table
- * qualifies with one lookup for each BYTES_PER_LOOKUP of its own size. So a few reads never load a table, and a table that takes a
- * tenth of the share must get at least a twentieth of the lookups.
+ * The measure is lookups per byte. If all keys are read equally often, the tables with the fewest bytes per entry
+ * therefore come first. Time is counted in lookups: a period has one lookup for each BYTES_PER_LOOKUP of the share, and
+ * all counts are halved after it. A table qualifies with one lookup for each BYTES_PER_LOOKUP of its own size. So a few
+ * reads never load a table, and a table that takes a tenth of the share must get at least a twentieth of the lookups.
  */
+
 import { KIB } from '../../base/limits.js';
 
 /** A table that can become resident. */
 export interface ResidencyCandidate {
-  /** The cache memory that all its blocks and its hash index would take. Infinity if the table must not become resident. */
+  /**
+   * The cache memory that all its blocks and its hash index would take. Infinity if the table must not become resident.
+   */
   readonly residentBytes: number;
-  /** The decaying count of its lookups, which Residency maintains. It is 0 exactly while Residency does not track the table. */
+  /**
+   * The decaying count of its lookups, which Residency maintains. It is 0 exactly while Residency does not track the
+   * table.
+   */
   lookups: number;
   readonly isResident: boolean;
   setResident(isResident: boolean): void;
@@ -32,7 +38,10 @@ export interface ResidencyStats {
 const BYTES_PER_LOOKUP = 16 * KIB;
 const LOOKUPS_MIN = 4;
 const PERIOD_LOOKUPS_MIN = 256;
-/** The lookups of a resident table count this many times, so that tables of similar use do not keep replacing each other. */
+/**
+ * The lookups of a resident table count this many times, so that tables of similar use do not keep replacing each
+ * other.
+ */
 const INCUMBENT_FACTOR = 3;
 
 export class Residency {
@@ -78,9 +87,7 @@ export class Residency {
   /** Gives the share to the tables with the most lookups per byte, and halves all counts. */
   #endPeriod(): void {
     this.#lookupsLeft = this.#periodLookups;
-    const ranked = [...this.#tracked].sort(
-      (a, b) => weightOf(b) / b.residentBytes - weightOf(a) / a.residentBytes,
-    );
+    const ranked = [...this.#tracked].sort((a, b) => weightOf(b) / b.residentBytes - weightOf(a) / a.residentBytes);
     let room = this.#bytesMax;
     for (const table of ranked) {
       const isChosen = table.residentBytes <= room && qualifies(table);

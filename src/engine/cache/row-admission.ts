@@ -1,12 +1,16 @@
 /**
- * Decides whether a value that a point read has found enters the row cache, if it came from a memtable or the value log.
+ * Decides whether a value that a point read has found enters the row cache, if it came from a memtable or the value
+ * log.
  *
- * A later hit saves a fixed amount of work, whereas the copy costs in proportion to the value, mostly for touching cold memory. A large
- * value is therefore admitted only now and then, once the cache is full. Rows that are read often still enter within a few reads.
- * The choice is pseudo-random, so that it does not follow a pattern in the reads, and it depends only on the sequence of calls.
+ * A later hit saves a fixed amount of work, whereas the copy costs in proportion to the value, mostly for touching cold
+ * memory. A large value is therefore admitted only now and then, once the cache is full. Rows that are read often still
+ * enter within a few reads. The choice is pseudo-random, so that it does not follow a pattern in the reads, and it
+ * depends only on the sequence of calls.
  */
 
-/** A value of at most this size is always admitted. The chance of a larger one is inversely proportional to its size. */
+/**
+ * A value of at most this size is always admitted. The chance of a larger one is inversely proportional to its size.
+ */
 const CHEAP_BYTES = 512;
 /** The lowest chance is one in this many. */
 const ODDS_MAX = 8;

@@ -1,13 +1,15 @@
 /**
- * Decides whether point reads make better use of memory with rows or with blocks. It compares the hits per chunk of three things in the
- * same period: the rows, the cached blocks, and the blocks that a larger cache would have kept.
+ * Decides whether point reads make better use of memory with rows or with blocks. It compares the hits per chunk of
+ * three things in the same period: the rows, the cached blocks, and the blocks that a larger cache would have kept.
  *
- * Rows are the usual choice, because a hit on a row saves more work. Under skewed reads, they also get many more hits. Blocks are better
- * in two cases:
+ * Rows are the usual choice, because a hit on a row saves more work. Under skewed reads, they also get many more hits.
+ * Blocks are better in two cases:
  *
- * - The blocks nearly fit and the reads are uniform. The same data would not fit as rows, and a cache of both would store it twice.
+ * - The blocks nearly fit and the reads are uniform. The same data would not fit as rows, and a cache of both would
+ *   store it twice.
  * - Blocks get clearly more hits, because the reads go to neighbouring keys, or because the rows are tiny.
  */
+
 import { KIB } from '../../base/limits.js';
 import { GhostList } from './ghost-list.js';
 import type { RowCache } from './row-cache.js';
@@ -20,7 +22,9 @@ const SKEW_MIN = 2;
 const FITTING_SHARE = 0.6;
 /** Blocks need more memory if a further chunk of them would get this many times the hits of a chunk of rows. */
 const DEMAND_MIN = 1.5;
-/** One missed block is remembered for this many bytes of the cache. With blocks of 8 KiB, they would fill half of it. */
+/**
+ * One missed block is remembered for this many bytes of the cache. With blocks of 8 KiB, they would fill half of it.
+ */
 const BYTES_PER_GHOST = 16 * KIB;
 /** `repeatedMisses` follows one block in this many, so that its list of ghosts reaches this many times as far back. */
 const SAMPLE_PERIOD = 16;
@@ -32,7 +36,10 @@ export class RowPreference {
   needsBlocks = false;
   /** See `BlockCacheStats.repeatedMisses`. */
   repeatedMisses = 0;
-  /** The blocks of the last few misses. Gets in key order miss each block twice in short order, whatever the size of the cache. */
+  /**
+   * The blocks of the last few misses. Gets in key order miss each block twice in short order, whatever the size of the
+   * cache.
+   */
   readonly #justMissed = new GhostList(16);
   #mayGrant = false;
   readonly #rows: Pick<RowCache, 'earlyHits' | 'chunkCount'>;
@@ -56,7 +63,10 @@ export class RowPreference {
     this.#sampled = new GhostList(budgetBytes / BYTES_PER_GHOST);
   }
 
-  /** Counts a lookup that has found its row in a cached block. `chunks` is the number of all chunks, including those of the rows. */
+  /**
+   * Counts a lookup that has found its row in a cached block. `chunks` is the number of all chunks, including those of
+   * the rows.
+   */
   countHit(chunks: number): void {
     this.#blockHits++;
     if (++this.#lookups === PERIOD_LOOKUPS) this.#decide(chunks);
@@ -77,7 +87,10 @@ export class RowPreference {
     if (++this.#lookups === PERIOD_LOOKUPS) this.#decide(chunks);
   }
 
-  /** Returns true, at most once in a period, if blocks may take a chunk although they have too little memory to get any hits now. */
+  /**
+   * Returns true, at most once in a period, if blocks may take a chunk although they have too little memory to get any
+   * hits now.
+   */
   grantChunk(): boolean {
     const isGranted = this.#mayGrant;
     this.#mayGrant = false;

@@ -17,11 +17,7 @@ export class SizeClasses {
   constructor(chunkBytes: number) {
     const bytesMax = Math.floor(chunkBytes / 4);
     const sizes: number[] = [];
-    for (
-      let size = SLOT_BYTES_MIN;
-      size < bytesMax;
-      size = Math.ceil((size * SLOT_GROWTH) / GRAIN) * GRAIN
-    ) {
+    for (let size = SLOT_BYTES_MIN; size < bytesMax; size = Math.ceil((size * SLOT_GROWTH) / GRAIN) * GRAIN) {
       sizes.push(size);
     }
     sizes.push(bytesMax);

@@ -1,9 +1,10 @@
 /**
- * Pays for the compactions that no estimate justifies. Every estimate of garbage can be wrong, so a fixed share of the bytes written takes
- * the oldest tables down, and with them their deletes and overwrites.
+ * Pays for the compactions that no estimate justifies. Every estimate of garbage can be wrong, so a fixed share of the
+ * bytes written takes the oldest tables down, and with them their deletes and overwrites.
  *
- * A budget in memory would start at zero with each open, and a short-lived program would never pay for a job. The sequence numbers keep the
- * count instead: if n writes pay for a job, the job is due when the flushed sequence numbers pass a multiple of n.
+ * A budget in memory would start at zero with each open, and a short-lived program would never pay for a job. The
+ * sequence numbers keep the count instead: if n writes pay for a job, the job is due when the flushed sequence numbers
+ * pass a multiple of n.
  */
 
 /** The table bytes that the jobs may read per byte written. */

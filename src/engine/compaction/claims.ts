@@ -5,6 +5,7 @@
  *
  * Owned by the foreground thread.
  */
+
 import { assert } from '../../base/assert.js';
 import type { EncodedRange } from '../../base/key-range.js';
 import { rangesMeet } from '../encoded-ranges.js';

@@ -1,10 +1,12 @@
 /**
- * Estimates the value-log bytes that single deletes hide in older tables, by looking up a sample of the deleted keys. The average row of a
- * table says little about these bytes, because a few large values may lie among many small rows. An estimate only decides when to flush
- * or compact, so a table that cannot be read counts as hiding nothing.
+ * Estimates the value-log bytes that single deletes hide in older tables, by looking up a sample of the deleted keys.
+ * The average row of a table says little about these bytes, because a few large values may lie among many small rows.
+ * An estimate only decides when to flush or compact, so a table that cannot be read counts as hiding nothing.
  */
+
 import { compareArrays } from '../../base/bytes/bytes.js';
 import { NokvError } from '../../base/errors.js';
+import { thinned } from '../background/sample.js';
 import { KIND_DELETE, KIND_VALUE_POINTER } from '../entry.js';
 import type { EntryCursor } from '../iterators/entry-cursor.js';
 import { hashEncodedKey } from '../key.js';
@@ -13,13 +15,18 @@ import type { TableReader } from '../sst/table-reader.js';
 import type { TableMeta } from '../table-meta.js';
 import type { Tree } from '../tree.js';
 import { pointerLength } from '../vlog/value-pointer.js';
-import { thinned } from '../background/sample.js';
 
-/** The number of keys that stand for a memtable or table. It is small, because each may cost the main thread a read of a block. */
+/**
+ * The number of keys that stand for a memtable or table. It is small, because each may cost the main thread a read of a
+ * block.
+ */
 const KEYS_MAX = 32;
 /** The keys of a table come from at most this many blocks. */
 const BLOCKS_MAX = 16;
-/** A memtable is examined again when its deletes have grown by this factor, so that not every pause in the writes costs reads. */
+/**
+ * A memtable is examined again when its deletes have grown by this factor, so that not every pause in the writes costs
+ * reads.
+ */
 const GROWTH = 1.125;
 const ONCE = { readaheadBytes: 0, fillCache: false } as const;
 
@@ -27,10 +34,7 @@ export class DeletedValues {
   readonly #tree: Tree;
   readonly #ofMemtables = new WeakMap<Memtable, { deletes: number; bytes: number }>();
   /** Tables never change, so each is sampled once, and each pair is examined once. */
-  readonly #ofTables = new WeakMap<
-    TableMeta,
-    { keys: readonly Uint8Array[]; bytes: WeakMap<TableMeta, number> }
-  >();
+  readonly #ofTables = new WeakMap<TableMeta, { keys: readonly Uint8Array[]; bytes: WeakMap<TableMeta, number> }>();
 
   constructor(tree: Tree) {
     this.#tree = tree;
@@ -42,13 +46,15 @@ export class DeletedValues {
     if (known !== undefined && deletes < GROWTH * known.deletes) return known.bytes;
     const sample = thinned(keys, KEYS_MAX);
     let bytes = 0;
-    for (const { meta } of this.#tree.current.tables())
-      bytes += deletes * this.#meanIn(meta, sample);
+    for (const { meta } of this.#tree.current.tables()) bytes += deletes * this.#meanIn(meta, sample);
     this.#ofMemtables.set(memtable, { deletes, bytes });
     return bytes;
   }
 
-  /** Takes a sample of the keys that a flushed table deletes from its memtable. A sample of its blocks could miss a few tombstones. */
+  /**
+   * Takes a sample of the keys that a flushed table deletes from its memtable. A sample of its blocks could miss a few
+   * tombstones.
+   */
   inherit(table: TableMeta, keys: readonly Uint8Array[]): void {
     const copies = thinned(keys, KEYS_MAX).map((key) => new Uint8Array(key));
     this.#ofTables.set(table, { keys: copies, bytes: new WeakMap() });
@@ -91,7 +97,10 @@ export class DeletedValues {
 const keyAt = ({ keyBytes, keyStart, keyLength }: EntryCursor): Uint8Array =>
   keyBytes.subarray(keyStart, keyStart + keyLength);
 
-/** Returns the size of the value-log record of a key's newest entry, or 0 if it has none. @throws CorruptionError, IoError */
+/**
+ * Returns the size of the value-log record of a key's newest entry, or 0 if it has none. @throws CorruptionError,
+ * IoError
+ */
 function valueBytesOf(table: TableReader, key: Uint8Array): number {
   if (!table.mayContain(hashEncodedKey(key, 0, key.length))) return 0;
   const cursor = table.newCursor(ONCE);

@@ -1,35 +1,38 @@
 /**
- * Decides which entries a flush or compaction may drop. The code does no I/O. docs/internals/compaction.md has the proof sketch.
+ * Decides which entries a flush or compaction may drop. The code does no I/O. docs/internals/compaction.md has the
+ * proof sketch.
  *
- * The entries of a key come in internal order: version descending, then sequence number (seq) descending. A *managed* entry has a
- * version that the writer chose. An *ordinary* entry has its seq as its version, and sorts by that version like any other.
+ * The entries of a key come in internal order: version descending, then sequence number (seq) descending. A *managed*
+ * entry has a version that the writer chose. An *ordinary* entry has its seq as its version, and sorts by that version
+ * like any other.
  *
- * A *reader* is a pair (s, V). It sees entries with seq <= s and version <= V, and the first of them decides the key's value. The
- * job must preserve the results of every reader whose s is pinned or above all pinned numbers, and whose V is unbounded or at
- * least keepVersionsFrom. An entry e = (v, q) is *shadowed* if every such reader that sees e also sees a newer entry e' of the
- * key. It is enough to check the reader with the least s and V:
+ * A *reader* is a pair (s, V). It sees entries with seq <= s and version <= V, and the first of them decides the key's
+ * value. The job must preserve the results of every reader whose s is pinned or above all pinned numbers, and whose V
+ * is unbounded or at least keepVersionsFrom. An entry e = (v, q) is *shadowed* if every such reader that sees e also
+ * sees a newer entry e' of the key. It is enough to check the reader with the least s and V:
  *
  *   s(q) = least pinned seq >= q, or q itself     V(v) = max(v, keepVersionsFrom)
  *   e is shadowed by e' = (v', q') > (v, q)  when  v' <= V(v)  and  q' <= s(q)
  *
- * Ordinary entries have no history by version: a newer ordinary entry with q' <= s(q) shadows one regardless of keepVersionsFrom.
- * A managed entry above that bound does not, so the newest ordinary entry stays readable beneath it.
+ * Ordinary entries have no history by version: a newer ordinary entry with q' <= s(q) shadows one regardless of
+ * keepVersionsFrom. A managed entry above that bound does not, so the newest ordinary entry stays readable beneath it.
  *
- * The same rules hold with a range tombstone in place of e'. Shadowing is transitive, so it does not matter whether e' is dropped
- * too. Only the least q' matters, so three running minima decide (HidingSeqs).
+ * The same rules hold with a range tombstone in place of e'. Shadowing is transitive, so it does not matter whether e'
+ * is dropped too. Only the least q' matters, so three running minima decide (HidingSeqs).
  *
- * A delete, or an expired entry, hides the entries that sort after it. It may be dropped ("vanish") if there are none: the job
- * keeps no later entry of the key (HOLD), no older table may hold the key (`#keyIsBottom`), and no such entry can be written
- * later (`tombstoneFloor`). Likewise, a range tombstone at the bottom is dropped if no older entry that it covers is kept, which
- * table-outputs.ts checks.
+ * A delete, or an expired entry, hides the entries that sort after it. It may be dropped ("vanish") if there are none:
+ * the job keeps no later entry of the key (HOLD), no older table may hold the key (`#keyIsBottom`), and no such entry
+ * can be written later (`tombstoneFloor`). Likewise, a range tombstone at the bottom is dropped if no older entry that
+ * it covers is kept, which table-outputs.ts checks.
  */
+
 import { assert } from '../../base/assert.js';
 import { compareArrays, compareBytes } from '../../base/bytes/bytes.js';
 import type { EncodedRange } from '../../base/key-range.js';
 import { SEQ_MAX } from '../../base/limits.js';
+import { NEVER } from '../background/garbage-forecast.js';
 import { rangesMeet } from '../encoded-ranges.js';
 import { KIND_DELETE, NO_EXPIRY } from '../entry.js';
-import { NEVER } from '../background/garbage-forecast.js';
 import type { PieceWalk, RangeTombstones } from '../range-tombstones.js';
 
 /** Copy the entry. */
@@ -46,8 +49,8 @@ export const DROP_SHADOWED = 4;
 export const DROP_COVERED = 5;
 
 /**
- * What must stay readable. It is plain data, because it is part of a job spec. The two version bounds protect only managed
- * entries.
+ * What must stay readable. It is plain data, because it is part of a job spec. The two version bounds protect only
+ * managed entries.
  */
 export interface Retention {
   /**
@@ -56,21 +59,21 @@ export interface Retention {
    */
   readonly pinnedSeqs: readonly number[];
   /**
-   * Reads at this version or above, and reads without a version, must be preserved. In a cluster this is the GC safe point.
-   * SEQ_MAX means that no read names a version.
+   * Reads at this version or above, and reads without a version, must be preserved. In a cluster this is the GC safe
+   * point. SEQ_MAX means that no read names a version.
    */
   readonly keepVersionsFrom: number;
   /**
-   * Managed tombstones up to this version may be dropped at the bottom. The caller guarantees that no later write, and no newer
-   * table or memtable, holds an entry that sorts after one of them. It is SEQ_MAX if versions always follow the sequence numbers,
-   * and 0 if older versions may arrive at any time.
+   * Managed tombstones up to this version may be dropped at the bottom. The caller guarantees that no later write, and
+   * no newer table or memtable, holds an entry that sorts after one of them. It is SEQ_MAX if versions always follow
+   * the sequence numbers, and 0 if older versions may arrive at any time.
    */
   readonly tombstoneFloor: number;
   /** Wall milliseconds of the oldest reader, or now: what expired by then is gone for all readers. */
   readonly nowMs: number;
   /**
-   * True if `keepVersionsFrom` (the safe point) and `nowMs` advance by themselves, as in a cluster. The forecast of a table
-   * then covers old versions too. Default: false.
+   * True if `keepVersionsFrom` (the safe point) and `nowMs` advance by themselves, as in a cluster. The forecast of a
+   * table then covers old versions too. Default: false.
    */
   readonly movesOn?: boolean;
 }
@@ -88,19 +91,22 @@ export class DropRules {
   /** The minimum sequence numbers among the newer entries of the current key. */
   readonly #hiding: HidingSeqs;
   /**
-   * True if the entry just decided is kept only for a snapshot. The output table counts it as stale bytes, which can trigger a
-   * later cleanup.
+   * True if the entry just decided is kept only for a snapshot. The output table counts it as stale bytes, which can
+   * trigger a later cleanup.
    */
   isStale = false;
-  /** With `movesOn`, the value of `keepVersionsFrom` at which the entry just decided becomes garbage. NEVER if none is known. */
+  /**
+   * With `movesOn`, the value of `keepVersionsFrom` at which the entry just decided becomes garbage. NEVER if none is
+   * known.
+   */
   goesFrom: number = NEVER;
   /** The value of `nowMs` at which the entry just decided expires, or NEVER. */
   goesAtMs: number = NEVER;
 
   /**
-   * `rangeTombstones` are those of the inputs. `olderRanges` are the ranges in which tables outside the job may hold older
-   * entries. `vacated` are ranges that are being removed from the tree (region/range-cut.ts): all their entries are dropped, even
-   * those that a snapshot sees. Both lists are sorted and disjoint.
+   * `rangeTombstones` are those of the inputs. `olderRanges` are the ranges in which tables outside the job may hold
+   * older entries. `vacated` are ranges that are being removed from the tree (region/range-cut.ts): all their entries
+   * are dropped, even those that a snapshot sees. Both lists are sorted and disjoint.
    */
   constructor(
     retention: Retention,
@@ -162,17 +168,15 @@ export class DropRules {
     return kind === KIND_DELETE ? KEEP : KEEP_AS_DELETE;
   }
 
-  /** An entry under versioned range deletes becomes garbage, at the latest, when the safe point reaches the newest of them. */
-  #noteCovered(
-    keyBytes: Uint8Array,
-    keyStart: number,
-    keyLength: number,
-    version: number,
-    seq: number,
-  ): void {
+  /**
+   * An entry under versioned range deletes becomes garbage, at the latest, when the safe point reaches the newest of
+   * them.
+   */
+  #noteCovered(keyBytes: Uint8Array, keyStart: number, keyLength: number, version: number, seq: number): void {
     const tombstones = this.#rangeTombstones;
-    if (tombstones.covers(keyBytes, keyStart, keyLength, version, seq, SEQ_MAX, SEQ_MAX))
+    if (tombstones.covers(keyBytes, keyStart, keyLength, version, seq, SEQ_MAX, SEQ_MAX)) {
       this.goesFrom = Math.min(this.goesFrom, tombstones.newestVersion);
+    }
   }
 
   /** Returns true if a range tombstone covers the entry for every reader at or above `seqMax` that sees the entry. */
@@ -220,14 +224,17 @@ class RangeWalk {
 }
 
 /**
- * Running minima of the sequence numbers seen so far among the entries of one key, or the tombstones of one piece, in internal
- * order. They determine whether the next entry is shadowed.
+ * Running minima of the sequence numbers seen so far among the entries of one key, or the tombstones of one piece, in
+ * internal order. They determine whether the next entry is shadowed.
  */
 class HidingSeqs {
   readonly #keepVersionsFrom: number;
   /** The lowest seq among the ordinary entries. */
   #ofOrdinary: number = Number.POSITIVE_INFINITY;
-  /** The lowest seq among the entries with version <= keepVersionsFrom. No preserved read can exclude these entries by version. */
+  /**
+   * The lowest seq among the entries with version <= keepVersionsFrom. No preserved read can exclude these entries by
+   * version.
+   */
   #ofUnkept: number = Number.POSITIVE_INFINITY;
   /** The lowest seq among the entries whose version is `#version`, the version of the previous entry. */
   #ofVersion: number = Number.POSITIVE_INFINITY;
@@ -249,7 +256,9 @@ class HidingSeqs {
     return this.#version < 0 ? NEVER : this.#version;
   }
 
-  /** Returns the lowest seq among the entries that could shadow an entry of this version, or Infinity if there are none. */
+  /**
+   * Returns the lowest seq among the entries that could shadow an entry of this version, or Infinity if there are none.
+   */
   least(isManaged: boolean, version: number): number {
     if (!isManaged) return Math.min(this.#ofOrdinary, this.#ofUnkept);
     if (version <= this.#keepVersionsFrom) return this.#ofUnkept;
@@ -268,8 +277,8 @@ class HidingSeqs {
 }
 
 /**
- * Returns s(q) of the file header: the lowest pinned sequence number >= `seq`, or `seq` itself if there is none, because a future
- * snapshot may pin exactly that number.
+ * Returns s(q) of the file header: the lowest pinned sequence number >= `seq`, or `seq` itself if there is none,
+ * because a future snapshot may pin exactly that number.
  */
 function leastReaderOf(pinned: readonly number[], seq: number): number {
   let low = 0;
@@ -291,9 +300,10 @@ export interface KeptTombstones {
 }
 
 /**
- * The range tombstones to write. The bounds of the input tombstones cut the key space into *pieces* (range-tombstones.ts).
- * Shadowed tombstones are omitted from each piece, and adjacent pieces with equal lists are merged into one *fragment*. The lists
- * are computed on demand, because those of many overlapping tombstones that must all be kept could exhaust memory.
+ * The range tombstones to write. The bounds of the input tombstones cut the key space into *pieces*
+ * (range-tombstones.ts). Shadowed tombstones are omitted from each piece, and adjacent pieces with equal lists are
+ * merged into one *fragment*. The lists are computed on demand, because those of many overlapping tombstones that must
+ * all be kept could exhaust memory.
  */
 export class KeptFragments {
   readonly #walk: PieceWalk;
@@ -307,11 +317,7 @@ export class KeptFragments {
   #made: KeptTombstones = NONE_KEPT;
 
   /** `tombstones` must not change afterwards. */
-  constructor(
-    tombstones: RangeTombstones,
-    retention: Retention,
-    olderRanges: readonly EncodedRange[],
-  ) {
+  constructor(tombstones: RangeTombstones, retention: Retention, olderRanges: readonly EncodedRange[]) {
     this.#walk = tombstones.walk();
     this.#retention = retention;
     this.#olderRanges = olderRanges;
@@ -386,10 +392,7 @@ const NONE_KEPT: KeptTombstones = { versions: [], seqs: [], canVanish: [] };
 function isSame(a: KeptTombstones, b: KeptTombstones): boolean {
   return (
     a.seqs.length === b.seqs.length &&
-    a.seqs.every(
-      (seq, i) =>
-        seq === b.seqs[i] && a.versions[i] === b.versions[i] && a.canVanish[i] === b.canVanish[i],
-    )
+    a.seqs.every((seq, i) => seq === b.seqs[i] && a.versions[i] === b.versions[i] && a.canVanish[i] === b.canVanish[i])
   );
 }
 
@@ -399,9 +402,6 @@ function meetsAny(ranges: readonly EncodedRange[], range: EncodedRange): boolean
 
 function checkPinned(pinned: readonly number[]): void {
   for (let i = 1; i < pinned.length; i++) {
-    assert(
-      (pinned[i - 1] as number) < (pinned[i] as number),
-      'drop rules: pinned sequence numbers ascend',
-    );
+    assert((pinned[i - 1] as number) < (pinned[i] as number), 'drop rules: pinned sequence numbers ascend');
   }
 }

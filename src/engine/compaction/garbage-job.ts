@@ -1,7 +1,9 @@
 /**
- * Measures what a compaction of some tables would drop and keep. The job applies the drop rules to every entry, and writes nothing.
- * The forecast of a table cannot replace it: a forecast has only three points, and an ingested or migrated table may have none.
+ * Measures what a compaction of some tables would drop and keep. The job applies the drop rules to every entry, and
+ * writes nothing. The forecast of a table cannot replace it: a forecast has only three points, and an ingested or
+ * migrated table may have none.
  */
+
 import { equalBytes } from '../../base/bytes/bytes.js';
 import { ClosedError } from '../../base/errors.js';
 import type { EncodedRange } from '../../base/key-range.js';
@@ -9,15 +11,7 @@ import { KIB } from '../../base/limits.js';
 import { NEVER } from '../background/garbage-forecast.js';
 import { KIND_VALUE_POINTER } from '../entry.js';
 import { pointerLength } from '../vlog/value-pointer.js';
-import {
-  DROP_COVERED,
-  DROP_SHADOWED,
-  DropRules,
-  HOLD,
-  HOLD_EXPIRED,
-  KEEP,
-  type Retention,
-} from './drop-rules.js';
+import { DROP_COVERED, DROP_SHADOWED, DropRules, HOLD, HOLD_EXPIRED, KEEP, type Retention } from './drop-rules.js';
 import { JobInputs } from './job-inputs.js';
 import type { CompactionJobInput } from './job-spec.js';
 import type { TableAccess } from './table-access.js';
@@ -35,21 +29,23 @@ export interface GarbageJob {
   readonly cancel: SharedArrayBuffer;
 }
 
-/** Sizes on disk. The share of the table files is an estimate, because it assumes that all entries compress equally well. */
+/**
+ * Sizes on disk. The share of the table files is an estimate, because it assumes that all entries compress equally
+ * well.
+ */
 export interface GarbageSizes {
   /** The size of the tables that the compaction would write. */
   readonly keptTableBytes: number;
   /** The entries that it would drop, with their value-log records. */
   readonly droppedBytes: number;
-  /** The overwritten, deleted and expired entries that it must keep for reads of the past, with their value-log records. */
+  /**
+   * The overwritten, deleted and expired entries that it must keep for reads of the past, with their value-log records.
+   */
   readonly historyBytes: number;
 }
 
 /** @throws ClosedError when it is cancelled; CorruptionError, IoError */
-export function* runGarbageJob(
-  job: GarbageJob,
-  access: TableAccess,
-): Generator<void, GarbageSizes, void> {
+export function* runGarbageJob(job: GarbageJob, access: TableAccess): Generator<void, GarbageSizes, void> {
   const inputs = new JobInputs(job.inputs, access);
   try {
     const rules = new DropRules(job.retention, inputs.rangeTombstones([]), job.olderRanges);
@@ -61,8 +57,7 @@ export function* runGarbageJob(
       const { keyBytes, keyStart, keyLength, version, seq, kind, expiresAt } = entry;
       if (keyLength !== length || !equalBytes(key, 0, keyBytes, keyStart, keyLength)) {
         if (key.length < keyLength) key = new Uint8Array(2 * keyLength);
-        for (length = 0; length < keyLength; length++)
-          key[length] = keyBytes[keyStart + length] as number;
+        for (length = 0; length < keyLength; length++) key[length] = keyBytes[keyStart + length] as number;
         rules.startKey(keyBytes, keyStart, keyLength);
       }
       const decision = rules.decide(keyBytes, keyStart, keyLength, version, seq, kind, expiresAt);
@@ -71,8 +66,7 @@ export function* runGarbageJob(
       const sumOfValue = decision === KEEP ? kept : dropped;
       (isDropped(decision) ? dropped : kept).inTables += keyLength;
       sumOfValue.inTables += entry.valueLength;
-      if (kind === KIND_VALUE_POINTER)
-        sumOfValue.inValueLog += pointerLength(entry.valueBytes, entry.valueStart);
+      if (kind === KIND_VALUE_POINTER) sumOfValue.inValueLog += pointerLength(entry.valueBytes, entry.valueStart);
       sliceBytes += keyLength + entry.valueLength;
       if (sliceBytes < YIELD_BYTES) continue;
       sliceBytes = 0;
@@ -94,7 +88,4 @@ export function* runGarbageJob(
 const newSum = (): { inTables: number; inValueLog: number } => ({ inTables: 0, inValueLog: 0 });
 
 const isDropped = (decision: number): boolean =>
-  decision === DROP_SHADOWED ||
-  decision === DROP_COVERED ||
-  decision === HOLD ||
-  decision === HOLD_EXPIRED;
+  decision === DROP_SHADOWED || decision === DROP_COVERED || decision === HOLD || decision === HOLD_EXPIRED;

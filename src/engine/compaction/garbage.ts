@@ -1,4 +1,7 @@
-/** Which tables hold garbage that is worth a compaction of its own. Pure; docs/internals/compaction.md has the policy. */
+/**
+ * Which tables hold garbage that is worth a compaction of its own. Pure; docs/internals/compaction.md has the policy.
+ */
+
 import { MIB } from '../../base/limits.js';
 import { dueOf, HALF, NEVER, QUARTER, shareOf, SOME } from '../background/garbage-forecast.js';
 import { LEAP_HOLD_MS } from '../background/trusted-clock.js';
@@ -19,8 +22,8 @@ const IDLE_L0_RATIO = 0.2;
 export class GarbageJudge {
   readonly #retention: Retention;
   /**
-   * The forecast share of garbage that justifies a rewrite. It is higher under load, when ordinary compactions remove much of it
-   * anyway.
+   * The forecast share of garbage that justifies a rewrite. It is higher under load, when ordinary compactions remove
+   * much of it anyway.
    */
   readonly #worthDue: number;
   readonly #isIdle: boolean;
@@ -33,9 +36,7 @@ export class GarbageJudge {
 
   isMostlyTombstones(table: TableMeta): boolean {
     const tombstones = table.tombstones + table.rangeTombstones;
-    return (
-      tombstones > 0 && tombstones >= TOMBSTONE_RATIO * (table.entries + table.rangeTombstones)
-    );
+    return tombstones > 0 && tombstones >= TOMBSTONE_RATIO * (table.entries + table.rangeTombstones);
   }
 
   /** True if closing a snapshot may make the table worth a compaction, for its tombstones or for its stale entries. */
@@ -45,7 +46,10 @@ export class GarbageJudge {
     return hasDeletes || isStale(table, level);
   }
 
-  /** True if a snapshot sees all of the table `older`, but not all of `newer`. A merge may then have to keep every row of `older`. */
+  /**
+   * True if a snapshot sees all of the table `older`, but not all of `newer`. A merge may then have to keep every row
+   * of `older`.
+   */
   isPinnedBeneath(older: TableMeta, newer: TableMeta): boolean {
     return this.#retention.pinnedSeqs.some((seq) => older.maxSeq <= seq && seq < newer.maxSeq);
   }
@@ -62,14 +66,15 @@ export class GarbageJudge {
   /** Returns a lower bound for the expired bytes of the tables, including their separated values. */
   expiredBytes(tables: readonly TableMeta[]): number {
     let bytes = 0;
-    for (const table of tables)
+    for (const table of tables) {
       bytes += shareOf(table.forecast?.times ?? [], this.#retention.nowMs) * diskBytes([table]);
+    }
     return bytes;
   }
 
   /**
-   * Returns true if a rewrite would drop many bytes, or would drop stale entries that keep range tombstones, which slow every
-   * read, alive.
+   * Returns true if a rewrite would drop many bytes, or would drop stale entries that keep range tombstones, which slow
+   * every read, alive.
    */
   isWorthCleanup(table: TableMeta): boolean {
     if (this.isWorthRevisit(table, LAST_LEVEL)) return true;
@@ -90,13 +95,16 @@ export class GarbageJudge {
     const below = tree.levels.slice(1).flat();
     const isHeavy = tablesBytes(runs) >= IDLE_L0_RATIO * tablesBytes(below);
     if (this.#retention.movesOn !== true) return runs.length > 1 && isHeavy;
-    // Data above the safe point would have to be rewritten again. Entries count as well as bytes, because a delete is smaller
-    // than its row.
+    // Data above the safe point would have to be rewritten again. Entries count as well as bytes, because a delete is
+    // smaller than its row.
     const isPassed = runs.every((run) => run.maxVersion <= this.#retention.keepVersionsFrom);
     return isPassed && (isHeavy || entriesOf(runs) >= IDLE_L0_RATIO * entriesOf(below));
   }
 
-  /** Like isL0Worth, but for flushing the active memtable. `began` is the highest version when the memtable was first checked. */
+  /**
+   * Like isL0Worth, but for flushing the active memtable. `began` is the highest version when the memtable was first
+   * checked.
+   */
   isMemoryWorth(tree: Tree, { entries }: MemtableMetrics, began: number): boolean {
     const { movesOn, keepVersionsFrom } = this.#retention;
     const isPassed = movesOn === true && began <= keepVersionsFrom;
@@ -104,8 +112,8 @@ export class GarbageJudge {
   }
 
   /**
-   * Returns true if the table holds entries that were kept only for snapshots that have since been released. A rewrite then
-   * removes all of those entries, so the table is not picked again.
+   * Returns true if the table holds entries that were kept only for snapshots that have since been released. A rewrite
+   * then removes all of those entries, so the table is not picked again.
    */
   hasStale(table: TableMeta): boolean {
     return table.staleBytes > 0 && this.#isUnpinned(table);
@@ -125,27 +133,23 @@ export class GarbageJudge {
 }
 
 /** True if an entry of the table or memtable has expired by `nowMs`. */
-export function hasExpired(
-  { earliestExpiry }: Pick<TableMeta, 'earliestExpiry'>,
-  nowMs: number,
-): boolean {
+export function hasExpired({ earliestExpiry }: Pick<TableMeta, 'earliestExpiry'>, nowMs: number): boolean {
   return earliestExpiry !== 0 && earliestExpiry <= nowMs;
 }
 
-/** True if the stale entries justify a rewrite. In the last level, any of them does if it keeps a range tombstone alive. */
+/**
+ * True if the stale entries justify a rewrite. In the last level, any of them does if it keeps a range tombstone alive.
+ */
 function isStale({ staleBytes, rawBytes, rangeTombstones }: TableMeta, level: number): boolean {
   if (level < LAST_LEVEL) return staleBytes >= Math.max(FREED_BYTES_MIN, STALE_RATIO * rawBytes);
   return staleBytes > 0 && (rangeTombstones > 0 || staleBytes >= STALE_RATIO * rawBytes);
 }
 
 /**
- * Returns the wall time from which the share `due` of a table has expired, or NEVER. A table without a forecast is rewritten once,
- * an hour after its first expiry, and the output has a forecast.
+ * Returns the wall time from which the share `due` of a table has expired, or NEVER. A table without a forecast is
+ * rewritten once, an hour after its first expiry, and the output has a forecast.
  */
-export function expiryDueMs(
-  { earliestExpiry, createdMs, forecast }: TableMeta,
-  due: number,
-): number {
+export function expiryDueMs({ earliestExpiry, createdMs, forecast }: TableMeta, due: number): number {
   if (forecast !== undefined) return forecast.times[due - 1] ?? NEVER;
   return earliestExpiry === 0 ? NEVER : Math.max(earliestExpiry, createdMs) + LEAP_HOLD_MS;
 }
@@ -161,15 +165,12 @@ export function deletedBytes(tables: readonly TableMeta[]): number {
   return diskBytes(tables) * Math.min(1, tombstones / Math.max(1, entriesOf(tables) - tombstones));
 }
 
-/** Estimates the value-log bytes of `older` that the entries of `newer` hide, if each of those replaces a row of average size. */
-export function replacedValueBytes(
-  newer: readonly TableMeta[],
-  older: readonly TableMeta[],
-): number {
-  return (
-    (diskBytes(older) - tablesBytes(older)) *
-    Math.min(1, entriesOf(newer) / Math.max(1, entriesOf(older)))
-  );
+/**
+ * Estimates the value-log bytes of `older` that the entries of `newer` hide, if each of those replaces a row of average
+ * size.
+ */
+export function replacedValueBytes(newer: readonly TableMeta[], older: readonly TableMeta[]): number {
+  return (diskBytes(older) - tablesBytes(older)) * Math.min(1, entriesOf(newer) / Math.max(1, entriesOf(older)));
 }
 
 function entriesOf(tables: readonly TableMeta[]): number {

@@ -1,4 +1,5 @@
 /** The input tables of a job: opened when they are reached; those of a run are closed when it moves on. */
+
 import type { EncodedRange } from '../../base/key-range.js';
 import { outsideOf } from '../encoded-ranges.js';
 import type { EntryCursor } from '../iterators/entry-cursor.js';
@@ -31,8 +32,7 @@ export class JobInputs {
       if (input.meta.rangeTombstones === 0) continue;
       for (const tombstone of this.#tableOf(input).rangeTombstones()) {
         if (vacated.length === 0) list.push(tombstone);
-        else
-          for (const piece of outsideOf(tombstone, vacated)) list.push({ ...tombstone, ...piece });
+        else for (const piece of outsideOf(tombstone, vacated)) list.push({ ...tombstone, ...piece });
       }
     }
     return new RangeTombstones(list);
@@ -63,7 +63,10 @@ export class JobInputs {
     this.#open.clear();
   }
 
-  /** Returns a cursor over one level. A job only moves forward, so each table is closed as soon as the cursor has passed it. */
+  /**
+   * Returns a cursor over one level. A job only moves forward, so each table is closed as soon as the cursor has passed
+   * it.
+   */
   #runOf(inputs: readonly CompactionJobInput[]): RunCursor {
     let current: CompactionJobInput | undefined;
     return new RunCursor(

@@ -5,6 +5,7 @@
  *
  * File numbers are reserved by the caller before the job starts, and never used again if it fails.
  */
+
 import type { EncodedRange } from '../../base/key-range.js';
 import type { MemtableDescriptor } from '../memtable/memtable.js';
 import type { PlainPrefixRule } from '../sst/prefix-rules.js';
@@ -37,7 +38,10 @@ interface RewriteJob {
 export interface FlushJob extends RewriteJob {
   readonly kind: 'flush';
   readonly memtable: MemtableDescriptor;
-  /** The resident bytes of the memtable, if the memtable budget may free them. The worker must then drop its reference after the job. */
+  /**
+   * The resident bytes of the memtable, if the memtable budget may free them. The worker must then drop its reference
+   * after the job.
+   */
   readonly abandonedBytes?: number;
   readonly fileNumber: number;
   /** Where tables may hold older data; all keys when absent. */
@@ -96,9 +100,7 @@ export interface CompactionJob extends RewriteJob {
   readonly splittable?: readonly number[] | undefined;
   /** Sorted, disjoint ranges in which all entries and range tombstones are dropped. Default: none. */
   readonly vacated?: readonly EncodedRange[] | undefined;
-  readonly valueLog?:
-    | { readonly sources: readonly ValueLogSource[]; readonly target: ValueLogTarget }
-    | undefined;
+  readonly valueLog?: { readonly sources: readonly ValueLogSource[]; readonly target: ValueLogTarget } | undefined;
 }
 
 /** A value-log file written by a compaction; durable. */

@@ -5,6 +5,7 @@
  * All or nothing: on any error, cancellation included, every file the job created is removed and the
  * error is thrown on. On success all outputs, the new value-log file and their directories are synced.
  */
+
 import type { JobEnv } from '../../base/env.js';
 import { sumOfBytes } from '../table-meta.js';
 import { DropRules, KeptFragments } from './drop-rules.js';
@@ -34,9 +35,7 @@ export function* runCompaction(
       fragments: new KeptFragments(tombstones, spec.retention, spec.olderRanges),
     });
     const relocation =
-      spec.valueLog === undefined
-        ? undefined
-        : new ValueRelocation(env, spec.valueLog.sources, spec.valueLog.target);
+      spec.valueLog === undefined ? undefined : new ValueRelocation(env, spec.valueLog.sources, spec.valueLog.target);
     const rules = new DropRules(spec.retention, tombstones, spec.olderRanges, vacated);
     const rewriter = new Rewriter(inputs.newCursor(), rules, outputs, relocation, spec.cancel);
     let isDone = false;

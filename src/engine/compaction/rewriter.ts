@@ -7,22 +7,16 @@
  * A generator: it yields after every 64 KiB or so of input or moved values, so that tests can interleave
  * it, and looks at the cancel flag there.
  */
+
 import { copyBytes, EMPTY_BYTES, sharedPrefixLength } from '../../base/bytes/bytes.js';
 import { ClosedError } from '../../base/errors.js';
 import { KIB } from '../../base/limits.js';
+import { NEVER } from '../background/garbage-forecast.js';
 import { KIND_DELETE, KIND_VALUE_POINTER, NO_EXPIRY } from '../entry.js';
 import type { EntryCursor } from '../iterators/entry-cursor.js';
-import { NEVER } from '../background/garbage-forecast.js';
 import type { ValueLogReference } from '../table-meta.js';
 import { pointerFileNumber, pointerLength } from '../vlog/value-pointer.js';
-import {
-  DROP_COVERED,
-  DROP_SHADOWED,
-  HOLD,
-  HOLD_EXPIRED,
-  KEEP,
-  type DropRules,
-} from './drop-rules.js';
+import { DROP_COVERED, DROP_SHADOWED, HOLD, HOLD_EXPIRED, KEEP, type DropRules } from './drop-rules.js';
 import type { RewriteStatistics } from './job-spec.js';
 import type { TableOutputs } from './table-outputs.js';
 import type { ValueRelocation } from './value-relocation.js';
@@ -76,14 +70,7 @@ export class Rewriter {
     this.#checkCancelled();
     for (input.first(); input.valid; input.next()) {
       const { keyBytes, keyStart, keyLength } = input;
-      const shared = sharedPrefixLength(
-        this.#key,
-        0,
-        this.#keyLength,
-        keyBytes,
-        keyStart,
-        keyLength,
-      );
+      const shared = sharedPrefixLength(this.#key, 0, this.#keyLength, keyBytes, keyStart, keyLength);
       if (shared !== keyLength || shared !== this.#keyLength) this.#startKey(shared);
       this.#entriesIn++;
       this.#bytesIn += input.keyLength + input.valueLength;
@@ -153,10 +140,13 @@ export class Rewriter {
       return;
     }
     if (input.kind === KIND_VALUE_POINTER) this.#noteDiscard();
-    if (decision === DROP_SHADOWED) this.#shadowed++;
-    else if (decision === DROP_COVERED) this.#covered++;
-    else if (decision === HOLD || decision === HOLD_EXPIRED) this.#hold(decision);
-    else {
+    if (decision === DROP_SHADOWED) {
+      this.#shadowed++;
+    } else if (decision === DROP_COVERED) {
+      this.#covered++;
+    } else if (decision === HOLD || decision === HOLD_EXPIRED) {
+      this.#hold(decision);
+    } else {
       this.#writeHeld();
       this.#writeDelete(input.version, input.seq);
       this.#noteGarbage(this.#keyLength);
@@ -167,8 +157,7 @@ export class Rewriter {
   #noteGarbage(bytes: number, separated = 0): void {
     const { isStale, goesFrom, goesAtMs } = this.#rules;
     if (isStale) this.#outputs.noteStale(bytes + separated);
-    else if (goesFrom !== NEVER || goesAtMs !== NEVER)
-      this.#outputs.noteLeaving(bytes + separated, goesFrom, goesAtMs);
+    else if (goesFrom !== NEVER || goesAtMs !== NEVER) this.#outputs.noteLeaving(bytes + separated, goesFrom, goesAtMs);
   }
 
   #keep(): void {
@@ -241,18 +230,7 @@ export class Rewriter {
   #writeDelete(version: number, seq: number): void {
     this.#startOutputKey();
     const length = this.#keyLength;
-    this.#outputs.add(
-      this.#key,
-      0,
-      length,
-      version,
-      seq,
-      KIND_DELETE,
-      NO_EXPIRY,
-      EMPTY_BYTES,
-      0,
-      0,
-    );
+    this.#outputs.add(this.#key, 0, length, version, seq, KIND_DELETE, NO_EXPIRY, EMPTY_BYTES, 0, 0);
   }
 
   #startOutputKey(): void {

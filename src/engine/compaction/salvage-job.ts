@@ -1,12 +1,14 @@
 /**
- * Salvage: a compaction of one table that skips what it cannot read, and reports the key ranges that it has skipped. If the job empties
- * a value-log segment, it also skips the entries whose values in that segment are corrupt.
+ * Salvage: a compaction of one table that skips what it cannot read, and reports the key ranges that it has skipped. If
+ * the job empties a value-log segment, it also skips the entries whose values in that segment are corrupt.
  *
- * A corrupt value loses its key, and a corrupt data block the keys between its index separators. A corrupt index, footer or block of range
- * tombstones loses the whole key range of the table. A corrupt filter or properties block loses nothing.
+ * A corrupt value loses its key, and a corrupt data block the keys between its index separators. A corrupt index,
+ * footer or block of range tombstones loses the whole key range of the table. A corrupt filter or properties block
+ * loses nothing.
  *
  * Only a cluster store runs this job, because it can fetch the lost ranges from another replica (region/salvager.ts).
  */
+
 import type { Fs, JobEnv } from '../../base/env.js';
 import { CorruptionError, IoError } from '../../base/errors.js';
 import type { EncodedRange } from '../../base/key-range.js';

@@ -7,6 +7,7 @@
  * whatever its target, so that L0 never jumps over older data; it is drained when the last level has
  * shrunk to half of the size that called for it.
  */
+
 import { LEVEL_COUNT } from '../../base/limits.js';
 import type { TableMeta } from '../table-meta.js';
 import type { Claims } from './claims.js';

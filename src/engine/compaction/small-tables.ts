@@ -1,7 +1,9 @@
 /**
- * Finds small adjacent tables of a level that should be merged. Tables that move down one by one, such as those of a process that
- * opens, writes a little and closes, would otherwise stay small. Each costs a file, an index and time at every open.
+ * Finds small adjacent tables of a level that should be merged. Tables that move down one by one, such as those of a
+ * process that opens, writes a little and closes, would otherwise stay small. Each costs a file, an index and time at
+ * every open.
  */
+
 import { compareArrays } from '../../base/bytes/bytes.js';
 import { GIB, MIB } from '../../base/limits.js';
 import type { TableMeta } from '../table-meta.js';
@@ -24,21 +26,21 @@ export interface JoinRule {
 }
 
 /**
- * The automatic rule. A merge at least doubles the size of a byte's table, which bounds write amplification logarithmically.
+ * The automatic rule. A merge at least doubles the size of a byte's table, which bounds write amplification
+ * logarithmically.
  *
- * It spares the tables of a bulk load, which arrive out of order. A merged table would span the gaps between them, so the tables that
- * fill those gaps would miss the last level, and compaction would rewrite most of the load.
+ * It spares the tables of a bulk load, which arrive out of order. A merged table would span the gaps between them, so
+ * the tables that fill those gaps would miss the last level, and compaction would rewrite most of the load.
  */
 export const WORTH_IT: JoinRule = { countMin: 8, largestMax: 0.5, ingestedBytesMax: 4 * MIB };
 /** The rule for manual compaction. */
 export const ALL: JoinRule = { countMin: 2, largestMax: 1, ingestedBytesMax: Infinity };
 
 /**
- * Yields groups of adjacent `tables` (a whole sorted level) that fit into one table of `tableBytes`. No group includes or spans a table
- * that `mayJoin` rejects. Each group is the longest that the rule allows from its first table, and groups may overlap.
- * The tables of the deeper levels (`below`) in the gaps
- * between members may total at most one table: the merged table will overlap them and force their rewrite, which the separate
- * members would not.
+ * Yields groups of adjacent `tables` (a whole sorted level) that fit into one table of `tableBytes`. No group includes
+ * or spans a table that `mayJoin` rejects. Each group is the longest that the rule allows from its first table, and
+ * groups may overlap. The tables of the deeper levels (`below`) in the gaps between members may total at most one
+ * table: the merged table will overlap them and force their rewrite, which the separate members would not.
  */
 export function* smallNeighbours(
   tables: readonly TableMeta[],
@@ -72,7 +74,10 @@ export function* smallNeighbours(
   }
 }
 
-/** Returns, for each table, the bytes of the tables of `below` that lie entirely in the gap between it and its predecessor. */
+/**
+ * Returns, for each table, the bytes of the tables of `below` that lie entirely in the gap between it and its
+ * predecessor.
+ */
 function gapsBefore(tables: readonly TableMeta[], below: readonly TableMeta[]): number[] {
   let at = 0;
   return tables.map(({ lower }, i) => {
@@ -86,14 +91,17 @@ function gapsBefore(tables: readonly TableMeta[], below: readonly TableMeta[]): 
   });
 }
 
-/** Returns true if the tables fit into one even if nothing is dropped. A table is limited to 3.5 GiB, including filter and index. */
+/**
+ * Returns true if the tables fit into one even if nothing is dropped. A table is limited to 3.5 GiB, including filter
+ * and index.
+ */
 export function fitOneTable(tables: readonly TableMeta[]): boolean {
   return tables.reduce((sum, table) => sum + bytesAtMost(table), 0) <= MERGED_BYTES_MAX;
 }
 
 /**
- * An upper bound for the table's size after a rewrite, even without compression. A merged table is never split, so it must not
- * grow large.
+ * An upper bound for the table's size after a rewrite, even without compression. A merged table is never split, so it
+ * must not grow large.
  */
 function bytesAtMost(table: TableMeta): number {
   const entries = table.entries + table.rangeTombstones;

@@ -1,10 +1,11 @@
 /**
- * Plans a sweep of expired rows on a full disk (background/expiry-sweep.ts). The job reads the tables with expired entries, and finds the
- * earliest time by which enough has expired. It writes nothing.
+ * Plans a sweep of expired rows on a full disk (background/expiry-sweep.ts). The job reads the tables with expired
+ * entries, and finds the earliest time by which enough has expired. It writes nothing.
  *
- * The forecasts of the tables cannot answer that question. They end at half of a table, and a rewrite on a full disk often fits only if
- * far more than that has expired.
+ * The forecasts of the tables cannot answer that question. They end at half of a table, and a rewrite on a full disk
+ * often fits only if far more than that has expired.
  */
+
 import { ClosedError } from '../../base/errors.js';
 import { KIB, MIB } from '../../base/limits.js';
 import { slotOf } from '../background/garbage-forecast.js';
@@ -92,11 +93,7 @@ const YIELD_BYTES = MIB;
 const SLOT_COUNT = 2 ** 13;
 
 /** Returns the `inputs` of a job. */
-export function sweepInputs(
-  { levels }: Tree,
-  limitMs: number,
-  pathOf: (fileNumber: number) => string,
-): SweepInput[] {
+export function sweepInputs({ levels }: Tree, limitMs: number, pathOf: (fileNumber: number) => string): SweepInput[] {
   const inputs = levels.flatMap((tables, level) => {
     const below = levels.slice(level + 1).flat();
     return tables.flatMap((meta, i) => {
@@ -109,28 +106,22 @@ export function sweepInputs(
   return inputs.sort((a, b) => a.meta.earliestExpiry - b.meta.earliestExpiry);
 }
 
-/** Runs the job. Its result is undefined if no time up to the limit makes enough room. @throws CorruptionError, IoError, ClosedError */
-export function* runSweep(
-  job: SweepJob,
-  access: TableAccess,
-): Generator<void, SweepPlan | undefined, void> {
+/**
+ * Runs the job. Its result is undefined if no time up to the limit makes enough room. @throws CorruptionError, IoError,
+ * ClosedError
+ */
+export function* runSweep(job: SweepJob, access: TableAccess): Generator<void, SweepPlan | undefined, void> {
   const surveys: Survey[] = [];
   // A plan that ends before the earliest expiry of the unread tables does not depend on them.
   for (let count = 1; ; count *= 2) {
-    for (const input of job.inputs.slice(surveys.length, count))
-      surveys.push(yield* survey(job, input, access));
+    for (const input of job.inputs.slice(surveys.length, count)) surveys.push(yield* survey(job, input, access));
     const plan = earliestPlan(job, surveys);
     const unread = job.inputs[count];
-    if (unread === undefined || (plan?.expiredByMs ?? Infinity) < unread.meta.earliestExpiry)
-      return plan;
+    if (unread === undefined || (plan?.expiredByMs ?? Infinity) < unread.meta.earliestExpiry) return plan;
   }
 }
 
-function* survey(
-  job: SweepJob,
-  input: SweepInput,
-  access: TableAccess,
-): Generator<void, Survey, void> {
+function* survey(job: SweepJob, input: SweepInput, access: TableAccess): Generator<void, Survey, void> {
   const slots = new Map<number, Slot>();
   let rawBytes = 0;
   let yieldAt = YIELD_BYTES;
@@ -143,25 +134,18 @@ function* survey(
       if (rawBytes >= yieldAt) {
         yieldAt = rawBytes + YIELD_BYTES;
         yield;
-        if (Atomics.load(new Int32Array(job.cancel), 0) !== 0)
-          throw new ClosedError('finish a background job');
+        if (Atomics.load(new Int32Array(job.cancel), 0) !== 0) throw new ClosedError('finish a background job');
       }
       if (expiresAt === NO_EXPIRY || expiresAt > job.limitMs) continue;
       // Slots are narrow near both ends, because a clock may be wrong by minutes or by years.
-      const index =
-        SLOT_COUNT * slotOf(expiresAt - input.meta.earliestExpiry) +
-        slotOf(job.limitMs - expiresAt);
+      const index = SLOT_COUNT * slotOf(expiresAt - input.meta.earliestExpiry) + slotOf(job.limitMs - expiresAt);
       let slot = slots.get(index);
-      if (slot === undefined)
-        slots.set(index, (slot = { lastMs: 0, rawBytes: 0, values: new Map() }));
+      if (slot === undefined) slots.set(index, (slot = { lastMs: 0, rawBytes: 0, values: new Map() }));
       slot.lastMs = Math.max(slot.lastMs, expiresAt);
       slot.rawBytes += valueLength + (input.isBottom ? ENTRY_BYTES + keyLength : 0);
-      if (cursor.kind === KIND_VALUE_POINTER)
-        add(
-          slot.values,
-          pointerFileNumber(valueBytes, valueStart),
-          pointerLength(valueBytes, valueStart),
-        );
+      if (cursor.kind === KIND_VALUE_POINTER) {
+        add(slot.values, pointerFileNumber(valueBytes, valueStart), pointerLength(valueBytes, valueStart));
+      }
     }
     cursor.close();
   } finally {
@@ -180,9 +164,9 @@ function earliestPlan(job: SweepJob, surveys: readonly Survey[]): SweepPlan | un
   // The time 0 removes no row. It suffices if the value log has enough other garbage.
   times.push(0);
   times.sort((a, b) => a - b);
-  const planAt = (timeMs: number): SweepPlan | undefined =>
-    planFor(job, surveys, timeMs, wantedBytes);
-  // Each table that joins the plan may make it impossible. Between two such times, a later plan is always at least as good.
+  const planAt = (timeMs: number): SweepPlan | undefined => planFor(job, surveys, timeMs, wantedBytes);
+  // Each table that joins the plan may make it impossible. Between two such times, a later plan is always at least as
+  // good.
   const starts = [0, ...surveys.map(({ input }) => input.meta.earliestExpiry)];
   const spans = starts.map((startMs, i) =>
     times.filter((timeMs) => timeMs >= startMs && timeMs < (starts[i + 1] ?? Infinity)),
@@ -201,10 +185,7 @@ function earliestPlan(job: SweepJob, surveys: readonly Survey[]): SweepPlan | un
 }
 
 /** Returns the first of the ascending `times` that is enough. Every later one must be enough too. */
-function firstOf(
-  times: readonly number[],
-  isEnough: (timeMs: number) => boolean,
-): number | undefined {
+function firstOf(times: readonly number[], isEnough: (timeMs: number) => boolean): number | undefined {
   let [low, high] = [0, times.length];
   while (low < high) {
     const middle = (low + high) >>> 1;
@@ -216,7 +197,10 @@ function firstOf(
 
 const roomFor = (bytes: number): number => Math.ceil(ROOM_FACTOR * bytes) + ROOM_EXTRA_BYTES;
 
-/** Returns undefined if one of the tables cannot be rewritten. That table would keep rows whose index entries are gone, or the reverse. */
+/**
+ * Returns undefined if one of the tables cannot be rewritten. That table would keep rows whose index entries are gone,
+ * or the reverse.
+ */
 function planFor(
   job: SweepJob,
   surveys: readonly Survey[],
@@ -233,9 +217,7 @@ function planFor(
   const left = new Map(job.segments.map((segment) => [segment.fileNumber, { ...segment }]));
   let freedBytes = 0;
   const tables: SweepStep[] = [];
-  for (const { meta, expired, outputBytes } of rewrites.sort(
-    (a, b) => a.outputBytes - b.outputBytes,
-  )) {
+  for (const { meta, expired, outputBytes } of rewrites.sort((a, b) => a.outputBytes - b.outputBytes)) {
     const roomBytes = roomFor(outputBytes);
     if (roomBytes > job.freeBytes + freedBytes) return undefined;
     tables.push({ fileNumber: meta.fileNumber, roomBytes });
@@ -251,12 +233,9 @@ function planFor(
     }
   }
   const segments: SweepStep[] = [];
-  for (const { fileNumber, bytes, liveBytes } of [...left.values()].sort(
-    (a, b) => a.liveBytes - b.liveBytes,
-  )) {
+  for (const { fileNumber, bytes, liveBytes } of [...left.values()].sort((a, b) => a.liveBytes - b.liveBytes)) {
     const roomBytes = roomFor(liveBytes);
-    if (!job.movesValues || freedBytes >= wantedBytes || roomBytes > job.freeBytes + freedBytes)
-      break;
+    if (!job.movesValues || freedBytes >= wantedBytes || roomBytes > job.freeBytes + freedBytes) break;
     if (bytes - liveBytes < GARBAGE_RATIO_MIN * bytes) continue;
     segments.push({ fileNumber, roomBytes });
     freedBytes += bytes - liveBytes;

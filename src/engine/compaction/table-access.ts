@@ -2,6 +2,7 @@
  * What the rewriting of tables needs from the table format: a way to write one and to read one. The table
  * builder and reader satisfy it; jobs.ts connects them.
  */
+
 import type { FsFile } from '../../base/env.js';
 import type { EntryCursor } from '../iterators/entry-cursor.js';
 import type { RangeTombstone } from '../range-tombstones.js';

@@ -1,6 +1,7 @@
 /**
  * The tables that a flush or compaction writes, one after another. A table is created with its first
- * entry, cut between two keys when it has reached its size or a planned cut, then synced and closed before the next one.
+ * entry, cut between two keys when it has reached its size or a planned cut, then synced and closed before the next
+ * one.
  *
  * Range tombstones come as fragments known beforehand; at a cut they are clipped, so that each output
  * carries the part that lies between its cuts, and outputs are disjoint half-open ranges:
@@ -13,15 +14,16 @@
  *
  * Until `finish` returns, nothing outside knows the files; `abort` removes every one of them.
  */
+
 import { assert, INVARIANTS } from '../../base/assert.js';
 import { compareArrays, compareBytes, detach, EMPTY_BYTES } from '../../base/bytes/bytes.js';
 import type { FsFile, JobEnv } from '../../base/env.js';
 import { Prng } from '../../base/prng.js';
 import { tableName } from '../files/file-names.js';
 import { discardFiles, syncAndClose } from '../files/new-files.js';
+import { newIdentity } from '../files/unique-identity.js';
 import type { RangeTombstone } from '../range-tombstones.js';
 import type { TableMeta } from '../table-meta.js';
-import { newIdentity } from '../files/unique-identity.js';
 import type { KeptFragments, KeptTombstones } from './drop-rules.js';
 import type { TableAccess, TableSink } from './table-access.js';
 
@@ -105,18 +107,7 @@ export class TableOutputs {
       this.#noteEntry(keyBytes, keyStart, keyLength, version, seq);
     }
     const sink = this.#sink ?? this.#openTable();
-    sink.add(
-      keyBytes,
-      keyStart,
-      keyLength,
-      version,
-      seq,
-      kind,
-      expiresAt,
-      valueBytes,
-      valueStart,
-      valueLength,
-    );
+    sink.add(keyBytes, keyStart, keyLength, version, seq, kind, expiresAt, valueBytes, valueStart, valueLength);
     this.entries++;
   }
 
@@ -145,7 +136,10 @@ export class TableOutputs {
     discardFiles(this.#env, this.#created, 'compaction.orphan');
   }
 
-  /** Writes out everything before `cutKey`, or everything if it is undefined. That may be range tombstones alone, or nothing. */
+  /**
+   * Writes out everything before `cutKey`, or everything if it is undefined. That may be range tombstones alone, or
+   * nothing.
+   */
   #cutAt(cutKey: Uint8Array | undefined): void {
     if (this.#sink === undefined && this.#hasTombstones(cutKey)) this.#openTable();
     if (this.#sink !== undefined) this.#closeTable(cutKey);
@@ -160,12 +154,7 @@ export class TableOutputs {
     const path = fs.join(directory, tableName(fileNumber));
     this.#file = fs.open(path, 'create');
     this.#created.push(path);
-    this.#sink = this.#access.create(
-      this.#file,
-      fileNumber,
-      newIdentity(this.#random),
-      clock.nowMs(),
-    );
+    this.#sink = this.#access.create(this.#file, fileNumber, newIdentity(this.#random), clock.nowMs());
     return this.#sink;
   }
 
@@ -182,13 +171,7 @@ export class TableOutputs {
     this.#sink = undefined;
   }
 
-  #noteEntry(
-    keyBytes: Uint8Array,
-    keyStart: number,
-    keyLength: number,
-    version: number,
-    seq: number,
-  ): void {
+  #noteEntry(keyBytes: Uint8Array, keyStart: number, keyLength: number, version: number, seq: number): void {
     const { fragments } = this.#plan;
     for (; this.#entryAt < fragments.count; this.#entryAt++) {
       const { upper } = fragments.range(this.#entryAt);
@@ -197,22 +180,14 @@ export class TableOutputs {
     if (this.#entryAt === fragments.count) return;
     const { lower } = fragments.range(this.#entryAt);
     if (compareBytes(lower, 0, lower.length, keyBytes, keyStart, keyLength) > 0) return;
-    if (
-      !isNewer(this.#oldestVersions[this.#entryAt], this.#oldestSeqs[this.#entryAt], version, seq)
-    )
-      return;
+    if (!isNewer(this.#oldestVersions[this.#entryAt], this.#oldestSeqs[this.#entryAt], version, seq)) return;
     this.#oldestVersions[this.#entryAt] = version;
     this.#oldestSeqs[this.#entryAt] = seq;
   }
 
   /** Returns true if a needed range tombstone before `cutKey` has not been written yet. */
   #hasTombstones(cutKey: Uint8Array | undefined): boolean {
-    if (
-      cutKey !== undefined &&
-      this.#cutKey !== undefined &&
-      compareArrays(cutKey, this.#cutKey) <= 0
-    )
-      return false;
+    if (cutKey !== undefined && this.#cutKey !== undefined && compareArrays(cutKey, this.#cutKey) <= 0) return false;
     const { fragments } = this.#plan;
     for (let at = this.#fragmentAt; at < fragments.count; at++) {
       if (cutKey !== undefined && compareArrays(fragments.range(at).lower, cutKey) >= 0) break;
@@ -269,18 +244,19 @@ function isNewer(
 
 function checkDisjoint(tables: readonly TableMeta[]): void {
   for (let i = 1; i < tables.length; i++) {
-    const ordered =
-      compareArrays((tables[i - 1] as TableMeta).upper, (tables[i] as TableMeta).lower) <= 0;
+    const ordered = compareArrays((tables[i - 1] as TableMeta).upper, (tables[i] as TableMeta).lower) <= 0;
     assert(ordered, 'table outputs: tables overlap');
   }
 }
 
 /**
- * Writes the fragments of range tombstones to a table. A tombstone that spans neighbouring fragments is stored only once:
+ * Writes the fragments of range tombstones to a table. A tombstone that spans neighbouring fragments is stored only
+ * once:
  *
  *     fragments   a--[9,5]--f--[9,5,3]--m--[5]--z      stored   [a, m)@9   [a, z)@5   [f, m)@3
  *
- * Otherwise n overlapping tombstones would be stored as up to n²/2 pieces, which every compaction reads and writes again.
+ * Otherwise n overlapping tombstones would be stored as up to n²/2 pieces, which every compaction reads and writes
+ * again.
  *
  * Invariant: the open tombstones all end at #end, are ordered newest first, and are not in the sink yet.
  */
@@ -294,8 +270,8 @@ export class TombstoneJoiner {
   }
 
   /**
-   * Adds the tombstones of the next fragment for which `isNeeded` is true. `versions` and `seqs` are parallel, newest first,
-   * without duplicates. Fragments must come in ascending order. The bounds are retained until `finish`.
+   * Adds the tombstones of the next fragment for which `isNeeded` is true. `versions` and `seqs` are parallel, newest
+   * first, without duplicates. Fragments must come in ascending order. The bounds are retained until `finish`.
    */
   add(
     lower: Uint8Array,

@@ -1,14 +1,16 @@
 /**
- * Every access to a backup directory, as calls whose arguments and results are plain data. The calls block, so they run in the threads of
- * `Fs.openThreads` if the file system has them. One instance serves one thread, and owns the locks that were taken in it.
+ * Every access to a backup directory, as calls whose arguments and results are plain data. The calls block, so they run
+ * in the threads of `Fs.openThreads` if the file system has them. One instance serves one thread, and owns the locks
+ * that were taken in it.
  */
+
 import type { DirectoryCall, DirectoryLock, FileAccess, FileStat, Fs } from '../../base/env.js';
 import { IoError, LockedError } from '../../base/errors.js';
 import { isSharedBeyond, restrictAccess } from '../../base/files/file-access.js';
-import { isStrayName } from '../../base/files/stray-names.js';
-import { writeWhole } from '../../base/files/write-whole.js';
-import { runBlocking } from '../../base/files/sync-steps.js';
 import { withBlockingSyncs } from '../../base/files/job-steps.js';
+import { isStrayName } from '../../base/files/stray-names.js';
+import { runBlocking } from '../../base/files/sync-steps.js';
+import { writeWhole } from '../../base/files/write-whole.js';
 import { BlockCache } from '../cache/block-cache.js';
 import { makeDirectorySteps, syncAncestorsSteps } from '../files/durable-directory.js';
 import { LOCK_NAME } from '../files/file-names.js';
@@ -48,8 +50,9 @@ export class DirectoryCalls {
   }
 
   /**
-   * Restricts a folder of the target. Returns true if the folder now keeps its content within the limit, whatever the modes of its files.
-   * A group that shares the folder keeps its access, because its members could not write their own backups otherwise.
+   * Restricts a folder of the target. Returns true if the folder now keeps its content within the limit, whatever the
+   * modes of its files. A group that shares the folder keeps its access, because its members could not write their own
+   * backups otherwise.
    */
   restrict(path: string, limit: FileAccess): boolean {
     const [fs, access] = [this.#fs, this.accessOf(path)];
@@ -62,7 +65,8 @@ export class DirectoryCalls {
     if (!restrictAccess(fs, path, limit)) return false;
     const targetUid = this.accessOf(fs.join(path, '..'))?.uid ?? 0;
     if (targetUid === limit.uid) fs.handOver?.(path, limit);
-    // A folder of root counts as the target owner's, who gets it with all its hard links when root backs up a workdir of that user.
+    // A folder of root counts as the target owner's, who gets it with all its hard links when root backs up a workdir
+    // of that user.
     const folderUid = this.accessOf(path)?.uid ?? 0;
     const uid = folderUid === 0 ? targetUid : folderUid;
     return uid === 0 || uid === limit.uid;
@@ -116,12 +120,7 @@ export class DirectoryCalls {
   }
 
   /** Writes and syncs a piece of a file. The piece at position 0 creates the file. */
-  async write(
-    path: string,
-    bytes: Uint8Array,
-    position: number,
-    limit: FileAccess | undefined,
-  ): Promise<void> {
+  async write(path: string, bytes: Uint8Array, position: number, limit: FileAccess | undefined): Promise<void> {
     const file = this.#fs.open(path, position === 0 ? 'create' : 'update', limit);
     try {
       const done = (await file.writeUncached?.(bytes, position)) ?? 0;
@@ -193,18 +192,22 @@ export class DirectoryCalls {
     }
   }
 
-  /** The caller chooses `id`, so that it can release the lock without waiting for this call. @throws as `Fs.lockDirectory` */
+  /**
+   * The caller chooses `id`, so that it can release the lock without waiting for this call. @throws as
+   * `Fs.lockDirectory`
+   */
   lock(directory: string, id: string): void {
     this.#locks.set(id, this.#fs.lockDirectory(directory));
   }
 
   /** @throws LockedError if the lock was taken in a thread that has died since */
   confirmLock(directory: string, id: string): void {
-    if (!this.#locks.has(id))
+    if (!this.#locks.has(id)) {
       throw new LockedError({
         workdir: directory,
         holder: 'any process, because the lock was lost',
       });
+    }
   }
 
   unlock(id: string): void {

@@ -1,19 +1,13 @@
 /**
- * Writes a snapshot of a memtable to a table of a backup. Unlike a flush, it keeps every entry up to a sequence number. The
- * memtable may take more writes meanwhile. The work is done in steps, because it runs on the main thread.
+ * Writes a snapshot of a memtable to a table of a backup. Unlike a flush, it keeps every entry up to a sequence number.
+ * The memtable may take more writes meanwhile. The work is done in steps, because it runs on the main thread.
  */
+
 import { compareBytes } from '../../base/bytes/bytes.js';
 import type { Fs } from '../../base/env.js';
-import { MIB } from '../../base/limits.js';
 import type { JobSteps } from '../../base/files/job-steps.js';
-import {
-  entryKeyLength,
-  entryKeyStart,
-  entrySeq,
-  entryValueLength,
-  entryValueStart,
-  entryVersion,
-} from '../entry.js';
+import { MIB } from '../../base/limits.js';
+import { entryKeyLength, entryKeyStart, entrySeq, entryValueLength, entryValueStart, entryVersion } from '../entry.js';
 import type { EntryCursor } from '../iterators/entry-cursor.js';
 import type { Memtable } from '../memtable/memtable.js';
 import { TableBuilder, type TableBuilderOptions } from '../sst/table-builder.js';
@@ -23,7 +17,10 @@ import type { TableMeta } from '../table-meta.js';
 const STEP_BYTES = MIB / 2;
 const ENTRY_COST = 64;
 
-/** Creates and syncs the table at `path`. Returns undefined, and leaves no file, if there is nothing to write. @throws IoError */
+/**
+ * Creates and syncs the table at `path`. Returns undefined, and leaves no file, if there is nothing to write. @throws
+ * IoError
+ */
 export function* writeMemtableSteps(
   memtable: Memtable,
   seqMax: number,
@@ -50,19 +47,14 @@ export function* writeMemtableSteps(
   }
 }
 
-function* addEntries(
-  cursor: EntryCursor,
-  seqMax: number,
-  builder: TableBuilder,
-): Generator<void, void, void> {
+function* addEntries(cursor: EntryCursor, seqMax: number, builder: TableBuilder): Generator<void, void, void> {
   let key = new Uint8Array(256);
   let keyLength = -1;
   let [version, seq, work] = [0, 0, 0];
   for (cursor.first(); cursor.valid; cursor.next()) {
     if (cursor.seq > seqMax) continue;
     const { keyBytes, keyStart } = cursor;
-    const isSameKey =
-      keyLength >= 0 && compareBytes(key, 0, keyLength, keyBytes, keyStart, cursor.keyLength) === 0;
+    const isSameKey = keyLength >= 0 && compareBytes(key, 0, keyLength, keyBytes, keyStart, cursor.keyLength) === 0;
     // A batch may write a key twice. The later write comes first here, and wins.
     if (isSameKey && cursor.version === version && cursor.seq === seq) continue;
     ({ version, seq, keyLength } = cursor);
@@ -71,18 +63,7 @@ function* addEntries(
       key.set(keyBytes.subarray(keyStart, keyStart + keyLength));
     }
     const { kind, expiresAt, valueBytes, valueStart, valueLength } = cursor;
-    builder.add(
-      keyBytes,
-      keyStart,
-      keyLength,
-      version,
-      seq,
-      kind,
-      expiresAt,
-      valueBytes,
-      valueStart,
-      valueLength,
-    );
+    builder.add(keyBytes, keyStart, keyLength, version, seq, kind, expiresAt, valueBytes, valueStart, valueLength);
     work += ENTRY_COST + keyLength + valueLength;
     if (work < STEP_BYTES) continue;
     work = 0;
@@ -97,10 +78,7 @@ function addTombstones(memtable: Memtable, seqMax: number, builder: TableBuilder
   for (const at of rangeTombstones) {
     const seq = entrySeq(view, at);
     if (seq > seqMax) continue;
-    const lower = data.subarray(
-      entryKeyStart(view, at),
-      entryKeyStart(view, at) + entryKeyLength(view, at),
-    );
+    const lower = data.subarray(entryKeyStart(view, at), entryKeyStart(view, at) + entryKeyLength(view, at));
     const upperAt = entryValueStart(view, at);
     const upper = data.subarray(upperAt, upperAt + entryValueLength(view, at));
     builder.addRangeTombstone(lower, upper, entryVersion(view, at), seq);

@@ -1,20 +1,21 @@
 /**
- * Pins the state of a running database for a backup, so that neither compaction nor value-log garbage collection deletes its
- * files. The memtables are pinned only until the backup has written them to tables.
+ * Pins the state of a running database for a backup, so that neither compaction nor value-log garbage collection
+ * deletes its files. The memtables are pinned only until the backup has written them to tables.
  *
- * Writes are not blocked. A read-only database cannot stop the writing process from deleting files, but it holds them open, so
- * they stay readable.
+ * Writes are not blocked. A read-only database cannot stop the writing process from deleting files, but it holds them
+ * open, so they stay readable.
  */
+
 import type { FsFile } from '../../base/env.js';
 import { ClosedError, CorruptionError, hasCode, NokvError } from '../../base/errors.js';
 import { MIB } from '../../base/limits.js';
 import { MergingCursor } from '../iterators/merging.js';
-import type { LoggedMemtable } from '../write/logged-memtable.js';
 import type { ValueLogState } from '../manifest/version.js';
 import type { DbParts } from '../parts.js';
 import { Hold, ReadState } from '../read/read-view.js';
 import type { TableMeta } from '../table-meta.js';
 import type { OpenTable } from '../tree-version.js';
+import type { LoggedMemtable } from '../write/logged-memtable.js';
 
 /** An active value-log segment of at least this size is sealed first. Otherwise each backup would copy it again. */
 const SEGMENT_WORTH_ENDING = 4 * MIB;
@@ -46,10 +47,7 @@ class TablesOnly extends ReadState {
 }
 
 /** A value-log segment of the pinned state. */
-export interface HeldSegment extends Pick<
-  ValueLogState,
-  'bucket' | 'identity' | 'discardBytes' | 'discardCount'
-> {
+export interface HeldSegment extends Pick<ValueLogState, 'bucket' | 'identity' | 'discardBytes' | 'discardCount'> {
   readonly fileNumber: number;
   /** A length that includes every value of the pinned state. */
   readonly bytes: number;
@@ -75,7 +73,8 @@ export class PinnedState {
   constructor(parts: DbParts, state: ReadState, onEnd: () => void) {
     this.seq = parts.visibleSeq();
     this.createdMs = parts.env.clock.nowMs();
-    // The tables of an ingest can be in the tree before they are visible, and in a member's tree even before they are durable.
+    // The tables of an ingest can be in the tree before they are visible, and in a member's tree even before they are
+    // durable.
     this.levels = state.tree.version.levels.map((tables) =>
       tables.filter(({ seqBase, minSeq }) => seqBase === undefined || minSeq <= this.seq),
     );
@@ -85,17 +84,12 @@ export class PinnedState {
     this.#hold = this.#newHold(state);
     const { nextFileNumber } = parts.tree.manifest.version;
     this.segments = this.#segmentsOf(state);
-    this.nextFileNumber = [...this.segments.keys()].reduce(
-      (next, n) => Math.max(next, n + 1),
-      nextFileNumber,
-    );
+    this.nextFileNumber = [...this.segments.keys()].reduce((next, n) => Math.max(next, n + 1), nextFileNumber);
   }
 
   /** The non-empty memtables. Valid until `releaseMemtables`. */
   get memtables(): readonly LoggedMemtable[] {
-    return [this.#state.active, ...this.#state.sealed].filter(
-      ({ memtable }) => !memtable.isEmpty(),
-    );
+    return [this.#state.active, ...this.#state.sealed].filter(({ memtable }) => !memtable.isEmpty());
   }
 
   releaseMemtables(): void {
@@ -139,8 +133,7 @@ export class PinnedState {
     const segments = new Map<number, HeldSegment>();
     for (const [fileNumber, state] of tree.version.valueLog) {
       // The seal may be in the manifest but not yet in an installed version.
-      const sealedBytes =
-        state.sealedBytes ?? manifest.version.valueLog.get(fileNumber)?.sealedBytes;
+      const sealedBytes = state.sealedBytes ?? manifest.version.valueLog.get(fileNumber)?.sealedBytes;
       const { bucket, identity, discardBytes, discardCount } = state;
       const bytes = sealedBytes ?? this.#sizeOf(fileNumber);
       const isSealed = sealedBytes !== undefined;
@@ -168,12 +161,10 @@ export class PinnedState {
   }
 }
 
-/** Flushes if possible, then pins the current state. A read-only database is brought up to date with `refresh` instead. */
-export async function pinState(
-  parts: DbParts,
-  refresh: () => void,
-  onEnd: () => void,
-): Promise<PinnedState> {
+/**
+ * Flushes if possible, then pins the current state. A read-only database is brought up to date with `refresh` instead.
+ */
+export async function pinState(parts: DbParts, refresh: () => void, onEnd: () => void): Promise<PinnedState> {
   if (parts.core.options.readOnly) refresh();
   else await settleInTables(parts);
   const state = parts.state();

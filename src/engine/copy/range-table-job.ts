@@ -1,7 +1,9 @@
 /**
- * The job that reads the next table of a cluster's backup on a store: the rows of a key range that are visible at one snapshot, up to
- * a size. It writes no file, so it works on a full disk and leaves nothing behind after a crash. range-table.ts prepares it.
+ * The job that reads the next table of a cluster's backup on a store: the rows of a key range that are visible at one
+ * snapshot, up to a size. It writes no file, so it works on a full disk and leaves nothing behind after a crash.
+ * range-table.ts prepares it.
  */
+
 import { detach } from '../../base/bytes/bytes.js';
 import type { JobEnv } from '../../base/env.js';
 import type { EncodedRange } from '../../base/key-range.js';
@@ -30,7 +32,10 @@ export interface RangeTablePlan {
   readonly offsetMs: number;
   /** The table ends before the row whose key and value would exceed this total, unless that row is the first. */
   readonly bytesMax: number;
-  /** The table also ends after this time, so that a slow disk or a range full of deletes does not exceed the caller's deadline. */
+  /**
+   * The table also ends after this time, so that a slow disk or a range full of deletes does not exceed the caller's
+   * deadline.
+   */
   readonly msMax: number;
 }
 
@@ -49,7 +54,9 @@ export interface RangeTableJob extends RangeTablePlan, EncodedRange {
 export interface RangeTable {
   /** Undefined if there is no row before `next`. */
   readonly table: TableContent | undefined;
-  /** The user key at which the range continues, or undefined if it has been read to its end. It lies after the start. */
+  /**
+   * The user key at which the range continues, or undefined if it has been read to its end. It lies after the start.
+   */
   readonly next: Uint8Array | undefined;
 }
 
@@ -133,16 +140,14 @@ class RowCopy {
     const { keyBytes, keyStart, keyLength, kind, expiresAt } = this.#cursor;
     let { valueBytes, valueStart, valueLength } = this.#cursor;
     const isPointer = kind === KIND_VALUE_POINTER;
-    this.#bytes +=
-      keyLength + (isPointer ? pointerRawLength(valueBytes, valueStart, valueLength) : valueLength);
+    this.#bytes += keyLength + (isPointer ? pointerRawLength(valueBytes, valueStart, valueLength) : valueLength);
     if (this.#bytes > this.#job.bytesMax && this.#table !== undefined) return false;
     if (isPointer) {
       valueBytes = this.#valueLog.read(valueBytes, valueStart);
       valueStart = 0;
       valueLength = valueBytes.length;
     }
-    const wallMs =
-      expiresAt === NO_EXPIRY ? NO_EXPIRY : Math.max(1, expiresAt - this.#job.offsetMs);
+    const wallMs = expiresAt === NO_EXPIRY ? NO_EXPIRY : Math.max(1, expiresAt - this.#job.offsetMs);
     const { table: settings, identity, bytesMax } = this.#job;
     this.#table ??= new TableInMemory(
       settings,

@@ -1,9 +1,10 @@
 /**
- * Reads the next table of a cluster's backup from a store's database. A worker reads the rows (range-table-job.ts). This thread only
- * pins the sources and lists the memtable entries of the range, in short steps. Nothing is flushed.
+ * Reads the next table of a cluster's backup from a store's database. A worker reads the rows (range-table-job.ts).
+ * This thread only pins the sources and lists the memtable entries of the range, in short steps. Nothing is flushed.
  *
  * The range is shortened until the job's description is small, because one region may hold all the data of a store.
  */
+
 import { compareArrays, compareBytes, detach } from '../../base/bytes/bytes.js';
 import type { Clock } from '../../base/env.js';
 import type { EncodedRange } from '../../base/key-range.js';
@@ -29,7 +30,8 @@ const MEMTABLE_KEYS_MAX = 65_536;
 const TURN_ENTRIES = 2048;
 
 /**
- * Reads from `state` as it is at this call. `range` lies within one column family, and `seqMax` is the newest visible sequence number.
+ * Reads from `state` as it is at this call. `range` lies within one column family, and `seqMax` is the newest visible
+ * sequence number.
  * @throws (rejects) CorruptionError, IoError, ClosedError
  */
 export async function readRangeTable(
@@ -47,8 +49,7 @@ export async function readRangeTable(
     const memtables: ListedEntries[] = [];
     for (const { memtable } of [state.active, ...state.sealed]) {
       const listed = await listEntries(env.clock, memtable, { lower, upper }, seqMax, plan.version);
-      if (listed.offsets.length > 0)
-        memtables.push({ data: memtable.arena.data, offsets: listed.offsets });
+      if (listed.offsets.length > 0) memtables.push({ data: memtable.arena.data, offsets: listed.offsets });
       ({ upper } = listed);
     }
     const rest = upper === range.upper ? undefined : userKeyOf(upper);
@@ -76,16 +77,16 @@ function limitByTables({ tree }: ReadState, range: EncodedRange): Uint8Array {
     const beyond = metas.filter((meta) => rangesMeet(meta, range))[LEVEL_TABLES_MAX];
     if (beyond === undefined) continue;
     // The bound of a table need not be an encoded key.
-    const key = encodeKey(
-      range.lower[0] as number,
-      reportedRangeOf(beyond.lower, beyond.upper).lower,
-    );
+    const key = encodeKey(range.lower[0] as number, reportedRangeOf(beyond.lower, beyond.upper).lower);
     if (compareArrays(key, range.lower) > 0 && compareArrays(key, upper) < 0) upper = key;
   }
   return upper;
 }
 
-/** Lists the newest visible entry of each key. `upper` is the range's bound, or the encoded key at which the list had to end. */
+/**
+ * Lists the newest visible entry of each key. `upper` is the range's bound, or the encoded key at which the list had to
+ * end.
+ */
 async function listEntries(
   clock: Clock,
   memtable: Memtable,
@@ -126,11 +127,7 @@ function inputsOf(core: Core, { tree }: ReadState, range: EncodedRange): Compact
 }
 
 /** Returns the value-log segments into which the inputs or the memtables may point. */
-function segmentsOf(
-  core: Core,
-  state: ReadState,
-  inputs: readonly CompactionJobInput[],
-): ValueLogSource[] {
+function segmentsOf(core: Core, state: ReadState, inputs: readonly CompactionJobInput[]): ValueLogSource[] {
   const named = new Set(inputs.flatMap(({ meta }) => meta.valueLog.map((one) => one.fileNumber)));
   const firstInMemory = state.minValueLogInMemory();
   return [...state.tree.version.valueLog]
@@ -141,9 +138,7 @@ function segmentsOf(
 }
 
 function tombstonesIn(state: ReadState, range: EncodedRange): RangeTombstone[] {
-  const fragments = state
-    .rangeTombstones()
-    .flatMap((set) => [...set.clip(range.lower, range.upper)]);
+  const fragments = state.rangeTombstones().flatMap((set) => [...set.clip(range.lower, range.upper)]);
   return fragments.flatMap(({ lower, upper, versions, seqs }) =>
     seqs.map((seq, i) => ({ lower, upper, seq, version: versions[i] as number })),
   );

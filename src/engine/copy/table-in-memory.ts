@@ -1,4 +1,8 @@
-/** Builds one table of a cluster's backup in memory. The table is an ordinary external table whose rows have no versions. */
+/**
+ * Builds one table of a cluster's backup in memory. The table is an ordinary external table whose rows have no
+ * versions.
+ */
+
 import { detach } from '../../base/bytes/bytes.js';
 import { crc32Of } from '../../base/bytes/crc32.js';
 import { KIB } from '../../base/limits.js';
@@ -31,14 +35,11 @@ export class TableInMemory {
   readonly #digest = new BackupDigest();
   readonly #builder: TableBuilder;
 
-  /** `rowBytes` is the most that the keys and values will take. It sizes the buffer, whose pages cost nothing until they are written. */
-  constructor(
-    settings: TableSettings,
-    identity: string,
-    createdMs: number,
-    rowBytes: number,
-    memory?: BuilderMemory,
-  ) {
+  /**
+   * `rowBytes` is the most that the keys and values will take. It sizes the buffer, whose pages cost nothing until they
+   * are written.
+   */
+  constructor(settings: TableSettings, identity: string, createdMs: number, rowBytes: number, memory?: BuilderMemory) {
     // The builder writes every byte of the table, so the buffer need not be zeroed.
     const { buffer } = Buffer.allocUnsafeSlow(Math.ceil(rowBytes * OVERHEAD) + SPARE_BYTES);
     this.#file = new MemoryFile('a table of the backup', new Uint8Array(buffer), 0);
@@ -65,18 +66,7 @@ export class TableInMemory {
     valueLength: number,
   ): void {
     this.#digest.add(key, keyStart, keyLength, expiresAt, value, valueStart, valueLength);
-    this.#builder.add(
-      key,
-      keyStart,
-      keyLength,
-      ROW_SEQ,
-      ROW_SEQ,
-      KIND_PUT,
-      expiresAt,
-      value,
-      valueStart,
-      valueLength,
-    );
+    this.#builder.add(key, keyStart, keyLength, ROW_SEQ, ROW_SEQ, KIND_PUT, expiresAt, value, valueStart, valueLength);
   }
 
   /** Requires at least one row. */

@@ -1,7 +1,9 @@
 /**
- * Checks the values after an invalid record in a value-log segment. A crash can leave such a record at the end of a segment, and
- * then nothing points to it or past it. If a table does, the segment is corrupt, and the backup would be too.
+ * Checks the values after an invalid record in a value-log segment. A crash can leave such a record at the end of a
+ * segment, and then nothing points to it or past it. If a table does, the segment is corrupt, and the backup would be
+ * too.
  */
+
 import { KIND_VALUE_POINTER } from '../entry.js';
 import type { OpenTable } from '../tree-version.js';
 import type { ValueLogReader } from '../vlog/reader.js';
@@ -10,7 +12,10 @@ import { pointerFileNumber, pointerStart } from '../vlog/value-pointer.js';
 /** The number of entries per step. */
 const STEP_ENTRIES = 4096;
 
-/** Reads every value of the tables that lies in the segment at or after `from`. @throws CorruptionError if one is corrupt */
+/**
+ * Reads every value of the tables that lies in the segment at or after `from`. @throws CorruptionError if one is
+ * corrupt
+ */
 export function* checkValuesBehind(
   tables: readonly OpenTable[],
   valueLog: ValueLogReader,

@@ -1,7 +1,9 @@
 /**
- * The digest of a cluster's backup. It is the digest of row-digest.ts with version 0 for every row, because a restore assigns new
- * versions. Expiry times are in wall time. The empty Redis key counts as in empty-key.ts, wherever it is stored.
+ * The digest of a cluster's backup. It is the digest of row-digest.ts with version 0 for every row, because a restore
+ * assigns new versions. Expiry times are in wall time. The empty Redis key counts as in empty-key.ts, wherever it is
+ * stored.
  */
+
 import { FAMILY_DEFAULT, FAMILY_REPLICATED_SYSTEM, FAMILY_SYSTEM, KEY_TERMINATOR } from '../key.js';
 import { digestText, NO_ROWS, RowDigest, type RowTotals, sumOf } from './row-digest.js';
 
@@ -29,16 +31,7 @@ export class BackupDigest {
   ): void {
     const family = key[keyStart];
     if (family === FAMILY_REPLICATED_SYSTEM || family === FAMILY_SYSTEM) {
-      this.#digest.add(
-        EMPTY_KEY,
-        0,
-        EMPTY_KEY.length,
-        0,
-        expiresAt,
-        value,
-        valueStart,
-        valueLength,
-      );
+      this.#digest.add(EMPTY_KEY, 0, EMPTY_KEY.length, 0, expiresAt, value, valueStart, valueLength);
     } else {
       this.#digest.add(key, keyStart, keyLength, 0, expiresAt, value, valueStart, valueLength);
     }

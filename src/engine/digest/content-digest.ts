@@ -1,4 +1,8 @@
-/** Adapts the digest of a backup (backup-digest.ts) to a DigestWalk, so that stored rows can be compared with the backup's tables. */
+/**
+ * Adapts the digest of a backup (backup-digest.ts) to a DigestWalk, so that stored rows can be compared with the
+ * backup's tables.
+ */
+
 import { NO_EXPIRY } from '../entry.js';
 import { FAMILY_DEFAULT, FAMILY_REPLICATED_SYSTEM, FAMILY_SYSTEM, KEY_TERMINATOR } from '../key.js';
 import { RowDigest } from './row-digest.js';

@@ -1,7 +1,8 @@
 /**
- * Adds the visible rows of a range to a digest. It works in bounded steps, so that the caller can yield to the event loop between
- * them. It pins its sources until `close`.
+ * Adds the visible rows of a range to a digest. It works in bounded steps, so that the caller can yield to the event
+ * loop between them. It pins its sources until `close`.
  */
+
 import type { Clock } from '../../base/env.js';
 import { KIB } from '../../base/limits.js';
 import { KIND_VALUE_POINTER } from '../entry.js';
@@ -32,12 +33,7 @@ export class DigestWalk {
   #hasBegun = false;
 
   /** Made by `EntryReader.digest()`. */
-  constructor(
-    cursor: VisibleCursor,
-    valueLog: ValueLogReader,
-    hold: Hold,
-    digest = new RowDigest(),
-  ) {
+  constructor(cursor: VisibleCursor, valueLog: ValueLogReader, hold: Hold, digest = new RowDigest()) {
     this.digest = digest;
     this.#cursor = cursor;
     this.#valueLog = valueLog;
@@ -45,8 +41,8 @@ export class DigestWalk {
   }
 
   /**
-   * Digests more rows, up to a total of `rowsMax`. Returns false at the end of the range. @throws CorruptionError, IoError,
-   * ClosedError
+   * Digests more rows, up to a total of `rowsMax`. Returns false at the end of the range. @throws CorruptionError,
+   * IoError, ClosedError
    */
   step(rowsMax = Number.POSITIVE_INFINITY): boolean {
     if (this.#hold.isReleased) throw this.#hold.refusal('read on');
@@ -78,8 +74,8 @@ export class DigestWalk {
   }
 
   /**
-   * The user key at which the walk continues. No row lies between the last digested row and it. Requires that `step` returned
-   * true.
+   * The user key at which the walk continues. No row lies between the last digested row and it. Requires that `step`
+   * returned true.
    */
   get nextKey(): Uint8Array {
     const { keyBytes, keyStart, keyLength } = this.#cursor;
@@ -95,16 +91,7 @@ export class DigestWalk {
       valueStart = 0;
       valueLength = valueBytes.length;
     }
-    this.digest.add(
-      keyBytes,
-      keyStart,
-      keyLength,
-      version,
-      expiresAt,
-      valueBytes,
-      valueStart,
-      valueLength,
-    );
+    this.digest.add(keyBytes, keyStart, keyLength, version, expiresAt, valueBytes, valueStart, valueLength);
     return ROW_COST + keyLength + valueLength;
   }
 

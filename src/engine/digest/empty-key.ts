@@ -1,11 +1,12 @@
 /**
  * Digests the empty Redis key. Its value is stored in a hidden column family (docs/internals/redis.md), and moves to
- * another one when a database is migrated to a cluster. In either place, it counts as a row of the default family with an empty
- * key. Its version is not digested, because the move rewrites it.
+ * another one when a database is migrated to a cluster. In either place, it counts as a row of the default family with
+ * an empty key. Its version is not digested, because the move rewrites it.
  */
+
 import { SEQ_MAX } from '../../base/limits.js';
-import type { EntryReader } from '../read/entry-reader.js';
 import { FAMILY_DEFAULT, FAMILY_REPLICATED_SYSTEM, FAMILY_SYSTEM, KEY_TERMINATOR } from '../key.js';
+import type { EntryReader } from '../read/entry-reader.js';
 import { NO_ROWS, RowDigest, type RowTotals } from './row-digest.js';
 
 export const REDIS_EMPTY_KEY = new TextEncoder().encode('redis/empty');

@@ -1,11 +1,15 @@
 /**
- * An order-independent digest of rows, which does not depend on how they are stored. It is the sum of a hash of each row, so the
- * digests of parts add up to the digest of the whole. It has 64 bits, in two halves that are hashed and summed separately:
+ * An order-independent digest of rows, which does not depend on how they are stored. It is the sum of a hash of each
+ * row, so the digests of parts add up to the digest of the whole. It has 64 bits, in two halves that are hashed and
+ * summed separately:
  *
- *   half of a row   xxh64(u64 version | u64 expiresAt | encoded key, seed = xxh64(value, seed = 1 or 2)), low 32 bits each
+ *   half of a row   xxh64(u64 version | u64 expiresAt | encoded key, seed = xxh64(value, seed = 1 or 2)), low 32 bits
+ *                   each
  *
- * The encoded key (key.ts) includes the column family. Users compare digests across builds, so this definition must not change.
+ * The encoded key (key.ts) includes the column family. Users compare digests across builds, so this definition must not
+ * change.
  */
+
 import { copyBytes } from '../../base/bytes/bytes.js';
 import { putU64, viewOf } from '../../base/bytes/codec.js';
 import { xxh64Pair } from '../../base/bytes/xxh64.js';

@@ -1,25 +1,26 @@
 /**
- * A file whose content is one stream of AES-256-CTR, under a key that derives from the data key and the file's random salt. The header
- * (label, salt, zeros, checksum) is stored twice, in different sectors, and a table has another copy of the salt (salt-copy.ts).
- * Page: docs/internals/formats/encryption.md.
+ * A file whose content is one stream of AES-256-CTR, under a key that derives from the data key and the file's random
+ * salt. The header (label, salt, zeros, checksum) is stored twice, in different sectors, and a table has another copy
+ * of the salt (salt-copy.ts). Page: docs/internals/formats/encryption.md.
  *
- * Two ciphertexts for one offset would reveal the XOR of their plaintexts. So only the handle that has created the file may write, and only
- * at the end of its earlier writes. After a failed write, it may only repeat that write. After a truncation of written bytes, it may not
- * write at all. Assertions enforce these rules, also in production.
+ * Two ciphertexts for one offset would reveal the XOR of their plaintexts. So only the handle that has created the file
+ * may write, and only at the end of its earlier writes. After a failed write, it may only repeat that write. After a
+ * truncation of written bytes, it may not write at all. Assertions enforce these rules, also in production.
  */
+
 import { createCipheriv, createHash, createSecretKey, type KeyObject } from 'node:crypto';
 import { assert } from '../../base/assert.js';
+import { readU32, writeU32 } from '../../base/bytes/codec.js';
 import { crc32 } from '../../base/bytes/crc32.js';
+import type { SecretKey } from '../../base/encryption-keys/key-types.js';
 import type { FsFile, StoredFile } from '../../base/env.js';
 import { IoError } from '../../base/errors.js';
 import { writeWhole } from '../../base/files/write-whole.js';
-import type { SecretKey } from '../../base/encryption-keys/key-types.js';
 import { KIB } from '../../base/limits.js';
 import { ENCRYPTED_CONTENT_AT as CONTENT_AT } from '../../log/format-version.js';
 import { LOG_HEADER_BYTES } from '../../log/record-log.js';
 import { findSyncTrailers, SYNC_TRAILER_BYTES } from '../../log/sync-trailer.js';
 import { readAsyncFrom } from '../files/read-async.js';
-import { readU32, writeU32 } from '../../base/bytes/codec.js';
 import { encodeSaltCopy, readSaltCopy, SALT_BYTES, SALT_COPY_CHARS } from './salt-copy.js';
 
 const BLOCK_BYTES = 16;
@@ -48,7 +49,10 @@ export function encodeHeader(label: Uint8Array, salt: Uint8Array): Uint8Array {
   return header;
 }
 
-/** Returns an intact copy of the header, or undefined if there is none. @throws IoError if a copy is unreadable and the other is bad */
+/**
+ * Returns an intact copy of the header, or undefined if there is none. @throws IoError if a copy is unreadable and the
+ * other is bad
+ */
 export function readHeader(stored: FsFile): Uint8Array | undefined {
   const header = new Uint8Array(HEADER_BYTES);
   let failure: IoError | undefined;
@@ -66,7 +70,10 @@ export function readHeader(stored: FsFile): Uint8Array | undefined {
 
 const saltIn = (header: Uint8Array): Uint8Array => header.subarray(SALT_AT, SALT_AT + SALT_BYTES);
 
-/** Returns the salt from a header, or else from the end of a table. @throws IoError if a header is unreadable and no copy is intact */
+/**
+ * Returns the salt from a header, or else from the end of a table. @throws IoError if a header is unreadable and no
+ * copy is intact
+ */
 function readSalt(stored: FsFile): Uint8Array | undefined {
   let header: Uint8Array | undefined;
   try {
@@ -80,9 +87,7 @@ function readSalt(stored: FsFile): Uint8Array | undefined {
 }
 
 function isIntact(header: Uint8Array, length: number): boolean {
-  return (
-    length === HEADER_BYTES && readU32(header, CHECKSUM_AT) === crc32(header, 0, CHECKSUM_AT) >>> 0
-  );
+  return length === HEADER_BYTES && readU32(header, CHECKSUM_AT) === crc32(header, 0, CHECKSUM_AT) >>> 0;
 }
 
 export class EncryptedFile implements FsFile {
@@ -93,7 +98,9 @@ export class EncryptedFile implements FsFile {
   readonly #mayHaveTrailer: boolean;
   /** Undefined unless this handle has created the file. */
   readonly #header: Uint8Array | undefined;
-  /** Undefined until an intact header has been read. A reader may open a file before its creator has written the header. */
+  /**
+   * Undefined until an intact header has been read. A reader may open a file before its creator has written the header.
+   */
   #key: KeyObject | undefined = undefined;
   /** The only position at which a write may start, or -1. */
   #writeAt = -1;
@@ -120,10 +127,7 @@ export class EncryptedFile implements FsFile {
   }
 
   #saltCopyAt(header: Uint8Array, position: number): string {
-    const keyStream = crypt(
-      cipherAt(this.#key as KeyObject, position),
-      new Uint8Array(SALT_COPY_CHARS),
-    );
+    const keyStream = crypt(cipherAt(this.#key as KeyObject, position), new Uint8Array(SALT_COPY_CHARS));
     return encodeSaltCopy(saltIn(header), keyStream);
   }
 
@@ -155,9 +159,7 @@ export class EncryptedFile implements FsFile {
     this.#key ??= this.#keyOf(readSalt(this.#file));
     if (this.#key === undefined) return;
     const trailers = this.#mayHaveTrailer ? findSyncTrailers(bytes, position) : undefined;
-    const kept = trailers?.map((at) =>
-      Uint8Array.from(bytes.subarray(at, at + SYNC_TRAILER_BYTES)),
-    );
+    const kept = trailers?.map((at) => Uint8Array.from(bytes.subarray(at, at + SYNC_TRAILER_BYTES)));
     this.#applyKeyStream(this.#key, bytes, position);
     // A trailer is stored unencrypted, because the next record takes its offsets.
     kept?.forEach((trailer, i) => bytes.set(trailer, trailers?.[i]));
@@ -175,8 +177,9 @@ export class EncryptedFile implements FsFile {
       return;
     }
     this.#readCipher = cipher ??= cipherAt(key, position);
-    for (let at = 0; at < bytes.length; at += PIECE_BYTES)
+    for (let at = 0; at < bytes.length; at += PIECE_BYTES) {
       bytes.set(crypt(cipher, bytes.subarray(at, at + PIECE_BYTES)), at);
+    }
   }
 
   #keyOf(salt: Uint8Array | undefined): KeyObject | undefined {
@@ -242,7 +245,9 @@ export class EncryptedFile implements FsFile {
   }
 }
 
-/** A block or more of nothing but zeros is no ciphertext. It stays zeros, by which recovery recognizes a torn creation. */
+/**
+ * A block or more of nothing but zeros is no ciphertext. It stays zeros, by which recovery recognizes a torn creation.
+ */
 function isUnwritten(bytes: Uint8Array): boolean {
   for (let i = 0; i < bytes.length; i++) if (bytes[i] !== 0) return false;
   return bytes.length >= BLOCK_BYTES;

@@ -1,13 +1,13 @@
-/** Encrypts the files below one workdir (encrypted-file.ts), for the thread that has opened it and for its background jobs. */
+/**
+ * Encrypts the files below one workdir (encrypted-file.ts), for the thread that has opened it and for its background
+ * jobs.
+ */
+
 import { assert } from '../../base/assert.js';
 import { importKey, secretBytes } from '../../base/crypto/secret-key.js';
+import type { SecretKey, SentEncryption, WorkdirEncryption } from '../../base/encryption-keys/key-types.js';
 import type { Env, FileStat, Fs, JobEnv } from '../../base/env.js';
 import { IoError } from '../../base/errors.js';
-import type {
-  SecretKey,
-  SentEncryption,
-  WorkdirEncryption,
-} from '../../base/encryption-keys/key-types.js';
 import { contentBytes, encodeHeader, EncryptedFile } from './encrypted-file.js';
 import { encodeLabel } from './label.js';
 import { SALT_BYTES } from './salt-copy.js';
@@ -72,8 +72,9 @@ function encryptedFs(env: JobEnv, workdir: string, dataKey: SecretKey): Fs {
         const content = new Uint8Array(file.size());
         let length = 0;
         // One read is limited to 2 GiB.
-        for (let count = 1; count > 0 && length < content.length; length += count)
+        for (let count = 1; count > 0 && length < content.length; length += count) {
           count = file.read(content, length, Math.min(content.length - length, 2 ** 30), length);
+        }
         return content.subarray(0, length);
       } finally {
         file.close();
@@ -93,8 +94,7 @@ function encryptedFs(env: JobEnv, workdir: string, dataKey: SecretKey): Fs {
   // Locks and backup directories are plain, so their threads bypass nothing that this wrapper would do.
   const below = (user: Fs): Fs => (user === wrapper ? fs : user);
   const [lockLater, openThreads] = [fs.lockDirectoryLater?.bind(fs), fs.openThreads?.bind(fs)];
-  if (lockLater)
-    wrapper.lockDirectoryLater = (directory, user) => lockLater(directory, below(user));
+  if (lockLater) wrapper.lockDirectoryLater = (directory, user) => lockLater(directory, below(user));
   if (openThreads) wrapper.openThreads = (directory, user) => openThreads(directory, below(user));
   return wrapper;
 }
@@ -136,10 +136,11 @@ function unchangedPartOf(fs: Fs): Unchanged {
   const members = fs as unknown as Record<string, unknown>;
   const part: Record<string, unknown> = {};
   for (const name of Object.keys(UNCHANGED)) {
-    if (typeof members[name] === 'function')
-      part[name] = (...args: unknown[]) =>
-        (members[name] as (...all: unknown[]) => unknown).apply(fs, args);
-    else if (members[name] !== undefined) part[name] = members[name];
+    if (typeof members[name] === 'function') {
+      part[name] = (...args: unknown[]) => (members[name] as (...all: unknown[]) => unknown).apply(fs, args);
+    } else if (members[name] !== undefined) {
+      part[name] = members[name];
+    }
   }
   return part as Unchanged;
 }

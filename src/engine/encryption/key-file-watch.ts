@@ -1,11 +1,12 @@
 /**
- * Checks the key files of an open database regularly, and puts back lost ones. They are the oldest files of a workdir, so a clean-up by
- * age deletes them first. The process then has the last copy of the data key.
+ * Checks the key files of an open database regularly, and puts back lost ones. They are the oldest files of a workdir,
+ * so a clean-up by age deletes them first. The process then has the last copy of the data key.
  */
+
 import { KEY_FILES_CHECK_MS } from '../../base/crypto/key-file.js';
+import type { WorkdirEncryption } from '../../base/encryption-keys/key-types.js';
 import type { Env, Timer } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
-import type { WorkdirEncryption } from '../../base/encryption-keys/key-types.js';
 import { keepKeyFiles, keepKeyFilesBlocking, type KeyFileContent } from './key-files.js';
 
 export class KeyFileWatch {

@@ -1,7 +1,9 @@
 /**
- * The two key files of a workdir (base/crypto/key-file.ts). The process that creates the database writes them under the workdir's lock.
- * Later changes happen while programs run, so they take a lock of their own: that of the subdirectory KEY_LOCK_NAME.
+ * The two key files of a workdir (base/crypto/key-file.ts). The process that creates the database writes them under the
+ * workdir's lock. Later changes happen while programs run, so they take a lock of their own: that of the subdirectory
+ * KEY_LOCK_NAME.
  */
+
 import {
   encodeKeyFile,
   type KeyFile,
@@ -14,27 +16,23 @@ import {
   WORKDIR_KEY_FILE,
 } from '../../base/crypto/key-file.js';
 import { newKey } from '../../base/crypto/secret-key.js';
+import { keyError } from '../../base/encryption-keys/key-errors.js';
+import type { Keys, SecretKey, WorkdirEncryption } from '../../base/encryption-keys/key-types.js';
+import { keysOf } from '../../base/encryption-keys/keys.js';
 import type { Env, Fs } from '../../base/env.js';
 import { CorruptionError, IoError, NokvError } from '../../base/errors.js';
 import { KEY_LOCK_NAME, WORKDIR_KEY_NAMES } from '../../base/files/marker-names.js';
 import { lockOffThread, lockPatiently } from '../../base/files/patient-lock.js';
 import { writeDraftSteps } from '../../base/files/replace-file.js';
-import {
-  directorySync,
-  runBlocking,
-  runOffThread,
-  type SyncSteps,
-} from '../../base/files/sync-steps.js';
-import { keyError } from '../../base/encryption-keys/key-errors.js';
-import type { Keys, SecretKey, WorkdirEncryption } from '../../base/encryption-keys/key-types.js';
-import { keysOf } from '../../base/encryption-keys/keys.js';
+import { directorySync, runBlocking, runOffThread, type SyncSteps } from '../../base/files/sync-steps.js';
 import { CURRENT_NAME, manifestName, parseFileName } from '../files/file-names.js';
 import { readCurrent } from '../manifest/current.js';
 import { PLAIN_LOG, readLabel } from './label.js';
 
 /**
- * Returns the encryption of a workdir, or undefined if the workdir has no database yet, or is plain and no key was given. It writes
- * nothing. @throws NokvError NOKV_DENIED; CorruptionError if the key files are lost; FormatError, IoError
+ * Returns the encryption of a workdir, or undefined if the workdir has no database yet, or is plain and no key was
+ * given. It writes nothing. @throws NokvError NOKV_DENIED; CorruptionError if the key files are lost; FormatError,
+ * IoError
  */
 export function readEncryption(env: Env, workdir: string): WorkdirEncryption | undefined {
   const opened = openKeys(env, workdir, keysOf(env, 'encryptionKey'));
@@ -43,7 +41,10 @@ export function readEncryption(env: Env, workdir: string): WorkdirEncryption | u
   return { workdir, dataKey, keyId: file.keyId, keyFile: file.bytes, difference };
 }
 
-/** Gives a workdir without a database a data key, which the first key of `env` opens. The caller holds the lock. @throws IoError */
+/**
+ * Gives a workdir without a database a data key, which the first key of `env` opens. The caller holds the lock. @throws
+ * IoError
+ */
 export async function createKeyFiles(env: Env, workdir: string): Promise<WorkdirEncryption> {
   const [dataKey, key] = [newKey(env), keysOf(env, 'encryptionKey')[0] as SecretKey];
   const bytes = encodeKeyFile(env, WORKDIR_KEY_FILE, dataKey, key);
@@ -51,7 +52,10 @@ export async function createKeyFiles(env: Env, workdir: string): Promise<Workdir
   return { workdir, dataKey, keyId: key.id, keyFile: bytes, difference: undefined };
 }
 
-/** Replaces a missing, damaged or foreign key file by a copy of the good one. A failure is only logged, because one file suffices. */
+/**
+ * Replaces a missing, damaged or foreign key file by a copy of the good one. A failure is only logged, because one file
+ * suffices.
+ */
 export async function repairKeyFiles(env: Env, workdir: string): Promise<void> {
   try {
     await withKeyLock(env, workdir, async () => {
@@ -69,16 +73,11 @@ export async function repairKeyFiles(env: Env, workdir: string): Promise<void> {
 }
 
 /**
- * Seals the data key of a workdir with `to`. The workdir may be in use. After an interruption, `to` or a key of `from` opens it.
- * Resolves to the id of the key that it had.
+ * Seals the data key of a workdir with `to`. The workdir may be in use. After an interruption, `to` or a key of `from`
+ * opens it. Resolves to the id of the key that it had.
  * @throws (rejects) the errors of `readEncryption`; NokvError NOKV_NOT_FOUND; LockedError during another change
  */
-export async function changeWorkdirKey(
-  env: Env,
-  workdir: string,
-  from: Keys,
-  to: SecretKey,
-): Promise<string> {
+export async function changeWorkdirKey(env: Env, workdir: string, from: Keys, to: SecretKey): Promise<string> {
   const open = (): OpenedKeyFiles => {
     const opened = openKeys(env, workdir, [to, ...from]);
     if (opened === undefined) {
@@ -108,9 +107,9 @@ export async function changeWorkdirKey(
 export type KeyFileContent = Pick<KeyFile, 'bytes' | 'keyId'>;
 
 /**
- * Reads the key files of an open database, and puts back the lost ones if its data is still there. They get the content of the other copy,
- * or else `last`. The data key is never sealed again, because the key of this process may have been retired. Resolves to the next `last`.
- * While one copy is intact, a failure to write the other is only logged.
+ * Reads the key files of an open database, and puts back the lost ones if its data is still there. They get the content
+ * of the other copy, or else `last`. The data key is never sealed again, because the key of this process may have been
+ * retired. Resolves to the next `last`. While one copy is intact, a failure to write the other is only logged.
  * @throws (rejects) LockedError during a change of the key; FormatError, IoError
  */
 export async function keepKeyFiles(
@@ -123,9 +122,7 @@ export async function keepKeyFiles(
   // Taking the lock would create a workdir that was deleted, so the proof comes first.
   if (lost.length === 0) return own ?? last;
   try {
-    return await withKeyLock(plain, workdir, () =>
-      runOffThread(putBackSteps(plain, encryption, own ?? last)),
-    );
+    return await withKeyLock(plain, workdir, () => runOffThread(putBackSteps(plain, encryption, own ?? last)));
   } catch (error) {
     if (own === undefined || !(error instanceof NokvError)) throw error;
     env.log.write('warn', 'key file not repaired', { workdir, message: error.message });
@@ -133,12 +130,11 @@ export async function keepKeyFiles(
   }
 }
 
-/** Does the work of `keepKeyFiles` in a process that is exiting, if no intact copy is left. @throws LockedError, FormatError, IoError */
-export function keepKeyFilesBlocking(
-  env: Env,
-  encryption: WorkdirEncryption,
-  last: KeyFileContent,
-): void {
+/**
+ * Does the work of `keepKeyFiles` in a process that is exiting, if no intact copy is left. @throws LockedError,
+ * FormatError, IoError
+ */
+export function keepKeyFilesBlocking(env: Env, encryption: WorkdirEncryption, last: KeyFileContent): void {
   const fs = env.fs.plain ?? env.fs;
   const { own, lost } = surveyWorkdir(fs, encryption);
   if (own !== undefined || lost.length === 0) return;
@@ -150,7 +146,10 @@ export function keepKeyFilesBlocking(
   }
 }
 
-/** Returns an intact copy of the data key, and the names of the copies that are proven to be lost while the data remains. */
+/**
+ * Returns an intact copy of the data key, and the names of the copies that are proven to be lost while the data
+ * remains.
+ */
 function surveyWorkdir(
   fs: Fs,
   { workdir, dataKey }: WorkdirEncryption,
@@ -158,11 +157,8 @@ function surveyWorkdir(
   const copies = WORKDIR_KEY_NAMES.map((name) => readCopy(fs, workdir, name));
   const { own, lost } = surveyKeyFiles(workdir, WORKDIR_KEY_FILE, copies, dataKey.id);
   // A failed read proves no loss. The file may hold the result of a change of the key.
-  const proven = lost.filter((name) =>
-    copies.some((copy) => copy.name === name && copy.failure === undefined),
-  );
-  const hasData =
-    proven.length > 0 && usedIdsOf(fs, workdir, namesIn(fs, workdir)).includes(dataKey.id);
+  const proven = lost.filter((name) => copies.some((copy) => copy.name === name && copy.failure === undefined));
+  const hasData = proven.length > 0 && usedIdsOf(fs, workdir, namesIn(fs, workdir)).includes(dataKey.id);
   return { own, lost: hasData ? proven : [] };
 }
 
@@ -226,10 +222,12 @@ function readCopy(fs: Fs, workdir: string, name: string): KeyFileCopy & { failur
   }
 }
 
-/** Returns the labels of the manifests, beginning with the live one. If no manifest has a label, it returns that of a data file. */
+/**
+ * Returns the labels of the manifests, beginning with the live one. If no manifest has a label, it returns that of a
+ * data file.
+ */
 function usedIdsOf(fs: Fs, workdir: string, names: readonly string[]): string[] {
-  const labelOf = (name: string): string | undefined =>
-    unlessFailed(() => readLabel(fs, fs.join(workdir, name)));
+  const labelOf = (name: string): string | undefined => unlessFailed(() => readLabel(fs, fs.join(workdir, name)));
   const current = unlessFailed(() => readCurrent(fs, workdir));
   const manifests = new Set([
     ...(current === undefined ? [] : [manifestName(current)]),
@@ -253,7 +251,9 @@ function unlessFailed<T>(read: () => T): T | undefined {
   }
 }
 
-/** Each file is durable before the next is touched. The files take the owner and the mode of `model`, if that is given. */
+/**
+ * Each file is durable before the next is touched. The files take the owner and the mode of `model`, if that is given.
+ */
 function* writeCopiesSteps(
   fs: Fs,
   workdir: string,

@@ -1,18 +1,13 @@
 /**
- * The label begins the header of every encrypted file, and names its data key. It has the form of the header of a manifest of an unknown
- * format, so releases without encryption refuse the workdir.
+ * The label begins the header of every encrypted file, and names its data key. It has the form of the header of a
+ * manifest of an unknown format, so releases without encryption refuse the workdir.
  */
+
 import { CHECKSUM_CRC32 } from '../../base/bytes/crc32.js';
-import type { Fs } from '../../base/env.js';
 import type { SecretKey } from '../../base/encryption-keys/key-types.js';
+import type { Fs } from '../../base/env.js';
 import { FORMAT_ENCRYPTED } from '../../log/format-version.js';
-import {
-  encodeLogHeader,
-  hasLogHeader,
-  LOG_HEADER_BYTES,
-  MAGIC_MANIFEST,
-  MAGIC_WAL,
-} from '../../log/record-log.js';
+import { encodeLogHeader, hasLogHeader, LOG_HEADER_BYTES, MAGIC_MANIFEST, MAGIC_WAL } from '../../log/record-log.js';
 import { readHeader } from './encrypted-file.js';
 
 const VERSION_AT = 8;
@@ -24,14 +19,13 @@ export const PLAIN_LOG = 'plain';
 
 export function encodeLabel({ id }: SecretKey): Uint8Array {
   const init = { fileNumber: 1, identity: id, bootId: '', continues: undefined };
-  return encodeLogHeader(
-    MAGIC_MANIFEST,
-    { ...init, formatVersion: FORMAT_ENCRYPTED },
-    CHECKSUM_CRC32,
-  );
+  return encodeLogHeader(MAGIC_MANIFEST, { ...init, formatVersion: FORMAT_ENCRYPTED }, CHECKSUM_CRC32);
 }
 
-/** Returns the id of the data key of a file, or PLAIN_LOG, or undefined if the file shows neither. `fs` is plain. @throws IoError */
+/**
+ * Returns the id of the data key of a file, or PLAIN_LOG, or undefined if the file shows neither. `fs` is
+ * plain. @throws IoError
+ */
 export function readLabel(fs: Fs, path: string): string | undefined {
   const file = fs.open(path, 'read');
   try {

@@ -1,10 +1,12 @@
 /**
  * A third copy of the salt, near the end of an encrypted table, for the case that both headers are lost.
  *
- * The length of a table must match the manifest, and all its content is encrypted, so the copy has to be content whose ciphertext shows the
- * salt. It is a text in the table's properties, where older releases ignore it. Its letters range from `@` to `O`, and are chosen so that
- * the low four bits of their ciphertext spell the salt and its CRC-32. The salt is not secret.
+ * The length of a table must match the manifest, and all its content is encrypted, so the copy has to be content whose
+ * ciphertext shows the salt. It is a text in the table's properties, where older releases ignore it. Its letters range
+ * from `@` to `O`, and are chosen so that the low four bits of their ciphertext spell the salt and its CRC-32. The salt
+ * is not secret.
  */
+
 import { readU32, writeU32 } from '../../base/bytes/codec.js';
 import { crc32 } from '../../base/bytes/crc32.js';
 import type { FsFile } from '../../base/env.js';
@@ -33,13 +35,9 @@ export function encodeSaltCopy(salt: Uint8Array, keyStream: Uint8Array): string 
 export function readSaltCopy(stored: FsFile): Uint8Array | undefined {
   const at = stored.size() - BYTES_AFTER - SALT_COPY_CHARS;
   const text = new Uint8Array(SALT_COPY_CHARS);
-  if (at < ENCRYPTED_CONTENT_AT || stored.read(text, 0, text.length, at) < text.length)
-    return undefined;
+  if (at < ENCRYPTED_CONTENT_AT || stored.read(text, 0, text.length, at) < text.length) return undefined;
   const halfAt = (i: number): number => (text[i] as number) & 15;
-  const checked = Uint8Array.from(
-    { length: CHECKED_BYTES },
-    (_, i) => (halfAt(2 * i) << 4) | halfAt(2 * i + 1),
-  );
+  const checked = Uint8Array.from({ length: CHECKED_BYTES }, (_, i) => (halfAt(2 * i) << 4) | halfAt(2 * i + 1));
   const isIntact = readU32(checked, SALT_BYTES) === crc32(checked, 0, SALT_BYTES) >>> 0;
   return isIntact ? checked.subarray(0, SALT_BYTES) : undefined;
 }

@@ -1,4 +1,5 @@
 /** Handles the files that a caller names by their paths, and that may or may not belong to an encrypted workdir. */
+
 import { lostKeyFile } from '../../base/crypto/key-file.js';
 import type { Env, Fs } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
@@ -13,7 +14,8 @@ import { PLAIN_LOG, readLabel } from './label.js';
 const DEPTH_MAX = 2;
 
 /**
- * Returns the environment and the path with which to read one file. An encrypted file needs the key files of the workdir around it.
+ * Returns the environment and the path with which to read one file. An encrypted file needs the key files of the
+ * workdir around it.
  * @throws the errors of `readEncryption`
  */
 export function unlockFile(env: Env, given: string): { env: Env; path: string } {
@@ -29,7 +31,10 @@ export function unlockFile(env: Env, given: string): { env: Env; path: string } 
   throw lostKeyFile(given);
 }
 
-/** Refuses a plain table inside an encrypted workdir, which would be mistaken for a corrupt one. @throws NokvError NOKV_INVALID */
+/**
+ * Refuses a plain table inside an encrypted workdir, which would be mistaken for a corrupt one. @throws NokvError
+ * NOKV_INVALID
+ */
 export function refusePlainSource(fs: Fs, path: string): void {
   if (fs.stat(path)?.isFile !== true) return;
   const file = fs.open(path, 'read');

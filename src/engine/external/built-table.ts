@@ -1,7 +1,8 @@
 /** The description of an external table that a table writer or an export returns. */
+
 import { publicFamilyOf } from '../digest/family-totals.js';
-import type { FamilyName } from '../options.js';
 import { reportedRangeOf } from '../inspect/findings.js';
+import type { FamilyName } from '../options.js';
 import type { ExternalFile } from './external-outputs.js';
 
 /** An SST file that `TableWriter.finish` or `Db.exportTables` has written. */

@@ -1,28 +1,31 @@
 /**
- * Exports key ranges of a replica to external tables for a Raft snapshot, with every version that a reader may still need. It
- * runs as a background job and reads only tables, so the caller flushes the memtables first.
+ * Exports key ranges of a replica to external tables for a Raft snapshot, with every version that a reader may still
+ * need. It runs as a background job and reads only tables, so the caller flushes the memtables first.
  *
- * Sequence numbers differ between replicas and are not exported. Managed entries keep their versions. An ordinary entry, which
- * dates from before the database joined a cluster, gets its sequence number as its version, which is below every timestamp. The
- * export of a key ends at the first entry that every reader sees: one at or below the safe point, an ordinary one, or one under a
- * range delete. Range deletes themselves are not exported: a cluster writes none, so each of them applies to every reader.
+ * Sequence numbers differ between replicas and are not exported. Managed entries keep their versions. An ordinary
+ * entry, which dates from before the database joined a cluster, gets its sequence number as its version, which is below
+ * every timestamp. The export of a key ends at the first entry that every reader sees: one at or below the safe point,
+ * an ordinary one, or one under a range delete. Range deletes themselves are not exported: a cluster writes none, so
+ * each of them applies to every reader.
  *
- * One job exports one part, which it builds in memory, so that a store with a full disk can send snapshots. A part ends between two keys,
- * because all versions of a key must be in one table. Only if one key has too many versions for memory is the part written to the disk.
+ * One job exports one part, which it builds in memory, so that a store with a full disk can send snapshots. A part ends
+ * between two keys, because all versions of a key must be in one table. Only if one key has too many versions for
+ * memory is the part written to the disk.
  *
  * On any error, all created files are removed.
  */
+
 import { compareBytes, copyBytes, detach } from '../../base/bytes/bytes.js';
 import type { JobEnv } from '../../base/env.js';
 import { ClosedError, IoError } from '../../base/errors.js';
 import type { EncodedRange } from '../../base/key-range.js';
 import { KIB, SEQ_MAX } from '../../base/limits.js';
 import { Prng } from '../../base/prng.js';
+import { NEVER } from '../background/garbage-forecast.js';
 import { JobInputs } from '../compaction/job-inputs.js';
 import type { CompactionJobInput, ValueLogSource } from '../compaction/job-spec.js';
 import type { TableAccess } from '../compaction/table-access.js';
 import { KIND_DELETE, KIND_PUT, KIND_VALUE_POINTER, NO_EXPIRY } from '../entry.js';
-import { NEVER } from '../background/garbage-forecast.js';
 import type { EntryCursor } from '../iterators/entry-cursor.js';
 import type { RangeTombstones } from '../range-tombstones.js';
 import { ValueLogFile, ValueLogReader } from '../vlog/reader.js';
@@ -76,11 +79,7 @@ const YIELD_BYTES = 256 * KIB;
 const ENTRY_COST = 64;
 
 /** Runs the job. `access` opens tables with cursors that can seek. */
-export function* runExport(
-  spec: ExportJob,
-  env: JobEnv,
-  access: TableAccess,
-): Generator<void, ExportedPart, void> {
+export function* runExport(spec: ExportJob, env: JobEnv, access: TableAccess): Generator<void, ExportedPart, void> {
   const inMemory = yield* exportPart(spec, env, access, spec.memoryBytesMax, []);
   if (inMemory !== TOO_LARGE) return inMemory;
   const onDisk = yield* exportPart(spec, env, access, spec.diskBytesMax, undefined);
@@ -138,8 +137,7 @@ function* walkOver(
     for (cursor.seek(lower, 0, lower.length); cursor.valid; cursor.next()) {
       const { keyBytes, keyStart, keyLength } = cursor;
       if (compareBytes(keyBytes, keyStart, keyLength, upper, 0, upper.length) >= 0) break;
-      if (walk.bytes >= partBytes && walk.isNewKey(cursor))
-        return detach(keyBytes, keyStart, keyLength);
+      if (walk.bytes >= partBytes && walk.isNewKey(cursor)) return detach(keyBytes, keyStart, keyLength);
       walk.take(cursor);
       if (walk.bytes > bytesMax) return TOO_LARGE;
       if (walk.work < YIELD_BYTES) continue;
@@ -195,7 +193,9 @@ class HistoryWalk {
     if (seq > this.#seqMax) return;
     if (this.isNewKey(cursor)) {
       this.#startKey(keyBytes, keyStart, keyLength);
-    } else if (this.#isSettled || version === this.#lastVersion) return;
+    } else if (this.#isSettled || version === this.#lastVersion) {
+      return;
+    }
     const newer = this.#lastVersion;
     this.#lastVersion = version;
     if (this.#isDeleted(cursor)) {
@@ -222,11 +222,11 @@ class HistoryWalk {
     return tombstones.covers(keyBytes, keyStart, keyLength, version, seq, this.#seqMax, SEQ_MAX);
   }
 
-  /** Forecasts when the entry becomes garbage (see drop-rules.ts): at the next newer version or, for a delete, at its own version. */
-  #foretell(
-    { keyLength, valueLength, version, kind, expiresAt }: EntryCursor,
-    newer: number,
-  ): void {
+  /**
+   * Forecasts when the entry becomes garbage (see drop-rules.ts): at the next newer version or, for a delete, at its
+   * own version.
+   */
+  #foretell({ keyLength, valueLength, version, kind, expiresAt }: EntryCursor, newer: number): void {
     const hiddenFrom = newer < 0 ? NEVER : newer;
     const goesFrom = kind === KIND_DELETE ? Math.min(version, hiddenFrom) : hiddenFrom;
     const atMs = expiresAt === NO_EXPIRY ? NEVER : expiresAt;

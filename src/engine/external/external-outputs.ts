@@ -1,22 +1,23 @@
 /**
  * The external tables that a table writer or an export makes, one after another: entries in internal order with
- * relative numbers (sst/external-facts.ts), cut between two keys when a table has reached its size, and between families.
+ * relative numbers (sst/external-facts.ts), cut between two keys when a table has reached its size, and between
+ * families.
  *
- * Range tombstones come in the order of their lower bounds, each before the keys behind its lower bound; at a cut they are
- * clipped, so that each table carries the part that lies between its cuts.
+ * Range tombstones come in the order of their lower bounds, each before the keys behind its lower bound; at a cut they
+ * are clipped, so that each table carries the part that lies between its cuts.
  *
  * Memory: the blocks being built, the index of the table being built, and four bytes a key for its filter, which is
  * made at its end: bounded by the table size. Tombstones that reach on behind the last key are kept, too.
  *
  * A table is synced in the background when it is whole; `finish` waits for all of them and makes the directory durable.
- * Until then nothing outside knows the files; `abort` removes every one of them. In a job, which may block, `end` and `remove` do the same.
- * With `inMemory`, the tables are built in buffers, and the disk is not touched.
+ * Until then nothing outside knows the files; `abort` removes every one of them. In a job, which may block, `end` and
+ * `remove` do the same. With `inMemory`, the tables are built in buffers, and the disk is not touched.
  */
+
 import { assert } from '../../base/assert.js';
 import { compareArrays, compareBytes, copyBytes, detach } from '../../base/bytes/bytes.js';
 import type { Env, FileAccess, FsFile } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
-import { KIB } from '../../base/limits.js';
 import {
   directorySync,
   runBlocking,
@@ -24,19 +25,20 @@ import {
   type Syncable,
   type SyncSteps,
 } from '../../base/files/sync-steps.js';
+import { KIB } from '../../base/limits.js';
 import type { TableSettings } from '../compaction/job-spec.js';
 import { makeDirectorySteps } from '../files/durable-directory.js';
 import { discardFiles, syncAndClose } from '../files/new-files.js';
-import { removeTablesLater } from './remove-tables.js';
+import { newIdentity } from '../files/unique-identity.js';
 import type { RangeTombstone } from '../range-tombstones.js';
 import { shownKey } from '../shown-key.js';
-import { FactCounter } from '../sst/external-facts.js';
 import { LZ4 } from '../sst/codec.js';
+import { FactCounter } from '../sst/external-facts.js';
 import { EXTERNAL_FILE_NUMBER } from '../sst/format.js';
 import { TableBuilder } from '../sst/table-builder.js';
 import type { TableMeta } from '../table-meta.js';
-import { newIdentity } from '../files/unique-identity.js';
 import { MemoryFile } from './memory-file.js';
+import { removeTablesLater } from './remove-tables.js';
 
 export interface OutputPlan {
   readonly directory: string;
@@ -115,22 +117,10 @@ export class ExternalOutputs {
     valueLength: number,
   ): void {
     const isNewKey = this.#checkOrder(keyBytes, keyStart, keyLength, version, seq);
-    if (this.#tombstones.length > 0)
-      this.#checkTombstones(keyBytes, keyStart, keyLength, version, seq);
+    if (this.#tombstones.length > 0) this.#checkTombstones(keyBytes, keyStart, keyLength, version, seq);
     if (isNewKey && this.#builder !== undefined) this.#maybeCut(keyBytes, keyStart, keyLength);
     const builder = this.#builder ?? this.#openTable();
-    builder.add(
-      keyBytes,
-      keyStart,
-      keyLength,
-      version,
-      seq,
-      kind,
-      expiresAt,
-      valueBytes,
-      valueStart,
-      valueLength,
-    );
+    builder.add(keyBytes, keyStart, keyLength, version, seq, kind, expiresAt, valueBytes, valueStart, valueLength);
     this.#facts.noteStored(version, seq);
     this.#lastVersion = version;
     this.#lastSeq = seq;
@@ -150,19 +140,13 @@ export class ExternalOutputs {
   addRangeTombstone(tombstone: RangeTombstone): void {
     const { lower } = tombstone;
     const isBehindKeys =
-      this.#lastKeyLength === 0 ||
-      compareBytes(this.#lastKey, 0, this.#lastKeyLength, lower, 0, lower.length) < 0;
-    const isBehindRanges =
-      this.#lastLower === undefined || compareArrays(this.#lastLower, lower) <= 0;
+      this.#lastKeyLength === 0 || compareBytes(this.#lastKey, 0, this.#lastKeyLength, lower, 0, lower.length) < 0;
+    const isBehindRanges = this.#lastLower === undefined || compareArrays(this.#lastLower, lower) <= 0;
     if (!isBehindKeys || !isBehindRanges) {
-      throw new NokvError(
-        'NOKV_INVALID',
-        'Cannot add range delete: it begins before what was added',
-        {
-          hint: 'Add range deletes in the order of their starts, each before the keys at and behind its start',
-          details: { start: shownBound(lower), previous: this.#shownLastKey() },
-        },
-      );
+      throw new NokvError('NOKV_INVALID', 'Cannot add range delete: it begins before what was added', {
+        hint: 'Add range deletes in the order of their starts, each before the keys at and behind its start',
+        details: { start: shownBound(lower), previous: this.#shownLastKey() },
+      });
     }
     this.#dropPassed(lower, 0, lower.length);
     if (this.#builder === undefined) this.#openTable();
@@ -170,7 +154,10 @@ export class ExternalOutputs {
     this.#lastLower = lower;
   }
 
-  /** Ends the current table, which gets all range tombstones that were added. No later key may lie within one of them. @throws IoError */
+  /**
+   * Ends the current table, which gets all range tombstones that were added. No later key may lie within one of
+   * them. @throws IoError
+   */
   endTable(): void {
     if (this.#builder !== undefined) this.#closeTable(undefined);
   }
@@ -214,13 +201,7 @@ export class ExternalOutputs {
   }
 
   /** True for a key not met before. */
-  #checkOrder(
-    keyBytes: Uint8Array,
-    keyStart: number,
-    keyLength: number,
-    version: number,
-    seq: number,
-  ): boolean {
+  #checkOrder(keyBytes: Uint8Array, keyStart: number, keyLength: number, version: number, seq: number): boolean {
     const lastLength = this.#lastKeyLength;
     if (lastLength === 0) return true;
     const order = compareBytes(this.#lastKey, 0, lastLength, keyBytes, keyStart, keyLength);
@@ -233,8 +214,7 @@ export class ExternalOutputs {
         details,
       });
     }
-    const isOlder =
-      version < this.#lastVersion || (version === this.#lastVersion && seq < this.#lastSeq);
+    const isOlder = version < this.#lastVersion || (version === this.#lastVersion && seq < this.#lastSeq);
     if ((version === seq) !== (this.#lastVersion === this.#lastSeq)) throw mixed(key);
     if (!isOlder) {
       throw new NokvError('NOKV_INVALID', `Cannot add key ${key}: it was added already`, {
@@ -246,31 +226,22 @@ export class ExternalOutputs {
   }
 
   /** Requires tombstones. */
-  #checkTombstones(
-    keyBytes: Uint8Array,
-    keyStart: number,
-    keyLength: number,
-    version: number,
-    seq: number,
-  ): void {
+  #checkTombstones(keyBytes: Uint8Array, keyStart: number, keyLength: number, version: number, seq: number): void {
     this.#dropPassed(keyBytes, keyStart, keyLength);
     const last = this.#tombstones.at(-1);
     if (last === undefined) return;
     if (compareBytes(last.lower, 0, last.lower.length, keyBytes, keyStart, keyLength) > 0) {
       const key = shownKey(detach(keyBytes, keyStart, keyLength));
-      throw new NokvError(
-        'NOKV_INVALID',
-        `Cannot add key ${key}: a range delete behind it was added`,
-        {
-          hint: 'Add a range delete when all rows before its start have been added',
-          details: { key, start: shownBound(last.lower) },
-        },
-      );
+      throw new NokvError('NOKV_INVALID', `Cannot add key ${key}: a range delete behind it was added`, {
+        hint: 'Add a range delete when all rows before its start have been added',
+        details: { key, start: shownBound(last.lower) },
+      });
     }
     // The order of an ordinary and a managed write would depend on the sequence number that the ingest assigns.
     const isOrdinary = version === seq;
-    if (this.#tombstones.some((t) => (t.version === t.seq) !== isOrdinary))
+    if (this.#tombstones.some((t) => (t.version === t.seq) !== isOrdinary)) {
       throw mixed(shownKey(detach(keyBytes, keyStart, keyLength)));
+    }
   }
 
   /** Tombstones that end at or before a key go to the table being built: no later key meets them. */
@@ -346,8 +317,7 @@ export class ExternalOutputs {
     for (const t of this.#tombstones) {
       const isCut = cutKey !== undefined && compareArrays(t.upper, cutKey) > 0;
       // One that begins at the cut goes to the next table as a whole.
-      if (!isCut || compareArrays(t.lower, cutKey) < 0)
-        this.#write(builder, t.lower, isCut ? cutKey : t.upper, t);
+      if (!isCut || compareArrays(t.lower, cutKey) < 0) this.#write(builder, t.lower, isCut ? cutKey : t.upper, t);
       if (isCut) going.push({ ...t, lower: cutKey });
     }
     this.#tombstones = going;

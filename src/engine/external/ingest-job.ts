@@ -1,23 +1,26 @@
 /**
- * The first step of an ingest, which runs in a worker. It verifies external tables and hard-links or copies each into the workdir
- * under a new file number. Nothing refers to these files yet, so recovery would remove them as orphans.
+ * The first step of an ingest, which runs in a worker. It verifies external tables and hard-links or copies each into
+ * the workdir under a new file number. Nothing refers to these files yet, so recovery would remove them as orphans.
  *
- * A copy is verified too. It is made by a second read of the source, which can return other bytes, and `move` then deletes the source.
+ * A copy is verified too. It is made by a second read of the source, which can return other bytes, and `move` then
+ * deletes the source.
  *
- * On any error, the created files are removed and the sources are unchanged. On success, the files and the directory are durable.
+ * On any error, the created files are removed and the sources are unchanged. On success, the files and the directory
+ * are durable.
  */
+
 import { compareArrays } from '../../base/bytes/bytes.js';
 import type { JobEnv } from '../../base/env.js';
 import { ClosedError, IoError, NokvError } from '../../base/errors.js';
+import { copyInSteps } from '../../base/files/copy-file.js';
+import { isLinkRefused, syncOrRemoveLinkSteps } from '../../base/files/hard-links.js';
+import { runBlocking } from '../../base/files/sync-steps.js';
 import { BlockCache } from '../cache/block-cache.js';
 import { readBack } from '../files/new-files.js';
 import { FAMILY_DEFAULT, FAMILY_SYSTEM } from '../key.js';
 import type { ExternalFacts } from '../sst/external-facts.js';
 import { TableReader } from '../sst/table-reader.js';
 import type { TableMeta } from '../table-meta.js';
-import { isLinkRefused, syncOrRemoveLinkSteps } from '../../base/files/hard-links.js';
-import { copyInSteps } from '../../base/files/copy-file.js';
-import { runBlocking } from '../../base/files/sync-steps.js';
 import { removeTables } from './remove-tables.js';
 
 export interface IngestSource {
@@ -80,8 +83,9 @@ export function* runIngest(job: IngestJob, env: JobEnv): Generator<void, PlacedT
 }
 
 function mustGoOn({ cancel }: IngestJob): void {
-  if (cancel !== undefined && Atomics.load(new Int32Array(cancel), 0) !== 0)
+  if (cancel !== undefined && Atomics.load(new Int32Array(cancel), 0) !== 0) {
     throw new ClosedError('finish a background job');
+  }
 }
 
 function checkSource(source: IngestSource, job: IngestJob, env: JobEnv): PlacedTable {
@@ -101,10 +105,10 @@ function checkSource(source: IngestSource, job: IngestJob, env: JobEnv): PlacedT
     const { external } = reader.properties();
     if (external === undefined) throw refused(path, 'it is a table of a database', propertiesAt);
     if (meta.valueLog.length > 0) throw refused(path, 'it points into a value log', propertiesAt);
-    const isOfUsers =
-      (meta.lower[0] as number) >= FAMILY_DEFAULT && (meta.upper[0] as number) < FAMILY_SYSTEM;
-    if ((!isOfUsers && (source.mayBeSystem ?? job.mayBeSystem) !== true) || meta.minSeq < 1)
+    const isOfUsers = (meta.lower[0] as number) >= FAMILY_DEFAULT && (meta.upper[0] as number) < FAMILY_SYSTEM;
+    if ((!isOfUsers && (source.mayBeSystem ?? job.mayBeSystem) !== true) || meta.minSeq < 1) {
       throw refused(path, 'it has keys or numbers of no user', propertiesAt);
+    }
     if (job.isVerified && job.trustsSources !== true) verify(reader, job);
     return { ...source, meta, facts: external };
   } finally {
@@ -154,8 +158,8 @@ function checkDisjoint(placed: readonly PlacedTable[]): void {
 }
 
 /**
- * Tries to hard-link the source. Returns false if that is impossible or the source is a symlink, whose target must be copied
- * instead.
+ * Tries to hard-link the source. Returns false if that is impossible or the source is a symlink, whose target must be
+ * copied instead.
  */
 function maybeLink(env: JobEnv, { path, target }: IngestSource, created: string[]): boolean {
   const { fs } = env;

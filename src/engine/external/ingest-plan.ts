@@ -1,4 +1,5 @@
 /** Chooses the levels and the sequence number base of ingested tables. It is a pure function of metadata. */
+
 import { NokvError } from '../../base/errors.js';
 import type { EncodedRange } from '../../base/key-range.js';
 import { LEVEL_COUNT, SEQ_MAX } from '../../base/limits.js';

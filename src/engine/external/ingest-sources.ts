@@ -1,25 +1,32 @@
-/** The steps of an ingest that touch the caller's files. In a database that several processes share, the calling member runs them. */
+/**
+ * The steps of an ingest that touch the caller's files. In a database that several processes share, the calling member
+ * runs them.
+ */
+
 import type { Env } from '../../base/env.js';
 import { NokvError, typeError } from '../../base/errors.js';
+import { checkNames } from '../../requests/option-names.js';
+import { refusePlainSource } from '../encryption/single-files.js';
 import { tableName } from '../files/file-names.js';
 import type { FamilyName } from '../options.js';
-import { checkNames } from '../../requests/option-names.js';
 import type { TableMeta } from '../table-meta.js';
 import type { Tree } from '../tree.js';
 import { builtTableOf } from './built-table.js';
 import type { IngestJob, PlacedTable } from './ingest-job.js';
-import { refusePlainSource } from '../encryption/single-files.js';
 
 /** The options of `Db.ingest`. */
 export interface IngestOptions {
   /**
-   * Moves the files instead of copying them: they are hard-linked if possible, and the sources are removed at the end. Of a
-   * symbolic link, only the link is removed. Default false.
+   * Moves the files instead of copying them: they are hard-linked if possible, and the sources are removed at the end.
+   * Of a symbolic link, only the link is removed. Default false.
    */
   readonly move?: boolean;
   /** Checks every checksum and the order of all entries first. Default true. */
   readonly verify?: boolean;
-  /** Aborts the ingest with the signal's reason, changing nothing. It has an effect only while the files are verified and copied. */
+  /**
+   * Aborts the ingest with the signal's reason, changing nothing. It has an effect only while the files are verified
+   * and copied.
+   */
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -57,16 +64,17 @@ const OPTION_NAMES = new Set(['move', 'verify', 'signal']);
 /** @throws TypeError, NokvError NOKV_INVALID */
 export function checkRequest(paths: readonly string[], options: IngestOptions): IngestOptions {
   checkNames(options, OPTION_NAMES);
-  const isList =
-    Array.isArray(paths) && paths.every((path) => typeof path === 'string' && path !== '');
+  const isList = Array.isArray(paths) && paths.every((path) => typeof path === 'string' && path !== '');
   if (!isList) throw typeError('Cannot ingest: the paths must be an array of strings');
   const { move, verify, signal } = options;
   for (const flag of [move, verify]) {
-    if (flag !== undefined && typeof flag !== 'boolean')
+    if (flag !== undefined && typeof flag !== 'boolean') {
       throw typeError('Cannot ingest: move and verify must be true or false');
+    }
   }
-  if (signal !== undefined && !(signal instanceof AbortSignal))
+  if (signal !== undefined && !(signal instanceof AbortSignal)) {
     throw typeError('Cannot ingest: signal must be an AbortSignal');
+  }
   return options;
 }
 
@@ -76,8 +84,7 @@ export async function placeSources(
   given: Omit<IngestJob, 'kind' | 'directory' | 'cancel'>,
   signal: AbortSignal | undefined,
 ): Promise<PlacedTable[]> {
-  if (env.encryption !== undefined)
-    for (const { path } of given.sources) refusePlainSource(env.fs, path);
+  if (env.encryption !== undefined) for (const { path } of given.sources) refusePlainSource(env.fs, path);
   const flag = new SharedArrayBuffer(4);
   const job: IngestJob = { kind: 'ingest', directory: tree.workdir, cancel: flag, ...given };
   const cancel = (): void => void Atomics.store(new Int32Array(flag), 0, 1);
@@ -109,7 +116,9 @@ export function checkForeign(tree: Tree, { path, meta }: Pick<PlacedTable, 'path
   });
 }
 
-/** Removes the source files, which have been linked or copied by now. Returns those that remain, as `given` spells them. */
+/**
+ * Removes the source files, which have been linked or copied by now. Returns those that remain, as `given` spells them.
+ */
 export async function removeSources(
   { fs, log }: Env,
   placed: readonly PlacedTable[],
@@ -127,12 +136,7 @@ export async function removeSources(
   return leftBehind;
 }
 
-export function ingestedTableOf(
-  file: string,
-  meta: TableMeta,
-  fileNumber: number,
-  level: number,
-): IngestedTable {
+export function ingestedTableOf(file: string, meta: TableMeta, fileNumber: number, level: number): IngestedTable {
   const { columnFamily, entries, rangeDeletes, bytes } = builtTableOf({ path: file, meta });
   return { file, fileNumber, level, bytes, columnFamily, entries, rangeDeletes };
 }

@@ -28,31 +28,25 @@
  * edit is durable, the manifest is latched, and the files stay for the next open to keep or remove. The write queue
  * then fails too, because later writes could reuse the sequence numbers of the ingested rows.
  */
+
 import { assert } from '../../base/assert.js';
 import { compareBytes } from '../../base/bytes/bytes.js';
 import type { Env } from '../../base/env.js';
 import { ClosedError, NokvError } from '../../base/errors.js';
 import type { EncodedRange } from '../../base/key-range.js';
 import { SerialQueue } from '../../base/serial-queue.js';
-import type { PendingIngest } from '../watch/change-history.js';
 import type { CompactionRunner } from '../background/compaction-runner.js';
 import { rangesMeet } from '../encoded-ranges.js';
-import type { FormatGate } from '../write/format-gate.js';
-import type { LoggedMemtable } from '../write/logged-memtable.js';
+import { settledFile } from '../files/settled-path.js';
 import { hasNewerEntry } from '../read/newer-entries.js';
 import type { ReadState } from '../read/read-view.js';
-import { settledFile } from '../files/settled-path.js';
-import {
-  type CutSalvage,
-  type RangeCut,
-  type RangeCutter,
-  versionWith,
-  withCut,
-} from '../region/range-cut.js';
+import { type CutSalvage, type RangeCut, type RangeCutter, versionWith, withCut } from '../region/range-cut.js';
 import type { Tree } from '../tree.js';
+import type { PendingIngest } from '../watch/change-history.js';
 import type { ChangeHistory } from '../watch/change-history.js';
+import type { FormatGate } from '../write/format-gate.js';
+import type { LoggedMemtable } from '../write/logged-memtable.js';
 import type { IngestSource, PlacedTable } from './ingest-job.js';
-import { removeTablesLater } from './remove-tables.js';
 import { type IngestPlan, planIngest } from './ingest-plan.js';
 import {
   checkForeign,
@@ -64,14 +58,10 @@ import {
   placeSources,
   removeSources,
 } from './ingest-sources.js';
+import { removeTablesLater } from './remove-tables.js';
 import type { StampJob } from './stamp-job.js';
 
-export {
-  INGEST_LANE,
-  type IngestedTable,
-  type IngestOptions,
-  type IngestResult,
-} from './ingest-sources.js';
+export { INGEST_LANE, type IngestedTable, type IngestOptions, type IngestResult } from './ingest-sources.js';
 import type { RotateOptions } from '../write/write-queue-host.js';
 
 /** The part of the write queue (write-queue.ts) that an ingest needs. */
@@ -132,15 +122,12 @@ export class Ingester {
   }
 
   /**
-   * Atomically replaces all rows of `ranges` with the rows of these tables, in one manifest edit. Open snapshots see the change
-   * too. The caller must prevent writes and ingests in the ranges meanwhile. The files are moved, and may contain system rows.
+   * Atomically replaces all rows of `ranges` with the rows of these tables, in one manifest edit. Open snapshots see
+   * the change too. The caller must prevent writes and ingests in the ranges meanwhile. The files are moved, and may
+   * contain system rows.
    * @throws NokvError NOKV_BUSY if a write touches the ranges; otherwise as Db.ingest
    */
-  replace(
-    ranges: readonly EncodedRange[],
-    paths: readonly string[],
-    salvage?: CutSalvage,
-  ): Promise<IngestResult> {
+  replace(ranges: readonly EncodedRange[], paths: readonly string[], salvage?: CutSalvage): Promise<IngestResult> {
     return this.#track(this.#ingest(paths, { move: true }, ranges, salvage));
   }
 
@@ -168,14 +155,10 @@ export class Ingester {
   }
 
   /**
-   * Ingests files that have been verified already, and leaves them in place. Their targets must be the tables with consecutive reserved
-   * numbers from `firstNumber` on. @throws as Db.ingest
+   * Ingests files that have been verified already, and leaves them in place. Their targets must be the tables with
+   * consecutive reserved numbers from `firstNumber` on. @throws as Db.ingest
    */
-  ingestChecked(
-    sources: readonly IngestSource[],
-    firstNumber: number,
-    verifiesCopies: boolean,
-  ): Promise<IngestPlan> {
+  ingestChecked(sources: readonly IngestSource[], firstNumber: number, verifiesCopies: boolean): Promise<IngestPlan> {
     const job = { sources, isLinked: true, isVerified: verifiesCopies, trustsSources: true };
     const run = async (): Promise<IngestPlan> => {
       this.#host.writeQueueOrThrow();
@@ -239,12 +222,7 @@ export class Ingester {
     this.#host.background().kick();
     return {
       tables: plan.addTables.map(({ level, meta }, i) =>
-        ingestedTableOf(
-          given[i] as string,
-          (placed[i] as PlacedTable).meta,
-          meta.fileNumber,
-          level,
-        ),
+        ingestedTableOf(given[i] as string, (placed[i] as PlacedTable).meta, meta.fileNumber, level),
       ),
       seq: plan.lastSeq,
       leftBehind,
@@ -286,7 +264,9 @@ export class Ingester {
     return this.#replacements.run(replace);
   }
 
-  /** Rewrites the overlapping tables before it pauses the write queue, so that other writes continue during the rewrite. */
+  /**
+   * Rewrites the overlapping tables before it pauses the write queue, so that other writes continue during the rewrite.
+   */
   async #replace(
     placed: readonly PlacedTable[],
     firstNumber: number,
@@ -296,7 +276,8 @@ export class Ingester {
     const ranges = [...replaced, ...placed.map(({ meta: { lower, upper } }) => ({ lower, upper }))];
     if (this.#isInMemory(ranges)) await this.#host.flush();
     const { compaction } = this.#host;
-    // A new replica has no old rows. The tables that merely span its range are not rewritten, and their compactions may go on.
+    // A new replica has no old rows. The tables that merely span its range are not rewritten, and their compactions may
+    // go on.
     const cutter = this.#isVacant(replaced)
       ? compaction.cutterOf([])
       : await this.#host.background().betweenCompactions(() => compaction.cutterOf(replaced));
@@ -339,14 +320,9 @@ export class Ingester {
     const { claims } = this.#host.compaction;
     // Build on the manifest's latest version, including edits that are not synced yet.
     const planNow = (): IngestPlan =>
-      planIngest(
-        placed,
-        firstNumber,
-        queue.lastSeq,
-        versionWith(tree.manifest.version, cut),
-        claims,
-      );
-    // The sequence numbers stay the same while writes are held. The levels may not, so they are chosen after the history's syncs.
+      planIngest(placed, firstNumber, queue.lastSeq, versionWith(tree.manifest.version, cut), claims);
+    // The sequence numbers stay the same while writes are held. The levels may not, so they are chosen after the
+    // history's syncs.
     const numbered = planNow();
     const held: ReturnType<typeof claims.claim>[] = [];
     try {
@@ -355,21 +331,19 @@ export class Ingester {
         tables: cut === undefined ? numbered.addTables.map(({ meta }) => meta) : undefined,
         pathOf: (fileNumber) => tree.tablePath(fileNumber),
       });
-      // Release the cutter's claims while choosing levels. Then take them again, to protect the removed tables until the edit is
-      // durable.
+      // Release the cutter's claims while choosing levels. Then take them again, to protect the removed tables until
+      // the edit is durable.
       cutter?.release();
       const plan = planNow();
       cutter?.claim();
-      assert(
-        plan.lastSeq === numbered.lastSeq,
-        'ingest: no write is numbered while the queue is held',
-      );
+      assert(plan.lastSeq === numbered.lastSeq, 'ingest: no write is numbered while the queue is held');
       const { addTables } = plan;
       for (const {
         level,
         meta: { lower, upper },
-      } of addTables)
+      } of addTables) {
         held.push(claims.claim({ inputs: [], outputLevel: level, lower, upper }));
+      }
       const edit = {
         timeMs: env.clock.nowMs(),
         reason: cut === undefined ? 'ingest' : 'replace',
@@ -403,8 +377,7 @@ export class Ingester {
       history.pendingIngest = pending;
     };
     while (pending.log === undefined && history.mayHaveTokens) {
-      if (!(await queue.rotateLater({ memtable: queue.active, onRotated })))
-        await this.#host.flush();
+      if (!(await queue.rotateLater({ memtable: queue.active, onRotated }))) await this.#host.flush();
     }
     await history.beginIngest(pending);
   }
@@ -414,8 +387,7 @@ export class Ingester {
     const state = this.#state();
     const deleting = state.tree.version.levels.flat().filter((meta) => meta.rangeTombstones > 0);
     const isUsed = (range: EncodedRange): boolean =>
-      deleting.some((meta) => rangesMeet(meta, range)) ||
-      hasNewerEntry(state, range.lower, range.upper, -1);
+      deleting.some((meta) => rangesMeet(meta, range)) || hasNewerEntry(state, range.lower, range.upper, -1);
     try {
       return !ranges.some(isUsed);
     } catch (error) {
@@ -433,9 +405,7 @@ export class Ingester {
 
   #isInMemory(ranges: readonly EncodedRange[]): boolean {
     const { active, sealed } = this.#state();
-    return [active, ...sealed].some((memtable) =>
-      ranges.some((range) => hasKeyIn(memtable, range)),
-    );
+    return [active, ...sealed].some((memtable) => ranges.some((range) => hasKeyIn(memtable, range)));
   }
 }
 

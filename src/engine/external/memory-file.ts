@@ -1,4 +1,5 @@
 /** A file in memory, through which a table is read from a buffer or built into one. */
+
 import { copyBulk } from '../../base/bytes/bytes.js';
 import type { FsFile } from '../../base/env.js';
 
@@ -8,8 +9,8 @@ export class MemoryFile implements FsFile {
   #size: number;
 
   /**
-   * The first `size` bytes of `buffer` are the content. A write goes into `buffer` as long as it fits. The rest of `buffer` must be zero,
-   * unless the caller only appends.
+   * The first `size` bytes of `buffer` are the content. A write goes into `buffer` as long as it fits. The rest of
+   * `buffer` must be zero, unless the caller only appends.
    */
   constructor(path: string, buffer: Uint8Array, size = buffer.length) {
     this.path = path;
@@ -39,7 +40,9 @@ export class MemoryFile implements FsFile {
       const grown = new Uint8Array(Math.max(size, 2 * this.#buffer.length));
       grown.set(this.bytes);
       this.#buffer = grown;
-    } else this.#buffer.fill(0, size, this.#size);
+    } else {
+      this.#buffer.fill(0, size, this.#size);
+    }
     this.#size = size;
   }
 

@@ -1,7 +1,9 @@
 /**
- * Plain tables: the external tables that a cluster can ingest. Such a table has the puts and deletes of one column family, one entry for
- * each key, and neither range deletes nor custom versions, because the cluster gives all its rows one commit timestamp.
+ * Plain tables: the external tables that a cluster can ingest. Such a table has the puts and deletes of one column
+ * family, one entry for each key, and neither range deletes nor custom versions, because the cluster gives all its rows
+ * one commit timestamp.
  */
+
 import { compareBytes, copyBytes } from '../../base/bytes/bytes.js';
 import type { Fs, FsFile } from '../../base/env.js';
 import { CorruptionError, NokvError } from '../../base/errors.js';
@@ -38,7 +40,10 @@ export class PlainTable {
   #previousLength = 0;
   #rows = 0;
 
-  /** Reads only the properties. @throws NokvError NOKV_INVALID if the table is not plain; CorruptionError, FormatError, IoError */
+  /**
+   * Reads only the properties. @throws NokvError NOKV_INVALID if the table is not plain; CorruptionError, FormatError,
+   * IoError
+   */
   constructor(fs: Pick<Fs, 'open'>, path: string, cache = new BlockCache(0)) {
     this.#reader = TableReader.openAlone(fs, path, cache);
     this.meta = this.#reader.meta;
@@ -55,13 +60,18 @@ export class PlainTable {
     return new PlainTable({ open: () => new MemoryFile(name, bytes) }, name, cache);
   }
 
-  /** Moves to the next row. Its buffers are valid until the next call. Returns undefined at the end. @throws CorruptionError, IoError */
+  /**
+   * Moves to the next row. Its buffers are valid until the next call. Returns undefined at the end. @throws
+   * CorruptionError, IoError
+   */
   next(): EntryCursor | undefined {
     let row = this.#cursor;
     if (row === undefined) {
       row = this.#cursor = this.#reader.newPass(PASS_OPTIONS);
       row.first();
-    } else row.next();
+    } else {
+      row.next();
+    }
     if (!row.valid) {
       if (this.#rows === this.meta.entries) return undefined;
       throw this.#corruption('number of entries differs from the description');
@@ -78,11 +88,13 @@ export class PlainTable {
       this.#rows === 0
         ? compareBytes(lower, 0, lower.length, keyBytes, keyStart, keyLength) <= 0
         : compareBytes(this.#previous, 0, this.#previousLength, keyBytes, keyStart, keyLength) < 0;
-    if (!isInOrder || compareBytes(keyBytes, keyStart, keyLength, upper, 0, upper.length) >= 0)
+    if (!isInOrder || compareBytes(keyBytes, keyStart, keyLength, upper, 0, upper.length) >= 0) {
       throw this.#corruption('key is out of order or outside the range of its table');
+    }
     const isPlain = (kind === KIND_PUT || kind === KIND_DELETE) && version === seq;
-    if (!isPlain || !Number.isSafeInteger(expiresAt) || expiresAt < 0)
+    if (!isPlain || !Number.isSafeInteger(expiresAt) || expiresAt < 0) {
       throw this.#corruption('entry differs from the table properties');
+    }
     copyBytes(keyBytes, keyStart, this.#previous, 0, keyLength);
     this.#previousLength = keyLength;
   }
@@ -112,13 +124,12 @@ function spanOf(reader: TableReader): KeySpan {
     });
   const buildHint = 'Make tables with "nokv sst build", "nokv sst export" or openTableWriter';
   if (external === undefined) throw refused('it is a table of a database', buildHint);
-  if (meta.rangeTombstones > 0)
+  if (meta.rangeTombstones > 0) {
     throw refused('it has range deletes', 'Build the table without them, and call clear() instead');
-  if (external.managed !== null)
-    throw refused(
-      'it has custom versions',
-      'A cluster orders writes by itself. Build the table without versions',
-    );
+  }
+  if (external.managed !== null) {
+    throw refused('it has custom versions', 'A cluster orders writes by itself. Build the table without versions');
+  }
   // The upper bound of a table without range deletes is its last key and one more byte.
   const [first, last] = [meta.lower, meta.upper.subarray(0, -1)];
   const family = first[0] as number;
@@ -126,8 +137,7 @@ function spanOf(reader: TableReader): KeySpan {
     [first, last].every((key) => key[0] === family && isValidKey(key, 0, key.length)) &&
     ROW_FAMILIES.includes(family) &&
     meta.upper.at(-1) === 0;
-  if (!isOfUsers || meta.entries === 0)
-    throw refused('it does not hold the rows of one column family', buildHint);
+  if (!isOfUsers || meta.entries === 0) throw refused('it does not hold the rows of one column family', buildHint);
   return { family, first: userKeyOf(first), last: userKeyOf(last) };
 }
 
@@ -183,11 +193,7 @@ export class PlainTableBuilder {
     );
     // The forecast tells compaction when a delete or an expired row can be dropped.
     if (isPut && expiresAt === 0) return;
-    this.#builder.noteLeaving(
-      keyLength + valueLength,
-      isPut ? NEVER : this.#version,
-      isPut ? expiresAt : NEVER,
-    );
+    this.#builder.noteLeaving(keyLength + valueLength, isPut ? NEVER : this.#version, isPut ? expiresAt : NEVER);
   }
 
   /** Requires a row. @throws IoError */

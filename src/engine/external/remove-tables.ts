@@ -1,4 +1,5 @@
 /** The cleanup that an ingest and its job share. It has its own file so that the main thread does not load the job. */
+
 import type { Env, JobEnv } from '../../base/env.js';
 import { discardFiles } from '../files/new-files.js';
 

@@ -1,10 +1,12 @@
 /**
  * The two jobs with which a store ingests a plain table (plain-table.ts) that travels in a Raft entry.
  *
- * The leader checks the table before it proposes the entry. Every replica then stamps it: it writes the rows again, with the entry's
- * version. Both jobs read the rows in the same way, so a table that has passed the check cannot fail on a replica. The index and the
- * filter of the stamped table are the replica's own, so those of the client need no check.
+ * The leader checks the table before it proposes the entry. Every replica then stamps it: it writes the rows again,
+ * with the entry's version. Both jobs read the rows in the same way, so a table that has passed the check cannot fail
+ * on a replica. The index and the filter of the stamped table are the replica's own, so those of the client need no
+ * check.
  */
+
 import { compareArrays } from '../../base/bytes/bytes.js';
 import type { JobEnv } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
@@ -16,8 +18,8 @@ import type { BuilderMemory } from '../sst/builder-memory.js';
 import { LZ4 } from '../sst/codec.js';
 import { PrefixRules } from '../sst/prefix-rules.js';
 import type { PlacedTable } from './ingest-job.js';
-import { removeTables } from './remove-tables.js';
 import { type KeySpan, PlainTable, PlainTableBuilder } from './plain-table.js';
+import { removeTables } from './remove-tables.js';
 
 export interface CheckTableJob {
   readonly kind: 'check-table';
@@ -50,21 +52,17 @@ const NAME = 'the table of the request';
 /** The work between two yields. */
 const YIELD_BYTES = MIB;
 
-/** Returns the size of the uncompressed keys and values. @throws NokvError NOKV_INVALID, CorruptionError, FormatError */
-export function* runCheckTable(
-  job: CheckTableJob,
-  cache: BlockCache,
-): Generator<void, number, void> {
+/**
+ * Returns the size of the uncompressed keys and values. @throws NokvError NOKV_INVALID, CorruptionError, FormatError
+ */
+export function* runCheckTable(job: CheckTableJob, cache: BlockCache): Generator<void, number, void> {
   const table = PlainTable.of(job.table, NAME, cache);
   try {
     const { family, first, last } = table.span;
     const { span } = job;
-    if (
-      family !== span.family ||
-      compareArrays(first, span.first) ||
-      compareArrays(last, span.last)
-    )
+    if (family !== span.family || compareArrays(first, span.first) || compareArrays(last, span.last)) {
       throw invalid('its keys differ from those that the request names');
+    }
     let [rows, bytes, yieldBytes] = [0, 0, YIELD_BYTES];
     for (let row = table.next(); row !== undefined; row = table.next()) {
       bytes += row.keyLength + row.valueLength;
@@ -80,8 +78,7 @@ export function* runCheckTable(
   }
 }
 
-const invalid = (why: string): NokvError =>
-  new NokvError('NOKV_INVALID', `Cannot ingest ${NAME}: ${why}`);
+const invalid = (why: string): NokvError => new NokvError('NOKV_INVALID', `Cannot ingest ${NAME}: ${why}`);
 
 /** On success the stamped table and the directory are durable. On any error no file is left. */
 export function* runStamp(

@@ -1,4 +1,8 @@
-/** Writes system rows to a table of their own, so that one manifest edit installs them with a Raft snapshot or a member's ingest. */
+/**
+ * Writes system rows to a table of their own, so that one manifest edit installs them with a Raft snapshot or a
+ * member's ingest.
+ */
+
 import { compareArrays } from '../../base/bytes/bytes.js';
 import type { Env } from '../../base/env.js';
 import type { BatchOperation } from '../batch.js';

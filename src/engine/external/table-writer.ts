@@ -2,27 +2,24 @@
  * Builds tables outside of any database, to be taken in by `Db.ingest`. Rows come in order; memory is bounded by
  * the table size (external-outputs.ts). Values stay in the table, whatever their size: there is no value log here.
  *
- * One owner. Rows are written synchronously, in pieces; `finish` waits for the disk. A row that was refused for its order
- * was not added, and the writer goes on; after an I/O error only `abort` is of use.
+ * One owner. Rows are written synchronously, in pieces; `finish` waits for the disk. A row that was refused for its
+ * order was not added, and the writer goes on; after an I/O error only `abort` is of use.
  */
+
 import { EMPTY_BYTES } from '../../base/bytes/bytes.js';
 import type { Env, FileAccess, Fs } from '../../base/env.js';
 import { ClosedError, NokvError } from '../../base/errors.js';
 import { MIB } from '../../base/limits.js';
-import { KIND_DELETE, KIND_PUT, NO_EXPIRY } from '../entry.js';
-import { FAMILY_DEFAULT, KeyBuffer } from '../key.js';
-import type { Compression, FamilyName, OpenOptions } from '../options.js';
-import { rangeToDelete } from '../requests.js';
 import { checkVersion, expiryOf, valueBytes } from '../../requests/checks.js';
 import { familyOf } from '../../requests/families.js';
 import { checkNames, NAMES } from '../../requests/option-names.js';
 import type { Key, PutOptions, Value } from '../../requests/types.js';
+import { KIND_DELETE, KIND_PUT, NO_EXPIRY } from '../entry.js';
 import { settledPath } from '../files/settled-path.js';
-import {
-  BLOCK_BYTES_DEFAULT,
-  FILTER_BITS_PER_KEY_DEFAULT,
-  TABLE_BYTES_LIMIT,
-} from '../sst/format.js';
+import { FAMILY_DEFAULT, KeyBuffer } from '../key.js';
+import type { Compression, FamilyName, OpenOptions } from '../options.js';
+import { rangeToDelete } from '../requests.js';
+import { BLOCK_BYTES_DEFAULT, FILTER_BITS_PER_KEY_DEFAULT, TABLE_BYTES_LIMIT } from '../sst/format.js';
 import { type BuiltTable, builtTableOf } from './built-table.js';
 import { ExternalOutputs, type OutputPlan } from './external-outputs.js';
 
@@ -33,8 +30,8 @@ export interface TableWriterOptions {
   /** A new table starts at the first key after this many bytes, from 4 KiB to 2 GiB. Default 64 MiB. */
   readonly tableBytes?: number;
   /**
-   * Target size of a data block, from 256 bytes to 1 MiB. Blocks that compress hold twice as much data, and uncompressed blocks of large
-   * rows half as much (docs/reference/options.md#block-size). Default 4 KiB.
+   * Target size of a data block, from 256 bytes to 1 MiB. Blocks that compress hold twice as much data, and
+   * uncompressed blocks of large rows half as much (docs/reference/options.md#block-size). Default 4 KiB.
    */
   readonly blockBytes?: number;
   /** Bloom filter bits per key, 0 to 32; 0 writes no filter. Default 10. */
@@ -43,7 +40,9 @@ export interface TableWriterOptions {
   readonly compression?: Compression;
 }
 
-/** The options `O`, whose `compression` may also be `db.options.compression`. In an external table, `auto` means `lz4`. */
+/**
+ * The options `O`, whose `compression` may also be `db.options.compression`. In an external table, `auto` means `lz4`.
+ */
 export type WithAnyCompression<O> = Omit<O, 'compression'> & Pick<OpenOptions, 'compression'>;
 type GivenOptions = WithAnyCompression<TableWriterOptions>;
 
@@ -103,8 +102,8 @@ export class TableWriter {
   }
 
   /**
-   * Adds a row, whose key must sort after the previous one. The key and the value are copied. With `version`, a key may be added several
-   * times, with the highest version first.
+   * Adds a row, whose key must sort after the previous one. The key and the value are copied. With `version`, a key may
+   * be added several times, with the highest version first.
    * @throws NOKV_INVALID if the key is out of order.
    * @throws NOKV_IO if a file cannot be written.
    * @throws NOKV_CLOSED after `finish` or `abort`.
@@ -130,8 +129,8 @@ export class TableWriter {
   }
 
   /**
-   * Adds a delete of everything that the database holds in [start, end) before the ingest. Rows of the same tables are not
-   * affected. Call it before adding any row at or after `start`. @throws the errors of `put`
+   * Adds a delete of everything that the database holds in [start, end) before the ingest. Rows of the same tables are
+   * not affected. Call it before adding any row at or after `start`. @throws the errors of `put`
    */
   deleteRange(start: Key, end: Key, options: TableDeleteOptions = {}): void {
     this.#mustBeOpen('deleteRange');
@@ -143,7 +142,8 @@ export class TableWriter {
   }
 
   /**
-   * Ends the last table, and resolves when the files and their directory are durable. If nothing was added, it creates no file.
+   * Ends the last table, and resolves when the files and their directory are durable. If nothing was added, it creates
+   * no file.
    * @throws NOKV_IO if a file cannot be written or synced.
    */
   async finish(): Promise<BuiltTable[]> {
@@ -177,18 +177,7 @@ export class TableWriter {
     // A managed row whose version equals its number would be taken for an ordinary one.
     const seq = version === ROW_SEQ ? ROW_SEQ + 1 : ROW_SEQ;
     const { bytes, length } = buffer;
-    this.#outputs.add(
-      bytes,
-      0,
-      length,
-      version ?? seq,
-      seq,
-      kind,
-      expiresAt,
-      value,
-      0,
-      value.length,
-    );
+    this.#outputs.add(bytes, 0, length, version ?? seq, seq, kind, expiresAt, value, 0, value.length);
   }
 
   #mustBeOpen(call: string): void {
@@ -202,8 +191,7 @@ export function outputPlanOf(fs: Fs, directory: string, options: GivenOptions): 
   const { name = 'table', compression: given = 'none' } = options;
   const compression = given === 'auto' ? 'lz4' : given;
   if (!NAME_PATTERN.test(name)) throw badOption('name', 'letters, digits, ".", "_" and "-"');
-  if (compression !== 'none' && compression !== 'lz4')
-    throw badOption('compression', 'none or lz4, or auto for lz4');
+  if (compression !== 'none' && compression !== 'lz4') throw badOption('compression', 'none or lz4, or auto for lz4');
   const tableBytesMax = Math.floor(TABLE_BYTES_LIMIT / 2);
   return {
     directory: settledPath(fs, directory),

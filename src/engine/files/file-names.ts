@@ -12,12 +12,17 @@ export const PROGRESS_NAME = 'MIGRATION_PROGRESS.json';
 /** Exists while a backup is being restored into the workdir. */
 export const RESTORING_NAME = 'RESTORING';
 export const VALUE_LOG_DIRECTORY = 'vlog';
-/** Where a cluster store keeps the tables of Raft snapshots that it receives and sends. It empties both when it starts. */
+/**
+ * Where a cluster store keeps the tables of Raft snapshots that it receives and sends. It empties both when it starts.
+ */
 export const INCOMING_DIRECTORY = 'incoming';
 export const OUTGOING_DIRECTORY = 'outgoing';
 /** Where a cluster store keeps corrupt files until their replicas are repaired. */
 export const CORRUPT_DIRECTORY = 'corrupt';
-/** Ends the name of a file whose bytes recovery has neither used nor deleted (recovery/orphans.ts, recovery/kept-tails.ts). */
+/**
+ * Ends the name of a file whose bytes recovery has neither used nor deleted (recovery/orphans.ts,
+ * recovery/kept-tails.ts).
+ */
 export const SET_ASIDE_SUFFIX = '.set-aside';
 /** Logs that are kept for watchers. */
 export const CHANGES_DIRECTORY = 'changes';
@@ -41,8 +46,8 @@ const OWN_FILE_NAMES: ReadonlyMap<string, RegExp> = new Map([
 ]);
 
 /**
- * True if NoKV gives this name to files in this subdirectory of a workdir. The subdirectories have ordinary names, so the user may have
- * files in them too. Code that deletes what a listing shows must first check the name here.
+ * True if NoKV gives this name to files in this subdirectory of a workdir. The subdirectories have ordinary names, so
+ * the user may have files in them too. Code that deletes what a listing shows must first check the name here.
  */
 export function isOwnFileName(directory: string, name: string): boolean {
   if (directory === RAFT_DIRECTORY) return segmentNumber(name) !== undefined;
@@ -98,7 +103,10 @@ export interface FileName {
 
 const PATTERN = /^(?:MANIFEST-(\d{6,10})|(\d{5,10})\.(wal|sst|vlog))$/;
 
-/** Parses the name of a file in a workdir or value-log bucket. Returns undefined if it is not the name of a database file. */
+/**
+ * Parses the name of a file in a workdir or value-log bucket. Returns undefined if it is not the name of a database
+ * file.
+ */
 export function parseFileName(name: string): FileName | undefined {
   const match = PATTERN.exec(name);
   if (match === null) return undefined;

@@ -1,7 +1,9 @@
 /**
- * Deletes obsolete files off the main thread, because freeing a 64 MiB WAL segment takes tens of milliseconds. It is given only
- * files that the durable manifest no longer names. If a deletion fails, the file is an orphan that the next open deletes.
+ * Deletes obsolete files off the main thread, because freeing a 64 MiB WAL segment takes tens of milliseconds. It is
+ * given only files that the durable manifest no longer names. If a deletion fails, the file is an orphan that the next
+ * open deletes.
  */
+
 import type { Fs, Log } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { directorySync } from '../../base/files/sync-steps.js';
@@ -40,8 +42,8 @@ export class FileRemover {
   }
 
   /**
-   * Makes all deletions durable. A clean close needs this, because the next open sets aside the unnamed files that it finds after one
-   * (recovery/orphans.ts). A failure costs only disk space, so it is logged.
+   * Makes all deletions durable. A clean close needs this, because the next open sets aside the unnamed files that it
+   * finds after one (recovery/orphans.ts). A failure costs only disk space, so it is logged.
    */
   async sync(): Promise<void> {
     await this.drained();

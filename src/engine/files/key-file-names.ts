@@ -1,4 +1,5 @@
 /** Recognizes the key files of an encrypted workdir. */
+
 import type { Fs } from '../../base/env.js';
 import { WORKDIR_KEY_NAMES } from '../../base/files/marker-names.js';
 

@@ -1,18 +1,23 @@
 /**
- * MODE.json records which kind of process owns a workdir. A migration or the first start of a node writes it. A workdir without
- * the file is standalone.
+ * MODE.json records which kind of process owns a workdir. A migration or the first start of a node writes it. A workdir
+ * without the file is standalone.
  *
- *   {"mode":"standalone"}                                                                for open() and the data commands
- *   {"mode":"preparing","cluster_id":"prod","store_id":1,"region_id":1,"peer_id":101}    nokv migrate init is in progress
- *   {"mode":"seeded", ...}                                                               a store that has never been served
- *   {"mode":"cluster","cluster_id":"1f0c...","store_id":1}                               a store of a cluster (nokv serve)
+ *   {"mode":"standalone"}                                                                for open() and the data
+ *                                                                                        commands
+ *   {"mode":"preparing","cluster_id":"prod","store_id":1,"region_id":1,"peer_id":101}    nokv migrate init is in
+ *                                                                                        progress
+ *   {"mode":"seeded", ...}                                                               a store that has never been
+ *                                                                                        served
+ *   {"mode":"cluster","cluster_id":"1f0c...","store_id":1}                               a store of a cluster (nokv
+ *                                                                                        serve)
  */
+
 import type { Fs } from '../../base/env.js';
 import { CorruptionError, ModeError } from '../../base/errors.js';
 import { jsonLine, type JsonObject, readObjectFile } from '../../base/files/json-file.js';
 import { replaceTextSteps } from '../../base/files/replace-file.js';
-import { shellWord } from '../../base/text/shell-word.js';
 import { runBlocking, type SyncSteps } from '../../base/files/sync-steps.js';
+import { shellWord } from '../../base/text/shell-word.js';
 import { listSegments, RAFT_DIRECTORY } from '../../log/raft-log-files.js';
 import { CURRENT_NAME, MODE_NAME } from './file-names.js';
 
@@ -108,11 +113,7 @@ export function wrongMode(workdir: string, found: Mode, supported: readonly stri
 }
 
 /** Returns the command that handles a workdir in this mode, or '' if there is no obvious one. */
-function nextCommand(
-  workdir: string,
-  { mode, storeId }: Mode,
-  supported: readonly string[],
-): string {
+function nextCommand(workdir: string, { mode, storeId }: Mode, supported: readonly string[]): string {
   const place = `--workdir ${shellWord(workdir)}`;
   if (mode === STANDALONE) return `nokv migrate plan ${place}`;
   if (mode === PREPARING) return `nokv migrate status ${place}`;

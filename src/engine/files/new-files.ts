@@ -1,4 +1,8 @@
-/** Finishes or discards the files that a flush, a compaction, an export or an ingest has created, and that no manifest names yet. */
+/**
+ * Finishes or discards the files that a flush, a compaction, an export or an ingest has created, and that no manifest
+ * names yet.
+ */
+
 import type { FsFile, JobEnv } from '../../base/env.js';
 import { CorruptionError, FormatError, IoError } from '../../base/errors.js';
 
@@ -12,8 +16,9 @@ export function syncAndClose(file: FsFile): void {
 }
 
 /**
- * Calls `read`, which reads the new table at `path`. If that fails, the caller discards the table and still has all its inputs, so no
- * data is corrupt. The error must therefore not look like that of a live file, which stops compaction or a store, or leads to a salvage.
+ * Calls `read`, which reads the new table at `path`. If that fails, the caller discards the table and still has all its
+ * inputs, so no data is corrupt. The error must therefore not look like that of a live file, which stops compaction or
+ * a store, or leads to a salvage.
  * @throws IoError, which is retryable if the table is wrong or unreadable
  */
 export function readBack(path: string, read: () => void): void {
@@ -34,14 +39,10 @@ export function readBack(path: string, read: () => void): void {
 }
 
 /**
- * Removes the files of a failed step. A failure is only logged as `event`, because the caller has an earlier error to report. A file that
- * stays in a workdir is an orphan, which the next open removes.
+ * Removes the files of a failed step. A failure is only logged as `event`, because the caller has an earlier error to
+ * report. A file that stays in a workdir is an orphan, which the next open removes.
  */
-export function discardFiles(
-  { fs, log }: Pick<JobEnv, 'fs' | 'log'>,
-  paths: readonly string[],
-  event: string,
-): void {
+export function discardFiles({ fs, log }: Pick<JobEnv, 'fs' | 'log'>, paths: readonly string[], event: string): void {
   for (const path of paths) {
     try {
       fs.remove(path);

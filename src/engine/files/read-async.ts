@@ -1,4 +1,5 @@
 /** Reads a file asynchronously, whether or not its Env supports that. */
+
 import type { FsFile } from '../../base/env.js';
 
 /** Calls `readAsync`, or `read` if the file has no such method. @throws (rejects) IoError */

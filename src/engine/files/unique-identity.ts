@@ -1,4 +1,5 @@
 /** Identities of files: 64 random bits, so that a stale or foreign file of the same name is told apart. */
+
 import type { Random } from '../../base/env.js';
 import { hex32 } from '../../base/text/hex.js';
 

@@ -2,12 +2,13 @@
  * Creates the hot-key trackers of a database, one for reads and one for writes, and reports their stats. See
  * docs/guides/tuning.md.
  */
+
 import type { Clock } from '../../base/env.js';
-import { shownKey } from '../shown-key.js';
+import { publicFamilyOf } from '../digest/family-totals.js';
 import type { FamilyName, Options } from '../options.js';
+import { shownKey } from '../shown-key.js';
 import { type HotCounter, HotRing, type HotRingMetrics } from './hot-ring.js';
 import { HotWrites } from './hot-writes.js';
-import { publicFamilyOf } from '../digest/family-totals.js';
 
 export interface HotKeyStats {
   /** The key as text if it is printable ASCII, else as 0x and hexadecimal. A truncated key ends in "...". */
@@ -65,7 +66,9 @@ export class HotKeys {
     };
   }
 
-  /** Lists the hottest keys. It omits those whose count does not exceed its error bound, because they are only noise. */
+  /**
+   * Lists the hottest keys. It omits those whose count does not exceed its error bound, because they are only noise.
+   */
   #keysOf(ring: HotRing | undefined): HotKeyStats[] {
     if (ring === undefined) return [];
     const seconds = ring.coveredMs() / 1000;

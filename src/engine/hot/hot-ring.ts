@@ -1,7 +1,8 @@
 /**
- * Tracks the most frequently accessed keys of a sliding window in bounded memory. The counters are grouped into buckets of 8, which
- * are chosen by key hash, and each bucket is a Space-Saving sketch. A key without a counter takes over the lightest counter of
- * its bucket, and inherits its weight as a possible error. An access to a key is called a touch. Each counter has:
+ * Tracks the most frequently accessed keys of a sliding window in bounded memory. The counters are grouped into buckets
+ * of 8, which are chosen by key hash, and each bucket is a Space-Saving sketch. A key without a counter takes over the
+ * lightest counter of its bucket, and inherits its weight as a possible error. An access to a key is called a touch.
+ * Each counter has:
  *
  *   weight   the touches of the key plus the inherited weight, halved every half window
  *   error    the inherited part of the weight
@@ -10,15 +11,16 @@
  * With N the total weight of a bucket, the sketch guarantees:
  *
  *   - A key whose own weight is above N / 8 has a counter.
- *   - recent <= touches of the key in the window <= recent + 4 * error. The touches from before the key got its counter weigh at
- *     most `error` together, and a touch within the window has been halved at most twice.
+ *   - recent <= touches of the key in the window <= recent + 4 * error. The touches from before the key got its counter
+ *     weigh at most `error` together, and a touch within the window has been halved at most twice.
  *
- * Only one touch in `sampling` is counted, and the results are scaled up. The sampling intervals are random, so that a periodic
- * access pattern does not bias the counts. There is no timer: the window advances when a touch is counted or the stats are read.
- * Keys of the engine's internal families are not counted.
+ * Only one touch in `sampling` is counted, and the results are scaled up. The sampling intervals are random, so that a
+ * periodic access pattern does not bias the counts. There is no timer: the window advances when a touch is counted or
+ * the stats are read. Keys of the engine's internal families are not counted.
  *
  * The class is single-threaded.
  */
+
 import { copyBytes, equalBytes } from '../../base/bytes/bytes.js';
 import type { Clock } from '../../base/env.js';
 import { FAMILY_SYSTEM, type KeyBuffer } from '../key.js';
@@ -32,7 +34,10 @@ const DECAY_SLOTS = WINDOW_SLOTS / 2;
 const DECAYS_MAX = 64;
 /** The number of bytes stored per encoded key. Longer keys with the same prefix, length and hash count as one key. */
 const KEY_BYTES_KEPT = 128;
-/** One unit of `error` stands for at most this many missed touches, because a touch in the window is halved at most twice. */
+/**
+ * One unit of `error` stands for at most this many missed touches, because a touch in the window is halved at most
+ * twice.
+ */
 const MISSED_PER_ERROR = 4;
 
 /** One of the hottest keys. */
@@ -42,7 +47,10 @@ export interface HotCounter {
   readonly isCut: boolean;
   /** Touches in the window, estimated. */
   readonly count: number;
-  /** The error bound of `count`: the touches before the key got its counter, plus two standard deviations of the sampling. */
+  /**
+   * The error bound of `count`: the touches before the key got its counter, plus two standard deviations of the
+   * sampling.
+   */
   readonly error: number;
 }
 
@@ -146,7 +154,10 @@ export class HotRing {
     return (this.#recent[node] as number) * this.#sampling >= limit;
   }
 
-  /** Returns the milliseconds until the key's count falls below `limit` without further touches, or 0 if it is already below. */
+  /**
+   * Returns the milliseconds until the key's count falls below `limit` without further touches, or 0 if it is already
+   * below.
+   */
   msUntilBelow(key: KeyBuffer, limit: number): number {
     const nowMs = this.#clock.monotonicMs();
     this.#advance(nowMs);
@@ -173,7 +184,9 @@ export class HotRing {
     return nodes.slice(0, count).map((node) => this.#counterAt(node));
   }
 
-  /** Returns the milliseconds that the window covers, which is less for a new tracker. Rates are counts divided by this. */
+  /**
+   * Returns the milliseconds that the window covers, which is less for a new tracker. Rates are counts divided by this.
+   */
   coveredMs(): number {
     const nowMs = this.#clock.monotonicMs();
     const window = (WINDOW_SLOTS - 1) * this.#slotMs + (nowMs % this.#slotMs);
@@ -188,14 +201,7 @@ export class HotRing {
   metrics(): HotRingMetrics {
     this.#advance(this.#clock.monotonicMs());
     const touches = this.#drawn - this.#left;
-    const arrays = [
-      this.#hashes,
-      this.#lengths,
-      this.#weights,
-      this.#errors,
-      this.#recent,
-      this.#keyStarts,
-    ];
+    const arrays = [this.#hashes, this.#lengths, this.#weights, this.#errors, this.#recent, this.#keyStarts];
     const bytes = arrays.reduce((sum, array) => sum + array.byteLength, 0);
     return {
       buckets: this.#bucketMask + 1,

@@ -1,8 +1,9 @@
 /**
- * Counts writes per key and, if a limit is set, rejects writes to a key that was written too often in the window. With a limit,
- * every write is counted instead of a sample. A key is rejected only if it is known to have reached the limit. A key whose share
- * of all writes is so small that it loses its counter (hot-ring.ts) may exceed it.
+ * Counts writes per key and, if a limit is set, rejects writes to a key that was written too often in the window. With
+ * a limit, every write is counted instead of a sample. A key is rejected only if it is known to have reached the limit.
+ * A key whose share of all writes is so small that it loses its counter (hot-ring.ts) may exceed it.
  */
+
 import { BusyError } from '../../base/errors.js';
 import type { BatchOperation } from '../batch.js';
 import { KIND_RANGE_DELETE } from '../entry.js';
@@ -43,7 +44,9 @@ export class HotWrites {
     });
   }
 
-  /** Like `admit` for each operation. One hot key rejects the whole batch. `key` is a scratch buffer. @throws BusyError */
+  /**
+   * Like `admit` for each operation. One hot key rejects the whole batch. `key` is a scratch buffer. @throws BusyError
+   */
   admitAll(operations: readonly BatchOperation[], key: KeyBuffer): void {
     if (this.limit === 0) return;
     for (const operation of operations) {

@@ -1,33 +1,23 @@
 /**
- * Verifies every checksum of a workdir and the consistency between its files: the manifest against the files, the order, ranges
- * and filters of tables, the WALs against the manifest, and value-log records against their pointers. It continues after
- * corruption, so that one report shows the full extent.
+ * Verifies every checksum of a workdir and the consistency between its files: the manifest against the files, the
+ * order, ranges and filters of tables, the WALs against the manifest, and value-log records against their pointers. It
+ * continues after corruption, so that one report shows the full extent.
  */
+
 import type { Env } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { runSliced, SLICE_BYTES, type SlicedWork } from '../../base/time/sliced-work.js';
-import {
-  entryKeyLength,
-  entryKeyStart,
-  entryKind,
-  entrySeq,
-  entryValueStart,
-  KIND_VALUE_POINTER,
-} from '../entry.js';
+import { LOG_HEADER_BYTES, type LogHeader } from '../../log/record-log.js';
+import { entryKeyLength, entryKeyStart, entryKind, entrySeq, entryValueStart, KIND_VALUE_POINTER } from '../entry.js';
 import { segmentPath, SET_ASIDE_SUFFIX } from '../files/file-names.js';
+import { readMode } from '../files/mode-file.js';
 import { isEncodedKey } from '../key.js';
+import { checkManifestContinues, type LoadedManifest, loadManifest } from '../manifest/manifest-reader.js';
+import type { Version } from '../manifest/version.js';
 import { isKeptTail } from '../recovery/kept-tails.js';
 import { checkLeftOverLogs, followsActiveLog } from '../recovery/left-over-logs.js';
-import {
-  checkManifestContinues,
-  type LoadedManifest,
-  loadManifest,
-} from '../manifest/manifest-reader.js';
-import type { Version } from '../manifest/version.js';
-import { readMode } from '../files/mode-file.js';
-import { LOG_HEADER_BYTES, type LogHeader } from '../../log/record-log.js';
-import type { TableReader } from '../sst/table-reader.js';
 import { recordToCut } from '../recovery/wal-recovery.js';
+import type { TableReader } from '../sst/table-reader.js';
 import { type Finding, type ReportedRange, reportedRangeOf } from './findings.js';
 import { listLostRanges } from './lost-range-findings.js';
 import { lostEntryOf } from './lost-values.js';
@@ -63,11 +53,7 @@ export interface CheckOptions {
 }
 
 /** @throws NokvError NOKV_NOT_FOUND when there is nothing of a database, ChangedError, IoError */
-export async function checkWorkdir(
-  env: Env,
-  workdir: string,
-  options: CheckOptions = {},
-): Promise<CheckReport> {
+export async function checkWorkdir(env: Env, workdir: string, options: CheckOptions = {}): Promise<CheckReport> {
   const inspection = openInspection(env, workdir, { withoutCurrent: true });
   try {
     mustHoldFiles(inspection, 'check');
@@ -103,8 +89,7 @@ class WorkdirCheck {
     findings.attempt(() => readMode(this.#inspection.fs, this.#inspection.workdir));
     for (const wal of wals) this.#checkWal(wal);
     this.#checkContinuity();
-    for (const segment of segments.values())
-      await this.#checkFile(this.#valueLog.walk(segment), segment.bytes);
+    for (const segment of segments.values()) await this.#checkFile(this.#valueLog.walk(segment), segment.bytes);
     this.#checkLogPointers();
     for (const table of tables.values()) {
       const { bytes, lower, upper } = table.meta;
@@ -168,7 +153,10 @@ class WorkdirCheck {
     this.#done(wal.length);
   }
 
-  /** Checks the manifest against the length that each WAL header recorded for it, including WALs that the manifest does not name. */
+  /**
+   * Checks the manifest against the length that each WAL header recorded for it, including WALs that the manifest does
+   * not name.
+   */
   #checkContinuity(): void {
     const { env, fs, workdir, wals, findings } = this.#inspection;
     const load = (): LoadedManifest | undefined => loadManifest(fs, workdir, env.host.bootId);
@@ -183,8 +171,8 @@ class WorkdirCheck {
   }
 
   /**
-   * Recovery truncates a WAL at the first lost value and drops the later WALs. This is corruption only if a later record says
-   * that the value had been synced.
+   * Recovery truncates a WAL at the first lost value and drops the later WALs. This is corruption only if a later
+   * record says that the value had been synced.
    */
   #checkLogPointers(): void {
     const { wals, version } = this.#inspection;
@@ -282,8 +270,7 @@ function rangeAt(table: TableReader, offset: number): ReportedRange {
   return reportedRangeOf(lower, upper);
 }
 
-const PART_OF_COPY =
-  'part of a copy of a region, under way or left over: the next start of the node removes it';
+const PART_OF_COPY = 'part of a copy of a region, under way or left over: the next start of the node removes it';
 
 const SET_ASIDE =
   'set aside by recovery, because the manifest did not name it; it may hold missing rows, so move it rather than delete it';
@@ -297,13 +284,10 @@ export function listStrays(inspection: Inspection): void {
   for (const file of unusedFiles(inspection)) {
     // A file of a live writer that the manifest does not name yet.
     const isNew = file.fileNumber >= version.nextFileNumber;
-    const what = isNew
-      ? 'newer than the manifest: a writer at work, or an orphan'
-      : 'nothing refers to it';
+    const what = isNew ? 'newer than the manifest: a writer at work, or an orphan' : 'nothing refers to it';
     if (isKeptTail(file.name)) findings.add('foreign', file.name, 0, KEPT_TAIL);
     else if (file.name.endsWith(SET_ASIDE_SUFFIX)) findings.add('foreign', file.name, 0, SET_ASIDE);
-    else if (file.kind === 'foreign')
-      findings.add('foreign', file.name, 0, 'not a file of this database');
+    else if (file.kind === 'foreign') findings.add('foreign', file.name, 0, 'not a file of this database');
     else if (file.kind === 'copy') findings.add('orphan', file.name, 0, PART_OF_COPY);
     else findings.add('orphan', file.name, 0, what);
   }
@@ -315,13 +299,14 @@ function isPreparedLog({ bytes, fileNumber }: WorkdirFile, version: Version): bo
 }
 
 /**
- * Returns the files that the database does not need, including the foreign ones. No file counts as an orphan unless the whole manifest
- * was read, because the unread part may name it.
+ * Returns the files that the database does not need, including the foreign ones. No file counts as an orphan unless the
+ * whole manifest was read, because the unread part may name it.
  */
 export function unusedFiles(inspection: Inspection): WorkdirFile[] {
   const { files, version, manifest } = inspection;
-  if (isManifestCut(inspection) || newerManifest(inspection) !== undefined)
+  if (isManifestCut(inspection) || newerManifest(inspection) !== undefined) {
     return files.filter(({ kind }) => kind === 'foreign');
+  }
   const tables = new Set(version.levels.flat().map((meta) => meta.fileNumber));
   return files.filter((file) => !isInUse(file, version, tables, manifest.fileNumber));
 }

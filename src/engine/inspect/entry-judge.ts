@@ -1,8 +1,9 @@
 /**
- * Classifies every table entry of a workdir as live, old or a tombstone, as a compaction without open snapshots would. WAL
- * entries take part because they shadow older entries. Their own bytes are not counted, but their values in the value log are. They
- * are recognized by their sequence numbers, which are above those of every table.
+ * Classifies every table entry of a workdir as live, old or a tombstone, as a compaction without open snapshots would.
+ * WAL entries take part because they shadow older entries. Their own bytes are not counted, but their values in the
+ * value log are. They are recognized by their sequence numbers, which are above those of every table.
  */
+
 import { equalBytes } from '../../base/bytes/bytes.js';
 import { CorruptionError } from '../../base/errors.js';
 import { SEQ_MAX } from '../../base/limits.js';
@@ -36,8 +37,8 @@ export interface JudgedEntries {
 }
 
 /**
- * Reads all tables, and yields the bytes of their files that it has passed. A corrupt table becomes a finding, and the rest is judged
- * without it. `kept` is the safe point of a node.
+ * Reads all tables, and yields the bytes of their files that it has passed. A corrupt table becomes a finding, and the
+ * rest is judged without it. `kept` is the safe point of a node.
  */
 export function* judgeEntries(inspection: Inspection, kept?: History): SlicedWork<JudgedEntries> {
   const unreadable = new Set<number>();
@@ -54,14 +55,8 @@ export function* judgeEntries(inspection: Inspection, kept?: History): SlicedWor
   }
 }
 
-function* judge(
-  inspection: Inspection,
-  unreadable: Set<number>,
-  kept?: History,
-): SlicedWork<JudgedEntries> {
-  const tables = [...inspection.tables.values()].filter(
-    (table) => !unreadable.has(table.meta.fileNumber),
-  );
+function* judge(inspection: Inspection, unreadable: Set<number>, kept?: History): SlicedWork<JudgedEntries> {
+  const tables = [...inspection.tables.values()].filter((table) => !unreadable.has(table.meta.fileNumber));
   const sums: JudgedEntries = {
     live: 0,
     old: 0,
@@ -86,8 +81,9 @@ function* judge(
     const judge = new EntryJudge(sums, tombstones, firstLogged, inspection.env.clock.nowMs(), kept);
     const entries = tables.reduce((sum, { meta }) => sum + meta.entries, 0);
     const bytes = sumOfBytes(tables.map(({ meta }) => meta));
-    for (merge.first(); judge.addSlice(merge);)
+    for (merge.first(); judge.addSlice(merge);) {
       yield Math.round(bytes * Math.min(1, judge.entries / Math.max(1, entries)));
+    }
     keepUnjudgedValues(inspection, tables, sums);
     return sums;
   } finally {
@@ -155,8 +151,7 @@ class EntryJudge {
   #add(entry: EntryCursor): void {
     const { keyBytes, keyStart, keyLength, version, seq, kind, expiresAt } = entry;
     const key = this.#key;
-    const isShadowed =
-      key.length === keyLength && equalBytes(key, 0, keyBytes, keyStart, keyLength);
+    const isShadowed = key.length === keyLength && equalBytes(key, 0, keyBytes, keyStart, keyLength);
     if (!isShadowed) this.#key = keyBytes.slice(keyStart, keyStart + keyLength);
     const isReachable = !isShadowed || !this.#isSettled;
     this.#isSettled = !isReachable || version === seq || version <= (this.#kept?.version ?? 0);
@@ -170,33 +165,19 @@ class EntryJudge {
     else return this.#addLive(entry, bytes);
     if (!isReachable || !this.#isHistory(entry)) return;
     this.#sums.history += bytes;
-    if (kind === KIND_VALUE_POINTER)
-      this.#sums.historyValues += pointerLength(entry.valueBytes, entry.valueStart);
+    if (kind === KIND_VALUE_POINTER) this.#sums.historyValues += pointerLength(entry.valueBytes, entry.valueStart);
   }
 
-  /** True if a read at or after the safe point may need this entry, which no newer entry at or below the safe point hides. */
-  #isHistory({
-    keyBytes,
-    keyStart,
-    keyLength,
-    version,
-    seq,
-    kind,
-    expiresAt,
-  }: EntryCursor): boolean {
+  /**
+   * True if a read at or after the safe point may need this entry, which no newer entry at or below the safe point
+   * hides.
+   */
+  #isHistory({ keyBytes, keyStart, keyLength, version, seq, kind, expiresAt }: EntryCursor): boolean {
     const kept = this.#kept;
     if (kept === undefined || version === seq) return false;
     if (version > kept.version) return true;
     if (kind === KIND_DELETE || (expiresAt !== NO_EXPIRY && expiresAt <= kept.wallMs)) return false;
-    return !this.#tombstones.covers(
-      keyBytes,
-      keyStart,
-      keyLength,
-      version,
-      seq,
-      SEQ_MAX,
-      kept.version,
-    );
+    return !this.#tombstones.covers(keyBytes, keyStart, keyLength, version, seq, SEQ_MAX, kept.version);
   }
 
   #addLive(entry: EntryCursor, bytes: number): void {

@@ -1,6 +1,6 @@
 /**
- * The problems that an inspection found, as plain data. Inspectors record corruption as a finding and continue with what is
- * readable.
+ * The problems that an inspection found, as plain data. Inspectors record corruption as a finding and continue with
+ * what is readable.
  *
  *   damage   corrupt bytes; commands exit with the status for corruption
  *   format   a file in a newer format than this build reads, which may well be intact
@@ -10,6 +10,7 @@
  *   foreign  a file that does not belong to the database; it is never touched
  *   key      the two key files of an encrypted workdir differ; one of them suffices
  */
+
 import type { Fs } from '../../base/env.js';
 import { CorruptionError, FormatError, IoError } from '../../base/errors.js';
 import { FAMILY_SYSTEM, familyName, isEncodedKey, isFamilyEnd, userKeyOf } from '../key.js';
@@ -63,13 +64,7 @@ export class FindingList {
   }
 
   /** Adds a finding; `path` is that of the file, or its name in the workdir. */
-  add(
-    kind: FindingKind,
-    path: string,
-    offset: number,
-    what: string,
-    keyRange?: ReportedRange,
-  ): void {
+  add(kind: FindingKind, path: string, offset: number, what: string, keyRange?: ReportedRange): void {
     const file = this.nameOf(path);
     const place = `${file} ${offset} ${kind === 'tail' ? kind : ''}`;
     if (this.#seen.has(place)) return;
@@ -126,8 +121,9 @@ export function reportedRangeOf(lower: Uint8Array, upper: Uint8Array): ReportedR
   const open = isOpen ? { is_open_ended: isOpen } : {};
   const keys = { lower: userKeyOfBound(lower), upper: userKeyOfBound(upper), ...open };
   const [lowerFamily, upperFamily] = [lower[0] ?? 0, (upper[0] ?? 0) - (isOpen ? 1 : 0)];
-  if (lowerFamily === upperFamily && lowerFamily === FAMILY_SYSTEM)
+  if (lowerFamily === upperFamily && lowerFamily === FAMILY_SYSTEM) {
     Object.defineProperty(keys, 'isSystem', { value: true });
+  }
   if (lowerFamily === upperFamily) return keys;
   return {
     ...keys,

@@ -1,8 +1,9 @@
 /**
- * Finds everything that a workdir stores for one key: entries in WALs and tables, the range deletes that cover the key, and the
- * location of each value. The result is ordered by version and then sequence number, newest first, and an entry is hidden by
- * those before it.
+ * Finds everything that a workdir stores for one key: entries in WALs and tables, the range deletes that cover the key,
+ * and the location of each value. The result is ordered by version and then sequence number, newest first, and an entry
+ * is hidden by those before it.
  */
+
 import { compareArrays, compareBytes, equalBytes } from '../../base/bytes/bytes.js';
 import { RECORD_HEADER_BYTES, scanRecords } from '../../log/record-log.js';
 import {
@@ -24,8 +25,8 @@ import { pointerFileNumber, pointerLength, pointerStart } from '../vlog/value-po
 import { type ReportedRange, reportedRangeOf } from './findings.js';
 import { recoveredEnds } from './lost-values.js';
 import type { Inspection } from './open-inspection.js';
-import { type Gap, mayBeNewer, mayHold } from './salvage.js';
 import { openSalvageSources, type SalvageSources } from './salvage-sources.js';
+import { type Gap, mayBeNewer, mayHold } from './salvage.js';
 import { soundEntries } from './sound-entries.js';
 import { entryOfWal, type WalInspection } from './wal-inspection.js';
 
@@ -53,8 +54,8 @@ export interface StoredVersion {
   /** The deleted range, for a range delete. */
   readonly key_range: ReportedRange | null;
   /**
-   * The file's name in the workdir, and the offset of the WAL record or table block. The offset is null for a table's range
-   * deletes.
+   * The file's name in the workdir, and the offset of the WAL record or table block. The offset is null for a table's
+   * range deletes.
    */
   readonly file: string;
   readonly offset: number | null;
@@ -132,7 +133,10 @@ export class KeyFinder {
     this.#sources.close();
   }
 
-  /** undefined: nothing is stored of the key in this family. What cannot be read is among the findings of the inspection. */
+  /**
+   * undefined: nothing is stored of the key in this family. What cannot be read is among the findings of the
+   * inspection.
+   */
   find(family: number, key: Uint8Array, versionsMax: number): KeyHistory | undefined {
     const ekey = encodeKey(family, key);
     const gaps: Gap[] = [];
@@ -152,8 +156,8 @@ export class KeyFinder {
   }
 
   /**
-   * Returns all versions of a key, newest first, including hidden ones. `value` is absent for a delete and for an unreadable
-   * value.
+   * Returns all versions of a key, newest first, including hidden ones. `value` is absent for a delete and for an
+   * unreadable value.
    */
   values(family: number, key: Uint8Array): { readonly version: number; value?: Uint8Array }[] {
     return this.#collect(encodeKey(family, key), []).map(({ kind, version, value }) => {
@@ -226,9 +230,7 @@ export class KeyFinder {
 
   #isLogDamaged(): boolean {
     const { all } = this.#inspection.findings;
-    return all.some(
-      ({ kind, file }) => kind !== 'tail' && kind !== 'orphan' && /\.wal$/.test(file),
-    );
+    return all.some(({ kind, file }) => kind !== 'tail' && kind !== 'orphan' && /\.wal$/.test(file));
   }
 
   /** Returns true if the gap may have held an entry that would change what a reader gets. */
@@ -356,9 +358,7 @@ function recordOffsets(found: readonly Found[]): Map<Found, number> {
   const offsets = new Map<Found, number>();
   for (const wal of new Set(found.map((one) => one.wal))) {
     if (wal?.header === undefined) continue;
-    const entries = found
-      .filter((one) => one.wal === wal)
-      .sort((a, b) => (a.at ?? 0) - (b.at ?? 0));
+    const entries = found.filter((one) => one.wal === wal).sort((a, b) => (a.at ?? 0) - (b.at ?? 0));
     const scanner = scanRecords(wal.bytes, wal.length, wal.header);
     let next = 0;
     while (next < entries.length && scanner.next()) {
@@ -374,8 +374,8 @@ function recordOffsets(found: readonly Found[]): Map<Found, number> {
 }
 
 /**
- * Returns the origins by file number, as far as the manifest records them; a manifest rewrite discards this history. A table that only
- * changes its level keeps its origin.
+ * Returns the origins by file number, as far as the manifest records them; a manifest rewrite discards this history. A
+ * table that only changes its level keeps its origin.
  */
 function tableOrigins(edits: readonly VersionEdit[]): Map<number, TableOrigin> {
   const origins = new Map<number, TableOrigin>();

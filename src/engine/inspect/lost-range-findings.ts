@@ -1,12 +1,11 @@
-/** Reports the lost ranges of a cluster store. Its files are sound after a salvage, so no checksum shows that rows are missing. */
+/**
+ * Reports the lost ranges of a cluster store. Its files are sound after a salvage, so no checksum shows that rows are
+ * missing.
+ */
+
 import { hullOf } from '../encoded-ranges.js';
 import { MEMBER_MODES, readMode } from '../files/mode-file.js';
-import {
-  decodeLostRanges,
-  lossOf,
-  LOST_RANGES_KEY,
-  type LostRange,
-} from '../region/lost-ranges-row.js';
+import { decodeLostRanges, lossOf, LOST_RANGES_KEY, type LostRange } from '../region/lost-ranges-row.js';
 import { reportedRangeOf } from './findings.js';
 import type { Inspection } from './open-inspection.js';
 import { readSystemRow } from './salvage.js';

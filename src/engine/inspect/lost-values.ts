@@ -1,14 +1,18 @@
 /**
- * Finds WAL entries whose separated values were lost in a crash. Recovery truncates the WAL before the first one and drops later
- * WALs.
+ * Finds WAL entries whose separated values were lost in a crash. Recovery truncates the WAL before the first one and
+ * drops later WALs.
  */
+
 import { crashOf } from '../../log/record-log-tail.js';
 import { ValueProbe } from '../recovery/value-probe.js';
 import { firstLostValue, recordToCut } from '../recovery/wal-recovery.js';
 import type { Inspection } from './open-inspection.js';
 import type { WalInspection } from './wal-inspection.js';
 
-/** Returns the offset of the first entry whose value was lost, or undefined. It reads the values that may not have been synced. */
+/**
+ * Returns the offset of the first entry whose value was lost, or undefined. It reads the values that may not have been
+ * synced.
+ */
 export function lostEntryOf(inspection: Inspection, wal: WalInspection): number | undefined {
   const { env, fs, workdir, version } = inspection;
   if (wal.isSealed || wal.header === undefined) return undefined;
@@ -21,8 +25,9 @@ export function lostEntryOf(inspection: Inspection, wal: WalInspection): number 
 }
 
 /**
- * Returns where the next open will truncate each WAL, by file number. Without a reboot, values are assumed to be present. They
- * can still be missing if the disk was rolled back, which only checkWorkdir detects, because it reads them all.
+ * Returns where the next open will truncate each WAL, by file number. Without a reboot, values are assumed to be
+ * present. They can still be missing if the disk was rolled back, which only checkWorkdir detects, because it reads
+ * them all.
  */
 export function recoveredEnds(inspection: Inspection): Map<number, number> {
   const { env, findings, wals, version } = inspection;

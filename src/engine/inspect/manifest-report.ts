@@ -2,9 +2,10 @@
  * What the manifest says, as plain data: the state it adds up to, its edits one by one, and whether it is
  * sound and the files it names are there.
  */
+
+import type { VersionEdit } from '../manifest/version-edit.js';
 import type { TableMeta } from '../table-meta.js';
 import { valueLogBytes } from '../table-meta.js';
-import type { VersionEdit } from '../manifest/version-edit.js';
 import { listStrays } from './check-workdir.js';
 import { type Finding, type ReportedRange, reportedRangeOf } from './findings.js';
 import type { Inspection } from './open-inspection.js';
@@ -101,10 +102,7 @@ export function manifestReport(inspection: Inspection): ManifestReport {
   };
 }
 
-function levelReport(
-  tables: readonly TableMeta[],
-  level: number,
-): ManifestReport['levels'][number] {
+function levelReport(tables: readonly TableMeta[], level: number): ManifestReport['levels'][number] {
   return {
     level,
     file_count: tables.length,

@@ -1,8 +1,9 @@
 /**
- * Finds every file of a corrupt workdir that may hold rows. If the manifest is intact, these are the files that it names. If it
- * is corrupt or missing, every table, WAL segment and value-log segment in the directory is used. Sequence numbers then identify
- * the newest entry of a key, whichever file holds it.
+ * Finds every file of a corrupt workdir that may hold rows. If the manifest is intact, these are the files that it
+ * names. If it is corrupt or missing, every table, WAL segment and value-log segment in the directory is used. Sequence
+ * numbers then identify the newest entry of a key, whichever file holds it.
  */
+
 import { CorruptionError } from '../../base/errors.js';
 import { LOG_HEADER_BYTES } from '../../log/record-log.js';
 import { BlockCache } from '../cache/block-cache.js';
@@ -56,23 +57,19 @@ export function openSalvageSources(inspection: Inspection): SalvageSources {
 /** Returns true if the manifest is missing or has lost edits. */
 export function isManifestCut({ manifest, files }: Inspection): boolean {
   const { path, findings, version } = manifest;
-  const has = (wanted: string): boolean =>
-    findings.some(({ kind, file }) => kind === wanted && file === path);
+  const has = (wanted: string): boolean => findings.some(({ kind, file }) => kind === wanted && file === path);
   if (path === undefined || has('damage')) return true;
   // A segment takes records only after its edit is synced, so a newer one shows that the torn end was once complete.
   return (
     has('tail') &&
     files.some(
-      ({ kind, fileNumber, bytes }) =>
-        kind === 'wal' && bytes > LOG_HEADER_BYTES && isNewerLog(version, fileNumber),
+      ({ kind, fileNumber, bytes }) => kind === 'wal' && bytes > LOG_HEADER_BYTES && isNewerLog(version, fileNumber),
     )
   );
 }
 
 /** Returns the finding that the manifest has a newer format, if it has. Nothing is then known about the other files. */
-export function newerManifest({
-  manifest,
-}: Inspection): { readonly what: string; readonly file: string } | undefined {
+export function newerManifest({ manifest }: Inspection): { readonly what: string; readonly file: string } | undefined {
   return manifest.findings.find(({ kind }) => kind === 'format');
 }
 
@@ -108,9 +105,7 @@ function walsBeside({ env, fs, files, version, findings }: Inspection): WalInspe
 function openSegment({ fs, files, segments }: Inspection, fileNumber: number): ValueLogFile {
   const known = segments.get(fileNumber);
   if (known?.file !== undefined) return known.file;
-  const path = files.find(
-    (file) => file.kind === 'valueLog' && file.fileNumber === fileNumber,
-  )?.path;
+  const path = files.find((file) => file.kind === 'valueLog' && file.fileNumber === fileNumber)?.path;
   if (path === undefined) {
     throw new CorruptionError(FILE_MISSING, { file: `value-log segment ${fileNumber}`, offset: 0 });
   }

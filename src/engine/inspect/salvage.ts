@@ -1,12 +1,14 @@
 /**
  * Reads the rows of a corrupt database, skipping everything unreadable.
  *
- * A lost entry may have been an overwrite or a delete of one that survives. A *gap* is the key range between two readable entries
- * of a table. Older entries for keys in a gap are doubtful, unless that table's filter shows that it never held the key. A
- * doubtful row is omitted, or kept if the caller prefers a stale value to none. It is counted in both cases.
+ * A lost entry may have been an overwrite or a delete of one that survives. A *gap* is the key range between two
+ * readable entries of a table. Older entries for keys in a gap are doubtful, unless that table's filter shows that it
+ * never held the key. A doubtful row is omitted, or kept if the caller prefers a stale value to none. It is counted in
+ * both cases.
  *
  * A corrupt WAL loses its last writes, whose keys are unknown. No rows are omitted for that.
  */
+
 import { compareArrays, equalBytes } from '../../base/bytes/bytes.js';
 import { CorruptionError } from '../../base/errors.js';
 import { SEQ_MAX } from '../../base/limits.js';
@@ -17,12 +19,12 @@ import { encodeKey, FAMILY_SYSTEM, hashEncodedKey, keySuccessor, userKeyOf } fro
 import { RangeTombstones } from '../range-tombstones.js';
 import type { TableReader } from '../sst/table-reader.js';
 import type { TableMeta } from '../table-meta.js';
-import { memtableOf, tombstonesOfLog } from './wal-entries.js';
 import { type Finding, reportedRangeOf } from './findings.js';
 import type { Inspection } from './open-inspection.js';
 import { isManifestCut, openSalvageSources, type SalvageSources } from './salvage-sources.js';
 import { SoundCursor } from './sound-cursor.js';
 import { type EntryRange, soundEntries } from './sound-entries.js';
+import { memtableOf, tombstonesOfLog } from './wal-entries.js';
 
 /** A row, owned by the receiver. */
 export interface SalvagedRow {
@@ -44,7 +46,9 @@ export interface Gap {
   readonly table: TableReader | undefined;
 }
 
-/** Receives an inclusive range of encoded keys in which rows may be missing or stale, before any later key is returned. */
+/**
+ * Receives an inclusive range of encoded keys in which rows may be missing or stale, before any later key is returned.
+ */
 export type LossListener = (lower: Uint8Array, upper: Uint8Array) => void;
 
 /** The maximum number of lost values that are reported individually. The rest are only counted. */
@@ -94,8 +98,7 @@ export class Salvage {
       for (merge.first(); merge.valid; merge.next()) {
         const { keyBytes, keyStart, keyLength } = merge;
         // Older entries of the same key.
-        if (last.length === keyLength && equalBytes(last, 0, keyBytes, keyStart, keyLength))
-          continue;
+        if (last.length === keyLength && equalBytes(last, 0, keyBytes, keyStart, keyLength)) continue;
         last = keyBytes.slice(keyStart, keyStart + keyLength);
         if (compareArrays(last, range.lower) < 0) continue;
         if (compareArrays(last, range.upper) >= 0) return;
@@ -142,16 +145,11 @@ export class Salvage {
   }
 
   /** The row that the newest entry of a key stands for; undefined when there is none. */
-  #rowAt(
-    entry: EntryCursor,
-    key: Uint8Array,
-    sound: readonly SoundCursor[],
-  ): SalvagedRow | undefined {
+  #rowAt(entry: EntryCursor, key: Uint8Array, sound: readonly SoundCursor[]): SalvagedRow | undefined {
     const { version, seq, expiresAt } = entry;
     if (entry.kind === KIND_DELETE) return undefined;
     if (expiresAt !== NO_EXPIRY && expiresAt <= this.#nowMs) return undefined;
-    if (this.#tombstones.covers(key, 0, key.length, version, seq, SEQ_MAX, SEQ_MAX))
-      return undefined;
+    if (this.#tombstones.covers(key, 0, key.length, version, seq, SEQ_MAX, SEQ_MAX)) return undefined;
     if (this.#gaps.length > 0 && this.#isInDoubt(entry, key, sound)) {
       this.doubtfulRows++;
       if (!this.#isKeepingDoubtful) return undefined;
@@ -173,8 +171,7 @@ export class Salvage {
     // A memtable is above all tables.
     const level = at?.level ?? -1;
     return this.#gaps.some(
-      (gap) =>
-        compareArrays(gap.lower, key) <= 0 && mayBeNewer(gap, entry, level) && mayHold(gap, key),
+      (gap) => compareArrays(gap.lower, key) <= 0 && mayBeNewer(gap, entry, level) && mayHold(gap, key),
     );
   }
 
@@ -195,7 +192,10 @@ export class Salvage {
   }
 }
 
-/** Returns the value of one row of the system family, even a doubtful one, or undefined if the row is absent or unreadable. */
+/**
+ * Returns the value of one row of the system family, even a doubtful one, or undefined if the row is absent or
+ * unreadable.
+ */
 export function readSystemRow(inspection: Inspection, key: Uint8Array): Uint8Array | undefined {
   const salvage = new Salvage(inspection, true);
   try {
@@ -214,8 +214,7 @@ export function mayBeNewer(
 ): boolean {
   const { version, seq } = entry;
   const isManaged = version !== seq || meta.maxVersion > meta.maxSeq;
-  if (isManaged)
-    return version < meta.maxVersion || (version === meta.maxVersion && seq < meta.maxSeq);
+  if (isManaged) return version < meta.maxVersion || (version === meta.maxVersion && seq < meta.maxSeq);
   // For a given key, an entry at a higher level of the tree is newer.
   return seq < meta.maxSeq && level >= gapLevel;
 }

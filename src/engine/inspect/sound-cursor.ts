@@ -1,7 +1,8 @@
 /**
- * Adapts the readable entries of a table (sound-entries.ts) as a merge source. It supports one forward pass and skips corrupt
- * blocks.
+ * Adapts the readable entries of a table (sound-entries.ts) as a merge source. It supports one forward pass and skips
+ * corrupt blocks.
  */
+
 import { unreachable } from '../../base/assert.js';
 import { EMPTY_BYTES } from '../../base/bytes/bytes.js';
 import { NO_EXPIRY } from '../entry.js';

@@ -1,6 +1,7 @@
 /**
  * The entries of a table that can be read: a corrupt block becomes a finding, and reading goes on behind it.
  */
+
 import { compareArrays, compareBytes } from '../../base/bytes/bytes.js';
 import { CorruptionError } from '../../base/errors.js';
 import { keySuccessor } from '../key.js';

@@ -8,6 +8,7 @@
  *
  * Cost: reads all keys and inline values of all tables once.
  */
+
 import { runSliced, runWhole } from '../../base/time/sliced-work.js';
 import type { History } from '../read/snapshot.js';
 import { sumOfBytes } from '../table-meta.js';
@@ -39,14 +40,22 @@ export interface SpaceReport {
     readonly returns_bytes: number;
     readonly note: string;
   }[];
-  /** Only for a node: the part of `old_versions`, `tombstones` and `value_log_garbage` that the history window keeps. */
+  /**
+   * Only for a node: the part of `old_versions`, `tombstones` and `value_log_garbage` that the history window keeps.
+   */
   readonly history_bytes?: number;
-  /** Only if it is above 0: the part of `value_log_garbage` that no action returns, because the change history refers to its segments. */
+  /**
+   * Only if it is above 0: the part of `value_log_garbage` that no action returns, because the change history refers to
+   * its segments.
+   */
   readonly watched_garbage_bytes?: number;
   readonly findings: readonly Finding[];
 }
 
-/** `inspection` has everything open. `ratio`: share of garbage from which a segment is collected. `kept`: the safe point of a node. */
+/**
+ * `inspection` has everything open. `ratio`: share of garbage from which a segment is collected. `kept`: the safe point
+ * of a node.
+ */
 export function spaceReport(inspection: Inspection, ratio: number, kept?: History): SpaceReport {
   return reportOf(inspection, runWhole(judgeEntries(inspection, kept)), ratio, kept);
 }
@@ -98,26 +107,20 @@ function reportOf(
 }
 
 /** The categories that occur only on a cluster node or in a database with watchers. */
-const OF_SOME: ReadonlySet<SpaceCategory> = new Set([
-  'raft_log',
-  'region_copies',
-  'change_history',
-]);
+const OF_SOME: ReadonlySet<SpaceCategory> = new Set(['raft_log', 'region_copies', 'change_history']);
 
 /** The note of each category, in the order of the report. */
 const CATEGORIES = {
   live_data: 'keys and inline values of tables',
   live_values: 'value-log records that something points to',
-  old_versions:
-    'overwritten, deleted or expired: compaction drops them unless a snapshot needs them',
+  old_versions: 'overwritten, deleted or expired: compaction drops them unless a snapshot needs them',
   tombstones: 'deletes: compaction drops them at the last level',
   value_log_garbage: 'records that nothing live points to',
   value_log_overhead: 'headers of segments',
   table_overhead: 'indexes, filters, footers',
   wal: 'logs of what is not in tables yet',
   raft_log: 'raft log of a node, kept for others that are behind',
-  region_copies:
-    'copies of regions, under way or left over: the next start of the node removes them',
+  region_copies: 'copies of regions, under way or left over: the next start of the node removes them',
   change_history: 'logs kept for watchers: changeHistoryMs, changeHistoryBytes',
   manifest: 'manifest and CURRENT',
   orphans: 'files that nothing refers to: the next open removes them',
@@ -128,8 +131,9 @@ const CATEGORIES = {
 
 function noteOf(category: SpaceCategory, inspection: Inspection): string {
   if (category !== 'unreadable') return CATEGORIES[category];
-  if (inspection.findings.all.some(({ kind }) => kind === 'format'))
+  if (inspection.findings.all.some(({ kind }) => kind === 'format')) {
     return 'files that this version of nokv cannot read';
+  }
   return isManifestCut(inspection)
     ? 'files that cannot be examined without the damaged manifest'
     : CATEGORIES[category];
@@ -183,12 +187,7 @@ function countFile(
   }
 }
 
-function countTable(
-  { tables }: Inspection,
-  judged: JudgedEntries,
-  file: WorkdirFile,
-  sums: Sums,
-): void {
+function countTable({ tables }: Inspection, judged: JudgedEntries, file: WorkdirFile, sums: Sums): void {
   const table = tables.get(file.fileNumber);
   if (table === undefined || judged.unreadable.has(file.fileNumber)) {
     sums.add('unreadable', file.storedBytes);
@@ -201,12 +200,7 @@ function countTable(
   sums.add('table_overhead', file.storedBytes - data - tombstoneBytes);
 }
 
-function countSegment(
-  inspection: Inspection,
-  judged: JudgedEntries,
-  file: WorkdirFile,
-  sums: Sums,
-): void {
+function countSegment(inspection: Inspection, judged: JudgedEntries, file: WorkdirFile, sums: Sums): void {
   if (inspection.segments.get(file.fileNumber)?.file === undefined) {
     sums.add('unreadable', file.storedBytes);
     return;
@@ -220,13 +214,9 @@ function countSegment(
 }
 
 /** Divides the data block bytes in proportion to the entry bytes. The rounding remainder counts as live. */
-function divideData(
-  { live, old, tombstones, history, historyValues }: JudgedEntries,
-  sums: Sums,
-): void {
+function divideData({ live, old, tombstones, history, historyValues }: JudgedEntries, sums: Sums): void {
   const whole = live + old + tombstones;
-  const share = (part: number): number =>
-    whole === 0 ? 0 : Math.floor((sums.data * part) / whole);
+  const share = (part: number): number => (whole === 0 ? 0 : Math.floor((sums.data * part) / whole));
   sums.add('old_versions', share(old));
   sums.add('tombstones', share(tombstones));
   sums.add('live_data', sums.data - share(old) - share(tombstones));
@@ -260,10 +250,7 @@ function actionsOf(
     },
     {
       action: 'compact',
-      returns_bytes: Math.max(
-        0,
-        sums.of('old_versions') + sums.of('tombstones') + afterCompaction - sums.history,
-      ),
+      returns_bytes: Math.max(0, sums.of('old_versions') + sums.of('tombstones') + afterCompaction - sums.history),
       note: 'old versions and tombstones, and the value-log segments that they keep',
     },
   ];

@@ -1,11 +1,6 @@
 /** One entry of a table or log as plain data: what the dumps print. */
-import {
-  KIND_DELETE,
-  KIND_PUT,
-  KIND_RANGE_DELETE,
-  KIND_VALUE_POINTER,
-  NO_EXPIRY,
-} from '../entry.js';
+
+import { KIND_DELETE, KIND_PUT, KIND_RANGE_DELETE, KIND_VALUE_POINTER, NO_EXPIRY } from '../entry.js';
 import { familyName, isEncodedKey, isFamilyEnd, userKeyOf } from '../key.js';
 import { pointerFileNumber, pointerLength, pointerStart } from '../vlog/value-pointer.js';
 

@@ -1,4 +1,5 @@
 /** Tables as plain data: their properties for `sst inspect`, and their entries for `sst dump`. */
+
 import { checksumName } from '../../base/bytes/checksum.js';
 import type { Env, Fs } from '../../base/env.js';
 import type { CorruptionError } from '../../base/errors.js';
@@ -84,7 +85,10 @@ export function* inspectTableFile(env: Env, path: string): SlicedWork<TablesRepo
   }
 }
 
-/** Reads every block of one table that the manifest of `workdir` names. A missing or corrupt file becomes a finding. @throws IoError */
+/**
+ * Reads every block of one table that the manifest of `workdir` names. A missing or corrupt file becomes a
+ * finding. @throws IoError
+ */
 export function* inspectNamedTable(
   fs: Fs,
   workdir: string,
@@ -190,12 +194,7 @@ export interface TableDump {
 }
 
 /** The caller closes it. @throws as inspectTableFile */
-export function dumpTableFile(
-  env: Env,
-  path: string,
-  range: EntryRange,
-  isKeyOnly: boolean,
-): TableDump {
+export function dumpTableFile(env: Env, path: string, range: EntryRange, isKeyOnly: boolean): TableDump {
   const { table, findings } = openTableFile(env, path);
   return {
     entries: entriesOf(table, range, isKeyOnly, findings),

@@ -1,10 +1,11 @@
 /**
- * Verifies every record of the value-log segments, and every pointer in the tables and WALs. Each segment is scanned once,
- * recording the position and key of each valid record, and pointers are compared with that list. After a corrupt record the scan
- * may have lost the record boundaries, so pointers into that area are followed individually.
+ * Verifies every record of the value-log segments, and every pointer in the tables and WALs. Each segment is scanned
+ * once, recording the position and key of each valid record, and pointers are compared with that list. After a corrupt
+ * record the scan may have lost the record boundaries, so pointers into that area are followed individually.
  *
  * It needs 16 bytes of memory per record.
  */
+
 import { viewOf } from '../../base/bytes/codec.js';
 import { CorruptionError } from '../../base/errors.js';
 import { SLICE_BYTES, type SlicedWork } from '../../base/time/sliced-work.js';
@@ -141,7 +142,8 @@ export class ValueLogCheck {
   }
 
   /**
-   * Reports the invalid records that no pointer led to. If nothing after such a record is in use, it may be a torn write:
+   * Reports the invalid records that no pointer led to. If nothing after such a record is in use, it may be a torn
+   * write:
    * recovery truncated the WAL before it and sealed the segment as it was. Otherwise it is corruption in a dead record.
    */
   finish(): void {
@@ -253,9 +255,7 @@ export class ValueLogCheck {
 /** Returns the length of a record according to its header. */
 function recordLengthOf(header: Uint8Array): number {
   const view = viewOf(header);
-  return (
-    VALUE_RECORD_HEADER_BYTES + (view.getUint32(8, true) & 0xff_ffff) + view.getUint32(4, true)
-  );
+  return VALUE_RECORD_HEADER_BYTES + (view.getUint32(8, true) & 0xff_ffff) + view.getUint32(4, true);
 }
 
 /** Verifies a record, and that its value can be decompressed. @throws CorruptionError */
@@ -265,12 +265,7 @@ function checkValue(file: ValueLogFile, record: Uint8Array, start: number, lengt
   decompressRecord(file, record, 0, start, Buffer.allocUnsafe(recordValueLength(record, 0)));
 }
 
-function faultOf(
-  file: ValueLogFile,
-  record: Uint8Array,
-  start: number,
-  length: number,
-): string | undefined {
+function faultOf(file: ValueLogFile, record: Uint8Array, start: number, length: number): string | undefined {
   if (record.length < length) return 'value record is incomplete';
   try {
     checkValue(file, record, start, length);

@@ -2,6 +2,7 @@
  * The value log, bucket by bucket and segment by segment: what is live, what is garbage, and what a
  * collection would do about it and why.
  */
+
 import { IoError } from '../../base/errors.js';
 import { groupBy } from '../../base/group-by.js';
 import { CHANGES_DIRECTORY } from '../files/file-names.js';

@@ -1,4 +1,5 @@
 /** Converts the entries of an inspected WAL segment into the forms that a merge with tables needs. */
+
 import { compareBytes } from '../../base/bytes/bytes.js';
 import {
   entryKeyLength,

@@ -1,15 +1,16 @@
 /** Log segments as plain data: a line per segment for `wal check`, a record at a time for `wal dump`. */
+
 import type { Env, Fs } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
-import { parseFileName } from '../files/file-names.js';
 import { scanRecords } from '../../log/record-log.js';
+import { unlockFile } from '../encryption/single-files.js';
+import { parseFileName } from '../files/file-names.js';
 import { walTypeName } from '../wal/format.js';
 import { type Finding, FindingList } from './findings.js';
 import type { Inspection } from './open-inspection.js';
 import { ReadOnlyFs } from './read-only-fs.js';
 import { type DumpedEntry, dumpEntry } from './stored-entry.js';
 import { entryOfWal, inspectWal, readRecords, type WalInspection } from './wal-inspection.js';
-import { unlockFile } from '../encryption/single-files.js';
 
 export interface ReportedWal {
   readonly file_number: number;
@@ -66,20 +67,19 @@ function openWalFile(env: Env, given: string): { wal: WalInspection; findings: F
   const { directory, name } = splitPath(path);
   const parsed = parseFileName(name);
   if (parsed?.kind !== 'wal') {
-    throw new NokvError(
-      'NOKV_INVALID',
-      `Cannot read ${given}: it is not named like a log segment`,
-      {
-        hint: 'A segment is called NNNNN.wal',
-      },
-    );
+    throw new NokvError('NOKV_INVALID', `Cannot read ${given}: it is not named like a log segment`, {
+      hint: 'A segment is called NNNNN.wal',
+    });
   }
   const findings = new FindingList(fs, directory);
   const facts = { bootId: env.host.bootId };
   return { wal: inspectWal(fs, path, parsed.fileNumber, facts, findings), findings };
 }
 
-/** Returns the file system and the path for a file that a command names. @throws the errors of `mustBeFile` and `unlockFile` */
+/**
+ * Returns the file system and the path for a file that a command names. @throws the errors of `mustBeFile` and
+ * `unlockFile`
+ */
 export function readOneFile(env: Env, given: string): { fs: ReadOnlyFs; path: string } {
   mustBeFile(env.fs, given);
   const unlocked = unlockFile(env, given);

@@ -2,21 +2,17 @@
  * The stats object of a directory: the same shape as that of a running database (stats.ts), computed from
  * files alone. What only a process knows is null.
  */
+
 import { BlockCache } from '../cache/block-cache.js';
 import { TableCache } from '../cache/table-cache.js';
 import { Claims } from '../compaction/claims.js';
 import { treeShape } from '../compaction/score.js';
 import { entryKind, KIND_RANGE_DELETE } from '../entry.js';
-import { freeBytes } from '../write/free-bytes.js';
 import { HotRing } from '../hot/hot-ring.js';
 import { resolveOptions } from '../options.js';
 import { levelStats, lsmStats, replayEstimateMs, type WorkdirStats } from '../stats.js';
-import {
-  WAL_BATCH,
-  WAL_RAFT_ENTRIES,
-  WAL_RAFT_HARD_STATE,
-  WAL_RAFT_SNAPSHOT,
-} from '../wal/format.js';
+import { WAL_BATCH, WAL_RAFT_ENTRIES, WAL_RAFT_HARD_STATE, WAL_RAFT_SNAPSHOT } from '../wal/format.js';
+import { freeBytes } from '../write/free-bytes.js';
 import type { Inspection } from './open-inspection.js';
 import { segmentReports } from './value-log-report.js';
 
@@ -110,8 +106,7 @@ function valueLogStatsOf(inspection: Inspection, ratio: number): WorkdirStats['v
 }
 
 function walStatsOf({ wals }: Inspection): WorkdirStats['wal'] {
-  const records = (type: number): number =>
-    wals.reduce((sum, wal) => sum + (wal.counts.records[type] ?? 0), 0);
+  const records = (type: number): number => wals.reduce((sum, wal) => sum + (wal.counts.records[type] ?? 0), 0);
   const bytes = wals.reduce((sum, wal) => sum + wal.length, 0);
   const active = wals.at(-1);
   return {

@@ -1,10 +1,11 @@
 /**
- * The memory in which a cursor keeps its current key. It has a DataView, so that keys are copied and compared four bytes at a time,
- * which is several times faster than a loop over bytes.
+ * The memory in which a cursor keeps its current key. It has a DataView, so that keys are copied and compared four
+ * bytes at a time, which is several times faster than a loop over bytes.
  *
- * Creating a DataView costs as much as reading two rows, so the keys of many cursors share one slab and its view. No part of a slab
- * is ever used twice. The garbage collector frees a slab after its last cursor.
+ * Creating a DataView costs as much as reading two rows, so the keys of many cursors share one slab and its view. No
+ * part of a slab is ever used twice. The garbage collector frees a slab after its last cursor.
  */
+
 import { KIB } from '../../base/limits.js';
 
 /** The capacity that a cursor starts with. */
@@ -40,8 +41,8 @@ export class KeyMemory {
   }
 
   /**
-   * Copies `length` bytes at offset `from` of `source` to index `to`, and overwrites up to three bytes after them. The source must have
-   * three more bytes too.
+   * Copies `length` bytes at offset `from` of `source` to index `to`, and overwrites up to three bytes after them. The
+   * source must have three more bytes too.
    */
   copyFrom(source: DataView, from: number, to: number, length: number): void {
     const { view } = this;
@@ -53,12 +54,7 @@ export class KeyMemory {
 }
 
 /** Compares the first `aLength` bytes of `a` with the first `bLength` bytes of `b`, as `compareBytes` does. */
-export function compareKeyMemory(
-  a: KeyMemory,
-  aLength: number,
-  b: KeyMemory,
-  bLength: number,
-): number {
+export function compareKeyMemory(a: KeyMemory, aLength: number, b: KeyMemory, bLength: number): number {
   const shared = aLength < bLength ? aLength : bLength;
   for (let i = 0; i < shared; i += WORD_BYTES) {
     let own = a.view.getUint32(a.at + i);

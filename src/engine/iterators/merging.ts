@@ -1,6 +1,6 @@
 /**
- * The merge of several sorted sources. A seek sets the direction, and only another seek changes it. The keys ascend or descend, but the
- * entries of one key always come newest first.
+ * The merge of several sorted sources. A seek sets the direction, and only another seek changes it. The keys ascend or
+ * descend, but the entries of one key always come newest first.
  *
  * A loser tree: leaf i is source i, every inner node keeps the loser of the match below it, and the
  * overall winner is the current entry. Moving the winner replays the matches on its path only,
@@ -16,6 +16,7 @@
  *
  * Ownership: the cursor owns its sources and closes them. Buffers are borrowed until the next move.
  */
+
 import { assert, INVARIANTS } from '../../base/assert.js';
 import { compareBytes, copyBytes, EMPTY_BYTES, equalBytes } from '../../base/bytes/bytes.js';
 import type { EncodedRange } from '../../base/key-range.js';
@@ -285,8 +286,7 @@ export class MergingCursor implements EntryCursor {
   }
 
   #skipTwins(winner: Head): void {
-    for (const head of this.#heads)
-      if (head !== winner && sameEntry(winner, head)) this.#step(head);
+    for (const head of this.#heads) if (head !== winner && sameEntry(winner, head)) this.#step(head);
     this.#step(winner);
     this.#rebuild(this.#forward);
   }
@@ -345,10 +345,7 @@ export class MergingCursor implements EntryCursor {
 
   #check(winner: Head): void {
     for (const head of this.#heads) {
-      assert(
-        head === winner || !this.#before(head, winner),
-        'merging cursor: the winner is not the first',
-      );
+      assert(head === winner || !this.#before(head, winner), 'merging cursor: the winner is not the first');
     }
   }
 }

@@ -1,14 +1,17 @@
 /**
- * A single cursor over one level below L0. The tables are sorted and disjoint, so at most one has an open cursor, and tables that
- * a scan never reaches are never opened.
+ * A single cursor over one level below L0. The tables are sorted and disjoint, so at most one has an open cursor, and
+ * tables that a scan never reaches are never opened.
  *
- * The versions of a key never straddle two tables, so nextKey stays inside a table or moves to the first entry of the next one.
+ * The versions of a key never straddle two tables, so nextKey stays inside a table or moves to the first entry of the
+ * next one.
  *
- * `valid` is false while a move is in progress, so a failed move leaves the cursor invalid. If a table could not be opened, the
- * next seek, first or last tries again.
+ * `valid` is false while a move is in progress, so a failed move leaves the cursor invalid. If a table could not be
+ * opened, the next seek, first or last tries again.
  *
- * This cursor closes the cursors that `openCursor` returns. The tables must outlive it, as those of a pinned version or a job do.
+ * This cursor closes the cursors that `openCursor` returns. The tables must outlive it, as those of a pinned version or
+ * a job do.
  */
+
 import { assert, INVARIANTS } from '../../base/assert.js';
 import { compareArrays, compareBytes, EMPTY_BYTES } from '../../base/bytes/bytes.js';
 import type { TableMeta } from '../table-meta.js';
@@ -52,9 +55,7 @@ export class RunCursor implements EntryCursor {
     this.valid = false;
     let index = firstTableAbove(this.#tables, key, start, length);
     const table = this.#tables[index];
-    const isInside =
-      table !== undefined &&
-      compareBytes(table.lower, 0, table.lower.length, key, start, length) < 0;
+    const isInside = table !== undefined && compareBytes(table.lower, 0, table.lower.length, key, start, length) < 0;
     if (!isInside) index--;
     if (index < 0) return;
     this.#open(index).seekBefore(key, start, length);
@@ -154,12 +155,7 @@ export class RunCursor implements EntryCursor {
 }
 
 /** Index of the first table whose upper bound is above the key: the only one that can hold it. */
-export function firstTableAbove(
-  tables: readonly TableMeta[],
-  key: Uint8Array,
-  start: number,
-  length: number,
-): number {
+export function firstTableAbove(tables: readonly TableMeta[], key: Uint8Array, start: number, length: number): number {
   let low = 0;
   let high = tables.length;
   while (low < high) {
@@ -173,8 +169,7 @@ export function firstTableAbove(
 
 function checkDisjoint(tables: readonly TableMeta[]): void {
   for (let i = 1; i < tables.length; i++) {
-    const ordered =
-      compareArrays((tables[i - 1] as TableMeta).upper, (tables[i] as TableMeta).lower) <= 0;
+    const ordered = compareArrays((tables[i - 1] as TableMeta).upper, (tables[i] as TableMeta).lower) <= 0;
     assert(ordered, 'run cursor: tables overlap');
   }
 }

@@ -1,20 +1,23 @@
 /**
  * The user-level view of a snapshot: one entry per user key, in either direction.
  *
- * For each key, the first entry in internal order with seq <= seqMax and version <= versionMax decides. The key is "gone" if that
- * entry is a delete, has expired at the snapshot's time, or is covered by a visible range tombstone. Otherwise the key is shown.
+ * For each key, the first entry in internal order with seq <= seqMax and version <= versionMax decides. The key is
+ * "gone" if that entry is a delete, has expired at the snapshot's time, or is covered by a visible range tombstone.
+ * Otherwise the key is shown.
  *
- * In both directions the merge yields the entries of a key newest first, so the rest of a decided key is skipped. A change of direction
- * needs a seek.
+ * In both directions the merge yields the entries of a key newest first, so the rest of a decided key is skipped. A
+ * change of direction needs a seek.
  *
- * `goneMax` limits how many gone keys forward moves may skip. At the limit the cursor stops, invalid, and `goOn` resumes the
- * move.
+ * `goneMax` limits how many gone keys forward moves may skip. At the limit the cursor stops, invalid, and `goOn`
+ * resumes the move.
  *
- * `valid` is false while a move is in progress, so a failed move leaves the cursor invalid until the next seek, first or last.
+ * `valid` is false while a move is in progress, so a failed move leaves the cursor invalid until the next seek, first
+ * or last.
  *
- * The cursor owns the merge and closes it. Buffers are borrowed until the next move. The range tombstones must include all
- * visible ones of every source, and may grow meanwhile.
+ * The cursor owns the merge and closes it. Buffers are borrowed until the next move. The range tombstones must include
+ * all visible ones of every source, and may grow meanwhile.
  */
+
 import { assert } from '../../base/assert.js';
 import { compareBytes, EMPTY_BYTES } from '../../base/bytes/bytes.js';
 import { settleLayout } from '../../base/object-layout.js';
@@ -150,7 +153,10 @@ export class VisibleCursor implements EntryCursor {
     this.#findRow(false);
   }
 
-  /** Resumes a move that the listener has aborted, or that stopped at goneMax. The caller must reset goneMax in the latter case. */
+  /**
+   * Resumes a move that the listener has aborted, or that stopped at goneMax. The caller must reset goneMax in the
+   * latter case.
+   */
   goOn(): void {
     // The current key has been reported already, so it does not count against the new limit.
     this.goneMax++;
@@ -175,14 +181,7 @@ export class VisibleCursor implements EntryCursor {
     this.isAtGone = false;
     while (merge.valid) {
       if (bound !== undefined) {
-        const order = compareBytes(
-          merge.keyBytes,
-          merge.keyStart,
-          merge.keyLength,
-          bound,
-          0,
-          bound.length,
-        );
+        const order = compareBytes(merge.keyBytes, merge.keyStart, merge.keyLength, bound, 0, bound.length);
         if (isForward ? order >= 0 : order < 0) break;
       }
       if (merge.seq > this.#seqMax || merge.version > this.#versionMax) {

@@ -4,19 +4,15 @@
  *
  *   "MANIFEST-000007 6d6f0f2b\n"     name, space, crc32 of the name as 8 lower-case digits, newline
  */
+
 import { TextEncoder } from 'node:util';
 import type { Fs } from '../../base/env.js';
 import { CorruptionError } from '../../base/errors.js';
 import { checksumLine } from '../../base/files/checksum-line.js';
 import { writeDraftSteps } from '../../base/files/replace-file.js';
-import { FILE_NUMBER_MAX } from '../../base/limits.js';
 import type { SyncSteps } from '../../base/files/sync-steps.js';
-import {
-  CURRENT_NAME,
-  CURRENT_TEMP_NAME,
-  manifestName,
-  parseFileName,
-} from '../files/file-names.js';
+import { FILE_NUMBER_MAX } from '../../base/limits.js';
+import { CURRENT_NAME, CURRENT_TEMP_NAME, manifestName, parseFileName } from '../files/file-names.js';
 
 const utf8 = new TextEncoder();
 
@@ -28,8 +24,7 @@ export function encodeCurrent(fileNumber: number): Uint8Array {
 /** The manifest number. @throws CorruptionError for anything that encodeCurrent does not make. */
 function decodeCurrent(bytes: Uint8Array, file: string): number {
   let text = '';
-  for (let i = 0; i < Math.min(bytes.length, 64); i++)
-    text += String.fromCharCode(bytes[i] as number);
+  for (let i = 0; i < Math.min(bytes.length, 64); i++) text += String.fromCharCode(bytes[i] as number);
   const name = parseFileName(text.slice(0, Math.max(0, text.indexOf(' '))));
   if (name?.kind === 'manifest' && name.fileNumber >= 1 && name.fileNumber <= FILE_NUMBER_MAX) {
     const expected = encodeCurrent(name.fileNumber);
@@ -52,8 +47,8 @@ export function readCurrent(fs: Fs, workdir: string): number | undefined {
 }
 
 /**
- * Writes and syncs CURRENT.tmp, the part of the swap that can still be abandoned. A leftover from an earlier crash is replaced.
- * Requires that the manifest and its directory entry are durable.
+ * Writes and syncs CURRENT.tmp, the part of the swap that can still be abandoned. A leftover from an earlier crash is
+ * replaced. Requires that the manifest and its directory entry are durable.
  * @throws IoError
  */
 export function prepareCurrentSteps(fs: Fs, workdir: string, fileNumber: number): SyncSteps {

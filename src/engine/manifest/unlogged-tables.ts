@@ -1,4 +1,8 @@
-/** Finds the tables in a manifest whose rows did not come from the WAL, for the change history (watch/ledger-recovery.ts). */
+/**
+ * Finds the tables in a manifest whose rows did not come from the WAL, for the change history
+ * (watch/ledger-recovery.ts).
+ */
+
 import type { VersionEdit } from './version-edit.js';
 import type { Version } from './version.js';
 
@@ -9,7 +13,10 @@ export interface UnloggedTable {
   readonly log: number;
 }
 
-/** Returns the tables through which an edit other than a flush adds new sequence numbers. For a snapshot, these are the ingested tables. */
+/**
+ * Returns the tables through which an edit other than a flush adds new sequence numbers. For a snapshot, these are the
+ * ingested tables.
+ */
 export function unloggedTablesOf(before: Version, edit: VersionEdit): UnloggedTable[] {
   const isSnapshot = edit.snapshot === true;
   if (!isSnapshot && edit.minWalNumber !== undefined) return [];
@@ -18,7 +25,8 @@ export function unloggedTablesOf(before: Version, edit: VersionEdit): UnloggedTa
     .map(({ meta: { fileNumber, maxSeq } }) => ({
       fileNumber,
       maxSeq,
-      // A snapshot does not say which segment was the newest, but tables and segments take their numbers from one counter.
+      // A snapshot does not say which segment was the newest, but tables and segments take their numbers from one
+      // counter.
       log: isSnapshot ? fileNumber : Math.max(0, ...before.wals.keys()),
     }));
 }

@@ -5,12 +5,13 @@
  * Encoding keeps the order of the fields below; decoding is strict: an unknown field, a missing one
  * or a value out of range is corruption (or the work of a build with a newer format), never skipped.
  */
+
 import { TextDecoder, TextEncoder } from 'node:util';
 import { compareArrays } from '../../base/bytes/bytes.js';
 import { CorruptionError } from '../../base/errors.js';
+import { fail, type Fields, fieldsOf, ShapeError } from '../../base/json-fields.js';
 import { FILE_NUMBER_MAX, LEVEL_COUNT, SEQ_MAX } from '../../base/limits.js';
 import type { TableMeta, ValueLogReference } from '../table-meta.js';
-import { fail, type Fields, fieldsOf, ShapeError } from '../../base/json-fields.js';
 
 export interface AddTable {
   readonly level: number;
@@ -146,9 +147,7 @@ export function jsonOfMeta(meta: TableMeta): Record<string, unknown> {
     staleBytes: meta.staleBytes,
     earliestExpiry: meta.earliestExpiry,
     valueLog: meta.valueLog.map(({ fileNumber, bytes, count }) => ({ fileNumber, bytes, count })),
-    ...(meta.valueLogSavedBytes === undefined
-      ? {}
-      : { valueLogSavedBytes: meta.valueLogSavedBytes }),
+    ...(meta.valueLogSavedBytes === undefined ? {} : { valueLogSavedBytes: meta.valueLogSavedBytes }),
     createdMs: meta.createdMs,
     ...(meta.seqBase === undefined ? {} : { seqBase: meta.seqBase }),
   };
@@ -191,11 +190,9 @@ function editOf(json: unknown): VersionEdit {
     reason: fields.string('reason'),
   };
   if (fields.flag('snapshot')) edit.snapshot = true;
-  if (fields.has('nextFileNumber'))
-    edit.nextFileNumber = fields.number('nextFileNumber', 1, FILE_NUMBER_MAX + 1);
+  if (fields.has('nextFileNumber')) edit.nextFileNumber = fields.number('nextFileNumber', 1, FILE_NUMBER_MAX + 1);
   if (fields.has('lastSeq')) edit.lastSeq = fields.number('lastSeq', 0, SEQ_MAX);
-  if (fields.has('minWalNumber'))
-    edit.minWalNumber = fields.number('minWalNumber', 0, FILE_NUMBER_MAX + 1);
+  if (fields.has('minWalNumber')) edit.minWalNumber = fields.number('minWalNumber', 0, FILE_NUMBER_MAX + 1);
   if (fields.has('removeTables')) edit.removeTables = fields.list('removeTables', removeTableOf);
   if (fields.has('addTables')) edit.addTables = fields.list('addTables', addTableOf);
   if (fields.has('addWal')) edit.addWal = fields.list('addWal', addWalOf);
@@ -204,8 +201,7 @@ function editOf(json: unknown): VersionEdit {
   if (fields.has('addValueLog')) edit.addValueLog = fields.list('addValueLog', addValueLogOf);
   if (fields.has('sealValueLog')) edit.sealValueLog = fields.list('sealValueLog', sealValueLogOf);
   if (fields.has('discard')) edit.discard = fields.list('discard', discardOf);
-  if (fields.has('removeValueLog'))
-    edit.removeValueLog = fields.list('removeValueLog', fileNumberOf);
+  if (fields.has('removeValueLog')) edit.removeValueLog = fields.list('removeValueLog', fileNumberOf);
   if (fields.flag('cleanClose')) edit.cleanClose = true;
   fields.end();
   return edit;
@@ -284,8 +280,7 @@ function referenceOf(json: unknown, what: string): ValueLogReference {
 }
 
 function fileNumberOf(json: unknown): number {
-  if (typeof json !== 'number' || !Number.isInteger(json))
-    return fail('file number is not an integer');
+  if (typeof json !== 'number' || !Number.isInteger(json)) return fail('file number is not an integer');
   if (json < 1 || json > FILE_NUMBER_MAX) return fail('file number is out of range');
   return json;
 }
@@ -326,7 +321,6 @@ export function metaOf(json: unknown): TableMeta {
   fields.end();
   if (compareArrays(meta.lower, meta.upper) >= 0) fail('table range is empty');
   if (meta.minSeq > meta.maxSeq) fail('table sequence range is empty');
-  if (meta.seqBase !== undefined && meta.seqBase >= meta.minSeq)
-    fail('table numbers lie below what they count from');
+  if (meta.seqBase !== undefined && meta.seqBase >= meta.minSeq) fail('table numbers lie below what they count from');
   return meta;
 }

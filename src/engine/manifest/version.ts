@@ -6,6 +6,7 @@
  * below are ordered by `lower`, ranges do not overlap. nextFileNumber is above every file number
  * named, lastSeq at least the maxSeq of every table; both and minWalNumber never fall.
  */
+
 import { compareArrays } from '../../base/bytes/bytes.js';
 import { LEVEL_COUNT } from '../../base/limits.js';
 import type { TableMeta } from '../table-meta.js';
@@ -186,8 +187,7 @@ function applyValueLog(version: Version, edit: VersionEdit): ReadonlyMap<number,
     });
   }
   for (const { fileNumber, bytes } of sealValueLog) {
-    const state =
-      files.get(fileNumber) ?? reject(`value-log file ${fileNumber} is sealed but absent`);
+    const state = files.get(fileNumber) ?? reject(`value-log file ${fileNumber} is sealed but absent`);
     if (state.sealedBytes !== undefined && state.sealedBytes !== bytes) {
       reject(`value-log file ${fileNumber} is sealed twice`);
     }
@@ -266,9 +266,7 @@ export function snapshotEdit(version: Version, timeMs: number, reason: string): 
       sealedBytes === undefined ? [] : [{ fileNumber, bytes: sealedBytes }],
     ),
     discard: files.flatMap(({ fileNumber, discardBytes, discardCount }) =>
-      discardBytes === 0 && discardCount === 0
-        ? []
-        : [{ fileNumber, bytes: discardBytes, count: discardCount }],
+      discardBytes === 0 && discardCount === 0 ? [] : [{ fileNumber, bytes: discardBytes, count: discardCount }],
     ),
   };
 }

@@ -8,8 +8,10 @@
  * what the last owner left; the indexes reset what they need.
  *
  * The pool does not limit how many arenas are out (the write queue does, by back pressure), only how
- * many free ones it keeps. It also tracks how much of each arena is resident, for the budget of the thread (memtable-budget.ts).
+ * many free ones it keeps. It also tracks how much of each arena is resident, for the budget of the thread
+ * (memtable-budget.ts).
  */
+
 import { assert } from '../../base/assert.js';
 import type { ThreadMemory } from '../../base/thread-memory.js';
 import { journalBytesFor } from './insert-journal.js';
@@ -22,7 +24,10 @@ export interface Arena {
   readonly index: SharedArrayBuffer;
   /** The Bloom filter of the keys (memtable.ts). */
   readonly filter: SharedArrayBuffer;
-  /** The latest inserts (insert-journal.ts). A writer of release 0.7.0 or earlier shares no journal with its reader threads. */
+  /**
+   * The latest inserts (insert-journal.ts). A writer of release 0.7.0 or earlier shares no journal with its reader
+   * threads.
+   */
   readonly journal?: SharedArrayBuffer | undefined;
 }
 
@@ -39,8 +44,9 @@ export interface ArenaPoolMetrics {
 export const INDEX_BYTES_MAX = 2 ** 31 - 8;
 
 /**
- * How a pool serves a request that exceeds its usual sizes. A `fixed` pool allocates an arena that it does not recycle. A `growing` pool
- * raises its usual sizes for good, which suits a reader, because another process decides the size of its memtables.
+ * How a pool serves a request that exceeds its usual sizes. A `fixed` pool allocates an arena that it does not recycle.
+ * A `growing` pool raises its usual sizes for good, which suits a reader, because another process decides the size of
+ * its memtables.
  */
 export type ArenaSizing = 'fixed' | 'growing';
 
@@ -61,12 +67,7 @@ export class ArenaPool {
   readonly #retired = new WeakSet<Arena>();
 
   /** Sizes in bytes of the arenas that are recycled; `freeMax` is the most that `release` keeps. */
-  constructor(
-    dataBytes: number,
-    indexBytes: number,
-    freeMax: number,
-    sizing: ArenaSizing = 'fixed',
-  ) {
+  constructor(dataBytes: number, indexBytes: number, freeMax: number, sizing: ArenaSizing = 'fixed') {
     this.#sizing = sizing;
     this.#dataBytes = dataBytes;
     this.#indexBytes = indexBytes;
@@ -74,7 +75,8 @@ export class ArenaPool {
   }
 
   /**
-   * An arena of at least these sizes: a usual one when that is enough, else a fresh, larger one (see ArenaSizing). Never blocks.
+   * An arena of at least these sizes: a usual one when that is enough, else a fresh, larger one (see ArenaSizing).
+   * Never blocks.
    * @throws RangeError when the machine has no such memory.
    */
   acquire(dataBytes = this.#dataBytes, indexBytes = this.#indexBytes): Arena {
@@ -88,7 +90,8 @@ export class ArenaPool {
 
   #larger(dataBytes: number, indexBytes: number): Arena {
     if (this.#sizing === 'fixed') return newArena(dataBytes, indexBytes);
-    // Each step leaves the smaller arenas to the garbage collector. To keep the steps few, sizes double, and the index grows with the data.
+    // Each step leaves the smaller arenas to the garbage collector. To keep the steps few, sizes double, and the index
+    // grows with the data.
     const dataFactor = powerOfTwoFrom(dataBytes / this.#dataBytes);
     const indexFactor = Math.max(dataFactor, powerOfTwoFrom(indexBytes / this.#indexBytes));
     const arena = newArena(
@@ -108,15 +111,10 @@ export class ArenaPool {
 
   /** Takes an arena back, of which the owner has written `touchedBytes`. No thread may use it afterwards. */
   release(arena: Arena, touchedBytes = 0): void {
-    assert(
-      this.#used.delete(arena),
-      'arena pool: an arena is released once, to the pool it came from',
-    );
-    const isUsual =
-      arena.data.byteLength === this.#dataBytes && arena.index.byteLength === this.#indexBytes;
+    assert(this.#used.delete(arena), 'arena pool: an arena is released once, to the pool it came from');
+    const isUsual = arena.data.byteLength === this.#dataBytes && arena.index.byteLength === this.#indexBytes;
     this.#resident.set(arena, Math.max(touchedBytes, this.residentBytesOf(arena)));
-    if (isUsual && this.#free.length < this.#freeMax && !this.isRetired(arena))
-      this.#free.push(arena);
+    if (isUsual && this.#free.length < this.#freeMax && !this.isRetired(arena)) this.#free.push(arena);
     else this.#drop(arena);
     this.onRelease(touchedBytes);
   }
@@ -168,7 +166,10 @@ function powerOfTwoFrom(ratio: number): number {
 
 const FILTER_WORDS_LOG_MIN = 1;
 const FILTER_WORDS_LOG_MAX = 20;
-/** The bytes of data per filter word. The false-positive rate is 0.3 % for rows of this size, and 1.1 % for rows of half of it. */
+/**
+ * The bytes of data per filter word. The false-positive rate is 0.3 % for rows of this size, and 1.1 % for rows of half
+ * of it.
+ */
 const BYTES_PER_FILTER_WORD = 1024;
 
 /** Returns the filter size, a power of two, for a data arena of `dataBytes`. */
@@ -187,8 +188,9 @@ function newArena(dataBytes: number, indexBytes: number): Arena {
 }
 
 /**
- * Allocates memory whose pages become resident only when used. V8 maps a growable buffer directly from the operating system. A
- * fixed one comes from the process allocator, which must zero reused memory: that costs 30 ms and 30 MB for an index.
+ * Allocates memory whose pages become resident only when used. V8 maps a growable buffer directly from the operating
+ * system. A fixed one comes from the process allocator, which must zero reused memory: that costs 30 ms and 30 MB for
+ * an index.
  */
 function systemMemory(bytes: number): SharedArrayBuffer {
   // Node 20 has this constructor, but its type is declared only from ES2024 on.

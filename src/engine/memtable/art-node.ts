@@ -20,8 +20,9 @@
  *
  * Invariants: 2 <= count; depth grows from a node to its children.
  */
-import { ENCODED_KEY_BYTES_MAX } from '../../base/limits.js';
+
 import { assert } from '../../base/assert.js';
+import { ENCODED_KEY_BYTES_MAX } from '../../base/limits.js';
 
 export const NODE_4 = 0;
 export const NODE_16 = 1;
@@ -84,13 +85,7 @@ export function isNodeFull(header: number): boolean {
  * Word index of the child slot for a branch byte, or 0 when there is none. In NODE_256 the slot may
  * hold 0. `bytes` and `words` are views of the same arena.
  */
-export function childSlot(
-  words: Int32Array,
-  bytes: Uint8Array,
-  node: number,
-  header: number,
-  byte: number,
-): number {
+export function childSlot(words: Int32Array, bytes: Uint8Array, node: number, header: number, byte: number): number {
   const type = header & TYPE_MASK;
   if (type <= NODE_16) {
     const lane = laneAt(words, node, header, byte);
@@ -140,13 +135,7 @@ export function initNode4(
 }
 
 /** Adds a child under a branch byte that has none. Requires a node that is not full. */
-export function addChild(
-  words: Int32Array,
-  bytes: Uint8Array,
-  node: number,
-  byte: number,
-  ref: number,
-): void {
+export function addChild(words: Int32Array, bytes: Uint8Array, node: number, byte: number, ref: number): void {
   const header = words[node] as number;
   const count = nodeCount(header);
   switch (nodeType(header)) {
@@ -167,14 +156,7 @@ export function addChild(
 }
 
 /** Inserts into the ascending lanes of a NODE_4 or NODE_16, moving the greater ones up by one. */
-function addLane(
-  words: Int32Array,
-  node: number,
-  childrenAt: number,
-  count: number,
-  byte: number,
-  ref: number,
-): void {
+function addLane(words: Int32Array, node: number, childrenAt: number, count: number, byte: number, ref: number): void {
   const children = node + childrenAt;
   let lane = count;
   while (lane > 0 && laneByte(words, node, lane - 1) > byte) {
@@ -227,12 +209,7 @@ export function growNode(words: Int32Array, bytes: Uint8Array, node: number, tar
 }
 
 /** Position of the first child whose branch byte is >= `byte` (0 to 256), or -1. */
-export function positionFrom(
-  words: Int32Array,
-  bytes: Uint8Array,
-  node: number,
-  byte: number,
-): number {
+export function positionFrom(words: Int32Array, bytes: Uint8Array, node: number, byte: number): number {
   const header = words[node] as number;
   const type = nodeType(header);
   if (type <= NODE_16) {
@@ -240,8 +217,7 @@ export function positionFrom(
     for (let lane = 0; lane < count; lane++) if (laneByte(words, node, lane) >= byte) return lane;
     return -1;
   }
-  for (let next = byte; next < 256; next++)
-    if (hasChild(words, bytes, node, type, next)) return next;
+  for (let next = byte; next < 256; next++) if (hasChild(words, bytes, node, type, next)) return next;
   return -1;
 }
 
@@ -256,24 +232,14 @@ export function lastPosition(words: Int32Array, bytes: Uint8Array, node: number)
 }
 
 /** Position after `position` in branch byte order, or -1. */
-export function positionAfter(
-  words: Int32Array,
-  bytes: Uint8Array,
-  node: number,
-  position: number,
-): number {
+export function positionAfter(words: Int32Array, bytes: Uint8Array, node: number, position: number): number {
   const header = words[node] as number;
   if (nodeType(header) <= NODE_16) return position + 1 < nodeCount(header) ? position + 1 : -1;
   return positionFrom(words, bytes, node, position + 1);
 }
 
 /** Position before `position` in branch byte order, or -1. */
-export function positionBefore(
-  words: Int32Array,
-  bytes: Uint8Array,
-  node: number,
-  position: number,
-): number {
+export function positionBefore(words: Int32Array, bytes: Uint8Array, node: number, position: number): number {
   const type = nodeType(words[node] as number);
   let previous = position - 1;
   if (type <= NODE_16) return previous;
@@ -282,25 +248,12 @@ export function positionBefore(
 }
 
 /** For NODE_48 and NODE_256. */
-function hasChild(
-  words: Int32Array,
-  bytes: Uint8Array,
-  node: number,
-  type: number,
-  byte: number,
-): boolean {
-  return type === NODE_48
-    ? bytes[((node + BODY) << 2) + byte] !== 0
-    : words[node + CHILDREN_256 + byte] !== 0;
+function hasChild(words: Int32Array, bytes: Uint8Array, node: number, type: number, byte: number): boolean {
+  return type === NODE_48 ? bytes[((node + BODY) << 2) + byte] !== 0 : words[node + CHILDREN_256 + byte] !== 0;
 }
 
 /** The reference at a position. Requires a child there. */
-export function childAt(
-  words: Int32Array,
-  bytes: Uint8Array,
-  node: number,
-  position: number,
-): number {
+export function childAt(words: Int32Array, bytes: Uint8Array, node: number, position: number): number {
   switch (nodeType(words[node] as number)) {
     case NODE_4:
       return words[node + CHILDREN_4 + position] as number;

@@ -8,18 +8,12 @@
  * Moves return the offset of the key's newest entry, or 0 when there is no such key; after 0 the
  * path is nowhere, and `next` and `prev` must not be called.
  */
+
 import { assert } from '../../base/assert.js';
 import { ENCODED_KEY_BYTES_MAX } from '../../base/limits.js';
 import { entryKeyLength, entryKeyStart } from '../entry.js';
+import { childAt, lastPosition, nodeDepth, positionAfter, positionBefore, positionFrom } from './art-node.js';
 import { type Art } from './art.js';
-import {
-  childAt,
-  lastPosition,
-  nodeDepth,
-  positionAfter,
-  positionBefore,
-  positionFrom,
-} from './art-node.js';
 import { entryKeyMismatch } from './entry-chain.js';
 
 /** 64 bytes: V8 keeps a typed array of up to this size on its heap, where allocation costs a tenth. */

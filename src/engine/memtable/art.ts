@@ -24,9 +24,11 @@
  * so n keys never take more than 9 n words (free lists only make it less): KEY_WORDS_MAX.
  * `hasRoomFor` knows a second bound that starts from the words in use, see wordsBound.
  *
- * One thread writes. Readers in other threads get the arenas by message after the last insert, or have a guard (memtable.ts):
+ * One thread writes. Readers in other threads get the arenas by message after the last insert, or have a guard
+ * (memtable.ts):
  * then every way through the tree ends, wherever it leads.
  */
+
 import { assert } from '../../base/assert.js';
 import { entryKeyLength, entryKeyStart } from '../entry.js';
 import {
@@ -111,7 +113,8 @@ export class Art {
     while (ref > 0) {
       const header = words[ref] as number;
       const depth = nodeDepth(header);
-      // A reader that races with the writer may follow a reused node back up the tree. The depth check ends such a walk.
+      // A reader that races with the writer may follow a reused node back up the tree. The depth check ends such a
+      // walk.
       if (depth >= length || depth <= parentDepth) return 0;
       const slot = childSlot(words, bytes, ref, header, key[start + depth] as number);
       if (slot === 0) return 0;

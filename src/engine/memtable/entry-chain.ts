@@ -6,14 +6,8 @@
  * Ordinary writes have version = sequence and come in sequence order, so they become the head in
  * O(1). A managed write of an old version walks to its place: O(newer versions of that key).
  */
-import {
-  entryKeyLength,
-  entryKeyStart,
-  entryNext,
-  entrySeq,
-  entryVersion,
-  setEntryNext,
-} from '../entry.js';
+
+import { entryKeyLength, entryKeyStart, entryNext, entrySeq, entryVersion, setEntryNext } from '../entry.js';
 
 /** Links the entry `at` into the chain that starts at `head`; returns the new head. */
 export function linkEntry(view: DataView, head: number, at: number): number {
@@ -77,14 +71,16 @@ export function entryKeyMismatch(
   return i;
 }
 
-/** Like `entryKeyMismatch`, for the key of another entry. It compares four bytes at a time, because keys often have long prefixes. */
+/**
+ * Like `entryKeyMismatch`, for the key of another entry. It compares four bytes at a time, because keys often have long
+ * prefixes.
+ */
 export function entriesMismatch(view: DataView, a: number, b: number): number {
   const aStart = entryKeyStart(view, a);
   const bStart = entryKeyStart(view, b);
   const shared = Math.min(entryKeyLength(view, a), entryKeyLength(view, b));
   let i = 0;
-  while (i + 4 <= shared && view.getInt32(aStart + i, true) === view.getInt32(bStart + i, true))
-    i += 4;
+  while (i + 4 <= shared && view.getInt32(aStart + i, true) === view.getInt32(bStart + i, true)) i += 4;
   while (i < shared && view.getUint8(aStart + i) === view.getUint8(bStart + i)) i++;
   return i;
 }

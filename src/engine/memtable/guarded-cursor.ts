@@ -1,7 +1,8 @@
 /**
- * A cursor over a memtable that another thread writes, synchronized like a seqlock reader. If the index changed during a move,
- * the result is discarded and the move is retried from its starting entry, which never moves in memory.
+ * A cursor over a memtable that another thread writes, synchronized like a seqlock reader. If the index changed during
+ * a move, the result is discarded and the move is retried from its starting entry, which never moves in memory.
  */
+
 import { entryKeyLength, entryKeyStart } from '../entry.js';
 import type { ArtPath } from './art-path.js';
 import type { IndexGuard } from './index-guard.js';

@@ -1,4 +1,6 @@
-/** The reader side of a seqlock on a memtable that another thread writes. It detects changes of the index during a read. */
+/**
+ * The reader side of a seqlock on a memtable that another thread writes. It detects changes of the index during a read.
+ */
 export interface IndexGuard {
   /** Waits until no change is under way. */
   begin(): number;

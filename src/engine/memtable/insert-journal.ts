@@ -1,9 +1,12 @@
 /**
- * The offsets of a memtable's latest entries, in the order of their insertion. Readers in any thread learn from it which keys have been
- * written since they last looked (read/dead-ranges.ts), so the writer needs to know nothing about them.
+ * The offsets of a memtable's latest entries, in the order of their insertion. Readers in any thread learn from it
+ * which keys have been written since they last looked (read/dead-ranges.ts), so the writer needs to know nothing about
+ * them.
  *
- * The memory consists of 32-bit words: the number of inserts, and then a ring of offsets whose length is a power of two.
+ * The memory consists of 32-bit words: the number of inserts, and then a ring of offsets whose length is a power of
+ * two.
  */
+
 import type { IndexGuard } from './index-guard.js';
 
 /** The ring has room for all entries of a memtable if they average this size. */
@@ -48,7 +51,10 @@ export class InsertJournal {
     }
   }
 
-  /** Returns the offsets of the inserts between two results of `count`, or undefined if the ring no longer holds all of them. */
+  /**
+   * Returns the offsets of the inserts between two results of `count`, or undefined if the ring no longer holds all of
+   * them.
+   */
   between(from: number, to: number): number[] | undefined {
     const offsets: number[] = [];
     for (let i = from; i < to; i++) offsets.push(this.#words[1 + (i & this.#mask)] as number);

@@ -1,7 +1,9 @@
 /**
- * A forward cursor over a list of memtable entries, with one entry for each key. A visible entry never changes, so a worker can read the
- * listed entries while the memtable takes inserts. Reading the memtable's index would need a guard, which slows the writer.
+ * A forward cursor over a list of memtable entries, with one entry for each key. A visible entry never changes, so a
+ * worker can read the listed entries while the memtable takes inserts. Reading the memtable's index would need a guard,
+ * which slows the writer.
  */
+
 import { unreachable } from '../../base/assert.js';
 import { compareBytes } from '../../base/bytes/bytes.js';
 import { viewOf } from '../../base/bytes/codec.js';
@@ -56,8 +58,7 @@ export class ListedCursor implements EntryCursor {
   /** The search is linear, because a job lists the entries from the start of its range and seeks only once. */
   seek(key: Uint8Array, start: number, length: number): void {
     for (this.first(); this.valid; this.next()) {
-      if (compareBytes(this.keyBytes, this.keyStart, this.keyLength, key, start, length) >= 0)
-        return;
+      if (compareBytes(this.keyBytes, this.keyStart, this.keyLength, key, start, length) >= 0) return;
     }
   }
 

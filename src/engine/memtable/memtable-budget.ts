@@ -1,22 +1,24 @@
 /**
- * One budget for the memtables of all databases of a thread that have the default `memtableBytes`, like RocksDB's write buffer manager.
- * Above the budget, the databases that hold the most memory are asked to release it. The budget never delays a write, so it is a target
- * and not a limit: it is exceeded while flushes are behind.
+ * One budget for the memtables of all databases of a thread that have the default `memtableBytes`, like RocksDB's write
+ * buffer manager. Above the budget, the databases that hold the most memory are asked to release it. The budget never
+ * delays a write, so it is a target and not a limit: it is exceeded while flushes are behind.
  *
- * The spare arenas of the database that last filled a memtable do not count. That database is about to fill them again, so a new arena
- * would replace each dropped one long before a garbage collection has freed it. Only one database has this privilege, so the excess does
- * not grow with their number.
+ * The spare arenas of the database that last filled a memtable do not count. That database is about to fill them again,
+ * so a new arena would replace each dropped one long before a garbage collection has freed it. Only one database has
+ * this privilege, so the excess does not grow with their number.
  *
- * The budget holds its tenants weakly, so that a database which the program has dropped without closing it can be collected.
+ * The budget holds its tenants weakly, so that a database which the program has dropped without closing it can be
+ * collected.
  */
+
 import { KIB } from '../../base/limits.js';
 import type { Held, Hold } from '../../base/thread-memory.js';
 
 /** A database, as the budget sees it. */
 export interface Tenant {
   /**
-   * Starts to release the tenant's memory, without blocking. It must report its new size before it returns. The tenant may decline, for
-   * example while its last flush is running.
+   * Starts to release the tenant's memory, without blocking. It must report its new size before it returns. The tenant
+   * may decline, for example while its last flush is running.
    */
   release(): void;
 }
@@ -51,7 +53,10 @@ export class MemtableBudget {
     return 2 * this.#bytes > this.#bytesMax && this.#shares.size > 1;
   }
 
-  /** Records the bytes that a tenant holds in its active memtable and in its spare arenas, and adds the tenant if it is new. */
+  /**
+   * Records the bytes that a tenant holds in its active memtable and in its spare arenas, and adds the tenant if it is
+   * new.
+   */
   report(tenant: Tenant, activeBytes: number, spareBytes: number): void {
     const share = this.#shareOf.get(tenant) ?? this.#add(tenant);
     share.spareBytes = spareBytes;
@@ -94,7 +99,10 @@ export class MemtableBudget {
     if (this.#shares.delete(share)) this.#bytes -= share.bytes;
   }
 
-  /** Asks the largest tenants to release their memory, until the rest fits. A single database is bounded by its own options instead. */
+  /**
+   * Asks the largest tenants to release their memory, until the rest fits. A single database is bounded by its own
+   * options instead.
+   */
   enforce(): void {
     const count = this.#shares.size;
     if (this.#bytes <= this.#bytesMax || count < 2) return;

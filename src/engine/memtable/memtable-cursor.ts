@@ -5,9 +5,9 @@
  * which never moves. It passes every entry that was there when it was positioned; of those that came
  * later it may or may not see some; order always holds.
  */
+
 import { EMPTY_BYTES } from '../../base/bytes/bytes.js';
 import { settleLayout } from '../../base/object-layout.js';
-import type { EntryCursor } from '../iterators/entry-cursor.js';
 import {
   entryExpiresAt,
   entryKeyLength,
@@ -19,6 +19,7 @@ import {
   entryVersion,
   NO_EXPIRY,
 } from '../entry.js';
+import type { EntryCursor } from '../iterators/entry-cursor.js';
 import type { ArtPath } from './art-path.js';
 import type { SkipListPath } from './skiplist.js';
 
@@ -47,11 +48,7 @@ export class MemtableCursor implements EntryCursor {
   readonly #listPath: SkipListPath | undefined;
 
   /** Made by Memtable.newCursor. Exactly one of the paths is there. */
-  constructor(
-    source: EntrySource,
-    artPath: ArtPath | undefined,
-    listPath: SkipListPath | undefined,
-  ) {
+  constructor(source: EntrySource, artPath: ArtPath | undefined, listPath: SkipListPath | undefined) {
     this.keyBytes = source.data;
     this.valueBytes = source.data;
     this.#view = source.view;
@@ -70,9 +67,7 @@ export class MemtableCursor implements EntryCursor {
 
   seek(key: Uint8Array, start: number, length: number): void {
     this.standAt(
-      this.#artPath !== undefined
-        ? this.#artPath.seek(key, start, length)
-        : this.#list().seek(key, start, length),
+      this.#artPath !== undefined ? this.#artPath.seek(key, start, length) : this.#list().seek(key, start, length),
     );
   }
 

@@ -22,8 +22,10 @@
  * exceed NODE_WORDS_MAX per key and SLACK_WORDS: a tower that would is cut, so that the room a key
  * takes is certain. The expectation is 3.33 words; the cut is practically never made.
  *
- * One thread writes. Readers in other threads get the arenas by message after the last insert, or have a guard (memtable.ts).
+ * One thread writes. Readers in other threads get the arenas by message after the last insert, or have a guard
+ * (memtable.ts).
  */
+
 import { assert } from '../../base/assert.js';
 import { compareBytes } from '../../base/bytes/bytes.js';
 import type { Random } from '../../base/env.js';
@@ -120,10 +122,7 @@ export class SkipList {
     let stop = 0;
     for (;;) {
       const next = words[node + TOWER + level] as number;
-      if (
-        next !== stop &&
-        (side > 0 || (side === 0 && this.#isLess(next, prefix, key, start, length)))
-      ) {
+      if (next !== stop && (side > 0 || (side === 0 && this.#isLess(next, prefix, key, start, length)))) {
         node = next;
         continue;
       }
@@ -208,8 +207,7 @@ export class SkipList {
     assert(this.#end <= words.length, 'skip list: the index arena has room, as hasRoomFor said');
     words[node] = at;
     words[node + 1] = prefixOf(this.#data, start, length, words[SHARED_AT] as number);
-    for (let level = words[HEIGHT_AT] as number; level < height; level++)
-      this.#before[level] = START;
+    for (let level = words[HEIGHT_AT] as number; level < height; level++) this.#before[level] = START;
     if (height > (words[HEIGHT_AT] as number)) words[HEIGHT_AT] = height;
     for (let level = 0; level < height; level++) {
       const before = (this.#before[level] as number) + TOWER + level;
@@ -246,11 +244,7 @@ export class SkipList {
     const referenceStart = entryKeyStart(this.#view, reference);
     const data = this.#data;
     let common = 0;
-    while (
-      common < shared &&
-      common < length &&
-      data[referenceStart + common] === data[start + common]
-    ) {
+    while (common < shared && common < length && data[referenceStart + common] === data[start + common]) {
       common++;
     }
     if (common < shared) this.#lowerShared(common);

@@ -1,15 +1,10 @@
 /**
- * A sample of a memtable's entries in which each byte has the same chance. A sample of every n-th entry cannot give sizes, because it
- * either misses a large row or counts it n times.
+ * A sample of a memtable's entries in which each byte has the same chance. A sample of every n-th entry cannot give
+ * sizes, because it either misses a large row or counts it n times.
  */
+
 import { KIB } from '../../base/limits.js';
-import {
-  entryKeyLength,
-  entryKind,
-  entryValueLength,
-  entryValueStart,
-  KIND_VALUE_POINTER,
-} from '../entry.js';
+import { entryKeyLength, entryKind, entryValueLength, entryValueStart, KIND_VALUE_POINTER } from '../entry.js';
 import { rowBytesOf } from '../sst/size-samples.js';
 
 /** Every row of this size is in the sample. Of the smaller rows, one is chosen for each STEP bytes. */
@@ -36,7 +31,8 @@ export class WeightedEntries {
       this.offsets.push(at);
       return;
     }
-    // The chosen byte has another place in each step. A fixed place would see only one range of a writer that alternates between several.
+    // The chosen byte has another place in each step. A fixed place would see only one range of a writer that
+    // alternates between several.
     for (this.#gap -= bytes; this.#gap < 0; this.#steps++) {
       this.offsets.push(at);
       this.#gap += STEP - placeIn(this.#steps) + placeIn(this.#steps + 1);

@@ -1,20 +1,22 @@
 /**
  * A seekable iterator over a snapshot of a range. For a simple pass over a range, use a scan (scan.ts).
  *
- * A new iterator is invalid until `first`, `last`, `seek` or `seekForPrev` is called. A seek before the near bound is clamped to
- * it. Past the far bound the iterator is invalid, and `next` and `prev` do not make it valid again. A move that throws
- * (CorruptionError, IoError) leaves the iterator invalid, so `next` and `prev` never skip unreadable data, but a new seek works.
+ * A new iterator is invalid until `first`, `last`, `seek` or `seekForPrev` is called. A seek before the near bound is
+ * clamped to it. Past the far bound the iterator is invalid, and `next` and `prev` do not make it valid again. A move
+ * that throws (CorruptionError, IoError) leaves the iterator invalid, so `next` and `prev` never skip unreadable data,
+ * but a new seek works.
  */
+
 import { ClosedError, rangeError } from '../../base/errors.js';
 import { KIND_VALUE_POINTER } from '../entry.js';
-import { encodeKey, keySuccessor } from '../key.js';
 import type { EntryCursor } from '../iterators/entry-cursor.js';
-import { userKey, valueOf } from './row.js';
-import type { Hold } from './read-view.js';
-import type { ValueMemory } from './value-memory.js';
+import { encodeKey, keySuccessor } from '../key.js';
 import { VALUE_RECORD_HEADER_BYTES } from '../vlog/format.js';
 import type { ValueLogReader } from '../vlog/reader.js';
 import { pointerRawLength } from '../vlog/value-pointer.js';
+import type { Hold } from './read-view.js';
+import { userKey, valueOf } from './row.js';
+import type { ValueMemory } from './value-memory.js';
 
 export class DbIterator {
   readonly #cursor: EntryCursor;
@@ -25,14 +27,11 @@ export class DbIterator {
   /** False before the first seek and during a move, so that a move that throws leaves the iterator invalid. */
   #isPositioned = false;
 
-  /** Created by `Db.iterator()` and `Transaction.iterator()`. `cursor` yields one entry per key, and `hold` pins its sources. */
-  constructor(
-    cursor: EntryCursor,
-    family: number,
-    valueLog: ValueLogReader,
-    memory: ValueMemory,
-    hold: Hold,
-  ) {
+  /**
+   * Created by `Db.iterator()` and `Transaction.iterator()`. `cursor` yields one entry per key, and `hold` pins its
+   * sources.
+   */
+  constructor(cursor: EntryCursor, family: number, valueLog: ValueLogReader, memory: ValueMemory, hold: Hold) {
     this.#cursor = cursor;
     this.#family = family;
     this.#valueLog = valueLog;
@@ -52,7 +51,10 @@ export class DbIterator {
     return userKey(keyBytes, keyStart, keyLength, this.#memory);
   }
 
-  /** The current value, which the caller owns. Only this getter reads the value log. Requires `valid`. @throws CorruptionError */
+  /**
+   * The current value, which the caller owns. Only this getter reads the value log. Requires `valid`. @throws
+   * CorruptionError
+   */
   get value(): Uint8Array {
     this.#mustBeValid();
     return valueOf(this.#cursor, this.#valueLog, this.#memory);
@@ -63,9 +65,7 @@ export class DbIterator {
     this.#mustBeValid();
     const { kind, keyLength, valueBytes, valueStart, valueLength } = this.#cursor;
     if (kind !== KIND_VALUE_POINTER) return valueLength;
-    return (
-      pointerRawLength(valueBytes, valueStart, valueLength) - VALUE_RECORD_HEADER_BYTES - keyLength
-    );
+    return pointerRawLength(valueBytes, valueStart, valueLength) - VALUE_RECORD_HEADER_BYTES - keyLength;
   }
 
   /** The expiry time of the current row in wall-clock milliseconds, or 0 if it never expires. Requires `valid`. */

@@ -1,6 +1,6 @@
 /**
- * Counts what the dead keys of each table and memtable have cost scans, expressed in seeks. A memtable is known by the file number of its
- * WAL segment. The scheduler rewrites a file once scans have paid for that (compaction/picker.ts).
+ * Counts what the dead keys of each table and memtable have cost scans, expressed in seeks. A memtable is known by the
+ * file number of its WAL segment. The scheduler rewrites a file once scans have paid for that (compaction/picker.ts).
  */
 
 /** The listener is called after this many seeks, because a pick takes time. */
@@ -30,7 +30,6 @@ export class DeadKeyCosts {
 
   /** Forgets the files that are gone. */
   prune(isLive: (fileNumber: number) => boolean): void {
-    for (const fileNumber of this.seeks.keys())
-      if (!isLive(fileNumber)) this.seeks.delete(fileNumber);
+    for (const fileNumber of this.seeks.keys()) if (!isLive(fileNumber)) this.seeks.delete(fileNumber);
   }
 }

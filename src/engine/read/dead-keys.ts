@@ -1,12 +1,14 @@
 /**
- * Limits what dead keys cost a scan. A key is dead if its deciding entry is a delete, has expired, or lies under a range tombstone.
- * A cursor reports each dead key that it passes, and there are two remedies:
+ * Limits what dead keys cost a scan. A key is dead if its deciding entry is a delete, has expired, or lies under a
+ * range tombstone. A cursor reports each dead key that it passes, and there are two remedies:
  *
- * - If a range tombstone is newer than every entry of a source, that source skips the tombstone's range with one seek. The other sources
- *   need not move with it, because the tombstone also covers every entry that a skipped one has shadowed.
- * - Otherwise only a flush or a compaction helps. The steps are charged to the source, and the background work starts once they have cost
- *   as much as that work would (background/background.ts).
+ * - If a range tombstone is newer than every entry of a source, that source skips the tombstone's range with one seek.
+ *   The other sources need not move with it, because the tombstone also covers every entry that a skipped one has
+ *   shadowed.
+ * - Otherwise only a flush or a compaction helps. The steps are charged to the source, and the background work starts
+ *   once they have cost as much as that work would (background/background.ts).
  */
+
 import { compareArrays, compareBytes } from '../../base/bytes/bytes.js';
 import type { EncodedRange } from '../../base/key-range.js';
 import type { DeadKeyObserver, ProgressListener } from '../iterators/entry-cursor.js';
@@ -17,7 +19,10 @@ import type { ReadState } from './read-view.js';
 
 /** A seek is tried at one of this many dead keys, because it costs more than the few steps over a short range. */
 const SKIP_KEYS = 16;
-/** Dead keys are charged in units of this many, so a scan that passes fewer causes no background work. A multiple of SKIP_KEYS. */
+/**
+ * Dead keys are charged in units of this many, so a scan that passes fewer causes no background work. A multiple of
+ * SKIP_KEYS.
+ */
 const CHARGED_KEYS = 1024;
 /** A seek into a table costs about as much as the steps over this many keys. */
 const KEYS_PER_SEEK = 32;
@@ -36,12 +41,7 @@ export class DeadKeys implements DeadKeyObserver {
   #reportedSkip: EncodedRange | undefined = undefined;
 
   /** The sources of the cursor are ranked in this order: the active memtable, the sealed memtables, and `runs`. */
-  constructor(
-    state: ReadState,
-    runs: readonly Level[],
-    tombstones: readonly TombstoneSet[],
-    query: RowQuery,
-  ) {
+  constructor(state: ReadState, runs: readonly Level[], tombstones: readonly TombstoneSet[], query: RowQuery) {
     this.#state = state;
     this.#runs = runs;
     this.#tombstones = tombstones;
@@ -57,14 +57,10 @@ export class DeadKeys implements DeadKeyObserver {
       const file = inMemory?.logNumber ?? run.metas[run.indexFor(key, start, length)]?.fileNumber;
       if (file !== undefined) tree.deadKeyCosts.add(file, CHARGED_KEYS / KEYS_PER_SEEK);
     }
-    const skip = this.#findSkip(
-      key,
-      start,
-      length,
-      inMemory?.memtable.maxEntryVersion ?? run.maxVersion,
-    );
+    const skip = this.#findSkip(key, start, length, inMemory?.memtable.maxEntryVersion ?? run.maxVersion);
     this.#unreported += SKIP_KEYS;
-    // Each skipped range is reported once, because a seek to a later key in it would make every source fetch blocks there again.
+    // Each skipped range is reported once, because a seek to a later key in it would make every source fetch blocks
+    // there again.
     if (skip !== undefined && holds(this.#reportedSkip, key, start, length)) return skip;
     this.#reportedSkip = skip ?? this.#reportedSkip;
     this.#report(key, start, length);
@@ -82,12 +78,7 @@ export class DeadKeys implements DeadKeyObserver {
   }
 
   /** Returns a range around the key in which all entries up to the version `newest` are covered. */
-  #findSkip(
-    key: Uint8Array,
-    start: number,
-    length: number,
-    newest: number,
-  ): EncodedRange | undefined {
+  #findSkip(key: Uint8Array, start: number, length: number, newest: number): EncodedRange | undefined {
     const { lower, upper, seqMax, versionMax } = this.#query;
     for (const tombstones of this.#tombstones) {
       const cover = tombstones.findCover(key, start, length, newest, Infinity, seqMax, versionMax);
@@ -101,13 +92,7 @@ export class DeadKeys implements DeadKeyObserver {
   }
 }
 
-function holds(
-  range: EncodedRange | undefined,
-  key: Uint8Array,
-  start: number,
-  length: number,
-): boolean {
-  const compareWith = (bound: Uint8Array): number =>
-    compareBytes(key, start, length, bound, 0, bound.length);
+function holds(range: EncodedRange | undefined, key: Uint8Array, start: number, length: number): boolean {
+  const compareWith = (bound: Uint8Array): number => compareBytes(key, start, length, bound, 0, bound.length);
   return range !== undefined && compareWith(range.lower) >= 0 && compareWith(range.upper) < 0;
 }

@@ -1,4 +1,8 @@
-/** A sorted list of disjoint dead ranges, in bounded memory. dead-ranges.ts keeps their claims true. Dropping a range is always safe. */
+/**
+ * A sorted list of disjoint dead ranges, in bounded memory. dead-ranges.ts keeps their claims true. Dropping a range is
+ * always safe.
+ */
+
 import { compareArrays, compareBytes, indexAbove } from '../../base/bytes/bytes.js';
 import type { EncodedRange } from '../../base/key-range.js';
 import { MIB } from '../../base/limits.js';
@@ -19,7 +23,8 @@ export const LIST_BYTES_MAX: number = 3 * MIB;
 /** The heap memory of a range, without the bytes of its bounds. */
 const RANGE_BYTES = 560;
 /**
- * This many adjacent ranges stay apart. If all were merged, a snapshot from just before a queue's last delete could skip nothing.
+ * This many adjacent ranges stay apart. If all were merged, a snapshot from just before a queue's last delete could
+ * skip nothing.
  */
 const CHAIN_MAX = 6;
 
@@ -44,9 +49,7 @@ export class DeadRangeList {
   indexOf(key: Uint8Array, start: number, length: number): number {
     const index = indexAbove(this.#uppers, key, start, length);
     const lower = this.#ranges[index]?.lower;
-    return lower !== undefined && compareBytes(lower, 0, lower.length, key, start, length) <= 0
-      ? index
-      : -1;
+    return lower !== undefined && compareBytes(lower, 0, lower.length, key, start, length) <= 0 ? index : -1;
   }
 
   /** True if the range at `index` begins exactly where its predecessor ends. */
@@ -90,7 +93,10 @@ export class DeadRangeList {
     this.#splice(0, this.#ranges.length, other.#ranges);
   }
 
-  /** Merges the neighbours whose sequence numbers differ least in relation to their age, so ranges grow geometrically with age. */
+  /**
+   * Merges the neighbours whose sequence numbers differ least in relation to their age, so ranges grow geometrically
+   * with age.
+   */
   #shortenChain(index: number): void {
     let [from, to] = [index, index + 1];
     while (this.continuesAt(from)) from--;
@@ -134,11 +140,7 @@ export class DeadRangeList {
   }
 }
 
-function partOf(
-  { seq, version, nowMs, firstSeq, keys }: DeadRange,
-  lower: Uint8Array,
-  upper: Uint8Array,
-): DeadRange {
+function partOf({ seq, version, nowMs, firstSeq, keys }: DeadRange, lower: Uint8Array, upper: Uint8Array): DeadRange {
   return { lower, upper, seq, version, nowMs, firstSeq, keys: Math.ceil(keys / 2) };
 }
 

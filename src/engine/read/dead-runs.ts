@@ -1,10 +1,12 @@
 /**
- * Follows the runs of dead keys that one cursor passes. It adds long runs to the dead ranges of the read state (dead-ranges.ts), and tells
- * the cursor when it has entered a known range.
+ * Follows the runs of dead keys that one cursor passes. It adds long runs to the dead ranges of the read state
+ * (dead-ranges.ts), and tells the cursor when it has entered a known range.
  *
- * A run is a sequence of neighbouring keys whose newest entries the cursor sees, and finds dead. An entry that is too new for the cursor
- * ends the run. Its key may then begin the next run, so a range never includes the key at which it was begun.
+ * A run is a sequence of neighbouring keys whose newest entries the cursor sees, and finds dead. An entry that is too
+ * new for the cursor ends the run. Its key may then begin the next run, so a range never includes the key at which it
+ * was begun.
  */
+
 import { assert } from '../../base/assert.js';
 import { compareArrays, copyBytes, detach, EMPTY_BYTES } from '../../base/bytes/bytes.js';
 import { NokvError } from '../../base/errors.js';
@@ -20,7 +22,10 @@ import type { Marks } from './dead-ranges.js';
 import type { ReadState } from './read-view.js';
 import { openSources } from './sources.js';
 
-/** A skip counts as this many keys for an asynchronous scan, which must pause before its fetches exceed the limits of one step. */
+/**
+ * A skip counts as this many keys for an asynchronous scan, which must pause before its fetches exceed the limits of
+ * one step.
+ */
 const KEYS_PER_SKIP = 32;
 const NO_MARKS: Marks = [];
 
@@ -95,18 +100,15 @@ export class DeadRuns implements DeadRunObserver {
     }
     // A single dead key between two rows is common, and is not worth a lookup.
     if (this.#keys++ === 0) this.#sampleAt = Math.min(2, this.#stride);
-    return this.#keys < this.#sampleAt
-      ? undefined
-      : this.#sample(entry.keyBytes, start, entry.keyLength);
+    return this.#keys < this.#sampleAt ? undefined : this.#sample(entry.keyBytes, start, entry.keyLength);
   }
 
   end(): void {
-    // A skip decodes a block again in each table, which costs as much as about 50 steps. Shorter runs are therefore not recorded.
-    if (
-      this.#samples > 1 &&
-      (this.#skippedTo !== undefined || this.#keys >= this.#stride * this.#stride)
-    )
+    // A skip decodes a block again in each table, which costs as much as about 50 steps. Shorter runs are therefore not
+    // recorded.
+    if (this.#samples > 1 && (this.#skippedTo !== undefined || this.#keys >= this.#stride * this.#stride)) {
       this.#addUpTo((this.#lastSample as SavedKey).boundBehind(this.#isForward));
+    }
     this.#begin(undefined);
   }
 
@@ -118,15 +120,14 @@ export class DeadRuns implements DeadRunObserver {
 
   #sample(key: Uint8Array, start: number, length: number): Uint8Array | undefined {
     const known = this.#state.deadRanges.find(key, start, length, this.#query);
-    // Each cut halves the estimate, so a range that seems short may be very long. It only delays the skip by one stride.
+    // Each cut halves the estimate, so a range that seems short may be very long. It only delays the skip by one
+    // stride.
     if (known !== undefined && (known.keys >= this.#stride || this.#keys > this.#stride)) {
       this.#dead.listener?.onProgress(KEYS_PER_SKIP, key, start, length);
       return this.#skip(known);
     }
     const sample =
-      this.#samples++ === 0
-        ? (this.#firstSample ??= new SavedKey())
-        : (this.#lastSample ??= new SavedKey());
+      this.#samples++ === 0 ? (this.#firstSample ??= new SavedKey()) : (this.#lastSample ??= new SavedKey());
     sample.set(key, start, length);
     // The range that an earlier scan has recorded for this run begins directly behind the first sample.
     this.#sampleAt += this.#samples === 1 && this.#skippedTo === undefined ? 1 : this.#stride;
@@ -141,8 +142,7 @@ export class DeadRuns implements DeadRunObserver {
     const { checkGate, simulation } = this.#state.deadRanges.settings;
     simulation?.reach('scan skips a dead range');
     checkGate?.blocking(() => checkNoRows(this.#state, { ...query, lower, upper }));
-    if (this.#samples > 0 || this.#skippedTo !== undefined)
-      this.#addUpTo(this.#isForward ? lower : upper);
+    if (this.#samples > 0 || this.#skippedTo !== undefined) this.#addUpTo(this.#isForward ? lower : upper);
     const target = this.#isForward ? upper : lower;
     this.#begin(target);
     return target;

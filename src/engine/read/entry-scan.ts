@@ -1,12 +1,14 @@
 /**
- * Scans the raw entries of all column families, including old versions and deletes, newest first for each key. This is for
- * debugging and for tools that need history; ordinary reads use scan.ts. Range tombstones are not entries, and are not included.
+ * Scans the raw entries of all column families, including old versions and deletes, newest first for each key. This is
+ * for debugging and for tools that need history; ordinary reads use scan.ts. Range tombstones are not entries, and are
+ * not included.
  */
-import { decodeUserKey, userKeyLength } from '../key.js';
+
 import { KIND_DELETE, KIND_VALUE_POINTER } from '../entry.js';
 import type { EntryCursor } from '../iterators/entry-cursor.js';
-import { begun, type Hold } from './read-view.js';
+import { decodeUserKey, userKeyLength } from '../key.js';
 import type { ValueLogReader } from '../vlog/reader.js';
+import { begun, type Hold } from './read-view.js';
 
 /** One stored entry, as `Db.storedEntries` yields it. The caller owns its arrays. */
 export interface StoredEntry {
@@ -29,8 +31,8 @@ export interface StoredEntry {
 }
 
 /**
- * Yields the cursor's entries. The generator releases `hold` when it ends or is returned from, and stops early if the database
- * does.
+ * Yields the cursor's entries. The generator releases `hold` when it ends or is returned from, and stops early if the
+ * database does.
  */
 export function storedEntries(
   cursor: EntryCursor,
@@ -70,7 +72,6 @@ function* entriesOf(
 }
 
 function valueOf(cursor: EntryCursor, valueLog: ValueLogReader): Uint8Array {
-  if (cursor.kind === KIND_VALUE_POINTER)
-    return valueLog.read(cursor.valueBytes, cursor.valueStart);
+  if (cursor.kind === KIND_VALUE_POINTER) return valueLog.read(cursor.valueBytes, cursor.valueStart);
   return cursor.valueBytes.slice(cursor.valueStart, cursor.valueStart + cursor.valueLength);
 }

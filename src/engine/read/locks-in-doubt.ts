@@ -1,7 +1,9 @@
 /**
- * The locks in a store's workdir whose transactions only another store can decide (region/stored-locks.ts). Such a transaction may have
- * been acknowledged, so neither the old row nor the locked write is known to be right, and a read-only database refuses to read the key.
+ * The locks in a store's workdir whose transactions only another store can decide (region/stored-locks.ts). Such a
+ * transaction may have been acknowledged, so neither the old row nor the locked write is known to be right, and a
+ * read-only database refuses to read the key.
  */
+
 import { compareArrays } from '../../base/bytes/bytes.js';
 import { NokvError } from '../../base/errors.js';
 import type { EncodedRange } from '../../base/key-range.js';

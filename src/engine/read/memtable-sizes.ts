@@ -1,4 +1,8 @@
-/** Takes the size samples of memtables. A small memtable is read in full, and a large one is represented by its weighted entries. */
+/**
+ * Takes the size samples of memtables. A small memtable is read in full, and a large one is represented by its weighted
+ * entries.
+ */
+
 import { compareBytes } from '../../base/bytes/bytes.js';
 import { entryKeyLength, entryKeyStart, entryKind } from '../entry.js';
 import { FAMILY_SYSTEM } from '../key.js';
@@ -13,7 +17,10 @@ const STEP_MIN = 1;
 const SAMPLES_MAX = 1024;
 
 export class MemtableSizes {
-  /** The weighted entries of each memtable in key order. Sorting them again with a few new ones takes almost linear time. */
+  /**
+   * The weighted entries of each memtable in key order. Sorting them again with a few new ones takes almost linear
+   * time.
+   */
   readonly #sorted = new WeakMap<Memtable, number[]>();
 
   samplesOf(memtable: Memtable): readonly SizeSample[] {
@@ -25,14 +32,7 @@ export class MemtableSizes {
     const known = this.#sorted.get(memtable) ?? [];
     const sorted = known.concat(weighted.offsets.slice(known.length)).sort((a, b) => {
       const [start, length] = [entryKeyStart(view, a), entryKeyLength(view, a)];
-      return compareBytes(
-        data,
-        start,
-        length,
-        data,
-        entryKeyStart(view, b),
-        entryKeyLength(view, b),
-      );
+      return compareBytes(data, start, length, data, entryKeyStart(view, b), entryKeyLength(view, b));
     });
     this.#sorted.set(memtable, sorted);
     const sampler = new SizeSampler(STEP_MIN, SAMPLES_MAX);

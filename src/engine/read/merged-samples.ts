@@ -1,4 +1,5 @@
 /** The size samples of several tables or memtables, sorted by user key over all column families. */
+
 import { lowerBound } from '../../base/lower-bound.js';
 import { FAMILY_PIECES, locksOf, ROW_FAMILIES } from '../../base/rows/family-bytes.js';
 import { compareSampleKeys, type SizeSample } from '../sst/size-samples.js';
@@ -6,28 +7,28 @@ import { compareSampleKeys, type SizeSample } from '../sst/size-samples.js';
 export type Samples = readonly SizeSample[];
 
 /**
- * A lock holds a copy of the value that its transaction writes, and so do the pieces of a very large value. These copies stay for the
- * history window, and would make a region seem twice as large. Their samples count one byte each, so that their range is not empty.
+ * A lock holds a copy of the value that its transaction writes, and so do the pieces of a very large value. These
+ * copies stay for the history window, and would make a region seem twice as large. Their samples count one byte each,
+ * so that their range is not empty.
  */
-const STAGING_FAMILIES: ReadonlySet<number> = new Set([
-  ...ROW_FAMILIES.map(locksOf),
-  FAMILY_PIECES,
-]);
+const STAGING_FAMILIES: ReadonlySet<number> = new Set([...ROW_FAMILIES.map(locksOf), FAMILY_PIECES]);
 
 /** Returns the bytes that a sample adds to the size of its range. */
-export const weightOfSample = ({ family, bytes }: SizeSample): number =>
-  STAGING_FAMILIES.has(family) ? 1 : bytes;
+export const weightOfSample = ({ family, bytes }: SizeSample): number => (STAGING_FAMILIES.has(family) ? 1 : bytes);
 
 /** The bounds of a range have the form of `SizeSample.key`, and an undefined bound is unbounded. */
 export class MergedSamples {
   #sources: ReadonlySet<Samples> = new Set();
   #samples: Samples = [];
-  /** Prefix sums: element i is the total bytes of the samples before index i, and the last element is the grand total. */
+  /**
+   * Prefix sums: element i is the total bytes of the samples before index i, and the last element is the grand total.
+   */
   #sums = new Float64Array(1);
 
   /**
-   * Replaces the sources. A large store has a million samples, and a flush or a compaction changes few of them. So this method reads
-   * only the samples of the sources that have come or gone, and copies the others without comparing their keys.
+   * Replaces the sources. A large store has a million samples, and a flush or a compaction changes few of them. So this
+   * method reads only the samples of the sources that have come or gone, and copies the others without comparing their
+   * keys.
    */
   update(list: readonly Samples[]): void {
     const sources = new Set(list);

@@ -1,9 +1,13 @@
 /** Lets a scan of a store's workdir succeed if its limit ends it before the first key in doubt (locks-in-doubt.ts). */
-import { rangeOf, type ScanOptions } from '../requests.js';
+
 import { familyOf } from '../../requests/families.js';
+import { rangeOf, type ScanOptions } from '../requests.js';
 import type { LocksInDoubt } from './locks-in-doubt.js';
 
-/** Returns bounds that exclude all keys in doubt, if the scan reaches its limit before them. Otherwise it returns `options`. */
+/**
+ * Returns bounds that exclude all keys in doubt, if the scan reaches its limit before them. Otherwise it returns
+ * `options`.
+ */
 export function narrowScan(
   inDoubt: LocksInDoubt,
   options: ScanOptions,

@@ -1,4 +1,8 @@
-/** Checks whether a range was written after a given version. Only memtables and tables with a higher maximum version are read. */
+/**
+ * Checks whether a range was written after a given version. Only memtables and tables with a higher maximum version are
+ * read.
+ */
+
 import { assert } from '../../base/assert.js';
 import { compareArrays, compareBytes } from '../../base/bytes/bytes.js';
 import { KIND_DELETE, NO_EXPIRY } from '../entry.js';
@@ -10,8 +14,8 @@ import type { ReadState } from './read-view.js';
 export const PUT_KEYS_MAX = 10_000;
 
 /**
- * True if the encoded range [lower, upper) has an entry with a version above `since`. A delete counts as a write, but expiry does
- * not. Only the entries for which `counts` returns true are considered.
+ * True if the encoded range [lower, upper) has an entry with a version above `since`. A delete counts as a write, but
+ * expiry does not. Only the entries for which `counts` returns true are considered.
  * @throws CorruptionError, IoError
  */
 export function hasNewerEntry(
@@ -38,8 +42,8 @@ export function hasNewerEntry(
 }
 
 /**
- * Returns the user keys of an encoded range that have an entry above `since`. Returns undefined if one of those entries is a delete or
- * has expired by the wall time `atMs`, or if there are more than PUT_KEYS_MAX keys.
+ * Returns the user keys of an encoded range that have an entry above `since`. Returns undefined if one of those entries
+ * is a delete or has expired by the wall time `atMs`, or if there are more than PUT_KEYS_MAX keys.
  * @throws CorruptionError, IoError
  */
 export function keysPutSince(
@@ -80,15 +84,11 @@ function findsNewer(
 }
 
 /**
- * Moves a cursor over sources of `state` to its next entry, or past a dead range that has no version above `since`. A transaction that has
- * read the head of a queue would otherwise pass all its deletes again at the commit. `steps` counts the calls.
+ * Moves a cursor over sources of `state` to its next entry, or past a dead range that has no version above `since`. A
+ * transaction that has read the head of a queue would otherwise pass all its deletes again at the commit. `steps`
+ * counts the calls.
  */
-export function stepOverOld(
-  { deadRanges }: ReadState,
-  cursor: EntryCursor,
-  since: number,
-  steps: number,
-): void {
+export function stepOverOld({ deadRanges }: ReadState, cursor: EntryCursor, since: number, steps: number): void {
   const { strideKeys, checkGate } = deadRanges.settings;
   const known =
     steps % strideKeys === 0
@@ -108,10 +108,7 @@ export function stepOverOld(
 
 function checkAllOld(cursor: EntryCursor, upper: Uint8Array, since: number): void {
   for (; cursor.valid; cursor.next()) {
-    if (
-      compareBytes(cursor.keyBytes, cursor.keyStart, cursor.keyLength, upper, 0, upper.length) >= 0
-    )
-      return;
+    if (compareBytes(cursor.keyBytes, cursor.keyStart, cursor.keyLength, upper, 0, upper.length) >= 0) return;
     assert(cursor.version <= since, 'dead ranges: a skip hides a newer entry');
   }
 }

@@ -1,22 +1,27 @@
 /**
- * Opens cursors over the rows of a range that are visible to a reader. The caller must retain the read state while it uses a cursor.
+ * Opens cursors over the rows of a range that are visible to a reader. The caller must retain the read state while it
+ * uses a cursor.
  */
+
 import { SEQ_MAX } from '../../base/limits.js';
+import { checkVersion } from '../../requests/checks.js';
+import { familyOf } from '../../requests/families.js';
 import { FlatCursor, type RowQuery } from '../iterators/flat-cursor.js';
 import { FlatSource } from '../iterators/flat-source.js';
 import { MergingCursor } from '../iterators/merging.js';
 import { VisibleCursor } from '../iterators/visible.js';
+import { rangeOf, type ScanOptions } from '../requests.js';
+import { BlockFeed, UNKNOWN_BYTES } from '../sst/block-feed.js';
 import { DeadKeys } from './dead-keys.js';
 import { DeadRuns } from './dead-runs.js';
 import type { ReadState } from './read-view.js';
-import { rangeOf, type ScanOptions } from '../requests.js';
-import { checkVersion } from '../../requests/checks.js';
-import { familyOf } from '../../requests/families.js';
 import { ScanSpan } from './scan-span.js';
 import { openCursors, runsFor } from './sources.js';
-import { BlockFeed, UNKNOWN_BYTES } from '../sst/block-feed.js';
 
-/** The query sees entries up to `seqMax`, and evaluates expiry at `nowMs`. `options.snapshot` is ignored. @throws RangeError */
+/**
+ * The query sees entries up to `seqMax`, and evaluates expiry at `nowMs`. `options.snapshot` is ignored. @throws
+ * RangeError
+ */
 export function rowQueryOf(options: ScanOptions, seqMax: number, nowMs: number): RowQuery {
   const { lower, upper } = rangeOf(familyOf(options), options);
   const versionMax = checkVersion(options.version) ?? SEQ_MAX;
@@ -66,12 +71,5 @@ export function openFlat(state: ReadState, query: RowQuery): FlatCursor {
   }
   const tombstones = state.rangeTombstones();
   const dead = new DeadKeys(state, runs, tombstones, query);
-  return new FlatCursor(
-    sources,
-    tombstones,
-    query,
-    () => l0Seeks.count(runs),
-    dead,
-    new DeadRuns(state, query, dead),
-  );
+  return new FlatCursor(sources, tombstones, query, () => l0Seeks.count(runs), dead, new DeadRuns(state, query, dead));
 }

@@ -1,4 +1,5 @@
 /** Converts the `prefixFilters` option into rules for encoded keys. */
+
 import { FAMILY_DEFAULT, FAMILY_LOCK, FAMILY_WRITE, KeyBuffer } from '../key.js';
 import type { FamilyName, PrefixFilter } from '../options.js';
 import { type PlainPrefixRule, PrefixRules } from '../sst/prefix-rules.js';
@@ -17,8 +18,7 @@ export function prefixRulesFor(filters: readonly PrefixFilter[]): PrefixRules {
 /** Returns one rule for each column family that the filter applies to. */
 function plainRules(filter: PrefixFilter): PlainPrefixRule[] {
   const { columnFamily, prefix = '', length = 0, delimiter } = filter;
-  const families =
-    columnFamily === undefined ? Object.values(FAMILY_BYTES) : [FAMILY_BYTES[columnFamily]];
+  const families = columnFamily === undefined ? Object.values(FAMILY_BYTES) : [FAMILY_BYTES[columnFamily]];
   const buffer = new KeyBuffer();
   return families.map((family) => {
     buffer.encodePrefix(family, prefix);

@@ -1,33 +1,27 @@
 /**
- * Estimates the number of rows in a range and the size of their keys and values. It uses table metadata, table indexes and the
- * memtables, and reads no data blocks.
+ * Estimates the number of rows in a range and the size of their keys and values. It uses table metadata, table indexes
+ * and the memtables, and reads no data blocks.
  *
- * A table that lies inside the range counts in full. Of a table that overlaps an end of the range, the rows count in proportion to its
- * blocks in the range, and the bytes follow its size samples. A memtable is scanned if the range is short, and sampled otherwise. Data
- * that a newer range tombstone covers is excluded. Each delete is assumed to remove one existing row. An overwritten row counts once for
- * each table and memtable that contains it.
+ * A table that lies inside the range counts in full. Of a table that overlaps an end of the range, the rows count in
+ * proportion to its blocks in the range, and the bytes follow its size samples. A memtable is scanned if the range is
+ * short, and sampled otherwise. Data that a newer range tombstone covers is excluded. Each delete is assumed to remove
+ * one existing row. An overwritten row counts once for each table and memtable that contains it.
  */
+
 import { compareArrays, compareBytes } from '../../base/bytes/bytes.js';
 import type { EncodedRange } from '../../base/key-range.js';
-import {
-  entryKeyLength,
-  entryKeyStart,
-  entryKind,
-  entrySeq,
-  entryVersion,
-  KIND_DELETE,
-} from '../entry.js';
+import { mergeSpans } from '../encoded-ranges.js';
+import { entryKeyLength, entryKeyStart, entryKind, entrySeq, entryVersion, KIND_DELETE } from '../entry.js';
 import type { EntryCursor } from '../iterators/entry-cursor.js';
 import { type Memtable, SAMPLE_ENTRIES } from '../memtable/memtable.js';
 import type { TombstoneSet } from '../range-tombstones.js';
-import type { ReadState } from './read-view.js';
 import { rowBytesOf, totalsOf } from '../sst/size-samples.js';
-import { sharesOf } from './table-shares.js';
 import type { TableMeta } from '../table-meta.js';
 import type { OpenTable } from '../tree-version.js';
-import { mergeSpans } from '../encoded-ranges.js';
 import { VALUE_RECORD_HEADER_BYTES } from '../vlog/format.js';
 import { VALUE_POINTER_SIZE } from '../vlog/value-pointer.js';
+import type { ReadState } from './read-view.js';
+import { sharesOf } from './table-shares.js';
 
 /** The result of `estimate`. */
 export interface RangeEstimate {
@@ -54,8 +48,9 @@ class Sum {
 
   /** `weight` is the number of entries that this one represents. */
   add(weight: number, isDelete: boolean, bytes: number): void {
-    if (isDelete) this.deletes += weight;
-    else {
+    if (isDelete) {
+      this.deletes += weight;
+    } else {
       this.puts += weight;
       this.bytes += weight * bytes;
     }
@@ -80,12 +75,10 @@ export function estimateRange(state: ReadState, span: EncodedRange): RangeEstima
   return sum.estimate;
 }
 
-/** Estimates the bytes of one table in a range, excluding what `tombstones` cover. @throws the errors of `estimateRange` */
-export function estimateTableBytes(
-  table: OpenTable,
-  span: EncodedRange,
-  tombstones: readonly TombstoneSet[],
-): number {
+/**
+ * Estimates the bytes of one table in a range, excluding what `tombstones` cover. @throws the errors of `estimateRange`
+ */
+export function estimateTableBytes(table: OpenTable, span: EncodedRange, tombstones: readonly TombstoneSet[]): number {
   const sum = new Sum();
   addTable(table, span, tombstones, sum);
   return sum.bytes;
@@ -161,12 +154,7 @@ function isCovered(
   return tombstones.some((set) => set.covers(bytes, start, length, version, seq, newest, newest));
 }
 
-function addTable(
-  table: OpenTable,
-  span: EncodedRange,
-  tombstones: readonly TombstoneSet[],
-  sum: Sum,
-): void {
+function addTable(table: OpenTable, span: EncodedRange, tombstones: readonly TombstoneSet[], sum: Sum): void {
   const { meta } = table;
   const lower = compareArrays(span.lower, meta.lower) > 0 ? span.lower : meta.lower;
   const upper = compareArrays(span.upper, meta.upper) < 0 ? span.upper : meta.upper;
@@ -194,8 +182,7 @@ function coveredIn(
     for (const fragment of set.clip(lower, upper)) {
       const version = fragment.versions[0] ?? 0;
       const isNewer =
-        version > meta.maxVersion ||
-        (version === meta.maxVersion && (fragment.seqs[0] ?? 0) > meta.maxSeq);
+        version > meta.maxVersion || (version === meta.maxVersion && (fragment.seqs[0] ?? 0) > meta.maxSeq);
       if (isNewer) spans.push({ lower: fragment.lower, upper: fragment.upper });
       if (--left === 0) break;
     }
@@ -207,10 +194,9 @@ function coveredIn(
 function bytesOf(table: OpenTable): number {
   const { entries, rawBytes, valueLog, valueLogSavedBytes = 0 } = table.meta;
   let recordBytes = valueLogSavedBytes;
-  for (const log of valueLog)
-    recordBytes += log.bytes - log.count * (VALUE_RECORD_HEADER_BYTES + VALUE_POINTER_SIZE);
-  // A value-log record repeats its key, so this sum is too high by at most the smaller of its two parts. The size samples count each key
-  // once, but they must be read from the file.
+  for (const log of valueLog) recordBytes += log.bytes - log.count * (VALUE_RECORD_HEADER_BYTES + VALUE_POINTER_SIZE);
+  // A value-log record repeats its key, so this sum is too high by at most the smaller of its two parts. The size
+  // samples count each key once, but they must be read from the file.
   let bytes = rawBytes + recordBytes;
   if (Math.min(rawBytes, recordBytes) > REPEATED_SHARE_MAX * bytes) {
     const samples = table.sizeSamples();

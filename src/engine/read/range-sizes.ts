@@ -1,11 +1,13 @@
 /**
- * Estimates the bytes between two user keys, over all column families, from the size samples of the tables and memtables
- * (sst/size-samples.ts). Sizes are those before compression, so that a range does not shrink when it is flushed, and replicas with
- * different settings agree. Old versions and deleted rows count until a compaction drops them.
+ * Estimates the bytes between two user keys, over all column families, from the size samples of the tables and
+ * memtables (sst/size-samples.ts). Sizes are those before compression, so that a range does not shrink when it is
+ * flushed, and replicas with different settings agree. Old versions and deleted rows count until a compaction drops
+ * them.
  *
- * A table of an earlier release has no samples until region/sample-backfill.ts has read it. Meanwhile its index stands in for them, and
- * its separated values are guessed to be spread evenly over its blocks.
+ * A table of an earlier release has no samples until region/sample-backfill.ts has read it. Meanwhile its index stands
+ * in for them, and its separated values are guessed to be spread evenly over its blocks.
  */
+
 import { IoError } from '../../base/errors.js';
 import { encodeKey, FAMILY_DEFAULT, FAMILY_SYSTEM } from '../key.js';
 import { compareSampleKeys, keyText, TABLE_STEP_MIN } from '../sst/size-samples.js';
@@ -42,12 +44,18 @@ export class RangeSizes {
   #memtables = new MergedSamples();
   #isGuessing = false;
 
-  /** True while a table is unreadable, or the place of its separated values is guessed. Any range may then be far larger than it seems. */
+  /**
+   * True while a table is unreadable, or the place of its separated values is guessed. Any range may then be far larger
+   * than it seems.
+   */
   get isGuessing(): boolean {
     return this.#isGuessing;
   }
 
-  /** Collects the samples of the current tables and memtables. A table that cannot be read now is left out until the next call. */
+  /**
+   * Collects the samples of the current tables and memtables. A table that cannot be read now is left out until the
+   * next call.
+   */
   refresh({ tree, active, sealed }: ReadState): void {
     const all = [...tree.tables()].map((table) => this.#sizesOf(table));
     const tables = all.filter((sizes) => sizes !== undefined);
@@ -56,9 +64,7 @@ export class RangeSizes {
     this.#guessed.update(tables.map(({ guessed }) => guessed));
     // The samples of memtables are new objects each time, so nothing could be kept.
     this.#memtables = new MergedSamples();
-    this.#memtables.update(
-      [active, ...sealed].map(({ memtable }) => this.#memtableSizes.samplesOf(memtable)),
-    );
+    this.#memtables.update([active, ...sealed].map(({ memtable }) => this.#memtableSizes.samplesOf(memtable)));
   }
 
   /** Estimates the bytes in [start, end). An undefined bound is unbounded. */
@@ -110,7 +116,10 @@ function sizesFromIndex({ meta, reader }: OpenTable): TableSizes {
   };
 }
 
-/** Converts a bound to the form of `SizeSample.key`. It has no terminator, so that a truncated sample that equals it is not below it. */
+/**
+ * Converts a bound to the form of `SizeSample.key`. It has no terminator, so that a truncated sample that equals it is
+ * not below it.
+ */
 function textOf(bound: Uint8Array | undefined): string | undefined {
   if (bound === undefined) return undefined;
   const encoded = encodeKey(FAMILY_DEFAULT, bound);

@@ -1,8 +1,9 @@
 /** What a point read may see, given its options. */
+
 import { SEQ_MAX } from '../../base/limits.js';
-import type { ReadLimits } from './read-view.js';
-import type { ReadOptions } from '../requests.js';
 import { checkVersion } from '../../requests/checks.js';
+import type { ReadOptions } from '../requests.js';
+import type { ReadLimits } from './read-view.js';
 import type { SnapshotRegistry } from './snapshot.js';
 
 /** `visibleSeq` applies when there is no snapshot. Throws for a bad version, and for a closed or foreign snapshot. */

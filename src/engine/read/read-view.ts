@@ -1,13 +1,17 @@
 /**
- * The point read path. The newest entry of a key is determined by (version, sequence number), never by the source that holds it.
- * A source is therefore skipped only if nothing in it can be newer than the best entry found so far.
+ * The point read path. The newest entry of a key is determined by (version, sequence number), never by the source that
+ * holds it. A source is therefore skipped only if nothing in it can be newer than the best entry found so far.
  *
- * The lookup does not allocate. `get` copies the value once, into memory that the caller owns, and `borrow` leaves it in place.
+ * The lookup does not allocate. `get` copies the value once, into memory that the caller owns, and `borrow` leaves it
+ * in place.
  */
+
 import { copyBytes } from '../../base/bytes/bytes.js';
 import { POOLED_BYTES_MAX, pooledArray } from '../../base/bytes/pooled-bytes.js';
 import { ClosedError } from '../../base/errors.js';
 import { SEQ_MAX } from '../../base/limits.js';
+import { RowAdmission } from '../cache/row-admission.js';
+import type { RowCache, RowKey, RowStamp } from '../cache/row-cache.js';
 import {
   entryExpiresAt,
   entryKind,
@@ -19,31 +23,27 @@ import {
   KIND_VALUE_POINTER,
   NO_EXPIRY,
 } from '../entry.js';
-import { RowAdmission } from '../cache/row-admission.js';
-import type { RowCache, RowKey, RowStamp } from '../cache/row-cache.js';
 import type { HotRing } from '../hot/hot-ring.js';
 import type { EntryCursor } from '../iterators/entry-cursor.js';
 import { KeyBuffer } from '../key.js';
-import type { LoggedMemtable } from '../write/logged-memtable.js';
-import { LookupResult } from '../sst/lookup-result.js';
 import type { TombstoneSet } from '../range-tombstones.js';
+import { LookupResult } from '../sst/lookup-result.js';
 import type { TombstoneRun } from '../tombstone-run.js';
 import type { Level, OpenTable, TreeVersion } from '../tree-version.js';
+import { VALUE_RECORD_HEADER_BYTES } from '../vlog/format.js';
+import type { RecordPlace } from '../vlog/joined-reads.js';
+import type { ValueLogReader } from '../vlog/reader.js';
+import { pointerFileNumber, pointerLength, pointerRawLength, pointerStart } from '../vlog/value-pointer.js';
+import type { LoggedMemtable } from '../write/logged-memtable.js';
 import { DeadRanges, type DeadRangeSettings } from './dead-ranges.js';
 import type { LocksInDoubt } from './locks-in-doubt.js';
 import { ValueMemory } from './value-memory.js';
 import { ValueScratch } from './value-scratch.js';
-import { VALUE_RECORD_HEADER_BYTES } from '../vlog/format.js';
-import type { RecordPlace } from '../vlog/joined-reads.js';
-import type { ValueLogReader } from '../vlog/reader.js';
-import {
-  pointerFileNumber,
-  pointerLength,
-  pointerRawLength,
-  pointerStart,
-} from '../vlog/value-pointer.js';
 
-/** The sources of reads, newest first, like RocksDB's SuperVersion. It is immutable, and is replaced whenever the set changes. */
+/**
+ * The sources of reads, newest first, like RocksDB's SuperVersion. It is immutable, and is replaced whenever the set
+ * changes.
+ */
 export class ReadState {
   readonly active: LoggedMemtable;
   /** Sealed memtables, newest first. */
@@ -72,8 +72,8 @@ export class ReadState {
   }
 
   /**
-   * Returns the range tombstones of each source that has any. The sets are not merged, because the active memtable can gain more
-   * between any two reads.
+   * Returns the range tombstones of each source that has any. The sets are not merged, because the active memtable can
+   * gain more between any two reads.
    */
   rangeTombstones(): TombstoneSet[] {
     const lists: TombstoneSet[] = [];
@@ -136,7 +136,10 @@ export interface ReadLimits {
   readonly pinned: Pinned | undefined;
 }
 
-/** Pins the sources of an open cursor. The cursor's owner releases it, unless the database or transaction ends first and does so. */
+/**
+ * Pins the sources of an open cursor. The cursor's owner releases it, unless the database or transaction ends first and
+ * does so.
+ */
 export class Hold {
   readonly #state: ReadState;
   readonly #cursor: EntryCursor;
@@ -170,8 +173,8 @@ export class Hold {
   }
 
   /**
-   * Closes the cursor and releases its sources. Idempotent. `refusal` creates the error of later calls; the default says that the
-   * database is closed.
+   * Closes the cursor and releases its sources. Idempotent. `refusal` creates the error of later calls; the default
+   * says that the database is closed.
    */
   release(refusal: (call: string) => Error = databaseClosed): void {
     if (this.#isReleased) return;
@@ -186,13 +189,11 @@ export class Hold {
 const databaseClosed = (call: string): Error => new ClosedError(call);
 
 /**
- * Runs a generator to its first `yield`, which must yield a dummy value. A generator that has not started skips its `finally`
- * block on `return()`. Generators that release a hold there use this, so that the hold is released even if the caller reads
- * nothing.
+ * Runs a generator to its first `yield`, which must yield a dummy value. A generator that has not started skips its
+ * `finally` block on `return()`. Generators that release a hold there use this, so that the hold is released even if
+ * the caller reads nothing.
  */
-export function begun<T>(
-  generator: Generator<T | undefined, void, void>,
-): Generator<T, void, void> {
+export function begun<T>(generator: Generator<T | undefined, void, void>): Generator<T, void, void> {
   generator.next();
   return generator as Generator<T, void, void>;
 }
@@ -227,12 +228,7 @@ export class PointReader {
   /** True if the entry that was just found should enter the row cache. */
   #isCacheable = false;
 
-  constructor(
-    valueLog: ValueLogReader,
-    rows: RowCache,
-    hot: HotRing | undefined,
-    nowMs: () => number,
-  ) {
+  constructor(valueLog: ValueLogReader, rows: RowCache, hot: HotRing | undefined, nowMs: () => number) {
     this.#valueLog = valueLog;
     this.#rows = rows;
     this.#hot = hot;
@@ -246,8 +242,9 @@ export class PointReader {
   }
 
   /**
-   * Returns the value that is visible at (seqMax, versionMax), which the caller owns, or undefined. Expiry is evaluated at
-   * `atMs`, where 0 means now. `isNewest` promises that the limits hide no visible entry, so the result may enter the row cache.
+   * Returns the value that is visible at (seqMax, versionMax), which the caller owns, or undefined. Expiry is evaluated
+   * at `atMs`, where 0 means now. `isNewest` promises that the limits hide no visible entry, so the result may enter
+   * the row cache.
    * @throws CorruptionError
    */
   get(
@@ -262,7 +259,10 @@ export class PointReader {
     return found === undefined ? undefined : this.#own(key, found);
   }
 
-  /** Like `get`, but a small value that is stored with its key is copied into the pool. The caller must not keep it for long. */
+  /**
+   * Like `get`, but a small value that is stored with its key is copied into the pool. The caller must not keep it for
+   * long.
+   */
   getPooled(
     state: ReadState,
     key: KeyBuffer,
@@ -288,8 +288,9 @@ export class PointReader {
   }
 
   /**
-   * Like `get` for each key, with expiry evaluated at the same time for all. It looks up all keys first, so that neighbouring
-   * values in the value log can be fetched with one read. @throws CorruptionError, TypeError or RangeError for a bad key
+   * Like `get` for each key, with expiry evaluated at the same time for all. It looks up all keys first, so that
+   * neighbouring values in the value log can be fetched with one read. @throws CorruptionError, TypeError or RangeError
+   * for a bad key
    */
   getMany(
     state: ReadState,
@@ -317,7 +318,10 @@ export class PointReader {
     return values;
   }
 
-  /** Like `get`, but does not copy the value. The caller must not modify it, and it is valid only until the next call into the database. */
+  /**
+   * Like `get`, but does not copy the value. The caller must not modify it, and it is valid only until the next call
+   * into the database.
+   */
   borrow(
     state: ReadState,
     key: KeyBuffer,
@@ -346,8 +350,9 @@ export class PointReader {
   }
 
   /**
-   * Like `get`, for a snapshot of a read-only database, which has its own state. This bypasses the row cache. The cache belongs
-   * to the current state, where the same sequence numbers may mean other writes if the workdir has been recreated.
+   * Like `get`, for a snapshot of a read-only database, which has its own state. This bypasses the row cache. The cache
+   * belongs to the current state, where the same sequence numbers may mean other writes if the workdir has been
+   * recreated.
    */
   getPinned(pinned: Pinned, key: KeyBuffer, versionMax: number): Uint8Array | undefined {
     const found = this.#lookUpPinned(pinned, key, versionMax);
@@ -377,16 +382,13 @@ export class PointReader {
 
   /** A value from a table is always cached, because its block usually is not. */
   #isWorthCaching({ kind, bytes, start, length }: LookupResult): boolean {
-    if (kind === KIND_VALUE_POINTER)
+    if (kind === KIND_VALUE_POINTER) {
       return this.#admission.admits(pointerRawLength(bytes, start, length), this.#rows.hasRoom);
+    }
     return this.#isBorrowed || this.#admission.admits(length, this.#rows.hasRoom);
   }
 
-  #lookUpPinned(
-    { state, seq, createdMs }: Pinned,
-    key: KeyBuffer,
-    versionMax: number,
-  ): LookupResult | undefined {
+  #lookUpPinned({ state, seq, createdMs }: Pinned, key: KeyBuffer, versionMax: number): LookupResult | undefined {
     if (this.#hot !== undefined) this.#hot.touch(key);
     this.#isCacheable = false;
     return this.#search(state as ReadState, key, seq, versionMax, createdMs);
@@ -406,14 +408,17 @@ export class PointReader {
   #lend(key: KeyBuffer, entry: LookupResult): LookupResult {
     entry.isOwned = false;
     if (entry.kind === KIND_VALUE_POINTER) this.#valueLog.borrow(entry.bytes, entry.start, entry);
-    // Adding a row to the cache may evict blocks, so a value in a cached block must be copied first. Only such a block has a view.
-    else if (this.#isCacheable && this.#isBorrowed && entry.view !== undefined)
-      this.#scratch.hold(entry);
+    // Adding a row to the cache may evict blocks, so a value in a cached block must be copied first. Only such a block
+    // has a view.
+    else if (this.#isCacheable && this.#isBorrowed && entry.view !== undefined) this.#scratch.hold(entry);
     if (this.#isCacheable) this.#rows.put(key, entry, entry.bytes, entry.start, entry.length);
     return entry;
   }
 
-  /** Finds the newest visible entry without the row cache. Returns undefined if it is a delete, expired or range-deleted. */
+  /**
+   * Finds the newest visible entry without the row cache. Returns undefined if it is a delete, expired or
+   * range-deleted.
+   */
   #search(
     state: ReadState,
     key: KeyBuffer,
@@ -429,17 +434,10 @@ export class PointReader {
   }
 
   /**
-   * Returns true if `get` would find a value. It neither reads the value log nor fills the row cache. `pinned` is the snapshot's
-   * own state, if it has one (see `getPinned`). @throws CorruptionError
+   * Returns true if `get` would find a value. It neither reads the value log nor fills the row cache. `pinned` is the
+   * snapshot's own state, if it has one (see `getPinned`). @throws CorruptionError
    */
-  has(
-    state: ReadState,
-    key: KeyBuffer,
-    seqMax: number,
-    versionMax: number,
-    atMs: number,
-    pinned?: ReadState,
-  ): boolean {
+  has(state: ReadState, key: KeyBuffer, seqMax: number, versionMax: number, atMs: number, pinned?: ReadState): boolean {
     if (pinned === undefined && this.#rows.get(key, this.#best)) {
       const row = this.#best;
       if (row.seq <= seqMax && row.version <= versionMax) return !this.#isExpired(row, atMs);
@@ -452,7 +450,10 @@ export class PointReader {
     return this.#find(state, key, seqMax, SEQ_MAX) ? this.#best.version : 0;
   }
 
-  /** The expiry time (wall-clock milliseconds, or NO_EXPIRY) of the entry that the last `get` or `has` found, if it found one. */
+  /**
+   * The expiry time (wall-clock milliseconds, or NO_EXPIRY) of the entry that the last `get` or `has` found, if it
+   * found one.
+   */
   get foundExpiresAt(): number {
     return this.#best.expiresAt;
   }
@@ -503,16 +504,10 @@ export class PointReader {
     return found;
   }
 
-  #findInTable(
-    table: OpenTable,
-    key: KeyBuffer,
-    seqMax: number,
-    versionMax: number,
-    found: boolean,
-  ): boolean {
+  #findInTable(table: OpenTable, key: KeyBuffer, seqMax: number, versionMax: number, found: boolean): boolean {
     if (found && this.#isBorrowed) {
-      // The next table read may evict the block that holds the best entry, so copy it. This is rare: only managed versions make
-      // it necessary to search an older table after a hit in a newer one.
+      // The next table read may evict the block that holds the best entry, so copy it. This is rare: only managed
+      // versions make it necessary to search an older table after a hit in a newer one.
       this.#scratch.hold(this.#best);
       this.#isBorrowed = false;
     }
@@ -522,13 +517,7 @@ export class PointReader {
     return true;
   }
 
-  #findInMemtable(
-    table: LoggedMemtable,
-    key: KeyBuffer,
-    seqMax: number,
-    versionMax: number,
-    found: boolean,
-  ): boolean {
+  #findInMemtable(table: LoggedMemtable, key: KeyBuffer, seqMax: number, versionMax: number, found: boolean): boolean {
     const memtable = table.memtable;
     if (found && memtable.maxVersion() < this.#best.version) return true;
     const at = memtable.findVisible(key, seqMax, versionMax);
@@ -553,8 +542,7 @@ export class PointReader {
     const best = this.#best;
     if (found) {
       const isNewer =
-        candidate.version > best.version ||
-        (candidate.version === best.version && candidate.seq > best.seq);
+        candidate.version > best.version || (candidate.version === best.version && candidate.seq > best.seq);
       if (!isNewer) return;
     }
     this.#best = candidate;
@@ -564,11 +552,7 @@ export class PointReader {
 }
 
 /** Copies what the next lookup overwrites. */
-function pendingValue(
-  index: number,
-  entry: LookupResult,
-  key: KeyBuffer | undefined,
-): PendingValue {
+function pendingValue(index: number, entry: LookupResult, key: KeyBuffer | undefined): PendingValue {
   const { bytes, start, seq, version, expiresAt } = entry;
   return {
     index,
@@ -583,13 +567,7 @@ function pendingValue(
 }
 
 /** True if a range tombstone that is visible to the read deletes this entry. */
-function isCovered(
-  state: ReadState,
-  key: KeyBuffer,
-  entry: LookupResult,
-  seqMax: number,
-  versionMax: number,
-): boolean {
+function isCovered(state: ReadState, key: KeyBuffer, entry: LookupResult, seqMax: number, versionMax: number): boolean {
   if (isCoveredIn(state.active, key, entry, seqMax, versionMax)) return true;
   for (const memtable of state.sealed) {
     if (isCoveredIn(memtable, key, entry, seqMax, versionMax)) return true;

@@ -1,17 +1,20 @@
 /**
- * The rows of a scan with `reuse: true`. Each row is a new object that owns its key and, up to HEAP_VALUE_MAX bytes, its value. A longer
- * value is a view of a ring buffer, because a new ArrayBuffer costs several times as much as copying 1,000 bytes.
+ * The rows of a scan with `reuse: true`. Each row is a new object that owns its key and, up to HEAP_VALUE_MAX bytes,
+ * its value. A longer value is a view of a ring buffer, because a new ArrayBuffer costs several times as much as
+ * copying 1,000 bytes.
  *
- * The API promises a value only until the next row. But programs for release 880dfc0 collect the rows of short scans, so no value is
- * overwritten before the scan has filled RING_BYTES. The buffer starts small and grows, because most scans are short.
+ * The API promises a value only until the next row. But programs for release 880dfc0 collect the rows of short scans,
+ * so no value is overwritten before the scan has filled RING_BYTES. The buffer starts small and grows, because most
+ * scans are short.
  *
- * The buffer is never the memory of a cursor, for two reasons. The last row must stay valid after the scan has closed, as in
- * `const [{ value }] = db.scan(...)`, while other scans run.
- * And a write to the view, however late, must not reach a memtable or a verified block.
+ * The buffer is never the memory of a cursor, for two reasons. The last row must stay valid after the scan has closed,
+ * as in `const [{ value }] = db.scan(...)`, while other scans run. And a write to the view, however late, must not
+ * reach a memtable or a verified block.
  */
+
 import { copyBytes } from '../../base/bytes/bytes.js';
-import { KIB } from '../../base/limits.js';
 import { WASM } from '../../base/bytes/wasm.js';
+import { KIB } from '../../base/limits.js';
 import { type Row, type RowBytes, type RowMaker, userKey, type ValueCopier } from './row.js';
 import { HEAP_VALUE_MAX, type ValueMemory } from './value-memory.js';
 
@@ -25,7 +28,10 @@ export class ReusedRows implements RowMaker<Row>, ValueCopier {
   #ring = EMPTY;
   /** The same as `#ring.buffer`, whose getter is slow. */
   #buffer = EMPTY.buffer;
-  /** The offset of the next value. It is a multiple of 8, so that a value can be viewed as an array of any kind of numbers. */
+  /**
+   * The offset of the next value. It is a multiple of 8, so that a value can be viewed as an array of any kind of
+   * numbers.
+   */
   #at = 0;
 
   constructor(memory: ValueMemory) {
@@ -39,7 +45,10 @@ export class ReusedRows implements RowMaker<Row>, ValueCopier {
     };
   }
 
-  /** Leaves the ring to the next scan. The caller must have asked for a row after the last one, which ends the validity of that row. */
+  /**
+   * Leaves the ring to the next scan. The caller must have asked for a row after the last one, which ends the validity
+   * of that row.
+   */
   recycle(): void {
     if (this.#ring.length > 0) this.#memory.spare = this.#ring;
     this.#ring = EMPTY;
@@ -58,7 +67,10 @@ export class ReusedRows implements RowMaker<Row>, ValueCopier {
     return view;
   }
 
-  /** Continues at the start of the ring if it has its full size, and otherwise in a larger buffer with room for `length` bytes. */
+  /**
+   * Continues at the start of the ring if it has its full size, and otherwise in a larger buffer with room for `length`
+   * bytes.
+   */
   #wrap(length: number): void {
     this.#at = 0;
     if (this.#ring.length === RING_BYTES) return;

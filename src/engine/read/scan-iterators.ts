@@ -1,12 +1,19 @@
-/** The iterators of a scan. They are not generators, whose suspension and queue of promises cost as much as reading a small row. */
+/**
+ * The iterators of a scan. They are not generators, whose suspension and queue of promises cost as much as reading a
+ * small row.
+ */
+
 import type { Clock } from '../../base/env.js';
-import type { DiskReads } from '../async/disk-reads.js';
 import { rejectedWith } from '../../requests/checks.js';
+import type { DiskReads } from '../async/disk-reads.js';
 import type { Row } from './row.js';
 
 /** Rows between two turns of the event loop of an asynchronous scan. */
 const CHUNK_ROWS = 256;
-/** The same for all scans of a database together, so that a loop over short pages yields too. A turn costs as much as 40 small rows. */
+/**
+ * The same for all scans of a database together, so that a loop over short pages yields too. A turn costs as much as 40
+ * small rows.
+ */
 const SHARED_CHUNK_ROWS = 2048;
 /** The shared result of an exhausted iterator. */
 const DONE: Step = Object.freeze({ value: undefined, done: true });
@@ -49,14 +56,12 @@ export class RowIterator implements IterableIterator<Row, void, void> {
 }
 
 // From Node 22 on, the common prototype of all built-in iterators has helpers such as `map` and `toArray`.
-Object.setPrototypeOf(
-  RowIterator.prototype,
-  Object.getPrototypeOf(Object.getPrototypeOf([].values())) as object,
-);
+Object.setPrototypeOf(RowIterator.prototype, Object.getPrototypeOf(Object.getPrototypeOf([].values())) as object);
 
 /**
- * Like RowIterator, but it waits for the disk in the thread pool, and yields to the event loop between chunks of rows. Overlapping calls
- * are answered in order, as by an asynchronous generator. It buffers no rows, because the caller may seek between two of them.
+ * Like RowIterator, but it waits for the disk in the thread pool, and yields to the event loop between chunks of rows.
+ * Overlapping calls are answered in order, as by an asynchronous generator. It buffers no rows, because the caller may
+ * seek between two of them.
  */
 export class AsyncRowIterator implements AsyncIterableIterator<Row, void, void> {
   readonly #scan: Rows;
@@ -96,9 +101,7 @@ export class AsyncRowIterator implements AsyncIterableIterator<Row, void, void> 
   }
 
   #afterPending(step: () => Step | Promise<Step>): Promise<Step> {
-    return this.#track(
-      this.#pending?.then(step, step) ?? new Promise((resolve) => resolve(step())),
-    );
+    return this.#track(this.#pending?.then(step, step) ?? new Promise((resolve) => resolve(step())));
   }
 
   #track(step: Promise<Step>): Promise<Step> {

@@ -1,15 +1,16 @@
 /**
- * Decides which tables a bounded cursor can skip. A table is skipped if its key range does not overlap the cursor's, or if its
- * Bloom filter rules out the range's only key or the prefix that all keys of the range share. Skipping a table does not hide its
- * range tombstones, because readers get those separately from all tables.
+ * Decides which tables a bounded cursor can skip. A table is skipped if its key range does not overlap the cursor's, or
+ * if its Bloom filter rules out the range's only key or the prefix that all keys of the range share. Skipping a table
+ * does not hide its range tombstones, because readers get those separately from all tables.
  *
  * All versions of a tree share one instance, which also counts the skipped tables.
  */
+
 import { compareArrays } from '../../base/bytes/bytes.js';
-import { NO_HASH, type ScanSpan } from './scan-span.js';
 import { NO_PREFIX_RULES, type PrefixRules } from '../sst/prefix-rules.js';
 import type { TableReader } from '../sst/table-reader.js';
 import type { TableMeta } from '../table-meta.js';
+import { NO_HASH, type ScanSpan } from './scan-span.js';
 
 /** At most this many filters are checked per level. A range that spans more tables is unlikely to be empty. */
 const LEVEL_TABLES_ASKED = 4;
@@ -52,7 +53,10 @@ export class ScanPruning {
     this.rules = rules;
   }
 
-  /** Returns false if the level certainly has no entry in the range. @throws CorruptionError, IoError if a filter has to be read */
+  /**
+   * Returns false if the level certainly has no entry in the range. @throws CorruptionError, IoError if a filter has to
+   * be read
+   */
   levelMayHold(level: Level, span: ScanSpan): boolean {
     const { tables } = level;
     const first = level.indexFor(span.lower, 0, span.lower.length);

@@ -1,7 +1,8 @@
 /**
- * The half-open range of encoded keys of a cursor, with the hashes that a table's Bloom filter can be probed for: the range's
- * only key, or the prefix (a "part" in sst/prefix-rules.ts) that all its keys share.
+ * The half-open range of encoded keys of a cursor, with the hashes that a table's Bloom filter can be probed for: the
+ * range's only key, or the prefix (a "part" in sst/prefix-rules.ts) that all its keys share.
  */
+
 import { compareArrays, equalBytes } from '../../base/bytes/bytes.js';
 import { hashEncodedKey, KEY_TERMINATOR, prefixSuccessor } from '../key.js';
 import type { PrefixRules } from '../sst/prefix-rules.js';
@@ -34,8 +35,8 @@ export class ScanSpan {
   }
 
   /**
-   * Takes the part of `lower`, and checks that `upper` does not extend past the keys that start with it. All keys of the range
-   * then start with that part. Only one rule can match such keys, so they all have the same part.
+   * Takes the part of `lower`, and checks that `upper` does not extend past the keys that start with it. All keys of
+   * the range then start with that part. Only one rule can match such keys, so they all have the same part.
    */
   #hashBy(rules: PrefixRules): number {
     const { lower, upper } = this;

@@ -2,29 +2,29 @@
  * Snapshots: a sequence number (and a time, for expiry) that reads can be pinned to. As long as one is
  * open, flush and compaction keep every version it sees.
  */
+
 import { ClosedError, rangeError, typeError } from '../../base/errors.js';
 import type { ReadState } from './read-view.js';
 
-/** A consistent view of the database at one point in time. Close it, because an open snapshot keeps old versions on disk. */
+/**
+ * A consistent view of the database at one point in time. Close it, because an open snapshot keeps old versions on
+ * disk.
+ */
 export class Snapshot {
   /** The snapshot sees the writes up to this sequence number. */
   readonly seq: number;
   /** The wall-clock time, in milliseconds, at which reads with this snapshot evaluate expiry. */
   readonly createdMs: number;
   /**
-   * In a read-only database, the memtables and tables at the time of the snapshot. The writing process does not keep old versions for this
-   * snapshot, so the snapshot pins the files itself. Undefined in a writable database, where reads use the current state. @hidden
+   * In a read-only database, the memtables and tables at the time of the snapshot. The writing process does not keep
+   * old versions for this snapshot, so the snapshot pins the files itself. Undefined in a writable database, where
+   * reads use the current state. @hidden
    */
   readonly state: ReadState | undefined;
   #registry: SnapshotRegistry | undefined;
 
   /** Made by `Db.snapshot()`. Retains `state`. */
-  constructor(
-    seq: number,
-    createdMs: number,
-    registry: SnapshotRegistry,
-    state: ReadState | undefined,
-  ) {
+  constructor(seq: number, createdMs: number, registry: SnapshotRegistry, state: ReadState | undefined) {
     this.seq = seq;
     this.createdMs = createdMs;
     this.state = state;
@@ -63,7 +63,10 @@ export class Snapshot {
   }
 }
 
-/** The MVCC safe point of a cluster store. Reads at this version or later, and at this time or later, must stay possible. */
+/**
+ * The MVCC safe point of a cluster store. Reads at this version or later, and at this time or later, must stay
+ * possible.
+ */
 export interface History {
   readonly version: number;
   /** Rows that had expired by this wall-clock time, in milliseconds, may be dropped. */
@@ -101,8 +104,8 @@ export class SnapshotRegistry {
   }
 
   /**
-   * Validates the snapshot of a read, if there is one. @throws TypeError, ClosedError; RangeError if it belongs to another
-   * database
+   * Validates the snapshot of a read, if there is one. @throws TypeError, ClosedError; RangeError if it belongs to
+   * another database
    */
   check(snapshot: Snapshot | undefined): void {
     if (snapshot === undefined) return;

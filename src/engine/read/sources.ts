@@ -1,16 +1,23 @@
-/** Selects the sources that a scan merges, and opens the general cursor of each: memtables first, then the sorted runs, newest first. */
+/**
+ * Selects the sources that a scan merges, and opens the general cursor of each: memtables first, then the sorted runs,
+ * newest first.
+ */
+
 import { KIB } from '../../base/limits.js';
 import type { EntryCursor } from '../iterators/entry-cursor.js';
 import { RunCursor } from '../iterators/run-cursor.js';
-import type { ReadState } from './read-view.js';
-import type { ScanSpan } from './scan-span.js';
 import type { TableCursorOptions } from '../sst/table-cursor.js';
 import type { Level, OpenTable, TreeVersion } from '../tree-version.js';
+import type { ReadState } from './read-view.js';
+import type { ScanSpan } from './scan-span.js';
 
 /** Small enough that the data stays in the CPU cache until its values are copied. */
 const READAHEAD_BYTES = 64 * KIB;
 
-/** Returns the sorted runs that may have entries within `span`. @throws CorruptionError, IoError if a filter has to be read */
+/**
+ * Returns the sorted runs that may have entries within `span`. @throws CorruptionError, IoError if a filter has to be
+ * read
+ */
 export function runsFor({ sortedRuns, pruning }: TreeVersion, span: ScanSpan): Level[] {
   const runs: Level[] = [];
   for (const run of sortedRuns) if (pruning.levelMayHold(run, span)) runs.push(run);
@@ -18,8 +25,8 @@ export function runsFor({ sortedRuns, pruning }: TreeVersion, span: ScanSpan): L
 }
 
 /**
- * The caller must retain `state` while it uses the cursors, and must use them only within `span`, if given. A cursor opens a
- * table only when it reaches it.
+ * The caller must retain `state` while it uses the cursors, and must use them only within `span`, if given. A cursor
+ * opens a table only when it reaches it.
  * @throws CorruptionError, IoError
  */
 export function openSources(state: ReadState, span?: ScanSpan): EntryCursor[] {
@@ -36,8 +43,7 @@ export function openCursors(state: ReadState, runs: readonly Level[], rows: numb
   for (const { memtable } of state.sealed) sources.push(memtable.openCursor());
   for (const run of runs) {
     // Assume that the rows are spread over the runs in proportion to their size.
-    const expectedBytes =
-      rows < Number.POSITIVE_INFINITY ? (rows * run.dataBytes) / tree.entries : undefined;
+    const expectedBytes = rows < Number.POSITIVE_INFINITY ? (rows * run.dataBytes) / tree.entries : undefined;
     sources.push(cursorOver(run, { readaheadBytes: READAHEAD_BYTES, expectedBytes }));
   }
   return sources;

@@ -1,17 +1,12 @@
 /**
- * Estimates which part of a table lies in a key range. The index resolves single blocks, but knows neither how well they are compressed nor
- * which of them point to large values. The size samples know both, but are coarser.
+ * Estimates which part of a table lies in a key range. The index resolves single blocks, but knows neither how well
+ * they are compressed nor which of them point to large values. The size samples know both, but are coarser.
  */
+
 import { compareArrays } from '../../base/bytes/bytes.js';
 import type { EncodedRange } from '../../base/key-range.js';
 import { lowerBound } from '../../base/lower-bound.js';
-import {
-  keyText,
-  type SizeSample,
-  TABLE_SAMPLES_MAX,
-  TABLE_STEP_MIN,
-  totalsOf,
-} from '../sst/size-samples.js';
+import { keyText, type SizeSample, TABLE_SAMPLES_MAX, TABLE_STEP_MIN, totalsOf } from '../sst/size-samples.js';
 import type { OpenTable } from '../tree-version.js';
 
 /** Fractions from 0 to 1. */
@@ -31,7 +26,8 @@ export function sharesOf(table: OpenTable, { lower, upper }: EncodedRange): Tabl
   if (samples === undefined || samples.length === 0) return { rows: blocks, bytes: blocks };
   const all = (table.sampleTotals ??= totalsOf(samples));
   const own = totalsOf(samples.slice(indexOf(samples, lower), indexOf(samples, upper)));
-  // For inline rows, the finer figure of the index stands as long as it is within the error of the samples: one step of both classes.
+  // For inline rows, the finer figure of the index stands as long as it is within the error of the samples: one step of
+  // both classes.
   const error = (2 * all.inline) / TABLE_SAMPLES_MAX + TABLE_STEP_MIN;
   const inline = Math.min(own.inline + error, Math.max(own.inline - error, blocks * all.inline));
   return { rows: blocks, bytes: (inline + own.separated) / (all.inline + all.separated || 1) };
@@ -41,8 +37,5 @@ export function sharesOf(table: OpenTable, { lower, upper }: EncodedRange): Tabl
 function indexOf(samples: readonly SizeSample[], bound: Uint8Array): number {
   const [family = 0] = bound;
   const key = keyText(bound, 1, bound.length);
-  return lowerBound(
-    samples,
-    (one) => one.family < family || (one.family === family && one.key < key),
-  );
+  return lowerBound(samples, (one) => one.family < family || (one.family === family && one.key < key));
 }

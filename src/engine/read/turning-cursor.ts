@@ -1,7 +1,8 @@
 /**
- * The cursor of iterators and transactions, whose direction is not known in advance. It uses the flat cursor until the first backward
- * move, and the general cursor from then on. Each is opened by the first move that needs it.
+ * The cursor of iterators and transactions, whose direction is not known in advance. It uses the flat cursor until the
+ * first backward move, and the general cursor from then on. Each is opened by the first move that needs it.
  */
+
 import { assert } from '../../base/assert.js';
 import { EMPTY_BYTES } from '../../base/bytes/bytes.js';
 import { settleLayout } from '../../base/object-layout.js';

@@ -1,4 +1,5 @@
 /** A buffer that holds one value at a time, so that a point read can copy a value without allocating. */
+
 import { copyBytes, copyThroughViews, detach, EMPTY_BYTES } from '../../base/bytes/bytes.js';
 import { viewOf } from '../../base/bytes/codec.js';
 import { KIB } from '../../base/limits.js';
@@ -21,7 +22,10 @@ export class ValueScratch {
     this.#array = this.#bytes;
   }
 
-  /** Copies the value of `entry` over the previous value, and points `entry` at the copy. An owned value stays where it is. */
+  /**
+   * Copies the value of `entry` over the previous value, and points `entry` at the copy. An owned value stays where it
+   * is.
+   */
   hold(entry: LookupResult): void {
     const { bytes, view, start, length } = entry;
     if (entry.isOwned || bytes === this.#bytes) return;
@@ -31,19 +35,20 @@ export class ValueScratch {
     }
     // A buffer that the application has transferred to another thread has length 0, and is replaced here too.
     if (length > this.#bytes.length) this.#grow(length);
-    if (view !== undefined && length <= SHORT_BYTES_MAX)
-      copyThroughViews(view, start, this.#view, 0, length);
+    if (view !== undefined && length <= SHORT_BYTES_MAX) copyThroughViews(view, start, this.#view, 0, length);
     else copyBytes(bytes, start, this.#bytes, 0, length);
     entry.setValue(this.#bytes, 0, length, false);
     entry.view = this.#view;
   }
 
-  /** Like `hold`, but returns the value as an array of its own length. The array starts at offset 0, so any typed array can view it. */
+  /**
+   * Like `hold`, but returns the value as an array of its own length. The array starts at offset 0, so any typed array
+   * can view it.
+   */
   arrayOf(entry: LookupResult): Uint8Array {
     this.hold(entry);
     if (entry.isOwned) return entry.bytes;
-    if (this.#array.length !== entry.length)
-      this.#array = new Uint8Array(this.#view.buffer, 0, entry.length);
+    if (this.#array.length !== entry.length) this.#array = new Uint8Array(this.#view.buffer, 0, entry.length);
     return this.#array;
   }
 

@@ -1,4 +1,5 @@
 /** Walks over the rows of a range synchronously, without a snapshot object or a read set. */
+
 import { KIND_VALUE_POINTER } from '../entry.js';
 import type { EntryCursor } from '../iterators/entry-cursor.js';
 import type { RangeOptions } from '../key-range.js';
@@ -7,14 +8,13 @@ import type { DbParts } from '../parts.js';
 import { openFlat, rowQueryOf } from './open-visible.js';
 import type { ReadState } from './read-view.js';
 
-/** Visits the rows that are visible at `seq` and the wall time `nowMs`. `visit` borrows the bytes, and must not use the database. */
+/**
+ * Visits the rows that are visible at `seq` and the wall time `nowMs`. `visit` borrows the bytes, and must not use the
+ * database.
+ */
 export function visitRows(
   { valueLog }: Pick<DbParts, 'valueLog'>,
-  {
-    state,
-    seq,
-    nowMs,
-  }: { readonly state: ReadState; readonly seq: number; readonly nowMs: number },
+  { state, seq, nowMs }: { readonly state: ReadState; readonly seq: number; readonly nowMs: number },
   range: RangeOptions,
   visit: (key: Uint8Array, value: Uint8Array) => void,
 ): void {

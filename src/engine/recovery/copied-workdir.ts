@@ -1,9 +1,11 @@
 /**
- * Messages for a workdir that was copied with cp, rsync or tar while a process had it open. The files of such a copy are from
- * different points in time, so it usually fails to open, and if it opens, rows may be missing. A copy that was made after the
- * process was killed looks the same but is consistent, so being a copy is never a reason to refuse a workdir.
- * The only database also looks like a copy after Git has restored its LOCK file, so no message advises deleting the directory.
+ * Messages for a workdir that was copied with cp, rsync or tar while a process had it open. The files of such a copy
+ * are from different points in time, so it usually fails to open, and if it opens, rows may be missing. A copy that was
+ * made after the process was killed looks the same but is consistent, so being a copy is never a reason to refuse a
+ * workdir. The only database also looks like a copy after Git has restored its LOCK file, so no message advises
+ * deleting the directory.
  */
+
 import { CorruptionError } from '../../base/errors.js';
 
 /** The warning that is logged when such a copy opens. */

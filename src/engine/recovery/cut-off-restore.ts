@@ -1,12 +1,15 @@
-/** Detects a workdir in which a restore was interrupted. It holds no database yet, and must not be mistaken for a new one. */
+/**
+ * Detects a workdir in which a restore was interrupted. It holds no database yet, and must not be mistaken for a new
+ * one.
+ */
+
 import type { Fs } from '../../base/env.js';
 import { CorruptionError } from '../../base/errors.js';
 import { CURRENT_NAME, RESTORING_NAME } from '../files/file-names.js';
 
 export function isCutOffRestore(fs: Fs, workdir: string): boolean {
   return (
-    fs.stat(fs.join(workdir, RESTORING_NAME)) !== undefined &&
-    fs.stat(fs.join(workdir, CURRENT_NAME)) === undefined
+    fs.stat(fs.join(workdir, RESTORING_NAME)) !== undefined && fs.stat(fs.join(workdir, CURRENT_NAME)) === undefined
   );
 }
 

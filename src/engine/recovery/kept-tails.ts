@@ -1,16 +1,17 @@
 /**
- * Keeps a copy of the bytes that recovery drops as torn by a crash, because corruption can look the same. See "Dropped bytes" in
- * docs/internals/formats/record-log.md.
+ * Keeps a copy of the bytes that recovery drops as torn by a crash, because corruption can look the same. See "Dropped
+ * bytes" in docs/internals/formats/record-log.md.
  *
- * The copy of FILE from OFFSET on is named `FILE.OFFSET-CRC.set-aside`. The name follows from the bytes, so a repeated recovery replaces
- * its own copy, which may be incomplete, and no other.
+ * The copy of FILE from OFFSET on is named `FILE.OFFSET-CRC.set-aside`. The name follows from the bytes, so a repeated
+ * recovery replaces its own copy, which may be incomplete, and no other.
  */
+
 import { crc32 } from '../../base/bytes/crc32.js';
 import type { Env, Fs } from '../../base/env.js';
 import { hasCode, refineHint } from '../../base/errors.js';
 import { writeDraftSteps } from '../../base/files/replace-file.js';
-import { MIB } from '../../base/limits.js';
 import { directorySync, type SyncSteps } from '../../base/files/sync-steps.js';
+import { MIB } from '../../base/limits.js';
 import type { Crash } from '../../log/record-log-tail.js';
 import { directoryOf, manifestName, SET_ASIDE_SUFFIX } from '../files/file-names.js';
 import type { LoadedManifest } from '../manifest/manifest-reader.js';
@@ -21,16 +22,11 @@ const COPY_BYTES_MAX = 256 * MIB;
 /**
  * Durably copies the bytes of a file from `start` on, and logs that. The caller may then drop them.
  *
- * If the boot ids show a crash that explains the loss, a full disk must not prevent the open, and the copy is skipped. After an unknown
- * crash, the machine may never have lost power, so the copy is required.
+ * If the boot ids show a crash that explains the loss, a full disk must not prevent the open, and the copy is skipped.
+ * After an unknown crash, the machine may never have lost power, so the copy is required.
  * @throws IoError. The caller must then leave the file as it is.
  */
-export function* keepTailSteps(
-  env: Pick<Env, 'fs' | 'log'>,
-  path: string,
-  start: number,
-  crash: Crash,
-): SyncSteps {
+export function* keepTailSteps(env: Pick<Env, 'fs' | 'log'>, path: string, start: number, crash: Crash): SyncSteps {
   try {
     yield* copyTailSteps(env, path, start);
   } catch (error) {
@@ -42,11 +38,7 @@ export function* keepTailSteps(
   }
 }
 
-function* copyTailSteps(
-  { fs, log }: Pick<Env, 'fs' | 'log'>,
-  path: string,
-  start: number,
-): SyncSteps {
+function* copyTailSteps({ fs, log }: Pick<Env, 'fs' | 'log'>, path: string, start: number): SyncSteps {
   const file = fs.open(path, 'read');
   try {
     const size = file.size();
@@ -85,12 +77,11 @@ export function isKeptTail(name: string): boolean {
   return name.endsWith(SET_ASIDE_SUFFIX) && /\.\d+-[0-9a-f]{8}\.[^.]+$/.test(name);
 }
 
-/** True if the manifest ends where a kept tail begins. The open that truncated it may have ended before it set the orphans aside. */
-export function endsAtKeptTail(
-  fs: Fs,
-  workdir: string,
-  { fileNumber, tail }: LoadedManifest,
-): boolean {
+/**
+ * True if the manifest ends where a kept tail begins. The open that truncated it may have ended before it set the
+ * orphans aside.
+ */
+export function endsAtKeptTail(fs: Fs, workdir: string, { fileNumber, tail }: LoadedManifest): boolean {
   const prefix = `${manifestName(fileNumber)}.${tail.bytes}-`;
   return fs.list(workdir).some((name) => name.startsWith(prefix) && isKeptTail(name));
 }

@@ -1,21 +1,18 @@
 /**
- * Detects a truncated manifest from the WAL segments that it does not name. Such segments are normally leftovers of flushes. But
- * the header of each records how much of the manifest was durable when the segment was created. And if the machine has not
- * rebooted, a segment with a record proves that the edit which names it was appended, because that happens before the first
- * record. A manifest that has lost its tail contradicts this evidence, and without the check recovery would delete all newer
- * files as orphans. See "Continuity" in docs/internals/formats/manifest.md.
+ * Detects a truncated manifest from the WAL segments that it does not name. Such segments are normally leftovers of
+ * flushes. But the header of each records how much of the manifest was durable when the segment was created. And if the
+ * machine has not rebooted, a segment with a record proves that the edit which names it was appended, because that
+ * happens before the first record. A manifest that has lost its tail contradicts this evidence, and without the check
+ * recovery would delete all newer files as orphans. See "Continuity" in docs/internals/formats/manifest.md.
  */
+
 import type { Env, Fs } from '../../base/env.js';
 import { CorruptionError, hasCode, IoError } from '../../base/errors.js';
-import { parseFileName } from '../files/file-names.js';
-import {
-  checkManifestContinues,
-  type LoadedManifest,
-  stampOf,
-} from '../manifest/manifest-reader.js';
-import type { Version } from '../manifest/version.js';
 import { crashOf, syncedBehind } from '../../log/record-log-tail.js';
 import { LOG_HEADER_BYTES, type LogHeader, scanRecords } from '../../log/record-log.js';
+import { parseFileName } from '../files/file-names.js';
+import { checkManifestContinues, type LoadedManifest, stampOf } from '../manifest/manifest-reader.js';
+import type { Version } from '../manifest/version.js';
 import { readWalStart } from '../wal/reader.js';
 
 /** What is known of a log that the manifest does not name. */
@@ -31,8 +28,8 @@ interface LogStart {
 /**
  * Returns true if the manifest lacks the edit of a segment, which either a power loss or corruption may explain.
  *
- * A caller that inspects the workdir while another process may be writing passes `reread`, which reloads the manifest. A segment
- * that fails the check is then checked again, against a manifest that was read after the segment.
+ * A caller that inspects the workdir while another process may be writing passes `reread`, which reloads the manifest.
+ * A segment that fails the check is then checked again, against a manifest that was read after the segment.
  * @throws CorruptionError naming the manifest and its end offset; IoError
  */
 export function checkLeftOverLogs(
@@ -72,8 +69,9 @@ function checkLeftOver(manifest: LoadedManifest, start: LogStart, bootId: string
   // Any other segment has been flushed or dropped.
   if (!isNewerLog(manifest.version, fileNumber) || !hasRecord) return false;
   const crash = crashOf(header.bootId, bootId);
-  // Older builds did not sync the edit before the first record, so a power loss may have taken it. The segment is then kept, because it may
-  // hold synced writes. But the manifest is synced before the WAL, so a synced record proves that the edit was durable.
+  // Older builds did not sync the edit before the first record, so a power loss may have taken it. The segment is then
+  // kept, because it may hold synced writes. But the manifest is synced before the WAL, so a synced record proves that
+  // the edit was durable.
   if (crash !== 'process' && !start.hasSyncedRecord()) return true;
   throw new CorruptionError(`manifest has lost the edit that names ${name}, which holds records`, {
     file: manifest.path,
@@ -83,13 +81,14 @@ function checkLeftOver(manifest: LoadedManifest, start: LogStart, bootId: string
 
 /** True if the edit that names a segment can only come after `version`. */
 export function isNewerLog(version: Version, fileNumber: number): boolean {
-  // The number of a prepared segment is allocated early, so edits that precede its own may have raised nextFileNumber above it.
+  // The number of a prepared segment is allocated early, so edits that precede its own may have raised nextFileNumber
+  // above it.
   return fileNumber >= version.nextFileNumber || followsActiveLog(version, fileNumber);
 }
 
 /**
- * True if a segment is newer than the one that was taking writes in `version`. A segment that recovery has dropped never is,
- * because the same edit seals all segments that recovery keeps.
+ * True if a segment is newer than the one that was taking writes in `version`. A segment that recovery has dropped
+ * never is, because the same edit seals all segments that recovery keeps.
  */
 export function followsActiveLog({ wals, sealedWals }: Version, fileNumber: number): boolean {
   const newest = Math.max(0, ...wals.keys());

@@ -1,4 +1,5 @@
 /** The outcome of opening a workdir, as plain data. */
+
 import type { Env } from '../../base/env.js';
 import type { LoadedManifest } from '../manifest/manifest-reader.js';
 import type { Version } from '../manifest/version.js';
@@ -55,7 +56,6 @@ export function reportOf(
 export function traceRecovery(env: Env, report: RecoveryReport): void {
   if (env.trace === undefined) return;
   const { steps, ...metrics } = report;
-  for (const [name, value] of Object.entries(metrics))
-    env.trace(`RECOVERY_METRIC ${name}=${String(value)}`);
+  for (const [name, value] of Object.entries(metrics)) env.trace(`RECOVERY_METRIC ${name}=${String(value)}`);
   for (const { step, ms } of steps) env.trace(`RECOVERY_METRIC step_${step}_ms=${ms.toFixed(2)}`);
 }

@@ -1,4 +1,8 @@
-/** Makes the files that the previous process left unsealed durable, so that later tables and segments can depend on them. */
+/**
+ * Makes the files that the previous process left unsealed durable, so that later tables and segments can depend on
+ * them.
+ */
+
 import type { Env, FsFile } from '../../base/env.js';
 import { directorySync, type SyncSteps, together, turnOf } from '../../base/files/sync-steps.js';
 import { writeAgainSteps } from '../../base/files/write-whole.js';
@@ -10,11 +14,11 @@ import type { Tree } from '../tree.js';
 import { isKept, type ReplayedSegment } from './wal-recovery.js';
 
 /**
- * Makes the unsealed WAL segments durable. Data that the previous process wrote but did not sync may exist only in the page
- * cache. It must reach the disk now, because tables that replace these segments, and synced segments that follow them, will
- * depend on it. A plain sync is not enough: if a sync failed in the previous process, the page cache may show data that the disk
- * lacks and that no later sync would write. So everything that is not known to be durable is written again. That is unnecessary
- * after a proven reboot (`isOtherBoot`), when reads show what is on the disk.
+ * Makes the unsealed WAL segments durable. Data that the previous process wrote but did not sync may exist only in the
+ * page cache. It must reach the disk now, because tables that replace these segments, and synced segments that follow
+ * them, will depend on it. A plain sync is not enough: if a sync failed in the previous process, the page cache may
+ * show data that the disk lacks and that no later sync would write. So everything that is not known to be durable is
+ * written again. That is unnecessary after a proven reboot (`isOtherBoot`), when reads show what is on the disk.
  *
  * Truncates torn tails, and returns the final end position of each segment.
  */
@@ -24,9 +28,7 @@ export function* settleLogsSteps(
   replayed: readonly ReplayedSegment[],
   isOtherBoot: boolean,
 ): SyncSteps<LogPosition[]> {
-  const logs = replayed.filter(
-    (segment) => isKept(segment) && !version.sealedWals.has(segment.fileNumber),
-  );
+  const logs = replayed.filter((segment) => isKept(segment) && !version.sealedWals.has(segment.fileNumber));
   for (const { path, bytes } of logs) {
     const file = env.fs.open(path, 'update');
     try {
@@ -73,15 +75,11 @@ export function* settleValuesSteps(
 /** The largest piece that a file system writes at once. */
 const PAGE_BYTES = 64 * KIB;
 
-/** Returns the offset from which a value-log segment may not be durable. The last page always counts, as it determines the length. */
-function firstInDoubt(
-  file: FsFile,
-  fileNumber: number,
-  replayed: readonly ReplayedSegment[],
-): number {
+/**
+ * Returns the offset from which a value-log segment may not be durable. The last page always counts, as it determines
+ * the length.
+ */
+function firstInDoubt(file: FsFile, fileNumber: number, replayed: readonly ReplayedSegment[]): number {
   const lastPage = Math.max(0, file.size() - PAGE_BYTES);
-  return replayed.reduce(
-    (first, { valueLogs }) => Math.min(first, valueLogs.get(fileNumber) ?? first),
-    lastPage,
-  );
+  return replayed.reduce((first, { valueLogs }) => Math.min(first, valueLogs.get(fileNumber) ?? first), lastPage);
 }

@@ -1,19 +1,23 @@
 /**
- * Replays the WAL segments of a version into sealed memtables. Each segment is read straight into an arena, so file offsets are
- * arena offsets and nothing is copied again.
+ * Replays the WAL segments of a version into sealed memtables. Each segment is read straight into an arena, so file
+ * offsets are arena offsets and nothing is copied again.
  *
  * record-log-tail.ts has the rules for a single segment. This file adds three:
  *
  *   - A segment that the manifest names must exist.
- *   - If a segment lost unsynced records, all later segments are dropped, so that recovery yields a prefix of the writes.
+ *   - If a segment lost unsynced records, all later segments are dropped, so that recovery yields a prefix of the
+ *     writes.
  *   - If a value may have been lost, the record that points to it is recovered only if the value is readable.
  *
  * A replay gives the event loop a turn after every few milliseconds of work.
  */
+
 import { viewOf } from '../../base/bytes/codec.js';
 import type { Env } from '../../base/env.js';
 import { CorruptionError } from '../../base/errors.js';
 import { type Syncable, type SyncSteps, turnOf } from '../../base/files/sync-steps.js';
+import { type Crash, crashOf, type LogEnd, syncedBehind } from '../../log/record-log-tail.js';
+import { LOG_HEADER_BYTES, type LogHeader, scanRecords } from '../../log/record-log.js';
 import { entryKind, entrySeq, entryValueStart, KIND_VALUE_POINTER } from '../entry.js';
 import { walName } from '../files/file-names.js';
 import type { AddWal } from '../manifest/version-edit.js';
@@ -21,9 +25,6 @@ import type { Version } from '../manifest/version.js';
 import { type ArenaPool, INDEX_BYTES_MAX } from '../memtable/arena-pool.js';
 import { indexBytesFor, Memtable } from '../memtable/memtable.js';
 import type { MemtableKind } from '../options.js';
-import { type Crash, crashOf, type LogEnd, syncedBehind } from '../../log/record-log-tail.js';
-import { LOG_HEADER_BYTES, type LogHeader, scanRecords } from '../../log/record-log.js';
-import { ValueProbe } from './value-probe.js';
 import { pointerFileNumber, pointerStart } from '../vlog/value-pointer.js';
 import {
   lengthWithTrailer,
@@ -33,6 +34,7 @@ import {
   type WalContext,
   type WalVisitor,
 } from '../wal/reader.js';
+import { ValueProbe } from './value-probe.js';
 
 const ENTRIES_PER_TURN = 4096;
 /** A probe reads a value from the disk. */
@@ -61,15 +63,18 @@ export interface ReplayedSegment {
   /** Lowest value-log file a pointer in it names; Infinity when none does. */
   readonly minValueLog: number;
   /**
-   * The value-log files that the segment points into. Each maps to the offset of its first value that no record declares durable,
-   * or to Infinity if all are durable.
+   * The value-log files that the segment points into. Each maps to the offset of its first value that no record
+   * declares durable, or to Infinity if all are durable.
    */
   readonly valueLogs: ReadonlyMap<number, number>;
   /** Dropped, because an earlier segment lost records. */
   readonly isLost: boolean;
   /** The kind of crash that may have happened since the segment was created. */
   readonly crash: Crash;
-  /** True if the bytes after the valid prefix are more than an incomplete record. They may then hold acknowledged writes. */
+  /**
+   * True if the bytes after the valid prefix are more than an incomplete record. They may then hold acknowledged
+   * writes.
+   */
   readonly isInDoubt: boolean;
 }
 
@@ -84,7 +89,10 @@ export interface ReplayContext {
   readonly keepsEmpty?: boolean;
   /** Read no more segments than this. Default: all. */
   readonly segmentsMax?: number;
-  /** Rereads the manifest. A live writer may have added value-log segments since the version was read, and their values are not lost. */
+  /**
+   * Rereads the manifest. A live writer may have added value-log segments since the version was read, and their values
+   * are not lost.
+   */
   readonly latestVersion?: () => Version | undefined;
 }
 
@@ -107,8 +115,7 @@ export function* replaySegmentsSteps(
     const segment = yield* replayOneSteps(env, workdir, version, wal, wals[i + 1], context);
     segments.push(segment);
     const written = writtenEnd(wal, wals[i + 1]);
-    hasLoss =
-      written !== undefined && (segment.bytes !== written.bytes || segment.chain !== written.chain);
+    hasLoss = written !== undefined && (segment.bytes !== written.bytes || segment.chain !== written.chain);
   }
   return segments;
 }
@@ -118,7 +125,10 @@ export function isKept({ isLost, memtable }: ReplayedSegment): boolean {
   return !isLost && memtable !== undefined;
 }
 
-/** Returns where a segment ended, synced or not, when its successor was created. Bytes after that were never part of the log. */
+/**
+ * Returns where a segment ended, synced or not, when its successor was created. Bytes after that were never part of the
+ * log.
+ */
 export function writtenEnd(wal: AddWal, successor: AddWal | undefined): LogEnd | undefined {
   if (successor?.previous !== wal.fileNumber) return undefined;
   return { bytes: successor.previousBytes, chain: successor.previousChain };
@@ -214,14 +224,11 @@ function* replayOneSteps(
   }
 }
 
-/** Handles a missing segment. That is corruption, unless a power loss dropped the file before anything in it was durable. */
-function missingSegment(
-  env: Env,
-  workdir: string,
-  version: Version,
-  wal: AddWal,
-  path: string,
-): ReplayedSegment {
+/**
+ * Handles a missing segment. That is corruption, unless a power loss dropped the file before anything in it was
+ * durable.
+ */
+function missingSegment(env: Env, workdir: string, version: Version, wal: AddWal, path: string): ReplayedSegment {
   const isSealed = version.sealedWals.has(wal.fileNumber);
   if (wal.isSynced || isSealed || crashOf(wal.bootId, env.host.bootId) === 'process') {
     throw new CorruptionError('file is missing', { file: path, offset: 0 });
@@ -268,21 +275,15 @@ function* readEntriesSteps(
   const loaded = { ...whole, length: lengthWithTrailer(whole, written?.bytes ?? whole.length) };
   const found = yield* collectEntriesSteps(loaded, { bootId, sealed }, turn);
   const durable = sealed === undefined ? found.syncedThrough : found.bytes;
-  if (sealed !== undefined || header === undefined)
-    return yield* withValueLogsSteps(found, loaded, durable, turn);
+  if (sealed !== undefined || header === undefined) return yield* withValueLogsSteps(found, loaded, durable, turn);
   const crash = crashOf(header.bootId, bootId);
   const latest = crash === 'unknown' ? context.latestVersion?.() : undefined;
-  const valueLog =
-    latest === undefined ? version.valueLog : new Map([...latest.valueLog, ...version.valueLog]);
+  const valueLog = latest === undefined ? version.valueLog : new Map([...latest.valueLog, ...version.valueLog]);
   const probe = new ValueProbe(env.fs, workdir, { valueLog });
   try {
     const facts = { ...found, bytes: loaded.bytes, view: viewOf(loaded.bytes) };
     let lost: number | undefined;
-    for (
-      let first = 0;
-      first < found.pointers.length && lost === undefined;
-      first += PROBES_PER_TURN
-    ) {
+    for (let first = 0; first < found.pointers.length && lost === undefined; first += PROBES_PER_TURN) {
       if (first > 0) yield turn;
       const entries = found.pointers.slice(first, first + PROBES_PER_TURN);
       lost = firstLostValue({ ...facts, entries }, crash, probe);
@@ -296,11 +297,7 @@ function* readEntriesSteps(
   }
 }
 
-function* collectEntriesSteps(
-  loaded: LoadedWal,
-  walContext: WalContext,
-  turn: Syncable,
-): SyncSteps<FoundEntries> {
+function* collectEntriesSteps(loaded: LoadedWal, walContext: WalContext, turn: Syncable): SyncSteps<FoundEntries> {
   const entries: number[] = [];
   const pointers: number[] = [];
   let maxSeq = 0;
@@ -336,8 +333,9 @@ interface LoggedEntries {
 }
 
 /**
- * Returns the first entry whose value was lost, or undefined. If the machine has not rebooted, a value counts as lost only if no
- * later record declares it durable and the value log shows signs of the loss. Any other bad value is left for reads to report.
+ * Returns the first entry whose value was lost, or undefined. If the machine has not rebooted, a value counts as lost
+ * only if no later record declares it durable and the value log shows signs of the loss. Any other bad value is left
+ * for reads to report.
  */
 export function firstLostValue(
   { bytes, view, entries, syncedThrough }: LoggedEntries,
@@ -351,7 +349,10 @@ export function firstLostValue(
   });
 }
 
-/** Adds the value-log segments that the entries point into. The values of entries before offset `durable` are known to be durable. */
+/**
+ * Adds the value-log segments that the entries point into. The values of entries before offset `durable` are known to
+ * be durable.
+ */
 function* withValueLogsSteps(
   found: FoundEntries,
   { bytes }: LoadedWal,
@@ -372,11 +373,7 @@ function* withValueLogsSteps(
   return { ...found, minValueLog, valueLogs };
 }
 
-function* forEachSteps(
-  entries: readonly number[],
-  turn: Syncable,
-  visit: (at: number) => void,
-): SyncSteps {
+function* forEachSteps(entries: readonly number[], turn: Syncable, visit: (at: number) => void): SyncSteps {
   for (let first = 0; first < entries.length; first += ENTRIES_PER_TURN) {
     if (first > 0) yield turn;
     for (const at of entries.slice(first, first + ENTRIES_PER_TURN)) visit(at);
@@ -387,11 +384,7 @@ function* forEachSteps(
  * Returns the start of the record whose value was lost in a power loss. The log must be truncated there.
  * @throws CorruptionError if a later record or the trailer declares that this record was synced
  */
-export function recordToCut(
-  loaded: Omit<LoadedWal, 'fs'>,
-  header: LogHeader,
-  entryAt: number,
-): number {
+export function recordToCut(loaded: Omit<LoadedWal, 'fs'>, header: LogHeader, entryAt: number): number {
   const scanner = scanRecords(loaded.bytes, loaded.length, header);
   let cut = 0;
   let syncedThrough = 0;
@@ -409,10 +402,6 @@ export function recordToCut(
 }
 
 /** Returns the end of a segment as the manifest records it, or undefined if the segment is still open. */
-export function expectedEnd(
-  version: Version,
-  wal: AddWal,
-  successor: AddWal | undefined,
-): LogEnd | undefined {
+export function expectedEnd(version: Version, wal: AddWal, successor: AddWal | undefined): LogEnd | undefined {
   return version.sealedWals.get(wal.fileNumber) ?? writtenEnd(wal, successor);
 }

@@ -1,11 +1,13 @@
 /**
- * Collects the writes to a range after a given version from the tables and memtables: every version of every key, including
- * deletes. The work is done in bounded steps, and nothing is pinned between steps. That is safe because no more writes arrive at
- * or below `upTo`, so every step sees the same versions as long as the history is retained.
+ * Collects the writes to a range after a given version from the tables and memtables: every version of every key,
+ * including deletes. The work is done in bounded steps, and nothing is pinned between steps. That is safe because no
+ * more writes arrive at or below `upTo`, so every step sees the same versions as long as the history is retained.
  *
- * Memory is bounded. If there are too many changes, the walk lowers `upTo` to a version up to which it has all of them. Each further
- * walk then passes over the same rows again, so a caller that needs no order across keys lets the walk end at an earlier key instead.
+ * Memory is bounded. If there are too many changes, the walk lowers `upTo` to a version up to which it has all of them.
+ * Each further walk then passes over the same rows again, so a caller that needs no order across keys lets the walk end
+ * at an earlier key instead.
  */
+
 import { compareArrays, compareBytes } from '../../base/bytes/bytes.js';
 import type { EncodedRange } from '../../base/key-range.js';
 import { KIB } from '../../base/limits.js';
@@ -44,7 +46,10 @@ export interface ChangesPlan {
   readonly upTo: number;
   /** A soft limit on the size of the result. The changes of one version are never split. */
   readonly bytesMax: number;
-  /** If true, the walk ends after the key that fills half of `bytesMax`. Only a key with more changes than the other half lowers `upTo`. */
+  /**
+   * If true, the walk ends after the key that fills half of `bytesMax`. Only a key with more changes than the other
+   * half lowers `upTo`.
+   */
   readonly mayCutRange?: boolean | undefined;
 }
 
@@ -114,9 +119,7 @@ export class ChangesSince {
   #sources({ active, sealed, tree }: ReadState): EntryCursor[] {
     const { above, range } = this.#plan;
     const mayHold = ({ maxVersion, lower, upper }: TableMeta): boolean =>
-      maxVersion > above &&
-      compareArrays(lower, range.upper) < 0 &&
-      compareArrays(this.#next, upper) < 0;
+      maxVersion > above && compareArrays(lower, range.upper) < 0 && compareArrays(this.#next, upper) < 0;
     const sources: EntryCursor[] = [active, ...sealed]
       .filter(({ memtable }) => memtable.maxVersion() > above)
       .map(({ memtable }) => memtable.newCursor());
@@ -191,11 +194,7 @@ function isAt({ keyBytes, keyStart, keyLength }: EntryCursor, encoded: Uint8Arra
 }
 
 /** Returns the encoded range of [start, end) in one family. */
-export function rangeIn(
-  family: number,
-  start: Uint8Array | undefined,
-  end: Uint8Array | undefined,
-): EncodedRange {
+export function rangeIn(family: number, start: Uint8Array | undefined, end: Uint8Array | undefined): EncodedRange {
   return {
     lower: start === undefined ? Uint8Array.of(family) : encodeKey(family, start),
     upper: end === undefined ? Uint8Array.of(family + 1) : encodeKey(family, end),

@@ -1,8 +1,9 @@
 /**
- * The database as a cluster store uses it. It opens a workdir in cluster mode, evaluates expiry at a time that the region chooses
- * instead of the local clock, and keeps MVCC history from a safe point on. It also exports and installs the data of Raft
- * snapshots.
+ * The database as a cluster store uses it. It opens a workdir in cluster mode, evaluates expiry at a time that the
+ * region chooses instead of the local clock, and keeps MVCC history from a safe point on. It also exports and installs
+ * the data of Raft snapshots.
  */
+
 import { assert } from '../../base/assert.js';
 import { detach } from '../../base/bytes/bytes.js';
 import type { Env } from '../../base/env.js';
@@ -10,44 +11,44 @@ import { CorruptionError, IoError } from '../../base/errors.js';
 import type { EncodedRange, UserRange } from '../../base/key-range.js';
 import { MIB } from '../../base/limits.js';
 import type { DiskReads } from '../async/disk-reads.js';
-import { readRangeTable } from '../copy/range-table.js';
-import type { RangeTable, RangeTablePlan } from '../copy/range-table-job.js';
-import type { BatchOperation } from '../batch.js';
-import { rangesMeet } from '../encoded-ranges.js';
-import { type ChangesPlan, ChangesSince, rangeIn } from './changes-since.js';
-import { FORMAT_COMPRESSED_VALUES } from '../write/format-gate.js';
 import { identitySeed, tableSettings } from '../background/compaction-runner.js';
+import type { BatchOperation } from '../batch.js';
 import { ALL_KEYS } from '../compaction/job-spec.js';
+import type { RangeTable, RangeTablePlan } from '../copy/range-table-job.js';
+import { readRangeTable } from '../copy/range-table.js';
 import type { Core } from '../core.js';
-import { type DiskUse, diskUse, hasRoomToSpare } from '../write/disk-room.js';
-import { storedBytes } from '../write/reserve.js';
-import type { EntryReader } from '../read/entry-reader.js';
+import { DbWithSystemRows } from '../db-with-system-rows.js';
+import { rangesMeet } from '../encoded-ranges.js';
 import type { ExportedPart, ExportJob, PartLimits } from '../external/export-history.js';
 import type { KeySpan } from '../external/plain-table.js';
 import type { CheckTableJob, Stamp } from '../external/stamp-job.js';
 import { writeSystemRows } from '../external/system-rows.js';
 import { INCOMING_DIRECTORY, REGION_ROWS, SYSTEM_ROWS } from '../files/file-names.js';
-import { unreadableFileOf } from '../inspect/bad-sectors.js';
-import { newIdentity } from '../files/unique-identity.js';
-import { FAMILY_PIECES, REGION_FAMILIES } from '../key.js';
-import type { LoggedMemtable } from '../write/logged-memtable.js';
-import type { Version } from '../manifest/version.js';
 import { MEMBER_MODES } from '../files/mode-file.js';
+import { newIdentity } from '../files/unique-identity.js';
+import { unreadableFileOf } from '../inspect/bad-sectors.js';
+import { FAMILY_PIECES, REGION_FAMILIES } from '../key.js';
+import type { Version } from '../manifest/version.js';
 import type { OpenOptions } from '../options.js';
+import type { EntryReader } from '../read/entry-reader.js';
 import { hasNewerEntry } from '../read/newer-entries.js';
-import { openFor } from '../recovery/recovery.js';
 import { RangeSizes } from '../read/range-sizes.js';
-import { encodedRangeOf, LostRanges } from './lost-ranges.js';
-import { OnlineCompaction } from './online-compaction.js';
-import { SampleBackfill } from './sample-backfill.js';
-import { Salvager } from './salvager.js';
-import { SharedInput } from './shared-input.js';
-import { DbWithSystemRows } from '../db-with-system-rows.js';
-import { groupsOf, RegionExport } from './region-export.js';
 import type { History, Snapshot, SnapshotRegistry } from '../read/snapshot.js';
+import { openFor } from '../recovery/recovery.js';
 import { FileScrub } from '../scrub/file-scrub.js';
 import type { TableMeta } from '../table-meta.js';
 import type { TreeVersion } from '../tree-version.js';
+import { type DiskUse, diskUse, hasRoomToSpare } from '../write/disk-room.js';
+import { FORMAT_COMPRESSED_VALUES } from '../write/format-gate.js';
+import type { LoggedMemtable } from '../write/logged-memtable.js';
+import { storedBytes } from '../write/reserve.js';
+import { type ChangesPlan, ChangesSince, rangeIn } from './changes-since.js';
+import { encodedRangeOf, LostRanges } from './lost-ranges.js';
+import { OnlineCompaction } from './online-compaction.js';
+import { groupsOf, RegionExport } from './region-export.js';
+import { Salvager } from './salvager.js';
+import { SampleBackfill } from './sample-backfill.js';
+import { SharedInput } from './shared-input.js';
 
 export { INCOMING_DIRECTORY };
 
@@ -94,7 +95,10 @@ export class ClusterDb {
     this.#backfill.cancel();
   }
 
-  /** Durably raises the workdir to the format with compressed values. The cluster version must allow it. @throws IoError, ReadOnlyError */
+  /**
+   * Durably raises the workdir to the format with compressed values. The cluster version must allow it. @throws
+   * IoError, ReadOnlyError
+   */
   allowCompressedValues(): Promise<void> {
     return this.#core.tree.requireFormat(FORMAT_COMPRESSED_VALUES, 'cluster version');
   }
@@ -105,9 +109,9 @@ export class ClusterDb {
   }
 
   /**
-   * Starts exporting the current rows of [start, end) in all families of a region, with every version that a read at or after
-   * `safePoint` can see. An undefined bound is unbounded. The export builds its tables part by part, and the caller must close
-   * it.
+   * Starts exporting the current rows of [start, end) in all families of a region, with every version that a read at or
+   * after `safePoint` can see. An undefined bound is unbounded. The export builds its tables part by part, and the
+   * caller must close it.
    * @throws IoError, ClosedError; CorruptionError if rows of the range are lost
    */
   async beginExport(
@@ -131,10 +135,7 @@ export class ClusterDb {
         tree.release();
       },
     };
-    return new RegionExport(
-      host,
-      groupsOf(ranges, metas, TABLES_PER_GROUP * this.#core.options.tableBytes),
-    );
+    return new RegionExport(host, groupsOf(ranges, metas, TABLES_PER_GROUP * this.#core.options.tableBytes));
   }
 
   async #export(
@@ -167,7 +168,8 @@ export class ClusterDb {
   }
 
   /**
-   * Reads the first rows of [start, end) in one family as a table for a backup. The state is pinned before this method returns.
+   * Reads the first rows of [start, end) in one family as a table for a backup. The state is pinned before this method
+   * returns.
    * @throws (rejects) CorruptionError, IoError, ClosedError
    */
   async readRangeTable(
@@ -212,13 +214,17 @@ export class ClusterDb {
     return new FileScrub(this.db, this.#core, (fileNumber) => this.salvager.files.has(fileNumber));
   }
 
-  /** Returns a manual compaction of the range in all families. The caller must cancel it before it closes the database. */
+  /**
+   * Returns a manual compaction of the range in all families. The caller must cancel it before it closes the database.
+   */
   newCompaction({ start, end }: UserRange, spareBytes: () => number): OnlineCompaction {
     const isAll = start === undefined && end === undefined;
     return new OnlineCompaction(this.db, isAll ? [ALL_KEYS] : rangesOf(start, end), spareBytes);
   }
 
-  /** The size of the tables, the value log and the WAL. The memtables stand for the WAL, which holds the same entries. */
+  /**
+   * The size of the tables, the value log and the WAL. The memtables stand for the WAL, which holds the same entries.
+   */
   get storedBytes(): number {
     const { tree, valueLog } = this.#core;
     return storedBytes(tree.current.version) + valueLog.openBytes + this.diskUse().unflushedBytes;
@@ -250,24 +256,17 @@ export class ClusterDb {
     ranges: readonly EncodedRange[],
   ): { readonly level: number; readonly meta: TableMeta }[] {
     return levels.flatMap((metas, level) =>
-      metas
-        .filter((meta) => ranges.some((range) => rangesMeet(meta, range)))
-        .map((meta) => ({ level, meta })),
+      metas.filter((meta) => ranges.some((range) => rangesMeet(meta, range))).map((meta) => ({ level, meta })),
     );
   }
 
   /** Tables with keys of the ranges, and the segments that they point into. */
-  #sourcesOf(
-    { levels, valueLog }: Version,
-    ranges: readonly EncodedRange[],
-  ): Pick<ExportJob, 'inputs' | 'valueLog'> {
+  #sourcesOf({ levels, valueLog }: Version, ranges: readonly EncodedRange[]): Pick<ExportJob, 'inputs' | 'valueLog'> {
     const { tree } = this.#core;
     const inputs = this.#metasOf({ levels }, ranges).map(({ level, meta }) => {
       return { level, meta, path: tree.tablePath(meta.fileNumber) };
     });
-    const segments = new Set(
-      inputs.flatMap(({ meta }) => meta.valueLog.map(({ fileNumber }) => fileNumber)),
-    );
+    const segments = new Set(inputs.flatMap(({ meta }) => meta.valueLog.map(({ fileNumber }) => fileNumber)));
     return {
       inputs,
       valueLog: [...valueLog]
@@ -280,9 +279,10 @@ export class ClusterDb {
   }
 
   /**
-   * Atomically and durably replaces all rows of [start, end) with exported tables, and writes the `system` rows in the same step.
-   * The database takes ownership of the files. Nothing else may write to the range meanwhile.
-   * @throws the errors of `Db.ingest`; LossRefusedError, only after the tables have passed verification. The database is unchanged then.
+   * Atomically and durably replaces all rows of [start, end) with exported tables, and writes the `system` rows in the
+   * same step. The database takes ownership of the files. Nothing else may write to the range meanwhile.
+   * @throws the errors of `Db.ingest`; LossRefusedError, only after the tables have passed verification. The database
+   * is unchanged then.
    */
   async installRows(
     start: Uint8Array | undefined,
@@ -303,11 +303,7 @@ export class ClusterDb {
     assert(ingester !== undefined, 'cluster db: it is not read-only');
     const [known, range] = [this.lost.all, encodedRangeOf({ start, end })];
     try {
-      const replaced = ingester.replace(
-        rangesOf(start, end),
-        [...paths, ...written],
-        this.salvager.forCut(range),
-      );
+      const replaced = ingester.replace(rangesOf(start, end), [...paths, ...written], this.salvager.forCut(range));
       await this.db.trackSystemRows(system, replaced);
     } catch (error) {
       throw this.reported(error);
@@ -316,13 +312,13 @@ export class ClusterDb {
     this.salvager.onReplaced(range);
   }
 
-  /** Returns the reason why the range needs a Raft snapshot, if it does: some of its rows are lost, or unreadable in a quarantined file. */
+  /**
+   * Returns the reason why the range needs a Raft snapshot, if it does: some of its rows are lost, or unreadable in a
+   * quarantined file.
+   */
   corruptionIn(range: UserRange): CorruptionError | undefined {
     const lost = this.lost.errorIn(range);
-    return (
-      lost ??
-      (this.salvager.files.size === 0 ? undefined : this.salvager.errorIn(encodedRangeOf(range)))
-    );
+    return lost ?? (this.salvager.files.size === 0 ? undefined : this.salvager.errorIn(encodedRangeOf(range)));
   }
 
   /** Reads all rows of a plain table in a worker. @throws (rejects) the errors of `runCheckTable`; ClosedError */
@@ -343,7 +339,10 @@ export class ClusterDb {
     });
   }
 
-  /** Durably ingests a table that has passed `checkTable`. @throws the errors of `Db.ingest`. The database is unchanged then. */
+  /**
+   * Durably ingests a table that has passed `checkTable`. @throws the errors of `Db.ingest`. The database is unchanged
+   * then.
+   */
   async ingestTable(table: Uint8Array, stamp: Stamp): Promise<void> {
     const { env } = this.#core;
     const { ingester } = this.db;
@@ -354,7 +353,10 @@ export class ClusterDb {
     );
   }
 
-  /** The length of the piece of a large value that has exactly this version, or undefined. @throws CorruptionError, IoError */
+  /**
+   * The length of the piece of a large value that has exactly this version, or undefined. @throws CorruptionError,
+   * IoError
+   */
   pieceBytes(key: Uint8Array, version: number): number | undefined {
     const { reader } = this;
     // The expiry of a piece only lets compaction drop it, so it is not evaluated here.
@@ -379,26 +381,20 @@ export class ClusterDb {
     return error;
   }
 
-  /** True if [start, end) has a write above version `since`. Deletes count, but expiry does not. An undefined bound is unbounded. */
-  hasNewerRow(
-    family: number,
-    start: Uint8Array | undefined,
-    end: Uint8Array | undefined,
-    since: number,
-  ): boolean {
+  /**
+   * True if [start, end) has a write above version `since`. Deletes count, but expiry does not. An undefined bound is
+   * unbounded.
+   */
+  hasNewerRow(family: number, start: Uint8Array | undefined, end: Uint8Array | undefined, since: number): boolean {
     const { lower, upper } = rangeIn(family, start, end);
     return hasNewerEntry(this.reader.state, lower, upper, since);
   }
 
   /**
-   * Returns a walk over the writes to [start, end) with versions in (`above`, `upTo`]. An undefined bound is unbounded. No new
-   * write may have a version up to `upTo`, and the history after `above` must be retained until the walk ends.
+   * Returns a walk over the writes to [start, end) with versions in (`above`, `upTo`]. An undefined bound is unbounded.
+   * No new write may have a version up to `upTo`, and the history after `above` must be retained until the walk ends.
    */
-  changesSince(
-    family: number,
-    { start, end }: UserRange,
-    plan: Omit<ChangesPlan, 'range'>,
-  ): ChangesSince {
+  changesSince(family: number, { start, end }: UserRange, plan: Omit<ChangesPlan, 'range'>): ChangesSince {
     const host = () => {
       this.lost.checkRange({ start, end });
       const { state, visibleSeq } = this.reader;
@@ -407,7 +403,9 @@ export class ClusterDb {
     return new ChangesSince(host, { ...plan, range: rangeIn(family, start, end) });
   }
 
-  /** The highest version of any row or range tombstone, including the sequence numbers of ordinary writes. Needs no I/O. */
+  /**
+   * The highest version of any row or range tombstone, including the sequence numbers of ordinary writes. Needs no I/O.
+   */
   get highestVersion(): number {
     const { active, sealed } = this.reader.state;
     return highestVersionOf(this.#core, [active, ...sealed]);
@@ -449,14 +447,11 @@ export async function openClusterDb(
 }
 
 /**
- * Raises the last sequence number of a workdir to its highest version. Without this, the ordinary writes of an embedded program
- * would get lower versions than the rows that a cluster wrote, and be hidden by them. @throws the errors of `openClusterDb`
+ * Raises the last sequence number of a workdir to its highest version. Without this, the ordinary writes of an embedded
+ * program would get lower versions than the rows that a cluster wrote, and be hidden by them. @throws the errors of
+ * `openClusterDb`
  */
-export async function continueAbove(
-  env: Env,
-  workdir: string,
-  modes: readonly string[],
-): Promise<void> {
+export async function continueAbove(env: Env, workdir: string, modes: readonly string[]): Promise<void> {
   const core = await openFor(env, workdir, {}, (opened) => opened, modes);
   await core.close(highestVersionOf(core, core.sealed));
 }

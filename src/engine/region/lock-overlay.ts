@@ -1,7 +1,9 @@
 /**
- * Shows the committed writes that a store still holds in locks (stored-locks.ts) to a read-only database. They go into a memtable that
- * has no WAL, at their commitTs, so every kind of read finds them as if the store had resolved the locks.
+ * Shows the committed writes that a store still holds in locks (stored-locks.ts) to a read-only database. They go into
+ * a memtable that has no WAL, at their commitTs, so every kind of read finds them as if the store had resolved the
+ * locks.
  */
+
 import type { Core } from '../core.js';
 import { entrySize, putEntryHeader } from '../entry.js';
 import { encodeKey } from '../key.js';
@@ -11,11 +13,7 @@ import { FIRST_RECORD_AT, LoggedMemtable } from '../write/logged-memtable.js';
 import type { DecidedLocks } from './stored-locks.js';
 
 /** Returns a sealed memtable with `writes`, all of which have the sequence number `seq`. */
-export function overlayOf(
-  { options, env }: Core,
-  writes: DecidedLocks['writes'],
-  seq: number,
-): LoggedMemtable {
+export function overlayOf({ options, env }: Core, writes: DecidedLocks['writes'], seq: number): LoggedMemtable {
   const entries = writes.map((write) => ({ ...write, key: encodeKey(write.family, write.key) }));
   const bytes = entries.reduce(
     (sum, { key, value }) => sum + entrySize(key.length, value.length, true, true),
@@ -26,16 +24,7 @@ export function overlayOf(
   const overlay = new LoggedMemtable(memtable, 0, undefined, pool, Infinity, 0);
   for (const { kind, key, value, version, expiresAt } of entries) {
     const at = overlay.cursor;
-    const keyAt = putEntryHeader(
-      overlay.view,
-      at,
-      kind,
-      key.length,
-      value.length,
-      seq,
-      version,
-      expiresAt,
-    );
+    const keyAt = putEntryHeader(overlay.view, at, kind, key.length, value.length, seq, version, expiresAt);
     overlay.data.set(key, keyAt);
     overlay.data.set(value, keyAt + key.length);
     overlay.cursor = keyAt + key.length + value.length;

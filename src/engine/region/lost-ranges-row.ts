@@ -1,4 +1,7 @@
-/** The system row in which a cluster store records its lost ranges (lost-ranges.ts). Readers of the workdir need it too. */
+/**
+ * The system row in which a cluster store records its lost ranges (lost-ranges.ts). Readers of the workdir need it too.
+ */
+
 import { TextDecoder, TextEncoder } from 'node:util';
 import { ByteReader } from '../../base/bytes/byte-reader.js';
 import { ByteWriter } from '../../base/bytes/byte-writer.js';

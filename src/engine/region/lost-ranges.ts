@@ -1,11 +1,13 @@
 /**
- * The ranges of user keys whose rows on this store are incomplete or wrong. A salvage has dropped unreadable entries there, so a read
- * could miss a row or see an older version. The store refuses such reads until a Raft snapshot has replaced the range.
+ * The ranges of user keys whose rows on this store are incomplete or wrong. A salvage has dropped unreadable entries
+ * there, so a read could miss a row or see an older version. The store refuses such reads until a Raft snapshot has
+ * replaced the range.
  *
- * A loss in one family counts for all families, because a missing lock or commit record also makes the locked row unreliable. The ranges
- * belong to keys and not to regions, so they need no care in a split or a merge. They are stored in one system row
- * (docs/internals/formats/cluster-rows.md).
+ * A loss in one family counts for all families, because a missing lock or commit record also makes the locked row
+ * unreliable. The ranges belong to keys and not to regions, so they need no care in a split or a merge. They are stored
+ * in one system row (docs/internals/formats/cluster-rows.md).
  */
+
 import { compareArrays } from '../../base/bytes/bytes.js';
 import type { CorruptionError } from '../../base/errors.js';
 import type { EncodedRange, UserRange } from '../../base/key-range.js';
@@ -16,12 +18,7 @@ import { encodeKey, FAMILY_DEFAULT, FAMILY_SYSTEM, keySuccessor, REGION_FAMILIES
 import type { Durability } from '../options.js';
 import type { EntryReader } from '../read/entry-reader.js';
 import { rangeIn } from './changes-since.js';
-import {
-  decodeLostRanges,
-  encodeLostRanges,
-  LOST_RANGES_KEY,
-  type LostRange,
-} from './lost-ranges-row.js';
+import { decodeLostRanges, encodeLostRanges, LOST_RANGES_KEY, type LostRange } from './lost-ranges-row.js';
 
 /** The part of the database that holds the system row. */
 interface RowStore {
@@ -71,12 +68,12 @@ export class LostRanges {
     if (error !== undefined) throw error;
   }
 
-  /** Adds ranges in memory. They replace the parts of earlier ones that they overlap, so a repeated call adds nothing. */
+  /**
+   * Adds ranges in memory. They replace the parts of earlier ones that they overlap, so a repeated call adds nothing.
+   */
   add(ranges: readonly EncodedRange[], error: CorruptionError, isStored: boolean): void {
     // A stored range must not give way to one that a restart forgets.
-    const earlier = this.#all.flatMap((lost) =>
-      lost.isStored && !isStored ? [lost] : without(lost, ranges),
-    );
+    const earlier = this.#all.flatMap((lost) => (lost.isStored && !isStored ? [lost] : without(lost, ranges)));
     const added = ranges.map(({ lower, upper }) => ({ lower, upper, error, isStored }));
     this.#all = [...earlier, ...added];
   }
@@ -89,8 +86,8 @@ export class LostRanges {
   }
 
   /**
-   * Takes `range` out of the lost ranges in `known`, because its rows have been replaced or are no longer needed. A range that is not in
-   * `known` stays, because it may be a loss among the new rows.
+   * Takes `range` out of the lost ranges in `known`, because its rows have been replaced or are no longer needed. A
+   * range that is not in `known` stays, because it may be a loss among the new rows.
    */
   remove(range: EncodedRange, known: readonly LostRange[]): void {
     const removed = new Set(known.filter((lost) => rangesMeet(lost, range)));
@@ -116,11 +113,13 @@ export function encodedRangeOf({ start, end }: UserRange): EncodedRange {
   return rangeIn(FAMILY_DEFAULT, start, end);
 }
 
-/** Returns the user keys that ranges of encoded keys cover in any family of a region, as sorted, disjoint ranges of the default family. */
+/**
+ * Returns the user keys that ranges of encoded keys cover in any family of a region, as sorted, disjoint ranges of the
+ * default family.
+ */
 export function userKeysOf(ranges: readonly EncodedRange[]): EncodedRange[] {
   const all = encodedRangeOf({ start: undefined, end: undefined });
-  const moved = (bound: Uint8Array): Uint8Array =>
-    Uint8Array.from(bound).fill(FAMILY_DEFAULT, 0, 1);
+  const moved = (bound: Uint8Array): Uint8Array => Uint8Array.from(bound).fill(FAMILY_DEFAULT, 0, 1);
   const pieces = REGION_FAMILIES.flatMap((family) => {
     const whole = { lower: Uint8Array.of(family), upper: Uint8Array.of(family + 1) };
     return ranges

@@ -1,19 +1,22 @@
 /**
- * One manual compaction of the engine of a serving store (docs/internals/compaction.md). It consists of ordinary compactions, which run in
- * the compaction lane and take turns with the automatic ones. It differs from `Db.compact` in these ways:
+ * One manual compaction of the engine of a serving store (docs/internals/compaction.md). It consists of ordinary
+ * compactions, which run in the compaction lane and take turns with the automatic ones. It differs from `Db.compact` in
+ * these ways:
  *
- *  - It ends although writes continue and the safe point advances, because it pursues only what was garbage at its start.
+ *  - It ends although writes continue and the safe point advances, because it pursues only what was garbage at its
+ *    start.
  *  - It starts no job whose output would not fit into the spare disk space.
  *  - It can be cancelled in the middle of a job.
  *  - It collects the value log, and measures what the safe point holds back.
  */
+
 import { compareArrays, EMPTY_BYTES } from '../../base/bytes/bytes.js';
 import { ClosedError } from '../../base/errors.js';
 import type { EncodedRange } from '../../base/key-range.js';
 import type { Background } from '../background/background.js';
 import type { CompactionPlan, CompactionRunner } from '../background/compaction-runner.js';
-import { diskBytes } from '../compaction/garbage.js';
 import type { GarbageSizes } from '../compaction/garbage-job.js';
+import { diskBytes } from '../compaction/garbage.js';
 import { LAST_LEVEL, tablesOf } from '../compaction/score.js';
 import { rangesMeet } from '../encoded-ranges.js';
 import type { Options } from '../options.js';
@@ -21,7 +24,10 @@ import type { DbParts } from '../parts.js';
 import { sumOfBytes, type TableMeta } from '../table-meta.js';
 import type { SegmentReport } from '../vlog/gc-picker.js';
 
-/** A value-log segment, or a table that its forecast does not select, is rewritten if at least this share of it is garbage. */
+/**
+ * A value-log segment, or a table that its forecast does not select, is rewritten if at least this share of it is
+ * garbage.
+ */
 const GARBAGE_RATIO = 0.02;
 /** Covers the error in the estimate of a job's tables. */
 const SIZE_MARGIN = 1.1;
@@ -37,7 +43,10 @@ export class OnlineCompaction {
   phase: 'tables' | 'value log' = 'tables';
   /** The bytes of tables and values that the finished jobs have read. */
   readBytes = 0;
-  /** The size of the old versions that the safe point or a snapshot keeps in the range. It is complete when `run` has resolved. */
+  /**
+   * The size of the old versions that the safe point or a snapshot keeps in the range. It is complete when `run` has
+   * resolved.
+   */
   historyBytes = 0;
   /** The spare space that the smallest job lacked which did not fit, or 0 if all jobs have run. */
   lackingBytes = 0;
@@ -61,7 +70,9 @@ export class OnlineCompaction {
     this.#spareBytes = spareBytes;
   }
 
-  /** Ends the running job, which leaves no file, and makes `run` reject with ClosedError. The finished jobs are kept. */
+  /**
+   * Ends the running job, which leaves no file, and makes `run` reject with ClosedError. The finished jobs are kept.
+   */
   cancel(): void {
     Atomics.store(this.#cancel, 0, 1);
   }
@@ -99,8 +110,8 @@ export class OnlineCompaction {
   }
 
   /**
-   * True if merging the levels would free next to nothing. A plan proves that only if it is the last step of the merge: deletes that drop
-   * nothing in one level may drop much in the next one.
+   * True if merging the levels would free next to nothing. A plan proves that only if it is the last step of the merge:
+   * deletes that drop nothing in one level may drop much in the next one.
    */
   #isFutile({ inputs, outputLevel }: CompactionPlan, { droppedBytes }: GarbageSizes): boolean {
     const metas = inputs.map(({ meta }) => meta);
@@ -120,7 +131,10 @@ export class OnlineCompaction {
     }
   }
 
-  /** Measures each table of the last level once, in key order, and rewrites those that still have garbage. It skips those in `counted`. */
+  /**
+   * Measures each table of the last level once, in key order, and rewrites those that still have garbage. It skips
+   * those in `counted`.
+   */
   async #cleanLastLevel(counted: ReadonlySet<number>): Promise<void> {
     const { tree } = this.#db.parts;
     const { quarantined } = this.#runner.claims;
@@ -133,8 +147,9 @@ export class OnlineCompaction {
       if (quarantined.has(meta.fileNumber) || counted.has(meta.fileNumber)) continue;
       const sizes = await this.#measure({ inputs: [{ level: LAST_LEVEL, meta }], olderRanges: [] });
       this.historyBytes += sizes.historyBytes;
-      if (sizes.droppedBytes >= GARBAGE_RATIO * diskBytes([meta]))
+      if (sizes.droppedBytes >= GARBAGE_RATIO * diskBytes([meta])) {
         await this.#runAll(() => this.#runner.pickRewrite(meta.fileNumber));
+      }
     }
   }
 
@@ -157,7 +172,8 @@ export class OnlineCompaction {
       .filter(({ verdict }) => verdict === 'collect')
       .sort((a, b) => a.liveBytes - b.liveBytes);
     while (waiting.length > 0) {
-      // A table may point into every segment, so emptying many at once saves rewrites. Their space returns only at the end of the batch.
+      // A table may point into every segment, so emptying many at once saves rewrites. Their space returns only at the
+      // end of the batch.
       let room = this.#spareBytes() / 2;
       const end = waiting.findIndex(({ liveBytes }) => (room -= liveBytes) < 0);
       const batch = waiting.splice(0, end < 0 ? waiting.length : Math.max(1, end));
@@ -166,13 +182,18 @@ export class OnlineCompaction {
     }
   }
 
-  /** Runs the plans of `pick` until there is none, or until one does not fit on the disk. That one lacks space if it `isNeeded`. */
+  /**
+   * Runs the plans of `pick` until there is none, or until one does not fit on the disk. That one lacks space if it
+   * `isNeeded`.
+   */
   async #runAll(
     pick: () => CompactionPlan | undefined,
     isNeeded: (plan: CompactionPlan, sizes: GarbageSizes) => boolean = () => true,
   ): Promise<void> {
     const { tree } = this.#db.parts;
-    /** What a plan keeps and drops, by the plan's inputs. It is measured only if the size of the inputs does not fit. */
+    /**
+     * What a plan keeps and drops, by the plan's inputs. It is measured only if the size of the inputs does not fit.
+     */
     const measured = new Map<string, GarbageSizes>();
     for (;;) {
       await tree.remover.drained();
@@ -195,14 +216,14 @@ export class OnlineCompaction {
       if (unfit === undefined) return;
       const sizes = measured.get(inputsOf(unfit));
       if (sizes !== undefined) {
-        if (isNeeded(unfit, sizes))
-          this.lackingBytes = Math.min(this.lackingBytes || Infinity, lackingBytes);
+        if (isNeeded(unfit, sizes)) this.lackingBytes = Math.min(this.lackingBytes || Infinity, lackingBytes);
         return;
       }
       // An automatic compaction may have replaced the inputs since the pick.
       const live = new Set(tree.current.version.levels.flat().map(({ fileNumber }) => fileNumber));
-      if (unfit.inputs.every(({ meta }) => live.has(meta.fileNumber)))
+      if (unfit.inputs.every(({ meta }) => live.has(meta.fileNumber))) {
         measured.set(inputsOf(unfit), await this.#measure(unfit));
+      }
     }
   }
 
@@ -218,8 +239,7 @@ export class OnlineCompaction {
   }
 }
 
-const inputsOf = ({ inputs }: CompactionPlan): string =>
-  inputs.map(({ meta }) => meta.fileNumber).join();
+const inputsOf = ({ inputs }: CompactionPlan): string => inputs.map(({ meta }) => meta.fileNumber).join();
 
 /** Returns the size of the values that the inputs have in the segments which the plan empties. */
 function movedBytes({ inputs, valueLogsToEmpty }: CompactionPlan): number {

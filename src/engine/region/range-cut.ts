@@ -1,13 +1,15 @@
 /**
- * Removes key ranges from the tree, as part of one version edit that also installs their replacement. Tables inside the ranges
- * are dropped, and tables that straddle a boundary are rewritten without the ranges. Nothing takes effect before that edit, and
- * other ranges can be read, written and compacted meanwhile.
+ * Removes key ranges from the tree, as part of one version edit that also installs their replacement. Tables inside the
+ * ranges are dropped, and tables that straddle a boundary are rewritten without the ranges. Nothing takes effect before
+ * that edit, and other ranges can be read, written and compacted meanwhile.
  *
  * The caller guarantees that nothing writes to the ranges, and that their data in the memtables has been flushed.
  */
+
 import { compareArrays } from '../../base/bytes/bytes.js';
 import type { Env } from '../../base/env.js';
 import type { EncodedRange } from '../../base/key-range.js';
+import type { RetentionSource } from '../background/retention.js';
 import type { Claims } from '../compaction/claims.js';
 import {
   ALL_KEYS,
@@ -19,7 +21,6 @@ import type { SalvageResult } from '../compaction/salvage-job.js';
 import { hullOf, rangesMeet } from '../encoded-ranges.js';
 import type { AddTable, RemoveTable, VersionEdit } from '../manifest/version-edit.js';
 import type { Version } from '../manifest/version.js';
-import type { RetentionSource } from '../background/retention.js';
 import type { ValueLogReference } from '../table-meta.js';
 import type { Tree } from '../tree.js';
 
@@ -83,15 +84,14 @@ export class RangeCutter {
   }
 
   /**
-   * Rewrites the straddling tables and returns the cut. @throws IoError, CorruptionError, ClosedError; the failed job leaves no
-   * file
+   * Rewrites the straddling tables and returns the cut. @throws IoError, CorruptionError, ClosedError; the failed job
+   * leaves no file
    */
   async run(salvage?: CutSalvage): Promise<RangeCut> {
     for (const input of this.#inputs.flat()) {
       const { level, meta } = input;
       const isInside = this.#ranges.some(
-        ({ lower, upper }) =>
-          compareArrays(lower, meta.lower) <= 0 && compareArrays(meta.upper, upper) <= 0,
+        ({ lower, upper }) => compareArrays(lower, meta.lower) <= 0 && compareArrays(meta.upper, upper) <= 0,
       );
       const result = isInside
         ? { outputs: [], discard: meta.valueLog }
@@ -119,10 +119,7 @@ export class RangeCutter {
     tree.abandon(this.#made.addTables.map(({ meta }) => tree.tablePath(meta.fileNumber)));
   }
 
-  async #rewrite(
-    input: CompactionJobInput,
-    salvage: ReturnType<CutSalvage['of']>,
-  ): Promise<CompactionResult> {
+  async #rewrite(input: CompactionJobInput, salvage: ReturnType<CutSalvage['of']>): Promise<CompactionResult> {
     const { env, tree, retention, table, lane } = this.#parts;
     const fileNumber = tree.nextFileNumber();
     const job: CompactionJob = {
@@ -139,10 +136,7 @@ export class RangeCutter {
       olderRanges: [ALL_KEYS],
       vacated: this.#ranges,
     };
-    const spec =
-      salvage === undefined
-        ? job
-        : { ...job, kind: 'salvage', skipsUnreadable: salvage.skipsUnreadable };
+    const spec = salvage === undefined ? job : { ...job, kind: 'salvage', skipsUnreadable: salvage.skipsUnreadable };
     try {
       const result = await tree.runJob(() => env.executor.run(lane, spec));
       salvage?.onLoss((result as SalvageResult).lost);
@@ -154,8 +148,7 @@ export class RangeCutter {
   }
 }
 
-const spanOf = (inputs: readonly CompactionJobInput[]): EncodedRange =>
-  hullOf(inputs.map(({ meta }) => meta));
+const spanOf = (inputs: readonly CompactionJobInput[]): EncodedRange => hullOf(inputs.map(({ meta }) => meta));
 
 /** Returns the version as it will be after the cut, for choosing the levels of the ingested tables. */
 export function versionWith(version: Version, cut: RangeCut | undefined): Version {

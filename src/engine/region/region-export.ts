@@ -1,4 +1,5 @@
 /** Exports a snapshot of key ranges part by part, so that only one part has to be in memory at a time. */
+
 import { compareArrays } from '../../base/bytes/bytes.js';
 import type { EncodedRange } from '../../base/key-range.js';
 import type { ExportedPart, ExportedTable } from '../external/export-history.js';
@@ -32,8 +33,8 @@ export class RegionExport {
   }
 
   /**
-   * Estimates the size of all tables from `rawBytes`, the estimated size of the ranges before compression. It assumes that the rest
-   * compresses like the parts so far. After the last part, the result is exact.
+   * Estimates the size of all tables from `rawBytes`, the estimated size of the ranges before compression. It assumes
+   * that the rest compresses like the parts so far. After the last part, the result is exact.
    */
   estimateBytes(rawBytes: number): number {
     if (!this.isMore) return this.#bytes;
@@ -42,7 +43,8 @@ export class RegionExport {
   }
 
   /**
-   * Returns the tables of the next part, of which there may be none. A part that is too large for memory is written into `directory`.
+   * Returns the tables of the next part, of which there may be none. A part that is too large for memory is written
+   * into `directory`.
    * @throws IoError, CorruptionError, ClosedError. A failed part leaves no files behind.
    */
   async nextPart(directory: string): Promise<readonly ExportedTable[]> {
@@ -69,7 +71,10 @@ function rangesFrom(key: Uint8Array, ranges: readonly EncodedRange[]): EncodedRa
     .map(({ lower, upper }) => ({ lower: compareArrays(lower, key) < 0 ? key : lower, upper }));
 }
 
-/** Splits sorted, disjoint ranges at table boundaries into groups of about `groupBytes` each, so that one job has few input tables. */
+/**
+ * Splits sorted, disjoint ranges at table boundaries into groups of about `groupBytes` each, so that one job has few
+ * input tables.
+ */
 export function groupsOf(
   ranges: readonly EncodedRange[],
   tables: readonly TableMeta[],

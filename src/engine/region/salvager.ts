@@ -3,14 +3,17 @@
  *
  * 1. `report` quarantines the file. Compaction and value-log collection leave it alone, and go on with the other files.
  * 2. The store's system rows are written again, because the file may hold some of them (db-with-system-rows.ts).
- * 3. A salvage job rewrites the table, or each table that points into the segment, without the entries that it cannot read.
- * 4. If entries would be lost, the output is discarded, unless the store has proof that it can do without them. The file then stays in the
- *    tree, where every read and every later salvage tries it again, because the fault may pass.
- * 5. The installation of a Raft snapshot salvages the tables that it cuts (`forCut`), so the unreadable entries of its range go in the same
- *    manifest edit that adds their replacement. A loss outside that range needs the store's consent, and is recorded (lost-ranges.ts).
+ * 3. A salvage job rewrites the table, or each table that points into the segment, without the entries that it cannot
+ *    read.
+ * 4. If entries would be lost, the output is discarded, unless the store has proof that it can do without them. The
+ *    file then stays in the tree, where every read and every later salvage tries it again, because the fault may pass.
+ * 5. The installation of a Raft snapshot salvages the tables that it cuts (`forCut`), so the unreadable entries of its
+ *    range go in the same manifest edit that adds their replacement. A loss outside that range needs the store's
+ *    consent, and is recorded (lost-ranges.ts).
  *
  * The quarantine is kept in memory. After a restart, the next read, compaction or scrub reports the file again.
  */
+
 import type { Timer } from '../../base/env.js';
 import { CorruptionError, hasCode, NokvError } from '../../base/errors.js';
 import type { EncodedRange } from '../../base/key-range.js';
@@ -19,16 +22,22 @@ import type { CompactionPlan, CompactionRunner } from '../background/compaction-
 import { ALL_KEYS } from '../compaction/job-spec.js';
 import type { CompactionInput } from '../compaction/picker.js';
 import { isUnreadable } from '../compaction/salvage-job.js';
+import type { DbWithSystemRows } from '../db-with-system-rows.js';
 import { outsideOf, rangesMeet } from '../encoded-ranges.js';
 import { parseFileName } from '../files/file-names.js';
 import { userKeysOf } from './lost-ranges.js';
 import type { CutSalvage } from './range-cut.js';
-import type { DbWithSystemRows } from '../db-with-system-rows.js';
 
-/** The pause after a salvage has failed, for example on a full disk. It doubles, up to the maximum, while the file stays unreadable. */
+/**
+ * The pause after a salvage has failed, for example on a full disk. It doubles, up to the maximum, while the file stays
+ * unreadable.
+ */
 const RETRY_MS = 5_000;
 const RETRY_MS_MAX = 60_000;
-/** A read error may pass, so the parts that cause it count as unreadable only after this many salvages have failed on them. */
+/**
+ * A read error may pass, so the parts that cause it count as unreadable only after this many salvages have failed on
+ * them.
+ */
 const READ_FAILURES_MAX = 3;
 /** The pause while the installation of a Raft snapshot is using the table. */
 const BUSY_MS = 100;
@@ -37,7 +46,10 @@ export interface QuarantinedFile {
   readonly fileNumber: number;
   /** The error that revealed the corruption. */
   readonly error: CorruptionError;
-  /** The user keys that the last salvage could not read (see `userKeysOf`), less those that a snapshot has replaced since. */
+  /**
+   * The user keys that the last salvage could not read (see `userKeysOf`), less those that a snapshot has replaced
+   * since.
+   */
   unreadable: readonly EncodedRange[];
   /** The number of salvages that have failed on a bad sector or a missing file. */
   readFailures: number;
@@ -55,15 +67,16 @@ export interface Loss {
   readonly paths: readonly string[];
 }
 
-/** A salvage or an installation was abandoned, because it would have dropped entries of these files that the store may still need. */
+/**
+ * A salvage or an installation was abandoned, because it would have dropped entries of these files that the store may
+ * still need.
+ */
 export class LossRefusedError extends NokvError {
   constructor(readonly files: readonly QuarantinedFile[]) {
     const names = files.map(({ error }) => error.file).join(', ');
-    super(
-      'NOKV_BUSY',
-      `Cannot replace ${names}: no other replica has proved that it has the unreadable keys`,
-      { retryable: true },
-    );
+    super('NOKV_BUSY', `Cannot replace ${names}: no other replica has proved that it has the unreadable keys`, {
+      retryable: true,
+    });
   }
 }
 
@@ -71,7 +84,9 @@ export class LossRefusedError extends NokvError {
 export interface SalvageListener {
   /** True if the store can do without the keys of the loss. */
   mayLose(loss: Loss): boolean;
-  /** Resolves when the losses are durably recorded. The store refuses to read their keys from the moment of the call. */
+  /**
+   * Resolves when the losses are durably recorded. The store refuses to read their keys from the moment of the call.
+   */
   recordLosses(losses: readonly Loss[]): Promise<void>;
   /** Reports corruption in a file that is neither a table nor a value-log segment. */
   onUnrecoverable(error: CorruptionError): void;
@@ -96,8 +111,9 @@ export class Salvager {
   }
 
   /**
-   * Loads the system rows, and from then on takes over the corruption that compactions find. A table that is in the way is salvaged
-   * first, which succeeds if only its filter or properties are corrupt. @throws (rejects) CorruptionError, IoError
+   * Loads the system rows, and from then on takes over the corruption that compactions find. A table that is in the way
+   * is salvaged first, which succeeds if only its filter or properties are corrupt. @throws (rejects) CorruptionError,
+   * IoError
    */
   async start(): Promise<void> {
     this.#db.parts.background().onCorruption = (error) => this.report(error) !== undefined;
@@ -113,7 +129,10 @@ export class Salvager {
     }
   }
 
-  /** Takes any CorruptionError of the store. Returns the quarantined file, or undefined if the error names no file of the tree. */
+  /**
+   * Takes any CorruptionError of the store. Returns the quarantined file, or undefined if the error names no file of
+   * the tree.
+   */
   report(error: CorruptionError): QuarantinedFile | undefined {
     if (this.#isClosed) return undefined;
     if (!/\.(?:sst|vlog)$/.test(error.file)) this.listener?.onUnrecoverable(error);
@@ -136,10 +155,13 @@ export class Salvager {
     return file;
   }
 
-  /** Returns the error of a quarantined file that cannot be read somewhere in this range of user keys, if there is one. */
+  /**
+   * Returns the error of a quarantined file that cannot be read somewhere in this range of user keys, if there is one.
+   */
   errorIn(range: EncodedRange): CorruptionError | undefined {
-    for (const { unreadable, error } of this.#files.values())
+    for (const { unreadable, error } of this.#files.values()) {
       if (unreadable.some((one) => rangesMeet(one, range))) return error;
+    }
     return undefined;
   }
 
@@ -163,7 +185,9 @@ export class Salvager {
     };
   }
 
-  /** Notes that all rows of this range of user keys have been replaced, so that no quarantined file is needed for them. */
+  /**
+   * Notes that all rows of this range of user keys have been replaced, so that no quarantined file is needed for them.
+   */
   onReplaced(replaced: EncodedRange): void {
     for (const file of this.#files.values()) {
       file.unreadable = file.unreadable.flatMap((range) => outsideOf(range, [replaced]));
@@ -192,8 +216,7 @@ export class Salvager {
     const { tree } = this.#db.parts;
     const { levels, valueLog } = tree.manifest.version;
     const fileNumber = parseFileName(path.split(/[\\/]/).at(-1) ?? '')?.fileNumber ?? 0;
-    const isLive =
-      valueLog.has(fileNumber) || levels.flat().some((meta) => meta.fileNumber === fileNumber);
+    const isLive = valueLog.has(fileNumber) || levels.flat().some((meta) => meta.fileNumber === fileNumber);
     return isLive ? fileNumber : undefined;
   }
 
@@ -236,8 +259,9 @@ export class Salvager {
   async #evacuate(file: QuarantinedFile): Promise<void> {
     const { parts, hasSystemRows } = this.#db;
     // This comes first, or large system rows would be written into the corrupt segment again, and be lost with it.
-    if (parts.core.valueLog.activeNumber === file.fileNumber)
+    if (parts.core.valueLog.activeNumber === file.fileNumber) {
       await parts.writeQueueOrThrow('salvage').leaveValueLogSegment();
+    }
     if (hasSystemRows) await this.#db.rewriteSystemRows();
     // After the flush, only tables point into the segment.
     if (parts.tree.manifest.version.valueLog.has(file.fileNumber)) await this.#db.flush();
@@ -248,9 +272,7 @@ export class Salvager {
   #tablesOf(fileNumber: number): CompactionInput[] {
     const isIt = (file: { readonly fileNumber: number }): boolean => file.fileNumber === fileNumber;
     return this.#db.parts.tree.current.version.levels.flatMap((metas, level) =>
-      metas
-        .filter((meta) => isIt(meta) || meta.valueLog.some(isIt))
-        .map((meta) => ({ level, meta })),
+      metas.filter((meta) => isIt(meta) || meta.valueLog.some(isIt)).map((meta) => ({ level, meta })),
     );
   }
 
@@ -279,11 +301,7 @@ export class Salvager {
   }
 
   /** @throws (rejects) LossRefusedError; the file's error if the system rows have no copy yet */
-  async #checkLoss(
-    file: QuarantinedFile,
-    ranges: readonly EncodedRange[],
-    paths: readonly string[],
-  ): Promise<void> {
+  async #checkLoss(file: QuarantinedFile, ranges: readonly EncodedRange[], paths: readonly string[]): Promise<void> {
     if (ranges.length === 0) return;
     if (!this.#db.hasSystemRows) throw file.error;
     const lost = userKeysOf(ranges);

@@ -1,8 +1,9 @@
 /**
- * Takes size samples of the tables that an earlier release wrote without them. A worker reads those tables at a limited rate, the most
- * misleading ones first. The samples stay in memory and no file changes, so the work is repeated after a restart until compactions have
- * replaced the tables.
+ * Takes size samples of the tables that an earlier release wrote without them. A worker reads those tables at a limited
+ * rate, the most misleading ones first. The samples stay in memory and no file changes, so the work is repeated after a
+ * restart until compactions have replaced the tables.
  */
+
 import { hasCode, IoError } from '../../base/errors.js';
 import { MIB } from '../../base/limits.js';
 import type { Core } from '../core.js';
@@ -33,7 +34,10 @@ export class SampleBackfill {
     this.#core = core;
   }
 
-  /** Starts a job if a table needs one and the rate allows it. The work thus advances for as long as sizes are requested. */
+  /**
+   * Starts a job if a table needs one and the rate allows it. The work thus advances for as long as sizes are
+   * requested.
+   */
   advance(): void {
     const nowMs = this.#core.env.clock.monotonicMs();
     if (nowMs < this.#nextMs) return;
@@ -41,9 +45,7 @@ export class SampleBackfill {
       .filter((table) => nowMs >= (this.#retryMs.get(table) ?? nowMs) && needsSamples(table))
       .sort((a, b) => expansionOf(b.meta) - expansionOf(a.meta));
     let bytes = 0;
-    const tables = due.filter(
-      ({ meta }, i) => (bytes += meta.bytes) <= BACKFILL_JOB_BYTES || i === 0,
-    );
+    const tables = due.filter(({ meta }, i) => (bytes += meta.bytes) <= BACKFILL_JOB_BYTES || i === 0);
     if (tables.length > 0) void this.#sample(tables, nowMs);
   }
 
@@ -64,8 +66,9 @@ export class SampleBackfill {
       const result = (await tree.runJob(() => env.executor.run(SCRUB_LANE, job))) as SampleResult;
       result.forEach((samples, i) => samples && tables[i]?.adoptSizeSamples(samples));
     } catch (error) {
-      if (!hasCode(error, 'NOKV_CLOSED'))
+      if (!hasCode(error, 'NOKV_CLOSED')) {
         env.log.write('warn', 'cannot sample tables, retrying later', { message: String(error) });
+      }
     }
     const bytes = sumOfBytes(tables.map(({ meta }) => meta));
     this.#nextMs = startMs + (1000 * bytes) / BACKFILL_BYTES_PER_SECOND;

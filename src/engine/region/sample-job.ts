@@ -1,4 +1,8 @@
-/** The worker's side of sample-backfill.ts: it reads the keys of tables, and takes their size samples. It reads no value log. */
+/**
+ * The worker's side of sample-backfill.ts: it reads the keys of tables, and takes their size samples. It reads no value
+ * log.
+ */
+
 import type { Fs } from '../../base/env.js';
 import { ClosedError, CorruptionError, IoError } from '../../base/errors.js';
 import type { BlockCache } from '../cache/block-cache.js';
@@ -13,7 +17,9 @@ export interface SampleJob {
   readonly cancel: SharedArrayBuffer;
 }
 
-/** The samples of each table of the job. They are undefined for a table that is corrupt, unreadable, or already deleted. */
+/**
+ * The samples of each table of the job. They are undefined for a table that is corrupt, unreadable, or already deleted.
+ */
 export type SampleResult = readonly (readonly SizeSample[] | undefined)[];
 
 const ENTRIES_PER_STEP = 1_024;
@@ -41,10 +47,7 @@ export function* runSample(
   return results;
 }
 
-function* sampleTable(
-  reader: TableReader,
-  cancel: Int32Array,
-): Generator<void, SizeSample[], void> {
+function* sampleTable(reader: TableReader, cancel: Int32Array): Generator<void, SizeSample[], void> {
   const sampler = new SizeSampler();
   const cursor = reader.newPass({ fillCache: false, expectedBytes: Infinity });
   try {

@@ -1,7 +1,8 @@
 /**
- * Passes large inputs to the jobs of one lane through a shared buffer that is reused. A message to a worker would copy each input twice,
- * and would cost a full garbage collection there.
+ * Passes large inputs to the jobs of one lane through a shared buffer that is reused. A message to a worker would copy
+ * each input twice, and would cost a full garbage collection there.
  */
+
 import { copyBulk } from '../../base/bytes/bytes.js';
 import type { Clock, Timer } from '../../base/env.js';
 import { MIB } from '../../base/limits.js';
@@ -20,7 +21,10 @@ export class SharedInput {
     this.#clock = clock;
   }
 
-  /** Calls `use` with a shared copy of `bytes` when all earlier calls have finished. The copy is valid until its promise settles. */
+  /**
+   * Calls `use` with a shared copy of `bytes` when all earlier calls have finished. The copy is valid until its promise
+   * settles.
+   */
   lend<T>(bytes: Uint8Array, use: (copy: Uint8Array) => Promise<T>): Promise<T> {
     return this.#loans.run(() => this.#lend(bytes, use));
   }
@@ -29,9 +33,7 @@ export class SharedInput {
     this.#idleTimer?.cancel();
     if (this.#buffer === undefined || this.#buffer.length < bytes.length) {
       // The margin keeps inputs of about the same size from replacing the buffer again.
-      this.#buffer = new Uint8Array(
-        new SharedArrayBuffer(bytes.length + Math.min(bytes.length, MIB)),
-      );
+      this.#buffer = new Uint8Array(new SharedArrayBuffer(bytes.length + Math.min(bytes.length, MIB)));
     }
     copyBulk(bytes, this.#buffer, 0);
     try {

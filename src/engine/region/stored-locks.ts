@@ -1,21 +1,24 @@
 /**
- * Decides the transactions that have locks in a store's workdir, from that workdir alone. A client is told of a commit as soon as the
- * commit record is written, so the other writes of an acknowledged transaction may exist only in locks. Whatever reads the rows of a store
- * without running the store must therefore add these writes, and refuse the keys that it cannot decide (read/locks-in-doubt.ts).
+ * Decides the transactions that have locks in a store's workdir, from that workdir alone. A client is told of a commit
+ * as soon as the commit record is written, so the other writes of an acknowledged transaction may exist only in locks.
+ * Whatever reads the rows of a store without running the store must therefore add these writes, and refuse the keys
+ * that it cannot decide (read/locks-in-doubt.ts).
  *
- * A transaction has committed if its commit record says so, or if the store has already turned another of its locks into a row.
+ * A transaction has committed if its commit record says so, or if the store has already turned another of its locks
+ * into a row.
  */
+
 import { EMPTY_BYTES } from '../../base/bytes/bytes.js';
 import type { UserRange } from '../../base/key-range.js';
 import { MIB, SEQ_MAX } from '../../base/limits.js';
+import { LOCKS_FAMILIES } from '../../requests/families.js';
 import type { BatchOperation } from '../batch.js';
 import { KIND_DELETE, KIND_PUT } from '../entry.js';
-import { commitRecordsOf, locksOf, ROW_FAMILIES } from '../key.js';
 import { keyAfter } from '../key-range.js';
+import { commitRecordsOf, locksOf, ROW_FAMILIES } from '../key.js';
 import type { DbIterator } from '../read/db-iterator.js';
 import type { EntryReader } from '../read/entry-reader.js';
 import type { ScanOptions } from '../requests.js';
-import { LOCKS_FAMILIES } from '../../requests/families.js';
 import { type ChangesHost, ChangesSince, rangeIn, type RowChange } from './changes-since.js';
 import { decodeCommitRecord, decodeLock, type LockRecord } from './transaction-rows.js';
 
@@ -44,7 +47,10 @@ const ALL_KEYS: UserRange = { start: undefined, end: undefined };
 const WALK_BYTES = 64 * MIB;
 
 const textOf = (key: Uint8Array): string => Buffer.from(key).toString('latin1');
-/** Names the transaction of a lock. The primary key is part of the name, because a client can send the startTs of another client. */
+/**
+ * Names the transaction of a lock. The primary key is part of the name, because a client can send the startTs of
+ * another client.
+ */
 const ownerName = ({ startTs, primaryFamily, primaryKey }: LockRecord): string =>
   `${startTs} ${primaryFamily} ${textOf(primaryKey)}`;
 
@@ -68,7 +74,8 @@ export function decideLocks(db: LockSource): DecidedLocks {
   const writes = all.flatMap((lock) => {
     const { family, key, value, expiresAt } = lock;
     const version = outcomes.get(ownerName(lock)) ?? 0;
-    // A key with a version at or above commitTs was locked by a delayed duplicate of the prewrite (raftstore/txn/resolve-lock.ts).
+    // A key with a version at or above commitTs was locked by a delayed duplicate of the prewrite
+    // (raftstore/txn/resolve-lock.ts).
     if (version === 0 || reader.newestVersion(family, key) >= version) return [];
     return value === undefined
       ? { kind: KIND_DELETE, family, key, value: EMPTY_BYTES, expiresAt: 0, version }
@@ -77,12 +84,14 @@ export function decideLocks(db: LockSource): DecidedLocks {
   return { all, writes, undecided: all.filter((lock) => !outcomes.has(ownerName(lock))) };
 }
 
-/** Returns the undecided locks whose transactions another store may have committed, because their primary key is not locked here. */
+/**
+ * Returns the undecided locks whose transactions another store may have committed, because their primary key is not
+ * locked here.
+ */
 export function locksInDoubt({ undecided }: DecidedLocks): StoredLock[] {
   const owners = new Set(undecided.map(ownerName));
   for (const lock of undecided) {
-    const isPrimary =
-      lock.family === lock.primaryFamily && textOf(lock.key) === textOf(lock.primaryKey);
+    const isPrimary = lock.family === lock.primaryFamily && textOf(lock.key) === textOf(lock.primaryKey);
     if (isPrimary) owners.delete(ownerName(lock));
   }
   return undecided.filter((lock) => owners.has(ownerName(lock)));
@@ -104,8 +113,8 @@ function readLocks(db: LockSource): StoredLock[] {
 }
 
 /**
- * Searches the history of a family's locks for removed locks of the `open` transactions. Only its own commit can write a key while it
- * is locked, so a version of the key between the lock and its removal is the commitTs.
+ * Searches the history of a family's locks for removed locks of the `open` transactions. Only its own commit can write
+ * a key while it is locked, so a version of the key between the lock and its removal is the commitTs.
  */
 function findCommits(
   db: LockSource,
@@ -115,13 +124,7 @@ function findCommits(
 ): void {
   const locked = new Map<string, { readonly owner: string; readonly version: number }>();
   const oldest = [...open.values()].reduce((a, b) => Math.min(a, b));
-  for (const { key, value, version } of changesOf(
-    db,
-    locksOf(family),
-    ALL_KEYS,
-    oldest - 1,
-    SEQ_MAX,
-  )) {
+  for (const { key, value, version } of changesOf(db, locksOf(family), ALL_KEYS, oldest - 1, SEQ_MAX)) {
     const name = textOf(key);
     const before = locked.get(name);
     const owner = value === undefined ? '' : ownerName(decodeLock(value, db.workdir));
@@ -129,13 +132,7 @@ function findCommits(
     locked.delete(name);
     if (open.has(owner)) locked.set(name, { owner, version });
     if (before === undefined || outcomes.has(before.owner)) continue;
-    const [commit] = changesOf(
-      db,
-      family,
-      { start: key, end: keyAfter(key) },
-      before.version,
-      version - 1,
-    );
+    const [commit] = changesOf(db, family, { start: key, end: keyAfter(key) }, before.version, version - 1);
     if (commit !== undefined) outcomes.set(before.owner, commit.version);
   }
 }

@@ -1,12 +1,13 @@
 /**
- * The encodings of the two Percolator records: the lock that a prewrite leaves on each key, and the commit record that is stored
- * with the primary key (docs/internals/formats/cluster-rows.md).
+ * The encodings of the two Percolator records: the lock that a prewrite leaves on each key, and the commit record that
+ * is stored with the primary key (docs/internals/formats/cluster-rows.md).
  */
+
 import { ByteReader } from '../../base/bytes/byte-reader.js';
 import { ByteWriter } from '../../base/bytes/byte-writer.js';
-import { CorruptionError } from '../../base/errors.js';
 import { checkRowFormat } from '../../base/bytes/format-byte.js';
 import { pooledArray } from '../../base/bytes/pooled-bytes.js';
+import { CorruptionError } from '../../base/errors.js';
 
 const FORMAT = 1;
 /** The size of a lock without its key and value: two bytes, and five varints. */
@@ -57,7 +58,9 @@ export function decodeLock(bytes: Uint8Array, where: string): LockRecord {
   return lock;
 }
 
-/** The commit or rollback record of a transaction. It is stored under the primary key, with `startTs` as its version. */
+/**
+ * The commit or rollback record of a transaction. It is stored under the primary key, with `startTs` as its version.
+ */
 export interface CommitRecord {
   readonly startTs: number;
   /** The `commitTs`, or 0 if the transaction was rolled back. */

@@ -1,14 +1,15 @@
 /**
- * Lists the live files of an open database, and verifies them in a worker thread (scrub-job.ts). It holds no file between two jobs, so
- * a slow scrub never keeps disk space from being freed. A file may therefore vanish at any time, and what a job finds counts only if the
- * file is still live afterwards.
+ * Lists the live files of an open database, and verifies them in a worker thread (scrub-job.ts). It holds no file
+ * between two jobs, so a slow scrub never keeps disk space from being freed. A file may therefore vanish at any time,
+ * and what a job finds counts only if the file is still live afterwards.
  */
+
 import { CorruptionError, errorFromPlain } from '../../base/errors.js';
 import { MAGIC_MANIFEST, MAGIC_WAL } from '../../log/record-log.js';
 import type { Core } from '../core.js';
-import type { EntryReader } from '../read/entry-reader.js';
 import { CURRENT_NAME } from '../files/file-names.js';
 import { readCurrent } from '../manifest/current.js';
+import type { EntryReader } from '../read/entry-reader.js';
 import type { TableMeta } from '../table-meta.js';
 import type { ScrubJob, ScrubResult, ScrubTarget } from './scrub-job.js';
 
@@ -28,9 +29,15 @@ export interface ScrubStep {
 
 export interface ScrubFile {
   readonly fileNumber: number;
-  /** Verifies the file in one or more jobs. The next job starts when the caller asks for it. @throws IoError, ClosedError */
+  /**
+   * Verifies the file in one or more jobs. The next job starts when the caller asks for it. @throws IoError,
+   * ClosedError
+   */
   verify(): AsyncIterable<ScrubStep>;
-  /** Replaces the file from memory. Only the manifest and the WAL have all their content there. @throws IoError, ReadOnlyError */
+  /**
+   * Replaces the file from memory. Only the manifest and the WAL have all their content there. @throws IoError,
+   * ReadOnlyError
+   */
   readonly rewrite?: () => Promise<void> | void;
 }
 
@@ -54,9 +61,7 @@ export class FileScrub {
     return [
       this.#manifest(),
       ...this.#wals(),
-      ...levels
-        .flat()
-        .map((meta) => ({ fileNumber: meta.fileNumber, verify: () => this.#verifyTable(meta) })),
+      ...levels.flat().map((meta) => ({ fileNumber: meta.fileNumber, verify: () => this.#verifyTable(meta) })),
       ...Array.from(valueLog.keys(), (fileNumber) => ({
         fileNumber,
         verify: () => this.#verifySegment(fileNumber),
@@ -68,7 +73,8 @@ export class FileScrub {
   async *verify(target: ScrubTarget, isLive: () => boolean): AsyncIterable<ScrubStep> {
     if (!isLive()) return;
     let result = await this.#run(target);
-    // Corruption in the Raft log stops the store, so a single bad read is not enough. A salvage reads the other files again anyway.
+    // Corruption in the Raft log stops the store, so a single bad read is not enough. A salvage reads the other files
+    // again anyway.
     if (target.type === 'log' && result.errors.length > 0) result = await this.#run(target);
     yield stepOf(result, isLive());
   }
@@ -94,14 +100,10 @@ export class FileScrub {
     while (manifest.rewritten !== undefined) await manifest.rewritten;
     const { fileNumber, path, failure } = manifest;
     if (failure !== undefined) return;
-    const isLive = (): boolean =>
-      manifest.fileNumber === fileNumber && manifest.failure === undefined;
+    const isLive = (): boolean => manifest.fileNumber === fileNumber && manifest.failure === undefined;
     const errors = this.#errorsOfCurrent(fileNumber);
     if (errors.length > 0) yield { bytes: 0, errors };
-    yield* this.verify(
-      { type: 'log', path, magic: MAGIC_MANIFEST, bytes: manifest.syncedPosition().bytes },
-      isLive,
-    );
+    yield* this.verify({ type: 'log', path, magic: MAGIC_MANIFEST, bytes: manifest.syncedPosition().bytes }, isLive);
   }
 
   #errorsOfCurrent(fileNumber: number): CorruptionError[] {
@@ -120,23 +122,23 @@ export class FileScrub {
     }
   }
 
-  /** A flush moves the content of all segments into tables. A recovered memtable has no writer, and is being flushed anyway. */
+  /**
+   * A flush moves the content of all segments into tables. A recovered memtable has no writer, and is being flushed
+   * anyway.
+   */
   #wals(): ScrubFile[] {
     const { active, sealed } = this.#db.entryReader().state;
     return [active, ...sealed].flatMap((memtable) => {
       const { wal } = memtable;
       if (wal === undefined) return [];
       const isLive = (): boolean => !memtable.isFlushed && wal.failure === undefined;
-      const verify = () =>
-        this.verify({ type: 'log', path: wal.path, magic: MAGIC_WAL, bytes: wal.bytes }, isLive);
+      const verify = () => this.verify({ type: 'log', path: wal.path, magic: MAGIC_WAL, bytes: wal.bytes }, isLive);
       return [{ fileNumber: wal.fileNumber, verify, rewrite: () => this.#db.flush() }];
     });
   }
 
   #hasTable({ fileNumber }: TableMeta): boolean {
-    return this.#core.tree.current.version.levels.some((metas) =>
-      metas.some((meta) => meta.fileNumber === fileNumber),
-    );
+    return this.#core.tree.current.version.levels.some((metas) => metas.some((meta) => meta.fileNumber === fileNumber));
   }
 
   #verifyTable(meta: TableMeta): AsyncIterable<ScrubStep> {
@@ -144,7 +146,10 @@ export class FileScrub {
     return this.verify({ type: 'table', path, meta }, () => this.#hasTable(meta));
   }
 
-  /** Walks the records in file order. After an invalid one the boundaries are unknown, so the pointers of the tables lead to the rest. */
+  /**
+   * Walks the records in file order. After an invalid one the boundaries are unknown, so the pointers of the tables
+   * lead to the rest.
+   */
   async *#verifySegment(fileNumber: number): AsyncIterable<ScrubStep> {
     const { tree } = this.#core;
     const isLive = (): boolean => tree.current.version.valueLog.has(fileNumber);
@@ -175,8 +180,6 @@ export class FileScrub {
 function stepOf({ bytes, errors }: ScrubResult, isLive: boolean): ScrubStep {
   return {
     bytes,
-    errors: isLive
-      ? errors.map(errorFromPlain).filter((error) => error instanceof CorruptionError)
-      : [],
+    errors: isLive ? errors.map(errorFromPlain).filter((error) => error instanceof CorruptionError) : [],
   };
 }

@@ -1,16 +1,11 @@
 /**
- * The worker's side of the scrub: it verifies one file, or one slice of a value-log segment. A job opens the file itself, so it touches
- * neither the block cache nor the descriptors of the main thread.
+ * The worker's side of the scrub: it verifies one file, or one slice of a value-log segment. A job opens the file
+ * itself, so it touches neither the block cache nor the descriptors of the main thread.
  */
+
 import { viewOf } from '../../base/bytes/codec.js';
 import type { Fs } from '../../base/env.js';
-import {
-  ClosedError,
-  CorruptionError,
-  errorToPlain,
-  IoError,
-  type PlainError,
-} from '../../base/errors.js';
+import { ClosedError, CorruptionError, errorToPlain, IoError, type PlainError } from '../../base/errors.js';
 import { KIB, MIB } from '../../base/limits.js';
 import {
   decodeLogHeader,
@@ -49,7 +44,9 @@ export type ScrubTarget =
       readonly magic: LogMagic;
       readonly bytes: number | undefined;
     }
-  /** The records of a value-log segment from the offset `from` on. `bytes` is the length of the segment if it is sealed. */
+  /**
+   * The records of a value-log segment from the offset `from` on. `bytes` is the length of the segment if it is sealed.
+   */
   | ({
       readonly type: 'records';
       readonly from: number;
@@ -73,18 +70,24 @@ export interface ScrubResult {
   /** The bytes that the job has read. */
   readonly bytes: number;
   readonly errors: readonly PlainError[];
-  /** For `records`: the offset of the first record that the job has not verified, or undefined at the end of the segment. */
+  /**
+   * For `records`: the offset of the first record that the job has not verified, or undefined at the end of the
+   * segment.
+   */
   readonly next: number | undefined;
-  /** For `records`: true if the record at `next` is invalid. A crash can leave such a record, so only a pointer to it proves corruption. */
+  /**
+   * For `records`: true if the record at `next` is invalid. A crash can leave such a record, so only a pointer to it
+   * proves corruption.
+   */
   readonly isInvalid: boolean;
 }
 
 /** A job ends when it has verified this many bytes of a value-log segment. */
 const SLICE_BYTES = 4 * MIB;
 /**
- * Logs and segments are read through one reused buffer of this size, which grows only for a longer record. Large temporary buffers
- * would make the whole process grow: after glibc has freed one of up to 32 MiB, it takes all smaller ones from its arenas instead of
- * mapping them, and keeps twice that size free in the arena of each thread.
+ * Logs and segments are read through one reused buffer of this size, which grows only for a longer record. Large
+ * temporary buffers would make the whole process grow: after glibc has freed one of up to 32 MiB, it takes all smaller
+ * ones from its arenas instead of mapping them, and keeps twice that size free in the arena of each thread.
  */
 const WINDOW_BYTES = 256 * KIB;
 /** The errors of one job. A file with more is scrubbed again in the next pass. */
@@ -104,11 +107,7 @@ interface Context {
 }
 
 /** An unreadable sector and a missing file count as corruption. @throws IoError, FormatError, ClosedError */
-export function* runScrub(
-  { target, cancel }: ScrubJob,
-  fs: Fs,
-  cache: BlockCache,
-): Generator<void, ScrubResult, void> {
+export function* runScrub({ target, cancel }: ScrubJob, fs: Fs, cache: BlockCache): Generator<void, ScrubResult, void> {
   const progress: Progress = { bytes: 0, errors: [], next: undefined, isInvalid: false };
   const flag = new Int32Array(cancel);
   const checkCancel = (): void => {
@@ -122,10 +121,7 @@ export function* runScrub(
     else yield* verifyPointers(context, target);
   } catch (error) {
     const isMissing = error instanceof IoError && error.errno === 'ENOENT';
-    record(
-      progress,
-      isMissing ? new CorruptionError('file is missing', { file: error.path, offset: 0 }) : error,
-    );
+    record(progress, isMissing ? new CorruptionError('file is missing', { file: error.path, offset: 0 }) : error);
   }
   return progress;
 }
@@ -136,10 +132,7 @@ function record({ errors }: Progress, error: unknown): void {
   if (errors.length < ERRORS_MAX) errors.push(errorToPlain(error));
 }
 
-function verifyTable(
-  { fs, cache, progress, checkCancel }: Context,
-  { path, meta }: TablePlace,
-): void {
+function verifyTable({ fs, cache, progress, checkCancel }: Context, { path, meta }: TablePlace): void {
   const reader = TableReader.open(fs, path, meta, cache);
   try {
     progress.bytes = meta.bytes;
@@ -182,10 +175,7 @@ function verifyLog(
   }
 }
 
-function verifyRecords(
-  { fs, cache, progress }: Context,
-  target: Extract<ScrubTarget, { type: 'records' }>,
-): void {
+function verifyRecords({ fs, cache, progress }: Context, target: Extract<ScrubTarget, { type: 'records' }>): void {
   const segment = ValueLogFile.open(fs, target.path, target);
   const from = Math.max(target.from, VALUE_LOG_HEADER_BYTES);
   let at = from;
@@ -198,9 +188,7 @@ function verifyRecords(
       let length = 0;
       for (let base = 0; base + VALUE_RECORD_HEADER_BYTES <= count; base = at - start) {
         length =
-          VALUE_RECORD_HEADER_BYTES +
-          (view.getUint32(base + 8, true) & 0xff_ffff) +
-          view.getUint32(base + 4, true);
+          VALUE_RECORD_HEADER_BYTES + (view.getUint32(base + 8, true) & 0xff_ffff) + view.getUint32(base + 4, true);
         if (base + length > count) break;
         checkRecord(segment, window, base, at, length);
         at += length;
@@ -237,15 +225,8 @@ function* verifyPointers(
       if (++entries % ENTRIES_PER_STEP === 0) yield;
       context.checkCancel();
       const { kind, valueBytes, valueStart } = cursor;
-      if (
-        kind !== KIND_VALUE_POINTER ||
-        pointerFileNumber(valueBytes, valueStart) !== target.fileNumber
-      )
-        continue;
-      const [start, length] = [
-        pointerStart(valueBytes, valueStart),
-        pointerLength(valueBytes, valueStart),
-      ];
+      if (kind !== KIND_VALUE_POINTER || pointerFileNumber(valueBytes, valueStart) !== target.fileNumber) continue;
+      const [start, length] = [pointerStart(valueBytes, valueStart), pointerLength(valueBytes, valueStart)];
       if (start < target.from) continue;
       progress.bytes += length;
       try {

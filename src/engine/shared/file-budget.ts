@@ -1,10 +1,11 @@
 /**
  * How a database and its readers divide the file descriptors of the process. Pure.
  *
- * A thread cannot make another one close a file. So the database sets descriptors aside for each reader, and a reader keeps
- * more than one file open only while there is room. Two readers may count the same room at once; the reserve of
+ * A thread cannot make another one close a file. So the database sets descriptors aside for each reader, and a reader
+ * keeps more than one file open only while there is room. Two readers may count the same room at once; the reserve of
  * frugal-fs.ts covers that.
  */
+
 import { lentFilesMax } from '../files/frugal-fs.js';
 
 /** Four for the event loop of the reader's thread, and one for the file that it reads. */
@@ -20,11 +21,7 @@ export interface OtherReaders {
 }
 
 /** How many files one reader may keep open; at least 1. `databaseFiles`: tables and value-log segments. */
-export function readerFilesMax(
-  openFilesMax: number,
-  databaseFiles: number,
-  others: OtherReaders,
-): number {
+export function readerFilesMax(openFilesMax: number, databaseFiles: number, others: OtherReaders): number {
   const readers = others.count + 1;
   const free = lentFilesMax(openFilesMax) - databaseFiles - readers * DESCRIPTORS_PER_READER;
   // Half stays free, because the database may grow while idle readers keep their files.

@@ -1,4 +1,5 @@
 /** A reader's side of the memory that it shares with the writer thread (words.ts). */
+
 import { ClosedError } from '../../base/errors.js';
 import type { IndexGuard } from '../memtable/index-guard.js';
 import type { OtherReaders } from './file-budget.js';
@@ -64,7 +65,10 @@ export class ReadControl implements IndexGuard {
     return Atomics.load(this.#words, CLOSED) !== 0;
   }
 
-  /** Like `isClosed`, but also detects a writer thread that exited without closing the database, and then sets the flag itself. */
+  /**
+   * Like `isClosed`, but also detects a writer thread that exited without closing the database, and then sets the flag
+   * itself.
+   */
   lookIfClosed(): boolean {
     if (!this.isClosed && !this.#isWriterAlive()) Atomics.store(this.#words, CLOSED, 1);
     return this.isClosed;
@@ -154,7 +158,10 @@ export class ReadControl implements IndexGuard {
     } while (!this.isStill(version));
   }
 
-  /** Calls `take` with the hash of each key written between two read points. Returns false if they are no longer all known. */
+  /**
+   * Calls `take` with the hash of each key written between two read points. Returns false if they are no longer all
+   * known.
+   */
   written(from: ReadPoint, to: ReadPoint, take: (hash: number) => void): boolean {
     if (from.clears !== to.clears) return false;
     if (from.writes === to.writes && from.seq === to.seq) return true;
@@ -185,7 +192,8 @@ export class ReadControl implements IndexGuard {
         point.createdMs = nowMs();
         putNumber(words, at + SEQ, point.seq);
         putNumber(words, at + CREATED, point.createdMs);
-        // If the writer read the pins meanwhile, its flush or compaction may drop what this snapshot needs, so take a newer one.
+        // If the writer read the pins meanwhile, its flush or compaction may drop what this snapshot needs, so take a
+        // newer one.
       } while (Atomics.load(words, PLANS) !== plans);
       return at;
     }

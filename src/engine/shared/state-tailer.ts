@@ -1,9 +1,9 @@
 /** Rebuilds the read state of a database in a reader thread, from the messages that the writer thread posts. */
+
 import type { Env, ThreadChannel } from '../../base/env.js';
 import { BlockCache } from '../cache/block-cache.js';
 import type { TableCache } from '../cache/table-cache.js';
 import { FrugalFs } from '../files/frugal-fs.js';
-import { LoggedMemtable } from '../write/logged-memtable.js';
 import { FixedManifest } from '../manifest/fixed-manifest.js';
 import { EMPTY_VERSION, type Version } from '../manifest/version.js';
 import { Memtable, type MemtableDescriptor } from '../memtable/memtable.js';
@@ -13,6 +13,7 @@ import { ReadState } from '../read/read-view.js';
 import { ScanPruning } from '../read/scan-pruning.js';
 import type { TableMeta } from '../table-meta.js';
 import { Tree } from '../tree.js';
+import { LoggedMemtable } from '../write/logged-memtable.js';
 import { readerFilesMax } from './file-budget.js';
 import type { DbHandle, SharedMemtable, StateMessage } from './messages.js';
 import type { ReadControl } from './read-control.js';
@@ -97,15 +98,8 @@ export class StateTailer {
     if (this.#tree === undefined) this.#tree = this.#openTree();
     else this.#tree.follow();
     const [active, ...sealed] = next.memtables.map(({ logNumber }) => this.#memtable(logNumber));
-    const origin =
-      this.#state?.deadRanges ?? deadRangeSettings(this.#env, this.#tree.reads.gate, false);
-    this.#state = new ReadState(
-      active as LoggedMemtable,
-      sealed,
-      this.#tree.current,
-      undefined,
-      origin,
-    );
+    const origin = this.#state?.deadRanges ?? deadRangeSettings(this.#env, this.#tree.reads.gate, false);
+    this.#state = new ReadState(active as LoggedMemtable, sealed, this.#tree.current, undefined, origin);
     this.epoch = next.epoch;
     this.#next = undefined;
     this.trimFiles();

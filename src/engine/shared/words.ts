@@ -1,5 +1,6 @@
 /**
- * The layout of the shared memory, in 32-bit words, through which the writer thread and its readers communicate without messages.
+ * The layout of the shared memory, in 32-bit words, through which the writer thread and its readers communicate without
+ * messages.
  *
  *   word 0  version    a seqlock: odd while the index of a memtable or the words below change
  *        1  epoch      the number of the current read state
@@ -13,9 +14,9 @@
  *           snapshots  8 words each: reader (0 is free), sequence number and wall time, low and high halves
  *           hashes     a ring buffer of the key hashes of the latest writes
  *
- * Only atomic accesses order the plain accesses of two threads. An atomic store followed by an atomic load is a full memory
- * barrier on every platform that Node runs on, but neither is one alone. So the writer does both at the start of a change, and a
- * reader does both when it validates a read.
+ * Only atomic accesses order the plain accesses of two threads. An atomic store followed by an atomic load is a full
+ * memory barrier on every platform that Node runs on, but neither is one alone. So the writer does both at the start of
+ * a change, and a reader does both when it validates a read.
  */
 export const VERSION = 0;
 export const EPOCH = 1;
@@ -55,7 +56,9 @@ export const WORDS = RING + HASHES;
 
 const TWO_32 = 2 ** 32;
 
-/** Reads a number of up to 53 bits from two words. During a concurrent write, the halves may be from different values. */
+/**
+ * Reads a number of up to 53 bits from two words. During a concurrent write, the halves may be from different values.
+ */
 export function numberAt(words: Int32Array, at: number): number {
   const high = Atomics.load(words, at + 1) >>> 0;
   return high * TWO_32 + (Atomics.load(words, at) >>> 0);

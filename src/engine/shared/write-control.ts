@@ -1,4 +1,5 @@
 /** The writer's side of the memory that it shares with reader threads (words.ts). */
+
 import type { Memtable } from '../memtable/memtable.js';
 import { NO_KEY } from '../memtable/memtable.js';
 import {
@@ -45,7 +46,9 @@ export class WriteControl {
     this.#words = new Int32Array(this.memory, 0, WORDS);
   }
 
-  /** Publishes the epoch that readers must use from now on. The message with that state must already have been posted. */
+  /**
+   * Publishes the epoch that readers must use from now on. The message with that state must already have been posted.
+   */
   set epoch(epoch: number) {
     Atomics.store(this.#words, EPOCH, epoch);
   }
@@ -113,8 +116,8 @@ export class WriteControl {
   }
 
   /**
-   * Returns the readers' snapshots. One that is missing because it is just being opened will see at least everything that was
-   * visible before this call.
+   * Returns the readers' snapshots. One that is missing because it is just being opened will see at least everything
+   * that was visible before this call.
    */
   pins(): Pin[] {
     const words = this.#words;

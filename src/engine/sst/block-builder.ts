@@ -10,6 +10,7 @@
  * Owned by one table builder. Invariant: `shared` of an entry is the longest common prefix with the key
  * before (searches rely on it), or 0 at a restart point.
  */
+
 import { assert } from '../../base/assert.js';
 import { copyBytes, sharedPrefixLength } from '../../base/bytes/bytes.js';
 import { putVarint } from '../../base/bytes/codec.js';
@@ -64,8 +65,7 @@ export class BlockBuilder {
     valueLength: number,
   ): void {
     this.reserve(valueLength);
-    if (this.#keysAt + ENTRY_HEADER_BYTES_MAX + keyLength > this.#keys.length)
-      this.#growKeys(keyLength);
+    if (this.#keysAt + ENTRY_HEADER_BYTES_MAX + keyLength > this.#keys.length) this.#growKeys(keyLength);
     let kept = shared;
     if (this.#sinceRestart === 0) {
       this.#pushRestart();
@@ -75,8 +75,7 @@ export class BlockBuilder {
     const keys = this.#keys;
     let at = putVarint(keys, this.#keysAt, kept);
     at = putVarint(keys, at, keyLength - kept);
-    keys[at++] =
-      kind | (version === seq ? 0 : FLAG_VERSION) | (expiresAt === NO_EXPIRY ? 0 : FLAG_EXPIRY);
+    keys[at++] = kind | (version === seq ? 0 : FLAG_VERSION) | (expiresAt === NO_EXPIRY ? 0 : FLAG_EXPIRY);
     at = putVarint(keys, at, valueLength);
     at = putVarint(keys, at, seq);
     if (version !== seq) at = putVarint(keys, at, version);

@@ -10,6 +10,7 @@
  * Corrupt content that a checksum let through gives SEARCH_DAMAGED or a wrong position, never a hang: `at` grows
  * with every step and reads outside the array yield undefined, which ends every loop.
  */
+
 import { compareBytes } from '../../base/bytes/bytes.js';
 import { FLAG_EXPIRY, FLAG_VERSION, KIND_MASK, NO_EXPIRY } from '../entry.js';
 import type { KeyBuffer } from '../key.js';
@@ -96,7 +97,10 @@ function compareRestart(
   return compareBytes(bytes, next, length, key, keyStart, keyLength);
 }
 
-/** Returns the offset of the last restart point whose key is below the target, or of the first one. Requires isDataBlock. */
+/**
+ * Returns the offset of the last restart point whose key is below the target, or of the first one. Requires
+ * isDataBlock.
+ */
 export function findRestart(
   bytes: Uint8Array,
   start: number,
@@ -128,9 +132,10 @@ export interface BlockPayload {
 }
 
 /**
- * Finds the first entry of exactly this key with seq <= seqMax and version <= versionMax, from the restart point at offset `restart` on.
- * Unless `mayStartAtKey` is set, the search gives up with SEARCH_ABSENT if that point has the key itself, because newer versions may
- * precede it. `seqBase` is added to stored sequence numbers: 0 but in external tables.
+ * Finds the first entry of exactly this key with seq <= seqMax and version <= versionMax, from the restart point at
+ * offset `restart` on. Unless `mayStartAtKey` is set, the search gives up with SEARCH_ABSENT if that point has the key
+ * itself, because newer versions may precede it. `seqBase` is added to stored sequence numbers: 0 but in external
+ * tables.
  */
 export function searchBlock(
   { bytes, view, start, length }: BlockPayload,
@@ -184,8 +189,7 @@ export function searchBlock(
     } else if (keyLength === targetLength) {
       if (matched === 0 && !mayStartAtKey) return SEARCH_ABSENT;
       const seq = readVarint(bytes, seqAt) + seqBase;
-      const version =
-        (kind & FLAG_VERSION) === 0 ? seq : readVarint(bytes, skipVarint(bytes, seqAt));
+      const version = (kind & FLAG_VERSION) === 0 ? seq : readVarint(bytes, skipVarint(bytes, seqAt));
       if (seq <= seqMax && version <= versionMax) {
         if (at > limit || valueEnd > limit) return SEARCH_DAMAGED;
         out.kind = kind & KIND_MASK;

@@ -1,7 +1,8 @@
 /**
- * Records which data blocks of one table a count may skip through. A block is *plain* if it has no delete, no key twice, and a restart
- * point after exactly every RESTART_INTERVAL entries, which the format does not promise. If a reader sees all entries of such a block, the
- * number of rows between two restart points is known without decoding them.
+ * Records which data blocks of one table a count may skip through. A block is *plain* if it has no delete, no key
+ * twice, and a restart point after exactly every RESTART_INTERVAL entries, which the format does not promise. If a
+ * reader sees all entries of such a block, the number of rows between two restart points is known without decoding
+ * them.
  *
  * The record takes one byte for each block. Only a count creates it, and it is evicted with the index of its table.
  */
@@ -43,12 +44,12 @@ export class BlockSummaries {
     this.#expiresAt = Math.min(this.#expiresAt, summary.expiresAt);
   }
 
-  /** True if every entry of the block is known to be a live row for a reader with this limit on sequence numbers and versions. */
+  /**
+   * True if every entry of the block is known to be a live row for a reader with this limit on sequence numbers and
+   * versions.
+   */
   isLive(block: number, highest: number, nowMs: number): boolean {
     const state = this.#states[block];
-    return (
-      this.#highest <= highest &&
-      (state === PLAIN || (state === EXPIRING && this.#expiresAt > nowMs))
-    );
+    return this.#highest <= highest && (state === PLAIN || (state === EXPIRING && this.#expiresAt > nowMs));
   }
 }

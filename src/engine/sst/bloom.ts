@@ -65,12 +65,7 @@ export function isFilter(payload: Uint8Array): boolean {
 }
 
 /** False when no key with this hash was added. `lines` = whole lines of the payload. */
-export function filterMayContain(
-  payload: Uint8Array,
-  lines: number,
-  probes: number,
-  hash: number,
-): boolean {
+export function filterMayContain(payload: Uint8Array, lines: number, probes: number, hash: number): boolean {
   if (lines === 0) return false;
   const line = lineStart(hash, lines);
   let h = Math.imul(hash ^ (hash >>> 15), GOLDEN);

@@ -1,8 +1,9 @@
 /**
- * Passes the buffers of one table builder on to the next. Each builder needs several MiB, which the worker's garbage collector
- * does not account for and its allocator releases late. A builder takes the buffers and returns them when it finishes; a failed
- * builder does not return them. Unusually large buffers are not kept.
+ * Passes the buffers of one table builder on to the next. Each builder needs several MiB, which the worker's garbage
+ * collector does not account for and its allocator releases late. A builder takes the buffers and returns them when it
+ * finishes; a failed builder does not return them. Unusually large buffers are not kept.
  */
+
 import { KIB, MIB } from '../../base/limits.js';
 
 const BYTES_MAX = 2 * MIB;
@@ -15,7 +16,9 @@ export class BuilderMemory {
   #index: Uint8Array | undefined = undefined;
   #hashes: Uint32Array | undefined = undefined;
 
-  /** Returns the output buffer. Like the other buffers, it has arbitrary content and belongs to the caller until `give`. */
+  /**
+   * Returns the output buffer. Like the other buffers, it has arbitrary content and belongs to the caller until `give`.
+   */
   takeOutput(): Uint8Array {
     const output = this.#output ?? new Uint8Array(OUTPUT_BYTES_FIRST);
     this.#output = undefined;

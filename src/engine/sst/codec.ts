@@ -3,6 +3,7 @@
  * can stand in for the JavaScript one. Codec 0 (stored) needs no object: it is the absence of one.
  * Ids are on disk, frozen: 0 none, 1 LZ4, 2 snappy, 3 zstd, 4 deflate.
  */
+
 import { compressLz4, decompressLz4 } from './lz4.js';
 
 export const CODEC_NONE = 0;
@@ -13,8 +14,8 @@ export interface Codec {
   readonly id: number;
   readonly name: string;
   /**
-   * Compresses into at most `targetLength` bytes; returns the count written, or 0 when it does not fit. `fence` is a hint: readers may
-   * want to decompress the bytes after that offset of the source alone (partial-decoder.ts).
+   * Compresses into at most `targetLength` bytes; returns the count written, or 0 when it does not fit. `fence` is a
+   * hint: readers may want to decompress the bytes after that offset of the source alone (partial-decoder.ts).
    */
   compress(
     source: Uint8Array,
@@ -48,7 +49,5 @@ export const BUILT_IN_CODECS: readonly Codec[] = [LZ4];
 
 /** The codec with this id, the caller's ones first; undefined when unknown. */
 export function findCodec(id: number, preferred: readonly Codec[] = []): Codec | undefined {
-  return (
-    preferred.find((codec) => codec.id === id) ?? BUILT_IN_CODECS.find((codec) => codec.id === id)
-  );
+  return preferred.find((codec) => codec.id === id) ?? BUILT_IN_CODECS.find((codec) => codec.id === id);
 }

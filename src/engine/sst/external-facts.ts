@@ -1,18 +1,20 @@
 /**
- * An external table is written outside any database, before the sequence numbers of its entries are known, so it stores relative
- * numbers. An ingest picks a base and records it in the table's manifest entry (`seqBase`), and readers add it:
+ * An external table is written outside any database, before the sequence numbers of its entries are known, so it stores
+ * relative numbers. An ingest picks a base and records it in the table's manifest entry (`seqBase`), and readers add
+ * it:
  *
  *   sequence number = stored number + seqBase
  *   version         = the sequence number, for an ordinary entry (stored without a version)
  *                     the stored version, for a managed entry
  *
- * An entry counts as ordinary if its version equals its sequence number. The base therefore must not make the two equal for any
- * managed entry, and the table's "facts" tell which bases are safe. See docs/internals/formats/sst.md and
+ * An entry counts as ordinary if its version equals its sequence number. The base therefore must not make the two equal
+ * for any managed entry, and the table's "facts" tell which bases are safe. See docs/internals/formats/sst.md and
  * docs/guides/external-tables.md.
  *
- * Invariant: within a file, a key has either ordinary or managed entries, never both. Only then does every base preserve the
- * order.
+ * Invariant: within a file, a key has either ordinary or managed entries, never both. Only then does every base
+ * preserve the order.
  */
+
 import type { RangeTombstone } from '../range-tombstones.js';
 
 export interface ManagedFacts {
@@ -80,8 +82,7 @@ export function decodeExternalFacts(json: unknown): ExternalFacts | undefined {
   if (!isNumber(maxOrdinarySeq) || managed === undefined) return undefined;
   if (managed === null) return { maxOrdinarySeq, managed };
   const { maxVersion, minOffset, maxOffset } = managed as Record<string, unknown>;
-  if (!isNumber(maxVersion) || !Number.isSafeInteger(minOffset) || !Number.isSafeInteger(maxOffset))
-    return undefined;
+  if (!isNumber(maxVersion) || !Number.isSafeInteger(minOffset) || !Number.isSafeInteger(maxOffset)) return undefined;
   const offsets = { minOffset: minOffset as number, maxOffset: maxOffset as number };
   return { maxOrdinarySeq, managed: { maxVersion, ...offsets } };
 }
@@ -101,8 +102,8 @@ export function sameFacts(a: ExternalFacts, b: ExternalFacts): boolean {
 }
 
 /**
- * Returns the lowest base at or above `base` that is outside the offset interval of every table, so managed entries stay managed.
- * It does not look for gaps inside an interval, because sequence numbers are plentiful.
+ * Returns the lowest base at or above `base` that is outside the offset interval of every table, so managed entries
+ * stay managed. It does not look for gaps inside an interval, because sequence numbers are plentiful.
  */
 export function freeBase(base: number, tables: readonly ExternalFacts[]): number {
   let free = base;
@@ -118,10 +119,7 @@ export function freeBase(base: number, tables: readonly ExternalFacts[]): number
 }
 
 /** Returns the range tombstones with `seqBase` applied. */
-export function rebased(
-  tombstones: readonly RangeTombstone[],
-  seqBase: number,
-): readonly RangeTombstone[] {
+export function rebased(tombstones: readonly RangeTombstone[], seqBase: number): readonly RangeTombstone[] {
   if (seqBase === 0) return tombstones;
   return tombstones.map(({ lower, upper, version, seq }) => ({
     lower,

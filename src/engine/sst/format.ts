@@ -7,9 +7,10 @@
  * Invariant: the parts touch each other, begin at 0 and end at the footer; every byte is covered by the
  * checksum of its block or of the footer.
  */
+
 import { assert } from '../../base/assert.js';
-import { getU64, putU64, viewOf } from '../../base/bytes/codec.js';
 import { CHECKSUM_TYPES, isChecksumType } from '../../base/bytes/checksum.js';
+import { getU64, putU64, viewOf } from '../../base/bytes/codec.js';
 import { crc32 } from '../../base/bytes/crc32.js';
 import { CorruptionError, FormatError } from '../../base/errors.js';
 import { hex32 } from '../../base/text/hex.js';
@@ -17,7 +18,9 @@ import { hex32 } from '../../base/text/hex.js';
 const TABLE_FORMAT_VERSION = 1; // on disk, frozen
 /** The format version of an external table (external-facts.ts), whose sequence numbers are relative. */
 export const EXTERNAL_FORMAT_VERSION = 2; // on disk, frozen
-/** The file number in the footer of an external table. The table gets a real number only in the workdir that ingests it. */
+/**
+ * The file number in the footer of an external table. The table gets a real number only in the workdir that ingests it.
+ */
 export const EXTERNAL_FILE_NUMBER = 0; // on disk, frozen
 export const FOOTER_BYTES = 72; // on disk, frozen
 /** "NoKV-SST" */
@@ -158,13 +161,13 @@ export function decodeFooter(bytes: Uint8Array, file: string, offset: number): F
     properties: handle(56),
     blockCount: view.getUint32(64, true),
   };
-  if (isExternal !== (footer.fileNumber === EXTERNAL_FILE_NUMBER))
+  if (isExternal !== (footer.fileNumber === EXTERNAL_FILE_NUMBER)) {
     throw bad('table footer has a number that its format version does not have');
+  }
   if (footer.bytes !== offset + FOOTER_BYTES) throw bad('table length differs from its footer');
   let end = footer.filter.offset;
   for (const part of [footer.filter, footer.index, footer.tombstones, footer.properties]) {
-    if (part.offset !== end || part.size <= BLOCK_TRAILER_BYTES)
-      throw bad('table parts do not fill the file');
+    if (part.offset !== end || part.size <= BLOCK_TRAILER_BYTES) throw bad('table parts do not fill the file');
     end += part.size;
   }
   if (end !== offset) throw bad('table parts do not fill the file');

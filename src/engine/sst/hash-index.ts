@@ -1,17 +1,19 @@
 /**
- * The hash index of a resident table. It maps the hash of a key to the block and restart point where the search for that key starts,
- * which replaces two binary searches. It exists only in memory.
+ * The hash index of a resident table. It maps the hash of a key to the block and restart point where the search for
+ * that key starts, which replaces two binary searches. It exists only in memory.
  *
  *   page    32 buckets, in one slot of the block cache
  *   bucket  8 words, filled from the front; a full bucket replaces one
  *   word    tag | block | restart point + 1 (6 bits); 0 is empty
  *
- * The high bits of the hash choose the bucket, and its low bits are the tag. The tag has the bits that the block number leaves, which
- * are 12 in a table of 64 MiB. At a load of 0.7, a key takes 5.7 bytes.
+ * The high bits of the hash choose the bucket, and its low bits are the tag. The tag has the bits that the block number
+ * leaves, which are 12 in a table of 64 MiB. At a load of 0.7, a key takes 5.7 bytes.
  *
- * The first lookup of a key adds it, so the index needs no build, neither after an open nor after a compaction. Its answers are only
- * hints: a key may be missing, the cache may evict a page, and two keys may have the same tag. Every word does name a real restart point.
+ * The first lookup of a key adds it, so the index needs no build, neither after an open nor after a compaction. Its
+ * answers are only hints: a key may be missing, the cache may evict a page, and two keys may have the same tag. Every
+ * word does name a real restart point.
  */
+
 import type { BlockCache } from '../cache/block-cache.js';
 import { BlockOwner } from '../cache/block-owner.js';
 import { SLOT_BYTES_MIN } from '../cache/size-classes.js';
@@ -59,7 +61,10 @@ export class HashIndex {
     cache.attach(this.#pages, pages);
   }
 
-  /** Returns the place of a key, or NO_PLACE. If the key's page is missing, this creates it, which may evict blocks and rows. */
+  /**
+   * Returns the place of a key, or NO_PLACE. If the key's page is missing, this creates it, which may evict blocks and
+   * rows.
+   */
   find(hash: number): number {
     const cache = this.#cache;
     const bucket = this.#bucketOf(hash);

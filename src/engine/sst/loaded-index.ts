@@ -1,8 +1,10 @@
 /**
- * The index of a table in memory, with its filter unless that has been evicted. The reader and each of its cursors hold a reference, and
- * the index's buffer is reused for another table after the last release. Only cursors and `RecentIndexes` may keep it beyond a single
- * call. Cursors do not use the filter, so its buffer can be reused at any time.
+ * The index of a table in memory, with its filter unless that has been evicted. The reader and each of its cursors hold
+ * a reference, and the index's buffer is reused for another table after the last release. Only cursors and
+ * `RecentIndexes` may keep it beyond a single call. Cursors do not use the filter, so its buffer can be reused at any
+ * time.
  */
+
 import { assert, INVARIANTS } from '../../base/assert.js';
 import type { BlockIndex } from './block-index.js';
 import { FILTER_LINE_BYTES, openFilter } from './bloom.js';

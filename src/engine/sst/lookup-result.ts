@@ -2,6 +2,7 @@
  * A reusable holder of one found entry, so that a lookup allocates nothing. `bytes[start, start + length)` is
  * the value (or value pointer), *borrowed* until the next call into the database unless `isOwned` is set.
  */
+
 import { detach, EMPTY_BYTES } from '../../base/bytes/bytes.js';
 
 export class LookupResult {

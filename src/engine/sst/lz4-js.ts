@@ -1,6 +1,6 @@
 /**
- * The LZ4 block format in JavaScript: the fallback of lz4.ts. The encoder is greedy with a single probe, like the reference's fast
- * mode. The decoder checks every bound.
+ * The LZ4 block format in JavaScript: the fallback of lz4.ts. The encoder is greedy with a single probe, like the
+ * reference's fast mode. The decoder checks every bound.
  *
  *   sequence = token u8 (literals << 4 | match - 4) | more literal length | literals
  *              | match offset u16 | more match length
@@ -132,8 +132,9 @@ export function decompressLz4InJs(
 }
 
 /**
- * Returns the position of the sequence that produces the byte at offset `wanted` of the output. A position is the sequence's offset in
- * the output << 16 | its offset in the block. The search begins at the position `from`. Requires a well-formed block.
+ * Returns the position of the sequence that produces the byte at offset `wanted` of the output. A position is the
+ * sequence's offset in the output << 16 | its offset in the block. The search begins at the position `from`. Requires a
+ * well-formed block.
  */
 export function sequenceAt(
   source: Uint8Array,
@@ -148,8 +149,7 @@ export function sequenceAt(
     const position = (out << 16) | (at - sourceStart);
     const token = source[at++] as number;
     let literals = token >>> 4;
-    if (literals === 15)
-      for (let more = 255; more === 255;) literals += more = source[at++] as number;
+    if (literals === 15) for (let more = 255; more === 255;) literals += more = source[at++] as number;
     at += literals + 2;
     if (at > end) return position;
     let length = token & 15;

@@ -1,12 +1,13 @@
 /**
- * Prefix extractors for prefix Bloom filters. Besides each key, a table's filter holds a leading "part" of the key, so that a
- * scan within one part can skip the table. The part is a fixed number of user-key bytes, or everything up to the first delimiter.
- * Each rule applies to the keys with a given prefix. At most one rule matches a key, because no rule's prefix begins with
- * another's.
+ * Prefix extractors for prefix Bloom filters. Besides each key, a table's filter holds a leading "part" of the key, so
+ * that a scan within one part can skip the table. The part is a fixed number of user-key bytes, or everything up to the
+ * first delimiter. Each rule applies to the keys with a given prefix. At most one rule matches a key, because no rule's
+ * prefix begins with another's.
  *
- * All of this works on encoded keys (key.ts). The encoding preserves prefixes, so the keys that share a part are exactly those
- * that begin with its encoded bytes.
+ * All of this works on encoded keys (key.ts). The encoding preserves prefixes, so the keys that share a part are
+ * exactly those that begin with its encoded bytes.
  */
+
 import { CorruptionError } from '../../base/errors.js';
 import { KEY_TERMINATOR } from '../key.js';
 
@@ -50,8 +51,8 @@ export class PrefixRules {
   }
 
   /**
-   * Returns the length in bytes of the part of an encoded key or key prefix. Returns 0 if no rule matches, the key is too short,
-   * or it has no delimiter.
+   * Returns the length in bytes of the part of an encoded key or key prefix. Returns 0 if no rule matches, the key is
+   * too short, or it has no delimiter.
    */
   partLength(bytes: Uint8Array, start: number, length: number): number {
     for (const rule of this.#rules) {

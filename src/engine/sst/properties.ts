@@ -2,6 +2,7 @@
  * The properties block of a table: its TableMeta (without the file length, which the footer holds) and the
  * builder's options and size samples as JSON, so that a table can be described, and adopted, without a manifest.
  */
+
 import { TextDecoder, TextEncoder } from 'node:util';
 import { asBuffer } from '../../base/bytes/bytes.js';
 import { CorruptionError } from '../../base/errors.js';
@@ -17,7 +18,9 @@ export interface TableOptionsRecord {
   readonly restartInterval: number;
   readonly filterBitsPerKey: number;
   readonly codec: string;
-  /** The prefix rules of the filter (prefix-rules.ts), which readers need. Absent if the filter holds only whole keys. */
+  /**
+   * The prefix rules of the filter (prefix-rules.ts), which readers need. Absent if the filter holds only whole keys.
+   */
   readonly prefixFilters?: readonly PlainPrefixRule[];
 }
 
@@ -56,20 +59,15 @@ export function encodeProperties(
   const fields = { ...meta, ...bounds, options, external, sizeSamples };
   const [json, encoder] = [JSON.stringify(fields), new TextEncoder()];
   if (saltCopyAt === undefined) return encoder.encode(json);
-  // This field comes last, because a reader finds it by its distance from the end of the file (encryption/salt-copy.ts).
+  // This field comes last, because a reader finds it by its distance from the end of the file
+  // (encryption/salt-copy.ts).
   const start = `${json.slice(0, -1)},"saltCopy":"`;
   return encoder.encode(`${start}${saltCopyAt(encoder.encode(start).length)}"}`);
 }
 
 /** Decodes the payload of the block at `offset` of `file`, which is `bytes` long. @throws CorruptionError */
-export function decodeProperties(
-  payload: Uint8Array,
-  bytes: number,
-  file: string,
-  offset: number,
-): TableProperties {
-  const bad = (): CorruptionError =>
-    new CorruptionError('table properties are malformed', { file, offset });
+export function decodeProperties(payload: Uint8Array, bytes: number, file: string, offset: number): TableProperties {
+  const bad = (): CorruptionError => new CorruptionError('table properties are malformed', { file, offset });
   let fields: Record<string, unknown>;
   try {
     fields = JSON.parse(new TextDecoder('utf-8', { fatal: true }).decode(payload)) as typeof fields;
@@ -88,8 +86,7 @@ export function decodeProperties(
   if (!Array.isArray(valueLog) || !valueLog.every(isReference)) throw bad();
   const lower = fromHex(fields['lower']);
   const upper = fromHex(fields['upper']);
-  if (lower === undefined || upper === undefined || typeof options !== 'object' || options === null)
-    throw bad();
+  if (lower === undefined || upper === undefined || typeof options !== 'object' || options === null) throw bad();
   const forecast = forecastOf(fields['forecast']);
   const saved = fields['valueLogSavedBytes'];
   if (saved !== undefined && !Number.isSafeInteger(saved)) throw bad();
@@ -119,7 +116,6 @@ function toHex(bytes: Uint8Array): string {
 }
 
 function fromHex(text: unknown): Uint8Array | undefined {
-  if (typeof text !== 'string' || text.length % 2 !== 0 || !/^[0-9a-f]*$/.test(text))
-    return undefined;
+  if (typeof text !== 'string' || text.length % 2 !== 0 || !/^[0-9a-f]*$/.test(text)) return undefined;
   return new Uint8Array(Buffer.from(text, 'hex'));
 }

@@ -1,7 +1,8 @@
 /**
- * The indexes of the tables that a worker's last jobs have read. A cluster's backup or a Raft snapshot runs one job for every few MiB, and
- * each job would otherwise decode the whole index of every table that it touches.
+ * The indexes of the tables that a worker's last jobs have read. A cluster's backup or a Raft snapshot runs one job for
+ * every few MiB, and each job would otherwise decode the whole index of every table that it touches.
  */
+
 import { MIB } from '../../base/limits.js';
 import type { LoadedIndex } from './loaded-index.js';
 import type { TableReader } from './table-reader.js';
@@ -10,7 +11,9 @@ import type { TableReader } from './table-reader.js';
 const BYTES_MAX = 8 * MIB;
 
 export class RecentIndexes {
-  /** By path and identity, with the least recently used first. Tables are immutable, so an entry never becomes stale. */
+  /**
+   * By path and identity, with the least recently used first. Tables are immutable, so an entry never becomes stale.
+   */
   readonly #indexes = new Map<string, LoadedIndex>();
   readonly #bytesMax: number;
   #bytes = 0;
@@ -19,7 +22,10 @@ export class RecentIndexes {
     this.#bytesMax = bytesMax;
   }
 
-  /** Loads the index of a reader that has just been opened, or gives it the index of an earlier reader. @throws as `TableReader.get` */
+  /**
+   * Loads the index of a reader that has just been opened, or gives it the index of an earlier reader. @throws as
+   * `TableReader.get`
+   */
   load(reader: TableReader): void {
     const name = `${reader.meta.identity} ${reader.path}`;
     const known = this.#indexes.get(name);

@@ -1,13 +1,16 @@
 /**
- * Size samples say where in the key space the bytes of a table or memtable lie. Each sample is the key of an entry, and stands for that
- * entry and the following ones of its size class. Sizes are those before compression, and include the values in the value log.
+ * Size samples say where in the key space the bytes of a table or memtable lie. Each sample is the key of an entry, and
+ * stands for that entry and the following ones of its size class. Sizes are those before compression, and include the
+ * values in the value log.
  *
- * Each size class is sampled by itself, so that large values never count for a neighbouring range of small rows. Within a class, an entry
- * becomes a sample if it contains a multiple of the class's step. The samples of a range therefore miss its bytes by less than one step
- * for each class and column family.
+ * Each size class is sampled by itself, so that large values never count for a neighbouring range of small rows. Within
+ * a class, an entry becomes a sample if it contains a multiple of the class's step. The samples of a range therefore
+ * miss its bytes by less than one step for each class and column family.
  *
- *   encoded = (varint shared | varint unshared | key[unshared] | varint (bytes * 2 + isSeparated))*, in key order, as base64
+ *   encoded = (varint shared | varint unshared | key[unshared] | varint (bytes * 2 + isSeparated))*, in key order, as
+ *   base64
  */
+
 import { asBuffer } from '../../base/bytes/bytes.js';
 import { putVarint, VarintReader } from '../../base/bytes/codec.js';
 import { KIB, MIB } from '../../base/limits.js';
@@ -30,7 +33,10 @@ export interface SizeSample {
 export const TABLE_STEP_MIN = 4 * KIB;
 /** The step of a class in a table doubles whenever the class has more samples than this. */
 export const TABLE_SAMPLES_MAX = 128;
-/** From this step on, a class may have FINE_SAMPLES_MAX samples, because a small table can point to the values of many regions. */
+/**
+ * From this step on, a class may have FINE_SAMPLES_MAX samples, because a small table can point to the values of many
+ * regions.
+ */
 const FINE_STEP = MIB;
 const FINE_SAMPLES_MAX = 16_384;
 /** The sizes from which an inline row and a separated row belong to the larger of their two classes. */
@@ -38,12 +44,18 @@ const LARGE_INLINE_BYTES = 256;
 const LARGE_SEPARATED_BYTES = 64 * KIB;
 /** A longer key is stored only as far as it takes to distinguish it from the neighbouring samples. */
 const KEY_BYTES_KEPT = 128;
-/** Beyond KEY_BYTES_KEPT, a sample stores at most one byte of its key for this many that it stands for, so that tables hardly grow. */
+/**
+ * Beyond KEY_BYTES_KEPT, a sample stores at most one byte of its key for this many that it stands for, so that tables
+ * hardly grow.
+ */
 const BYTES_PER_KEY_BYTE = 64;
 /** The most bytes that the three varints of a sample take. */
 const VARINTS_BYTES_MAX = 24;
 
-/** Returns bytes as a string with one character for each. Such strings sort like the bytes, and take far less memory than arrays. */
+/**
+ * Returns bytes as a string with one character for each. Such strings sort like the bytes, and take far less memory
+ * than arrays.
+ */
 export function keyText(bytes: Uint8Array, start: number, end: number): string {
   return asBuffer(bytes).toString('latin1', start, end);
 }
@@ -84,9 +96,11 @@ class SizeClass {
 
   add(keyBytes: Uint8Array, keyStart: number, keyLength: number, bytes: number): void {
     this.total += bytes;
-    // The first entry of a family is always a sample, because its key is unrelated to the last key of the previous family.
-    if (this.total > this.#next || keyBytes[keyStart] !== this.#family)
+    // The first entry of a family is always a sample, because its key is unrelated to the last key of the previous
+    // family.
+    if (this.total > this.#next || keyBytes[keyStart] !== this.#family) {
       this.#mark(keyBytes, keyStart, keyLength, bytes);
+    }
   }
 
   samples(isSeparated: boolean): SizeSample[] {
@@ -102,8 +116,7 @@ class SizeClass {
     while (this.#marks.length > (this.#step < FINE_STEP ? this.#samplesMax : FINE_SAMPLES_MAX)) {
       this.#step *= 2;
       this.#marks = this.#marks.filter(
-        ({ family, offset }, i, all) =>
-          this.#multipleFrom(offset) < this.#endOf(i) || family !== all[i - 1]?.family,
+        ({ family, offset }, i, all) => this.#multipleFrom(offset) < this.#endOf(i) || family !== all[i - 1]?.family,
       );
     }
     this.#next = this.#multipleFrom(this.total);
@@ -118,7 +131,10 @@ class SizeClass {
   }
 }
 
-/** Takes samples of entries that arrive in key order. It allocates only for a sample. The engine's own families do not count. */
+/**
+ * Takes samples of entries that arrive in key order. It allocates only for a sample. The engine's own families do not
+ * count.
+ */
 export class SizeSampler {
   /** Small and large inline rows, and then small and large separated rows. */
   readonly #classes: readonly SizeClass[];
@@ -134,14 +150,7 @@ export class SizeSampler {
   }
 
   /** `rowBytes` comes from `rowBytesOf`. `weight` is greater than that if the entry also stands for others. */
-  add(
-    keyBytes: Uint8Array,
-    keyStart: number,
-    keyLength: number,
-    kind: number,
-    rowBytes: number,
-    weight: number,
-  ): void {
+  add(keyBytes: Uint8Array, keyStart: number, keyLength: number, kind: number, rowBytes: number, weight: number): void {
     if ((keyBytes[keyStart] as number) >= FAMILY_SYSTEM) return;
     let index = rowBytes < LARGE_INLINE_BYTES ? 0 : 1;
     if (kind === KIND_VALUE_POINTER) index = rowBytes < LARGE_SEPARATED_BYTES ? 2 : 3;
@@ -171,8 +180,7 @@ export interface SampleTotals {
 
 export function totalsOf(samples: readonly SizeSample[]): SampleTotals {
   const totals = { inline: 0, separated: 0 };
-  for (const { bytes, isSeparated } of samples)
-    totals[isSeparated ? 'separated' : 'inline'] += bytes;
+  for (const { bytes, isSeparated } of samples) totals[isSeparated ? 'separated' : 'inline'] += bytes;
   return totals;
 }
 

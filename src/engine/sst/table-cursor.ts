@@ -1,16 +1,19 @@
 /**
- * A bidirectional cursor over all entries of one table, in internal order. Forward scans use iterators/flat-source.ts instead.
+ * A bidirectional cursor over all entries of one table, in internal order. Forward scans use iterators/flat-source.ts
+ * instead.
  *
- * The cursor exposes only private memory. It copies a cached block (0.1 us for 4 KiB), so that no eviction can change a key or
- * value before the next move.
+ * The cursor exposes only private memory. It copies a cached block (0.1 us for 4 KiB), so that no eviction can change a
+ * key or value before the next move.
  *
- * Uncached blocks are read with readahead: `expectedBytes` if that is known, otherwise 16 KiB, doubling with each further read in
- * the same direction, up to `readaheadBytes`. Cached blocks are skipped unless a few of them lie between uncached ones. Only the
- * first 64 KiB after a seek enter the cache, so short scans of hot ranges are cached and long scans evict little.
+ * Uncached blocks are read with readahead: `expectedBytes` if that is known, otherwise 16 KiB, doubling with each
+ * further read in the same direction, up to `readaheadBytes`. Cached blocks are skipped unless a few of them lie
+ * between uncached ones. Only the first 64 KiB after a seek enter the cache, so short scans of hot ranges are cached
+ * and long scans evict little.
  *
- * A seek target must not lie in the cursor's own keyBytes, which the search overwrites. The cursor pins the table's index until
- * it is closed, even if the table drops the index meanwhile.
+ * A seek target must not lie in the cursor's own keyBytes, which the search overwrites. The cursor pins the table's
+ * index until it is closed, even if the table drops the index meanwhile.
  */
+
 import { copyBytes, EMPTY_BYTES } from '../../base/bytes/bytes.js';
 import { KIB } from '../../base/limits.js';
 import type { BlockCache } from '../cache/block-cache.js';
@@ -25,7 +28,10 @@ import type { TableFile } from './table-file.js';
 export interface TableCursorOptions {
   /** Largest read ahead, bytes; 0 reads block by block. */
   readonly readaheadBytes?: number;
-  /** A readahead hint: about how many bytes will be read after a seek. Infinity means the rest of the table. Default: unknown. */
+  /**
+   * A readahead hint: about how many bytes will be read after a seek. Infinity means the rest of the table. Default:
+   * unknown.
+   */
   readonly expectedBytes?: number | undefined;
   /** Whether blocks read at the start of a scan enter the cache. */
   readonly fillCache?: boolean;
@@ -71,7 +77,10 @@ export class TableCursor extends BlockCursor implements EntryCursor {
   /** The block and the offset in it at which the last backward move has ended. That entry is the newest of its key. */
   #newestBlock = -1;
   #newestAt = 0;
-  /** The block and the offset of the oldest entry of the key that the last backward move has reached. They stay correct after a seek. */
+  /**
+   * The block and the offset of the oldest entry of the key that the last backward move has reached. They stay correct
+   * after a seek.
+   */
   #oldestBlock = -1;
   #oldestAt = 0;
   #isClosed = false;
@@ -149,8 +158,7 @@ export class TableCursor extends BlockCursor implements EntryCursor {
 
   prev(): void {
     this.valid = false;
-    if (this.#block !== this.#newestBlock || this.entryAt - this.blockStart !== this.#newestAt)
-      this.#seekOwnKey();
+    if (this.#block !== this.#newestBlock || this.entryAt - this.blockStart !== this.#newestAt) this.#seekOwnKey();
     if (this.prevInBlock() || this.#enterPrevious()) this.#showNewest();
   }
 
@@ -243,10 +251,7 @@ export class TableCursor extends BlockCursor implements EntryCursor {
   /** Moves #block over blocks that hold nothing but versions of the key that ends it. */
   #skipBlocksOf(key: Uint8Array): void {
     const index = this.#index;
-    while (
-      this.#block + 1 < index.count &&
-      index.isSeparator(this.#block + 1, key, 0, key.length)
-    ) {
+    while (this.#block + 1 < index.count && index.isSeparator(this.#block + 1, key, 0, key.length)) {
       this.#block++;
       // The cursor is at the end of its block, so the next move continues after #block.
     }
@@ -296,8 +301,8 @@ export class TableCursor extends BlockCursor implements EntryCursor {
   }
 
   /**
-   * Returns the size of the next read: the rest of the expected bytes, rounded up to a block, and after those the doubling
-   * readahead.
+   * Returns the size of the next read: the rest of the expected bytes, rounded up to a block, and after those the
+   * doubling readahead.
    */
   #bytesToRead(block: number, isForward: boolean): number {
     const { offsets } = this.#index;

@@ -1,7 +1,8 @@
 /**
- * A cursor for one sequential pass over a table, which needs only the block offsets of the index. A searchable index is three
- * times as large, and a compaction would hold one for each L0 run.
+ * A cursor for one sequential pass over a table, which needs only the block offsets of the index. A searchable index is
+ * three times as large, and a compaction would hold one for each L0 run.
  */
+
 import { unreachable } from '../../base/assert.js';
 import type { BlockCache } from '../cache/block-cache.js';
 import type { BlockOwner } from '../cache/block-owner.js';

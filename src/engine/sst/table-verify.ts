@@ -1,8 +1,9 @@
 /**
  * Checks a whole table: every checksum, the order of entries and separators, the filter, and that the counts in
- * the properties and in the manifest are true. Collects corruption and goes on where it can, so that one report shows the
- * full extent. Reads past the cache.
+ * the properties and in the manifest are true. Collects corruption and goes on where it can, so that one report shows
+ * the full extent. Reads past the cache.
  */
+
 import { compareArrays, compareBytes, EMPTY_BYTES } from '../../base/bytes/bytes.js';
 import { CorruptionError, FormatError } from '../../base/errors.js';
 import { SLICE_BYTES, type SlicedWork } from '../../base/time/sliced-work.js';
@@ -146,8 +147,7 @@ class TableCheck {
       (given.seqBase !== undefined || meta.fileNumber === given.fileNumber) &&
       compareArrays(meta.lower, given.lower) === 0 &&
       compareArrays(meta.upper, given.upper) === 0;
-    if (!isSame)
-      throw this.#file.corruption('table properties differ from the manifest', part.offset);
+    if (!isSame) throw this.#file.corruption('table properties differ from the manifest', part.offset);
   }
 
   #checkTombstones(): void {
@@ -156,9 +156,7 @@ class TableCheck {
     const tombstones = decodeRangeTombstones(payload, this.#file.path, part.offset);
     for (const t of tombstones) this.#facts?.noteStored(t.version, t.seq);
     const { lower, upper, rangeTombstones } = this.#meta;
-    const isInside = tombstones.every(
-      (t) => compareArrays(t.lower, lower) >= 0 && compareArrays(t.upper, upper) <= 0,
-    );
+    const isInside = tombstones.every((t) => compareArrays(t.lower, lower) >= 0 && compareArrays(t.upper, upper) <= 0);
     if (!isInside || tombstones.length !== rangeTombstones) {
       throw this.#file.corruption('range tombstones differ from the description', part.offset);
     }
@@ -191,11 +189,11 @@ class TableCheck {
       isFirst = false;
       this.#checkEntry(offset);
     }
-    if (isFirst || !cursor.isWhole())
-      throw this.#file.corruption('data block is malformed', offset);
+    if (isFirst || !cursor.isWhole()) throw this.#file.corruption('data block is malformed', offset);
     const separator = blocks.separator(block);
-    if (compareArrays(this.#lastKey, separator) > 0)
+    if (compareArrays(this.#lastKey, separator) > 0) {
       throw this.#file.corruption('separator is below its block', offset);
+    }
   }
 
   /** The separator before a block is below the block's first key, or equal to it when the key goes on. */
@@ -211,17 +209,16 @@ class TableCheck {
     const { keyBytes, keyLength, version, seq, kind } = this.#cursor;
     const last = this.#lastKey;
     const order = compareBytes(last, 0, last.length, keyBytes, 0, keyLength);
-    const isOlder =
-      version < this.#lastVersion || (version === this.#lastVersion && seq < this.#lastSeq);
-    if (order > 0 || (order === 0 && !isOlder))
-      throw this.#file.corruption('entries are out of order', offset);
+    const isOlder = version < this.#lastVersion || (version === this.#lastVersion && seq < this.#lastSeq);
+    if (order > 0 || (order === 0 && !isOlder)) throw this.#file.corruption('entries are out of order', offset);
     if (order !== 0) this.#checkKey(keyBytes, keyLength, offset);
     if (!Number.isSafeInteger(seq) || !Number.isSafeInteger(version) || seq > this.#meta.maxSeq) {
       throw this.#file.corruption('sequence number is out of range', offset);
     }
     this.#facts?.note(version, seq);
-    if (kind === KIND_VALUE_POINTER && this.#facts !== undefined)
+    if (kind === KIND_VALUE_POINTER && this.#facts !== undefined) {
       throw this.#file.corruption('external table has a value pointer', offset);
+    }
     this.#lastVersion = version;
     this.#lastSeq = seq;
     this.#entries++;
@@ -231,8 +228,7 @@ class TableCheck {
   #checkKey(keyBytes: Uint8Array, keyLength: number, offset: number): void {
     const key = keyBytes.slice(0, keyLength);
     this.#lastKey = key;
-    if (!isEncodedKey(key, 0, keyLength))
-      throw this.#file.corruption('key is no encoded key', offset);
+    if (!isEncodedKey(key, 0, keyLength)) throw this.#file.corruption('key is no encoded key', offset);
     if (compareArrays(key, this.#meta.lower) < 0 || compareArrays(key, this.#meta.upper) >= 0) {
       throw this.#file.corruption('key is outside the range of its table', offset);
     }
@@ -245,10 +241,7 @@ class TableCheck {
     }
     const part = this.#prefixRules.partLength(key, 0, keyLength);
     if (part > 0 && !filterMayContain(filter, lines, probes, hashEncodedKey(key, 0, part))) {
-      throw this.#file.corruption(
-        'table filter misses a part of a key',
-        this.#footer.filter.offset,
-      );
+      throw this.#file.corruption('table filter misses a part of a key', this.#footer.filter.offset);
     }
   }
 }

@@ -4,6 +4,7 @@
  *
  *   payload = varint count, then (varint length | lower | varint length | upper | varint version | varint seq) * count
  */
+
 import { compareArrays } from '../../base/bytes/bytes.js';
 import { putVarint, VarintReader, varintLength } from '../../base/bytes/codec.js';
 import { CorruptionError } from '../../base/errors.js';
@@ -20,8 +21,7 @@ export function compareRangeTombstones(a: RangeTombstone, b: RangeTombstone): nu
 export function encodeRangeTombstones(tombstones: readonly RangeTombstone[]): Uint8Array {
   let size = varintLength(tombstones.length);
   for (const t of tombstones) {
-    size +=
-      varintLength(t.lower.length) + t.lower.length + varintLength(t.upper.length) + t.upper.length;
+    size += varintLength(t.lower.length) + t.lower.length + varintLength(t.upper.length) + t.upper.length;
     size += varintLength(t.version) + varintLength(t.seq);
   }
   const payload = new Uint8Array(size);
@@ -39,13 +39,8 @@ export function encodeRangeTombstones(tombstones: readonly RangeTombstone[]): Ui
 }
 
 /** Decodes the payload of the block at `offset` of `file`. @throws CorruptionError */
-export function decodeRangeTombstones(
-  payload: Uint8Array,
-  file: string,
-  offset: number,
-): RangeTombstone[] {
-  const bad = (): CorruptionError =>
-    new CorruptionError('range tombstones are malformed', { file, offset });
+export function decodeRangeTombstones(payload: Uint8Array, file: string, offset: number): RangeTombstone[] {
+  const bad = (): CorruptionError => new CorruptionError('range tombstones are malformed', { file, offset });
   const reader = new VarintReader(payload, 0, payload.length);
   const bound = (): Uint8Array => {
     const length = reader.read();

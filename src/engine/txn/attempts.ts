@@ -1,14 +1,16 @@
 /**
- * The retry loop of managed transactions: begin, call the user's function, commit, and repeat after a conflict. Embedded and
- * cluster transactions share it, and so do the Redis commands that a gateway runs on a cluster.
+ * The retry loop of managed transactions: begin, call the user's function, commit, and repeat after a conflict.
+ * Embedded and cluster transactions share it, and so do the Redis commands that a gateway runs on a cluster.
  *
- * Before a retry, the loop waits for its turn on the contended keys (wait-lines.ts). From the second retry on, it first backs off
- * exponentially with jitter, because the transaction has then lost to a writer that is not in these lines.
+ * Before a retry, the loop waits for its turn on the contended keys (wait-lines.ts). From the second retry on, it first
+ * backs off exponentially with jitter, because the transaction has then lost to a writer that is not in these lines.
  *
- * An attempt that has used a defined collection before an earlier `clear` of it has ended does not count. Whether its function returns or
- * throws, the transaction begins again after that clear, unless it may run only once.
+ * An attempt that has used a defined collection before an earlier `clear` of it has ended does not count. Whether its
+ * function returns or throws, the transaction begins again after that clear, unless it may run only once.
  */
+
 import { assert } from '../../base/assert.js';
+import type { Env } from '../../base/env.js';
 import {
   atCaller,
   ConflictError,
@@ -17,7 +19,6 @@ import {
   type TransactionEnd,
   typeError,
 } from '../../base/errors.js';
-import type { Env } from '../../base/env.js';
 import type { TransactionLayer } from '../../base/rows/transaction-layer.js';
 import { backoffMs, withJitter } from '../../base/time/backoff.js';
 import { rejectedWith } from '../../requests/checks.js';
@@ -29,13 +30,13 @@ export interface Attempted<C> {
   /** @internal */
   readonly layer?: TransactionLayer | undefined;
   /**
-   * Called before the user's function. It promises a call of `conclude`, so the function need not await a commit of its own. A commit
-   * that conflicts adds the contended keys to `ticket`.
+   * Called before the user's function. It promises a call of `conclude`, so the function need not await a commit of its
+   * own. A commit that conflicts adds the contended keys to `ticket`.
    */
   run(ticket: Ticket): void;
   /**
-   * Commits the transaction if it is open. Resolves if it committed or was rolled back explicitly, and otherwise rejects like
-   * `commit`.
+   * Commits the transaction if it is open. Resolves if it committed or was rolled back explicitly, and otherwise
+   * rejects like `commit`.
    */
   conclude(options: C): Promise<void>;
   rollback(): void;
@@ -75,8 +76,9 @@ export function checkBody(fn: unknown): void {
 }
 
 /**
- * Returns the promise of a `commit` that could not start. If the transaction of a retry loop (`isRun`) has already failed, `conclude`
- * reports that failure. The promise is then marked as handled, because the user's function need not await it.
+ * Returns the promise of a `commit` that could not start. If the transaction of a retry loop (`isRun`) has already
+ * failed, `conclude` reports that failure. The promise is then marked as handled, because the user's function need not
+ * await it.
  */
 export function refusedCommit(
   error: unknown,
@@ -90,9 +92,10 @@ export function refusedCommit(
 }
 
 /**
- * Runs `fn` in a transaction and commits it, retrying after a conflict. If `fn` throws, the transaction is rolled back and the
- * error is rethrown. Resolves only if the transaction committed or `fn` rolled it back. It rejects if the transaction expired or
- * the database was closed, and if a commit that `fn` started fails, whether or not `fn` awaited it.
+ * Runs `fn` in a transaction and commits it, retrying after a conflict. If `fn` throws, the transaction is rolled back
+ * and the error is rethrown. Resolves only if the transaction committed or `fn` rolled it back. It rejects if the
+ * transaction expired or the database was closed, and if a commit that `fn` started fails, whether or not `fn` awaited
+ * it.
  */
 export async function runAttempts<T, C, X extends Attempted<C>>(
   env: AttemptsEnv,
@@ -105,7 +108,8 @@ export async function runAttempts<T, C, X extends Attempted<C>>(
     for (let attempt = 0; ; attempt++) {
       const transaction = source.begin(attempt);
       transaction.run(ticket);
-      // Only the last attempt is sure not to yield, so a caller without one could yield forever, each time on another key.
+      // Only the last attempt is sure not to yield, so a caller without one could yield forever, each time on another
+      // key.
       ticket.startLease(attempt < retries && retries !== Infinity);
       try {
         const result = await fn(transaction);

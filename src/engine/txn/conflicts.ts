@@ -1,18 +1,19 @@
 /**
- * Conflict detection: pure functions that find a concurrent write which forbids a commit. They search the recent writes and, for
- * a transaction with a `readVersion`, the stored entries. oracle.ts decides when they are called.
+ * Conflict detection: pure functions that find a concurrent write which forbids a commit. They search the recent writes
+ * and, for a transaction with a `readVersion`, the stored entries. oracle.ts decides when they are called.
  */
+
 import { compareBytes } from '../../base/bytes/bytes.js';
 import type { ConflictError, ConflictReason } from '../../base/errors.js';
 import type { EncodedRange } from '../../base/key-range.js';
+import { mergeSpans, spanOf } from '../encoded-ranges.js';
 import { MergingCursor } from '../iterators/merging.js';
 import { keySuccessor, userKeyOf } from '../key.js';
 import type { RangeFragment, TombstoneSet } from '../range-tombstones.js';
-import type { ReadState } from '../read/read-view.js';
-import { conflictOn } from '../shown-key.js';
 import { stepOverOld } from '../read/newer-entries.js';
+import type { ReadState } from '../read/read-view.js';
 import { openSources } from '../read/sources.js';
-import { mergeSpans, spanOf } from '../encoded-ranges.js';
+import { conflictOn } from '../shown-key.js';
 import { isGuardText } from './guard-rows.js';
 import type { ReadSet } from './read-set.js';
 import type { RecentWrite, RecentWrites } from './recent-writes.js';
@@ -20,7 +21,10 @@ import type { Footprint } from './reservation.js';
 import { CONTENDED_KEYS_MAX, type Ticket } from './wait-lines.js';
 import { keyText, type WriteSet } from './write-set.js';
 
-/** Returns the conflict of a transaction that began at `sinceSeq`, or undefined. `reads` is undefined if reads are not validated. */
+/**
+ * Returns the conflict of a transaction that began at `sinceSeq`, or undefined. `reads` is undefined if reads are not
+ * validated.
+ */
 export function findConflict(
   recent: RecentWrites,
   sinceSeq: number,
@@ -44,7 +48,10 @@ export function findConflict(
   return inRange === undefined ? undefined : conflictWith('range', sinceSeq, inRange);
 }
 
-/** Returns a conflict if the commit would overtake a transaction that has waited for one of its keys or ranges (wait-lines.ts). */
+/**
+ * Returns a conflict if the commit would overtake a transaction that has waited for one of its keys or ranges
+ * (wait-lines.ts).
+ */
 export function findYield(
   ticket: Ticket | undefined,
   sinceSeq: number,
@@ -64,9 +71,10 @@ export function findYield(
 }
 
 /**
- * After a conflict, makes the retry wait for the keys that the transaction writes, and for those of its reads that have changed,
- * except guard rows. A reservation protects the retries from a guard row that keeps changing.
- * Transactions that scan from one position and write into that range meet in the line of the position, whichever rows they find.
+ * After a conflict, makes the retry wait for the keys that the transaction writes, and for those of its reads that have
+ * changed, except guard rows. A reservation protects the retries from a guard row that keeps changing.
+ * Transactions that scan from one position and write into that range meet in the line of the position, whichever rows
+ * they find.
  */
 export function wantContendedKeys(
   ticket: Ticket,
@@ -74,8 +82,7 @@ export function wantContendedKeys(
   sinceSeq: number,
   { writes, reads, scanned }: Footprint,
 ): void {
-  for (const range of scanned)
-    if (writes.writeIn(range) !== undefined) ticket.want(lineOf(range.origin));
+  for (const range of scanned) if (writes.writeIn(range) !== undefined) ticket.want(lineOf(range.origin));
   const written = [...writes.points()].filter((write) => writes.isExclusive(write));
   for (const { text } of written.slice(0, CONTENDED_KEYS_MAX)) ticket.want(text);
   let changed = 0;
@@ -96,8 +103,9 @@ export function wantContendedKeys(
 const lineOf = (key: Uint8Array): string => keyText(key, 0, key.length);
 
 /**
- * The additional check for a transaction with a `readVersion`. An entry in its snapshot with a higher version is a commit that
- * the transaction did not see. This examines every stored entry of the keys and ranges that the transaction wrote or read.
+ * The additional check for a transaction with a `readVersion`. An entry in its snapshot with a higher version is a
+ * commit that the transaction did not see. This examines every stored entry of the keys and ranges that the transaction
+ * wrote or read.
  */
 export function findNewerVersion(
   state: ReadState,
@@ -140,10 +148,7 @@ function* fragmentsIn(
   for (const set of sets) yield* set.clip(lower, upper);
 }
 
-function* touched(
-  writes: WriteSet,
-  reads: ReadSet | undefined,
-): Generator<EncodedRange, void, void> {
+function* touched(writes: WriteSet, reads: ReadSet | undefined): Generator<EncodedRange, void, void> {
   for (const { key } of writes.points()) yield { lower: key, upper: keySuccessor(key) };
   yield* writes.deleted;
   if (reads === undefined) return;

@@ -1,8 +1,8 @@
 /** Heuristics on the source text of the user's function of `modify` (modify-function.ts). */
 
 /**
- * Matches a comment, an identifier, a string, an escaped character of a regular expression, an operator that contains `=`, or any other
- * character. Every character outside ASCII, except for white space, counts as a letter.
+ * Matches a comment, an identifier, a string, an escaped character of a regular expression, an operator that contains
+ * `=`, or any other character. Every character outside ASCII, except for white space, counts as a letter.
  */
 const TOKEN =
   /\/\/.*|\/\*[^]*?\*\/|(?:[\w$]|[^\0-\x7f\s])+|(['"`])(?:\\.|(?!\1)[^\\\n])*\1|\\.|=>|[=!]==?|\.\.\.|[-+*/%^|&?<>]*=|\S/g;
@@ -15,12 +15,12 @@ const withoutComments = (source: string): string =>
   source.replace(TOKEN, (token) => (COMMENT.test(token) ? ' ' : token));
 
 /** True for an arrow function whose body is an expression, so that it may return a value by accident. */
-export const returnsImplicitly = (source: string): boolean =>
-  RETURNS_IMPLICITLY.test(withoutComments(source));
+export const returnsImplicitly = (source: string): boolean => RETURNS_IMPLICITLY.test(withoutComments(source));
 
 /**
- * True if the source of a function assigns or deletes a field of its argument. That changes nothing if the field already has the value, so
- * a comparison of the rows does not reveal it. A second call would repeat side effects, and a Proxy would break `structuredClone`.
+ * True if the source of a function assigns or deletes a field of its argument. That changes nothing if the field
+ * already has the value, so a comparison of the rows does not reveal it. A second call would repeat side effects, and a
+ * Proxy would break `structuredClone`.
  */
 export function assignsField(source: string): boolean {
   const code = withoutComments(source);

@@ -2,6 +2,7 @@
  * Calls the user's function of `modify`, and refuses a result that is not meant as the new value. The arrow function
  * `(ticket) => ticket.done = true` returns `true`, which would replace the whole row.
  */
+
 import { isDeepStrictEqual } from 'node:util';
 import { typeError } from '../../base/errors.js';
 import { isPromiseLike } from '../../base/realms.js';
@@ -19,22 +20,23 @@ const hasFields = (value: unknown): value is Record<string, unknown> =>
   typeof value === 'object' && value !== null && !ArrayBuffer.isView(value);
 
 /**
- * Calls `fn` once, and returns its result, as a promise if `fn` returns one. `decode` returns a new copy of the stored value.
+ * Calls `fn` once, and returns its result, as a promise if `fn` returns one. `decode` returns a new copy of the stored
+ * value.
  * @throws TypeError, and whatever `fn` throws
  */
 export function resultOf(fn: Modifier, decode: () => unknown): unknown {
   const argument = decode();
   return whenResolved(fn(argument), (result) => {
-    if (result === undefined)
+    if (result === undefined) {
       throw typeError('Cannot modify: the function returned undefined instead of the new value');
+    }
     if (!hasFields(argument) || result === argument) return result;
     const isObject = typeof result === 'object' && result !== null;
     if (isObject && !hasPart(argument, result)) return result;
     const source = Function.prototype.toString.call(fn);
     // A function that says `return row.data` means to unwrap the row.
     if (isObject && !returnsImplicitly(source)) return result;
-    if (assignsField(source) || !isDeepStrictEqual(argument, decode()))
-      throw changedInPlace(result);
+    if (assignsField(source) || !isDeepStrictEqual(argument, decode())) throw changedInPlace(result);
     return result;
   });
 }

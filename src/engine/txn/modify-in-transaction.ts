@@ -1,29 +1,38 @@
 /**
- * Implements `modify` of a transaction. In an embedded database, a call with a synchronous function ends before it returns. Any other call
- * spans several turns of the event loop, in which the program may use the transaction. These rules keep it from losing a write meanwhile:
+ * Implements `modify` of a transaction. In an embedded database, a call with a synchronous function ends before it
+ * returns. Any other call spans several turns of the event loop, in which the program may use the transaction. These
+ * rules keep it from losing a write meanwhile:
  *
  * - The calls for one key read the row and run their functions in the order of the calls.
  * - If the transaction writes the row during the read, the call reads it again.
- * - If the transaction writes the row while the function runs, the call fails. To wait for an asynchronous function instead would
- *   deadlock if that function modifies the same row, and to run it again would repeat its other writes in the transaction.
- * - `rollbackTo` fails the running calls, because their writes would otherwise follow the rollback and survive it. They all began after
- *   the savepoint, because `savepoint` fails while a call is running.
+ * - If the transaction writes the row while the function runs, the call fails. To wait for an asynchronous function
+ *   instead would deadlock if that function modifies the same row, and to run it again would repeat its other writes in
+ *   the transaction.
+ * - `rollbackTo` fails the running calls, because their writes would otherwise follow the rollback and survive it. They
+ *   all began after the savepoint, because `savepoint` fails while a call is running.
  * - A commit fails while a call is running.
  */
+
 import { typeError } from '../../base/errors.js';
 import type { RowEntry } from '../../requests/types.js';
-import { checkModify, type ModifiedRow, type TxnModifyOptions } from './modify.js';
 import { type Modifier, resultOf, whenResolved } from './modify-function.js';
+import { checkModify, type ModifiedRow, type TxnModifyOptions } from './modify.js';
 
 /** The key of the row within its transaction. */
 export interface OwnKey {
   /** The stored key as a Latin-1 string. */
   readonly id: string;
-  /** Returns a token for the transaction's last write of the key, or undefined if there is none. @throws TransactionDoneError */
+  /**
+   * Returns a token for the transaction's last write of the key, or undefined if there is none. @throws
+   * TransactionDoneError
+   */
   ownWrite(): unknown;
 }
 
-/** Holds the result of a call whose function has returned. The result may be a promise, for which the next call must not wait. */
+/**
+ * Holds the result of a call whose function has returned. The result may be a promise, for which the next call must not
+ * wait.
+ */
 interface Started {
   readonly result: unknown;
 }
@@ -53,13 +62,17 @@ export class RunningModifies {
     return tracked;
   }
 
-  /** @throws TypeError if a call is running, because its write would come after the savepoint although the call came before */
+  /**
+   * @throws TypeError if a call is running, because its write would come after the savepoint although the call came
+   * before
+   */
   mustAllowSavepoint(): void {
-    if (this.#running.size > 0)
-      throw typeError('Cannot set a savepoint: a modify of this transaction was not awaited');
+    if (this.#running.size > 0) throw typeError('Cannot set a savepoint: a modify of this transaction was not awaited');
   }
 
-  /** Makes the running calls fail before they write. A commit then lacks nothing, so it does not have to wait for them. */
+  /**
+   * Makes the running calls fail before they write. A commit then lacks nothing, so it does not have to wait for them.
+   */
   cancel(): void {
     this.#rollbacks++;
     this.#running.clear();
@@ -69,16 +82,15 @@ export class RunningModifies {
   cancellationCheck(): () => void {
     const rollbacks = this.#rollbacks;
     return () => {
-      if (rollbacks !== this.#rollbacks)
-        throw typeError(
-          'Cannot modify: rollbackTo has cancelled the call. Await each modify before rollbackTo',
-        );
+      if (rollbacks !== this.#rollbacks) {
+        throw typeError('Cannot modify: rollbackTo has cancelled the call. Await each modify before rollbackTo');
+      }
     };
   }
 
   /**
-   * Refuses a commit that would lack the write of a running call. That error replaces those of the calls, which the program has not
-   * awaited. A call may then fail unnoticed, so every later commit is refused too. @throws TypeError
+   * Refuses a commit that would lack the write of a running call. That error replaces those of the calls, which the
+   * program has not awaited. A call may then fail unnoticed, so every later commit is refused too. @throws TypeError
    */
   mustBeDone(): void {
     if (this.#running.size === 0 && !this.#hasRefused) return;
@@ -88,7 +100,9 @@ export class RunningModifies {
   }
 }
 
-/** Returns the new value, or undefined if the row is absent. The result is a promise if the read or `fn` returns one. */
+/**
+ * Returns the new value, or undefined if the row is absent. The result is a promise if the read or `fn` returns one.
+ */
 export function modifyInTransaction<X>(
   owner: { modifies: RunningModifies | undefined },
   transaction: X,
@@ -107,10 +121,11 @@ export function modifyInTransaction<X>(
     whenResolved(
       resultOf(fn, () => row.decode(value)),
       (result) => {
-        if (ownWrite() !== seen)
+        if (ownWrite() !== seen) {
           throw typeError(
             'Cannot modify: the transaction has written the row while the function ran. Await each modify before the next write of its row',
           );
+        }
         // On a cluster, a buffered put with a TTL has no expiry time yet, so the read cannot report one.
         const kept = seen === undefined ? { expiresAt } : { keepExpiry: true as const };
         return row.write(transaction, result, expiry ?? kept, value);

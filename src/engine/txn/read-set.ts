@@ -1,16 +1,18 @@
 /**
- * The read set of a serializable transaction: the keys that it read, whether or not they existed, and the ranges that it scanned.
- * A range covers what a scan or iterator actually visited, from its seek position to the last key that it returned, or to its
- * bound if it reached the end. The range includes keys that do not exist, so the commit detects phantoms.
+ * The read set of a serializable transaction: the keys that it read, whether or not they existed, and the ranges that
+ * it scanned. A range covers what a scan or iterator actually visited, from its seek position to the last key that it
+ * returned, or to its bound if it reached the end. The range includes keys that do not exist, so the commit detects
+ * phantoms.
  *
- * The set is limited to READS_MAX keys and ranges, and to READ_BYTES_MAX of memory including object overhead. Ranges are merged
- * regularly, so that overlapping ones do not exhaust the limit.
+ * The set is limited to READS_MAX keys and ranges, and to READ_BYTES_MAX of memory including object overhead. Ranges
+ * are merged regularly, so that overlapping ones do not exhaust the limit.
  */
+
 import { TransactionTooLargeError } from '../../base/errors.js';
 import type { EncodedRange } from '../../base/key-range.js';
 import { GIB } from '../../base/limits.js';
-import type { KeyBuffer } from '../key.js';
 import { mergeSpans } from '../encoded-ranges.js';
+import type { KeyBuffer } from '../key.js';
 import { keyText } from './write-set.js';
 
 /** The maximum number of keys and disjoint ranges that one transaction may read. */

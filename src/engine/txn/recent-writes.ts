@@ -1,22 +1,26 @@
 /**
- * The table of recent writes: the keys written since the oldest open transaction began, each with its latest sequence number.
- * Commits are validated against it; oracle.ts explains how, and why that is exact.
+ * The table of recent writes: the keys written since the oldest open transaction began, each with its latest sequence
+ * number. Commits are validated against it; oracle.ts explains how, and why that is exact.
  *
- * It stores whole keys instead of fingerprints, so it has no false positives and can answer range queries. The table is a list of
- * segments, oldest first. A segment stores its keys contiguously, one row per key, with an open-addressing hash table from key to
- * row. Rewriting a key of the last segment only updates its sequence number. A segment also lists the range deletes of its time,
- * and indexes them on the first key lookup (`NewestRanges`). Segments grow from 256 to 16,384 rows (fewer with a small memory
- * limit). A segment is dropped as a whole once every open transaction began after its last write.
+ * It stores whole keys instead of fingerprints, so it has no false positives and can answer range queries. The table is
+ * a list of segments, oldest first. A segment stores its keys contiguously, one row per key, with an open-addressing
+ * hash table from key to row. Rewriting a key of the last segment only updates its sequence number. A segment also
+ * lists the range deletes of its time, and indexes them on the first key lookup (`NewestRanges`). Segments grow from
+ * 256 to 16,384 rows (fewer with a small memory limit). A segment is dropped as a whole once every open transaction
+ * began after its last write.
  *
- * Above `bytesMax`, the oldest segment is dropped even if a transaction may need it. `floor` then becomes its highest sequence
- * number, and a transaction that began before that can no longer be validated.
+ * Above `bytesMax`, the oldest segment is dropped even if a transaction may need it. `floor` then becomes its highest
+ * sequence number, and a transaction that began before that can no longer be validated.
  *
- * Invariant: the table contains every write whose sequence number is above `floor`, above the number at which tracking began, and
- * above the last `forget`. That holds whether the write's group is visible, is waiting for a sync, or is later undone.
+ * Invariant: the table contains every write whose sequence number is above `floor`, above the number at which tracking
+ * began, and above the last `forget`. That holds whether the write's group is visible, is waiting for a sync, or is
+ * later undone.
  */
+
 import { compareArrays, copyBytes, equalBytes } from '../../base/bytes/bytes.js';
 import type { EncodedRange } from '../../base/key-range.js';
 import { KIB, MIB } from '../../base/limits.js';
+import { firstAt, firstBehind, meetsSpans, spanOf } from '../encoded-ranges.js';
 import {
   entryKeyLength,
   entryKeyStart,
@@ -26,7 +30,6 @@ import {
   entryValueStart,
   KIND_RANGE_DELETE,
 } from '../entry.js';
-import { firstAt, firstBehind, meetsSpans, spanOf } from '../encoded-ranges.js';
 
 const SEGMENT_ROWS_MIN = 256;
 const SEGMENT_ROWS_MAX = 16 * KIB;
@@ -89,11 +92,7 @@ class Segment {
   }
 
   get isFull(): boolean {
-    return (
-      this.count === this.rows ||
-      this.#used >= SEGMENT_KEY_BYTES ||
-      this.#rangeBytes >= SEGMENT_KEY_BYTES
-    );
+    return this.count === this.rows || this.#used >= SEGMENT_KEY_BYTES || this.#rangeBytes >= SEGMENT_KEY_BYTES;
   }
 
   /** The row of a key, or -1. */
@@ -131,8 +130,7 @@ class Segment {
   /** The newest range delete that holds the key, or undefined. */
   rangeOf(bytes: Uint8Array): RangeWrite | undefined {
     const newest = this.#newest;
-    for (let i = newest.count; i < this.ranges.length; i++)
-      newest.add(this.ranges[i] as RangeWrite);
+    for (let i = newest.count; i < this.ranges.length; i++) newest.add(this.ranges[i] as RangeWrite);
     return newest.find(bytes);
   }
 
@@ -234,8 +232,7 @@ export class RecentWrites {
       const range = segment.rangeOf(bytes);
       const row = segment.find(bytes, 0, bytes.length, hash);
       const seq = row < 0 ? 0 : (segment.seqs[row] as number);
-      if (range !== undefined && range.seq > Math.max(seq, sinceSeq))
-        return { key: range.lower, seq: range.seq };
+      if (range !== undefined && range.seq > Math.max(seq, sinceSeq)) return { key: range.lower, seq: range.seq };
       if (seq > sinceSeq) return { key: bytes, seq };
       if (row >= 0) return undefined;
     }
@@ -249,15 +246,15 @@ export class RecentWrites {
       const segment = this.#segments[i] as Segment;
       if (segment.maxSeq <= sinceSeq) break;
       for (const range of segment.ranges) {
-        if (range.seq > sinceSeq && meetsSpans(spans, range))
-          return { key: range.lower, seq: range.seq };
+        if (range.seq > sinceSeq && meetsSpans(spans, range)) return { key: range.lower, seq: range.seq };
       }
       const { seqs, starts, lengths, bytes } = segment;
       for (let row = 0; row < segment.count; row++) {
         const seq = seqs[row] as number;
         if (seq <= sinceSeq) continue;
-        if (spanOf(spans, bytes, starts[row] as number, lengths[row] as number) !== undefined)
+        if (spanOf(spans, bytes, starts[row] as number, lengths[row] as number) !== undefined) {
           return { key: segment.keyAt(row), seq };
+        }
       }
     }
     return undefined;
@@ -294,7 +291,9 @@ export class RecentWrites {
     };
   }
 
-  /** Returns the last segment. If that is full, appends a new one and evicts old ones to stay within the memory limit. */
+  /**
+   * Returns the last segment. If that is full, appends a new one and evicts old ones to stay within the memory limit.
+   */
   #roomy(): Segment {
     const last = this.#segments.at(-1) as Segment;
     if (!last.isFull) return last;
@@ -313,15 +312,15 @@ export class RecentWrites {
 /** Returns the rows of the largest segment. This is a power of two, as the hash table requires. */
 function rowsMaxOf(bytesMax: number): number {
   let rows = SEGMENT_ROWS_MIN;
-  while (rows < SEGMENT_ROWS_MAX && 16 * rows * (ROW_BYTES + KEY_BYTES_GUESS) <= bytesMax)
-    rows *= 2;
+  while (rows < SEGMENT_ROWS_MAX && 16 * rows * (ROW_BYTES + KEY_BYTES_GUESS) <= bytesMax) rows *= 2;
   return rows;
 }
 
 /**
- * Finds the newest of many range writes that contains a key. It keeps a sorted list of disjoint pieces, each labelled with the
- * newest range that covers it. Ranges are added in sequence order, so a new range replaces all pieces inside it and trims those
- * that it overlaps. There are thus fewer than twice as many pieces as ranges, and a lookup is one binary search.
+ * Finds the newest of many range writes that contains a key. It keeps a sorted list of disjoint pieces, each labelled
+ * with the newest range that covers it. Ranges are added in sequence order, so a new range replaces all pieces inside
+ * it and trims those that it overlaps. There are thus fewer than twice as many pieces as ranges, and a lookup is one
+ * binary search.
  *
  * Ranges and bounds are not copied, so callers must not modify them.
  */
@@ -339,10 +338,12 @@ export class NewestRanges {
     const [first, last] = [this.#pieces[from], this.#pieces[to - 1]];
     const pieces: Piece[] = [{ lower, upper, range }];
     // `first` and `last` may be the same piece, in which case both of its ends remain.
-    if (first !== undefined && from < to && compareArrays(first.lower, lower) < 0)
+    if (first !== undefined && from < to && compareArrays(first.lower, lower) < 0) {
       pieces.unshift({ lower: first.lower, upper: lower, range: first.range });
-    if (last !== undefined && from < to && compareArrays(last.upper, upper) > 0)
+    }
+    if (last !== undefined && from < to && compareArrays(last.upper, upper) > 0) {
       pieces.push({ lower: upper, upper: last.upper, range: last.range });
+    }
     this.#pieces.splice(from, to - from, ...pieces);
   }
 

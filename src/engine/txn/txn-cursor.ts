@@ -1,25 +1,27 @@
 /**
- * The cursor of a transaction. It merges the transaction's own writes, as of the time the cursor was opened, with the rows of its
- * snapshot. An own write replaces the row with the same key. A range that the transaction deleted hides rows, but not own writes.
+ * The cursor of a transaction. It merges the transaction's own writes, as of the time the cursor was opened, with the
+ * rows of its snapshot. An own write replaces the row with the same key. A range that the transaction deleted hides
+ * rows, but not own writes.
  *
- * Moving forward, both inputs are at or after the current key, and the smaller one is returned. In reverse, both are at or before
- * it. A change of direction seeks both inputs again.
+ * Moving forward, both inputs are at or after the current key, and the smaller one is returned. In reverse, both are at
+ * or before it. A change of direction seeks both inputs again.
  *
- * If there is a read set (read-set.ts), the cursor records what it visits: one span per seek, widened by the moves that follow.
- * The span is updated only when the cursor changes direction, seeks, ends or is closed. Until then the current key is its
- * implicit edge, so a pass over a range does not allocate for it.
+ * If there is a read set (read-set.ts), the cursor records what it visits: one span per seek, widened by the moves that
+ * follow. The span is updated only when the cursor changes direction, seeks, ends or is closed. Until then the current
+ * key is its implicit edge, so a pass over a range does not allocate for it.
  *
  * The cursor owns the row cursor and closes it. Its buffers are valid until the next move.
  */
+
 import { assert } from '../../base/assert.js';
 import { compareArrays, compareBytes, detach, EMPTY_BYTES } from '../../base/bytes/bytes.js';
 import type { EncodedRange } from '../../base/key-range.js';
 import { settleLayout } from '../../base/object-layout.js';
+import type { ExpiringReads } from '../../base/rows/expiring-reads.js';
+import { spanOf } from '../encoded-ranges.js';
 import { KIND_PUT, NO_EXPIRY } from '../entry.js';
 import type { EntryCursor } from '../iterators/entry-cursor.js';
 import { keySuccessor } from '../key.js';
-import type { ExpiringReads } from '../../base/rows/expiring-reads.js';
-import { spanOf } from '../encoded-ranges.js';
 import type { ReadSet, ReadSpan } from './read-set.js';
 import type { ScannedRange } from './reservation.js';
 import { firstWriteAt, keyText, type PendingWrite } from './write-set.js';
@@ -72,7 +74,10 @@ export class TxnCursor implements EntryCursor {
   /** The own write that is next in the direction of the last move. */
   #at = 0;
   #isForward = true;
-  /** #isOwn: the current entry is an own write. #isOver: the row cursor is at the same key, so the write shadows its row. */
+  /**
+   * #isOwn: the current entry is an own write. #isOver: the row cursor is at the same key, so the write shadows its
+   * row.
+   */
   #isOwn = false;
   #isOver = false;
   #span: ReadSpan | undefined = undefined;
@@ -270,8 +275,9 @@ export class TxnCursor implements EntryCursor {
     this.valueStart = rows.valueStart;
     this.valueLength = rows.valueLength;
     const { expiringReads } = this.#options;
-    if (rows.valid && rows.expiresAt !== NO_EXPIRY && expiringReads?.isFull === false)
+    if (rows.valid && rows.expiresAt !== NO_EXPIRY && expiringReads?.isFull === false) {
       expiringReads.add(keyText(rows.keyBytes, rows.keyStart, rows.keyLength), rows.expiresAt);
+    }
   }
 
   /** Returns a copy of the current key. */

@@ -1,21 +1,22 @@
 /**
- * Lists the stored versions of one key, newest first, including deletes. Managed versions are always kept. An overwritten
- * ordinary version is kept only while a reader may need it, or until a compaction drops it.
+ * Lists the stored versions of one key, newest first, including deletes. Managed versions are always kept. An
+ * overwritten ordinary version is kept only while a reader may need it, or until a compaction drops it.
  */
-import { rangeError } from '../../base/errors.js';
-import { encodeKey, keySuccessor } from '../key.js';
-import { KIND_DELETE, KIND_VALUE_POINTER } from '../entry.js';
-import { MergingCursor } from '../iterators/merging.js';
-import { begun, Hold, type ReadState } from '../read/read-view.js';
+
 import { equalBytes } from '../../base/bytes/bytes.js';
-import type { FamilyName } from '../options.js';
+import { rangeError } from '../../base/errors.js';
 import { isLimit } from '../../requests/checks.js';
 import { familyOf } from '../../requests/families.js';
 import { checkNames } from '../../requests/option-names.js';
 import type { Key } from '../../requests/types.js';
+import { KIND_DELETE, KIND_VALUE_POINTER } from '../entry.js';
+import { MergingCursor } from '../iterators/merging.js';
+import { encodeKey, keySuccessor } from '../key.js';
+import type { FamilyName } from '../options.js';
+import { begun, Hold, type ReadState } from '../read/read-view.js';
 import { ScanSpan } from '../read/scan-span.js';
-import { openSources } from '../read/sources.js';
 import type { Snapshot, SnapshotRegistry } from '../read/snapshot.js';
+import { openSources } from '../read/sources.js';
 import type { ValueLogReader } from '../vlog/reader.js';
 
 /** The options of `Db.versions`. */
@@ -67,8 +68,8 @@ interface Stamp {
 }
 
 /**
- * Yields the versions that a read at `visibleSeq`, or at `options.snapshot`, can see. The generator pins its sources from this
- * call until it finishes or is returned from.
+ * Yields the versions that a read at `visibleSeq`, or at `options.snapshot`, can see. The generator pins its sources
+ * from this call until it finishes or is returned from.
  * @throws TypeError, RangeError, ClosedError
  */
 export function openVersions(
@@ -95,14 +96,15 @@ export function openVersions(
   };
   const source = snapshot?.state ?? state;
   source.inDoubt?.checkRange({ lower: plan.key, upper: keySuccessor(plan.key) });
-  const cursor = new MergingCursor(
-    openSources(source, new ScanSpan(plan.key, keySuccessor(plan.key))),
-  );
+  const cursor = new MergingCursor(openSources(source, new ScanSpan(plan.key, keySuccessor(plan.key))));
   const hold = new Hold(source, cursor, holds);
   return begun(keyVersions(source, cursor, hold, valueLog, plan));
 }
 
-/** Releases `hold` when it finishes or is returned from, and stops early if the database closes. It must be started with `begun`. */
+/**
+ * Releases `hold` when it finishes or is returned from, and stops early if the database closes. It must be started with
+ * `begun`.
+ */
 function* keyVersions(
   state: ReadState,
   cursor: MergingCursor,
@@ -143,9 +145,7 @@ function skipUnseen(cursor: MergingCursor, plan: VersionsPlan): void {
 
 function isAt(cursor: MergingCursor, key: Uint8Array): boolean {
   return (
-    cursor.valid &&
-    cursor.keyLength === key.length &&
-    equalBytes(cursor.keyBytes, cursor.keyStart, key, 0, key.length)
+    cursor.valid && cursor.keyLength === key.length && equalBytes(cursor.keyBytes, cursor.keyStart, key, 0, key.length)
   );
 }
 

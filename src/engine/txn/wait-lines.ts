@@ -1,6 +1,7 @@
 /**
- * The wait queues for hot keys within one process. A managed transaction (attempts.ts) that has had a conflict waits for its turn on its
- * keys, and then runs again without a rival. Embedded and cluster transactions share this code. See docs/internals/waiting.md.
+ * The wait queues for hot keys within one process. A managed transaction (attempts.ts) that has had a conflict waits
+ * for its turn on its keys, and then runs again without a rival. Embedded and cluster transactions share this code. See
+ * docs/internals/waiting.md.
  *
  * A turn is only advice, and every commit is validated as usual. These rules keep the lines moving:
  *
@@ -9,9 +10,13 @@
  * - A transaction that has not waited for a key yields to the holder of that key: its commit fails with a conflict.
  * - The holder's function has a lease, because it may hang, or wait for a transaction that is in line behind it.
  */
+
 import type { Clock } from '../../base/env.js';
 
-/** One conflict makes a transaction wait for at most this many of the keys that it has written, and as many that it has read. */
+/**
+ * One conflict makes a transaction wait for at most this many of the keys that it has written, and as many that it has
+ * read.
+ */
 export const CONTENDED_KEYS_MAX = 100;
 /** A lease lasts this long, plus a multiple of the time that the function took in an earlier attempt. */
 const LEASE_MS_MIN = 500;
@@ -136,7 +141,10 @@ export class WaitLines {
 
 /** The place of one caller in the lines, through all its attempts. */
 export class Ticket {
-  /** The queues of the defined collections whose clears the transaction has waited for. It waits once for each, so it cannot starve. */
+  /**
+   * The queues of the defined collections whose clears the transaction has waited for. It waits once for each, so it
+   * cannot starve.
+   */
   awaitedQueues: Set<object> | undefined = undefined;
   readonly #lines: WaitLines;
   /** The keys to wait for. Undefined before the first conflict. */
@@ -170,7 +178,9 @@ export class Ticket {
     return this.#mayRetry && !this.#lines.isEmpty;
   }
 
-  /** True if a commit that writes the key must fail with a conflict, because it would overtake the holder of that key. */
+  /**
+   * True if a commit that writes the key must fail with a conflict, because it would overtake the holder of that key.
+   */
   mustYield(key: string): boolean {
     return this.#mayRetry && this.#lines.isHeld(key) && this.#keys?.has(key) !== true;
   }
@@ -180,7 +190,9 @@ export class Ticket {
     (this.#keys ??= new Set()).add(key);
   }
 
-  /** Resolves when this ticket holds all its keys, or when its lines are dissolved. The caller must then call `leave`. */
+  /**
+   * Resolves when this ticket holds all its keys, or when its lines are dissolved. The caller must then call `leave`.
+   */
   waitForTurn(): Promise<void> | undefined {
     if (this.#keys === undefined) return undefined;
     const keys = [...this.#keys];
@@ -198,7 +210,10 @@ export class Ticket {
     if (this.#turn !== undefined) this.#turn.untilMs = this.#startedMs + this.#leaseMs;
   }
 
-  /** Called when the function has ended. The turn then lasts until `leave`, because a commit ends by itself, even on a slow disk. */
+  /**
+   * Called when the function has ended. The turn then lasts until `leave`, because a commit ends by itself, even on a
+   * slow disk.
+   */
   stopLease(): void {
     this.#leaseMs ||= leaseMsFor(this.#lines.clock.monotonicMs() - this.#startedMs);
     if (this.#turn !== undefined) this.#turn.untilMs = Infinity;

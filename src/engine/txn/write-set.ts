@@ -1,28 +1,30 @@
 /**
- * The uncommitted writes of a transaction: the last write of each key, and the deleted ranges. The set supports key lookups,
- * ordered scans and rolling back to a savepoint.
+ * The uncommitted writes of a transaction: the last write of each key, and the deleted ranges. The set supports key
+ * lookups, ordered scans and rolling back to a savepoint.
  *
- * A range delete drops the earlier writes in its range, and later writes take precedence over it. So the batch of a commit
- * consists of the range deletes, followed by one operation per key.
+ * A range delete drops the earlier writes in its range, and later writes take precedence over it. So the batch of a
+ * commit consists of the range deletes, followed by one operation per key.
  *
- * Keys and values are copied. The arrays that `sorted()` and `deleted` return are copy-on-write, so a scan keeps seeing the state
- * from when it was opened.
+ * Keys and values are copied. The arrays that `sorted()` and `deleted` return are copy-on-write, so a scan keeps seeing
+ * the state from when it was opened.
  *
- * The byte limit applies to the memory used here, not to the size of the batch. It counts keys, values, object overhead and the
- * undo log of the savepoints. Rewriting a key uses no extra memory unless there is a savepoint between the two writes.
+ * The byte limit applies to the memory used here, not to the size of the batch. It counts keys, values, object overhead
+ * and the undo log of the savepoints. Rewriting a key uses no extra memory unless there is a savepoint between the two
+ * writes.
  *
  * Invariant: if #sorted is defined, it holds exactly the writes of #points, in key order.
  */
+
 import { compareArrays, EMPTY_BYTES } from '../../base/bytes/bytes.js';
 import { pooledArray } from '../../base/bytes/pooled-bytes.js';
 import { TransactionTooLargeError } from '../../base/errors.js';
 import type { EncodedRange } from '../../base/key-range.js';
 import { BATCH_BYTES_MAX, BATCH_ENTRIES_MAX } from '../../base/limits.js';
 import { isNumberUpdate, type RowUpdate } from '../../base/rows/row-update.js';
-import { entrySize, KIND_DELETE, KIND_PUT, KIND_RANGE_DELETE, NO_EXPIRY } from '../entry.js';
-import { type KeyBuffer, userKeyOf } from '../key.js';
 import type { BatchOperation } from '../batch.js';
 import { addSpan, firstBehind, type SpanChange, spanOf, withoutChange } from '../encoded-ranges.js';
+import { entrySize, KIND_DELETE, KIND_PUT, KIND_RANGE_DELETE, NO_EXPIRY } from '../entry.js';
+import { type KeyBuffer, userKeyOf } from '../key.js';
 
 /** One write of a key. */
 export interface PendingWrite {
@@ -36,7 +38,10 @@ export interface PendingWrite {
   readonly expiresAt: number;
   /** Managed version, or 0 for that of the commit. */
   readonly version: number;
-  /** Makes the write depend on the row that is newest at the commit. `value` and `expiresAt` then apply if there is none. */
+  /**
+   * Makes the write depend on the row that is newest at the commit. `value` and `expiresAt` then apply if there is
+   * none.
+   */
   readonly update: RowUpdate | undefined;
   /** The id of the latest savepoint at the time of the write, or 0. */
   readonly savepoint: number;
@@ -46,19 +51,25 @@ interface RangeDelete extends EncodedRange {
   readonly version: number;
 }
 
-/** An entry of the undo log. It restores either the previous write of a key, or the deleted ranges before the last range delete. */
+/**
+ * An entry of the undo log. It restores either the previous write of a key, or the deleted ranges before the last range
+ * delete.
+ */
 type Undo = { readonly text: string; readonly before: PendingWrite | undefined } | SpanChange;
 
 /**
- * Heap overhead of an operation: the arrays and string of its key and value, its object, and its entries in the map and the
- * sorted list. Measured with Node 20: 560 to 610 bytes for a put, 490 for a range delete, 350 for a delete.
+ * Heap overhead of an operation: the arrays and string of its key and value, its object, and its entries in the map and
+ * the sorted list. Measured with Node 20: 560 to 610 bytes for a put, 490 for a range delete, 350 for a delete.
  */
 const OPERATION_BYTES = 600;
 /** Heap overhead of an undo entry and of a savepoint. Measured: 50 and 90 bytes. */
 const UNDO_BYTES = 64;
 const SAVEPOINT_BYTES = 96;
 
-/** A pooled value keeps other memory alive, which the byte limit does not count. Only the first values are therefore pooled. */
+/**
+ * A pooled value keeps other memory alive, which the byte limit does not count. Only the first values are therefore
+ * pooled.
+ */
 const POOLED_VALUES_MAX = 8;
 
 /** If a rollback undoes more changes than this, the sorted list is rebuilt instead of updated. */
@@ -108,14 +119,20 @@ export class WriteSet {
   #isSortedShared = false;
   /** The memory of the writes, without the undo log. */
   #bytes = 0;
-  /** The undo log since the first savepoint, empty if there is none. It has only the first change of a key after each savepoint. */
+  /**
+   * The undo log since the first savepoint, empty if there is none. It has only the first change of a key after each
+   * savepoint.
+   */
   #undo: Undo[] = [];
   #undoBytes = 0;
   #marks: Mark[] = [];
   #savepoints = 0;
   #puts = 0;
 
-  /** The default limits are those of a batch; this set counts more bytes than the batch will need. Only tests override them. */
+  /**
+   * The default limits are those of a batch; this set counts more bytes than the batch will need. Only tests override
+   * them.
+   */
   constructor(entriesMax = BATCH_ENTRIES_MAX, bytesMax = BATCH_BYTES_MAX) {
     this.#entriesMax = entriesMax;
     this.#bytesMax = bytesMax;
@@ -150,12 +167,17 @@ export class WriteSet {
     (this.#readUpdates ??= new Set()).add(text);
   }
 
-  /** True if a concurrent write of the key is a conflict. An atomic operation has none, unless its result has been read. */
+  /**
+   * True if a concurrent write of the key is a conflict. An atomic operation has none, unless its result has been read.
+   */
   isExclusive({ update, text }: PendingWrite): boolean {
     return !isNumberUpdate(update) || this.#readUpdates?.has(text) === true;
   }
 
-  /** Returns a key of the range that the transaction writes, or else the start of a range delete that overlaps it, or undefined. */
+  /**
+   * Returns a key of the range that the transaction writes, or else the start of a range delete that overlaps it, or
+   * undefined.
+   */
   writeIn({ lower, upper }: EncodedRange): Uint8Array | undefined {
     const sorted = this.#inOrder();
     const first = sorted[firstWriteAt(sorted, keyText(lower, 0, lower.length))];
@@ -164,7 +186,9 @@ export class WriteSet {
     return deleted && compareArrays(deleted.lower, upper) < 0 ? deleted.lower : undefined;
   }
 
-  /** True if the key is in a range that this transaction deleted. An own write of the key takes precedence over that. */
+  /**
+   * True if the key is in a range that this transaction deleted. An own write of the key takes precedence over that.
+   */
   isDeleted(bytes: Uint8Array, start: number, length: number): boolean {
     return this.#deleted.length > 0 && spanOf(this.#deleted, bytes, start, length) !== undefined;
   }
@@ -176,7 +200,10 @@ export class WriteSet {
     return sorted;
   }
 
-  /** Like `sorted`, but may leave out the writes outside of [from, to). A short range is copied, so that the next write copies nothing. */
+  /**
+   * Like `sorted`, but may leave out the writes outside of [from, to). A short range is copied, so that the next write
+   * copies nothing.
+   */
   sortedAround(from: string, to: string): readonly PendingWrite[] {
     const sorted = this.#inOrder();
     const [first, end] = [firstWriteAt(sorted, from), firstWriteAt(sorted, to)];
@@ -184,13 +211,7 @@ export class WriteSet {
   }
 
   /** Sets a key; copies key and value. @throws TransactionTooLargeError: nothing was changed */
-  put(
-    key: KeyBuffer,
-    value: Uint8Array,
-    expiresAt: number,
-    version: number,
-    update?: RowUpdate,
-  ): void {
+  put(key: KeyBuffer, value: Uint8Array, expiresAt: number, version: number, update?: RowUpdate): void {
     const { length } = value;
     const own = this.#puts++ < POOLED_VALUES_MAX ? pooledArray(length) : new Uint8Array(length);
     own.set(value);
@@ -203,7 +224,9 @@ export class WriteSet {
     this.#set(pendingOf(key, true, EMPTY_BYTES, NO_EXPIRY, version, this.#savepoint));
   }
 
-  /** Deletes [lower, upper), which is not empty; keeps the bounds. @throws TransactionTooLargeError: nothing was changed */
+  /**
+   * Deletes [lower, upper), which is not empty; keeps the bounds. @throws TransactionTooLargeError: nothing was changed
+   */
   deleteRange(lower: Uint8Array, upper: Uint8Array, version: number): void {
     const range = { lower, upper, version };
     const sorted = this.#points.size === 0 ? [] : this.#inOrder();
@@ -226,7 +249,10 @@ export class WriteSet {
     return savepoint;
   }
 
-  /** Undoes all changes since a savepoint. Returns false if it is foreign, or was invalidated by a rollback to an earlier one. */
+  /**
+   * Undoes all changes since a savepoint. Returns false if it is foreign, or was invalidated by a rollback to an
+   * earlier one.
+   */
   rollbackTo(savepoint: Savepoint): boolean {
     const at = this.#marks.findIndex((mark) => mark.savepoint === savepoint);
     const mark = this.#marks[at];
@@ -295,8 +321,8 @@ export class WriteSet {
   }
 
   /**
-   * True if a key's previous write must go into the undo log. One made since the last savepoint need not: the log has its
-   * predecessor.
+   * True if a key's previous write must go into the undo log. One made since the last savepoint need not: the log has
+   * its predecessor.
    */
   #isToNote(before: PendingWrite | undefined): boolean {
     return this.#marks.length > 0 && before?.savepoint !== this.#savepoint;

@@ -1,10 +1,11 @@
 /**
- * Keeps values of the value log in the row cache, for asynchronous scans. Such a scan cannot tell whether the system's cache has a
- * value, so it would otherwise pay for the thread pool at every read.
+ * Keeps values of the value log in the row cache, for asynchronous scans. Such a scan cannot tell whether the system's
+ * cache has a value, so it would otherwise pay for the thread pool at every read.
  *
- * The key of a row is the place of its record, which never changes, so no write invalidates it. It begins with a zero byte, which is
- * no column family.
+ * The key of a row is the place of its record, which never changes, so no write invalidates it. It begins with a zero
+ * byte, which is no column family.
  */
+
 import { viewOf } from '../../base/bytes/codec.js';
 import type { RowCache } from '../cache/row-cache.js';
 import { hashEncodedKey, KeyBuffer } from '../key.js';
@@ -25,7 +26,9 @@ export class CachedValues {
     this.#key.length = KEY_BYTES;
   }
 
-  /** Points `out` at a cached value, which is borrowed until the next insertion. `seed` differs in a recreated workdir. */
+  /**
+   * Points `out` at a cached value, which is borrowed until the next insertion. `seed` differs in a recreated workdir.
+   */
   find(pointer: Uint8Array, at: number, seed: number, out: LookupResult): boolean {
     const key = this.#key;
     this.#view.setUint32(1, pointerFileNumber(pointer, at), true);

@@ -1,10 +1,13 @@
 /**
- * The stored form of a compressed value (docs/internals/formats/vlog.md). The value is cut into pieces of PIECE_BYTES, which are
- * compressed separately, so that a value of any size passes through the fixed memory of the WebAssembly module.
+ * The stored form of a compressed value (docs/internals/formats/vlog.md). The value is cut into pieces of PIECE_BYTES,
+ * which are compressed separately, so that a value of any size passes through the fixed memory of the WebAssembly
+ * module.
  *
  *   stored value = value length u32 | piece+
- *   piece        = stored length u32 | an LZ4 block, or the bytes themselves if the stored length equals the length of the piece
+ *   piece        = stored length u32 | an LZ4 block, or the bytes themselves if the stored length equals the length of
+ *                the piece
  */
+
 import { copyBytes } from '../../base/bytes/bytes.js';
 import { readU32, writeU32 } from '../../base/bytes/codec.js';
 import { KIB, VALUE_BYTES_MAX } from '../../base/limits.js';
@@ -20,8 +23,8 @@ const RATIO_MAX = 255;
 export const COMPRESSED_VALUE_BYTES_MIN = 128;
 
 /**
- * Writes the stored form of a value to `target`, which must have room for `length` bytes. Returns its length, or 0 if it does not
- * save an eighth. A value whose first piece does not shrink is given up at once.
+ * Writes the stored form of a value to `target`, which must have room for `length` bytes. Returns its length, or 0 if
+ * it does not save an eighth. A value whose first piece does not shrink is given up at once.
  */
 export function compressValue(
   value: Uint8Array,
@@ -48,7 +51,10 @@ export function compressValue(
   return at - targetStart;
 }
 
-/** Returns the length of the value in a stored form, or -1 if the stored form cannot hold a value of the length that it claims. */
+/**
+ * Returns the length of the value in a stored form, or -1 if the stored form cannot hold a value of the length that it
+ * claims.
+ */
 export function compressedValueLength(bytes: Uint8Array, start: number, length: number): number {
   if (length <= 2 * LENGTH_BYTES) return -1;
   const valueLength = readU32(bytes, start);
@@ -56,15 +62,10 @@ export function compressedValueLength(bytes: Uint8Array, start: number, length: 
 }
 
 /**
- * Restores a value to the start of `target`, which must have room for its `compressedValueLength`. Returns false if the stored form
- * is malformed.
+ * Restores a value to the start of `target`, which must have room for its `compressedValueLength`. Returns false if the
+ * stored form is malformed.
  */
-export function decompressValue(
-  bytes: Uint8Array,
-  start: number,
-  length: number,
-  target: Uint8Array,
-): boolean {
+export function decompressValue(bytes: Uint8Array, start: number, length: number, target: Uint8Array): boolean {
   const end = start + length;
   const valueLength = readU32(bytes, start);
   let at = start + LENGTH_BYTES;

@@ -24,9 +24,10 @@
  *       20    8 version
  *       28    . encoded key, stored value
  */
+
 import { CHECKSUM_TYPES, isChecksumType } from '../../base/bytes/checksum.js';
-import { CHECKSUM_CRC32, crc32 } from '../../base/bytes/crc32.js';
 import { getU64, putU64, viewOf } from '../../base/bytes/codec.js';
+import { CHECKSUM_CRC32, crc32 } from '../../base/bytes/crc32.js';
 import { CorruptionError, FormatError } from '../../base/errors.js';
 import { hexOf } from '../../log/record-log.js';
 
@@ -58,8 +59,7 @@ export function encodeValueLogHeader(header: ValueLogHeader): Uint8Array {
   const bytes = new Uint8Array(VALUE_LOG_HEADER_BYTES);
   const view = viewOf(bytes);
   for (let i = 0; i < 8; i++) bytes[i] = VALUE_LOG_MAGIC.charCodeAt(i);
-  const version =
-    header.allowsCompression === true ? VALUE_LOG_FORMAT_COMPRESSED : VALUE_LOG_FORMAT;
+  const version = header.allowsCompression === true ? VALUE_LOG_FORMAT_COMPRESSED : VALUE_LOG_FORMAT;
   view.setUint16(8, version, true);
   bytes[10] = header.checksumType;
   view.setUint32(12, header.bucket, true);

@@ -1,4 +1,5 @@
 /** Creates the value-log segments that take new values. Page: docs/internals/formats/vlog.md. */
+
 import type { Env } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { directorySync, type SyncSteps, together } from '../../base/files/sync-steps.js';
@@ -52,16 +53,16 @@ export class FreshSegments {
     return ValueLogWriter.create(env.fs, path, header, this.#format.compression === 'lz4');
   }
 
-  /** Implements `ActiveValueLogHost.registerSteps`. The header and every directory on the path to the file are durable before the edit. */
+  /**
+   * Implements `ActiveValueLogHost.registerSteps`. The header and every directory on the path to the file are durable
+   * before the edit.
+   */
   *registerSteps(writer: ValueLogWriter): SyncSteps {
     const [{ fs }, tree] = [this.#env, this.#tree];
     const { fileNumber, identity } = writer.header;
     const parents = this.#hasDurableDirectory ? [] : [this.#root, tree.workdir];
     try {
-      yield together([
-        writer,
-        ...[this.#directory, ...parents].map((path) => directorySync(fs, path)),
-      ]);
+      yield together([writer, ...[this.#directory, ...parents].map((path) => directorySync(fs, path))]);
       this.#hasDurableDirectory = true;
       if (tree.manifest.isSpent) yield tree.renewal;
       tree.mustTakeEdits();

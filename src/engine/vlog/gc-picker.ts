@@ -3,10 +3,11 @@
  * table records how many bytes it points to in which segment, so garbage is the rest, it survives a
  * restart, and no sampling is needed.
  */
+
 import { checkNumeric } from '../../base/arguments.js';
 import { NokvError } from '../../base/errors.js';
-import { VALUE_LOG_HEADER_BYTES } from './format.js';
 import type { Version } from '../manifest/version.js';
+import { VALUE_LOG_HEADER_BYTES } from './format.js';
 
 /** keep: too little garbage. collect: worth emptying. remove: nothing points into it. The others: not yet. */
 export type SegmentVerdict = 'keep' | 'collect' | 'remove' | 'active' | 'in-memory' | 'watched';
@@ -25,7 +26,10 @@ export interface SegmentReport {
   readonly garbageBytes: number;
   /** The share of garbage, from 0 to 1. */
   readonly garbageRatio: number;
-  /** What a collection does with the segment: `collect` or `remove`. It skips one that is `keep`, `active`, `in-memory` or `watched`. */
+  /**
+   * What a collection does with the segment: `collect` or `remove`. It skips one that is `keep`, `active`, `in-memory`
+   * or `watched`.
+   */
   readonly verdict: SegmentVerdict;
   /** The reason for the verdict, in words. */
   readonly reason: string;

@@ -1,4 +1,5 @@
 /** Decides which value-log records one read call fetches together. Pure. */
+
 import { KIB } from '../../base/limits.js';
 
 /** Up to this many bytes between two records are read with them: that costs less than another call. */

@@ -3,6 +3,7 @@
  * is verified whole, so that a wrong value is never returned: it is right, or it is an error that
  * names file and offset.
  */
+
 import { checksum, checksumOfParts } from '../../base/bytes/checksum.js';
 import { getU64, readU32, viewOf } from '../../base/bytes/codec.js';
 import type { Fs, FsFile } from '../../base/env.js';
@@ -38,7 +39,10 @@ export class ValueLogFile {
     this.seed = recordSeed(header.identity, 0);
   }
 
-  /** Opens a segment and checks that its header is the one the manifest means. @throws CorruptionError, FormatError, IoError */
+  /**
+   * Opens a segment and checks that its header is the one the manifest means. @throws CorruptionError, FormatError,
+   * IoError
+   */
   static open(
     fs: Pick<Fs, 'open'>,
     path: string,
@@ -105,7 +109,10 @@ export class ValueLogReader {
     return this.#takeFound();
   }
 
-  /** Like `read`, but points `out` at the value without copying it. Unless `out.isOwned` is set, the next read overwrites it. */
+  /**
+   * Like `read`, but points `out` at the value without copying it. Unless `out.isOwned` is set, the next read
+   * overwrites it.
+   */
   borrow(pointer: Uint8Array, at: number, out: LookupResult, use?: CacheUse): void {
     const segment = this.#segment(pointerFileNumber(pointer, at));
     if (use !== undefined && this.#cached?.find(pointer, at, segment.seed, out) === true) return;
@@ -119,7 +126,8 @@ export class ValueLogReader {
   }
 
   /**
-   * Returns memory that begins with the verified record of a pointer, as it is stored. The memory is borrowed until the next read.
+   * Returns memory that begins with the verified record of a pointer, as it is stored. The memory is borrowed until the
+   * next read.
    * @throws the errors of `read`
    */
   readStored(pointer: Uint8Array, at: number): Uint8Array {
@@ -134,13 +142,10 @@ export class ValueLogReader {
   }
 
   /**
-   * Reads many values in file order, with one read call for records that lie close together. It sorts `records`. `take` must not
-   * use this reader.
+   * Reads many values in file order, with one read call for records that lie close together. It sorts `records`. `take`
+   * must not use this reader.
    */
-  readMany<T extends RecordPlace>(
-    records: T[],
-    take: (record: T, value: Uint8Array) => void,
-  ): void {
+  readMany<T extends RecordPlace>(records: T[], take: (record: T, value: Uint8Array) => void): void {
     for (const read of joinReads(records)) {
       const segment = this.#segment(read.fileNumber);
       const bytes = read.records.length > 1 ? this.#readJoined(segment, read) : undefined;
@@ -153,7 +158,10 @@ export class ValueLogReader {
     }
   }
 
-  /** Returns undefined when the range cannot be read whole. The fault may lie between the records, so each gets its own try. */
+  /**
+   * Returns undefined when the range cannot be read whole. The fault may lie between the records, so each gets its own
+   * try.
+   */
   #readJoined(segment: ValueLogFile, read: JoinedRead<RecordPlace>): Uint8Array | undefined {
     const { start, length, records } = read;
     const bytes = this.#scratchFor(length);
@@ -206,7 +214,9 @@ export class ValueLogReader {
     out.setValue(target, 0, valueLength, isOwned);
   }
 
-  /** Returns the value in #found, owned by the caller. It clears #found, which would otherwise keep a large value alive. */
+  /**
+   * Returns the value in #found, owned by the caller. It clears #found, which would otherwise keep a large value alive.
+   */
   #takeFound(): Uint8Array {
     const { bytes, start, length, isOwned } = this.#found;
     this.#found.bytes = this.#scratch;
@@ -214,8 +224,9 @@ export class ValueLogReader {
   }
 
   /**
-   * Reads a value straight into the memory that the caller gets, and verifies the record. Returns undefined when the key is
-   * long, or the record is compressed or corrupt. The caller then reads the whole record, and reports what is wrong with it.
+   * Reads a value straight into the memory that the caller gets, and verifies the record. Returns undefined when the
+   * key is long, or the record is compressed or corrupt. The caller then reads the whole record, and reports what is
+   * wrong with it.
    */
   #readDirect(segment: ValueLogFile, start: number, length: number): Uint8Array | undefined {
     const { file, header, seed } = segment;
@@ -240,7 +251,10 @@ export class ValueLogReader {
     return bytes;
   }
 
-  /** Returns the open file of a segment, for a caller that copies it but must not close it. @throws CorruptionError, IoError */
+  /**
+   * Returns the open file of a segment, for a caller that copies it but must not close it. @throws CorruptionError,
+   * IoError
+   */
   fileOf(fileNumber: number): FsFile {
     return this.#segment(fileNumber).file;
   }
@@ -271,8 +285,8 @@ export class ValueLogReader {
 }
 
 /**
- * Verifies the record at `bytes[base, base + length)`, read from offset `start`. The record ends with its value, which may be
- * compressed (`isCompressedRecord`). @throws CorruptionError
+ * Verifies the record at `bytes[base, base + length)`, read from offset `start`. The record ends with its value, which
+ * may be compressed (`isCompressedRecord`). @throws CorruptionError
  */
 export function checkRecord(
   segment: ValueLogFile,
@@ -300,8 +314,7 @@ export function checkRecord(
     throw new CorruptionError('value pointer does not fit its record', { file, offset: start });
   }
   if (!isCompressedRecord(bytes, base)) return;
-  const isKnown =
-    bytes[base + RECORD_CODEC_AT] === CODEC_LZ4 && segment.header.allowsCompression === true;
+  const isKnown = bytes[base + RECORD_CODEC_AT] === CODEC_LZ4 && segment.header.allowsCompression === true;
   if (!isKnown || recordValueLength(bytes, base) < 0) throw malformedValue(segment, start);
 }
 
@@ -317,7 +330,8 @@ export function recordValueLength(bytes: Uint8Array, base: number): number {
 }
 
 /**
- * Restores the value of a verified, compressed record to the start of `target`, which must have room for `recordValueLength` bytes.
+ * Restores the value of a verified, compressed record to the start of `target`, which must have room for
+ * `recordValueLength` bytes.
  * @throws CorruptionError
  */
 export function decompressRecord(
@@ -344,12 +358,7 @@ function valueStartOf(bytes: Uint8Array, base: number): number {
   return VALUE_RECORD_HEADER_BYTES + (readU32(bytes, base + 8) & 0xff_ffff);
 }
 
-function pastEnd(
-  segment: ValueLogFile,
-  start: number,
-  length: number,
-  count: number,
-): CorruptionError {
+function pastEnd(segment: ValueLogFile, start: number, length: number, count: number): CorruptionError {
   return new CorruptionError('value pointer leads past the end of its segment', {
     file: segment.file.path,
     offset: start,
@@ -374,10 +383,7 @@ export interface ValueLogRecord {
  * Walks a segment from its first record: for inspection. Ends at the end of the file or by throwing
  * CorruptionError at the first record that does not verify.
  */
-export function* readRecords(
-  segment: ValueLogFile,
-  endAt: number,
-): Generator<ValueLogRecord, void, void> {
+export function* readRecords(segment: ValueLogFile, endAt: number): Generator<ValueLogRecord, void, void> {
   let start = VALUE_LOG_HEADER_BYTES;
   const header = new Uint8Array(VALUE_RECORD_HEADER_BYTES);
   const headerView = viewOf(header);

@@ -10,6 +10,7 @@
  *
  * Invariant: a pointer reachable from the current version never names a dropped file.
  */
+
 import { readU32, writeU32 } from '../../base/bytes/codec.js';
 
 export const VALUE_POINTER_SIZE = 12; // on disk, frozen
@@ -42,7 +43,10 @@ export function pointerLength(bytes: Uint8Array, at: number): number {
   return readU32(bytes, at + 8);
 }
 
-/** The length of the record without compression: its header, its key and the value that a read returns. `size` is that of the pointer. */
+/**
+ * The length of the record without compression: its header, its key and the value that a read returns. `size` is that
+ * of the pointer.
+ */
 export function pointerRawLength(bytes: Uint8Array, at: number, size: number): number {
   return readU32(bytes, at + (size === COMPRESSED_POINTER_SIZE ? 12 : 8));
 }

@@ -7,9 +7,10 @@
  *
  * Types 2 to 4 are reserved for raft state and carried through unread.
  */
+
 import { CorruptionError } from '../../base/errors.js';
-import { entryBytes, entryFault } from '../entry.js';
 import { RECORD_TYPE_MAX } from '../../log/record-log.js';
+import { entryBytes, entryFault } from '../entry.js';
 
 /** Record types; on disk, frozen. */
 export const WAL_BATCH = 1;
@@ -18,13 +19,7 @@ export const WAL_RAFT_HARD_STATE = 3;
 export const WAL_RAFT_SNAPSHOT = 4;
 export const WAL_TYPE_MAX = 4;
 
-const TYPE_NAMES: readonly string[] = [
-  '',
-  'batch',
-  'raft-entries',
-  'raft-hard-state',
-  'raft-snapshot',
-];
+const TYPE_NAMES: readonly string[] = ['', 'batch', 'raft-entries', 'raft-hard-state', 'raft-snapshot'];
 
 /** Bytes of the entry count at the start of a batch payload; on disk, frozen. */
 export const BATCH_COUNT_BYTES = 4;
@@ -49,8 +44,7 @@ export class RecordCounts {
     const rows = [];
     for (let type = 1; type <= RECORD_TYPE_MAX; type++) {
       const records = this.records[type] as number;
-      if (records > 0)
-        rows.push({ type: walTypeName(type), records, bytes: this.bytes[type] as number });
+      if (records > 0) rows.push({ type: walTypeName(type), records, bytes: this.bytes[type] as number });
     }
     return rows;
   }
@@ -76,8 +70,7 @@ export class BatchScanner {
 
   /** Starts on the payload at `start`. @throws CorruptionError when it is too short for its count. */
   reset(start: number, length: number): void {
-    if (length < BATCH_COUNT_BYTES)
-      throw this.#fault('batch is shorter than its entry count', start);
+    if (length < BATCH_COUNT_BYTES) throw this.#fault('batch is shorter than its entry count', start);
     this.#next = start + BATCH_COUNT_BYTES;
     this.#end = start + length;
     this.#left = this.#view.getUint32(start, true);

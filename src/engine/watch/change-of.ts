@@ -1,4 +1,5 @@
 /** Converts a WAL entry into the change event that a watcher receives. The event owns copies of all its bytes. */
+
 import type { Change, ChangeOrigin } from '../../base/rows/change.js';
 import {
   entryExpiresAt,
@@ -54,7 +55,10 @@ export function rangeDeleted(
   return { type: 'deleteRange', start: boundKey(lower), end, ...version, ...origin };
 }
 
-/** The least user key at or above an encoded bound, which need not be a key: it may be a prefix, or the successor of one. */
+/**
+ * The least user key at or above an encoded bound, which need not be a key: it may be a prefix, or the successor of
+ * one.
+ */
 function boundKey(bound: Uint8Array): Uint8Array {
   const key: number[] = [];
   for (let i = 1; i < bound.length; i++) {

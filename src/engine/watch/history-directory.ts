@@ -1,4 +1,8 @@
-/** The file operations in the directory `changes`. change-history.ts decides which files it holds, and runs one sequence at a time. */
+/**
+ * The file operations in the directory `changes`. change-history.ts decides which files it holds, and runs one sequence
+ * at a time.
+ */
+
 import type { Env } from '../../base/env.js';
 import { IoError } from '../../base/errors.js';
 import { linkOrCopySteps } from '../../base/files/hard-links.js';
@@ -15,19 +19,16 @@ import { INDEX_NAME } from './index-file.js';
 import { RETENTION_NAME } from './retention-file.js';
 
 /** The files in the directory of the history that do not belong to it. */
-const LASTING_NAMES: readonly string[] = [
-  RETENTION_NAME,
-  ORIGIN_NAME,
-  LAST_BACKUP_NAME,
-  LAST_CHECKPOINT_NAME,
-];
+const LASTING_NAMES: readonly string[] = [RETENTION_NAME, ORIGIN_NAME, LAST_BACKUP_NAME, LAST_CHECKPOINT_NAME];
 /** The names of segments and ingested tables, whose deletion may take long. */
 const LARGE_NAME = /\.(?:wal|sst)$/;
 
 export class HistoryDirectory {
   readonly #env: Env;
   readonly #path: string;
-  /** The running deletions by file name. A name has at most one, so a file that is created under it afterwards is safe. */
+  /**
+   * The running deletions by file name. A name has at most one, so a file that is created under it afterwards is safe.
+   */
   readonly #removals = new Map<string, Promise<void>>();
 
   constructor(env: Env, workdir: string) {
@@ -49,13 +50,18 @@ export class HistoryDirectory {
     return this.#has(name) ? decode(this.#env.fs.readFile(this.pathOf(name))) : undefined;
   }
 
-  /** Replaces a file atomically and durably. The files that were retained before are then durable too. @throws IoError */
+  /**
+   * Replaces a file atomically and durably. The files that were retained before are then durable too. @throws IoError
+   */
   *replaceSteps(name: string, text: string): SyncSteps {
     this.#env.fs.makeDirectory(this.#path);
     yield* replaceTextSteps(this.#env.fs, this.#path, name, text);
   }
 
-  /** Links or copies a synced file under a name that the history does not list. Returns the number of copied bytes. @throws IoError */
+  /**
+   * Links or copies a synced file under a name that the history does not list. Returns the number of copied
+   * bytes. @throws IoError
+   */
   *retainSteps(from: string, name: string, copyBytesMax: () => number): SyncSteps<number> {
     const { fs, clock } = this.#env;
     fs.makeDirectory(this.#path);

@@ -1,14 +1,15 @@
 /**
- * Notifies watchers of writes as they become visible. A database has one hub, which is hooked into the write queue only while
- * there are watchers.
+ * Notifies watchers of writes as they become visible. A database has one hub, which is hooked into the write queue only
+ * while there are watchers.
  *
- * The writer looks up each key once in an index of the watched ranges, and gives each matching watcher the entry's position in
- * the log. No data is copied.
+ * The writer looks up each key once in an index of the watched ranges, and gives each matching watcher the entry's
+ * position in the log. No data is copied.
  */
+
 import { assert } from '../../base/assert.js';
 import { NokvError } from '../../base/errors.js';
-import type { EncodedRange } from '../../base/key-range.js';
 import type { Syncable } from '../../base/files/sync-steps.js';
+import type { EncodedRange } from '../../base/key-range.js';
 import { RECORD_HEADER_BYTES } from '../../log/record-log.js';
 import {
   entryBytes,
@@ -20,9 +21,9 @@ import {
   entryValueStart,
   KIND_RANGE_DELETE,
 } from '../entry.js';
-import type { LoggedMemtable } from '../write/logged-memtable.js';
 import type { DbParts } from '../parts.js';
 import { BATCH_COUNT_BYTES } from '../wal/format.js';
+import type { LoggedMemtable } from '../write/logged-memtable.js';
 import type { WriteGroup } from '../write/write-group.js';
 import type { Audience } from './change-history.js';
 import { LogReader, type LogRecord } from './log-reader.js';
@@ -32,8 +33,8 @@ import { meets, RangeIndex } from './range-index.js';
 /** A watcher, as the hub sees it. */
 export interface Listener extends EncodedRange {
   /**
-   * Announces the entry at `at`, which is its offset in both the memtable's arena and the log. It is visible by the end of this
-   * turn.
+   * Announces the entry at `at`, which is its offset in both the memtable's arena and the log. It is visible by the end
+   * of this turn.
    */
   push(record: LogRecord, at: number): void;
   /** Announces changes that `push` does not cover. The listener must read the log itself from its current position. */
@@ -91,8 +92,7 @@ export class WatchHub implements Audience {
   /** Returns undefined if `add` would not block the thread now, and otherwise a promise after which to ask again. */
   untilAddable(): Promise<unknown> | undefined {
     const { core, options } = this.#parts;
-    if (this.#visible !== undefined || options.readOnly || this.#parts.state() === undefined)
-      return undefined;
+    if (this.#visible !== undefined || options.readOnly || this.#parts.state() === undefined) return undefined;
     const { pendingIngest } = core.history;
     const needsSegment = pendingIngest !== undefined && pendingIngest.log === undefined;
     if (!needsSegment && this.#parts.state()?.active.logNumber !== 0) return undefined;
@@ -106,11 +106,13 @@ export class WatchHub implements Audience {
       const { pendingIngest } = this.#parts.core.history;
       if (pendingIngest !== undefined) pendingIngest.log ??= log;
     };
-    if (!(await queue.rotateLater({ memtable: queue.active, onRotated })))
-      await this.#parts.background().flushed();
+    if (!(await queue.rotateLater({ memtable: queue.active, onRotated }))) await this.#parts.background().flushed();
   }
 
-  /** The listener must give out no token before `history.starting` has ended. @throws ClosedError, ReadOnlyError, IoError; NOKV_BUSY */
+  /**
+   * The listener must give out no token before `history.starting` has ended. @throws ClosedError, ReadOnlyError,
+   * IoError; NOKV_BUSY
+   */
   add(listener: Listener): void {
     const { core } = this.#parts;
     const queue = this.#parts.writeQueueOrThrow('watch');
@@ -154,16 +156,21 @@ export class WatchHub implements Audience {
 
   ingested(log: number, ranges: readonly EncodedRange[]): void {
     if (this.#visible === undefined) return;
-    for (const listener of this.#listeners)
+    for (const listener of this.#listeners) {
       if (ranges.some(({ lower, upper }) => meets(listener, lower, upper))) listener.readOn();
+    }
     this.#advance(() => this.#reader.start(log));
   }
 
-  /** Idle watchers stand at `visible` and retain nothing, so it must leave a segment that may be dropped before the next write. */
+  /**
+   * Idle watchers stand at `visible` and retain nothing, so it must leave a segment that may be dropped before the next
+   * write.
+   */
   async flushed(log: number): Promise<void> {
     const { tree } = this.#parts.core;
     const isInside = (): boolean => this.#visible !== undefined && this.#visible.log <= log;
-    // The next segment must be named durably first. Another rotation may happen during the sync, but a write also ends this loop.
+    // The next segment must be named durably first. Another rotation may happen during the sync, but a write also ends
+    // this loop.
     while (isInside() && !tree.hasSyncedNames) await tree.syncNames();
     if (!isInside()) return;
     if (this.#queue?.isFailed === false) this.#advance(() => visibleEnd(this.#parts, this.#reader));
@@ -180,8 +187,8 @@ export class WatchHub implements Audience {
   }
 
   /**
-   * Announces a group that has become visible. This runs on the write path, so an error ends the watches instead of failing the
-   * write.
+   * Announces a group that has become visible. This runs on the write path, so an error ends the watches instead of
+   * failing the write.
    */
   #onVisible(group: WriteGroup): void {
     if (group.entries === 0) return;
@@ -221,7 +228,10 @@ export class WatchHub implements Audience {
   }
 }
 
-/** Returns the sync of the manifest edits that name segments. Its failure latches the manifest, and is reported to the writers. */
+/**
+ * Returns the sync of the manifest edits that name segments. Its failure latches the manifest, and is reported to the
+ * writers.
+ */
 function namesOf(tree: DbParts['tree']): Syncable {
   const pass = (error: unknown): void => {
     if (!(error instanceof NokvError)) throw error;
@@ -248,17 +258,16 @@ export function rangeAt(bytes: Uint8Array, view: DataView, at: number): EncodedR
   };
 }
 
-/** Begins a segment for an ingest that started before the first watch, and returns its number. @throws NokvError NOKV_BUSY; IoError */
+/**
+ * Begins a segment for an ingest that started before the first watch, and returns its number. @throws NokvError
+ * NOKV_BUSY; IoError
+ */
 function newSegment(queue: ReturnType<DbParts['writeQueueOrThrow']>): number {
   if (queue.rotate()) return queue.active.logNumber;
-  throw new NokvError(
-    'NOKV_BUSY',
-    'Cannot watch: an ingest is running, and all memtables are full',
-    {
-      hint: 'Try again when the ingest has finished',
-      retryable: true,
-    },
-  );
+  throw new NokvError('NOKV_BUSY', 'Cannot watch: an ingest is running, and all memtables are full', {
+    hint: 'Try again when the ingest has finished',
+    retryable: true,
+  });
 }
 
 /** Computes the end of the visible part of the log. */

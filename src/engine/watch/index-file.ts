@@ -1,13 +1,14 @@
 /**
- * The format of `changes/index.json`, which lists the WAL segments that are retained for watchers (change-history.ts). The file
- * has one line: JSON, a space, and the CRC-32 of the JSON as eight hexadecimal digits. A malformed file is treated as missing,
- * and the history then starts over.
+ * The format of `changes/index.json`, which lists the WAL segments that are retained for watchers (change-history.ts).
+ * The file has one line: JSON, a space, and the CRC-32 of the JSON as eight hexadecimal digits. A malformed file is
+ * treated as missing, and the history then starts over.
  */
+
 import { TextDecoder } from 'node:util';
 import { CHECKSUM_LINE_BYTES, checksumLine } from '../../base/files/checksum-line.js';
+import { fieldsOf, ShapeError } from '../../base/json-fields.js';
 import { FILE_NUMBER_MAX, SEQ_MAX } from '../../base/limits.js';
 import { LOG_BYTES_MAX } from '../../log/record-log.js';
-import { fieldsOf, ShapeError } from '../../base/json-fields.js';
 import { jsonOfMeta, metaOf } from '../manifest/version-edit.js';
 import type { TableMeta } from '../table-meta.js';
 
@@ -53,9 +54,7 @@ export function encodeIndex({ next, isWatched, watchedMs, logs, ingests }: Chang
     isWatched,
     watchedMs,
     // JSON has no Infinity.
-    logs: logs.map(({ minValueLog, ...log }) =>
-      Number.isFinite(minValueLog) ? { ...log, minValueLog } : log,
-    ),
+    logs: logs.map(({ minValueLog, ...log }) => (Number.isFinite(minValueLog) ? { ...log, minValueLog } : log)),
     ingests: ingests.map(({ log, seq, tables }) => ({ log, seq, tables: tables.map(jsonOfMeta) })),
   });
 }
@@ -71,7 +70,9 @@ export function encodeLine(json: object): string {
   return `${line} ${checksumLine(line)}`;
 }
 
-/** Decodes the result of `encodeLine`. Returns undefined if the line is malformed, or if `parse` throws a ShapeError. */
+/**
+ * Decodes the result of `encodeLine`. Returns undefined if the line is malformed, or if `parse` throws a ShapeError.
+ */
 export function decodeLine<T>(bytes: Uint8Array, parse: (json: unknown) => T): T | undefined {
   const text = new TextDecoder().decode(bytes);
   const line = text.slice(0, -1 - CHECKSUM_LINE_BYTES);

@@ -1,11 +1,13 @@
 /**
- * Produces the change events of an ingest from its tables. For each table, the range deletes come first, and then the rows in key
- * order, with the oldest version of a key first. Rows that a range delete of the same table covers are omitted.
+ * Produces the change events of an ingest from its tables. For each table, the range deletes come first, and then the
+ * rows in key order, with the oldest version of a key first. Rows that a range delete of the same table covers are
+ * omitted.
  */
-import type { EncodedRange } from '../../base/key-range.js';
-import type { Change } from '../../base/rows/change.js';
+
 import { compareBytes, equalBytes } from '../../base/bytes/bytes.js';
+import type { EncodedRange } from '../../base/key-range.js';
 import { SEQ_MAX } from '../../base/limits.js';
+import type { Change } from '../../base/rows/change.js';
 import { KIND_DELETE, NO_EXPIRY } from '../entry.js';
 import { userKeyOf } from '../key.js';
 import type { DbParts } from '../parts.js';
@@ -41,8 +43,7 @@ export function* changesOfIngest(
 function* changesOf(table: TableReader, range: EncodedRange): Generator<Change, void, undefined> {
   const all = table.rangeTombstones();
   for (const { lower, upper, version, seq } of all) {
-    if (meets(range, lower, upper))
-      yield rangeDeleted(lower, upper, versionOf(version, seq), UNPLACED);
+    if (meets(range, lower, upper)) yield rangeDeleted(lower, upper, versionOf(version, seq), UNPLACED);
   }
   const tombstones = new RangeTombstones(all);
   const cursor = table.newCursor();

@@ -1,11 +1,14 @@
 /**
- * The format of `changes/ledger.json`, which stores the spans of sequence-ledger.ts. It has one line with a checksum, like the index
- * (index-file.ts). The spans are not a part of the index, because releases up to 0.7.0 discard an index that has an unknown field.
+ * The format of `changes/ledger.json`, which stores the spans of sequence-ledger.ts. It has one line with a checksum,
+ * like the index (index-file.ts). The spans are not a part of the index, because releases up to 0.7.0 discard an index
+ * that has an unknown field.
  *
  *   {"version":1,"database":"499a7c0a612254de","spans":[{"log":7,"previousSeq":40,"startSeq":41,"endSeq":96}]} 5a055f23
  *
- * Those releases leave this file in place while they write. It may therefore lack the newest segments, or belong to a deleted database.
+ * Those releases leave this file in place while they write. It may therefore lack the newest segments, or belong to a
+ * deleted database.
  */
+
 import { fieldsOf } from '../../base/json-fields.js';
 import { FILE_NUMBER_MAX, SEQ_MAX } from '../../base/limits.js';
 import { LOG_BYTES_MAX } from '../../log/record-log.js';

@@ -1,27 +1,24 @@
 /**
- * Reads the WAL for one watcher. An unflushed segment is read from its memtable's arena, which holds the same bytes as the file.
- * A flushed segment is read from the file that change-history.ts has retained. The reader holds no resources while it reads only
- * from memory.
+ * Reads the WAL for one watcher. An unflushed segment is read from its memtable's arena, which holds the same bytes as
+ * the file. A flushed segment is read from the file that change-history.ts has retained. The reader holds no resources
+ * while it reads only from memory.
  *
- * Records from a file are verified against their checksums. Records in memory are not, because the file was written from them.
+ * Records from a file are verified against their checksums. Records in memory are not, because the file was written
+ * from them.
  */
+
 import { checksum } from '../../base/bytes/checksum.js';
 import { viewOf } from '../../base/bytes/codec.js';
 import { CorruptionError } from '../../base/errors.js';
 import { KIB } from '../../base/limits.js';
 import { recordHeaderCrc } from '../../log/record-log-crc.js';
-import {
-  LOG_HEADER_BYTES,
-  type LogHeader,
-  RECORD_HEADER_BYTES,
-  tagOf,
-} from '../../log/record-log.js';
+import { LOG_HEADER_BYTES, type LogHeader, RECORD_HEADER_BYTES, tagOf } from '../../log/record-log.js';
 import { ENTRY_HEADER_BYTES, entryBytes, entryFault } from '../entry.js';
 import { walName } from '../files/file-names.js';
-import type { LoggedMemtable } from '../write/logged-memtable.js';
 import type { DbParts } from '../parts.js';
 import { BATCH_COUNT_BYTES } from '../wal/format.js';
 import { readWalHeader } from '../wal/reader.js';
+import type { LoggedMemtable } from '../write/logged-memtable.js';
 import { historyGone, type Place, startOf } from './place.js';
 
 const WINDOW_BYTES = 256 * KIB;
@@ -37,8 +34,8 @@ export interface LogRecord {
 }
 
 /**
- * A window onto a segment: the byte at segment offset `offset` is `bytes[offset - from]`. It is valid until the reader's next
- * call.
+ * A window onto a segment: the byte at segment offset `offset` is `bytes[offset - from]`. It is valid until the
+ * reader's next call.
  */
 export interface LogBytes {
   readonly bytes: Uint8Array;
@@ -70,8 +67,9 @@ export class LogReader {
   }
 
   /**
-   * Returns the position at which a reader enters a segment. It is before the segment's ingest, if there is one. A reader must take this
-   * step before it compares its position with the visible end, which stays at this position while the ingest is pending.
+   * Returns the position at which a reader enters a segment. It is before the segment's ingest, if there is one. A
+   * reader must take this step before it compares its position with the visible end, which stays at this position while
+   * the ingest is pending.
    * @throws the errors of `start`
    */
   enter(log: number): Place {
@@ -79,7 +77,9 @@ export class LogReader {
     return this.#parts.core.history.startsWithIngest(log) ? { ...start, bytes: 0 } : start;
   }
 
-  /** The record at a place; requires that there is one. @throws NokvError NOKV_HISTORY_GONE, CorruptionError, IoError */
+  /**
+   * The record at a place; requires that there is one. @throws NokvError NOKV_HISTORY_GONE, CorruptionError, IoError
+   */
   recordAt(place: Place): LogRecord {
     const { log, bytes: start, chain: before } = place;
     const memtable = memtableOf(this.#parts, log);
@@ -108,8 +108,7 @@ export class LogReader {
     const at = start - from;
     const sum = checksum(header.checksumType, bytes, at + RECORD_HEADER_BYTES, length, chain);
     const isWhole = isHeader(view, at, chain, header) && view.getUint32(at + 16, true) === sum;
-    if (!isWhole)
-      throw new CorruptionError('record is corrupt', { file: this.#path(log), offset: start });
+    if (!isWhole) throw new CorruptionError('record is corrupt', { file: this.#path(log), offset: start });
   }
 
   /** Calls `visit` with each entry of a record. */
@@ -120,8 +119,7 @@ export class LogReader {
     const stop = end - source.from;
     for (; at < stop; at += entryBytes(source.view, at)) {
       const fault = entryFault(source.view, at, stop);
-      if (fault !== undefined)
-        throw new CorruptionError(fault, { file: this.#path(log), offset: at + source.from });
+      if (fault !== undefined) throw new CorruptionError(fault, { file: this.#path(log), offset: at + source.from });
       visit(source, at);
     }
   }
@@ -131,8 +129,7 @@ export class LogReader {
     const memtable = memtableOf(this.#parts, log);
     if (memtable !== undefined) return { bytes: memtable.data, view: memtable.view, from: 0 };
     const known = this.#window;
-    const isThere =
-      known?.log === log && offset >= known.from && offset + length <= known.from + known.length;
+    const isThere = known?.log === log && offset >= known.from && offset + length <= known.from + known.length;
     if (isThere) return known;
     return this.#load(log, offset, length);
   }
@@ -195,10 +192,7 @@ function isHeader(view: DataView, at: number, chain: number, header: LogHeader):
 export const GONE = 'some changes since then are no longer retained';
 
 /** Returns the memtable of a WAL segment, or undefined if it has been flushed. */
-export function memtableOf(
-  { state }: Pick<DbParts, 'state'>,
-  log: number,
-): LoggedMemtable | undefined {
+export function memtableOf({ state }: Pick<DbParts, 'state'>, log: number): LoggedMemtable | undefined {
   const now = state();
   if (now === undefined) return undefined;
   if (now.active.logNumber === log) return now.active;
@@ -206,15 +200,11 @@ export function memtableOf(
 }
 
 /** Returns the next segment after `log`, or undefined if there is none. */
-export function logAfter(
-  { state, core }: Pick<DbParts, 'state' | 'core'>,
-  log: number,
-): number | undefined {
+export function logAfter({ state, core }: Pick<DbParts, 'state' | 'core'>, log: number): number | undefined {
   let next = core.history.after(log) ?? Number.POSITIVE_INFINITY;
   const now = state();
   if (now === undefined) return undefined;
-  for (const { logNumber } of [now.active, ...now.sealed])
-    if (logNumber > log) next = Math.min(next, logNumber);
+  for (const { logNumber } of [now.active, ...now.sealed]) if (logNumber > log) next = Math.min(next, logNumber);
   return Number.isFinite(next) ? next : undefined;
 }
 

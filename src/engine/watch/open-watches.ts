@@ -1,11 +1,12 @@
 /**
- * The watches that a program has opened on one handle of a database. `settle` and `close` let them deliver the changes that were
- * acknowledged before.
+ * The watches that a program has opened on one handle of a database. `settle` and `close` let them deliver the changes
+ * that were acknowledged before.
  *
- * A loop may need any time for a change, and may itself await `settle` or `close`. Both calls therefore wait at most WATCH_BODY_MS for one
- * run of a loop's body, and WATCH_DELIVERY_MS in all. A loop may call `settle` for each change, so `settle` does not wait at all for a body
- * that was already running at its call.
+ * A loop may need any time for a change, and may itself await `settle` or `close`. Both calls therefore wait at most
+ * WATCH_BODY_MS for one run of a loop's body, and WATCH_DELIVERY_MS in all. A loop may call `settle` for each change,
+ * so `settle` does not wait at all for a body that was already running at its call.
  */
+
 import { WATCH_BODY_MS, WATCH_DELIVERY_MS } from '../../base/limits.js';
 import { Poller } from '../../base/time/poll.js';
 import type { OpenWatch } from '../member-link.js';
@@ -43,19 +44,16 @@ export class OpenWatches {
   }
 
   /**
-   * Lets the watches deliver, and then calls `closeDatabase`. The database stays open until then, because the body of a loop may use it.
-   * If all consumers have handled their changes, this method calls `closeDatabase` at once. Later calls return the same promise.
+   * Lets the watches deliver, and then calls `closeDatabase`. The database stays open until then, because the body of a
+   * loop may use it. If all consumers have handled their changes, this method calls `closeDatabase` at once. Later
+   * calls return the same promise.
    */
   close(closeDatabase: () => Promise<void>): Promise<void> {
     if (this.#closing !== undefined) return this.#closing;
     const isStarting = this.#parts.core.history.starting !== undefined;
     const isBusy = (watch: OpenWatch): boolean =>
-      isStarting ||
-      (watch.consumer.isLoop && !watch.consumer.isWaiting) ||
-      watch.isBehind(watch.visibleEnd());
-    const consumed = [...this.#watches].filter(
-      ({ consumer }) => consumer.isLoop || consumer.requested > 0,
-    );
+      isStarting || (watch.consumer.isLoop && !watch.consumer.isWaiting) || watch.isBehind(watch.visibleEnd());
+    const consumed = [...this.#watches].filter(({ consumer }) => consumer.isLoop || consumer.requested > 0);
     if (!consumed.some(isBusy)) return (this.#closing = closeDatabase());
     // A loop that computes without awaiting anything would keep the polls from running.
     const { clock } = this.#parts.env;
@@ -67,7 +65,8 @@ export class OpenWatches {
     }
     const deliveries = consumed.map((watch) => new Delivery(watch, true));
     return (this.#closing = this.#deliver(deliveries).then(() => {
-      // If `closeDatabase` throws, as it does behind a Proxy, the database is still open and a later call must close it.
+      // If `closeDatabase` throws, as it does behind a Proxy, the database is still open and a later call must close
+      // it.
       this.#closing = undefined;
       return (this.#closing = closeDatabase());
     }));
@@ -100,7 +99,10 @@ class Delivery {
   /** The number of changes that the consumer had received at the call. */
   readonly #receivedBefore: number;
   readonly #wasWaiting: boolean;
-  /** The end of the changes to deliver. It is fixed at the first poll, so that a steady stream of writes cannot prolong the wait. */
+  /**
+   * The end of the changes to deliver. It is fixed at the first poll, so that a steady stream of writes cannot prolong
+   * the wait.
+   */
   #end: Place | undefined = undefined;
   /** The number of changes that the consumer had received when the watch was first seen at `#end`. */
   #receivedAtEnd: number | undefined = undefined;

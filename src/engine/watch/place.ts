@@ -3,20 +3,21 @@
  *
  *   token = log . bytes . chain . skip        integers in base 36: "5.1jk.1b2c3d4.0"
  *
- * `chain` is the log's running checksum over everything before the position (log/record-log.ts). A token therefore matches only
- * the database that issued it, and copies that share its history up to that point. A token for records that a power loss dropped
- * does not match either.
+ * `chain` is the log's running checksum over everything before the position (log/record-log.ts). A token therefore
+ * matches only the database that issued it, and copies that share its history up to that point. A token for records
+ * that a power loss dropped does not match either.
  */
+
 import { NokvError, typeError } from '../../base/errors.js';
-import { LOG_BYTES_MAX, LOG_HEADER_BYTES } from '../../log/record-log.js';
 import { FILE_NUMBER_MAX } from '../../base/limits.js';
+import { LOG_BYTES_MAX, LOG_HEADER_BYTES } from '../../log/record-log.js';
 
 export interface Place {
   /** Number of the log segment. */
   readonly log: number;
   /**
-   * The offset of a record in the segment, or of the segment's end. 0 means before the ingest that precedes the segment's
-   * records.
+   * The offset of a record in the segment, or of the segment's end. 0 means before the ingest that precedes the
+   * segment's records.
    */
   readonly bytes: number;
   /** The value of the checksum chain at that offset. At the start of a segment, this is the header's value. */
@@ -43,10 +44,7 @@ export function behind({
 }
 
 /** True if `a` is before `b`. `b` must be a position between records. */
-export function isBefore(
-  a: Pick<Place, 'log' | 'bytes'>,
-  b: Pick<Place, 'log' | 'bytes'>,
-): boolean {
+export function isBefore(a: Pick<Place, 'log' | 'bytes'>, b: Pick<Place, 'log' | 'bytes'>): boolean {
   return a.log < b.log || (a.log === b.log && a.bytes < b.bytes);
 }
 

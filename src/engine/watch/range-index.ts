@@ -1,9 +1,11 @@
 /**
- * Finds the watched ranges that contain a key. The bounds of all ranges cut the key space into pieces, and a segment tree is
- * built over those. A lookup costs O(log n) plus one step per match, so a write pays only for the watchers that want it.
+ * Finds the watched ranges that contain a key. The bounds of all ranges cut the key space into pieces, and a segment
+ * tree is built over those. A lookup costs O(log n) plus one step per match, so a write pays only for the watchers that
+ * want it.
  *
  * New ranges wait in a short list, which is searched linearly, until the tree is rebuilt.
  */
+
 import { compareArrays, compareBytes } from '../../base/bytes/bytes.js';
 import type { EncodedRange } from '../../base/key-range.js';
 
@@ -70,9 +72,7 @@ export class RangeIndex<T extends EncodedRange> {
   #build(): void {
     const ranges = [...this.#all];
     const sorted = ranges.flatMap(({ lower, upper }) => [lower, upper]).sort(compareArrays);
-    this.#bounds = sorted.filter(
-      (bound, i) => i === 0 || compareArrays(sorted[i - 1] as Uint8Array, bound) !== 0,
-    );
+    this.#bounds = sorted.filter((bound, i) => i === 0 || compareArrays(sorted[i - 1] as Uint8Array, bound) !== 0);
     this.#leaves = 1;
     while (this.#leaves < this.#bounds.length) this.#leaves *= 2;
     this.#nodes = new Array<T[] | undefined>(2 * this.#leaves).fill(undefined);
@@ -99,12 +99,7 @@ export class RangeIndex<T extends EncodedRange> {
   }
 }
 
-export function holds(
-  { lower, upper }: EncodedRange,
-  bytes: Uint8Array,
-  start: number,
-  length: number,
-): boolean {
+export function holds({ lower, upper }: EncodedRange, bytes: Uint8Array, start: number, length: number): boolean {
   return (
     compareBytes(lower, 0, lower.length, bytes, start, length) <= 0 &&
     compareBytes(upper, 0, upper.length, bytes, start, length) > 0

@@ -1,4 +1,5 @@
 /** Turns a resume token into a position, and verifies it against the log so that no change is skipped. */
+
 import type { DbParts } from '../parts.js';
 import { endOf, GONE, type LogReader, memtableOf } from './log-reader.js';
 import { behind, foreignToken, historyGone, type Place, placeOf } from './place.js';
@@ -19,8 +20,7 @@ export function placeAfter(parts: DbParts, reader: LogReader, token: string): Pl
 function isIn(parts: DbParts, reader: LogReader, place: Place, end: number): boolean {
   if (place.bytes === 0) return reader.start(place.log).chain === place.chain;
   if (memtableOf(parts, place.log) !== undefined) return isInMemory(reader, place, end);
-  if (place.bytes === end)
-    return parts.core.history.find(place.log)?.chain === place.chain && place.skip === 0;
+  if (place.bytes === end) return parts.core.history.find(place.log)?.chain === place.chain && place.skip === 0;
   return reader.isRecordAt(place) && isEntry(reader, place);
 }
 

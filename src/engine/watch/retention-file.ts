@@ -1,24 +1,20 @@
 /**
- * `changes/retention.json`: how much change history the workdir keeps. The settings belong to the workdir, so that a process which
- * opens it with default options, such as `nokv put`, does not discard history that the application needs.
+ * `changes/retention.json`: how much change history the workdir keeps. The settings belong to the workdir, so that a
+ * process which opens it with default options, such as `nokv put`, does not discard history that the application needs.
  *
  *   {"changeHistoryMs":604800000,"changeHistoryBytes":1073741824}
  *
- * The file is written when an open gives other settings, and always before the index of the history. Builds that do not know the file
- * delete it. An index without it therefore means that the history was kept under unknown settings.
+ * The file is written when an open gives other settings, and always before the index of the history. Builds that do not
+ * know the file delete it. An index without it therefore means that the history was kept under unknown settings.
  */
+
 import type { Fs } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { jsonLine, readObjectFile } from '../../base/files/json-file.js';
 import { replaceTextSteps } from '../../base/files/replace-file.js';
 import { directorySync, type SyncSteps } from '../../base/files/sync-steps.js';
 import { CHANGES_DIRECTORY } from '../files/file-names.js';
-import {
-  CHANGE_HISTORY_MS_MAX,
-  type OpenOptions,
-  type Options,
-  resolveOptions,
-} from '../options.js';
+import { CHANGE_HISTORY_MS_MAX, type OpenOptions, type Options, resolveOptions } from '../options.js';
 
 export const RETENTION_NAME = 'retention.json';
 
@@ -28,7 +24,9 @@ export type RetentionSettings = Pick<Options, 'changeHistoryMs' | 'changeHistory
 export interface LoadedRetention {
   /** For each setting: the value that the caller gave, else the stored one, else the default. */
   readonly settings: RetentionSettings;
-  /** `stored`: the file holds `settings`. `given`: the caller chose them, and they must be stored. `default`: neither. */
+  /**
+   * `stored`: the file holds `settings`. `given`: the caller chose them, and they must be stored. `default`: neither.
+   */
   readonly source: 'stored' | 'given' | 'default';
 }
 
@@ -36,33 +34,22 @@ export interface LoadedRetention {
 export function loadRetention(fs: Fs, workdir: string, given: OpenOptions): LoadedRetention {
   const stored = readStored(fs, fs.join(workdir, CHANGES_DIRECTORY, RETENTION_NAME));
   const base = stored ?? resolveOptions({});
-  const { changeHistoryMs = base.changeHistoryMs, changeHistoryBytes = base.changeHistoryBytes } =
-    given;
+  const { changeHistoryMs = base.changeHistoryMs, changeHistoryBytes = base.changeHistoryBytes } = given;
   const settings = { changeHistoryMs, changeHistoryBytes };
   if (stored === undefined) {
     const isGiven = (given.changeHistoryMs ?? given.changeHistoryBytes) !== undefined;
     return { settings, source: isGiven ? 'given' : 'default' };
   }
-  const isSame =
-    changeHistoryMs === stored.changeHistoryMs && changeHistoryBytes === stored.changeHistoryBytes;
+  const isSame = changeHistoryMs === stored.changeHistoryMs && changeHistoryBytes === stored.changeHistoryBytes;
   return { settings, source: isSame ? 'stored' : 'given' };
 }
 
 /** Replaces the file atomically and durably. @throws IoError */
-export function* storeRetentionSteps(
-  fs: Fs,
-  workdir: string,
-  settings: RetentionSettings,
-): SyncSteps {
+export function* storeRetentionSteps(fs: Fs, workdir: string, settings: RetentionSettings): SyncSteps {
   const { changeHistoryMs, changeHistoryBytes } = settings;
   const directory = fs.join(workdir, CHANGES_DIRECTORY);
   fs.makeDirectory(directory);
-  yield* replaceTextSteps(
-    fs,
-    directory,
-    RETENTION_NAME,
-    jsonLine({ changeHistoryMs, changeHistoryBytes }),
-  );
+  yield* replaceTextSteps(fs, directory, RETENTION_NAME, jsonLine({ changeHistoryMs, changeHistoryBytes }));
   yield directorySync(fs, workdir);
 }
 

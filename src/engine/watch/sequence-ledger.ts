@@ -1,11 +1,14 @@
 /**
- * Accounts for every sequence number in the change history, so that a reader of the WAL can prove that it has missed no write.
+ * Accounts for every sequence number in the change history, so that a reader of the WAL can prove that it has missed no
+ * write.
  *
- * Each WAL segment has a span: the numbers that the write queue gave out while the segment was active. Each of them is in a record of the
- * segment, or belongs to a write that failed, because the checksum chain proves that no record is missing. Rows that bypass the WAL get
- * their numbers in a jump before the first record. A reader may enter a segment only if its span begins where the previous span ends,
- * and if a retained ingest explains its jump. Anything else is a gap, whatever has caused it.
+ * Each WAL segment has a span: the numbers that the write queue gave out while the segment was active. Each of them is
+ * in a record of the segment, or belongs to a write that failed, because the checksum chain proves that no record is
+ * missing. Rows that bypass the WAL get their numbers in a jump before the first record. A reader may enter a segment
+ * only if its span begins where the previous span ends, and if a retained ingest explains its jump. Anything else is a
+ * gap, whatever has caused it.
  */
+
 import type { Place } from './place.js';
 
 export interface Span {
@@ -16,7 +19,10 @@ export interface Span {
   startSeq: number;
   /** The highest sequence number of the span. It equals `startSeq` while the segment is active. */
   endSeq: number;
-  /** The offset at which rows have bypassed the WAL without a record. No reader may continue from this offset or an earlier one. */
+  /**
+   * The offset at which rows have bypassed the WAL without a record. No reader may continue from this offset or an
+   * earlier one.
+   */
   readonly gapAt?: number;
 }
 
@@ -44,7 +50,8 @@ export class SequenceLedger {
 
   /** Records a jump to `seq` at the start of segment `log`. Later segments must be empty. */
   jump(log: number, seq: number): void {
-    // A database that was opened on a full disk has no segment yet. Its first span will not connect to the earlier ones.
+    // A database that was opened on a full disk has no segment yet. Its first span will not connect to the earlier
+    // ones.
     if (this.#active === undefined) return;
     for (const span of this.#spans.values()) {
       if (span.log > log) span.previousSeq = seq;
@@ -58,8 +65,8 @@ export class SequenceLedger {
   }
 
   /**
-   * True if every sequence number from `place` to the end of its segment is accounted for. `ingestSeq` is the highest number of the
-   * retained ingest at the start of that segment, if there is one.
+   * True if every sequence number from `place` to the end of its segment is accounted for. `ingestSeq` is the highest
+   * number of the retained ingest at the start of that segment, if there is one.
    */
   covers({ log, bytes }: Pick<Place, 'log' | 'bytes'>, ingestSeq: number | undefined): boolean {
     const span = this.#spans.get(log);

@@ -1,7 +1,9 @@
 /**
- * Runs sequences of steps (base/files/sync-steps.ts) one at a time and in order, with their syncs off the thread. A synchronous call that
- * needs their result completes the same sequences with `finishBlocking`, so two sequences never write one file at the same time.
+ * Runs sequences of steps (base/files/sync-steps.ts) one at a time and in order, with their syncs off the thread. A
+ * synchronous call that needs their result completes the same sequences with `finishBlocking`, so two sequences never
+ * write one file at the same time.
  */
+
 import type { Syncable, SyncSteps } from '../../base/files/sync-steps.js';
 
 interface Task {
@@ -15,15 +17,18 @@ type Failure = { readonly error: unknown } | undefined;
 export class StepQueue {
   readonly #tasks: Task[] = [];
   readonly #onLateFailure: (error: unknown) => void;
-  /** The sync that the first task waits for. Each wait has its own object, because a task may yield one `Syncable` twice. */
+  /**
+   * The sync that the first task waits for. Each wait has its own object, because a task may yield one `Syncable`
+   * twice.
+   */
   #awaited: { readonly sync: Syncable } | undefined = undefined;
   /** Undefined while no task is queued and no sync is running. It never rejects. */
   #running: Promise<void> | undefined = undefined;
   #isInTask = false;
 
   /**
-   * `finishBlocking` repeats the sync that is running, and the kernel may report a failure to only one of the two. `onLateFailure` gets the
-   * error of the first sync, whose task has continued by then.
+   * `finishBlocking` repeats the sync that is running, and the kernel may report a failure to only one of the two.
+   * `onLateFailure` gets the error of the first sync, whose task has continued by then.
    */
   constructor(onLateFailure: (error: unknown) => void) {
     this.#onLateFailure = onLateFailure;

@@ -1,30 +1,32 @@
 /** Implements `db.watch()`, which streams the changes to a key range from now on or after a token. */
+
 import { typeError } from '../../base/errors.js';
 import type { WatchOptions } from '../../base/rows/change.js';
+import { familyOf } from '../../requests/families.js';
+import { checkNames } from '../../requests/option-names.js';
+import type { Key } from '../../requests/types.js';
 import type { OpenWatch } from '../member-link.js';
 import type { FamilyName } from '../options.js';
 import type { DbParts } from '../parts.js';
 import { rangeOf } from '../requests.js';
-import { familyOf } from '../../requests/families.js';
-import { checkNames } from '../../requests/option-names.js';
-import type { Key } from '../../requests/types.js';
 import { hubOf } from './hub.js';
 import { Watcher } from './watcher.js';
 
 const NAMES = new Set(['prefix', 'gte', 'gt', 'lte', 'lt', 'columnFamily', 'after', 'signal']);
 
-/** `isTransient` is that of `WatchStart`. @throws TypeError, RangeError for bad options; ClosedError, ReadOnlyError, IoError */
-export function watch(
-  parts: DbParts,
-  options: WatchOptions<Key, FamilyName> = {},
-  isTransient = false,
-): OpenWatch {
+/**
+ * `isTransient` is that of `WatchStart`. @throws TypeError, RangeError for bad options; ClosedError, ReadOnlyError,
+ * IoError
+ */
+export function watch(parts: DbParts, options: WatchOptions<Key, FamilyName> = {}, isTransient = false): OpenWatch {
   checkNames(options, NAMES);
   const { after, signal, ...range } = options;
-  if (after !== undefined && typeof after !== 'string')
+  if (after !== undefined && typeof after !== 'string') {
     throw typeError('Cannot watch: after must be the token of a change');
-  if (signal !== undefined && !(signal instanceof AbortSignal))
+  }
+  if (signal !== undefined && !(signal instanceof AbortSignal)) {
     throw typeError('Cannot watch: signal must be an AbortSignal');
+  }
   const bounds = rangeOf(familyOf(options), range);
   const start = { after, signal, isTransient };
   const member = parts.writer('watch').isRemote ? parts.core.member : undefined;

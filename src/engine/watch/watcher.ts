@@ -1,12 +1,13 @@
 /**
- * One watcher. While it keeps up, the hub pushes the log positions of its entries to it. When it falls more than QUEUED_MAX
- * entries behind, or starts from a token, it reads the log itself until it has caught up, and then receives pushes again. Either
- * way, a change event is built only when the consumer asks for it. A slow consumer therefore costs a few offsets in memory, plus
- * the retained segments on disk (change-history.ts).
+ * One watcher. While it keeps up, the hub pushes the log positions of its entries to it. When it falls more than
+ * QUEUED_MAX entries behind, or starts from a token, it reads the log itself until it has caught up, and then receives
+ * pushes again. Either way, a change event is built only when the consumer asks for it. A slow consumer therefore costs
+ * a few offsets in memory, plus the retained segments on disk (change-history.ts).
  */
+
 import type { EncodedRange } from '../../base/key-range.js';
-import type { Change, Watch } from '../../base/rows/change.js';
 import { KIB } from '../../base/limits.js';
+import type { Change, Watch } from '../../base/rows/change.js';
 import {
   entryBytes,
   entryKeyLength,
@@ -25,15 +26,7 @@ import { Consumer } from './consumer.js';
 import { type Listener, rangeAt, type WatchSource } from './hub.js';
 import type { KeptIngest } from './index-file.js';
 import { changesOfIngest } from './ingest-reader.js';
-import {
-  endOf,
-  GONE,
-  logAfter,
-  type LogBytes,
-  LogReader,
-  type LogRecord,
-  memtableOf,
-} from './log-reader.js';
+import { endOf, GONE, logAfter, type LogBytes, LogReader, type LogRecord, memtableOf } from './log-reader.js';
 import { behind, historyGone, isBefore, type Place, tokenOf } from './place.js';
 import { holds, meets } from './range-index.js';
 import { placeAfter } from './resume.js';
@@ -70,8 +63,8 @@ export class Watcher implements Watch, Listener {
   readonly #signal: AbortSignal | undefined;
   readonly #onAbort: () => void;
   /**
-   * Everything before this position has been delivered or is outside the range. While the watcher is idle, `hub.visible` applies
-   * instead.
+   * Everything before this position has been delivered or is outside the range. While the watcher is idle,
+   * `hub.visible` applies instead.
    */
   #place: Place | undefined = undefined;
   /** True if the hub pushes entries to this watcher, false while it reads the log itself. */
@@ -87,7 +80,10 @@ export class Watcher implements Watch, Listener {
   /** Wakes the loop when it is waiting for new changes. */
   #wake: () => void = () => undefined;
 
-  /** Starts now, or after the token `after`. A bad token is reported by `next`. @throws ClosedError, ReadOnlyError, IoError */
+  /**
+   * Starts now, or after the token `after`. A bad token is reported by `next`. @throws ClosedError, ReadOnlyError,
+   * IoError
+   */
   constructor(
     parts: DbParts,
     hub: WatchSource,
@@ -116,7 +112,10 @@ export class Watcher implements Watch, Listener {
     }
   }
 
-  /** A program may store the token at once and then die, so this getter blocks if the start of the watch is not durable yet. */
+  /**
+   * A program may store the token at once and then die, so this getter blocks if the start of the watch is not durable
+   * yet.
+   */
   get token(): string | undefined {
     this.#parts.core.history.finishStart();
     return this.position;
@@ -263,7 +262,10 @@ export class Watcher implements Watch, Listener {
     }
   }
 
-  /** Delivers an ingest. All its changes except the last carry the token of its start, so a resume repeats the whole ingest. */
+  /**
+   * Delivers an ingest. All its changes except the last carry the token of its start, so a resume repeats the whole
+   * ingest.
+   */
   async *#handOutIngest({ log, tables }: KeptIngest): AsyncGenerator<Change, void, undefined> {
     this.#isHanding = true;
     const token = tokenOf(this.#place as Place);
@@ -277,8 +279,7 @@ export class Watcher implements Watch, Listener {
     }
     this.#place = this.#reader.start(log);
     this.#isHanding = false;
-    if (last !== undefined)
-      yield this.#counted({ ...last, token: tokenOf(this.#place), isWhole: true });
+    if (last !== undefined) yield this.#counted({ ...last, token: tokenOf(this.#place), isWhole: true });
   }
 
   #counted(change: Change): Change {
@@ -299,17 +300,17 @@ export class Watcher implements Watch, Listener {
     if (entryKind(view, at) === KIND_VALUE_POINTER) {
       const pointerAt = entryValueStart(view, at);
       this.#readBytes += pointerRawLength(bytes, pointerAt, entryValueLength(view, at));
-      const isThere = this.#parts.tree.current.version.valueLog.has(
-        pointerFileNumber(bytes, pointerAt),
-      );
+      const isThere = this.#parts.tree.current.version.valueLog.has(pointerFileNumber(bytes, pointerAt));
       // An older build that does not support watches may have deleted the value-log segment.
-      if (!isThere && memtableOf(this.#parts, log) === undefined)
-        throw historyGone(this.#place as Place, GONE);
+      if (!isThere && memtableOf(this.#parts, log) === undefined) throw historyGone(this.#place as Place, GONE);
     }
     return changeOf(bytes, view, at, this.#parts.valueLog, token, isWhole);
   }
 
-  /** Reads the log up to the next entries in the range. Returns undefined when it has caught up, or must yield to the event loop. */
+  /**
+   * Reads the log up to the next entries in the range. Returns undefined when it has caught up, or must yield to the
+   * event loop.
+   */
   #readLog(): Found | FoundIngest | undefined {
     for (let place = this.#place as Place; isBefore(place, this.#hub.visible);) {
       if (this.#readBytes > TURN_BYTES) return undefined;
@@ -324,8 +325,7 @@ export class Watcher implements Watch, Listener {
       }
       if (place.bytes >= end) {
         const next = logAfter(this.#parts, place.log);
-        if (next === undefined || !history.connects(place.log, next))
-          throw historyGone(place, GONE);
+        if (next === undefined || !history.connects(place.log, next)) throw historyGone(place, GONE);
         place = this.#place = this.#reader.enter(next);
         continue;
       }

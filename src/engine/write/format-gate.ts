@@ -1,29 +1,42 @@
 /**
- * Decides which writes need a newer workdir format. A workdir keeps its format, so that its owner can go back to an older build, until
- * the owner upgrades it or a write needs more. The gate then raises the format durably before the write reaches any file, so an older
- * build refuses the workdir instead of reporting corruption. Page: docs/internals/formats/manifest.md.
+ * Decides which writes need a newer workdir format. A workdir keeps its format, so that its owner can go back to an
+ * older build, until the owner upgrades it or a write needs more. The gate then raises the format durably before the
+ * write reaches any file, so an older build refuses the workdir instead of reporting corruption. Page:
+ * docs/internals/formats/manifest.md.
  */
+
 import { ENCODED_KEY_BYTES_MIN } from '../../base/limits.js';
 import type { BatchOperation } from '../batch.js';
 import { KIND_RANGE_DELETE } from '../entry.js';
 import type { KeyBuffer } from '../key.js';
 import type { Compression, Options } from '../options.js';
-import { nothingWritten } from './nothing-written.js';
 import type { TableMeta } from '../table-meta.js';
 import type { Tree } from '../tree.js';
+import { nothingWritten } from './nothing-written.js';
 
-/** The first format with empty keys, and with range deletes that reach the end of a column family. Cluster nodes use both. */
+/**
+ * The first format with empty keys, and with range deletes that reach the end of a column family. Cluster nodes use
+ * both.
+ */
 export const FORMAT_OPEN_RANGES = 4;
-/** The first format with Redis collections and numbered databases, whose rows an older gateway would serve as strings. */
+/**
+ * The first format with Redis collections and numbered databases, whose rows an older gateway would serve as strings.
+ */
 export const FORMAT_REDIS_TYPES = 4;
-/** The first format with compressed value-log records. No write raises a workdir to it: only its owner or the cluster version does. */
+/**
+ * The first format with compressed value-log records. No write raises a workdir to it: only its owner or the cluster
+ * version does.
+ */
 export const FORMAT_COMPRESSED_VALUES = 5;
-/** The first format with the Redis layouts for features after Redis 7.0, such as hash field expiry. No write raises a workdir to it. */
+/**
+ * The first format with the Redis layouts for features after Redis 7.0, such as hash field expiry. No write raises a
+ * workdir to it.
+ */
 export const FORMAT_REDIS_7_4 = 5;
 
 /**
- * Each `until` method returns undefined if the format allows the write, and otherwise a promise that the write must wait for. That promise
- * rejects with IoError or ReadOnlyError if the format cannot be raised.
+ * Each `until` method returns undefined if the format allows the write, and otherwise a promise that the write must
+ * wait for. That promise rejects with IoError or ReadOnlyError if the format cannot be raised.
  */
 export class FormatGate {
   readonly #tree: Tree;
@@ -39,7 +52,10 @@ export class FormatGate {
     return this.#tree.formatVersion >= FORMAT_COMPRESSED_VALUES;
   }
 
-  /** The compression of new files. Every format allows compressed tables, but with `auto` an older workdir stays as it was. */
+  /**
+   * The compression of new files. Every format allows compressed tables, but with `auto` an older workdir stays as it
+   * was.
+   */
   get compression(): Compression {
     if (this.#compression !== 'auto') return this.#compression;
     return this.allowsCompressedValues ? 'lz4' : 'none';

@@ -1,4 +1,5 @@
 /** Queries the free space on the disk of a workdir. */
+
 import type { Env } from '../../base/env.js';
 import { IoError } from '../../base/errors.js';
 

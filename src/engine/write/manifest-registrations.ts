@@ -1,8 +1,10 @@
 /**
- * Tracks the registrations of new WAL and value-log segments. A registration lasts until the manifest edit that adds the
- * segment is durable. No WAL record may go into such a segment, or point into it, because a power loss could keep the
- * record and lose the edit. The write queue therefore keeps its open group unwritten until all registrations have ended.
+ * Tracks the registrations of new WAL and value-log segments. A registration lasts until the manifest edit that adds
+ * the segment is durable. No WAL record may go into such a segment, or point into it, because a power loss could keep
+ * the record and lose the edit. The write queue therefore keeps its open group unwritten until all registrations have
+ * ended.
  */
+
 import { SyncRun, type SyncSteps } from '../../base/files/sync-steps.js';
 
 export class ManifestRegistrations {
@@ -51,7 +53,10 @@ export class ManifestRegistrations {
     });
   }
 
-  /** Resolves after the pending registrations, and after all work that is waiting for them now. Returns undefined if none is pending. */
+  /**
+   * Resolves after the pending registrations, and after all work that is waiting for them now. Returns undefined if
+   * none is pending.
+   */
   untilEnded(): Promise<void> | undefined {
     return this.isPending ? new Promise((resolve) => this.#waiting.push(resolve)) : undefined;
   }

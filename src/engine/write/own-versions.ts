@@ -1,8 +1,9 @@
 /**
- * Detects whether an application has written managed versions. Metadata cannot reveal versions that are lower than the sequence
- * numbers, so this reads entries: all of a small database, or a sample from every table of a large one. It takes about a second
- * at most.
+ * Detects whether an application has written managed versions. Metadata cannot reveal versions that are lower than the
+ * sequence numbers, so this reads entries: all of a small database, or a sample from every table of a large one. It
+ * takes about a second at most.
  */
+
 import { SLICE_BYTES, type SlicedWork } from '../../base/time/sliced-work.js';
 import { MergingCursor } from '../iterators/merging.js';
 import type { ReadState } from '../read/read-view.js';
@@ -11,11 +12,7 @@ import { openSources } from '../read/sources.js';
 const ENTRIES_MAX = 1_000_000;
 
 /** Versions at or above `foreign` are not the application's, and are ignored. @throws CorruptionError, IoError */
-export function* hasOwnVersions(
-  state: ReadState,
-  foreign: number,
-  entriesMax = ENTRIES_MAX,
-): SlicedWork<boolean> {
+export function* hasOwnVersions(state: ReadState, foreign: number, entriesMax = ENTRIES_MAX): SlicedWork<boolean> {
   const tables = state.tree.version.levels.flat();
   const entries = tables.reduce((sum, meta) => sum + meta.entries, 0);
   const cursor = new MergingCursor(openSources(state));

@@ -1,7 +1,9 @@
 /**
- * Finds the newest entry of a key among the write groups that are not visible yet (write-queue.ts). Their entries lie in a memtable's
- * arena, but are not in its index. A group is indexed on its first lookup, so writes pay nothing while no update or condition needs one.
+ * Finds the newest entry of a key among the write groups that are not visible yet (write-queue.ts). Their entries lie
+ * in a memtable's arena, but are not in its index. A group is indexed on its first lookup, so writes pay nothing while
+ * no update or condition needs one.
  */
+
 import { compareBytes } from '../../base/bytes/bytes.js';
 import type { EncodedRange } from '../../base/key-range.js';
 import {
@@ -79,7 +81,10 @@ class GroupIndex {
   }
 }
 
-/** Compares two entries of one arena by version, and then by the order in which they were written. `a` may be 0 for no entry. */
+/**
+ * Compares two entries of one arena by version, and then by the order in which they were written. `a` may be 0 for no
+ * entry.
+ */
 function newerOf(view: DataView, a: number, b: number): number {
   if (a === 0) return b;
   return (entryVersion(view, a) - entryVersion(view, b) || a - b) > 0 ? a : b;
@@ -95,22 +100,14 @@ function indexOf(group: WriteGroup): GroupIndex {
 }
 
 /** Returns the user keys in a range that the groups put or delete. */
-export function pendingKeys(
-  groups: readonly WriteGroup[],
-  { lower, upper }: EncodedRange,
-): Uint8Array[] {
+export function pendingKeys(groups: readonly WriteGroup[], { lower, upper }: EncodedRange): Uint8Array[] {
   const [from, to] = [keyText(lower, 0, lower.length), keyText(upper, 0, upper.length)];
   const texts = new Set(groups.flatMap((group) => [...indexOf(group).texts()]));
-  return [...texts]
-    .filter((text) => text >= from && text < to)
-    .map((text) => userKeyOf(Buffer.from(text, 'latin1')));
+  return [...texts].filter((text) => text >= from && text < to).map((text) => userKeyOf(Buffer.from(text, 'latin1')));
 }
 
 /** `groups` are in the order in which they were opened. No batch may be in the middle of being encoded. */
-export function findPending(
-  groups: readonly WriteGroup[],
-  key: KeyBuffer,
-): PendingEntry | undefined {
+export function findPending(groups: readonly WriteGroup[], key: KeyBuffer): PendingEntry | undefined {
   if (groups.length === 0) return undefined;
   const text = keyText(key.bytes, 0, key.length);
   let [newest, newestAt, version]: [WriteGroup | undefined, number, number] = [undefined, 0, 0];

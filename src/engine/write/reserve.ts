@@ -1,8 +1,12 @@
 /** The size of the reserve of free disk space that disk-room.ts keeps. */
+
 import { KIB, MIB } from '../../base/limits.js';
 import type { Version } from '../manifest/version.js';
 
-/** The reserve is this fraction of the stored bytes, within the bounds below. Space to flush the memtables is kept on top of it. */
+/**
+ * The reserve is this fraction of the stored bytes, within the bounds below. Space to flush the memtables is kept on
+ * top of it.
+ */
 const RESERVE_SHARE = 1 / 8;
 const RESERVE_MIN = 256 * KIB;
 export const RESERVE_MAX = 128 * MIB;

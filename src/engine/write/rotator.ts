@@ -1,13 +1,15 @@
 /**
- * Moves the write queue on to new files: the WAL segment of the next memtable, the next value-log segment, and a manifest of a newer
- * format. Each needs syncs. A write pauses for them in the queue of waiters, and a flush awaits them.
+ * Moves the write queue on to new files: the WAL segment of the next memtable, the next value-log segment, and a
+ * manifest of a newer format. Each needs syncs. A write pauses for them in the queue of waiters, and a flush awaits
+ * them.
  */
+
 import type { SyncRun, SyncSteps } from '../../base/files/sync-steps.js';
 import type { ActiveValueLog } from '../vlog/active-value-log.js';
 import type { ValueLogWriter } from '../vlog/writer.js';
 import type { LoggedMemtable } from './logged-memtable.js';
-import { nothingWritten } from './nothing-written.js';
 import type { ManifestRegistrations } from './manifest-registrations.js';
+import { nothingWritten } from './nothing-written.js';
 import type { RotateOptions, WriteQueueHost } from './write-queue-host.js';
 import type { WriteWaiters } from './write-waiters.js';
 
@@ -48,14 +50,14 @@ export class Rotator {
   }
 
   /**
-   * Seals the active memtable for a flush, after the writes that wait only briefly, and resolves when the manifest durably names the new
-   * segment. It does nothing if the memtable is empty by then, or if a write seals it first. Resolves to false if there is no room for
-   * another memtable yet. @throws (rejects) IoError, ReadOnlyError; the errors of `WriteQueueHost.mayRotate`
+   * Seals the active memtable for a flush, after the writes that wait only briefly, and resolves when the manifest
+   * durably names the new segment. It does nothing if the memtable is empty by then, or if a write seals it first.
+   * Resolves to false if there is no room for another memtable yet. @throws (rejects) IoError, ReadOnlyError; the
+   * errors of `WriteQueueHost.mayRotate`
    */
   rotateLater(options: RotateOptions): Promise<boolean> {
     const unblocked = options.isUrgent === true ? undefined : this.#queue.untilUnblocked();
-    const rotation =
-      unblocked?.then(() => this.#rotateActive(options)) ?? this.#rotateActive(options);
+    const rotation = unblocked?.then(() => this.#rotateActive(options)) ?? this.#rotateActive(options);
     const forget = (): void => void this.#rotations.delete(rotation);
     this.#rotations.add(rotation);
     rotation.then(forget, forget);
@@ -67,18 +69,13 @@ export class Rotator {
     return this.#rotations.size > 0 ? Promise.allSettled(this.#rotations) : undefined;
   }
 
-  async #rotateActive({
-    sealsValues = false,
-    memtable,
-    onRotated,
-  }: RotateOptions): Promise<boolean> {
+  async #rotateActive({ sealsValues = false, memtable, onRotated }: RotateOptions): Promise<boolean> {
     const active = memtable ?? this.#queue.active;
     const attempt = async (): Promise<boolean> => {
       if (this.#queue.lostLog === undefined) this.#queue.commitForMore();
       if (this.#queue.active !== active) return true;
       // Recovery would miss a lost WAL segment even if it was empty, until a flush removes it from the manifest.
-      if (active.isEmpty() && memtable === undefined && active.logNumber !== this.#queue.lostLog)
-        return true;
+      if (active.isEmpty() && memtable === undefined && active.logNumber !== this.#queue.lostLog) return true;
       if (!this.#host.mayRotate(true)) return false;
       const prepared = this.#host.logs.untilNextLog();
       if (prepared !== undefined) return prepared.then(() => this.#registrations.after(attempt));
@@ -103,7 +100,10 @@ export class Rotator {
     return true;
   }
 
-  /** Call this while a write is being placed. Returns true, and makes that write pause, if `rotate` would block now. @throws IoError */
+  /**
+   * Call this while a write is being placed. Returns true, and makes that write pause, if `rotate` would block
+   * now. @throws IoError
+   */
   pausesToRotate(): boolean {
     return this.#pausesForRegistration() || this.#pausesForNextLog();
   }
@@ -121,7 +121,8 @@ export class Rotator {
       yield this.#host.names;
       return undefined;
     } catch (error) {
-      // The writes that waited for the new segment get the error of the disk itself, and only later writes get a ReadOnlyError.
+      // The writes that waited for the new segment get the error of the disk itself, and only later writes get a
+      // ReadOnlyError.
       this.#queue.dropOpenGroup(error);
       this.#queue.fail(error);
       return error;
@@ -147,7 +148,10 @@ export class Rotator {
     }
   }
 
-  /** Seals the active value-log segment, and resolves when that segment is durable and its length is known. @throws IoError */
+  /**
+   * Seals the active value-log segment, and resolves when that segment is durable and its length is known. @throws
+   * IoError
+   */
   async leaveValueLogSegment(): Promise<void> {
     await this.#registrations.after(() => {
       this.#queue.commitForMore();
@@ -174,8 +178,8 @@ export class Rotator {
   }
 
   /**
-   * Commits the open group if the value-log segment is full. Segments rotate only between groups, and one group can hold many
-   * values. Returns false if the write has to wait.
+   * Commits the open group if the value-log segment is full. Segments rotate only between groups, and one group can
+   * hold many values. Returns false if the write has to wait.
    */
   leaveFullSegment(): boolean {
     if (!this.#valueLog.isFull) return true;
@@ -192,7 +196,10 @@ export class Rotator {
     return !this.mayBlock && this.#pausesFor(this.#host.logs.untilNextLog());
   }
 
-  /** Returns true if the write has to wait for `raised`. @throws IoError, ReadOnlyError if it may block instead, and that fails */
+  /**
+   * Returns true if the write has to wait for `raised`. @throws IoError, ReadOnlyError if it may block instead, and
+   * that fails
+   */
   pausesForFormat(raised: Promise<void> | undefined): boolean {
     if (raised === undefined || !this.mayBlock) return this.#pausesFor(raised);
     raised.catch(() => undefined);

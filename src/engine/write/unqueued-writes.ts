@@ -1,7 +1,8 @@
 /**
- * The writes of defined collections that have been called, but are not in the write queue yet (indexes/embedded). The other calls of the
- * database consult this object, so that they do not overtake those writes.
+ * The writes of defined collections that have been called, but are not in the write queue yet (indexes/embedded). The
+ * other calls of the database consult this object, so that they do not overtake those writes.
  */
+
 import { coversEarlierWrites } from '../../requests/checks.js';
 import type { WriteOptions } from '../../requests/types.js';
 import type { LoneAttempt } from '../txn/modify.js';
@@ -31,7 +32,10 @@ export class UnqueuedWrites {
     this.lone?.promote();
   }
 
-  /** Returns the result of a call. If the call has asked for the durability `disk`, its success waits for the clears before it. */
+  /**
+   * Returns the result of a call. If the call has asked for the durability `disk`, its success waits for the clears
+   * before it.
+   */
   afterClears<T>(result: Promise<T>, options: WriteOptions = { durability: 'disk' }): Promise<T> {
     if (this.clears.size === 0 || !coversEarlierWrites(options)) return result;
     const synced = Promise.all([...this.clears].map((clear) => clear.sync()));

@@ -1,4 +1,8 @@
-/** Converts the value of a single write to bytes. A string is encoded into reused memory, which saves a pass over it and an allocation. */
+/**
+ * Converts the value of a single write to bytes. A string is encoded into reused memory, which saves a pass over it and
+ * an allocation.
+ */
+
 import { bufferOver } from '../../base/bytes/bytes.js';
 import { KIB } from '../../base/limits.js';
 import { requireUtf8, UTF8_BYTES_MAX } from '../../base/text/utf8.js';

@@ -1,7 +1,8 @@
 /**
- * Decides whether a value is stored inline in the tree or in the value log: by the first matching ValuePolicy, else by the
- * threshold.
+ * Decides whether a value is stored inline in the tree or in the value log: by the first matching ValuePolicy, else by
+ * the threshold.
  */
+
 import { compareBytes } from '../../base/bytes/bytes.js';
 import { FAMILY_DEFAULT, FAMILY_LOCK, FAMILY_SYSTEM, FAMILY_WRITE, KeyBuffer } from '../key.js';
 import type { FamilyName, Options, ValuePolicy } from '../options.js';
@@ -68,10 +69,7 @@ function ruleOf(policy: ValuePolicy): Rule {
   const family = policy.columnFamily === undefined ? 0 : FAMILY_BYTES[policy.columnFamily];
   const buffer = new KeyBuffer();
   buffer.encodePrefix(FAMILY_DEFAULT, policy.prefix ?? '');
-  const shown =
-    typeof policy.prefix === 'string'
-      ? policy.prefix
-      : Buffer.from(policy.prefix ?? '').toString('hex');
+  const shown = typeof policy.prefix === 'string' ? policy.prefix : Buffer.from(policy.prefix ?? '').toString('hex');
   return {
     family,
     prefix: buffer.copy().subarray(1),

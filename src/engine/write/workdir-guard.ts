@@ -1,27 +1,29 @@
 /**
- * Stops the writes of a database whose files were deleted or replaced while it was open, for example by a build or by `git stash`. Such
- * writes would succeed, and no later open would find them.
+ * Stops the writes of a database whose files were deleted or replaced while it was open, for example by a build or by
+ * `git stash`. Such writes would succeed, and no later open would find them.
  *
- * The guard checks the files that take writes: the WAL segment, the value-log segment and the manifest, and CURRENT, which leads to them.
- * It checks before the first write after a pause, and by a timer CHECK_MS after a write, so that a loss is logged even if no further
- * write comes. An idle database has no timer and makes no call.
+ * The guard checks the files that take writes: the WAL segment, the value-log segment and the manifest, and CURRENT,
+ * which leads to them. It checks before the first write after a pause, and by a timer CHECK_MS after a write, so that a
+ * loss is logged even if no further write comes. An idle database has no timer and makes no call.
  *
  * What follows a loss depends on the file:
  *
- *  - Without its manifest or CURRENT, the workdir is no longer this database's, and may hold files that Git has restored. The tree is
- *    frozen: it takes no edit and deletes no file. It also asks for this part of the check before each edit and each deletion.
+ *  - Without its manifest or CURRENT, the workdir is no longer this database's, and may hold files that Git has
+ *    restored. The tree is frozen: it takes no edit and deletes no file. It also asks for this part of the check before
+ *    each edit and each deletion.
  *  - Without its value-log segment, the database only stops taking writes.
  *  - If only the WAL segment is lost, the memtables still hold all its rows, and a flush saves them.
  */
+
 import type { Fs, LostFileProof, Timer } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { runSoon } from '../../base/time/microtask.js';
+import { ENCRYPTED_CONTENT_AT } from '../../log/format-version.js';
 import type { Core } from '../core.js';
 import { CURRENT_NAME } from '../files/file-names.js';
-import { readCurrent } from '../manifest/current.js';
 import { lostFileError } from '../files/lost-file.js';
+import { readCurrent } from '../manifest/current.js';
 import type { WriteQueue } from './write-queue.js';
-import { ENCRYPTED_CONTENT_AT } from '../../log/format-version.js';
 
 export const CHECK_MS = 1000;
 
@@ -39,12 +41,7 @@ export class WorkdirGuard {
   #timer: Timer | undefined = undefined;
   #isClosed = false;
 
-  private constructor(
-    core: GuardedCore,
-    proof: LostFileProof,
-    queue: GuardedQueue,
-    flush: () => Promise<void>,
-  ) {
+  private constructor(core: GuardedCore, proof: LostFileProof, queue: GuardedQueue, flush: () => Promise<void>) {
     this.#core = core;
     this.#proof = proof;
     this.#queue = queue;
@@ -54,15 +51,10 @@ export class WorkdirGuard {
   }
 
   /**
-   * `fs` is the file system that the program has given. Returns undefined if it cannot prove a loss, such as one in memory, a simulated
-   * one, or the program's own.
+   * `fs` is the file system that the program has given. Returns undefined if it cannot prove a loss, such as one in
+   * memory, a simulated one, or the program's own.
    */
-  static of(
-    fs: Fs,
-    core: GuardedCore,
-    queue: GuardedQueue,
-    flush: () => Promise<void>,
-  ): WorkdirGuard | undefined {
+  static of(fs: Fs, core: GuardedCore, queue: GuardedQueue, flush: () => Promise<void>): WorkdirGuard | undefined {
     const proof = core.lock?.lostFiles?.(fs);
     if (proof === undefined) return undefined;
     const offset = core.env.encryption === undefined ? 0 : ENCRYPTED_CONTENT_AT;
@@ -70,12 +62,15 @@ export class WorkdirGuard {
     return new WorkdirGuard(core, { has }, queue, flush);
   }
 
-  /** Call this before a group is written or the logs are synced. It fails the queue if a check is due and finds a loss. */
+  /**
+   * Call this before a group is written or the logs are synced. It fails the queue if a check is due and finds a loss.
+   */
   beforeWrite(): void {
     if (this.#isClosed) return;
     const { clock } = this.#core.env;
     const nowMs = clock.monotonicMs();
-    // Under steady writes, the timer makes the checks. It is late if the event loop was blocked, as by a build that runs synchronously.
+    // Under steady writes, the timer makes the checks. It is late if the event loop was blocked, as by a build that
+    // runs synchronously.
     const sinceMs = this.#timer === undefined ? this.#checkedMs : this.#wroteMs;
     this.#wroteMs = nowMs;
     if (nowMs - sinceMs >= CHECK_MS) this.check();
@@ -99,7 +94,10 @@ export class WorkdirGuard {
     }
   }
 
-  /** Whatever has deleted the WAL segment may have deleted other files too. A flush would then save nothing that an open can read. */
+  /**
+   * Whatever has deleted the WAL segment may have deleted other files too. A flush would then save nothing that an open
+   * can read.
+   */
   #onLostLog(path: string): void {
     const { tree } = this.#core;
     const { levels, valueLog } = tree.current.version;

@@ -1,12 +1,13 @@
 /**
- * One group of a group commit (write-queue.ts). Its entries lie contiguously in one memtable's arena, after space reserved for
- * the WAL record header, and all its writers share one promise. The first write creates the group, which is then written, synced
- * and made visible as a unit.
+ * One group of a group commit (write-queue.ts). Its entries lie contiguously in one memtable's arena, after space
+ * reserved for the WAL record header, and all its writers share one promise. The first write creates the group, which
+ * is then written, synced and made visible as a unit.
  */
+
+import { RECORD_HEADER_BYTES } from '../../log/record-log.js';
 import { entryBytes, entryKeyLength, entryKeyStart } from '../entry.js';
 import { hashEncodedKey } from '../key.js';
 import type { LoggedMemtable } from './logged-memtable.js';
-import { RECORD_HEADER_BYTES } from '../../log/record-log.js';
 
 /** u32 entry count before the entries of a batch record. */
 export const BATCH_HEADER_BYTES = 4;
@@ -15,7 +16,10 @@ export const BATCH_HEADER_BYTES = 4;
 export interface WriteTracker {
   /** Reports the entry at offset `at` of a memtable's arena. Writing it to the WAL may still fail. */
   note(view: DataView, data: Uint8Array, at: number, keyHash: number): void;
-  /** Reports an ingested table as a write of all keys in [lower, upper). The caller does not modify the bounds afterwards. */
+  /**
+   * Reports an ingested table as a write of all keys in [lower, upper). The caller does not modify the bounds
+   * afterwards.
+   */
   noteRange(lower: Uint8Array, upper: Uint8Array, seq: number): void;
 }
 
@@ -46,8 +50,8 @@ export class WriteGroup {
   }
 
   /**
-   * Resolves to true when this unsettled group succeeds, and to false when it fails. It adds no handler to `promise`, so the failure of a
-   * write that the program has not awaited remains an unhandled rejection.
+   * Resolves to true when this unsettled group succeeds, and to false when it fails. It adds no handler to `promise`,
+   * so the failure of a write that the program has not awaited remains an unhandled rejection.
    */
   outcome(): Promise<boolean> {
     return (this.#outcome ??= new Promise((report) => {

@@ -24,11 +24,12 @@
  * - A reservation ends with its lease, because the holder may hang. It may yield earlier if the holder has made a write
  *   that is in this queue, because the holder may await that write (txn/reservation.ts).
  */
+
 import type { Env } from '../../base/env.js';
 import { BusyError } from '../../base/errors.js';
 import { GIB, KIB, MIB } from '../../base/limits.js';
-import type { KeyBuffer } from '../key.js';
 import { rejectedWith } from '../../requests/checks.js';
+import type { KeyBuffer } from '../key.js';
 import { nothingWritten } from './nothing-written.js';
 import type { Waiter, WriteCounters } from './write-queue-host.js';
 
@@ -59,8 +60,9 @@ export interface ReservedKeys {
   /** True if any encoded key in [lower, upper) is reserved. */
   coversRange(lower: Uint8Array, upper: Uint8Array): boolean;
   /**
-   * Reports that a write of the holder's own function has waited for this reservation. If it returns true, the reservation stops stalling
-   * writes, but the holder's stalled writes settle only when it is released or its lease ends.
+   * Reports that a write of the holder's own function has waited for this reservation. If it returns true, the
+   * reservation stops stalling writes, but the holder's stalled writes settle only when it is released or its lease
+   * ends.
    */
   yieldsToOwnWrite(waitedMs: number): boolean;
 }
@@ -86,7 +88,10 @@ export class WriteWaiters {
   #isHeld = false;
   /** The reservations that are in force. */
   readonly #reserved = new Set<ReservedKeys>();
-  /** The reservations that have yielded, each with the functions that settle the withheld results of its holder's writes. */
+  /**
+   * The reservations that have yielded, each with the functions that settle the withheld results of its holder's
+   * writes.
+   */
   readonly #yielded = new Map<ReservedKeys, (() => void)[]>();
   /** Each function begins a reservation whose earlier writes have all been placed. */
   readonly #starting: (() => void)[] = [];
@@ -96,7 +101,10 @@ export class WriteWaiters {
   #blockedSinceMs: number | undefined = undefined;
   #isPolling = false;
 
-  /** `onBurst` must end the pause by blocking. No sync can complete during a loop of unawaited writes, which would all pile up here. */
+  /**
+   * `onBurst` must end the pause by blocking. No sync can complete during a loop of unawaited writes, which would all
+   * pile up here.
+   */
   constructor(env: WaitersEnv, counters: WriteCounters, onBurst: () => void) {
     this.#onBurst = onBurst;
     this.#env = env;
@@ -145,7 +153,9 @@ export class WriteWaiters {
     );
   }
 
-  /** Retries the writes that wait for syncs. It does nothing inside a retry, because that would place some writes twice. */
+  /**
+   * Retries the writes that wait for syncs. It does nothing inside a retry, because that would place some writes twice.
+   */
   endPause(): void {
     if (this.#awaited !== undefined && !this.#isResuming) this.resume();
   }
@@ -161,15 +171,10 @@ export class WriteWaiters {
   }
 
   /**
-   * Queues a write of `bytes`. `place` retries it, and returns undefined while it has to wait. The commit of a transaction with a
-   * reservation passes its `age`. @throws BusyError
+   * Queues a write of `bytes`. `place` retries it, and returns undefined while it has to wait. The commit of a
+   * transaction with a reservation passes its `age`. @throws BusyError
    */
-  add(
-    bytes: number,
-    place: () => Promise<void> | undefined,
-    age = Infinity,
-    callers = this.#callers(),
-  ): Promise<void> {
+  add(bytes: number, place: () => Promise<void> | undefined, age = Infinity, callers = this.#callers()): Promise<void> {
     if (this.#bytes + bytes > BYTES_MAX && this.#waiting.length > 0) {
       throw new BusyError('Cannot write: too many writes wait for room', {
         queue: 'writes',
@@ -197,11 +202,7 @@ export class WriteWaiters {
   }
 
   /** Puts a step that writes nothing at the end of the queue. */
-  #addStep(
-    place: Waiter['place'],
-    reject: Waiter['reject'],
-    resolve: Waiter['resolve'] = NOTHING,
-  ): void {
+  #addStep(place: Waiter['place'], reject: Waiter['reject'], resolve: Waiter['resolve'] = NOTHING): void {
     this.#waiting.push({
       bytes: 0,
       age: Infinity,
@@ -237,7 +238,10 @@ export class WriteWaiters {
     this.resume();
   }
 
-  /** Returns a reservation that is older than `age` and covers a write. This also ends the reservations whose lease is over. */
+  /**
+   * Returns a reservation that is older than `age` and covers a write. This also ends the reservations whose lease is
+   * over.
+   */
   findBlocker(covers: (keys: ReservedKeys) => boolean, age = Infinity): ReservedKeys | undefined {
     const nowMs = this.#env.clock.monotonicMs();
     for (const keys of this.#reserved) {
@@ -295,7 +299,10 @@ export class WriteWaiters {
     return done;
   }
 
-  /** Called when no write waits for a reservation. It starts the next reservations, and accounts for the stall that has ended. */
+  /**
+   * Called when no write waits for a reservation. It starts the next reservations, and accounts for the stall that has
+   * ended.
+   */
   #onUnblocked(waiters: number): void {
     for (const start of this.#starting.splice(0)) start();
     if (this.#blockedSinceMs === undefined) return;
@@ -333,8 +340,7 @@ export class WriteWaiters {
     this.#blocker = this.#awaited = undefined;
     this.#isResuming = true;
     let placed = 0;
-    while (placed < this.#waiting.length && this.#placeWaiter(this.#waiting[placed] as Waiter))
-      placed++;
+    while (placed < this.#waiting.length && this.#placeWaiter(this.#waiting[placed] as Waiter)) placed++;
     this.#isResuming = false;
     // Remove them with one splice. A shift for each would take quadratic time on a long queue.
     for (const waiter of this.#waiting.splice(0, placed)) this.#bytes -= waiter.bytes;
@@ -371,8 +377,8 @@ export class WriteWaiters {
   }
 
   /**
-   * Rejects the waiting writes. An active hold stays until its owner ends it, because the owner relies on nothing else being
-   * written.
+   * Rejects the waiting writes. An active hold stays until its owner ends it, because the owner relies on nothing else
+   * being written.
    */
   reject(error: unknown): void {
     this.#rejectFrom(this.#isHeld ? 1 : 0, error);

@@ -1,6 +1,6 @@
 /**
- * The exclusive lock on a workdir. Node has no flock, so the lock combines all available mechanisms, and fails if any of them is
- * held elsewhere:
+ * The exclusive lock on a workdir. Node has no flock, so the lock combines all available mechanisms, and fails if any
+ * of them is held elsewhere:
  *
  *  1. this thread's own table, which catches a second open in the process;
  *  2. a socket in Linux's abstract namespace (socket-lock.ts);
@@ -9,29 +9,30 @@
  *  5. without 4, a socket in the directory, because containers cannot see each other's pids (workdir-socket.ts);
  *  6. instead of 5, a heartbeat, on a disk that other machines may share (lock-lease.ts).
  *
- * All of them end with the process, even after kill -9. Manual cleanup is needed only if 3 to 6 cannot tell whether the holder is
- * alive. The lock is then refused with an error that says so.
+ * All of them end with the process, even after kill -9. Manual cleanup is needed only if 3 to 6 cannot tell whether the
+ * holder is alive. The lock is then refused with an error that says so.
  */
+
 import { readdirSync, rmdirSync, statfsSync, statSync, unlinkSync } from 'node:fs';
 import type { Server } from 'node:net';
 import { dirname, join } from 'node:path';
-import { LockedError, NokvError } from '../../base/errors.js';
 import type { DirectoryLock, Host, Timer } from '../../base/env.js';
+import { LockedError, NokvError } from '../../base/errors.js';
 import { LOCK_NAME } from '../../base/files/marker-names.js';
 import type { SyncSteps } from '../../base/files/sync-steps.js';
+import { NodeClock } from '../node-clock.js';
+import { existingRealPath } from '../platform/files.js';
+import { IS_DISK_KNOWN } from '../platform/locks.js';
+import { errnoOf, toIoError } from '../system-error.js';
 import { ignoreLockFiles } from './git-ignore.js';
 import { HolderWitness } from './holder-witness.js';
 import { isAbandoned, type LockSite, readLockRecord, takeLockFileSteps } from './lock-file.js';
 import type { LockFile } from './lock-file.js';
 import { type LeaseClock, LockLease } from './lock-lease.js';
 import { describeHolder, heldBy, holderState, ownLockRecord } from './lock-record.js';
-import { NodeClock } from '../node-clock.js';
 import { trySocketLock } from './socket-lock.js';
 import type { SocketLock } from './socket-lock.js';
-import { errnoOf, toIoError } from '../system-error.js';
 import { isSocketName, removeIfThere, WorkdirSocket } from './workdir-socket.js';
-import { existingRealPath } from '../platform/files.js';
-import { IS_DISK_KNOWN } from '../platform/locks.js';
 
 /** The heartbeat interval. Another process may take over the lock after DEAD_BEATS missed heartbeats. */
 const BEAT_MS = 2000;
@@ -74,8 +75,9 @@ export interface DirectoryLockOptions {
 }
 
 /**
- * Takes the lock. @throws LockedError if it is held. If the holder's liveness is not known yet, the details have `retryMs`, after
- * which the call should be repeated (base/files/patient-lock.ts). IoError (op lock) if the directory is not writable.
+ * Takes the lock. @throws LockedError if it is held. If the holder's liveness is not known yet, the details have
+ * `retryMs`, after which the call should be repeated (base/files/patient-lock.ts). IoError (op lock) if the directory
+ * is not writable.
  */
 export function* takeDirectoryLockSteps(
   directory: string,
@@ -101,7 +103,9 @@ export function* takeDirectoryLockSteps(
   }
 }
 
-/** Describes the holder according to the LOCK file, or returns undefined if there is none. It neither locks nor writes. */
+/**
+ * Describes the holder according to the LOCK file, or returns undefined if there is none. It neither locks nor writes.
+ */
 export function holderOf(directory: string, host: Host): string | undefined {
   const record = readLockRecord(join(directory, LOCK_NAME));
   if (record === undefined || holderState(record, host) === 'dead') return undefined;
@@ -206,7 +210,8 @@ function resolve(directory: string): string {
 }
 
 /**
- * Removes the drafts, guards and sockets of processes that died while taking the lock. The caller must hold the lock file.
+ * Removes the drafts, guards and sockets of processes that died while taking the lock. The caller must hold the lock
+ * file.
  * @throws LockedError if a socket has a listener, which is a holder whose LOCK file was deleted
  */
 function* removeLeftOversSteps(
@@ -224,7 +229,9 @@ function* removeLeftOversSteps(
         if (isAbandoned(path, site.host)) removeDraft(path);
       } else if (name.endsWith('.takeover')) {
         (yield* takeLockFileSteps(path, lockPath, site)).release();
-      } else if (isSocketName(name)) removeStray(path, name, workdir, site);
+      } else if (isSocketName(name)) {
+        removeStray(path, name, workdir, site);
+      }
     } catch (error) {
       const isHeld = error instanceof LockedError && error.details['workdir'] === workdir;
       // The file belongs to a competing process or cannot be removed. Both cases are harmless.
@@ -265,9 +272,10 @@ function removeStray(path: string, name: string, workdir: string, site: LockSite
 }
 
 /**
- * True if other machines may share a directory's disk. Kernel locks and sockets then cannot prove that a holder is dead, because they
- * cover only this machine. Every file system that is not known to be local counts as shared, such as network disks, FUSE and folders
- * shared with a VM host. Outside Linux the type is unavailable, and the result is false.
+ * True if other machines may share a directory's disk. Kernel locks and sockets then cannot prove that a holder is
+ * dead, because they cover only this machine. Every file system that is not known to be local counts as shared, such as
+ * network disks, FUSE and folders shared with a VM host. Outside Linux the type is unavailable, and the result is
+ * false.
  */
 export function isSharedDisk(directory: string): boolean {
   if (!IS_DISK_KNOWN) return false;

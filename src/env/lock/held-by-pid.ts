@@ -1,4 +1,8 @@
-/** Tells a process from a later one with the same pid by the lock of its workdir, for systems that report no start times. */
+/**
+ * Tells a process from a later one with the same pid by the lock of its workdir, for systems that report no start
+ * times.
+ */
+
 import { closeSync, openSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { LOCK_NAME } from '../../base/files/marker-names.js';
@@ -7,8 +11,9 @@ import { tryKernelLock } from './kernel-lock.js';
 import { decodeLockRecord } from './lock-record.js';
 
 /**
- * `held`: the lock file names the pid, and the kernel confirms that its holder lives. `named`: the file names the pid, but has no kernel
- * lock to confirm it. `not-held`: no process with the pid holds the lock. `unknown`: the file cannot be read.
+ * `held`: the lock file names the pid, and the kernel confirms that its holder lives. `named`: the file names the pid,
+ * but has no kernel lock to confirm it. `not-held`: no process with the pid holds the lock. `unknown`: the file cannot
+ * be read.
  */
 export type PidLock = 'held' | 'named' | 'not-held' | 'unknown';
 

@@ -1,14 +1,18 @@
 /**
- * Observes over time whether a lock holder is alive: whether its socket accepts connections, and whether its LOCK file changes.
- * Queries never block. The first result is `unsure`, and the caller repeats the query later.
+ * Observes over time whether a lock holder is alive: whether its socket accepts connections, and whether its LOCK file
+ * changes. Queries never block. The first result is `unsure`, and the caller repeats the query later.
  *
- * No other machine's clock is trusted. A holder with a heartbeat is dead if its file stays unchanged for DEAD_BEATS intervals of
- * the local clock.
+ * No other machine's clock is trusted. A holder with a heartbeat is dead if its file stays unchanged for DEAD_BEATS
+ * intervals of the local clock.
  */
+
 import { dirname } from 'node:path';
 import { probeSocket, type SocketAnswer } from './workdir-socket.js';
 
-/** The number of missed heartbeats after which a holder counts as dead. A holder stops writing long before that (lock-lease.ts). */
+/**
+ * The number of missed heartbeats after which a holder counts as dead. A holder stops writing long before that
+ * (lock-lease.ts).
+ */
 export const DEAD_BEATS = 10;
 
 export interface Observation {
@@ -86,9 +90,7 @@ export class HolderWitness {
 
   /** Discards the observations about a directory whose lock has been acquired. */
   forget(directory: string): void {
-    for (const key of this.#answers.keys())
-      if (key.startsWith(`${directory}\0`)) this.#answers.delete(key);
-    for (const path of this.#files.keys())
-      if (dirname(path) === directory) this.#files.delete(path);
+    for (const key of this.#answers.keys()) if (key.startsWith(`${directory}\0`)) this.#answers.delete(key);
+    for (const path of this.#files.keys()) if (dirname(path) === directory) this.#files.delete(path);
   }
 }

@@ -3,6 +3,7 @@
  * fs-native-extensions (open-file-description locks on Linux, flock on macOS, LockFileEx on Windows). Node itself
  * has none. It also works between containers, and on network disks that support it.
  */
+
 import { closeSync, existsSync, openSync } from 'node:fs';
 import { loadOptional } from '../optional-package.js';
 import { ADDON_FOLDER, KERNEL_LOCK_RANGE } from '../platform/locks.js';
@@ -29,17 +30,15 @@ export function tryKernelLock(descriptor: number): KernelLock {
   const tryLock = loadTryLock();
   if (tryLock === undefined) return 'unavailable';
   try {
-    return tryLock(descriptor, KERNEL_LOCK_RANGE.offset, KERNEL_LOCK_RANGE.length)
-      ? 'taken'
-      : 'held';
+    return tryLock(descriptor, KERNEL_LOCK_RANGE.offset, KERNEL_LOCK_RANGE.length) ? 'taken' : 'held';
   } catch (error) {
     return NO_LOCKS.has(String((error as NodeJS.ErrnoException).code)) ? 'unavailable' : 'held';
   }
 }
 
 /**
- * Locks a new file and verifies that the lock excludes others, because some systems and file systems grant every lock request.
- * Returns false if it does not.
+ * Locks a new file and verifies that the lock excludes others, because some systems and file systems grant every lock
+ * request. Returns false if it does not.
  */
 export function takeKernelLock(path: string, descriptor: number): boolean {
   if (tryKernelLock(descriptor) !== 'taken') return false;
@@ -68,8 +67,9 @@ function loadPackage(): TryLock | undefined {
 }
 
 /**
- * Loads the package's add-on without its JavaScript, whose search for the add-on takes a tenth of a program's start-up. The add-on's
- * interface is private, so this function returns undefined for any other version. Alpine cannot run the add-on for glibc.
+ * Loads the package's add-on without its JavaScript, whose search for the add-on takes a tenth of a program's start-up.
+ * The add-on's interface is private, so this function returns undefined for any other version. Alpine cannot run the
+ * add-on for glibc.
  */
 function loadAddon(): TryLock | undefined {
   const manifest = loadOptional(`${PACKAGE}/package.json`) as { version?: string } | undefined;

@@ -1,19 +1,22 @@
 /**
- * A lease on a workdir that other machines may share, where neither kernel locks nor pids are reliable. The holder increments
- * `beat` in its LOCK file. Another process takes over if the file stays unchanged for DEAD_BEATS intervals (holder-witness.ts).
+ * A lease on a workdir that other machines may share, where neither kernel locks nor pids are reliable. The holder
+ * increments `beat` in its LOCK file. Another process takes over if the file stays unchanged for DEAD_BEATS intervals
+ * (holder-witness.ts).
  *
- * A holder that was paused (by a suspend, a debugger or a long computation) must not keep writing after a takeover. Every disk
- * write therefore calls `mustHold`, which verifies ownership of the file if the last heartbeat is STALE_BEATS intervals old.
- * STALE_BEATS is below DEAD_BEATS, so a write that began under a fresh lease has time to finish. Jobs in worker threads skip the
- * check: their files are unused until the manifest names them, and the manifest write is checked.
+ * A holder that was paused (by a suspend, a debugger or a long computation) must not keep writing after a takeover.
+ * Every disk write therefore calls `mustHold`, which verifies ownership of the file if the last heartbeat is
+ * STALE_BEATS intervals old. STALE_BEATS is below DEAD_BEATS, so a write that began under a fresh lease has time to
+ * finish. Jobs in worker threads skip the check: their files are unused until the manifest names them, and the manifest
+ * write is checked.
  */
+
 import { openSync, readFileSync } from 'node:fs';
 import { dirname, join, sep } from 'node:path';
 import { IoError } from '../../base/errors.js';
 import { runBlocking, runOffThread, type SyncSteps } from '../../base/files/sync-steps.js';
-import { beatOf, encodeLockRecord, type LockRecord } from './lock-record.js';
 import { NodeFile } from '../node-file.js';
 import { readText } from '../pooled-calls.js';
+import { beatOf, encodeLockRecord, type LockRecord } from './lock-record.js';
 
 const STALE_BEATS = 4;
 
@@ -83,8 +86,9 @@ export class LockLease {
   }
 
   /**
-   * Call this before changing the disk at `path`. With a stale lease it blocks for a sync: the change follows in the same synchronous call,
-   * and until other machines can see a new heartbeat, one of them may take over. @throws IoError ESTALE if one has done so
+   * Call this before changing the disk at `path`. With a stale lease it blocks for a sync: the change follows in the
+   * same synchronous call, and until other machines can see a new heartbeat, one of them may take over. @throws IoError
+   * ESTALE if one has done so
    */
   mustHold(path: string): void {
     if (this.#isLost || !this.#isFresh()) runBlocking(this.#renewSteps(path));

@@ -1,9 +1,10 @@
 /** Inspects the LOCK file of a workdir without taking any lock or writing anything. */
+
 import { statSync } from 'node:fs';
 import type { Host } from '../../base/env.js';
+import { IS_DISK_KNOWN } from '../platform/locks.js';
 import { readLockRecord } from './lock-file.js';
 import { describeHolder, type HolderState, holderState } from './lock-record.js';
-import { IS_DISK_KNOWN } from '../platform/locks.js';
 
 export interface LockSighting {
   readonly holder: string;

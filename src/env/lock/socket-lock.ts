@@ -1,10 +1,11 @@
 /**
- * A lock that the kernel releases when the process ends: a listening Unix socket in Linux's abstract namespace, where a name
- * exists only while its socket is open. It covers one network namespace, so it does not work between containers.
+ * A lock that the kernel releases when the process ends: a listening Unix socket in Linux's abstract namespace, where a
+ * name exists only while its socket is open. It covers one network namespace, so it does not work between containers.
  *
- * `listen` with `exclusive` binds synchronously, even in a cluster worker, and `listening` shows the result at once. The error
- * arrives only later, so the reason for a failure is determined by binding a second, unique name.
+ * `listen` with `exclusive` binds synchronously, even in a cluster worker, and `listening` shows the result at once.
+ * The error arrives only later, so the reason for a failure is determined by binding a second, unique name.
  */
+
 import { createHash, randomUUID } from 'node:crypto';
 import { createServer } from 'node:net';
 import type { Server } from 'node:net';

@@ -1,22 +1,23 @@
 /**
- * A Unix socket in the workdir on which the lock holder listens (Linux). Containers that share a directory see neither each
- * other's pids nor abstract sockets, but any process on the machine can connect to this socket while the holder lives. After the
- * holder's death the file remains and connections are refused.
+ * A Unix socket in the workdir on which the lock holder listens (Linux). Containers that share a directory see neither
+ * each other's pids nor abstract sockets, but any process on the machine can connect to this socket while the holder
+ * lives. After the holder's death the file remains and connections are refused.
  *
- * Node removes a server's socket file when the process exits, which would look the same as a manual deletion. The socket is
- * therefore renamed after binding, so that Node does not know its final name.
+ * Node removes a server's socket file when the process exits, which would look the same as a manual deletion. The
+ * socket is therefore renamed after binding, so that Node does not know its final name.
  *
  * Socket paths are limited to 107 bytes. Longer paths are reached through an open descriptor of the directory.
  */
+
 import { randomUUID } from 'node:crypto';
 import { closeSync, constants, openSync, renameSync } from 'node:fs';
 import { connect, type Server, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { DRAFT_PREFIX } from '../../base/files/marker-names.js';
 import { handOverSocket } from '../hand-over.js';
-import { bindSocket } from './socket-lock.js';
-import { errnoOf } from '../system-error.js';
 import { deleteFile } from '../platform/deletion.js';
+import { errnoOf } from '../system-error.js';
+import { bindSocket } from './socket-lock.js';
 
 const PATH_BYTES_MAX = 107;
 const NAME_PATTERN = /^LOCK\.socket-[0-9a-f]{8}$/;
@@ -76,17 +77,13 @@ export function removeIfThere(path: string): void {
 }
 
 /**
- * The result of a probe. `listening`: the holder lives. `refused`: it is dead. `unknown`: the file is missing or access is
- * denied.
+ * The result of a probe. `listening`: the holder lives. `refused`: it is dead. `unknown`: the file is missing or access
+ * is denied.
  */
 export type SocketAnswer = 'listening' | 'refused' | 'unknown';
 
 /** Probes a socket, and calls `tell` once with the result in a later turn of the event loop. */
-export function probeSocket(
-  directory: string,
-  name: string,
-  onAnswer: (answer: SocketAnswer) => void,
-): void {
+export function probeSocket(directory: string, name: string, onAnswer: (answer: SocketAnswer) => void): void {
   let socket: Socket;
   try {
     socket = atShortPath(directory, name, (path) => connect(path));

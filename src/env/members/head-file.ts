@@ -1,18 +1,10 @@
 /**
- * Opens the head file of a shared workdir (members/head.ts). Members keep it open across takeovers, so NoKV never deletes it, and
- * replaces it only if it is unusable. No symbolic link is followed.
+ * Opens the head file of a shared workdir (members/head.ts). Members keep it open across takeovers, so NoKV never
+ * deletes it, and replaces it only if it is unusable. No symbolic link is followed.
  */
+
 import { randomUUID } from 'node:crypto';
-import {
-  closeSync,
-  constants,
-  fchmodSync,
-  fchownSync,
-  fstatSync,
-  lstatSync,
-  openSync,
-  renameSync,
-} from 'node:fs';
+import { closeSync, constants, fchmodSync, fchownSync, fstatSync, lstatSync, openSync, renameSync } from 'node:fs';
 import { join } from 'node:path';
 import type { FsFile, HeadFile } from '../../base/env.js';
 import { DRAFT_PREFIX } from '../../base/files/marker-names.js';
@@ -75,7 +67,10 @@ function openExisting(path: string): number | undefined {
   return undefined;
 }
 
-/** Windows refuses to replace a file that members have open, but lets that file move. They treat a missing head like an empty one. */
+/**
+ * Windows refuses to replace a file that members have open, but lets that file move. They treat a missing head like an
+ * empty one.
+ */
 function renameOver(draft: string, path: string): void {
   try {
     renameSync(draft, path);
@@ -90,17 +85,10 @@ function renameOver(draft: string, path: string): void {
 
 function replace(workdir: string, path: string): number {
   const draft = join(workdir, DRAFT_PREFIX + randomUUID());
-  const descriptor = openSync(
-    draft,
-    constants.O_RDWR | constants.O_CREAT | constants.O_EXCL,
-    0o600,
-  );
+  const descriptor = openSync(draft, constants.O_RDWR | constants.O_CREAT | constants.O_EXCL, 0o600);
   try {
     // The head reveals no data, and read-only members of other users need it.
-    fchmodSync(
-      descriptor,
-      0o444 | admitWriters(workdir, (uid, gid) => fchownSync(descriptor, uid, gid)),
-    );
+    fchmodSync(descriptor, 0o444 | admitWriters(workdir, (uid, gid) => fchownSync(descriptor, uid, gid)));
     renameOver(draft, path);
     return descriptor;
   } catch (error) {

@@ -1,4 +1,5 @@
 /** Finds out whether the lock of a workdir has a living holder, without competing for the lock. */
+
 import { connect } from 'node:net';
 import type { Host } from '../../base/env.js';
 import { holderOf } from '../lock/directory-lock.js';
@@ -7,8 +8,8 @@ import { HAS_ABSTRACT_SOCKETS } from '../platform/sockets.js';
 import { errnoOf } from '../system-error.js';
 
 /**
- * Implements `MemberSite.isHolderAlive`. On Linux it probes the lock's abstract socket, because the LOCK file cannot show the end of a
- * holder in a worker thread or in another container. `workdir` is a real path.
+ * Implements `MemberSite.isHolderAlive`. On Linux it probes the lock's abstract socket, because the LOCK file cannot
+ * show the end of a holder in a worker thread or in another container. `workdir` is a real path.
  */
 export function isHolderAlive(workdir: string, host: Host): Promise<boolean> {
   if (!HAS_ABSTRACT_SOCKETS) return Promise.resolve(holderOf(workdir, host) !== undefined);

@@ -1,4 +1,5 @@
 /** A shared workdir on the real machine, as its members reach it. */
+
 import { existsSync } from 'node:fs';
 import { dirname } from 'node:path';
 import type { Env, Fs, MemberSite } from '../../base/env.js';
@@ -51,8 +52,9 @@ export function openMemberSite(workdir: string, user: Env, settings: SiteSetting
 
 function obstacleIn(workdir: string, user: Env, { fs }: SiteSettings): string | undefined {
   // All fields of the real file system are private, so an own property is a method that the program has replaced.
-  if (user.fs !== fs || Object.keys(fs).length > 0)
+  if (user.fs !== fs || Object.keys(fs).length > 0) {
     return 'the environment has its own file system, which other processes would bypass';
+  }
   let existing = workdir;
   while (!existsSync(existing) && dirname(existing) !== existing) existing = dirname(existing);
   return isSharedDisk(existing) ? 'it is not on a local disk' : undefined;

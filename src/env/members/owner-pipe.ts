@@ -1,9 +1,10 @@
 /**
- * The named pipe of the owner. The workdir's permissions do not cover a pipe, so each end proves that it may write the workdir: it creates
- * an empty file there whose name holds its public key, and then shows that it has the private key (sealed-connection.ts). The workdir holds
- * no secret. The files are never renamed or read, so the rules of Windows for open files cannot obstruct them.
- * See docs/internals/members.md.
+ * The named pipe of the owner. The workdir's permissions do not cover a pipe, so each end proves that it may write the
+ * workdir: it creates an empty file there whose name holds its public key, and then shows that it has the private key
+ * (sealed-connection.ts). The workdir holds no secret. The files are never renamed or read, so the rules of Windows for
+ * open files cannot obstruct them. See docs/internals/members.md.
  */
+
 import type { Connection, ConnectionHandler, Env, Listener, Net } from '../../base/env.js';
 import { IoError } from '../../base/errors.js';
 import { JOIN_KEY_PREFIX, OWNER_KEY_PREFIX } from '../../base/member-site.js';
@@ -13,8 +14,9 @@ import { type Handshake, SealedConnection } from './sealed-connection.js';
 
 const OWNER_KEY_NAME = /^LOCK\.owner-(\d{1,10})-([0-9a-f]{66})$/;
 /**
- * A member leaves a silent pipe after this time, and competes for the lock, because a stranger may have taken the name of a dead owner.
- * The time doubles with each timeout in a row, so that a member whose own thread is often blocked still joins.
+ * A member leaves a silent pipe after this time, and competes for the lock, because a stranger may have taken the name
+ * of a dead owner. The time doubles with each timeout in a row, so that a member whose own thread is often blocked
+ * still joins.
  */
 const HANDSHAKE_MS_MIN = 2000;
 const HANDSHAKE_MS_MAX = 60_000;
@@ -45,8 +47,9 @@ export class OwnerPipe {
   async listen(accept: Accept): Promise<Pick<Listener, 'close'>> {
     const { fs, net, pid, random } = this.#env;
     // The caller holds the lock, so these files belong to earlier owners, and to handshakes with them.
-    for (const name of fs.list(this.#workdir))
+    for (const name of fs.list(this.#workdir)) {
       if (name.startsWith(OWNER_KEY_PREFIX) || name.startsWith(JOIN_KEY_PREFIX)) this.#remove(name);
+    }
     const own = new KeyPair(random, 'owner');
     const name = `${OWNER_KEY_PREFIX}${pid}-${own.publicKey}`;
     const unproven = new Set<Connection>();

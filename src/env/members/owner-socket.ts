@@ -1,8 +1,9 @@
 /**
- * The socket of the owner. A hard link, as `cp -al` makes it, could lead the members of one workdir to the owner of another, which would
- * store their writes in the wrong database. Members therefore refuse a socket with a second name. The real owner replaces such a socket,
- * so that its own members can still join.
+ * The socket of the owner. A hard link, as `cp -al` makes it, could lead the members of one workdir to the owner of
+ * another, which would store their writes in the wrong database. Members therefore refuse a socket with a second name.
+ * The real owner replaces such a socket, so that its own members can still join.
  */
+
 import { lstatSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Log } from '../../base/env.js';
@@ -14,14 +15,9 @@ import { atSocket, type Closable, publishSocket, statOf } from './workdir-socket
 const CHECK_MS = 1000;
 
 /** Like `atSocket`. @throws (rejects) IoError; EMLINK if the socket has a second name */
-export function atOwnerSocket<T>(
-  workdir: string,
-  connect: (path: string) => Promise<T>,
-): Promise<T> {
+export function atOwnerSocket<T>(workdir: string, connect: (path: string) => Promise<T>): Promise<T> {
   return atSocket(workdir, OWNER_SOCKET_NAME, (path) =>
-    lstatSync(path).nlink > 1
-      ? Promise.reject(new IoError({ op: 'connect', path, errno: 'EMLINK' }))
-      : connect(path),
+    lstatSync(path).nlink > 1 ? Promise.reject(new IoError({ op: 'connect', path, errno: 'EMLINK' })) : connect(path),
   );
 }
 
@@ -42,7 +38,8 @@ export async function publishOwnerSocket(
   const check = async (): Promise<void> => {
     const isInPlace = statOf(workdir)?.ino === directory;
     const names = statOf(path)?.nlink ?? 0;
-    // A new socket would disturb a removal of the workdir that is in progress, so the name must be missing twice in a row.
+    // A new socket would disturb a removal of the workdir that is in progress, so the name must be missing twice in a
+    // row.
     misses = names === 0 ? misses + 1 : 0;
     if (isInPlace && listener !== undefined && (names === 1 || misses === 1)) return;
     await listener?.close();

@@ -1,4 +1,8 @@
-/** The environment inside the thread that owner-thread.ts starts. It has only what the owner needs, which keeps its code small. */
+/**
+ * The environment inside the thread that owner-thread.ts starts. It has only what the owner needs, which keeps its code
+ * small.
+ */
+
 import { parentPort, workerData } from 'node:worker_threads';
 import { assert } from '../../base/assert.js';
 import type { Env, OwnerSite } from '../../base/env.js';
@@ -10,8 +14,8 @@ import { createNodeHost } from '../node-host.js';
 import { NodeMemory } from '../node-memory.js';
 import { NodeRandom } from '../node-random.js';
 import { nodeThreadMemory } from '../node-thread-memory.js';
-import { inheritHolderName } from '../platform/holder-name.js';
 import { inheritPackagePlaces } from '../optional-package.js';
+import { inheritHolderName } from '../platform/holder-name.js';
 import { usePlatformQuoting } from '../platform/shells.js';
 import { forwardingLog } from '../workers/job-channel.js';
 import { NodeExecutor } from '../workers/node-executor.js';
@@ -34,8 +38,7 @@ export interface OwnerThreadParts {
 export function enterOwnerThread(): OwnerThreadParts {
   const port = parentPort;
   assert(port !== null, 'owner: started outside a worker thread');
-  const { start, logLevel, workerUrl, argv, holderName, packagePlaces } =
-    workerData as OwnerThreadData;
+  const { start, logLevel, workerUrl, argv, holderName, packagePlaces } = workerData as OwnerThreadData;
   process.argv = argv;
   inheritHolderName(holderName);
   inheritPackagePlaces(packagePlaces);

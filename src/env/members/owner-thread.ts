@@ -1,15 +1,14 @@
-/** Starts the thread that competes for a shared workdir, and relays its notices and its log. The thread does not keep the process alive. */
+/**
+ * Starts the thread that competes for a shared workdir, and relays its notices and its log. The thread does not keep
+ * the process alive.
+ */
+
 import { join } from 'node:path';
 import type { Log, LogLevel } from '../../base/env.js';
 import { errorToPlain, NokvError, type PlainError } from '../../base/errors.js';
-import {
-  OWNER_SOCKET_NAME,
-  type OwnerNotice,
-  type OwnerStart,
-  type OwnerThread,
-} from '../../base/member-site.js';
-import { holderName } from '../platform/holder-name.js';
+import { OWNER_SOCKET_NAME, type OwnerNotice, type OwnerStart, type OwnerThread } from '../../base/member-site.js';
 import { packagePlaces } from '../optional-package.js';
+import { holderName } from '../platform/holder-name.js';
 import type { JobLogLine } from '../workers/job-channel.js';
 import { startThread } from '../workers/start-thread.js';
 import { removeAtExit } from './exit-cleanup.js';
@@ -23,7 +22,10 @@ export interface ThreadSettings {
   readonly workerUrl?: URL | undefined;
 }
 
-/** Node parses the code that it is given for a thread several times, which would add a seventh of a second to each takeover. */
+/**
+ * Node parses the code that it is given for a thread several times, which would add a seventh of a second to each
+ * takeover.
+ */
 const RUN_CODE =
   "process.getBuiltinModule('node:vm').runInThisContext(process.getBuiltinModule('node:worker_threads').workerData.code)";
 
@@ -54,22 +56,19 @@ export function startOwnerThread(
     holderName: holderName(),
     packagePlaces: packagePlaces(),
   };
-  const worker = startThread(
-    workerUrl === undefined ? RUN_CODE : new URL('owner-entry.js', workerUrl),
-    {
-      workerData,
-      name: 'nokv-owner',
-      resourceLimits: { maxYoungGenerationSizeMb: YOUNG_GENERATION_MIB },
-    },
-  );
+  const worker = startThread(workerUrl === undefined ? RUN_CODE : new URL('owner-entry.js', workerUrl), {
+    workerData,
+    name: 'nokv-owner',
+    resourceLimits: { maxYoungGenerationSizeMb: YOUNG_GENERATION_MIB },
+  });
   let error: PlainError | undefined = errorToPlain(threadEnded(undefined));
   // The thread runs no code when its process exits, so this thread removes its socket.
   let keepSocket: (() => void) | undefined;
   worker.on('message', (message: OwnerNotice | JobLogLine) => {
-    if ('kind' in message) log.write(message.level, message.event, message.fields);
-    else if (message.type !== 'ended') {
-      if (message.type === 'ready')
-        keepSocket = removeAtExit(join(start.workdir, OWNER_SOCKET_NAME));
+    if ('kind' in message) {
+      log.write(message.level, message.event, message.fields);
+    } else if (message.type !== 'ended') {
+      if (message.type === 'ready') keepSocket = removeAtExit(join(start.workdir, OWNER_SOCKET_NAME));
       onNotice(message);
     } else {
       keepSocket?.();
@@ -89,12 +88,8 @@ export function startOwnerThread(
 
 function threadEnded(cause: unknown): NokvError {
   const reason = cause === undefined ? '' : ` (${errorToPlain(cause).message})`;
-  return new NokvError(
-    'NOKV_IO',
-    `Cannot own the database: its thread has ended unexpectedly${reason}`,
-    {
-      hint: 'See the cause of this error. The process may lack memory or file descriptors',
-      cause,
-    },
-  );
+  return new NokvError('NOKV_IO', `Cannot own the database: its thread has ended unexpectedly${reason}`, {
+    hint: 'See the cause of this error. The process may lack memory or file descriptors',
+    cause,
+  });
 }

@@ -1,4 +1,5 @@
 /** The key agreement of the owner's pipe: ECDH on the curve P-256. Private keys exist only in memory. */
+
 import { createECDH, createHmac, type ECDH } from 'node:crypto';
 import type { Random } from '../../base/env.js';
 import { hex32 } from '../../base/text/hex.js';
@@ -26,7 +27,10 @@ export class KeyPair {
     this.publicKey = this.#ecdh.getPublicKey('hex', 'compressed');
   }
 
-  /** Derives the keys of a connection, for which the owner has chosen `nonce`. @throws if `otherKey` is no point of the curve */
+  /**
+   * Derives the keys of a connection, for which the owner has chosen `nonce`. @throws if `otherKey` is no point of the
+   * curve
+   */
   agree(otherKey: string, nonce: Uint8Array): SessionKeys {
     const secret = this.#ecdh.computeSecret(Buffer.from(otherKey, 'hex'));
     const keyOf = (sender: Role, from: string, to: string): Uint8Array =>

@@ -1,7 +1,8 @@
 /**
- * Each member that writes has a listener of its own, which has a name in the workdir (transport.ts). The listener proves that the member
- * lives while no owner runs. A socket proves that also to a process in another container.
+ * Each member that writes has a listener of its own, which has a name in the workdir (transport.ts). The listener
+ * proves that the member lives while no owner runs. A socket proves that also to a process in another container.
  */
+
 import { randomUUID } from 'node:crypto';
 import { lstatSync, readdirSync, rmdirSync } from 'node:fs';
 import { join } from 'node:path';
@@ -14,7 +15,10 @@ import type { Transport } from './transport.js';
 import { SOCKET_DRAFT_PREFIX } from './workdir-sockets.js';
 
 const NAME = /^LOCK\.member-(\d+)-[0-9a-f]{8}$/;
-/** Publishing a socket takes milliseconds. A process that has been stopped for this long in the middle of it gets an error. */
+/**
+ * Publishing a socket takes milliseconds. A process that has been stopped for this long in the middle of it gets an
+ * error.
+ */
 const DRAFT_AGE_MS = 3_600_000;
 
 /** Implements `MemberSite.announce`. */
@@ -35,8 +39,7 @@ export async function livingMembers(transport: Transport): Promise<string[]> {
   const living: string[] = [];
   for (const name of namesIn(transport.workdir)) {
     const pid = NAME.exec(name)?.[1];
-    if (pid !== undefined && !(await transport.isDead(name, Number(pid))))
-      living.push(`pid ${pid}`);
+    if (pid !== undefined && !(await transport.isDead(name, Number(pid)))) living.push(`pid ${pid}`);
   }
   return living;
 }
@@ -47,8 +50,7 @@ export async function sweep(transport: Transport): Promise<void> {
   try {
     for (const name of namesIn(workdir)) {
       const pid = NAME.exec(name)?.[1];
-      if (pid !== undefined && (await transport.isSweepable(name, Number(pid))))
-        removeIfThere(join(workdir, name));
+      if (pid !== undefined && (await transport.isSweepable(name, Number(pid)))) removeIfThere(join(workdir, name));
       else if (name.startsWith(SOCKET_DRAFT_PREFIX)) removeOldDraft(join(workdir, name), name);
     }
   } catch (error) {

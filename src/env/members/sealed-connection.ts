@@ -1,10 +1,12 @@
 /**
- * A connection whose bytes travel in records that are encrypted and authenticated with AES-256-GCM. A process that relays the records can
- * neither read nor change, repeat or reorder them. owner-pipe.ts supplies the keys.
+ * A connection whose bytes travel in records that are encrypted and authenticated with AES-256-GCM. A process that
+ * relays the records can neither read nor change, repeat or reorder them. owner-pipe.ts supplies the keys.
  *
- * Each end sends a greeting in the clear, and then records, each in a frame of its own (base/bytes/frame-reader.ts). The first record is
- * empty, and proves that its sender has the keys. Only then does the user get the connection. A record's nonce is its number.
+ * Each end sends a greeting in the clear, and then records, each in a frame of its own (base/bytes/frame-reader.ts).
+ * The first record is empty, and proves that its sender has the keys. Only then does the user get the connection. A
+ * record's nonce is its number.
  */
+
 import { createCipheriv, createDecipheriv } from 'node:crypto';
 import { EMPTY_BYTES } from '../../base/bytes/bytes.js';
 import { writeU32 } from '../../base/bytes/codec.js';
@@ -60,8 +62,9 @@ export class SealedConnection implements Connection, ConnectionHandler {
 
   write(bytes: Uint8Array): boolean {
     let hasRoom = true;
-    for (let at = 0; at < bytes.length; at += TEXT_BYTES_MAX)
+    for (let at = 0; at < bytes.length; at += TEXT_BYTES_MAX) {
       hasRoom = this.#writeRecord(bytes.subarray(at, at + TEXT_BYTES_MAX));
+    }
     return hasRoom;
   }
 
@@ -95,8 +98,9 @@ export class SealedConnection implements Connection, ConnectionHandler {
   onData(bytes: Uint8Array): void {
     this.#frames.add(bytes);
     for (let text = this.#nextText(); text !== undefined; text = this.#nextText()) {
-      if (this.#user !== undefined) this.#user.onData(text);
-      else {
+      if (this.#user !== undefined) {
+        this.#user.onData(text);
+      } else {
         this.#isProven = true;
         this.#frames.bytesMax = TEXT_BYTES_MAX + TAG_BYTES;
         this.#user = this.#handshake.open(this);

@@ -1,4 +1,7 @@
-/** The listeners of a shared workdir on the real machine, which are either Unix sockets in the workdir or named pipes. */
+/**
+ * The listeners of a shared workdir on the real machine, which are either Unix sockets in the workdir or named pipes.
+ */
+
 import { closeSync, openSync } from 'node:fs';
 import { connect } from 'node:net';
 import { join } from 'node:path';
@@ -24,10 +27,12 @@ const DIAL_MS = 60_000;
 /** A probe waits this long for a busy pipe, whose listener then counts as alive. */
 const PROBE_MS = 1000;
 
-export interface Transport
-  extends Pick<MemberSite, 'dial' | 'isOwnerless'>, Pick<OwnerSite, 'listen'> {
+export interface Transport extends Pick<MemberSite, 'dial' | 'isOwnerless'>, Pick<OwnerSite, 'listen'> {
   readonly workdir: string;
-  /** Starts a listener that closes every connection at once, and gives it a name in the workdir. @throws (rejects) IoError */
+  /**
+   * Starts a listener that closes every connection at once, and gives it a name in the workdir. @throws (rejects)
+   * IoError
+   */
   publish(name: string): Promise<Closable>;
   /** True if there is proof that the listener which the process `pid` has published has ended. */
   isDead(name: string, pid: number): Promise<boolean>;
@@ -47,8 +52,7 @@ function overSockets(workdir: string, { host, log }: TransportEnv): Transport {
     provesEnd(atSocket(workdir, name, probe), () => !processExists(pid));
   return {
     workdir,
-    listen: (accept) =>
-      publishOwnerSocket(workdir, log, (path) => net.listen({ path }, undefined, accept)),
+    listen: (accept) => publishOwnerSocket(workdir, log, (path) => net.listen({ path }, undefined, accept)),
     dial: (open) =>
       atOwnerSocket(workdir, (path) =>
         net.dial({ path }, undefined, DIAL_MS, (connection) => {
@@ -56,15 +60,17 @@ function overSockets(workdir: string, { host, log }: TransportEnv): Transport {
           return open(connection);
         }),
       ),
-    isOwnerless: () =>
-      provesEnd(atOwnerSocket(workdir, probe), () => hasNoLocalHolder(workdir, host)),
+    isOwnerless: () => provesEnd(atOwnerSocket(workdir, probe), () => hasNoLocalHolder(workdir, host)),
     publish: (name) => publishSocket(workdir, name, (path) => bind(workdir, path)),
     isDead,
     isSweepable: isDead,
   };
 }
 
-/** A holder with another boot id cannot listen on this machine, whatever its host name is. That of a Mac changes with its network. */
+/**
+ * A holder with another boot id cannot listen on this machine, whatever its host name is. That of a Mac changes with
+ * its network.
+ */
 function hasNoLocalHolder(workdir: string, host: Host): boolean {
   const record = readLockRecord(join(workdir, LOCK_NAME));
   return record === undefined || isOtherBoot(record, host) || holderState(record, host) === 'dead';
@@ -73,10 +79,7 @@ function hasNoLocalHolder(workdir: string, host: Host): boolean {
 function overPipes(workdir: string, { fs, log }: TransportEnv): Transport {
   // The application's Env may have a seeded generator or a frozen clock.
   const real = { clock: new NodeClock(), random: new NodeRandom(), net: new NodeNet(log) };
-  const owner = new OwnerPipe(
-    { fs, pid: process.pid, pathOf: pipePath, processExists, ...real },
-    workdir,
-  );
+  const owner = new OwnerPipe({ fs, pid: process.pid, pathOf: pipePath, processExists, ...real }, workdir);
   const pathOf = (name: string): string => pipePath(`nokv-${name}`);
   const isGone = (path: string): Promise<boolean> => provesEnd(probe(path), () => false);
   return {
@@ -98,15 +101,15 @@ function overPipes(workdir: string, { fs, log }: TransportEnv): Transport {
     },
     // A stranger may have taken the name of a dead process's pipe.
     isDead: async (name, pid) => !processExists(pid) || (await isGone(pathOf(name))),
-    // The wait for the busy pipe of a blocked member cannot be cancelled, and would keep the owner's thread from ending.
+    // The wait for the busy pipe of a blocked member cannot be cancelled, and would keep the owner's thread from
+    // ending.
     isSweepable: (_name, pid) => Promise.resolve(!processExists(pid)),
   };
 }
 
 function bind(workdir: string, path: string): Promise<Closable> {
   const server = bindSocket(path);
-  if (server === undefined)
-    return Promise.reject(new IoError({ op: 'listen', path: workdir, errno: 'ENOTSUP' }));
+  if (server === undefined) return Promise.reject(new IoError({ op: 'listen', path: workdir, errno: 'ENOTSUP' }));
   return Promise.resolve({ close: () => Promise.resolve(void server.close()) });
 }
 
@@ -122,8 +125,8 @@ function probe(path: string): Promise<void> {
 }
 
 /**
- * True if a probe proves that its listener has ended. A stopped listener's backlog may be full, and another user's listener may be
- * forbidden. Where a full backlog causes a refusal too, the listener's process must also have ended.
+ * True if a probe proves that its listener has ended. A stopped listener's backlog may be full, and another user's
+ * listener may be forbidden. Where a full backlog causes a refusal too, the listener's process must also have ended.
  */
 async function provesEnd(probing: Promise<void>, hasProcessEnded: () => boolean): Promise<boolean> {
   try {

@@ -1,13 +1,14 @@
 /**
  * The Unix sockets in a shared workdir.
  *
- * A thread cannot set the umask, which decides the permissions of a new socket. A socket is therefore bound in a private directory, gets
- * its owner and its permissions there, and only then moves to its name. Node does not know that name, so it leaves the file behind when the
- * process exits. Connections to it are then refused.
+ * A thread cannot set the umask, which decides the permissions of a new socket. A socket is therefore bound in a
+ * private directory, gets its owner and its permissions there, and only then moves to its name. Node does not know that
+ * name, so it leaves the file behind when the process exits. Connections to it are then refused.
  *
- * The path of a socket has about 100 bytes at most. A longer one is reached through an open descriptor of its directory on Linux, and
- * through a temporary symbolic link elsewhere.
+ * The path of a socket has about 100 bytes at most. A longer one is reached through an open descriptor of its directory
+ * on Linux, and through a temporary symbolic link elsewhere.
  */
+
 import { randomUUID } from 'node:crypto';
 import {
   chmodSync,
@@ -83,9 +84,9 @@ export async function publishSocket(
 }
 
 /**
- * Calls `use` with a path in a private directory. A full disk has no block for that directory, although a socket needs none, and the
- * database must still open. If no other user can write the workdir, the path then lies in the workdir itself, and `use` must throw
- * `refusal` if the umask admits other users to the socket.
+ * Calls `use` with a path in a private directory. A full disk has no block for that directory, although a socket needs
+ * none, and the database must still open. If no other user can write the workdir, the path then lies in the workdir
+ * itself, and `use` must throw `refusal` if the umask admits other users to the socket.
  */
 async function atDraft(
   workdir: string,
@@ -116,8 +117,7 @@ async function atDraft(
 
 /** The workdir's owner may have replaced the private directory with one of its own. */
 function mustBeOwn(descriptor: number, path: string): void {
-  if (fstatSync(descriptor).uid !== process.geteuid?.())
-    throw new IoError({ op: 'listen', path, errno: 'EPERM' });
+  if (fstatSync(descriptor).uid !== process.geteuid?.()) throw new IoError({ op: 'listen', path, errno: 'EPERM' });
   // The umask may have taken away even the owner's permissions.
   fchmodSync(descriptor, 0o700);
 }
@@ -131,16 +131,16 @@ function removeDraft(draft: string): void {
   }
 }
 
-/** Calls `connect` with a short path of the socket `name`. @throws (rejects) IoError; ENOENT if the name is no socket, such as a link */
-export async function atSocket<T>(
-  workdir: string,
-  name: string,
-  connect: (path: string) => Promise<T>,
-): Promise<T> {
+/**
+ * Calls `connect` with a short path of the socket `name`. @throws (rejects) IoError; ENOENT if the name is no socket,
+ * such as a link
+ */
+export async function atSocket<T>(workdir: string, name: string, connect: (path: string) => Promise<T>): Promise<T> {
   const path = join(workdir, name);
   try {
-    if (lstatSync(path, { throwIfNoEntry: false })?.isSocket() !== true)
+    if (lstatSync(path, { throwIfNoEntry: false })?.isSocket() !== true) {
       throw new IoError({ op: 'connect', path, errno: 'ENOENT' });
+    }
     if (Buffer.byteLength(path) <= SOCKET_PATH_BYTES_MAX) return await connect(path);
     return await inDirectory(workdir, (directory) => connect(join(directory, name)));
   } catch (error) {
@@ -151,14 +151,8 @@ export async function atSocket<T>(
 }
 
 /** Calls `use` with a short path of the directory. On Linux, no other process can redirect that path. */
-async function inDirectory<T>(
-  directory: string,
-  use: (short: string, descriptor: number) => Promise<T>,
-): Promise<T> {
-  const descriptor = openSync(
-    directory,
-    constants.O_RDONLY | constants.O_DIRECTORY | constants.O_NOFOLLOW,
-  );
+async function inDirectory<T>(directory: string, use: (short: string, descriptor: number) => Promise<T>): Promise<T> {
+  const descriptor = openSync(directory, constants.O_RDONLY | constants.O_DIRECTORY | constants.O_NOFOLLOW);
   try {
     const byDescriptor = `/proc/self/fd/${descriptor}`;
     return await (existsSync(byDescriptor)
@@ -170,10 +164,7 @@ async function inDirectory<T>(
 }
 
 /** The temporary directory of a macOS user has a long path, so the link lies in /tmp. */
-export async function throughLink<T>(
-  directory: string,
-  use: (short: string) => Promise<T>,
-): Promise<T> {
+export async function throughLink<T>(directory: string, use: (short: string) => Promise<T>): Promise<T> {
   const place = mkdtempSync('/tmp/nokv-');
   const link = join(place, 'd');
   try {

@@ -1,12 +1,16 @@
-/** Decides who may use the sockets and write the head file of a shared workdir: exactly the users who may write that directory. */
+/**
+ * Decides who may use the sockets and write the head file of a shared workdir: exactly the users who may write that
+ * directory.
+ */
+
 import { statSync } from 'node:fs';
 import { giveTo } from '../node-access.js';
 
 const STICKY = 0o1000;
 
 /**
- * Gives a new file the workdir's owner and group, as far as this process may, and returns the permission bits of its writers. `chown` must
- * change that file, and must not follow a link. It throws system errors.
+ * Gives a new file the workdir's owner and group, as far as this process may, and returns the permission bits of its
+ * writers. `chown` must change that file, and must not follow a link. It throws system errors.
  */
 export function admitWriters(workdir: string, chown: (uid: number, gid: number) => void): number {
   const directory = statSync(workdir);

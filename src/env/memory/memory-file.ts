@@ -1,4 +1,5 @@
 /** A file in memory. Its content is divided into pages, so that appending never copies what was written before. */
+
 import type { Clock, FsFile } from '../../base/env.js';
 import { IoError } from '../../base/errors.js';
 import { KIB } from '../../base/limits.js';

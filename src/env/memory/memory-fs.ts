@@ -1,20 +1,14 @@
 /**
- * A file system that keeps one workdir in memory, like a tmpfs that is mounted there. Every other path leads to the real disk, so that
- * backups, exports and ingests work. As between two mounts, a link or rename across the boundary fails with EXDEV.
+ * A file system that keeps one workdir in memory, like a tmpfs that is mounted there. Every other path leads to the
+ * real disk, so that backups, exports and ingests work. As between two mounts, a link or rename across the boundary
+ * fails with EXDEV.
  *
- * The root is a relative name without separators. It cannot be confused with a caller's path, because the engine makes those absolute.
- * Paths below the root use `/` on every platform.
+ * The root is a relative name without separators. It cannot be confused with a caller's path, because the engine makes
+ * those absolute. Paths below the root use `/` on every platform.
  */
+
 import { posix } from 'node:path';
-import type {
-  Clock,
-  DirectoryLock,
-  DirectoryThreads,
-  FileStat,
-  Fs,
-  FsFile,
-  OpenMode,
-} from '../../base/env.js';
+import type { Clock, DirectoryLock, DirectoryThreads, FileStat, Fs, FsFile, OpenMode } from '../../base/env.js';
 import { IoError } from '../../base/errors.js';
 import { directorySync } from '../../base/files/sync-steps.js';
 import { sortNames } from '../names.js';
@@ -126,7 +120,10 @@ export class MemoryFs implements Fs {
     return this.#isInMemory(path) ? undefined : this.#disk.freeBytes(path);
   }
 
-  /** Only one database can reach the root, so its lock excludes nothing. The database releases it last, which frees the memory. */
+  /**
+   * Only one database can reach the root, so its lock excludes nothing. The database releases it last, which frees the
+   * memory.
+   */
   lockDirectory(directory: string): DirectoryLock {
     if (directory !== this.#root) return this.#disk.lockDirectory(directory);
     return { release: () => this.#entries.clear() };
@@ -141,9 +138,7 @@ export class MemoryFs implements Fs {
   }
 
   openThreads(directory: string): DirectoryThreads | undefined {
-    return this.#isInMemory(directory)
-      ? undefined
-      : this.#disk.openThreads?.(directory, this.#disk);
+    return this.#isInMemory(directory) ? undefined : this.#disk.openThreads?.(directory, this.#disk);
   }
 
   #isInMemory(path: string): boolean {

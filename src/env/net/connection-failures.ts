@@ -1,4 +1,5 @@
 /** Explains why a connection could not be opened (DNS, TCP or TLS), or why it broke. */
+
 import type { X509Certificate } from 'node:crypto';
 import type { Socket } from 'node:net';
 import type { Server, TLSSocket } from 'node:tls';
@@ -28,8 +29,7 @@ const TLS_REASONS: Readonly<Record<string, string>> = {
   UNABLE_TO_GET_ISSUER_CERT: UNTRUSTED,
   UNABLE_TO_GET_ISSUER_CERT_LOCALLY: UNTRUSTED,
   UNABLE_TO_VERIFY_LEAF_SIGNATURE: UNTRUSTED,
-  INVALID_PURPOSE:
-    'the extended key usage of the certificate of the other side does not allow its role',
+  INVALID_PURPOSE: 'the extended key usage of the certificate of the other side does not allow its role',
   ERR_SSL_PEER_DID_NOT_RETURN_A_CERTIFICATE: 'the other side has sent no certificate',
   ERR_SSL_WRONG_VERSION_NUMBER: NO_TLS,
   ERR_SSL_PACKET_LENGTH_TOO_LONG: NO_TLS,
@@ -37,16 +37,13 @@ const TLS_REASONS: Readonly<Record<string, string>> = {
   ERR_TLS_HANDSHAKE_TIMEOUT: 'the other side did not finish the handshake in time',
 };
 
-const tlsReasonOf = (code: string): string =>
-  `${TLS_REASONS[code] ?? 'the handshake failed'} (${code})`;
+const tlsReasonOf = (code: string): string => `${TLS_REASONS[code] ?? 'the handshake failed'} (${code})`;
 
-/** Converts the error of a dial. System error codes are capitals without "ERR_"; codes such as CERT_HAS_EXPIRED come from TLS. */
-export function dialFailure(
-  path: string,
-  stage: DialStage,
-  errno: string,
-  cause: Error | undefined,
-): Error {
+/**
+ * Converts the error of a dial. System error codes are capitals without "ERR_"; codes such as CERT_HAS_EXPIRED come
+ * from TLS.
+ */
+export function dialFailure(path: string, stage: DialStage, errno: string, cause: Error | undefined): Error {
   const info = { op: 'connect', path, errno };
   if (stage === 'dns') {
     const hint = 'Check the host name, /etc/hosts and the name servers of this machine';
@@ -65,15 +62,11 @@ export function dialFailure(
   }
   const names = (cause as { cert?: { subjectaltname?: string } } | undefined)?.cert?.subjectaltname;
   const why = tlsReasonOf(errno) + (names === undefined ? '' : `; it names ${names}`);
-  return new NokvError(
-    'NOKV_REFUSED',
-    `Cannot connect to ${path}: TLS was not agreed upon: ${why}`,
-    {
-      hint: 'Check that both sides have TLS, and certificates that the other side accepts',
-      details: { address: path, reason: errno },
-      cause,
-    },
-  );
+  return new NokvError('NOKV_REFUSED', `Cannot connect to ${path}: TLS was not agreed upon: ${why}`, {
+    hint: 'Check that both sides have TLS, and certificates that the other side accepts',
+    details: { address: path, reason: errno },
+    cause,
+  });
 }
 
 /** Converts the error of an open socket. Callers retry only a NokvError, and take any other error for a defect. */
@@ -89,17 +82,12 @@ export function brokenConnection(path: string, cause: NodeJS.ErrnoException): Io
 export function validityProblem({ validFrom, validTo }: X509Certificate): string | undefined {
   const nowMs = Date.now();
   if (nowMs > Date.parse(validTo)) return `the TLS certificate of this side expired on ${validTo}`;
-  if (nowMs < Date.parse(validFrom))
-    return `the TLS certificate of this side is not valid before ${validFrom}`;
+  if (nowMs < Date.parse(validFrom)) return `the TLS certificate of this side is not valid before ${validFrom}`;
   return undefined;
 }
 
 /** Closes the connections whose TLS handshake fails, and logs the reasons. `own` returns the server's certificate. */
-export function logHandshakeFailures(
-  server: Server,
-  own: () => X509Certificate,
-  log: ThrottledLog,
-): void {
+export function logHandshakeFailures(server: Server, own: () => X509Certificate, log: ThrottledLog): void {
   server.on('tlsClientError', (error: NodeJS.ErrnoException, socket) => {
     // Node has closed the TLS socket if it rejected the certificate. The TCP socket below it still knows the address.
     const { remoteAddress: address = '' } = (socket as { _parent?: Socket })._parent ?? socket;
@@ -111,11 +99,7 @@ export function logHandshakeFailures(
 }
 
 /** Returns undefined for a caller that left without a visible cause, as port scans and TCP health checks do. */
-function handshakeReason(
-  code: string,
-  socket: TLSSocket,
-  own: X509Certificate,
-): string | undefined {
+function handshakeReason(code: string, socket: TLSSocket, own: X509Certificate): string | undefined {
   const { authorizationError, servername } = socket as {
     authorizationError?: unknown;
     servername?: unknown;
@@ -124,11 +108,8 @@ function handshakeReason(
   if (code !== 'ECONNRESET') return tlsReasonOf(code);
   // A Node client that rejects the server's certificate closes the connection without a TLS alert.
   const isOtherName =
-    typeof servername === 'string' &&
-    !servername.includes('\0') &&
-    own.checkHost(servername) === undefined;
+    typeof servername === 'string' && !servername.includes('\0') && own.checkHost(servername) === undefined;
   return (
-    validityProblem(own) ??
-    (isOtherName ? `the TLS certificate of this side does not name ${servername}` : undefined)
+    validityProblem(own) ?? (isOtherName ? `the TLS certificate of this side does not name ${servername}` : undefined)
   );
 }

@@ -1,7 +1,9 @@
 /**
- * Keeps incoming connections from using up the file descriptors of the process. All listeners share one budget, and a connection beyond it
- * is closed at once. The rest of the descriptors are a reserve for files, worker threads and outgoing connections.
+ * Keeps incoming connections from using up the file descriptors of the process. All listeners share one budget, and a
+ * connection beyond it is closed at once. The rest of the descriptors are a reserve for files, worker threads and
+ * outgoing connections.
  */
+
 import type { Server, Socket } from 'node:net';
 import { performance } from 'node:perf_hooks';
 import { readOpenFilesMax } from '../node-host.js';
@@ -10,7 +12,10 @@ import { descriptorLimit } from '../platform/descriptor-limit.js';
 /** Clients must leave half of the descriptors free, within these bounds. */
 const RESERVE_MIN = 64;
 const RESERVE_MAX = 256;
-/** Connections may use this share of that reserve, so that other nodes still get in, and surplus clients can be told why they do not. */
+/**
+ * Connections may use this share of that reserve, so that other nodes still get in, and surplus clients can be told why
+ * they do not.
+ */
 const LENT_SHARE = 1 / 4;
 /** An operator can change the limit of a running process, so it is read again after this time. */
 const LIMIT_FRESH_MS = 250;
@@ -22,8 +27,7 @@ let limitReadMs = Number.NEGATIVE_INFINITY;
 let refusedMs = Number.NEGATIVE_INFINITY;
 let accepted = 0;
 
-const reserveOf = (descriptors: number): number =>
-  Math.min(RESERVE_MAX, Math.max(RESERVE_MIN, descriptors / 2));
+const reserveOf = (descriptors: number): number => Math.min(RESERVE_MAX, Math.max(RESERVE_MIN, descriptors / 2));
 
 function currentLimit(): number {
   const nowMs = performance.now();

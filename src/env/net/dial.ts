@@ -1,4 +1,8 @@
-/** One attempt to open an outgoing connection. It tracks the stage that the attempt has reached, so that a failure names its cause. */
+/**
+ * One attempt to open an outgoing connection. It tracks the stage that the attempt has reached, so that a failure names
+ * its cause.
+ */
+
 import type { LookupFunction, Socket } from 'node:net';
 import type { ListenAddress } from '../../base/env.js';
 import { clearTimeout, setTimeout } from '../real-timers.js';
@@ -28,13 +32,11 @@ export class Dial {
     );
   };
 
-  /** Calls `attach` synchronously in the socket's open event, so that no later event is missed. @throws (rejects) as `Net.dial` */
-  connected(
-    socket: Socket,
-    event: 'connect' | 'secureConnect',
-    timeoutMs: number,
-    attach: () => void,
-  ): Promise<void> {
+  /**
+   * Calls `attach` synchronously in the socket's open event, so that no later event is missed. @throws (rejects) as
+   * `Net.dial`
+   */
+  connected(socket: Socket, event: 'connect' | 'secureConnect', timeoutMs: number, attach: () => void): Promise<void> {
     return new Promise((resolve, reject) => {
       const fail = (errno: string, cause?: Error): void => {
         clearTimeout(timer);

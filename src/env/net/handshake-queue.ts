@@ -1,7 +1,8 @@
 /**
- * Limits the connections that have not finished their TLS handshake. No client limit counts them yet, but each uses a descriptor.
- * When there are too many, the oldest is closed if it has had enough time, and otherwise the newest.
+ * Limits the connections that have not finished their TLS handshake. No client limit counts them yet, but each uses a
+ * descriptor. When there are too many, the oldest is closed if it has had enough time, and otherwise the newest.
  */
+
 import type { Server, Socket } from 'node:net';
 import { performance } from 'node:perf_hooks';
 import { descriptorLimit } from '../platform/descriptor-limit.js';

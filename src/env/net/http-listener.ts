@@ -1,4 +1,5 @@
 /** Starts and stops an HTTP or HTTPS server. */
+
 import type { Server } from 'node:http';
 import { IoError } from '../../base/errors.js';
 

@@ -1,4 +1,8 @@
-/** The network of `createNodeEnv`. It loads node-net.ts on first use, because an embedded database never needs that code. */
+/**
+ * The network of `createNodeEnv`. It loads node-net.ts on first use, because an embedded database never needs that
+ * code.
+ */
+
 import type { Listener, Log, Net } from '../../base/env.js';
 import { isShortOfDescriptors } from './descriptor-budget.js';
 import type { NodeNet } from './node-net.js';

@@ -1,18 +1,20 @@
 /**
  * Resolves host names so that a slow name does not delay the others.
  *
- * The system resolver (getaddrinfo) is the only one that honours /etc/hosts, search domains and nsswitch. libuv runs it on at most
- * half of its thread pool, which is two threads by default, so file I/O always keeps the other half. A lookup cannot be cancelled,
- * however, and the reconnects to one dead node would soon occupy both threads. Three rules prevent that:
+ * The system resolver (getaddrinfo) is the only one that honours /etc/hosts, search domains and nsswitch. libuv runs it
+ * on at most half of its thread pool, which is two threads by default, so file I/O always keeps the other half. A
+ * lookup cannot be cancelled, however, and the reconnects to one dead node would soon occupy both threads. Three rules
+ * prevent that:
  *
  * 1. All dials to a name share one lookup.
  * 2. Names whose last lookup was slow take turns on one thread.
- * 3. A dial uses the last known addresses of a name if its lookup is slow or fails temporarily. The RPC handshake still checks
- *    which cluster and store answer there.
+ * 3. A dial uses the last known addresses of a name if its lookup is slow or fails temporarily. The RPC handshake still
+ *    checks which cluster and store answer there.
  */
+
 import type { LookupAddress } from 'node:dns';
-import { clearTimeout, setTimeout } from '../real-timers.js';
 import { USES_ADDRCONFIG } from '../platform/sockets.js';
+import { clearTimeout, setTimeout } from '../real-timers.js';
 
 export type Addresses = readonly LookupAddress[];
 export type Lookup = (name: string) => Promise<Addresses>;
@@ -85,7 +87,10 @@ export class LookupQueue {
 
 let sharedQueue: LookupQueue | undefined;
 
-/** Implements rule 3. Each Env has its own, so that a new client never starts from the addresses that an earlier one has seen. */
+/**
+ * Implements rule 3. Each Env has its own, so that a new client never starts from the addresses that an earlier one has
+ * seen.
+ */
 export class NameResolver {
   readonly #queue: LookupQueue;
   readonly #slowMs: number;
@@ -133,8 +138,6 @@ function systemLookup(name: string): Promise<Addresses> {
   const dns = process.getBuiltinModule('node:dns');
   const hints = USES_ADDRCONFIG ? dns.ADDRCONFIG : 0;
   return new Promise((resolve, reject) => {
-    dns.lookup(name, { all: true, hints }, (error, addresses) =>
-      error === null ? resolve(addresses) : reject(error),
-    );
+    dns.lookup(name, { all: true, hints }, (error, addresses) => (error === null ? resolve(addresses) : reject(error)));
   });
 }

@@ -1,7 +1,8 @@
 /**
- * The read buffer that all sockets share, which is safe because each read is consumed before the next begins. The data is copied
- * into slabs. That is cheaper than one allocation per read, and an idle connection holds no memory.
+ * The read buffer that all sockets share, which is safe because each read is consumed before the next begins. The data
+ * is copied into slabs. That is cheaper than one allocation per read, and an idle connection holds no memory.
  */
+
 import { bufferOver } from '../../base/bytes/bytes.js';
 
 /** The maximum size of one read. */

@@ -1,13 +1,15 @@
 /**
- * Batches the socket writes made while input is being read, and flushes them after all input of this event loop turn. Clients
- * then wake up once per turn. With 50 clients that pipeline 16 commands, this cuts the cost of a write to a sixth.
+ * Batches the socket writes made while input is being read, and flushes them after all input of this event loop turn.
+ * Clients then wake up once per turn. With 50 clients that pipeline 16 commands, this cuts the cost of a write to a
+ * sixth.
  *
- * Small writes are copied into one buffer, so callers may reuse theirs at once. Writes made at other times, such as the responses
- * to a group commit, go out immediately after any batched data.
+ * Small writes are copied into one buffer, so callers may reuse theirs at once. Writes made at other times, such as the
+ * responses to a group commit, go out immediately after any batched data.
  *
- * If a socket's descriptor is known and its stream has nothing queued, the write bypasses the stream, whose overhead is a fifth
- * of the system call. Partial writes and all errors are left to the stream.
+ * If a socket's descriptor is known and its stream has nothing queued, the write bypasses the stream, whose overhead is
+ * a fifth of the system call. Partial writes and all errors are left to the stream.
  */
+
 import { writeSync } from 'node:fs';
 import type { Socket } from 'node:net';
 
@@ -16,21 +18,13 @@ const BYTES_MAX = 512 * 1024;
 /** Longer pieces are not copied. */
 const PIECE_BYTES_MAX = 16 * 1024;
 
-export type OutboxSocket = Pick<
-  Socket,
-  'write' | 'writable' | 'writableLength' | 'writableNeedDrain'
->;
+export type OutboxSocket = Pick<Socket, 'write' | 'writable' | 'writableLength' | 'writableNeedDrain'>;
 
 /** The descriptor value of a socket that must be written through its stream. */
 export const NO_DESCRIPTOR = -1;
 
 /** Writes bytes[start, start + length); returns how many the system has taken. */
-export type WriteNow = (
-  descriptor: number,
-  bytes: Uint8Array,
-  start: number,
-  length: number,
-) => number;
+export type WriteNow = (descriptor: number, bytes: Uint8Array, start: number, length: number) => number;
 
 export class NetOutbox {
   readonly #later: (callback: () => void) => void;
@@ -57,12 +51,11 @@ export class NetOutbox {
   }
 
   /**
-   * Writes to a socket; the caller may reuse `bytes`. Returns false if the caller should wait for 'drain'. Pass `descriptor` only
-   * while the socket's stream may be bypassed.
+   * Writes to a socket; the caller may reuse `bytes`. Returns false if the caller should wait for 'drain'. Pass
+   * `descriptor` only while the socket's stream may be bypassed.
    */
   write(socket: OutboxSocket, bytes: Uint8Array, descriptor = NO_DESCRIPTOR): boolean {
-    const isGathered =
-      this.isReading && bytes.length <= PIECE_BYTES_MAX && socket.writableLength === 0;
+    const isGathered = this.isReading && bytes.length <= PIECE_BYTES_MAX && socket.writableLength === 0;
     if (!isGathered) {
       this.flush();
       return this.#hand(socket, descriptor, bytes, 0, bytes.length);
@@ -104,13 +97,7 @@ export class NetOutbox {
   }
 
   /** Writes bytes[start, end) to a socket that is writable. */
-  #hand(
-    socket: OutboxSocket,
-    descriptor: number,
-    bytes: Uint8Array,
-    start: number,
-    end: number,
-  ): boolean {
+  #hand(socket: OutboxSocket, descriptor: number, bytes: Uint8Array, start: number, end: number): boolean {
     let at = start;
     if (descriptor !== NO_DESCRIPTOR && socket.writableLength === 0) {
       try {

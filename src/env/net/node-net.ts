@@ -1,7 +1,8 @@
 /**
- * The real network: TCP, TLS and Unix sockets. Sockets use TCP_NODELAY, so callers must batch small writes themselves, as the
- * outbox does. Node's network modules are loaded on first use, to keep the start of other commands fast.
+ * The real network: TCP, TLS and Unix sockets. Sockets use TCP_NODELAY, so callers must batch small writes themselves,
+ * as the outbox does. Node's network modules are loaded on first use, to keep the start of other commands fast.
  */
+
 import type { X509Certificate } from 'node:crypto';
 import type { LookupFunction, OnReadOpts, Server, Socket } from 'node:net';
 import { basename, dirname, join } from 'node:path';
@@ -17,31 +18,30 @@ import type {
 } from '../../base/env.js';
 import { SILENT_LOG } from '../../base/env.js';
 import { IoError, NokvError } from '../../base/errors.js';
+import { ThrottledLog } from '../../base/throttled-log.js';
+import { NodeClock } from '../node-clock.js';
+import { HAS_NAMED_PIPES, HAS_SOCKET_DESCRIPTORS, SOCKET_PATH_BYTES_MAX } from '../platform/sockets.js';
+import { realPathOf } from '../real-path.js';
+import { setImmediate } from '../real-timers.js';
 import { clientContextOf } from './client-context.js';
 import { clientNameOf } from './client-name.js';
-import { admitSocket, budgetConnections, isShortOfDescriptors } from './descriptor-budget.js';
-import { ThrottledLog } from '../../base/throttled-log.js';
 import { brokenConnection, logHandshakeFailures, validityProblem } from './connection-failures.js';
+import { admitSocket, budgetConnections, isShortOfDescriptors } from './descriptor-budget.js';
 import { addressText, Dial } from './dial.js';
 import { limitHandshakes } from './handshake-queue.js';
 import { NameResolver } from './name-resolver.js';
 import { NetInput } from './net-input.js';
 import { NetOutbox, NO_DESCRIPTOR } from './net-outbox.js';
 import { contextOptionsOf, followReplacements } from './server-context.js';
-import { NodeClock } from '../node-clock.js';
-import {
-  HAS_NAMED_PIPES,
-  HAS_SOCKET_DESCRIPTORS,
-  SOCKET_PATH_BYTES_MAX,
-} from '../platform/sockets.js';
-import { realPathOf } from '../real-path.js';
-import { setImmediate } from '../real-timers.js';
 
 /** A client that does not finish its TLS handshake is cut off after this. */
 const HANDSHAKE_MS_MAX = 10_000;
 /** The idle time before TCP keepalive probes start. Redis uses keepalive too. */
 const KEEP_ALIVE_MS = 60_000;
-/** The connections that the system queues until they are accepted. Linux caps this at net.core.somaxconn, by default 4096. */
+/**
+ * The connections that the system queues until they are accepted. Linux caps this at net.core.somaxconn, by
+ * default 4096.
+ */
 const BACKLOG = 8192;
 /** The limit on log lines about failed TLS handshakes per minute and listener. */
 const FAILURES_LOGGED_MAX = 100;
@@ -107,9 +107,7 @@ export class NodeNet implements Net {
       const { socket, own } = await tlsSocket(address, tls, dial.lookup);
       return dial.connected(socket, 'secureConnect', timeoutMs, () => {
         const certificateProblem = own && validityProblem(own);
-        attachStream(socket, outbox, (connection) =>
-          open(Object.assign(connection, { certificateProblem })),
-        );
+        attachStream(socket, outbox, (connection) => open(Object.assign(connection, { certificateProblem })));
       });
     }
     const { connect } = await import('node:net');
@@ -149,8 +147,8 @@ async function tlsSocket(
 }
 
 /**
- * Makes a socket path absolute if the result fits the length limit, because the server removes the file by its path when it
- * closes. A name in Linux's abstract namespace begins with NUL and is left alone.
+ * Makes a socket path absolute if the result fits the length limit, because the server removes the file by its path
+ * when it closes. A name in Linux's abstract namespace begins with NUL and is left alone.
  */
 function settledAddress(address: ListenAddress): ListenAddress {
   if (!('path' in address) || HAS_NAMED_PIPES || /^(?:\0|$)/.test(address.path)) return address;
@@ -171,11 +169,7 @@ async function plainServer(outbox: NetOutbox, accept: Accept): Promise<Server> {
   });
 }
 
-async function tlsServer(
-  tls: TlsMaterial,
-  log: Log,
-  open: (socket: Socket) => void,
-): Promise<Server> {
+async function tlsServer(tls: TlsMaterial, log: Log, open: (socket: Socket) => void): Promise<Server> {
   const { createServer } = await import('node:tls');
   const { X509Certificate } = await import('node:crypto');
   const { ca } = tls;
@@ -217,8 +211,8 @@ function badCertificate(call: 'listen' | 'connect', cause: unknown): NokvError {
 }
 
 /**
- * Removes the stale socket file of a killed process, which would prevent listening. @throws NokvError NOKV_INVALID for a path
- * that the system would misinterpret or reject with a misleading error
+ * Removes the stale socket file of a killed process, which would prevent listening. @throws NokvError NOKV_INVALID for
+ * a path that the system would misinterpret or reject with a misleading error
  */
 async function preparePath(path: string): Promise<void> {
   if (HAS_NAMED_PIPES) return;
@@ -246,7 +240,8 @@ async function preparePath(path: string): Promise<void> {
     });
   }
   const { connect } = await import('node:net');
-  // On BSD systems, a stopped server with a full backlog refuses too, and no file names its process. It loses only its address here.
+  // On BSD systems, a stopped server with a full backlog refuses too, and no file names its process. It loses only its
+  // address here.
   const isDead = await new Promise<boolean>((resolve) => {
     const socket = connect(path);
     socket.on('connect', () => {
@@ -320,13 +315,12 @@ function attachStream(socket: Socket, outbox: NetOutbox, accept: Accept): void {
 type SystemHandle = Readonly<Record<'useUserBuffer' | 'readStart' | 'fd', unknown>>;
 
 /**
- * Returns undefined if this Node version has different internals, and on Windows, where a read may claim its buffer before it
- * completes.
+ * Returns undefined if this Node version has different internals, and on Windows, where a read may claim its buffer
+ * before it completes.
  */
 function handleOf(socket: Socket): SystemHandle | undefined {
   const handle = (socket as unknown as { _handle?: SystemHandle | null })._handle;
-  const isKnown =
-    typeof handle?.useUserBuffer === 'function' && typeof handle.readStart === 'function';
+  const isKnown = typeof handle?.useUserBuffer === 'function' && typeof handle.readStart === 'function';
   return isKnown && HAS_SOCKET_DESCRIPTORS ? handle : undefined;
 }
 
@@ -335,9 +329,9 @@ function descriptorOf(handle: SystemHandle | undefined): number {
 }
 
 /**
- * Detaches the handle from a socket, so that it can be read without the stream layers, which take half of a small request's time
- * in Node. `new Socket({ onread })` is the documented way, but a server creates its own sockets and has no such option. Returns
- * undefined and leaves the socket intact if the handle cannot be used.
+ * Detaches the handle from a socket, so that it can be read without the stream layers, which take half of a small
+ * request's time in Node. `new Socket({ onread })` is the documented way, but a server creates its own sockets and has
+ * no such option. Returns undefined and leaves the socket intact if the handle cannot be used.
  */
 function takeHandle(socket: Socket): SystemHandle | undefined {
   const handle = handleOf(socket);
@@ -364,11 +358,7 @@ function attachReader(
   const handler = admitSocket(socket) ? attach(socket, outbox, accept, descriptor) : undefined;
 }
 
-function readInto(
-  input: NetInput,
-  outbox: NetOutbox,
-  handlerOf: () => ConnectionHandler | undefined,
-): OnReadOpts {
+function readInto(input: NetInput, outbox: NetOutbox, handlerOf: () => ConnectionHandler | undefined): OnReadOpts {
   const callback = (length: number): boolean => {
     outbox.isReading = true;
     try {
@@ -384,12 +374,7 @@ function readInto(
 }
 
 /** Attaches a handler to a socket. `descriptor` is given if writes may bypass the socket's stream. */
-function attach(
-  socket: Socket,
-  outbox: NetOutbox,
-  accept: Accept,
-  descriptor = NO_DESCRIPTOR,
-): ConnectionHandler {
+function attach(socket: Socket, outbox: NetOutbox, accept: Accept, descriptor = NO_DESCRIPTOR): ConnectionHandler {
   const connection = new NodeConnection(socket, outbox, descriptor);
   // Before anything can fail: an error without a listener would end the process.
   let reason: Error | undefined;

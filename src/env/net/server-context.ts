@@ -1,4 +1,5 @@
 /** The TLS context of a listener, which follows the replacement of its certificate, key and CA. */
+
 import type { X509Certificate } from 'node:crypto';
 import type { SecureContextOptions, Server } from 'node:tls';
 import type { Log, TlsMaterial } from '../../base/env.js';
@@ -9,14 +10,11 @@ export function contextOptionsOf({ cert, key, ca }: TlsMaterial): SecureContextO
 }
 
 /**
- * Makes each new connection use the current fields of `tls`. Open connections are not affected. A new context also has new session
- * ticket keys, so a client cannot resume a session that a removed CA has verified. Returns a function that gives the certificate in use.
+ * Makes each new connection use the current fields of `tls`. Open connections are not affected. A new context also has
+ * new session ticket keys, so a client cannot resume a session that a removed CA has verified. Returns a function that
+ * gives the certificate in use.
  */
-export function followReplacements(
-  server: Server,
-  tls: TlsMaterial,
-  log: Log,
-): () => X509Certificate {
+export function followReplacements(server: Server, tls: TlsMaterial, log: Log): () => X509Certificate {
   const crypto = process.getBuiltinModule('node:crypto');
   let own = new crypto.X509Certificate(Buffer.from(tls.cert));
   let used: TlsMaterial = { cert: tls.cert, key: tls.key, ca: tls.ca };

@@ -1,13 +1,15 @@
 /**
- * The boot id, which tells recovery whether the machine has restarted since a file was written. It is '' where the system has none, or
- * hides it from this process.
+ * The boot id, which tells recovery whether the machine has restarted since a file was written. It is '' where the
+ * system has none, or hides it from this process.
  *
  * - Linux has it in /proc/sys/kernel/random/boot_id.
- * - macOS has the read-only sysctl `kern.bootsessionuuid` (xnu, bsd/kern/kern_sysctl.c), which the kernel generates once when it starts
- *   (`IOPMrootDomain::start` in iokit/Kernel/IOPMrootDomain.cpp). Node can read it only by running a program.
- * - On Windows, Node offers none. A boot time computed from the uptime moves with the wall clock, and an id that changes under a living
- *   process would make its lock look abandoned.
+ * - macOS has the read-only sysctl `kern.bootsessionuuid` (xnu, bsd/kern/kern_sysctl.c), which the kernel generates
+ *   once when it starts (`IOPMrootDomain::start` in iokit/Kernel/IOPMrootDomain.cpp). Node can read it only by running
+ *   a program.
+ * - On Windows, Node offers none. A boot time computed from the uptime moves with the wall clock, and an id that
+ *   changes under a living process would make its lock look abandoned.
  */
+
 import { readFileSync } from 'node:fs';
 import { workerThreads } from '../workers/worker-threads.js';
 
@@ -28,12 +30,18 @@ export function bootIdSource(): () => string {
   return () => id;
 }
 
-/** Call this before starting a thread that needs the boot id, so that the thread inherits the id instead of running the program again. */
+/**
+ * Call this before starting a thread that needs the boot id, so that the thread inherits the id instead of running the
+ * program again.
+ */
 export function shareBootId(): void {
   if (process.platform === 'darwin') bootSessionId();
 }
 
-/** True if all processes with this machine's boot id see the same pids. The containers of Linux share the id, but not their pids. */
+/**
+ * True if all processes with this machine's boot id see the same pids. The containers of Linux share the id, but not
+ * their pids.
+ */
 export function hasOnePidSpacePerBoot(): boolean {
   return process.platform === 'darwin';
 }
@@ -60,17 +68,14 @@ function runSysctl(): string {
   try {
     // Deno would prompt the user for a permission that is not granted (docs.deno.com/api/deno/~/Deno.Permissions).
     const { Deno: deno } = globalThis as { readonly Deno?: DenoGlobal };
-    if (deno && deno.permissions.querySync({ name: 'run', command: SYSCTL }).state !== 'granted')
-      return '';
-    const output = process
-      .getBuiltinModule('node:child_process')
-      .execFileSync(SYSCTL, ['-n', 'kern.bootsessionuuid'], {
-        cwd: '/',
-        env: {},
-        encoding: 'latin1',
-        stdio: ['ignore', 'pipe', 'ignore'],
-        timeout: SYSCTL_TIMEOUT_MS,
-      });
+    if (deno && deno.permissions.querySync({ name: 'run', command: SYSCTL }).state !== 'granted') return '';
+    const output = process.getBuiltinModule('node:child_process').execFileSync(SYSCTL, ['-n', 'kern.bootsessionuuid'], {
+      cwd: '/',
+      env: {},
+      encoding: 'latin1',
+      stdio: ['ignore', 'pipe', 'ignore'],
+      timeout: SYSCTL_TIMEOUT_MS,
+    });
     return parseBootId(output);
   } catch {
     // A sandbox or Node's permission model may forbid the program.

@@ -1,11 +1,13 @@
 /**
  * Deletes files so that their names are free at once, as POSIX does.
  *
- * Windows may keep a deleted file in its directory while a reader has it open (OPEN_FILES_HOLD_NAMES in files.ts). Calls on that name then
- * fail with EPERM, which cannot be told from a missing permission (https://github.com/nodejs/node/issues/14406). An open file can be
- * renamed, though. A file therefore first gets a unique name that marks it as deleted, and `Fs.list` omits such names. It still keeps its
- * directory from being removed. A crash between the two steps leaves the file behind, until a process next deletes in that directory.
+ * Windows may keep a deleted file in its directory while a reader has it open (OPEN_FILES_HOLD_NAMES in files.ts).
+ * Calls on that name then fail with EPERM, which cannot be told from a missing permission
+ * (https://github.com/nodejs/node/issues/14406). An open file can be renamed, though. A file therefore first gets a
+ * unique name that marks it as deleted, and `Fs.list` omits such names. It still keeps its directory from being
+ * removed. A crash between the two steps leaves the file behind, until a process next deletes in that directory.
  */
+
 import { randomUUID } from 'node:crypto';
 import { lstatSync, readdirSync, renameSync, rmdirSync, unlinkSync } from 'node:fs';
 import { join } from 'node:path';
@@ -48,7 +50,10 @@ export class RenamingDeleter {
     else if (!succeeds(() => calls.unlink(deleted))) this.#swept.delete(directory);
   }
 
-  /** Returns a listing without its deleted files. If it has any, another process may have crashed, so the next deletion sweeps again. */
+  /**
+   * Returns a listing without its deleted files. If it has any, another process may have crashed, so the next deletion
+   * sweeps again.
+   */
   withoutDeleted(directory: string, names: string[]): string[] {
     const kept = names.filter((name) => !isDeletedName(name));
     if (kept.length < names.length) this.#swept.delete(this.#calls.join(directory, '.'));
@@ -61,8 +66,9 @@ export class RenamingDeleter {
     if (this.#swept.size === SWEPT_DIRECTORIES_MAX) this.#swept.clear();
     this.#swept.add(directory);
     succeeds(() => {
-      for (const name of calls.list(directory).filter(isDeletedName))
+      for (const name of calls.list(directory).filter(isDeletedName)) {
         succeeds(() => calls.unlink(calls.join(directory, name)));
+      }
     });
   }
 }
@@ -94,7 +100,10 @@ export function deleteFile(path: string): void {
   else deleter.remove(path);
 }
 
-/** Deletes a real directory that holds nothing but deleted files. @throws a system error, ENOTEMPTY if one of those is still open */
+/**
+ * Deletes a real directory that holds nothing but deleted files. @throws a system error, ENOTEMPTY if one of those is
+ * still open
+ */
 export function deleteDirectory(directory: string): void {
   deleter?.sweep(directory);
   rmdirSync(directory);

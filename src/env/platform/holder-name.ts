@@ -1,4 +1,8 @@
-/** How a LOCK file names this process. The file is never encrypted, and arguments may be rows or secrets, so the name has none. */
+/**
+ * How a LOCK file names this process. The file is never encrypted, and arguments may be rows or secrets, so the name
+ * has none.
+ */
+
 import { isAbsolute } from 'node:path';
 
 let name: string | undefined;

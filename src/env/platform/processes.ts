@@ -1,31 +1,33 @@
 /** What differs between platforms about processes: their signals, their identity and their limits. */
+
 import { closeSync, constants, openSync, readFileSync, type Stats } from 'node:fs';
 
 const IS_WINDOWS = process.platform === 'win32';
 
 /**
- * True if a process can handle a signal that another process sends. On Windows, SIGTERM and SIGINT end the target at once with
- * TerminateProcess, and SIGHUP cannot be sent (libuv, `uv__kill` in src/win/process.c).
+ * True if a process can handle a signal that another process sends. On Windows, SIGTERM and SIGINT end the target at
+ * once with TerminateProcess, and SIGHUP cannot be sent (libuv, `uv__kill` in src/win/process.c).
  */
 export const HAS_SIGNALS: boolean = !IS_WINDOWS;
 
-/** True if a detached child leads a process group, which a negative pid signals (Node, `process.kill` in doc/api/process.md). */
+/**
+ * True if a detached child leads a process group, which a negative pid signals (Node, `process.kill` in
+ * doc/api/process.md).
+ */
 export const HAS_PROCESS_GROUPS: boolean = !IS_WINDOWS;
 
 /**
- * The signals besides SIGINT that ask a command to stop. Windows raises SIGBREAK for Ctrl-Break. It raises SIGHUP when the console
- * window closes, and ends the process a few seconds later (Node, "Signal events" in doc/api/process.md).
+ * The signals besides SIGINT that ask a command to stop. Windows raises SIGBREAK for Ctrl-Break. It raises SIGHUP when
+ * the console window closes, and ends the process a few seconds later (Node, "Signal events" in doc/api/process.md).
  */
-export const STOP_SIGNALS: readonly NodeJS.Signals[] = IS_WINDOWS
-  ? ['SIGTERM', 'SIGBREAK', 'SIGHUP']
-  : ['SIGTERM'];
+export const STOP_SIGNALS: readonly NodeJS.Signals[] = IS_WINDOWS ? ['SIGTERM', 'SIGBREAK', 'SIGHUP'] : ['SIGTERM'];
 
 /** The other signals with which a terminal ends a process, without an exit event. */
 export const FATAL_SIGNALS: readonly NodeJS.Signals[] = IS_WINDOWS ? [] : ['SIGHUP', 'SIGQUIT'];
 
 /**
- * True if a named pipe that is opened with O_NONBLOCK waits for its first writer. Linux suppresses the hang-up event until then
- * (`fifo_open` in fs/pipe.c). Other systems may report the end of the file at once.
+ * True if a named pipe that is opened with O_NONBLOCK waits for its first writer. Linux suppresses the hang-up event
+ * until then (`fifo_open` in fs/pipe.c). Other systems may report the end of the file at once.
  */
 export const CAN_POLL_FIFO: boolean = process.platform === 'linux';
 
@@ -38,8 +40,8 @@ export function isClosedPipe({ code }: NodeJS.ErrnoException): boolean {
 }
 
 /**
- * True if another process group has the terminal of this process in the foreground. Node has no `tcgetpgrp`, so only Linux can tell, by
- * the fields pgrp and tpgid of /proc/self/stat (proc_pid_stat(5)). Elsewhere the result is false.
+ * True if another process group has the terminal of this process in the foreground. Node has no `tcgetpgrp`, so only
+ * Linux can tell, by the fields pgrp and tpgid of /proc/self/stat (proc_pid_stat(5)). Elsewhere the result is false.
  */
 export function isBackgroundJob(): boolean {
   if (process.platform !== 'linux') return false;
@@ -63,8 +65,8 @@ export interface InspectedProcess {
 }
 
 /**
- * Reads the start time from /proc, in clock ticks since boot. Without /proc it asks ps, which gives a date. Windows has neither, and
- * the ps of Git Bash numbers processes in its own way.
+ * Reads the start time from /proc, in clock ticks since boot. Without /proc it asks ps, which gives a date. Windows has
+ * neither, and the ps of Git Bash numbers processes in its own way.
  */
 export function inspectProcess(pid: number): InspectedProcess {
   if (IS_WINDOWS) return { start: '', isZombie: false };
@@ -95,8 +97,8 @@ function statOf(pid: number): readonly string[] {
 const UV_FS_O_EXLOCK = 0x1000_0000;
 
 /**
- * Returns whether any process has the file open, or undefined if the system cannot tell. Only Windows can: it refuses an open without
- * sharing while another handle exists, and libuv reports that as EBUSY.
+ * Returns whether any process has the file open, or undefined if the system cannot tell. Only Windows can: it refuses
+ * an open without sharing while another handle exists, and libuv reports that as EBUSY.
  */
 export function isOpenInAnyProcess(path: string): boolean | undefined {
   if (!IS_WINDOWS) return undefined;
@@ -111,7 +113,10 @@ export function isOpenInAnyProcess(path: string): boolean | undefined {
 /** Bytes per unit of `st_blocks`. */
 const BLOCK_UNIT = 512;
 
-/** Returns the disk space that a process uses for a file. On Windows it is the size, because files are not sparse there by default. */
+/**
+ * Returns the disk space that a process uses for a file. On Windows it is the size, because files are not sparse there
+ * by default.
+ */
 export function allocatedBytesOf(stat: Stats): number {
   return IS_WINDOWS ? stat.size : stat.blocks * BLOCK_UNIT;
 }

@@ -1,9 +1,13 @@
 /** What differs between the shells of the platforms: how a command quotes its words, and how a program is started. */
+
 import { setShellQuoting } from '../../base/text/shell-word.js';
 
 const IS_WINDOWS = process.platform === 'win32';
 
-/** Makes `shellWord` follow the shells of this platform. Git Bash and MSYS2 are POSIX shells on Windows, and set MSYSTEM or SHELL. */
+/**
+ * Makes `shellWord` follow the shells of this platform. Git Bash and MSYS2 are POSIX shells on Windows, and set MSYSTEM
+ * or SHELL.
+ */
 export function usePlatformQuoting(): void {
   if (process.platform !== 'win32') return;
   const { MSYSTEM, SHELL = '' } = process.env;
@@ -11,9 +15,10 @@ export function usePlatformQuoting(): void {
 }
 
 /**
- * Quotes a word for both PowerShell and cmd.exe, because telling them apart would need another process. Both accept double quotes, with
- * `""` for a quote. They share no escape for `$`, a backtick, a typographic quote, a control character or `%NAME%`. Those get the escapes
- * of PowerShell (about_Quoting_Rules), which cmd.exe passes on as text, so neither shell expands or runs a part of the word.
+ * Quotes a word for both PowerShell and cmd.exe, because telling them apart would need another process. Both accept
+ * double quotes, with `""` for a quote. They share no escape for `$`, a backtick, a typographic quote, a control
+ * character or `%NAME%`. Those get the escapes of PowerShell (about_Quoting_Rules), which cmd.exe passes on as text, so
+ * neither shell expands or runs a part of the word.
  */
 export function windowsWord(text: string): string {
   if (/^(?!~)[\w+=:./\\~-]+$/.test(text)) return text;
@@ -28,23 +33,23 @@ export function windowsWord(text: string): string {
 }
 
 /**
- * Splits a command at white space, without any expansion. Double quotes keep a word together, and so do single quotes except on
- * Windows, where they may be part of a path. A backslash is an ordinary character. Returns undefined if a quote is not closed.
+ * Splits a command at white space, without any expansion. Double quotes keep a word together, and so do single quotes
+ * except on Windows, where they may be part of a path. A backslash is an ordinary character. Returns undefined if a
+ * quote is not closed.
  */
-export function splitCommand(
-  command: string,
-  isWindows: boolean = IS_WINDOWS,
-): string[] | undefined {
+export function splitCommand(command: string, isWindows: boolean = IS_WINDOWS): string[] | undefined {
   const words: string[] = [];
   let word: string | undefined;
   let quote: string | undefined;
   for (const char of `${command} `) {
-    if (char === quote) quote = undefined;
-    else if (quote === undefined && (char === '"' || (char === "'" && !isWindows))) {
+    if (char === quote) {
+      quote = undefined;
+    } else if (quote === undefined && (char === '"' || (char === "'" && !isWindows))) {
       quote = char;
       word ??= '';
-    } else if (quote !== undefined || !/\s/.test(char)) word = (word ?? '') + char;
-    else if (word !== undefined) {
+    } else if (quote !== undefined || !/\s/.test(char)) {
+      word = (word ?? '') + char;
+    } else if (word !== undefined) {
       words.push(word);
       word = undefined;
     }
@@ -60,14 +65,12 @@ export interface Launch {
 }
 
 /**
- * Returns how to start a program so that no shell interprets its arguments. Windows runs a batch file only through cmd.exe (Node,
- * "Spawning .bat and .cmd files on Windows" in doc/api/child_process.md). Quotes protect all characters from cmd.exe but `%`, a quote
- * and a line break, so the result is undefined if the command of a batch file has one of those.
+ * Returns how to start a program so that no shell interprets its arguments. Windows runs a batch file only through
+ * cmd.exe (Node, "Spawning .bat and .cmd files on Windows" in doc/api/child_process.md). Quotes protect all characters
+ * from cmd.exe but `%`, a quote and a line break, so the result is undefined if the command of a batch file has one of
+ * those.
  */
-export function launchOf(
-  words: readonly string[],
-  isWindows: boolean = IS_WINDOWS,
-): Launch | undefined {
+export function launchOf(words: readonly string[], isWindows: boolean = IS_WINDOWS): Launch | undefined {
   const [file = '', ...args] = words;
   if (!isWindows || !/\.(bat|cmd)$/i.test(file)) return { file, args, isVerbatim: false };
   if (words.some((word) => /[%"\r\n]/.test(word))) return undefined;

@@ -1,13 +1,15 @@
 /**
- * Holds the credentials that a provider has returned, and renews them before they expire. Requests trigger the renewal, which runs in
- * the background while the old credentials are valid.
+ * Holds the credentials that a provider has returned, and renews them before they expire. Requests trigger the renewal,
+ * which runs in the background while the old credentials are valid.
  *
- * Only the server decides that credentials are unusable, because the local clock may be wrong. An expiry only schedules a renewal. The
- * pauses between calls are measured on the monotonic clock, so no wrong clock and no answer of the provider can cause a storm of calls.
- * A refusal skips the pause once for each set of credentials. A set that a forced call has returned must first have been accepted.
+ * Only the server decides that credentials are unusable, because the local clock may be wrong. An expiry only schedules
+ * a renewal. The pauses between calls are measured on the monotonic clock, so no wrong clock and no answer of the
+ * provider can cause a storm of calls. A refusal skips the pause once for each set of credentials. A set that a forced
+ * call has returned must first have been accepted.
  *
  * No error quotes what the provider has returned or thrown, because that may contain a secret.
  */
+
 import type { Env } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import type { S3Credentials } from '../../base/object-store.js';
@@ -39,7 +41,10 @@ const LEAD_MS = 300_000;
 const PAUSE_FIRST_MS = 1000;
 const PAUSE_MAX_MS = 30_000;
 const FIELD_LENGTH_MAX = 65_536;
-/** A request sleeps in slices while it waits for the provider, because a pending promise alone does not keep the process alive. */
+/**
+ * A request sleeps in slices while it waits for the provider, because a pending promise alone does not keep the process
+ * alive.
+ */
 const SLICE_MS = 100;
 
 /** Adapts a provider function of the AWS SDK. Those that cache their result bypass the cache on `forceRefresh`. */
@@ -84,7 +89,10 @@ export class CredentialCache {
     this.#serverNowMs = serverNowMs;
   }
 
-  /** Returns the credentials for a request. @throws (rejects) NokvError if there have never been any; the reason of `signal` */
+  /**
+   * Returns the credentials for a request. @throws (rejects) NokvError if there have never been any; the reason of
+   * `signal`
+   */
   async get(signal: AbortSignal): Promise<S3Credentials> {
     if (this.#isDue()) this.#startRenewal();
     if (!this.#isUsable()) await this.#waitForRenewal(signal);
@@ -92,7 +100,10 @@ export class CredentialCache {
     return this.current;
   }
 
-  /** Records that the server has accepted a request. Only that ends the growth of the pauses, since new credentials may be refused too. */
+  /**
+   * Records that the server has accepted a request. Only that ends the growth of the pauses, since new credentials may
+   * be refused too.
+   */
   noteAccepted(used: S3Credentials): void {
     if (used !== this.current) return;
     this.#isRefused = false;
@@ -137,8 +148,9 @@ export class CredentialCache {
 
   async #waitForRenewal(signal: AbortSignal): Promise<void> {
     const renewal = this.#renewal;
-    while (renewal !== undefined && renewal === this.#renewal)
+    while (renewal !== undefined && renewal === this.#renewal) {
       await unlessAborted(Promise.race([renewal.done, this.#env.clock.sleep(SLICE_MS)]), signal);
+    }
   }
 
   #startRenewal(): void {
@@ -161,8 +173,8 @@ export class CredentialCache {
   }
 
   /**
-   * Returns the time from `serverMs`, when a call began, until the credentials expire, or Infinity if they had already expired. A pause
-   * ends at the expiry, because a provider with a cache may have no new credentials before then.
+   * Returns the time from `serverMs`, when a call began, until the credentials expire, or Infinity if they had already
+   * expired. A pause ends at the expiry, because a provider with a cache may have no new credentials before then.
    */
   #untilExpiryMs(serverMs: number): number {
     const leftMs = (this.current?.expiration?.getTime() ?? Infinity) - serverMs;
@@ -213,9 +225,7 @@ function expired({ expiration }: S3Credentials): ProviderFailure {
 /** Names only the class and the code of an error, such as `CredentialsProviderError` or `ECONNREFUSED`. */
 function thrownBy(error: unknown): ProviderFailure {
   const { name, code } = (error instanceof Error ? error : {}) as Record<string, unknown>;
-  const words = [name, code].filter(
-    (one) => typeof one === 'string' && /^[a-z_]{1,60}$/i.test(one),
-  );
+  const words = [name, code].filter((one) => typeof one === 'string' && /^[a-z_]{1,60}$/i.test(one));
   return new ProviderFailure(words.length === 0 ? 'failed' : `failed with ${words.join(' ')}`);
 }
 

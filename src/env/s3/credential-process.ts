@@ -1,8 +1,10 @@
 /**
  * Gets credentials from a program that prints them in the format of the AWS setting `credential_process`
- * (docs.aws.amazon.com/cli/latest/userguide/cli-configure-sourcing-external.html). No shell interprets the command. The standard error
- * of the program is discarded, and messages name the program without its arguments, because both may contain secrets.
+ * (docs.aws.amazon.com/cli/latest/userguide/cli-configure-sourcing-external.html). No shell interprets the command. The
+ * standard error of the program is discarded, and messages name the program without its arguments, because both may
+ * contain secrets.
  */
+
 import { type ChildProcess, spawn } from 'node:child_process';
 import { Socket } from 'node:net';
 import { HAS_PROCESS_GROUPS } from '../platform/processes.js';
@@ -23,17 +25,15 @@ export function processProvider(words: readonly string[]): CredentialProvider {
 }
 
 /**
- * Resolves with the output of the program. An abort kills the program, and the caller must not wait for the promise after it. The program
- * does not keep the process alive, because a renewal may run in the background.
+ * Resolves with the output of the program. An abort kills the program, and the caller must not wait for the promise
+ * after it. The program does not keep the process alive, because a renewal may run in the background.
  */
 function run(words: readonly string[], signal: AbortSignal): Promise<string> {
   return new Promise((resolve, reject) => {
     const launch = launchOf(words);
-    if (launch === undefined)
-      throw new ProviderFailure(
-        'is a batch file, whose command cannot contain % or a line break',
-        true,
-      );
+    if (launch === undefined) {
+      throw new ProviderFailure('is a batch file, whose command cannot contain % or a line break', true);
+    }
     const child = spawn(launch.file, launch.args, {
       stdio: ['ignore', 'pipe', 'ignore'],
       // In a group of its own, a script can be killed together with the program in which it hangs.
@@ -80,8 +80,9 @@ function run(words: readonly string[], signal: AbortSignal): Promise<string> {
 }
 
 /**
- * Kills the process group of `child` if this process ends first, in whatever way. A watchdog waits for the end of a pipe from this process,
- * because a signal handler would change how the application reacts to that signal. On Windows, Node ends its children itself.
+ * Kills the process group of `child` if this process ends first, in whatever way. A watchdog waits for the end of a
+ * pipe from this process, because a signal handler would change how the application reacts to that signal. On Windows,
+ * Node ends its children itself.
  */
 function endWithThisProcess(child: ChildProcess, group: number): void {
   try {

@@ -1,17 +1,19 @@
 /**
- * An exclusive lock in an object store. It needs only strongly consistent reads and listings, because many S3 servers ignore
- * conditional writes. It compares no clocks: each process measures only durations, on its own clock.
+ * An exclusive lock in an object store. It needs only strongly consistent reads and listings, because many S3 servers
+ * ignore conditional writes. It compares no clocks: each process measures only durations, on its own clock.
  *
  *   LOCK.<id>        the claim, which names the process. It is written once, so a claim that was deleted stays deleted.
  *   LOCK.<id>.beat   a counter, which the holder rewrites every RENEW_MS.
  *
- * A process holds the lock if it writes its claim and then lists no other live claim. Of two that do so at the same time, at least one
- * sees the other and withdraws. A claim whose beat has not changed for LEASE_MS is dead, and the next process deletes it.
+ * A process holds the lock if it writes its claim and then lists no other live claim. Of two that do so at the same
+ * time, at least one sees the other and withdraws. A claim whose beat has not changed for LEASE_MS is dead, and the
+ * next process deletes it.
  *
- * A holder that was paused may have been taken for dead. After a gap between two renewals it therefore lists the claims again, and has
- * lost the lock unless its own is the only one. A contender reads the beat once more after writing its claim, so either the contender
- * sees the new beat, or the holder sees the contender.
+ * A holder that was paused may have been taken for dead. After a gap between two renewals it therefore lists the claims
+ * again, and has lost the lock unless its own is the only one. A contender reads the beat once more after writing its
+ * claim, so either the contender sees the new beat, or the holder sees the contender.
  */
+
 import type { Timer } from '../../base/env.js';
 import { hasCode, LockedError, NokvError, TimeoutError } from '../../base/errors.js';
 import type { TargetLock } from '../../base/object-store.js';
@@ -20,7 +22,9 @@ import type { S3Env } from './s3-connection.js';
 export const LOCK_PREFIX = 'LOCK.';
 export const LEASE_MS = 10_000;
 export const RENEW_MS = 2500;
-/** The holder trusts a renewal for this long. The rest of the lease is the time in which its next request must arrive. */
+/**
+ * The holder trusts a renewal for this long. The rest of the lease is the time in which its next request must arrive.
+ */
 const TRUST_MS = 5000;
 const SLOW_RENEWALS_MAX = 10;
 const POLL_MS = 500;
@@ -99,8 +103,7 @@ export class LeaseLock implements TargetLock {
     }
     const others = names.filter((other) => other !== this.#name);
     for (const claim of others.filter(isClaim)) {
-      if (!dead.has(claim) || (await objects.read(claim + BEAT, signal)) !== dead.get(claim))
-        return false;
+      if (!dead.has(claim) || (await objects.read(claim + BEAT, signal)) !== dead.get(claim)) return false;
     }
     for (const other of others) await objects.remove(other, signal);
     await this.#refresh();
@@ -119,7 +122,10 @@ export class LeaseLock implements TargetLock {
     );
   }
 
-  /** Returns once the lease is trusted or lost. A slow renewal proves nothing, because its answer may be out of date when it arrives. */
+  /**
+   * Returns once the lease is trusted or lost. A slow renewal proves nothing, because its answer may be out of date
+   * when it arrives.
+   */
   async #refresh(): Promise<void> {
     if (!this.#isTrusted()) await this.#renewal?.catch(() => undefined);
     for (let renewals = 0; !this.#isTrusted() && !this.#isLost; renewals++) {

@@ -1,4 +1,5 @@
 /** Implements `Env.openS3`. The AWS SDK is loaded by the first call whose settings are valid. */
+
 import type { ObjectStore, S3Options } from '../../base/object-store.js';
 import { noteS3Key } from '../shared-secret.js';
 import type { S3Env } from './s3-connection.js';

@@ -1,4 +1,8 @@
-/** The S3 operations on the objects below one prefix. Names are relative to the prefix. Every request is retried (s3-connection.ts). */
+/**
+ * The S3 operations on the objects below one prefix. Names are relative to the prefix. Every request is retried
+ * (s3-connection.ts).
+ */
+
 import { createHash } from 'node:crypto';
 import { NokvError } from '../../base/errors.js';
 import type { ObjectSource, StoredObject } from '../../base/object-store.js';
@@ -57,7 +61,10 @@ export class S3Bucket {
     return { Bucket: this.#settings.bucket, Key: this.#settings.prefix + name };
   }
 
-  /** Only the request that creates an object has the headers of server-side encryption. Amazon S3 refuses them in a read. */
+  /**
+   * Only the request that creates an object has the headers of server-side encryption. Amazon S3 refuses them in a
+   * read.
+   */
   #newObject(name: string): CreateMultipartUploadCommand['input'] {
     const { sse } = this.#settings;
     return { ...this.#object(name), ServerSideEncryption: sse?.kind, SSEKMSKeyId: sse?.keyId };
@@ -92,8 +99,7 @@ export class S3Bucket {
         const command = new GetObjectCommand({ ...this.#object(name), Range });
         const { Body, ContentLength, ContentRange } = await client.send(command, options);
         const bytes = (await Body?.transformToByteArray()) ?? new Uint8Array(0);
-        if (bytes.length !== (ContentLength ?? bytes.length))
-          throw new Error('the body is cut off');
+        if (bytes.length !== (ContentLength ?? bytes.length)) throw new Error('the body is cut off');
         // HTTP allows a server to ignore the range.
         const isWhole = range !== undefined && ContentRange === undefined;
         return isWhole ? bytes.subarray(range.start, range.start + range.length) : bytes;
@@ -151,17 +157,11 @@ export class S3Bucket {
   }
 
   /** Stores an object by a multipart upload, which it aborts on any failure. */
-  async putInParts(
-    name: string,
-    source: ObjectSource,
-    partBytesMin: number,
-    change: Change,
-  ): Promise<void> {
+  async putInParts(name: string, source: ObjectSource, partBytesMin: number, change: Change): Promise<void> {
     const { UploadId: id = '' } = await this.#connection.request(
       this.#action('write', name),
       change.signal,
-      (client, options) =>
-        client.send(new CreateMultipartUploadCommand(this.#newObject(name)), options),
+      (client, options) => client.send(new CreateMultipartUploadCommand(this.#newObject(name)), options),
       { change: 'upload' },
     );
     const upload = { name, id };
@@ -180,9 +180,7 @@ export class S3Bucket {
     } catch (error) {
       // S3 may keep a part that arrives after the abort.
       await Promise.allSettled(parts);
-      await this.abort(upload, { signal: AbortSignal.timeout(ABORT_MS) }).catch(() =>
-        this.abandoned.add(id),
-      );
+      await this.abort(upload, { signal: AbortSignal.timeout(ABORT_MS) }).catch(() => this.abandoned.add(id));
       throw error;
     }
   }
@@ -194,10 +192,8 @@ export class S3Bucket {
     signal: AbortSignal | undefined,
   ): Promise<Part> {
     const input = { ...this.#object(name), UploadId, PartNumber, Body, ContentMD5: md5Of(Body) };
-    const { ETag } = await this.#connection.request(
-      this.#action('write', name),
-      signal,
-      (client, options) => client.send(new UploadPartCommand(input), options),
+    const { ETag } = await this.#connection.request(this.#action('write', name), signal, (client, options) =>
+      client.send(new UploadPartCommand(input), options),
     );
     return { PartNumber, ETag };
   }
@@ -214,27 +210,22 @@ export class S3Bucket {
       } catch (error) {
         // An earlier attempt may have completed the upload although its answer was lost.
         if (attempt === 1 || failureOf(error).code !== 'NoSuchUpload') throw error;
-        if ((await this.get(name, { start: bytes - 1, length: 2 }, signal))?.length !== 1)
-          throw error;
+        if ((await this.get(name, { start: bytes - 1, length: 2 }, signal))?.length !== 1) throw error;
       }
     });
   }
 
   async abort({ name, id: UploadId }: Upload, { signal, guard }: Change): Promise<void> {
     const input = { ...this.#object(name), UploadId };
-    await this.#connection.request(
-      this.#action('abort the upload of', name),
-      signal,
-      async (client, options) => {
-        await guard?.();
-        await unless('NoSuchUpload', client.send(new AbortMultipartUploadCommand(input), options));
-      },
-    );
+    await this.#connection.request(this.#action('abort the upload of', name), signal, async (client, options) => {
+      await guard?.();
+      await unless('NoSuchUpload', client.send(new AbortMultipartUploadCommand(input), options));
+    });
   }
 
   /**
-   * Returns the unfinished multipart uploads in a folder. MinIO takes a prefix for the complete name of one object, and so finds none in a
-   * folder. It does list the uploads of the whole bucket, which a policy for one prefix may forbid.
+   * Returns the unfinished multipart uploads in a folder. MinIO takes a prefix for the complete name of one object, and
+   * so finds none in a folder. It does list the uploads of the whole bucket, which a policy for one prefix may forbid.
    */
   async uploads(folder: string, signal: AbortSignal | undefined): Promise<Upload[]> {
     const { prefix, endpoint } = this.#settings;
@@ -247,11 +238,7 @@ export class S3Bucket {
   }
 
   /** Requests the uploads below `Prefix`, and returns those that are in the folder. */
-  async #listUploads(
-    Prefix: string | undefined,
-    folder: string,
-    signal: AbortSignal | undefined,
-  ): Promise<Upload[]> {
+  async #listUploads(Prefix: string | undefined, folder: string, signal: AbortSignal | undefined): Promise<Upload[]> {
     const { bucket: Bucket, prefix } = this.#settings;
     const action = this.#action('list the uploads in', folder);
     const uploads: Upload[] = [];
@@ -263,11 +250,11 @@ export class S3Bucket {
       const page = await this.#connection.request(action, signal, (client, options) =>
         unless('NoSuchUpload', client.send(new ListMultipartUploadsCommand(input), options)),
       );
-      for (const { Key = '', UploadId: id = '' } of page?.Uploads ?? [])
+      for (const { Key = '', UploadId: id = '' } of page?.Uploads ?? []) {
         if (Key.startsWith(prefix + folder)) uploads.push({ name: Key.slice(prefix.length), id });
+      }
       if (page?.IsTruncated !== true) return uploads;
-      if (page.NextKeyMarker === KeyMarker && page.NextUploadIdMarker === UploadIdMarker)
-        return uploads;
+      if (page.NextKeyMarker === KeyMarker && page.NextUploadIdMarker === UploadIdMarker) return uploads;
       [KeyMarker, UploadIdMarker] = [page.NextKeyMarker, page.NextUploadIdMarker];
     }
   }

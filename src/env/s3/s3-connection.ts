@@ -1,7 +1,8 @@
 /**
- * Sends the requests of one S3 target, and retries them with exponential backoff and jitter. The retries happen here and not in the
- * SDK, because they must also cover a body that is cut off, and must end when the caller aborts.
+ * Sends the requests of one S3 target, and retries them with exponential backoff and jitter. The retries happen here
+ * and not in the SDK, because they must also cover a body that is cut off, and must end when the caller aborts.
  */
+
 import type { Env } from '../../base/env.js';
 import { ClosedError, NokvError } from '../../base/errors.js';
 import type { S3Credentials } from '../../base/object-store.js';
@@ -9,13 +10,7 @@ import { backoffMs, withJitter } from '../../base/time/backoff.js';
 import { sleepUntil } from '../../base/time/poll.js';
 import { CredentialCache, functionProvider } from './credential-cache.js';
 import { processProvider } from './credential-process.js';
-import {
-  errorOf,
-  type FailedRequest,
-  failureOf,
-  isBadCredentials,
-  type S3Failure,
-} from './s3-failure.js';
+import { errorOf, type FailedRequest, failureOf, isBadCredentials, type S3Failure } from './s3-failure.js';
 import { isPathStyle, type S3Settings } from './s3-settings.js';
 import { S3Client } from './sdk.js';
 
@@ -69,12 +64,11 @@ export class S3Connection {
     this.#settings = settings;
     this.#policy = policy;
     const { endpoint, region, credentials, location } = settings;
-    if ('accessKeyId' in credentials) this.#credentials = credentials;
-    else {
+    if ('accessKeyId' in credentials) {
+      this.#credentials = credentials;
+    } else {
       const provider =
-        'provide' in credentials
-          ? functionProvider(credentials.provide)
-          : processProvider(credentials.command);
+        'provide' in credentials ? functionProvider(credentials.provide) : processProvider(credentials.command);
       // The SDK learns the offset from the Date header of each answer.
       const serverNowMs = (): number => env.clock.nowMs() + this.#client.config.systemClockOffset;
       this.#credentials = new CredentialCache(env, provider, location, serverNowMs);
@@ -95,7 +89,8 @@ export class S3Connection {
       ignoreConfiguredEndpointUrls: true,
       maxAttempts: 1,
       retryMode: 'standard',
-      // Many servers reject the newer checksums of Amazon S3. Content-MD5 protects an upload, and the record's CRC-32 a download.
+      // Many servers reject the newer checksums of Amazon S3. Content-MD5 protects an upload, and the record's CRC-32 a
+      // download.
       requestChecksumCalculation: 'WHEN_REQUIRED',
       responseChecksumValidation: 'WHEN_REQUIRED',
       // The SDK would open a new connection for each request with this header.
@@ -152,11 +147,7 @@ export class S3Connection {
         if (thrown instanceof NokvError) throw thrown;
         const failure = failureOf(thrown);
         const credentials = [used, this.#newestCredentials()];
-        const error = errorOf(
-          failure,
-          { attempts: attempt, credentials, ...request },
-          this.#settings,
-        );
+        const error = errorOf(failure, { attempts: attempt, credentials, ...request }, this.#settings);
         if (cache !== undefined && needsOthers(failure, cache.isExpired(used))) {
           if (attempt < attemptsMax && (await cache.replace(used, abortSignal))) continue;
           throw error;
@@ -178,14 +169,15 @@ export class S3Connection {
   /** Fails the requests that are still running. Idempotent. */
   close(): void {
     this.#isClosed = true;
-    for (const controller of this.#running)
-      controller.abort(new ClosedError('finish a request', 'backup target'));
+    for (const controller of this.#running) controller.abort(new ClosedError('finish a request', 'backup target'));
     if (this.#credentials instanceof CredentialCache) this.#credentials.close();
     this.#client.destroy();
   }
 }
 
-/** True if other credentials may cure the failure. Some servers answer expired credentials with a plain `AccessDenied`. */
+/**
+ * True if other credentials may cure the failure. Some servers answer expired credentials with a plain `AccessDenied`.
+ */
 function needsOthers(failure: S3Failure, isExpired: boolean): boolean {
   const isDenied = failure.kind === 'permanent' && failure.status === 403;
   return isBadCredentials(failure) || (isExpired && isDenied);

@@ -1,7 +1,8 @@
 /**
- * Classifies the failure of an S3 request, and turns it into a NokvError. The SDK's error never becomes a `cause`, because it holds
- * the request and the server's answer, which may quote the credentials.
+ * Classifies the failure of an S3 request, and turns it into a NokvError. The SDK's error never becomes a `cause`,
+ * because it holds the request and the server's answer, which may quote the credentials.
  */
+
 import { NokvError, type NokvErrorCode } from '../../base/errors.js';
 import type { S3Credentials } from '../../base/object-store.js';
 import { HIDDEN } from '../../base/text/secrets.js';
@@ -36,22 +37,14 @@ const TLS_FAILURE = /CERT|^ERR_(TLS|SSL)_|^EPROTO$|^UNABLE_TO_/;
 /** Errors that concern the credentials themselves, and not the permissions that they give. */
 const BAD_CREDENTIALS = /Token|AccessKey|SignatureDoesNotMatch|InvalidSecurity/;
 /** How Alibaba Cloud OSS, Tencent Cloud COS and others refuse a request that names its bucket in the path. */
-const NEEDS_VIRTUAL_HOST =
-  /SecondLevelDomainForbidden|PathStyleDomainForbidden|virtual[- ]?(host|style)/i;
+const NEEDS_VIRTUAL_HOST = /SecondLevelDomainForbidden|PathStyleDomainForbidden|virtual[- ]?(host|style)/i;
 /** The name with the bucket in front does not resolve, or the certificate does not cover it. */
 const UNKNOWN_HOST = /^(ENOTFOUND|ERR_TLS_CERT_ALTNAME_INVALID)$/;
 const ENCRYPTION = /\bKMS\b|server[- ]?side[- ]?encryption|encryption (method|header)/i;
 const MESSAGE_LENGTH_MAX = 300;
 
 export function failureOf(error: unknown): S3Failure {
-  const {
-    name = 'Error',
-    code: errno,
-    message = '',
-    $metadata,
-    $response,
-    Region,
-  } = (error ?? {}) as Thrown;
+  const { name = 'Error', code: errno, message = '', $metadata, $response, Region } = (error ?? {}) as Thrown;
   const code = typeof errno === 'string' ? errno : name;
   const status = $metadata?.httpStatusCode;
   const region = $response?.headers?.['x-amz-bucket-region'] ?? Region;
@@ -98,8 +91,9 @@ export function errorOf(
 ): NokvError {
   const { code, status, kind } = failure;
   let text = `${code}${failure.message === '' ? '' : `: ${failure.message}`}`;
-  for (const { secretAccessKey, sessionToken = secretAccessKey } of credentials)
+  for (const { secretAccessKey, sessionToken = secretAccessKey } of credentials) {
     text = text.replaceAll(secretAccessKey, HIDDEN).replaceAll(sessionToken, HIDDEN);
+  }
   const [line = ''] = text.split('\n');
   const notes = [
     ...(status === undefined ? [] : [`HTTP ${status}`]),
@@ -109,10 +103,7 @@ export function errorOf(
   const isDenied = kind === 'permanent' && (status === 403 || status === 405);
   const forbidsDeletes = change === 'delete' && isDenied && !isBadCredentials(failure);
   const [nokvCode, usualHint] = forbidsDeletes ? NO_DELETES : adviceOf(failure, settings);
-  const hint =
-    addressingHint(failure, settings) ??
-    encryptionHint(failure, change === 'upload', settings) ??
-    usualHint;
+  const hint = addressingHint(failure, settings) ?? encryptionHint(failure, change === 'upload', settings) ?? usualHint;
   const cause = forbidsDeletes ? 'the bucket or the credentials forbid deletes: ' : '';
   const message = `Cannot ${action}: ${cause}${reason}${notes.length > 0 ? ` (${notes.join(', ')})` : ''}`;
   const details = { target: settings.location, status: status ?? null, attempts };
@@ -120,8 +111,9 @@ export function errorOf(
 }
 
 function addressingHint({ code, message }: S3Failure, settings: S3Settings): string | undefined {
-  if (isPathStyle(settings) && NEEDS_VIRTUAL_HOST.test(`${code} ${message}`))
+  if (isPathStyle(settings) && NEEDS_VIRTUAL_HOST.test(`${code} ${message}`)) {
     return 'The server wants the bucket in the host name: give --s3-addressing-style virtual, or the option s3.addressingStyle';
+  }
   const { addressingStyle, bucket, endpoint } = settings;
   if (addressingStyle !== 'virtual' || endpoint === undefined) return undefined;
   if (!UNKNOWN_HOST.test(code) && code !== 'NoSuchBucket') return undefined;
@@ -129,38 +121,35 @@ function addressingHint({ code, message }: S3Failure, settings: S3Settings): str
   return `Requests go to ${host}. Check the bucket and the endpoint, which must not contain the bucket, or use the addressing style path`;
 }
 
-/** A policy that demands the header answers with a plain `AccessDenied`, so the hint for a denied upload names both causes. */
-function encryptionHint(
-  failure: S3Failure,
-  isUpload: boolean,
-  { sse }: S3Settings,
-): string | undefined {
+/**
+ * A policy that demands the header answers with a plain `AccessDenied`, so the hint for a denied upload names both
+ * causes.
+ */
+function encryptionHint(failure: S3Failure, isUpload: boolean, { sse }: S3Settings): string | undefined {
   const { code, message, status, kind } = failure;
   if (kind !== 'permanent' || isBadCredentials(failure)) return undefined;
   const isNamed = ENCRYPTION.test(`${code} ${message}`);
-  if (isNamed && status === 403 && /kms:/.test(message))
+  if (isNamed && status === 403 && /kms:/.test(message)) {
     return 'Allow kms:Decrypt on the KMS key of the objects, and for writing also kms:GenerateDataKey';
+  }
   if (!isUpload || !(isNamed || code === 'AccessDenied')) return undefined;
   const flags = '--s3-sse and --s3-sse-kms-key-id, or the options s3.sse and s3.sseKmsKeyId';
-  if (isNamed)
+  if (isNamed) {
     return `Check which server-side encryption the bucket accepts and that its key is usable, and request it with ${flags}`;
+  }
   const policy =
-    sse === undefined
-      ? 'a header for server-side encryption'
-      : `another encryption than ${sse.kind}, or another key`;
+    sse === undefined ? 'a header for server-side encryption' : `another encryption than ${sse.kind}, or another key`;
   return `Allow s3:PutObject on the prefix. If the bucket's policy demands ${policy}, set it with ${flags}`;
 }
 
 function adviceOf(failure: S3Failure, settings: S3Settings): [NokvErrorCode, string] {
   const { code, status, kind, region } = failure;
-  if (kind === 'full')
-    return ['NOKV_NO_SPACE', 'Raise the quota of the bucket; "nokv backup prune" frees space'];
-  if (kind === 'throttled')
-    return ['NOKV_IO', 'The server is overloaded: try again later, or lower --rate-limit'];
-  if (code === 'NoSuchBucket')
-    return ['NOKV_NOT_FOUND', 'Check the name of the bucket; nokv does not create buckets'];
-  if (kind === 'permanent' && region !== undefined && region !== settings.region)
+  if (kind === 'full') return ['NOKV_NO_SPACE', 'Raise the quota of the bucket; "nokv backup prune" frees space'];
+  if (kind === 'throttled') return ['NOKV_IO', 'The server is overloaded: try again later, or lower --rate-limit'];
+  if (code === 'NoSuchBucket') return ['NOKV_NOT_FOUND', 'Check the name of the bucket; nokv does not create buckets'];
+  if (kind === 'permanent' && region !== undefined && region !== settings.region) {
     return ['NOKV_INVALID', `The bucket is in ${region}: set AWS_REGION or --s3-region to that`];
+  }
   if (status === 401 || status === 403 || BAD_CREDENTIALS.test(code)) {
     const source =
       'accessKeyId' in settings.credentials
@@ -169,7 +158,8 @@ function adviceOf(failure: S3Failure, settings: S3Settings): [NokvErrorCode, str
     return ['NOKV_REFUSED', `Check ${source}, and the permissions that they give on the bucket`];
   }
   const server = settings.endpoint ?? `Amazon S3 in ${settings.region}`;
-  if (TLS_FAILURE.test(code))
+  if (TLS_FAILURE.test(code)) {
     return ['NOKV_IO', `Check that ${server} speaks TLS; NODE_EXTRA_CA_CERTS adds a private CA`];
+  }
   return ['NOKV_IO', `Check that ${server} is an S3 server that works and can be reached`];
 }

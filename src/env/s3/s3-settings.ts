@@ -1,8 +1,9 @@
 /**
- * Resolves the URL of an S3 target, its options and the standard `AWS_*` variables. Credentials come only from these, or from a provider
- * that the options name: nokv reads no profile and asks no instance metadata service.
+ * Resolves the URL of an S3 target, its options and the standard `AWS_*` variables. Credentials come only from these,
+ * or from a provider that the options name: nokv reads no profile and asks no instance metadata service.
  * No error quotes a text that may contain a secret.
  */
+
 import { NokvError, typeError } from '../../base/errors.js';
 import type { S3Credentials, S3Options } from '../../base/object-store.js';
 import { splitCommand } from '../platform/shells.js';
@@ -19,14 +20,9 @@ export interface S3Settings {
   /** Undefined for the default: the path with an endpoint, and otherwise the choice of the SDK. */
   readonly addressingStyle: S3Options['addressingStyle'];
   /** The server-side encryption that uploads request. Undefined if they send no such header. */
-  readonly sse:
-    | { readonly kind: NonNullable<S3Options['sse']>; readonly keyId: string | undefined }
-    | undefined;
+  readonly sse: { readonly kind: NonNullable<S3Options['sse']>; readonly keyId: string | undefined } | undefined;
   /** Fixed credentials, a provider function, or a program with its arguments. */
-  readonly credentials:
-    | S3Credentials
-    | { readonly provide: () => unknown }
-    | { readonly command: readonly string[] };
+  readonly credentials: S3Credentials | { readonly provide: () => unknown } | { readonly command: readonly string[] };
 }
 
 type Variables = Readonly<Record<string, string | undefined>>;
@@ -46,8 +42,9 @@ export const PRINTABLE: RegExp = /^[\x21-\x7e]+$/;
 export function s3SettingsOf(url: string, options: S3Options, variables: Variables): S3Settings {
   for (const [name, value] of Object.entries(options)) {
     const type = name === 'credentials' ? 'function' : 'string';
-    if (value !== undefined && typeof value !== type)
+    if (value !== undefined && typeof value !== type) {
       throw typeError(`Cannot use options: s3.${name} must be a ${type}`);
+    }
   }
   const [bucket = '', ...path] = url.slice('s3://'.length).split('/');
   const folders = path.filter((folder) => folder !== '');
@@ -57,11 +54,8 @@ export function s3SettingsOf(url: string, options: S3Options, variables: Variabl
     });
   }
   const location = ['s3:/', bucket, ...folders].join('/');
-  const region =
-    firstOf(options.region, variables['AWS_REGION'], variables['AWS_DEFAULT_REGION']) ??
-    'us-east-1';
-  if (!REGION.test(region))
-    throw invalid(location, 'the region is not valid', 'A region looks like eu-west-1');
+  const region = firstOf(options.region, variables['AWS_REGION'], variables['AWS_DEFAULT_REGION']) ?? 'us-east-1';
+  if (!REGION.test(region)) throw invalid(location, 'the region is not valid', 'A region looks like eu-west-1');
   const endpoint = endpointOf(location, options, variables);
   return {
     location,
@@ -87,16 +81,11 @@ function addressingStyleOf(
 ): S3Settings['addressingStyle'] {
   const style = firstOf(options.addressingStyle);
   if (style === undefined || style === 'path') return style;
-  if (style !== 'virtual')
-    throw invalid(location, 'the addressing style is not valid', 'Give path or virtual');
+  if (style !== 'virtual') throw invalid(location, 'the addressing style is not valid', 'Give path or virtual');
   const url = endpoint === undefined ? undefined : new URL(endpoint);
   if (IP_HOST.test(url?.hostname ?? '')) {
     const why = 'virtual-host addressing needs an endpoint with a host name, not an IP address';
-    throw invalid(
-      location,
-      why,
-      'Give the host name of the server, or use the addressing style path',
-    );
+    throw invalid(location, why, 'Give the host name of the server, or use the addressing style path');
   }
   // A wildcard certificate covers only one label.
   const labels = url?.protocol === 'http:' ? bucket.split('.') : [bucket];
@@ -134,7 +123,10 @@ function endpointOf(location: string, options: S3Options, env: Variables): strin
   throw invalid(location, why, 'An endpoint looks like https://s3.example.com:9000');
 }
 
-/** A provider overrides the `AWS_*` variables, which it may need itself. It conflicts only with keys that were given to nokv. */
+/**
+ * A provider overrides the `AWS_*` variables, which it may need itself. It conflicts only with keys that were given to
+ * nokv.
+ */
 function providerOf(location: string, options: S3Options): S3Settings['credentials'] | undefined {
   const { credentials: provide, accessKeyId, secretAccessKey, sessionToken } = options;
   const line = firstOf(options.credentialProcess);
@@ -174,10 +166,7 @@ function credentialsOf(location: string, options: S3Options, variables: Variable
   }
   // A session token belongs to its access key, so S3 would refuse it with another one.
   const isAmbient = ambientKeyId === undefined || ambientKeyId === accessKeyId;
-  const sessionToken = firstOf(
-    options.sessionToken,
-    isAmbient ? variables['AWS_SESSION_TOKEN'] : '',
-  );
+  const sessionToken = firstOf(options.sessionToken, isAmbient ? variables['AWS_SESSION_TOKEN'] : '');
   if (!PRINTABLE.test(accessKeyId + (sessionToken ?? ''))) {
     const why = 'the access key id or the session token has a space or another invalid character';
     throw invalid(location, why, 'Check AWS_ACCESS_KEY_ID and AWS_SESSION_TOKEN');

@@ -1,27 +1,17 @@
 /**
- * A backup target below a prefix of an S3 bucket. This module loads the AWS SDK, so it is imported only when such a target is opened.
+ * A backup target below a prefix of an S3 bucket. This module loads the AWS SDK, so it is imported only when such a
+ * target is opened.
  *
- * While the store holds the lock of a folder, it confirms the lock before every attempt to write or delete an object there. A request
- * that is retried for a long time therefore does not outlive the lock.
+ * While the store holds the lock of a folder, it confirms the lock before every attempt to write or delete an object
+ * there. A request that is retried for a long time therefore does not outlive the lock.
  */
+
 import { NokvError } from '../../base/errors.js';
 import { MIB } from '../../base/limits.js';
-import type {
-  ObjectSource,
-  ObjectStore,
-  StoredObject,
-  TargetContent,
-  TargetLock,
-} from '../../base/object-store.js';
+import type { ObjectSource, ObjectStore, StoredObject, TargetContent, TargetLock } from '../../base/object-store.js';
 import { LeaseLock, LOCK_PREFIX, type LockObjects } from './lease-lock.js';
 import { type Change, S3Bucket } from './s3-bucket.js';
-import {
-  RETRY_POLICY,
-  REWRITE_INTERVAL_MS,
-  type RetryPolicy,
-  S3Connection,
-  type S3Env,
-} from './s3-connection.js';
+import { RETRY_POLICY, REWRITE_INTERVAL_MS, type RetryPolicy, S3Connection, type S3Env } from './s3-connection.js';
 import type { S3Settings } from './s3-settings.js';
 
 export interface S3Tuning extends RetryPolicy {
@@ -70,19 +60,15 @@ export class S3Store implements ObjectStore {
     return this.#bucket.get(name, undefined, signal);
   }
 
-  getRange(
-    name: string,
-    start: number,
-    length: number,
-    signal?: AbortSignal,
-  ): Promise<Uint8Array | undefined> {
+  getRange(name: string, start: number, length: number, signal?: AbortSignal): Promise<Uint8Array | undefined> {
     return this.#bucket.get(name, { start, length }, signal);
   }
 
   async content(signal?: AbortSignal): Promise<TargetContent> {
     const listing = { isDirect: false, pageKeys: this.#tuning.pageKeys };
-    for await (const page of this.#bucket.pages('', listing, signal))
+    for await (const page of this.#bucket.pages('', listing, signal)) {
       if (page.some(isOrdinary)) return 'a prefix with other objects';
+    }
     return 'empty';
   }
 
@@ -98,7 +84,10 @@ export class S3Store implements ObjectStore {
     return this.#bucket.remove(name, this.#changeOf(name, signal));
   }
 
-  /** A server that lacks the calls, or credentials that do not allow them, cause only a warning, because no backup depends on them. */
+  /**
+   * A server that lacks the calls, or credentials that do not allow them, cause only a warning, because no backup
+   * depends on them.
+   */
   async discardUnfinished(
     folder: string,
     signal?: AbortSignal,
@@ -139,9 +128,7 @@ export class S3Store implements ObjectStore {
 
   /** The innermost locked folder guards an object. */
   #changeOf(name: string, signal: AbortSignal | undefined): Change {
-    const [folder] = [...this.#locks.keys()]
-      .filter((one) => name.startsWith(one))
-      .sort((a, b) => b.length - a.length);
+    const [folder] = [...this.#locks.keys()].filter((one) => name.startsWith(one)).sort((a, b) => b.length - a.length);
     const lock = folder === undefined ? undefined : this.#locks.get(folder);
     return lock === undefined ? { signal } : { signal, guard: () => lock.confirm() };
   }

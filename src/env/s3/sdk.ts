@@ -1,6 +1,7 @@
 /**
- * The part of the AWS SDK that nokv uses. The build replaces this module with a bundle of it (scripts/build/s3.mjs), from which the
- * SDK's credential providers, its reader of AWS profiles and its client for instance metadata are removed.
+ * The part of the AWS SDK that nokv uses. The build replaces this module with a bundle of it (scripts/build/s3.mjs),
+ * from which the SDK's credential providers, its reader of AWS profiles and its client for instance metadata are
+ * removed.
  */
 export {
   AbortMultipartUploadCommand,

@@ -1,10 +1,12 @@
 /**
- * The threads that work in a directory whose disk may hang, such as a backup target on a network mount. A blocked system call cannot be
- * cancelled, so each directory has its own threads, which are neither those of libuv nor those of the engine's jobs.
+ * The threads that work in a directory whose disk may hang, such as a backup target on a network mount. A blocked
+ * system call cannot be cancelled, so each directory has its own threads, which are neither those of libuv nor those of
+ * the engine's jobs.
  *
- * All users of a path share its threads, so repeated attempts on a hung disk wait in a queue instead of starting more threads. A thread
- * that a directory no longer needs stays for a while, and any directory may take it.
+ * All users of a path share its threads, so repeated attempts on a hung disk wait in a queue instead of starting more
+ * threads. A thread that a directory no longer needs stays for a while, and any directory may take it.
  */
+
 import type { Worker } from 'node:worker_threads';
 import { copyBulk } from '../../base/bytes/bytes.js';
 import type { DirectoryCall, DirectoryThreads, Timer } from '../../base/env.js';
@@ -128,7 +130,10 @@ class CallQueue {
 class CallThread {
   readonly #worker: Worker;
   readonly #thread: ModuleThread;
-  /** Carries the bytes of a call. Moving a buffer instead would make V8 discard the optimized code of the main thread (job-channel.ts). */
+  /**
+   * Carries the bytes of a call. Moving a buffer instead would make V8 discard the optimized code of the main thread
+   * (job-channel.ts).
+   */
   #shared = new Uint8Array(new SharedArrayBuffer(0));
   #idleTimer: Timer | undefined;
 
@@ -169,10 +174,9 @@ class CallThread {
   }
 
   #share(bytes: Uint8Array): Uint8Array {
-    if (bytes.length > this.#shared.length)
-      this.#shared = new Uint8Array(
-        new SharedArrayBuffer(Math.max(bytes.length, SHARED_BYTES_MIN)),
-      );
+    if (bytes.length > this.#shared.length) {
+      this.#shared = new Uint8Array(new SharedArrayBuffer(Math.max(bytes.length, SHARED_BYTES_MIN)));
+    }
     copyBulk(bytes, this.#shared, 0);
     return this.#shared.subarray(0, bytes.length);
   }

@@ -1,7 +1,9 @@
 /**
- * Runs background jobs in the calling thread, for databases in memory and for the simulator. A job advances in slices of a few yields,
- * and a policy sets their length and timing. Inputs and results are cloned as they would be for a worker thread.
+ * Runs background jobs in the calling thread, for databases in memory and for the simulator. A job advances in slices
+ * of a few yields, and a policy sets their length and timing. Inputs and results are cloned as they would be for a
+ * worker thread.
  */
+
 import { MessageChannel, receiveMessageOnPort } from 'node:worker_threads';
 import type { Executor, JobEnv } from '../../base/env.js';
 import { ClosedError, errorFromPlain, errorToPlain } from '../../base/errors.js';
@@ -130,7 +132,10 @@ export class InlineExecutor implements Executor {
   }
 }
 
-/** Makes a structured clone. Jest's jsdom environment hides the global function, but a message port clones in the same way. */
+/**
+ * Makes a structured clone. Jest's jsdom environment hides the global function, but a message port clones in the same
+ * way.
+ */
 function cloned(value: unknown): unknown {
   if (typeof structuredClone === 'function') return structuredClone(value);
   const { port1, port2 } = new MessageChannel();

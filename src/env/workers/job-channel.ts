@@ -5,6 +5,7 @@
  *   main -> worker   JobRequest, one at a time
  *   worker -> main   any number of JobLogLine, then one JobReply
  */
+
 import type { JobEnv, Log, LogFields, LogLevel, Timer } from '../../base/env.js';
 import { errorToPlain } from '../../base/errors.js';
 import type { PlainError } from '../../base/errors.js';
@@ -14,7 +15,10 @@ import { isLogged } from '../../base/text/log-line.js';
 export interface JobWorkerData {
   /** Lines below this level are not sent to the main thread. */
   readonly logLevel: LogLevel;
-  /** Present if the worker serves the calls of a directory instead of jobs. Its locks name the command, and load an optional package. */
+  /**
+   * Present if the worker serves the calls of a directory instead of jobs. Its locks name the command, and load an
+   * optional package.
+   */
   readonly program?: {
     readonly argv: string[];
     readonly holderName: string;
@@ -73,9 +77,9 @@ const SERIES_GAP_MS = 2000;
 /**
  * Runs every job that arrives, each to its end. The port keeps the thread alive.
  *
- * Garbage is collected now and then during the jobs, and after each job or series of jobs. A collection between two jobs finds no
- * instance of their classes, so V8 discards the hidden classes and all code that was optimized for them. That would make each job of
- * a series about six times slower.
+ * Garbage is collected now and then during the jobs, and after each job or series of jobs. A collection between two
+ * jobs finds no instance of their classes, so V8 discards the hidden classes and all code that was optimized for them.
+ * That would make each job of a series about six times slower.
  */
 export function serveJobs(port: JobPort, startJob: StartJob, env: JobEnv, rules = NO_RULES): void {
   let steps = 0;
@@ -97,16 +101,15 @@ export function serveJobs(port: JobPort, startJob: StartJob, env: JobEnv, rules 
     }
     const abandonedBytes = rules.abandonedBytesOf?.(job) ?? 0;
     // The message refers to the shared memory until this listener has returned.
-    if (abandonedBytes > 0)
-      void env.clock.nextTurn().then(() => rules.collectGarbage(abandonedBytes));
+    if (abandonedBytes > 0) void env.clock.nextTurn().then(() => rules.collectGarbage(abandonedBytes));
     if (!rules.isOfSeries(job)) rules.collectGarbage();
     else seriesEnd = env.clock.setTimer(SERIES_GAP_MS, () => rules.collectGarbage());
   });
 }
 
 /**
- * V8 optimizes typed arrays on the assumption that no buffer is ever detached, and discards that code when the thread moves its first
- * buffer. Detaching an empty buffer first makes V8 compile the code only once.
+ * V8 optimizes typed arrays on the assumption that no buffer is ever detached, and discards that code when the thread
+ * moves its first buffer. Detaching an empty buffer first makes V8 compile the code only once.
  */
 function expectMovedBuffers(): void {
   const empty = new ArrayBuffer(0);

@@ -1,17 +1,19 @@
 /**
- * Worker threads for the jobs of one lane of all databases of a process. A thread has 10 MB and takes tens of milliseconds
- * to start, so that it is made when there is a job for it, takes the next one of any database, and ends when it had none
- * for a while. There are as many as the machine has cores, at least two; jobs beyond that wait, first come first served.
+ * Worker threads for the jobs of one lane of all databases of a process. A thread has 10 MB and takes tens of
+ * milliseconds to start, so that it is made when there is a job for it, takes the next one of any database, and ends
+ * when it had none for a while. There are as many as the machine has cores, at least two; jobs beyond that wait, first
+ * come first served.
  *
- * A thread has one job at a time: when it dies it takes exactly one along. An idle thread does not keep the process alive,
- * a running job does.
+ * A thread has one job at a time: when it dies it takes exactly one along. An idle thread does not keep the process
+ * alive, a running job does.
  */
+
 import { availableParallelism } from 'node:os';
 import type { Worker } from 'node:worker_threads';
 import type { Log, Timer } from '../../base/env.js';
 import { errorFromPlain, NokvError } from '../../base/errors.js';
-import type { JobLogLine, JobReply, JobRequest } from './job-channel.js';
 import { NodeClock } from '../node-clock.js';
+import type { JobLogLine, JobReply, JobRequest } from './job-channel.js';
 
 /** How long an idle thread stays. */
 const IDLE_MS = 10_000;
@@ -138,7 +140,8 @@ class JobThread {
     }
     this.#task = undefined;
     this.#worker.unref();
-    // The thread becomes idle first, because the callbacks submit the lane's next job. That job would otherwise start another thread.
+    // The thread becomes idle first, because the callbacks submit the lane's next job. That job would otherwise start
+    // another thread.
     this.#rest();
     if (message.kind === 'result') task.resolve(message.result);
     else task.reject(errorFromPlain(message.error));

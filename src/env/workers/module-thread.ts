@@ -1,8 +1,9 @@
 /**
- * A thread that runs a module of the program and answers calls. The module exports `serve`, which calls `serveCalls`. Requests
- * and results are plain data; shared memory is shared. The thread keeps the process alive
- * until it is terminated.
+ * A thread that runs a module of the program and answers calls. The module exports `serve`, which calls `serveCalls`.
+ * Requests and results are plain data; shared memory is shared. The thread keeps the process alive until it is
+ * terminated.
  */
+
 import type { Worker } from 'node:worker_threads';
 import { errorFromPlain, NokvError, type PlainError } from '../../base/errors.js';
 import { commandLineSettings, startThread } from './start-thread.js';

@@ -1,7 +1,8 @@
 /**
- * Threads of Node. On Linux a thread is known by the number that the system gives it, and can be seen to have ended, also when
- * it was terminated; elsewhere every thread counts as alive.
+ * Threads of Node. On Linux a thread is known by the number that the system gives it, and can be seen to have ended,
+ * also when it was terminated; elsewhere every thread counts as alive.
  */
+
 import { existsSync, readlinkSync } from 'node:fs';
 import type { ThreadChannel, Threads } from '../../base/env.js';
 import { workerThreads } from './worker-threads.js';

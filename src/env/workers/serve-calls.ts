@@ -1,11 +1,12 @@
 /** The side of a ModuleThread (module-thread.ts) that runs in the thread. */
+
 import { parentPort } from 'node:worker_threads';
 import { assert } from '../../base/assert.js';
 import { errorToPlain } from '../../base/errors.js';
 
 /**
- * Answers each call by what `answer` returns or throws, one after the other. `moved` returns the buffers of a result that
- * the thread gives up.
+ * Answers each call by what `answer` returns or throws, one after the other. `moved` returns the buffers of a result
+ * that the thread gives up.
  */
 export function serveCalls(
   answer: (request: never) => unknown,

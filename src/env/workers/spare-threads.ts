@@ -1,7 +1,9 @@
 /**
- * Small threads that make blocking calls of node:fs in place of a saturated thread pool (pool-bypass.ts). The threads of a Node process
- * share its descriptors. A spare thread keeps the process alive only while a call runs in it or waits for it to start.
+ * Small threads that make blocking calls of node:fs in place of a saturated thread pool (pool-bypass.ts). The threads
+ * of a Node process share its descriptors. A spare thread keeps the process alive only while a call runs in it or waits
+ * for it to start.
  */
+
 import type { Worker } from 'node:worker_threads';
 import { startThread } from './start-thread.js';
 
@@ -17,7 +19,10 @@ interface Reply {
   readonly error?: Pick<NodeJS.ErrnoException, 'message' | 'code' | 'errno' | 'syscall'>;
 }
 
-/** The first message reports that the thread is ready. A cloned error would lose its code, so the thread sends the fields. */
+/**
+ * The first message reports that the thread is ready. A cloned error would lose its code, so the thread sends the
+ * fields.
+ */
 const CODE = `
 const fs = process.getBuiltinModule('node:fs');
 const port = process.getBuiltinModule('node:worker_threads').parentPort;
@@ -96,7 +101,10 @@ export class SpareThreads {
     call?.callback(error === undefined ? null : Object.assign(new Error(), error), result);
   }
 
-  /** A sync in flight fails, and is not repeated: Linux reports a write error only once, and the thread may have received it. */
+  /**
+   * A sync in flight fails, and is not repeated: Linux reports a write error only once, and the thread may have
+   * received it.
+   */
   #onExit(worker: Worker, cause: unknown): void {
     const hasStarted = worker !== this.#starting;
     const call = this.#release(worker);

@@ -2,6 +2,7 @@
  * Gives the memory of jobs back. Jobs leave tens of megabytes of array buffers behind (indexes and filters of tables,
  * output buffers), which V8 would keep until they exceed 64 MB in each worker.
  */
+
 import { getHeapStatistics, setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 
@@ -11,8 +12,8 @@ const GARBAGE_BYTES_MIN = 2 * 1024 * 1024;
 const ABANDONED_BYTES_MIN = 16 * 1024 * 1024;
 
 /**
- * Returns a function to be called now and then. It collects garbage when the array buffers of this thread have grown. V8 does not count
- * shared buffers, so the caller passes the size of those that it has abandoned since the last call.
+ * Returns a function to be called now and then. It collects garbage when the array buffers of this thread have grown.
+ * V8 does not count shared buffers, so the caller passes the size of those that it has abandoned since the last call.
  */
 export function garbageCollection(): (abandonedBytes?: number) => void {
   // Get the collector now and not during a job: V8 prints an error if the thread is terminated during the lookup.
@@ -33,15 +34,18 @@ export function garbageCollection(): (abandonedBytes?: number) => void {
   };
 }
 
-/** Returns the off-heap memory of this thread. `process.memoryUsage` would also count buffers that were transferred to another thread. */
+/**
+ * Returns the off-heap memory of this thread. `process.memoryUsage` would also count buffers that were transferred to
+ * another thread.
+ */
 function externalBytes(): number {
   return getHeapStatistics().external_memory;
 }
 
 /**
- * Returns V8's `gc` function. If the application has exposed it, the flag is left alone. Otherwise V8 exposes it only to a
- * context created while the flag is set. The result is undefined without V8, or if another thread has just reset the flag; the
- * next call tries again.
+ * Returns V8's `gc` function. If the application has exposed it, the flag is left alone. Otherwise V8 exposes it only
+ * to a context created while the flag is set. The result is undefined without V8, or if another thread has just reset
+ * the flag; the next call tries again.
  */
 function collector(): (() => void) | undefined {
   const { gc } = globalThis as { gc?: () => void };

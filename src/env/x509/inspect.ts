@@ -1,4 +1,8 @@
-/** Reads X.509 certificates with Node's crypto module: their dates, their issuers, and whether they fit a key and a host. */
+/**
+ * Reads X.509 certificates with Node's crypto module: their dates, their issuers, and whether they fit a key and a
+ * host.
+ */
+
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import type { ClientTls, TlsMaterial } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
@@ -20,7 +24,10 @@ const SERVER_AND_CLIENT_AUTH = ['1.3.6.1.5.5.7.3.1', '1.3.6.1.5.5.7.3.2'];
 
 const parsed = new WeakMap<Uint8Array, readonly X509Certificate[]>();
 
-/** Returns all certificates of a PEM text, which the caller must not change afterwards. @throws Node's error for a malformed one */
+/**
+ * Returns all certificates of a PEM text, which the caller must not change afterwards. @throws Node's error for a
+ * malformed one
+ */
 export function certificatesIn(pem: Uint8Array | undefined): readonly X509Certificate[] {
   if (pem === undefined) return [];
   const blocks = (): string[] => Buffer.from(pem).toString('latin1').match(BLOCK) ?? [];
@@ -35,19 +42,22 @@ export function validityOf({ subject, validFrom, validTo }: X509Certificate): Va
   return { subject: name, fromMs: Date.parse(validFrom), toMs: Date.parse(validTo) };
 }
 
-/** Returns the certificates of the CA file that have signed a certificate of the own chain, or that are part of that chain. */
+/**
+ * Returns the certificates of the CA file that have signed a certificate of the own chain, or that are part of that
+ * chain.
+ */
 function issuersOf({ cert, ca }: TlsTexts): X509Certificate[] {
   return certificatesIn(ca).filter((issuer) =>
     certificatesIn(cert).some(
-      (own) =>
-        own.raw.equals(issuer.raw) || (own.checkIssued(issuer) && own.verify(issuer.publicKey)),
+      (own) => own.raw.equals(issuer.raw) || (own.checkIssued(issuer) && own.verify(issuer.publicKey)),
     ),
   );
 }
 
 /**
- * Returns the dates that limit the use of these files. `own` is the certificate of the own chain that expires first. A CA file may also
- * hold a CA that is being retired, so `ca` is the last to expire of the issuers of that chain, or else of all CAs in the file.
+ * Returns the dates that limit the use of these files. `own` is the certificate of the own chain that expires first. A
+ * CA file may also hold a CA that is being retired, so `ca` is the last to expire of the issuers of that chain, or else
+ * of all CAs in the file.
  */
 export function validitiesOf(texts: TlsTexts): Record<'own' | 'ca', Validity | undefined> {
   const byExpiry = (certificates: readonly X509Certificate[]): Validity[] =>
@@ -72,7 +82,8 @@ export function checkTlsTexts({ cert, key, ca }: TlsTexts): void {
   const pair = { cert: Buffer.from(cert), key: Buffer.from(key) };
   const privateKey = explained('the key file is malformed', () => createPrivateKey(pair.key));
   if (!own.checkPrivateKey(privateKey)) throw badFiles('the key does not match the certificate');
-  // This finds what only OpenSSL's policy forbids, such as a short key. The module is loaded late, to keep commands fast.
+  // This finds what only OpenSSL's policy forbids, such as a short key. The module is loaded late, to keep commands
+  // fast.
   const { createSecureContext } = process.getBuiltinModule('node:tls');
   explained('OpenSSL refuses the certificate', () => createSecureContext(pair));
 }
@@ -120,5 +131,4 @@ export function nodeProblemsOf(texts: TlsTexts, host: string): string[] {
 }
 
 /** Formats a time of a certificate, such as "2027-01-31T12:00:00Z". */
-export const certificateTime = (ms: number): string =>
-  new Date(ms).toISOString().replace(/\.\d+Z$/, 'Z');
+export const certificateTime = (ms: number): string => new Date(ms).toISOString().replace(/\.\d+Z$/, 'Z');

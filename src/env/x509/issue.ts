@@ -1,7 +1,9 @@
 /**
- * Creates keys and X.509 certificates with @peculiar/x509, because Node can only read certificates. New keys are ECDSA P-256. Import
- * this file only with `import()`: the library is large, and its polyfill changes the global Reflect object.
+ * Creates keys and X.509 certificates with @peculiar/x509, because Node can only read certificates. New keys are ECDSA
+ * P-256. Import this file only with `import()`: the library is large, and its polyfill changes the global Reflect
+ * object.
  */
+
 import 'reflect-metadata';
 import { createPrivateKey, KeyObject, randomBytes, webcrypto } from 'node:crypto';
 import { isIP } from 'node:net';
@@ -62,8 +64,9 @@ export async function createCa({ fromMs, toMs }: Period): Promise<Issued> {
 }
 
 /**
- * Creates a key and a certificate that `ca` has signed, and that does not outlast the CA. `ca.cert` may hold several CAs, of which the
- * one that matches `ca.key` is used. @throws NokvError NOKV_INVALID if there is no such CA, or if it has expired
+ * Creates a key and a certificate that `ca` has signed, and that does not outlast the CA. `ca.cert` may hold several
+ * CAs, of which the one that matches `ca.key` is used. @throws NokvError NOKV_INVALID if there is no such CA, or if it
+ * has expired
  */
 export async function issueCertificate(ca: KeyPair, request: CertificateRequest): Promise<Issued> {
   const { commonName, hosts, fromMs, toMs } = request;
@@ -82,9 +85,7 @@ export async function issueCertificate(ca: KeyPair, request: CertificateRequest)
     extensions: [
       new x509.BasicConstraintsExtension(false, undefined, true),
       new x509.KeyUsagesExtension(x509.KeyUsageFlags.digitalSignature, true),
-      new x509.ExtendedKeyUsageExtension(
-        hosts.length > 0 ? [serverAuth, clientAuth] : [clientAuth],
-      ),
+      new x509.ExtendedKeyUsageExtension(hosts.length > 0 ? [serverAuth, clientAuth] : [clientAuth]),
       await x509.SubjectKeyIdentifierExtension.create(keys.publicKey),
       ...(keyId === undefined ? [] : [new x509.AuthorityKeyIdentifierExtension(keyId)]),
       ...(hosts.length > 0 ? [new x509.SubjectAlternativeNameExtension(names)] : []),
@@ -97,8 +98,7 @@ const newKeys = (): Promise<webcrypto.CryptoKeyPair> =>
   webcrypto.subtle.generateKey(ALGORITHM, true, ['sign', 'verify']);
 
 /** The object form keeps the library from reading "#" and "\" in the name as escapes. */
-const nameOf = (commonName: string): x509.Name =>
-  new x509.Name([{ CN: [{ utf8String: commonName }] }]);
+const nameOf = (commonName: string): x509.Name => new x509.Name([{ CN: [{ utf8String: commonName }] }]);
 
 function issuedOf(
   commonName: string,
@@ -113,9 +113,7 @@ function issuedOf(
   };
 }
 
-async function signerOf(
-  ca: KeyPair,
-): Promise<{ issuer: x509.X509Certificate; signingKey: webcrypto.CryptoKey }> {
+async function signerOf(ca: KeyPair): Promise<{ issuer: x509.X509Certificate; signingKey: webcrypto.CryptoKey }> {
   const key = parse('key', () => createPrivateKey(ca.key));
   const own = parse('certificate', () => certificatesIn(Buffer.from(ca.cert)))
     .filter((one) => one.ca && one.checkPrivateKey(key))
@@ -125,12 +123,11 @@ async function signerOf(
   const { toMs } = validityOf(own);
   if (toMs < Date.now()) throw badCa(`it expired at ${certificateTime(toMs)}`);
   const namedCurve = CURVES[key.asymmetricKeyDetails?.namedCurve ?? ''];
-  if (key.asymmetricKeyType !== 'rsa' && namedCurve === undefined)
+  if (key.asymmetricKeyType !== 'rsa' && namedCurve === undefined) {
     throw badCa('its key is neither RSA nor ECDSA with a NIST curve');
+  }
   const algorithm =
-    namedCurve === undefined
-      ? { name: 'RSASSA-PKCS1-v1_5', hash: 'SHA-256' }
-      : { name: 'ECDSA', namedCurve };
+    namedCurve === undefined ? { name: 'RSASSA-PKCS1-v1_5', hash: 'SHA-256' } : { name: 'ECDSA', namedCurve };
   const pkcs8 = key.export({ type: 'pkcs8', format: 'der' });
   return {
     issuer: new x509.X509Certificate(own.toString()),

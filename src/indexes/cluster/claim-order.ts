@@ -1,7 +1,9 @@
 /**
- * Orders the batches of a group (batch-group.ts) that take or free the same unique value. A batch knows its claims only when it has read
- * the definition and its old rows. The batches therefore read side by side, and then declare their claims in the order of their calls.
+ * Orders the batches of a group (batch-group.ts) that take or free the same unique value. A batch knows its claims only
+ * when it has read the definition and its old rows. The batches therefore read side by side, and then declare their
+ * claims in the order of their calls.
  */
+
 import { hasCode, TimeoutError } from '../../base/errors.js';
 
 /** Resolves to false if an earlier batch has one of the claims. The caller must then return without a write. */
@@ -13,7 +15,10 @@ export class ClaimOrder {
   /** Resolves when each batch so far has declared its claims or has failed. */
   #declared: Promise<void> = Promise.resolve();
 
-  /** Calls `commit`. If `mayCommit` has stopped it, calls it again when the earlier batches with its claims have settled. */
+  /**
+   * Calls `commit`. If `mayCommit` has stopped it, calls it again when the earlier batches with its claims have
+   * settled.
+   */
   run(commit: (mayCommit: MayCommit) => Promise<void>): Promise<void> {
     const turn = this.#declared;
     let pass!: (after: Promise<void>) => void;
@@ -38,13 +43,18 @@ export class ClaimOrder {
   }
 }
 
-/** Rejects if one of the batches times out, because each batch behind it would otherwise take another timeout during an outage. */
+/**
+ * Rejects if one of the batches times out, because each batch behind it would otherwise take another timeout during an
+ * outage.
+ */
 async function settledInTime(batches: readonly Promise<void>[]): Promise<void> {
-  for (const result of await Promise.allSettled(batches))
-    if (result.status === 'rejected' && hasCode(result.reason, 'NOKV_TIMEOUT'))
+  for (const result of await Promise.allSettled(batches)) {
+    if (result.status === 'rejected' && hasCode(result.reason, 'NOKV_TIMEOUT')) {
       throw new TimeoutError('Cannot write: an earlier write to the collection has timed out', {
         outcome: 'none',
         retryable: true,
         cause: result.reason,
       });
+    }
+  }
 }

@@ -1,7 +1,8 @@
 /**
- * The queue of the writes to one defined collection of a cluster client. Calls that wait together share a transaction, and one group
- * commits at a time, so the calls take effect in their order. Each call still has its own result.
+ * The queue of the writes to one defined collection of a cluster client. Calls that wait together share a transaction,
+ * and one group commits at a time, so the calls take effect in their order. Each call still has its own result.
  */
+
 import {
   BusyError,
   ClosedError,
@@ -16,12 +17,12 @@ import { Fifo } from '../../base/fifo.js';
 import { MIB } from '../../base/limits.js';
 import { AMPLE_MEMORY } from '../../base/memory-size.js';
 import type { WriteOptions } from '../../requests/types.js';
-import { BatchGroup } from './batch-group.js';
 import type { CollectionKeys } from '../collection-keys.js';
 import type { ByteRange, IndexHost } from '../host.js';
 import type { PendingWrites } from '../open-collections.js';
 import { IndexedRowWriter } from '../write/row-writer.js';
 import type { MixedBatch, Write } from '../write/writes.js';
+import { BatchGroup } from './batch-group.js';
 
 const GROUP_CALLS_MAX = 256;
 /** A group takes no further call once its values have this size. */
@@ -32,7 +33,10 @@ const CALL_HEAP_BYTES = 410;
 const WRITE_HEAP_BYTES = 270;
 /** The waiting calls of a client may take this share of the heap's old generation, and of the memory. */
 const MEMORY_SHARE = 0.75;
-/** The heap that the code and a running commit need. V8 may end a process whose old generation stays more than 80 % full. */
+/**
+ * The heap that the code and a running commit need. V8 may end a process whose old generation stays more than 80 %
+ * full.
+ */
 const OTHER_HEAP_BYTES = 16 * MIB;
 const MEMORY_KINDS = ['heapBytes', 'totalBytes'] as const;
 
@@ -60,7 +64,9 @@ export class CollectionWriteQueue implements PendingWrites {
   #clears = 0;
   /** The groups of mixed batches in this queue that wait for a clear, which may be that of another collection. */
   #heldGroups = 0;
-  /** The monotonic time at which the last clear ended, which starts the strict timeouts of the calls behind it again. */
+  /**
+   * The monotonic time at which the last clear ended, which starts the strict timeouts of the calls behind it again.
+   */
   #clearedMs = 0;
   /** Consecutive refusals share one error, because an error takes more memory than a waiting call. */
   #refusal: BusyError | undefined;
@@ -83,8 +89,7 @@ export class CollectionWriteQueue implements PendingWrites {
     this.#mustAdmit(keys.host);
     const queues = [...new Set(given)];
     const last = this.#lastGroup;
-    const mayJoin =
-      last?.queueCount === queues.length && queues.every((queue) => queue.#lastGroup === last);
+    const mayJoin = last?.queueCount === queues.length && queues.every((queue) => queue.#lastGroup === last);
     let done = mayJoin ? last.tryAdd(batch) : undefined;
     if (done === undefined) {
       const group = new BatchGroup(queues.length);
@@ -111,16 +116,10 @@ export class CollectionWriteQueue implements PendingWrites {
   }
 
   /** Implements `CollectionWrites.clear`. All later calls wait for it. */
-  clear(
-    keys: CollectionKeys,
-    _range: ByteRange,
-    _options: WriteOptions,
-    steps: () => Promise<void>,
-  ): Promise<void> {
+  clear(keys: CollectionKeys, _range: ByteRange, _options: WriteOptions, steps: () => Promise<void>): Promise<void> {
     if (keys.host.open.isClosed) throw new ClosedError('write');
     this.#clears++;
-    const task = (): Promise<void> =>
-      steps().finally(() => (this.#clearedMs = keys.host.env.clock.monotonicMs()));
+    const task = (): Promise<void> => steps().finally(() => (this.#clearedMs = keys.host.env.clock.monotonicMs()));
     return this.#enqueue(keys, [], task).finally(() => this.#clears--);
   }
 
@@ -154,7 +153,8 @@ export class CollectionWriteQueue implements PendingWrites {
 
   async #drain(): Promise<void> {
     for (;;) {
-      // This pause lets the calls of the current turn, and the callers that the last group has resolved, join the next group.
+      // This pause lets the calls of the current turn, and the callers that the last group has resolved, join the next
+      // group.
       await Promise.resolve();
       const first = this.#shift();
       if (first === undefined) break;
@@ -171,15 +171,12 @@ export class CollectionWriteQueue implements PendingWrites {
   }
 
   /**
-   * Fails the calls that have waited throughout a commit that timed out, because their own time is over too. Otherwise each group would
-   * take another timeout during an outage, the queue would grow without bound, and its calls would take effect long after they were made.
+   * Fails the calls that have waited throughout a commit that timed out, because their own time is over too. Otherwise
+   * each group would take another timeout during an outage, the queue would grow without bound, and its calls would
+   * take effect long after they were made.
    */
   #timeOutThrough(number: number, cause: unknown): void {
-    this.#timeOut(
-      (call) => call.number <= number,
-      'an earlier write to the collection has timed out',
-      cause,
-    );
+    this.#timeOut((call) => call.number <= number, 'an earlier write to the collection has timed out', cause);
   }
 
   /** Applies the option `strictTimeout` when the call `ended` has left the queue. */
@@ -187,8 +184,7 @@ export class CollectionWriteQueue implements PendingWrites {
     const { strictTimeoutMs, env } = ended.keys.host;
     if (strictTimeoutMs === undefined) return;
     const nowMs = env.clock.monotonicMs();
-    const isOverdue = (call: Call): boolean =>
-      nowMs - Math.max(call.sinceMs, this.#clearedMs) >= strictTimeoutMs;
+    const isOverdue = (call: Call): boolean => nowMs - Math.max(call.sinceMs, this.#clearedMs) >= strictTimeoutMs;
     this.#timeOut(isOverdue, 'the earlier writes to the collection have taken too long');
   }
 
@@ -206,7 +202,9 @@ export class CollectionWriteQueue implements PendingWrites {
     }
   }
 
-  /** Takes the calls that share a commit with `first` from the queue, and moves the barriers between them to `barriers`. */
+  /**
+   * Takes the calls that share a commit with `first` from the queue, and moves the barriers between them to `barriers`.
+   */
   #groupFrom(first: Call, barriers: Call[]): Call[] {
     const group = [first];
     for (let last = first, bytes = 0; group.length < GROUP_CALLS_MAX;) {
@@ -221,20 +219,24 @@ export class CollectionWriteQueue implements PendingWrites {
   }
 }
 
-/** Handles differ in their encodings only if the collection was deleted and defined again. The older handle must then fail alone. */
+/**
+ * Handles differ in their encodings only if the collection was deleted and defined again. The older handle must then
+ * fail alone.
+ */
 function canShare({ keys: a }: Call, { keys: b }: Call): boolean {
   return (
     a === b ||
-    (a.encodings.keyEncoding === b.encodings.keyEncoding &&
-      a.encodings.valueEncoding === b.encodings.valueEncoding)
+    (a.encodings.keyEncoding === b.encodings.keyEncoding && a.encodings.valueEncoding === b.encodings.valueEncoding)
   );
 }
 
-/** True if the call puts a row whose expiry time may have passed. Such a call ends its group, so that later calls read the stored row. */
+/**
+ * True if the call puts a row whose expiry time may have passed. Such a call ends its group, so that later calls read
+ * the stored row.
+ */
 function writesExpiredRow({ keys, writes }: Call): boolean {
   return writes.some(
-    ({ expiry }) =>
-      expiry?.expiresAt !== undefined && expiry.expiresAt <= keys.host.env.clock.nowMs(),
+    ({ expiry }) => expiry?.expiresAt !== undefined && expiry.expiresAt <= keys.host.env.clock.nowMs(),
   );
 }
 
@@ -255,12 +257,8 @@ async function commit(group: readonly Call[]): Promise<unknown> {
   const calls: (readonly Write[])[] = [];
   for (const { writes } of group) calls.push(writes);
   try {
-    const refusals = await keys.transaction((rows) =>
-      new IndexedRowWriter(keys, rows).apply(calls, group.length > 1),
-    );
-    group.forEach((call, i) =>
-      refusals[i] === undefined ? call.resolve() : refuse(call, refusals[i]),
-    );
+    const refusals = await keys.transaction((rows) => new IndexedRowWriter(keys, rows).apply(calls, group.length > 1));
+    group.forEach((call, i) => (refusals[i] === undefined ? call.resolve() : refuse(call, refusals[i])));
     return undefined;
   } catch (error) {
     if (group.length === 1 || !mayBeTooLarge(error)) {
@@ -286,12 +284,7 @@ function refuse(call: Call, error: Error): void {
 }
 
 /** The calls of a group share a conflict, but each needs an error of its own for its stack. */
-function copyOf({
-  details,
-  storedKey: stored,
-  userKey = '',
-  collection,
-}: ConflictError): ConflictError {
+function copyOf({ details, storedKey: stored, userKey = '', collection }: ConflictError): ConflictError {
   return new ConflictError(details as ConflictDetails, stored && { stored, userKey, collection });
 }
 
@@ -318,7 +311,10 @@ function accountMixed(host: IndexHost, { defined, plain }: MixedBatch, sign: 1 |
   host.open.queued.totalBytes += sign * (heapBytes + bufferBytes);
 }
 
-/** Returns a limit on memory that the waiting calls have reached. A short queue saves the cost of finding out the limits. */
+/**
+ * Returns a limit on memory that the waiting calls have reached. A short queue saves the cost of finding out the
+ * limits.
+ */
 function reachedLimit({ open: { queued }, env }: IndexHost): number | undefined {
   if (queued.totalBytes < MIB) return undefined;
   const { heapBytes, oldHeapBytes = heapBytes, totalBytes } = env.host.memory ?? AMPLE_MEMORY;

@@ -1,4 +1,5 @@
 /** A scan in a cluster transaction that can open only after the earlier writes of the transaction have been applied. */
+
 import type { RowScan } from '../host.js';
 
 export class DeferredScan<R> implements RowScan<R> {

@@ -1,9 +1,11 @@
 /**
- * The scan of an index on a cluster. It walks over the entries of one state, and reads their rows from that same state. The limit counts
- * rows, so the scan of the entries has none: it may meet entries that have outlived their rows.
+ * The scan of an index on a cluster. It walks over the entries of one state, and reads their rows from that same state.
+ * The limit counts rows, so the scan of the entries has none: it may meet entries that have outlived their rows.
  *
- * A row that cannot be decoded counts as read, so `next` and `take` can continue after it. The scan of a collection does the same.
+ * A row that cannot be decoded counts as read, so `next` and `take` can continue after it. The scan of a collection
+ * does the same.
  */
+
 import { checkNumeric } from '../../base/arguments.js';
 import { ChangedError, ConflictError } from '../../base/errors.js';
 import { Fifo } from '../../base/fifo.js';
@@ -16,7 +18,10 @@ export interface ClusterSource extends EntryScan {
   getMany(keys: readonly Uint8Array[]): Awaitable<(Uint8Array | undefined)[]>;
 }
 
-/** The number of rows in a request grows up to the maximum. A transaction starts with one row, because its commit validates them all. */
+/**
+ * The number of rows in a request grows up to the maximum. A transaction starts with one row, because its commit
+ * validates them all.
+ */
 const BATCH_ROWS_FIRST = 100;
 const BATCH_GROWTH = 4;
 const BATCH_ROWS_MAX = 256;
@@ -75,11 +80,7 @@ export class ClusterIndexScan implements AsyncIterable<IndexRow> {
   readonly #rethrow = (cause: unknown): never => {
     if (this.#isInTransaction || !(cause instanceof ConflictError)) throw cause;
     const hint = 'Start the scan again. A long scan needs the option snapshot';
-    throw new ChangedError(
-      'the cluster no longer serves the snapshot of this scan',
-      {},
-      { cause, hint },
-    );
+    throw new ChangedError('the cluster no longer serves the snapshot of this scan', {}, { cause, hint });
   };
 
   async #fetch(wanted: number): Promise<void> {
@@ -93,8 +94,9 @@ export class ClusterIndexScan implements AsyncIterable<IndexRow> {
     if (this.#left === 0) return;
     const keys = this.#unread.map((entry) => source.keyOf(entry));
     const values = await source.getMany(keys);
-    for (const [i, entry] of this.#unread.splice(0).entries())
+    for (const [i, entry] of this.#unread.splice(0).entries()) {
       this.#read.push(() => source.rowOf(entry, keys[i] as Uint8Array, values[i]));
+    }
   }
 
   async *[Symbol.asyncIterator](): AsyncIterator<IndexRow, void, void> {

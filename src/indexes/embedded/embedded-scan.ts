@@ -1,4 +1,8 @@
-/** The scan of an index in an embedded database. ../cluster/index-scan.ts states the rules that it shares with the scan of a cluster. */
+/**
+ * The scan of an index in an embedded database. ../cluster/index-scan.ts states the rules that it shares with the scan
+ * of a cluster.
+ */
+
 import { checkNumeric } from '../../base/arguments.js';
 import type { Core } from '../../engine/core.js';
 import type { Row as EngineRow } from '../../engine/read/row.js';
@@ -21,17 +25,14 @@ export class EmbeddedIndexScan implements Iterable<IndexRow>, AsyncIterable<Inde
   readonly #core: Core;
   readonly #snapshot: { close(): void } | undefined;
   #left: number;
-  /** The error of a read that has ended the scan. Later calls throw it again, because an end would look like that of the range. */
+  /**
+   * The error of a read that has ended the scan. Later calls throw it again, because an end would look like that of the
+   * range.
+   */
   #failure: { readonly error: unknown } | undefined;
 
   /** The scan closes `snapshot` when it ends. */
-  constructor(
-    core: Core,
-    source: EntryScan,
-    reads: PinnedReads,
-    limit: number,
-    snapshot?: { close(): void },
-  ) {
+  constructor(core: Core, source: EntryScan, reads: PinnedReads, limit: number, snapshot?: { close(): void }) {
     this.#source = source;
     this.#entries = source.entries as unknown as IteratedRows;
     this.#reads = reads;

@@ -1,21 +1,22 @@
 /**
- * The writes to one defined collection of an embedded database. Each gets its place in the order of all writes at its call, unless its
- * result depends on a running `clear`. Such a write waits for that clear, and so do all later writes to the collection. A mixed batch
- * waits in the lines of all its collections.
+ * The writes to one defined collection of an embedded database. Each gets its place in the order of all writes at its
+ * call, unless its result depends on a running `clear`. Such a write waits for that clear, and so do all later writes
+ * to the collection. A mixed batch waits in the lines of all its collections.
  */
+
 import { ClosedError, NokvError } from '../../base/errors.js';
 import { Fifo } from '../../base/fifo.js';
 import type { EncodedRange } from '../../base/key-range.js';
 import { spanOf } from '../../engine/encoded-ranges.js';
 import { rangeToClear } from '../../engine/key-range.js';
 import { FAMILY_DEFAULT } from '../../engine/key.js';
-import type { Durability, WriteOptions } from '../../requests/types.js';
 import type { DbParts } from '../../engine/parts.js';
 import { checkOperations } from '../../engine/requests.js';
 import type { RunningClear } from '../../engine/write/unqueued-writes.js';
+import type { Durability, WriteOptions } from '../../requests/types.js';
 import type { CollectionKeys } from '../collection-keys.js';
-import type { CollectionWrites } from '../write/collection-writes.js';
 import type { ByteRange, DirectAccess } from '../host.js';
+import type { CollectionWrites } from '../write/collection-writes.js';
 import type { MixedBatch, Write } from '../write/writes.js';
 import { RunBuilder } from './run-builder.js';
 
@@ -72,10 +73,7 @@ export class EmbeddedWrites implements CollectionWrites, RunningClear {
     const add = (): Promise<void> => this.#runs.addAtomic([...defined, ...operations], durability);
     if (unqueued.clears.size === 0) return add();
     const written = this.#inOrder(
-      () =>
-        defined.some(({ keys, writes }, i) =>
-          (queues[i] as EmbeddedWrites).#dependsOnClear(keys, writes),
-        ),
+      () => defined.some(({ keys, writes }, i) => (queues[i] as EmbeddedWrites).#dependsOnClear(keys, writes)),
       async () => add(),
       [...new Set(queues)],
     );
@@ -88,12 +86,7 @@ export class EmbeddedWrites implements CollectionWrites, RunningClear {
     return durability === undefined ? written : unqueued.afterClears(written, { durability });
   }
 
-  clear(
-    keys: CollectionKeys,
-    range: ByteRange,
-    options: WriteOptions,
-    steps: () => Promise<void>,
-  ): Promise<void> {
+  clear(keys: CollectionKeys, range: ByteRange, options: WriteOptions, steps: () => Promise<void>): Promise<void> {
     if (keys.host.open.isClosed) throw new ClosedError('write');
     const done = this.#inOrder(
       () => this.#clearing !== undefined,
@@ -135,18 +128,16 @@ export class EmbeddedWrites implements CollectionWrites, RunningClear {
     });
   }
 
-  /** Starts the held calls that no longer have to wait. A mixed batch among them may also free the calls of other collections. */
+  /**
+   * Starts the held calls that no longer have to wait. A mixed batch among them may also free the calls of other
+   * collections.
+   */
   #startHeld(): void {
     const moved: EmbeddedWrites[] = [this];
     for (let queue = moved.pop(); queue !== undefined; queue = moved.pop()) {
       if (!queue.isClearing) this.#parts.unqueued.clears.delete(queue);
       const call = queue.#held.first;
-      if (
-        call === undefined ||
-        call.queues.some((one) => one.#held.first !== call) ||
-        call.mustWait()
-      )
-        continue;
+      if (call === undefined || call.queues.some((one) => one.#held.first !== call) || call.mustWait()) continue;
       for (const one of call.queues) one.#held.shift();
       call.start();
       moved.push(...call.queues);

@@ -1,4 +1,8 @@
-/** The rows as a batch sees them at its position in the write queue: after all earlier writes, including those that are not visible yet. */
+/**
+ * The rows as a batch sees them at its position in the write queue: after all earlier writes, including those that are
+ * not visible yet.
+ */
+
 import { EMPTY_BYTES } from '../../base/bytes/bytes.js';
 import { pooledCopy } from '../../base/bytes/pooled-bytes.js';
 import { TransactionTooLargeError } from '../../base/errors.js';
@@ -11,13 +15,16 @@ import { FAMILY_DEFAULT } from '../../engine/key.js';
 import type { DbParts } from '../../engine/parts.js';
 import type { ReadState } from '../../engine/read/read-view.js';
 import { visitRows } from '../../engine/read/visit-rows.js';
-import type { RowEntry } from '../../requests/types.js';
 import { findPending, pendingKeys } from '../../engine/write/pending-entries.js';
 import { resolveBatch, rowInQueue } from '../../engine/write/resolve-batch.js';
 import type { WriteGroup } from '../../engine/write/write-group.js';
+import type { RowEntry } from '../../requests/types.js';
 import type { ByteRange, Expiry, RowAccess } from '../host.js';
 
-/** The memory of an operation, apart from its key and its value. A transaction counts the same (engine/txn/write-set.ts). */
+/**
+ * The memory of an operation, apart from its key and its value. A transaction counts the same
+ * (engine/txn/write-set.ts).
+ */
 const OPERATION_BYTES = 600;
 
 /** The reads are synchronous, and do not see the writes, which this object only collects. */
@@ -41,7 +48,10 @@ export class QueueRows implements RowAccess {
     this.#nowMs = nowMs;
   }
 
-  /** Returns a value that is valid until the next read. Only this read fills the row cache, because the other rows are about to change. */
+  /**
+   * Returns a value that is valid until the next read. Only this read fills the row cache, because the other rows are
+   * about to change.
+   */
   borrow(key: Uint8Array): Uint8Array | undefined {
     return this.#read(key, true)?.value;
   }
@@ -73,9 +83,9 @@ export class QueueRows implements RowAccess {
     (this.rangesRead ??= []).push(rangeToClear(range));
     this.#visit(range, visit);
     const bounds = keyRangeOf(range);
-    for (const { kind, key, value } of this.operations)
-      if (kind === KIND_PUT && typeof key !== 'string' && containsKey(bounds, key))
-        visit(key, value);
+    for (const { kind, key, value } of this.operations) {
+      if (kind === KIND_PUT && typeof key !== 'string' && containsKey(bounds, key)) visit(key, value);
+    }
   }
 
   #visit(range: ByteRange, visit: (key: Uint8Array, value: Uint8Array) => void): void {
@@ -94,7 +104,10 @@ export class QueueRows implements RowAccess {
     }
   }
 
-  /** Evaluates the conditions and updates of plain operations. A member leaves that to its owner. @throws the errors of `resolveBatch` */
+  /**
+   * Evaluates the conditions and updates of plain operations. A member leaves that to its owner. @throws the errors of
+   * `resolveBatch`
+   */
   resolve(operations: readonly BatchOperation[]): readonly BatchOperation[] {
     if (this.#seqMax !== SEQ_MAX) return operations;
     return resolveBatch(this.#parts, operations, this.#pending, this.#nowMs);
@@ -121,8 +134,9 @@ export class QueueRows implements RowAccess {
 
   #add(kind: number, key: Uint8Array, value: Uint8Array, expiry: Expiry | undefined): void {
     this.#bytes += OPERATION_BYTES + key.length + value.length;
-    if (this.#bytes > BATCH_BYTES_MAX)
+    if (this.#bytes > BATCH_BYTES_MAX) {
       throw new TransactionTooLargeError({ bytes: this.#bytes, bytesMax: BATCH_BYTES_MAX });
+    }
     const ttlMs = expiry?.ttlMs;
     const expiresAt = expiryAt(expiry?.expiresAt ?? NO_EXPIRY, ttlMs, this.#nowMs);
     this.operations.push({

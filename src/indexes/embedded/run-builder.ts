@@ -1,35 +1,32 @@
 /**
- * Gathers the calls of one database into runs (run.ts). A call to a defined collection opens a run, and later calls to any defined
- * collection join it, as do unconditional plain puts and deletes. A microtask or any other write seals the run, which gives it its place
- * in the write queue. So all writes keep the order of their calls, and a burst takes one place for many calls even if they alternate
- * between collections.
+ * Gathers the calls of one database into runs (run.ts). A call to a defined collection opens a run, and later calls to
+ * any defined collection join it, as do unconditional plain puts and deletes. A microtask or any other write seals the
+ * run, which gives it its place in the write queue. So all writes keep the order of their calls, and a burst takes one
+ * place for many calls even if they alternate between collections.
  */
+
 import { pooledBytes, pooledCopy } from '../../base/bytes/pooled-bytes.js';
 import { atCaller } from '../../base/errors.js';
 import { Fifo } from '../../base/fifo.js';
 import { KIB } from '../../base/limits.js';
 import { runSoon } from '../../base/time/microtask.js';
 import { decodeUserKey, type KeyBuffer, userKeyLength } from '../../engine/key.js';
-import type { Durability } from '../../requests/types.js';
 import type { DbParts } from '../../engine/parts.js';
 import { type ConditionalWrite, explainCondition } from '../../engine/shown-key.js';
 import type { RemoteWriter } from '../../engine/txn/remote-writer.js';
 import type { OpenRun } from '../../engine/write/unqueued-writes.js';
 import type { WriteQueue } from '../../engine/write/write-queue.js';
+import type { Durability } from '../../requests/types.js';
 import { hasRange } from '../write/range-deletes.js';
-import {
-  type DefinedCall,
-  isDefinedCall,
-  type Refusals,
-  Run,
-  type RunCall,
-  type RunSender,
-} from './run.js';
+import { type DefinedCall, isDefinedCall, type Refusals, Run, type RunCall, type RunSender } from './run.js';
 
 /** Only a run with a single call can exceed these limits. */
 const RUN_ROWS_MAX = 256;
 const RUN_BYTES_MAX = 256 * KIB;
-/** A row counts as this many more for each index of an array. Its entries are unknown until the run is derived, and may be a thousand. */
+/**
+ * A row counts as this many more for each index of an array. Its entries are unknown until the run is derived, and may
+ * be a thousand.
+ */
 const ROWS_PER_ARRAY = 7;
 
 type Writer = WriteQueue | (RemoteWriter & RunSender);
@@ -63,7 +60,10 @@ class Results {
     }
   }
 
-  /** The reactions of a promise run in the order of their registration, so this one function reports to all calls in turn. */
+  /**
+   * The reactions of a promise run in the order of their registration, so this one function reports to all calls in
+   * turn.
+   */
   readonly report = (): void => {
     const at = this.#reported++;
     const refusal = this.refusals?.[at];
@@ -77,7 +77,10 @@ interface Draft {
   readonly run: Run;
   readonly results: Results;
   readonly writer: Writer;
-  /** The async context of all calls. The write queue must recognize the writes of a transaction's function (write-waiters.ts). */
+  /**
+   * The async context of all calls. The write queue must recognize the writes of a transaction's function
+   * (write-waiters.ts).
+   */
   readonly callers: readonly object[] | undefined;
   durability: Durability;
   bytes: number;
@@ -118,7 +121,10 @@ export class RunBuilder implements OpenRun {
     return this.#join(draft, call, rows, bytes, durability ?? usual);
   }
 
-  /** Gives the parts of a mixed batch a run of their own, which takes all of them or none. @throws ClosedError, ReadOnlyError */
+  /**
+   * Gives the parts of a mixed batch a run of their own, which takes all of them or none. @throws ClosedError,
+   * ReadOnlyError
+   */
   addAtomic(calls: readonly RunCall[], durability: Durability | undefined): Promise<void> {
     const draft = this.#open();
     const { run, results } = draft;
@@ -149,8 +155,9 @@ export class RunBuilder implements OpenRun {
     if (draft === undefined) {
       const writer = this.#parts.writer('write');
       // A write that has to wait behind earlier runs takes less memory in a run than alone.
-      if (writer.isRemote || writer.waiting === 0 || bytes > RUN_BYTES_MAX)
+      if (writer.isRemote || writer.waiting === 0 || bytes > RUN_BYTES_MAX) {
         return writer.write(kind, key, family, value, expiresAt, version, durability, ttlMs);
+      }
       draft = this.#open();
     }
     const ownKey = pooledBytes(userKeyLength(key.bytes, 0, key.length));
@@ -161,7 +168,10 @@ export class RunBuilder implements OpenRun {
     return this.#join(draft, call, 1, bytes, durability);
   }
 
-  /** Resolves when all earlier writes are durable, including those that are stalled now. @throws ClosedError, ReadOnlyError */
+  /**
+   * Resolves when all earlier writes are durable, including those that are stalled now. @throws ClosedError,
+   * ReadOnlyError
+   */
   sync(): Promise<void> {
     const draft = this.#draftWithRoom(0, 0) ?? this.#open();
     draft.durability = 'disk';
@@ -203,7 +213,10 @@ export class RunBuilder implements OpenRun {
     while (this.#unsettled.first?.isSettled === true) this.#unsettled.shift()?.onPassed?.();
   }
 
-  /** Returns the open run if it can take a call. With `hotKeyWriteLimit` it cannot, because one hot key refuses a whole batch. */
+  /**
+   * Returns the open run if it can take a call. With `hotKeyWriteLimit` it cannot, because one hot key refuses a whole
+   * batch.
+   */
   #draftWithRoom(rows: number, bytes: number): Draft | undefined {
     const draft = this.#draft;
     if (draft === undefined) return undefined;
@@ -237,13 +250,7 @@ export class RunBuilder implements OpenRun {
     this.seal();
   };
 
-  #join(
-    draft: Draft,
-    call: RunCall,
-    rows: number,
-    bytes: number,
-    durability: Durability,
-  ): Promise<void> {
+  #join(draft: Draft, call: RunCall, rows: number, bytes: number, durability: Durability): Promise<void> {
     if (draft.writer.isRemote) draft.results.noteConditions(draft.run.calls.length, call);
     draft.run.calls.push(call);
     draft.run.rows += rows;

@@ -1,12 +1,13 @@
 /**
- * A run is a sequence of calls that share one batch in the write queue. This file derives that batch, with the index entries, from the
- * rows at the run's position in the queue. With `multiProcess`, the owner does so for its members.
+ * A run is a sequence of calls that share one batch in the write queue. This file derives that batch, with the index
+ * entries, from the rows at the run's position in the queue. With `multiProcess`, the owner does so for its members.
  */
+
 import type { BatchOperation, DerivedBatch, PendingGroups } from '../../engine/batch.js';
 import { KIND_PUT } from '../../engine/entry.js';
-import type { Durability } from '../../requests/types.js';
 import type { DbParts } from '../../engine/parts.js';
 import type { WriteGroup } from '../../engine/write/write-group.js';
+import type { Durability } from '../../requests/types.js';
 import type { CollectionLayout } from '../collection-keys.js';
 import { IndexedRowWriter } from '../write/row-writer.js';
 import type { Write } from '../write/writes.js';
@@ -18,7 +19,10 @@ export interface DefinedCall {
   readonly writes: readonly Write[];
 }
 
-/** A call to a defined collection, or an unconditional put or delete of any other key. An atomic run takes every plain operation. */
+/**
+ * A call to a defined collection, or an unconditional put or delete of any other key. An atomic run takes every plain
+ * operation.
+ */
 export type RunCall = DefinedCall | BatchOperation;
 
 /** The error of each call that was refused, by its position in the run. */
@@ -36,9 +40,7 @@ export interface RunSender {
 export const isDefinedCall = (call: RunCall): call is DefinedCall => 'keys' in call;
 
 const hasPut = (call: RunCall): boolean =>
-  isDefinedCall(call)
-    ? call.writes.some(({ value }) => value !== undefined)
-    : call.kind === KIND_PUT;
+  isDefinedCall(call) ? call.writes.some(({ value }) => value !== undefined) : call.kind === KIND_PUT;
 
 export class Run implements DerivedBatch<WriteGroup> {
   readonly parts: DbParts;
@@ -76,8 +78,9 @@ export class Run implements DerivedBatch<WriteGroup> {
     const writers: Writers = new Map();
     while (refusals.length < calls.length) {
       const first = calls[refusals.length] as RunCall;
-      if (this.#lacksSpace(first)) refusals.push(this.#noSpace);
-      else if (isDefinedCall(first)) {
+      if (this.#lacksSpace(first)) {
+        refusals.push(this.#noSpace);
+      } else if (isDefinedCall(first)) {
         const together = this.#consecutive(first.keys, refusals.length);
         for (const refusal of apply(writers, rows, first.keys, together)) refusals.push(refusal);
       } else {
@@ -92,9 +95,7 @@ export class Run implements DerivedBatch<WriteGroup> {
     const { calls } = this;
     try {
       if (this.#noSpace !== undefined && calls.some(hasPut)) throw this.#noSpace;
-      const plain = rows.resolve(
-        calls.filter((call): call is BatchOperation => !isDefinedCall(call)),
-      );
+      const plain = rows.resolve(calls.filter((call): call is BatchOperation => !isDefinedCall(call)));
       const writers: Writers = new Map();
       for (const { keys, writes } of calls.filter(isDefinedCall)) {
         const [refusal] = apply(writers, rows, keys, [writes]);
@@ -127,7 +128,9 @@ export class Run implements DerivedBatch<WriteGroup> {
 /** The writer of each collection by its description, or the error that has left the writer's state incomplete. */
 type Writers = Map<string, IndexedRowWriter | Error>;
 
-/** An error such as a deleted definition or a corrupt row refuses the remaining calls of its collection, and no others. */
+/**
+ * An error such as a deleted definition or a corrupt row refuses the remaining calls of its collection, and no others.
+ */
 function apply(
   writers: Writers,
   rows: QueueRows,

@@ -1,33 +1,37 @@
 /**
- * Computes the index entries of a row. The value of every entry is the row's encoded key, and the key of an entry is an ordered tuple:
+ * Computes the index entries of a row. The value of every entry is the row's encoded key, and the key of an entry is an
+ * ordered tuple:
  *
  *   [...fields]            a claim: the entry of a unique index whose fields are all present
  *   [...fields, row key]   any other entry
  *
- * A row has one entry in an index, or with `each` one for every distinct element. With `sparse`, an entry with a null field is left out.
+ * A row has one entry in an index, or with `each` one for every distinct element. With `sparse`, an entry with a null
+ * field is left out.
  */
+
 import { isDate, isMap, isSet } from 'node:util/types';
 import { equalBytes } from '../../base/bytes/bytes.js';
 import { DuplicateError, NokvError } from '../../base/errors.js';
-import {
-  INDEX_ELEMENTS_BYTES_MAX,
-  INDEX_ELEMENTS_MAX,
-  INDEX_ENTRY_BYTES_MAX,
-} from '../../base/limits.js';
+import { INDEX_ELEMENTS_BYTES_MAX, INDEX_ELEMENTS_MAX, INDEX_ENTRY_BYTES_MAX } from '../../base/limits.js';
 import { isBytes, isError } from '../../base/realms.js';
 import { KeyWriter } from '../../encoding/key-writer.js';
 import { appendBytes, appendElement, beginTuple, encodeOrdered } from '../../encoding/ordered.js';
-import { folded } from './case-folding.js';
 import { type CollectionLayout, joined, type LiveIndex } from '../collection-keys.js';
 import type { JoinedEntry } from '../host.js';
 import { keyDetail } from '../index-errors.js';
+import { folded } from './case-folding.js';
 
 export interface Entry {
   readonly index: LiveIndex;
   readonly key: Buffer;
-  /** Orders the entries of one row in one index. It is the key as a string if the index has `each`, and otherwise empty. */
+  /**
+   * Orders the entries of one row in one index. It is the key as a string if the index has `each`, and otherwise empty.
+   */
   readonly order: string;
-  /** The key as a string (see `idOf`), or undefined unless the entry is a claim. Only claims are looked up in maps, to find their owner. */
+  /**
+   * The key as a string (see `idOf`), or undefined unless the entry is a claim. Only claims are looked up in maps, to
+   * find their owner.
+   */
   readonly claim: string | undefined;
 }
 
@@ -47,8 +51,8 @@ const INSIDE_ARRAY = Object.freeze({});
 const TUPLE = new KeyWriter();
 
 /**
- * Returns the field at a path. A missing field counts as null. If the path leads into the elements of a list or a map, the result
- * cannot be indexed. A null would hide the row from lookups, and exempt it from uniqueness.
+ * Returns the field at a path. A missing field counts as null. If the path leads into the elements of a list or a map,
+ * the result cannot be indexed. A null would hide the row from lookups, and exempt it from uniqueness.
  */
 function fieldAt(value: unknown, path: readonly string[]): unknown {
   let field = value;
@@ -66,7 +70,10 @@ function missingIn(container: object, part: string): object | null {
   return isMap(container) || isSet(container) ? container : null;
 }
 
-/** Returns the values that the field at a position gives to entries. For `each`, a value that is no array counts as its only element. */
+/**
+ * Returns the values that the field at a position gives to entries. For `each`, a value that is no array counts as its
+ * only element.
+ */
 function valuesAt(index: LiveIndex, at: number, value: unknown): readonly unknown[] {
   const field = fieldAt(value, index.paths[at] as string[]);
   return at === index.eachAt && Array.isArray(field) ? field : [field];
@@ -76,12 +83,7 @@ export const isIndexable = (field: unknown): boolean =>
   typeof field !== 'object' || field === null || isDate(field) || isBytes(field);
 
 /** Appends the entries of a decoded row, or none if it returns a fault. `stored` is the stored key of the row. */
-export function addEntries(
-  entries: Entry[],
-  index: LiveIndex,
-  stored: Uint8Array,
-  value: unknown,
-): Fault | undefined {
+export function addEntries(entries: Entry[], index: LiveIndex, stored: Uint8Array, value: unknown): Fault | undefined {
   if (index.eachAt >= 0) return addElements(entries, index, stored, value);
   const kind = encodeEntry(index, value, null, stored, stored.length);
   if (kind === undefined) return 'entry';
@@ -96,12 +98,7 @@ export function addEntries(
   return undefined;
 }
 
-function addElements(
-  entries: Entry[],
-  index: LiveIndex,
-  stored: Uint8Array,
-  value: unknown,
-): Fault | undefined {
+function addElements(entries: Entry[], index: LiveIndex, stored: Uint8Array, value: unknown): Fault | undefined {
   const distinct = new Map<string, Entry>();
   let bytes = 0;
   for (const element of valuesAt(index, index.eachAt, value)) {
@@ -133,7 +130,10 @@ export function entriesOf(
   return entries;
 }
 
-/** True if the entries of a row include one with the key of `entry`. The search begins at `guess`, which ordinary indexes never miss. */
+/**
+ * True if the entries of a row include one with the key of `entry`. The search begins at `guess`, which ordinary
+ * indexes never miss.
+ */
 export function includesEntry(entries: Entries, entry: Entry, guess: number): boolean {
   let low = 0;
   let high = entries.length - 1;
@@ -149,26 +149,19 @@ export function includesEntry(entries: Entries, entry: Entry, guess: number): bo
 
 function isSameEntry({ key, claim }: Entry, other: Entry): boolean {
   if (claim !== other.claim) return false;
-  return (
-    claim !== undefined ||
-    (key.length === other.key.length && equalBytes(key, 0, other.key, 0, key.length))
-  );
+  return claim !== undefined || (key.length === other.key.length && equalBytes(key, 0, other.key, 0, key.length));
 }
 
 /** True if a decoded row has this entry, which must have the prefix of the index. */
 export function hasEntry(index: LiveIndex, value: unknown, entry: JoinedEntry): boolean {
   if (index.eachAt < 0) return yieldsEntry(index, value, null, entry);
-  for (const element of valuesAt(index, index.eachAt, value))
+  for (const element of valuesAt(index, index.eachAt, value)) {
     if (yieldsEntry(index, value, element, entry)) return true;
+  }
   return false;
 }
 
-function yieldsEntry(
-  index: LiveIndex,
-  value: unknown,
-  element: unknown,
-  entry: JoinedEntry,
-): boolean {
+function yieldsEntry(index: LiveIndex, value: unknown, element: unknown, entry: JoinedEntry): boolean {
   const start = index.prefix.length;
   const kind = encodeEntry(index, value, element, entry.rowKey, entry.rowKeyLength);
   return (
@@ -179,17 +172,16 @@ function yieldsEntry(
   );
 }
 
-/** True if the fields of a decoded row are identical to these. Only `hasEntry` compares dates, bytes, elements and folded text. */
+/**
+ * True if the fields of a decoded row are identical to these. Only `hasEntry` compares dates, bytes, elements and
+ * folded text.
+ */
 export function hasFields(index: LiveIndex, value: unknown, fields: readonly unknown[]): boolean {
   return index.paths.every((path, i) => fieldAt(value, path) === fields[i]);
 }
 
 /** Replaces the contents of `writer` by the stored key of the claim for these fields. @throws TypeError, RangeError */
-export function writeClaim(
-  writer: KeyWriter,
-  { prefix }: LiveIndex,
-  fields: readonly unknown[],
-): void {
+export function writeClaim(writer: KeyWriter, { prefix }: LiveIndex, fields: readonly unknown[]): void {
   writer.endAt(0);
   writer.reserve(prefix.length).set(prefix);
   writer.endAt(prefix.length);
@@ -198,8 +190,8 @@ export function writeClaim(
 }
 
 /**
- * Leaves the tuple of a row's entry in TUPLE, and returns its kind. Returns undefined if the row cannot be indexed. The stored key of the
- * row is `key[0, keyLength)`. `element` takes the place of the field of `each`.
+ * Leaves the tuple of a row's entry in TUPLE, and returns its kind. Returns undefined if the row cannot be indexed. The
+ * stored key of the row is `key[0, keyLength)`. `element` takes the place of the field of `each`.
  */
 function encodeEntry(
   index: LiveIndex,
@@ -229,7 +221,10 @@ function encodeEntry(
   return unique && !hasNull ? 'claim' : 'other';
 }
 
-/** Decodes a stored value for `addEntries`. It never throws, so a row which a raw write has spoilt can still be replaced or deleted. */
+/**
+ * Decodes a stored value for `addEntries`. It never throws, so a row which a raw write has spoilt can still be replaced
+ * or deleted.
+ */
 export function indexedValue({ format }: CollectionLayout, bytes: Uint8Array): unknown {
   try {
     return format.valueFrom(bytes, undefined);
@@ -259,8 +254,7 @@ export function unindexable(
       hint,
     });
   };
-  if (value === UNREADABLE)
-    return refusal('NOKV_ENCODING', 0, `the value is not ${keys.encodings.valueEncoding}`);
+  if (value === UNREADABLE) return refusal('NOKV_ENCODING', 0, `the value is not ${keys.encodings.valueEncoding}`);
   if (fault !== 'entry') {
     const excess =
       fault === 'count'
@@ -277,8 +271,7 @@ export function unindexable(
   for (const at of index.paths.keys()) {
     let size = 0;
     for (const field of valuesAt(index, at, value)) {
-      if (!isIndexable(field))
-        return refusal('NOKV_ENCODING', at, ...whyNotIndexable(field, at === index.eachAt));
+      if (!isIndexable(field)) return refusal('NOKV_ENCODING', at, ...whyNotIndexable(field, at === index.eachAt));
       try {
         size = Math.max(size, encodeOrdered(field ?? null).length);
       } catch (error) {
@@ -294,13 +287,11 @@ export function unindexable(
 
 function whyNotIndexable(field: unknown, isElement: boolean): [reason: string, hint?: string] {
   if (isElement) {
-    const hint =
-      'Store a flat array of strings, numbers or booleans in a field of its own, and index that field';
+    const hint = 'Store a flat array of strings, numbers or booleans in a field of its own, and index that field';
     if (field === INSIDE_ARRAY) return ['its path leads into the elements of an array', hint];
     return [`it holds ${Array.isArray(field) ? 'a nested array' : 'an object'}`, hint];
   }
-  if (Array.isArray(field))
-    return ['it holds an array', 'To index its elements, create an index with the option each'];
+  if (Array.isArray(field)) return ['it holds an array', 'To index its elements, create an index with the option each'];
   return [`it holds ${field === INSIDE_ARRAY ? 'an array' : 'an object'}`];
 }
 

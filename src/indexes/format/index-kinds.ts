@@ -1,4 +1,5 @@
 /** The options that change which entries a row has in an index: `ignoreCase`, `each` and `sparse`. */
+
 import { typeError } from '../../base/errors.js';
 
 /** An option with its default value is absent. */
@@ -15,12 +16,7 @@ type WithFields<T> = T & { readonly fields: readonly string[] };
 export const KIND_OPTIONS = ['ignoreCase', 'each', 'sparse'] as const;
 
 /** Returns a copy of valid options in their canonical form. It is empty for an ordinary index. */
-export function kindOf({
-  fields,
-  ignoreCase = [],
-  each,
-  sparse,
-}: WithFields<IndexKind>): IndexKind {
+export function kindOf({ fields, ignoreCase = [], each, sparse }: WithFields<IndexKind>): IndexKind {
   const foldedFields = Object.freeze(fields.filter((field) => ignoreCase.includes(field)));
   return {
     ...(foldedFields.length > 0 && { ignoreCase: foldedFields }),
@@ -29,8 +25,7 @@ export function kindOf({
   };
 }
 
-export const isOrdinary = (index: IndexKind): boolean =>
-  KIND_OPTIONS.every((option) => index[option] === undefined);
+export const isOrdinary = (index: IndexKind): boolean => KIND_OPTIONS.every((option) => index[option] === undefined);
 
 export const isSameKind = (a: WithFields<IndexKind>, b: WithFields<IndexKind>): boolean =>
   JSON.stringify(kindOf(a)) === JSON.stringify(kindOf(b));
@@ -43,10 +38,10 @@ export function faultOfKind({
   sparse = false,
 }: WithFields<Unchecked>): string | undefined {
   const isField = (field: unknown): boolean => fields.includes(field as string);
-  if (!Array.isArray(ignoreCase) || !Array.from(ignoreCase).every(isField))
+  if (!Array.isArray(ignoreCase) || !Array.from(ignoreCase).every(isField)) {
     return `ignoreCase must be an array with some of its fields (${fields.join(', ')})`;
-  if (each !== undefined && !isField(each))
-    return `each must be one of its fields (${fields.join(', ')})`;
+  }
+  if (each !== undefined && !isField(each)) return `each must be one of its fields (${fields.join(', ')})`;
   return typeof sparse === 'boolean' ? undefined : 'sparse must be true or false';
 }
 

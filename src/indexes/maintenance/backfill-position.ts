@@ -1,18 +1,24 @@
 /**
  * The stored progress of a backfill, and the wait for another worker that advances it.
  *
- * There is no lease. Every worker starts with a step of its own, and one that finds itself overtaken only watches the position from then
- * on. It works again when the position stands still. Each step is a transaction, so a wrong guess wastes one step and nothing else.
+ * There is no lease. Every worker starts with a step of its own, and one that finds itself overtaken only watches the
+ * position from then on. It works again when the position stands still. Each step is a transaction, so a wrong guess
+ * wastes one step and nothing else.
  *
- * The rebuild of a healthy index is the exception. The call of `rebuild` never yields, and a call of `index` leaves the work to it.
+ * The rebuild of a healthy index is the exception. The call of `rebuild` never yields, and a call of `index` leaves the
+ * work to it.
  */
+
 import { Backoff } from '../../base/time/backoff.js';
 import { Poller } from '../../base/time/poll.js';
 import type { CollectionKeys } from '../collection-keys.js';
 import { readableIdOf, type StoredIndex } from '../format/definition.js';
 
 const POLL_MS = 50;
-/** A position may stand still this long. The time doubles with each wait, because the steps of the other worker may just be slow. */
+/**
+ * A position may stand still this long. The time doubles with each wait, because the steps of the other worker may just
+ * be slow.
+ */
 const PATIENCE_MS_MIN = 1000;
 const PATIENCE_MS_MAX = 8000;
 
@@ -30,7 +36,10 @@ export interface Position {
 export const positionOf = (bytes: Uint8Array | undefined): Position | undefined =>
   bytes && (JSON.parse(Buffer.from(bytes).toString()) as Position);
 
-/** The workers of each database object. They wake each other, so that the calls of one program depend on no timer, which may be fake. */
+/**
+ * The workers of each database object. They wake each other, so that the calls of one program depend on no timer, which
+ * may be fake.
+ */
 // eslint-disable-next-line no-restricted-syntax -- Each set belongs to its key, the only object that all handles of a database share.
 const WORKERS = new WeakMap<object, Set<BackfillWorker>>();
 
@@ -59,7 +68,10 @@ export class BackfillWorker {
     return this.#call === 'rebuild' && this.#index.healthyRebuildId === id;
   }
 
-  /** True for a call of `index` whose index serves reads while a call of `rebuild` advances, which may still be at another index. */
+  /**
+   * True for a call of `index` whose index serves reads while a call of `rebuild` advances, which may still be at
+   * another index.
+   */
   async mayLeave(): Promise<boolean> {
     if (this.#call === 'rebuild' || readableIdOf(this.#index) === undefined) return false;
     const keys = this.#keys;
@@ -89,7 +101,10 @@ export class BackfillWorker {
     }
   }
 
-  /** Records a position of the index `id`. Returns true if it is ahead of the one that was recorded last, unless this worker leads. */
+  /**
+   * Records a position of the index `id`. Returns true if it is ahead of the one that was recorded last, unless this
+   * worker leads.
+   */
   note(id: number, rows: number): boolean {
     const hasAdvanced = this.#last?.id === id && rows > this.#last.rows;
     this.#last = { id, rows };
@@ -97,11 +112,7 @@ export class BackfillWorker {
   }
 
   /** Waits while other workers advance the position of the index `id`. @throws (rejects) the reason of `signal` */
-  async wait(
-    id: number,
-    signal: AbortSignal | undefined,
-    onRows: (rows: number) => void,
-  ): Promise<void> {
+  async wait(id: number, signal: AbortSignal | undefined, onRows: (rows: number) => void): Promise<void> {
     const { store, env } = this.#keys.host;
     const pace = { delayMs: POLL_MS, timeoutMs: this.#patience.nextMs() };
     for (let poller = new Poller(env.clock, pace); !poller.isOver;) {
@@ -117,7 +128,8 @@ export class BackfillWorker {
       onRows(position.rows);
       poller = new Poller(env.clock, pace);
     }
-    // The worker that has ended may have advanced the position last, so the next step must not count that as a sign of life.
+    // The worker that has ended may have advanced the position last, so the next step must not count that as a sign of
+    // life.
     if (this.#isWoken) this.#last = undefined;
     this.#isWoken = false;
   }

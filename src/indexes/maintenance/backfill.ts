@@ -1,15 +1,14 @@
 /**
  * Creates, rebuilds and drops indexes while other programs write.
  *
- * An index is stored before its backfill starts. Every writer validates the definition at its commit, so from then on all writes
- * maintain the index, and the backfill needs to visit only the rows up to the key that was then the last. Each step is a transaction that
- * also stores its position, so any program can resume the backfill. Of several that run it at once, one works (backfill-position.ts).
+ * An index is stored before its backfill starts. Every writer validates the definition at its commit, so from then on
+ * all writes maintain the index, and the backfill needs to visit only the rows up to the key that was then the last.
+ * Each step is a transaction that also stores its position, so any program can resume the backfill. Of several that run
+ * it at once, one works (backfill-position.ts).
  */
+
 import { hasCode, NokvError } from '../../base/errors.js';
 import { INDEXES_MAX } from '../../base/limits.js';
-import { entryBytesIn } from '../write/array-load.js';
-import { BackfillWorker, type Position, positionOf } from './backfill-position.js';
-import { sweep } from './clear.js';
 import { type CollectionKeys, idOf, type LiveIndex } from '../collection-keys.js';
 import {
   type Definition,
@@ -23,42 +22,47 @@ import {
   withUnhealthyRebuilds,
 } from '../format/definition.js';
 import { addEntries, duplicate, type Entry, indexedValue, unindexable } from '../format/entries.js';
+import { kindOf } from '../format/index-kinds.js';
 import type { ByteTransaction } from '../host.js';
 import { missingIndex, unreadableIndex } from '../index-errors.js';
-import { kindOf } from '../format/index-kinds.js';
+import type { IndexInfo, StepOptions } from '../types.js';
+import { entryBytesIn } from '../write/array-load.js';
+import { fixedExpiry } from '../write/writes.js';
+import { BackfillWorker, type Position, positionOf } from './backfill-position.js';
+import { sweep } from './clear.js';
 import { readStep, type Step, STEP_ROWS, type StepPlan, type StepRow } from './steps.js';
 import { alterWithStoredIds } from './stored-ids.js';
-import type { IndexInfo, StepOptions } from '../types.js';
-import { fixedExpiry } from '../write/writes.js';
 
 /** Bounds the size of the definition. A worker that has missed more failures reports its index as missing. */
 const FAILED_IDS_MAX = 64;
 
-/** The position after a step. `overtaken` means that the step has done nothing, because another worker has advanced the position. */
+/**
+ * The position after a step. `overtaken` means that the step has done nothing, because another worker has advanced the
+ * position.
+ */
 interface StepResult {
   readonly id: number;
   readonly rows: number;
   readonly outcome: 'advanced' | 'overtaken' | 'done';
 }
 
-/** Stores the index unless it exists, and backfills it until `mayLeave` or the end. It writes nothing if the index is ready or stale. */
-export async function ensureIndex(
-  keys: CollectionKeys,
-  shape: IndexShape,
-  options: StepOptions,
-): Promise<void> {
+/**
+ * Stores the index unless it exists, and backfills it until `mayLeave` or the end. It writes nothing if the index is
+ * ready or stale.
+ */
+export async function ensureIndex(keys: CollectionKeys, shape: IndexShape, options: StepOptions): Promise<void> {
   const stored = keys.indexesOf(await keys.host.store.get(keys.definitionKey));
   const add = (before: Definition): Definition => withIndex(keys, before, shape);
   const index =
-    declaredIn(keys, stored, shape) ??
-    declaredIn(keys, (await alterWithStoredIds(keys, add)).indexes, shape);
+    declaredIn(keys, stored, shape) ?? declaredIn(keys, (await alterWithStoredIds(keys, add)).indexes, shape);
   if (index === undefined || !isBackfilling(index)) return;
   const worker = new BackfillWorker(keys, index, 'index');
   try {
     await backfill(keys, index, options, worker);
   } catch (error) {
     if (lacksWriteAccess(error) && readableIdOf(index) !== undefined) return;
-    // The other worker drops a new index if a row stops it. This call must name that row too, but must not undo a `dropIndex`.
+    // The other worker drops a new index if a row stops it. This call must name that row too, but must not undo a
+    // `dropIndex`.
     if (index.state === 'building' && isMissingIndex(error)) {
       const { failedIds = [] } = keys.definitionOf(await keys.host.store.get(keys.definitionKey));
       if (failedIds.includes(index.id)) return ensureIndex(keys, shape, options);
@@ -66,31 +70,22 @@ export async function ensureIndex(
     // After a drop of the collection, another index may have this id.
     const isOwn = (one: StoredIndex): boolean =>
       one.id === index.id && one.name === index.name && isSameShape(one, index);
-    if (isCausedByRow(error))
-      await drop(keys, (one) => isOwn(one) && one.state === 'building', true);
+    if (isCausedByRow(error)) await drop(keys, (one) => isOwn(one) && one.state === 'building', true);
     throw error;
   }
 }
 
 /** Returns the stored index with the name of `shape`. @throws NokvError NOKV_INVALID if it has other options */
-function declaredIn(
-  keys: CollectionKeys,
-  indexes: readonly StoredIndex[],
-  shape: IndexShape,
-): StoredIndex | undefined {
+function declaredIn(keys: CollectionKeys, indexes: readonly StoredIndex[], shape: IndexShape): StoredIndex | undefined {
   const stored = indexes.find(({ name }) => name === shape.name);
   if (stored === undefined || isSameShape(stored, shape)) return stored;
   const { name, fields, unique } = stored;
   const { ignoreCase, ...others } = kindOf(stored);
   const kind = { ...others, ...(ignoreCase && { ignoreCase: ignoreCase.join(', ') }) };
-  throw new NokvError(
-    'NOKV_INVALID',
-    `Cannot declare index "${name}": it exists with other options`,
-    {
-      details: { collection: keys.name, index: name, fields: fields.join(', '), unique, ...kind },
-      hint: 'Give the new index another name, and drop the old one when no program declares it',
-    },
-  );
+  throw new NokvError('NOKV_INVALID', `Cannot declare index "${name}": it exists with other options`, {
+    details: { collection: keys.name, index: name, fields: fields.join(', '), unique, ...kind },
+    hint: 'Give the new index another name, and drop the old one when no program declares it',
+  });
 }
 
 function withIndex(keys: CollectionKeys, definition: Definition, shape: IndexShape): Definition {
@@ -114,8 +109,7 @@ export const isCausedByRow = (error: unknown): boolean =>
 const isMissingIndex = (error: unknown): boolean =>
   error instanceof NokvError && error.code === 'NOKV_NOT_FOUND' && 'index' in error.details;
 
-const lacksWriteAccess = (error: unknown): boolean =>
-  hasCode(error, 'NOKV_READ_ONLY') || hasCode(error, 'NOKV_DENIED');
+const lacksWriteAccess = (error: unknown): boolean => hasCode(error, 'NOKV_READ_ONLY') || hasCode(error, 'NOKV_DENIED');
 
 async function backfill(
   keys: CollectionKeys,
@@ -127,8 +121,9 @@ async function backfill(
     await worker.run(() => runSteps(keys, index, options, worker));
   } catch (error) {
     // Such a row has bypassed the index, so the previous entries are not complete after all.
-    if (isCausedByRow(error) && readableIdOf(index) !== undefined)
+    if (isCausedByRow(error) && readableIdOf(index) !== undefined) {
       await keys.alter((now) => withUnhealthyRebuilds(now, ({ name }) => name === index.name));
+    }
     throw error;
   }
 }
@@ -143,9 +138,7 @@ async function runSteps(
   for (;;) {
     signal?.throwIfAborted();
     if (await worker.mayLeave()) return;
-    const step = await keys.transaction((transaction) =>
-      backfillStep(keys, index, worker, transaction),
-    );
+    const step = await keys.transaction((transaction) => backfillStep(keys, index, worker, transaction));
     if (step === undefined) return;
     report(step.rows);
     if (step.outcome === 'done') break;
@@ -188,9 +181,7 @@ async function backfillStep(
   }
   const definition = keys.definitionOf(bytes);
   const indexes = definition.indexes.map((one): StoredIndex =>
-    one.id === index.id
-      ? { ...one, state: 'ready', previousId: undefined, healthyRebuildId: undefined }
-      : one,
+    one.id === index.id ? { ...one, state: 'ready', previousId: undefined, healthyRebuildId: undefined } : one,
   );
   const garbage = [...definition.garbage, ...idsOf(index).slice(1)];
   transaction.put(keys.definitionKey, encodeDefinition({ ...definition, indexes, garbage }));
@@ -202,8 +193,9 @@ const base64Of = ({ format }: CollectionKeys, stored: Uint8Array): string =>
   Buffer.from(stored.subarray(format.prefix.length)).toString('base64');
 
 /**
- * Returns the key of the last row in Base64. The read has its own snapshot, because in the transaction of a step it would conflict with
- * every append. That snapshot is later than the one in which the step has found the index, so all rows beyond the key get their entries.
+ * Returns the key of the last row in Base64. The read has its own snapshot, because in the transaction of a step it
+ * would conflict with every append. That snapshot is later than the one in which the step has found the index, so all
+ * rows beyond the key get their entries.
  */
 async function lastKeyOf(keys: CollectionKeys): Promise<string | undefined> {
   const options = { prefix: keys.format.prefix, reverse: true, limit: 1, keysOnly: true };
@@ -222,8 +214,7 @@ async function readBetween(
   const [gt, lte] = [after, end].map((key) =>
     key === undefined ? undefined : keys.rowKey(Buffer.from(key, 'base64')),
   );
-  if (lte === undefined || (gt !== undefined && Buffer.compare(gt, lte) >= 0))
-    return { rows: [], last: undefined };
+  if (lte === undefined || (gt !== undefined && Buffer.compare(gt, lte) >= 0)) return { rows: [], last: undefined };
   return readStep(transaction, { prefix: keys.format.prefix, lte }, gt, plan);
 }
 
@@ -248,12 +239,10 @@ async function putEntries(
   for (const [i, { row, own, entry }] of claims.entries()) {
     const claim = entry.claim as string;
     const owner = owners.get(claim) ?? stored[i];
-    if (owner !== undefined && idOf(owner) !== idOf(own))
-      throw duplicate(keys, index, row.key, keys.rowKey(owner));
+    if (owner !== undefined && idOf(owner) !== idOf(own)) throw duplicate(keys, index, row.key, keys.rowKey(owner));
     owners.set(claim, own);
   }
-  for (const { row, own, entry } of planned)
-    transaction.put(entry.key, own, fixedExpiry(row.expiresAt));
+  for (const { row, own, entry } of planned) transaction.put(entry.key, own, fixedExpiry(row.expiresAt));
 }
 
 /** Removes the selected indexes from the definition, and deletes their entries. Returns false if there were none. */
@@ -276,12 +265,11 @@ export async function drop(
   return ids.length > 0;
 }
 
-/** Backfills one index, or all, under new ids. If a row stops one backfill, the others still finish before the error is thrown. */
-export async function rebuild(
-  keys: CollectionKeys,
-  name: string | undefined,
-  options: StepOptions,
-): Promise<void> {
+/**
+ * Backfills one index, or all, under new ids. If a row stops one backfill, the others still finish before the error is
+ * thrown.
+ */
+export async function rebuild(keys: CollectionKeys, name: string | undefined, options: StepOptions): Promise<void> {
   options.signal?.throwIfAborted();
   const isSelected = (index: StoredIndex): boolean => name === undefined || index.name === name;
   const after = await alterWithStoredIds(keys, (definition) => {

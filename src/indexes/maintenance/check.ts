@@ -1,14 +1,21 @@
-/** Compares the rows of a defined collection with its index entries, at one snapshot. Memory holds only one step at a time. */
+/**
+ * Compares the rows of a defined collection with its index entries, at one snapshot. Memory holds only one step at a
+ * time.
+ */
+
 import { compareArrays } from '../../base/bytes/bytes.js';
 import type { RowEntry } from '../../requests/types.js';
-import { entryBytesIn } from '../write/array-load.js';
 import type { CollectionKeys, LiveIndex } from '../collection-keys.js';
 import { isBackfilling } from '../format/definition.js';
 import { addEntries, type Entry, indexedValue } from '../format/entries.js';
-import { STEP_ROWS, type StepRow, stepsOf } from './steps.js';
 import type { CollectionCheck, IndexCheck, StepOptions } from '../types.js';
+import { entryBytesIn } from '../write/array-load.js';
+import { STEP_ROWS, type StepRow, stepsOf } from './steps.js';
 
-/** The entries that the rows should have in one index, and how many of them are stored. A row that cannot be indexed lacks one entry. */
+/**
+ * The entries that the rows should have in one index, and how many of them are stored. A row that cannot be indexed
+ * lacks one entry.
+ */
 interface Tally {
   expected: number;
   matched: number;
@@ -22,13 +29,9 @@ export async function check(keys: CollectionKeys, options: StepOptions): Promise
     const bytes = (await host.store.getEntry(keys.definitionKey, at))?.value;
     // During a rebuild, the previous entries may be the ones that serve reads.
     const readable = keys.maintainedOf(bytes).filter(({ isReadable }) => isReadable);
-    const stored = keys
-      .indexesOf(bytes)
-      .map((index) => readable.find(({ name }) => name === index.name) ?? index);
+    const stored = keys.indexesOf(bytes).map((index) => readable.find(({ name }) => name === index.name) ?? index);
     const tallies = new Map<LiveIndex, Tally>(
-      stored
-        .filter((one) => one.isReadable || !isBackfilling(one))
-        .map((one) => [one, { expected: 0, matched: 0 }]),
+      stored.filter((one) => one.isReadable || !isBackfilling(one)).map((one) => [one, { expected: 0, matched: 0 }]),
     );
     const plan = { at, extraBytes: entryBytesIn(keys, [...tallies.keys()]) };
     let rows = 0;
@@ -60,8 +63,7 @@ export async function check(keys: CollectionKeys, options: StepOptions): Promise
   }
 }
 
-const isSound = ({ state, missing, extra }: IndexCheck): boolean =>
-  state !== 'stale' && missing === 0 && extra === 0;
+const isSound = ({ state, missing, extra }: IndexCheck): boolean => state !== 'stale' && missing === 0 && extra === 0;
 
 /** An entry matches if it exists, names its row, and expires with it. `values` are the decoded values of the rows. */
 async function addToTally(
@@ -75,12 +77,7 @@ async function addToTally(
   const lookUp = async ({ key }: Entry, row: StepRow): Promise<void> => {
     const own = row.key.subarray(keys.format.prefix.length);
     const found = await keys.host.store.getEntry(key, at);
-    if (
-      found !== undefined &&
-      compareArrays(found.value, own) === 0 &&
-      expiresWith(keys, found, row)
-    )
-      tally.matched++;
+    if (found !== undefined && compareArrays(found.value, own) === 0 && expiresWith(keys, found, row)) tally.matched++;
   };
   const lookups: Promise<void>[] = [];
   for (const [i, row] of rows.entries()) {
@@ -93,9 +90,9 @@ async function addToTally(
   await Promise.all(lookups);
 }
 
-/** Each store of a cluster converts expiry times to its own wall clock, so the times that two regions report may differ. */
+/**
+ * Each store of a cluster converts expiry times to its own wall clock, so the times that two regions report may differ.
+ */
 function expiresWith({ host }: CollectionKeys, entry: RowEntry, row: StepRow): boolean {
-  return host.isEmbedded
-    ? entry.expiresAt === row.expiresAt
-    : (entry.expiresAt === 0) === (row.expiresAt === 0);
+  return host.isEmbedded ? entry.expiresAt === row.expiresAt : (entry.expiresAt === 0) === (row.expiresAt === 0);
 }

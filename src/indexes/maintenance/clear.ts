@@ -1,21 +1,24 @@
 /**
- * Deletes any number of keys of a defined collection in atomic steps, for `clear`, `drop` and the entries of a dropped index.
+ * Deletes any number of keys of a defined collection in atomic steps, for `clear`, `drop` and the entries of a dropped
+ * index.
  *
- * Each step is a transaction that reads the definition. The collection may be dropped and defined again between two steps, with the same
- * key prefixes and index ids. The steps then end, because everything that they had to delete is gone.
+ * Each step is a transaction that reads the definition. The collection may be dropped and defined again between two
+ * steps, with the same key prefixes and index ids. The steps then end, because everything that they had to delete is
+ * gone.
  */
+
 import { NokvError } from '../../base/errors.js';
 import { OWN_SYNC } from '../../requests/checks.js';
 import type { WriteOptions } from '../../requests/types.js';
-import { entryBytesIn } from '../write/array-load.js';
 import type { Awaitable } from '../awaitable.js';
 import { type CollectionKeys, idOf } from '../collection-keys.js';
 import { decodeDefinition, type Definition, encodeDefinition } from '../format/definition.js';
-import type { ByteRange, ByteReads, ByteTransaction } from '../host.js';
 import { internalPrefixOf } from '../format/layout.js';
+import type { ByteRange, ByteReads, ByteTransaction } from '../host.js';
+import { entryBytesIn } from '../write/array-load.js';
 import { IndexedRowWriter } from '../write/row-writer.js';
-import { hasRows, readStep, type Step } from './steps.js';
 import { plainWrite } from '../write/writes.js';
+import { hasRows, readStep, type Step } from './steps.js';
 
 /** The number of keys in a step that decodes no rows. */
 export const STEP_KEYS = 5000;
@@ -41,8 +44,7 @@ class Steps {
     const result = await keys.transaction(async (transaction) => {
       const bytes = await transaction.get(keys.definitionKey);
       const { generation } = (this.#first ??= keys.definitionOf(bytes));
-      if (bytes === undefined || decodeDefinition(bytes, keys.name).generation !== generation)
-        return undefined;
+      if (bytes === undefined || decodeDefinition(bytes, keys.name).generation !== generation) return undefined;
       return step(transaction, bytes);
     }, options);
     this.#hasCommitted = true;
@@ -60,11 +62,7 @@ class Steps {
 }
 
 /** Implements `clear`. `range` has stored keys as its bounds. */
-export function clearRows(
-  keys: CollectionKeys,
-  range: ByteRange,
-  options: WriteOptions,
-): Promise<void> {
+export function clearRows(keys: CollectionKeys, range: ByteRange, options: WriteOptions): Promise<void> {
   const steps = new Steps(keys);
   return steps.report(
     deleteRows(steps, range, options.durability === 'disk' ? OWN_SYNC : options),
@@ -102,22 +100,26 @@ export async function dropCollection(keys: CollectionKeys): Promise<void> {
 }
 
 /**
- * Deletes the definition with all other keys, if they fit into this step. That includes the rows which writers have added meanwhile, so
- * these writers cannot keep a drop from ending. Returns true if keys remain.
+ * Deletes the definition with all other keys, if they fit into this step. That includes the rows which writers have
+ * added meanwhile, so these writers cannot keep a drop from ending. Returns true if keys remain.
  */
 async function deleteRest(keys: CollectionKeys, transaction: ByteTransaction): Promise<boolean> {
   const prefix = internalPrefixOf(keys.plainPrefix);
   const { rows, last } = await readKeys(transaction, prefix, undefined);
   // Without rows, no index needs any of its entries.
   if (last !== undefined && (await hasRows(transaction, keys.format.prefix))) return true;
-  // A range delete also covers the expired keys, which would reappear if the clock of an embedded database were set back.
+  // A range delete also covers the expired keys, which would reappear if the clock of an embedded database were set
+  // back.
   if (last === undefined && keys.host.isEmbedded) transaction.clear({ prefix });
   const spared = last && idOf(keys.definitionKey);
   for (const { key } of rows) if (idOf(key) !== spared) transaction.del(key);
   return last !== undefined;
 }
 
-/** Deletes the entries of the ids that a definition lists as garbage. No transaction that writes to them can commit any more. */
+/**
+ * Deletes the entries of the ids that a definition lists as garbage. No transaction that writes to them can commit any
+ * more.
+ */
 export async function sweep(keys: CollectionKeys, definition: Definition): Promise<void> {
   const { garbage: ids } = definition;
   if (ids.length === 0) return;
@@ -149,11 +151,7 @@ async function deleteEntries(steps: Steps, id: number): Promise<void> {
   } while (after !== undefined);
 }
 
-function readKeys(
-  reads: ByteReads,
-  prefix: Uint8Array,
-  after: Uint8Array | undefined,
-): Promise<Step> {
+function readKeys(reads: ByteReads, prefix: Uint8Array, after: Uint8Array | undefined): Promise<Step> {
   const range = { prefix, keysOnly: true };
   return readStep(reads, range, after, { limit: STEP_KEYS });
 }

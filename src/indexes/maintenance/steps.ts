@@ -1,4 +1,5 @@
 /** Reads a key range in steps of bounded size, for adoptions, backfills, checks and `clear`. */
+
 import { checkCallbacks } from '../../base/arguments.js';
 import { MIB } from '../../base/limits.js';
 import { checkNames } from '../../requests/option-names.js';

@@ -1,13 +1,14 @@
 /**
- * Finds the index ids that have stored keys. A definition that an ingest, an import or a repair has replaced may not know all of them, and
- * a new index with such an id would inherit foreign entries.
+ * Finds the index ids that have stored keys. A definition that an ingest, an import or a repair has replaced may not
+ * know all of them, and a new index with such an id would inherit foreign entries.
  */
+
 import { isEmptyRange, prefixEnd, type UserRange } from '../../base/key-range.js';
 import { splitCollectionKey } from '../../base/rows/collection-key.js';
 import { type CollectionKeys, idOf } from '../collection-keys.js';
 import { type Definition, idsOf } from '../format/definition.js';
-import type { IndexHost } from '../host.js';
 import { ENTRIES_NAME, internalPrefixOf, META_NAME } from '../format/layout.js';
+import type { IndexHost } from '../host.js';
 
 /** Returns the range of the entries, the rows and the definition of the collection with this plain prefix. */
 export function internalRangeOf(plainPrefix: Uint8Array): UserRange {
@@ -29,7 +30,10 @@ export async function* firstKeys(host: IndexHost, range: UserRange): AsyncGenera
   }
 }
 
-/** Like `CollectionKeys.alter`, but `change` gets a definition that lists the unknown ids as garbage, and whose `nextId` is above them. */
+/**
+ * Like `CollectionKeys.alter`, but `change` gets a definition that lists the unknown ids as garbage, and whose `nextId`
+ * is above them.
+ */
 export async function alterWithStoredIds(
   keys: CollectionKeys,
   change: (definition: Definition) => Definition,

@@ -1,4 +1,8 @@
-/** `find`, `live` and the filtered count of an index. Each reads the definition from the same state as the entries and their rows. */
+/**
+ * `find`, `live` and the filtered count of an index. Each reads the definition from the same state as the entries and
+ * their rows.
+ */
+
 import { detach } from '../../base/bytes/bytes.js';
 import { successorOf } from '../../base/key-range.js';
 import { keyRangeOf } from '../../engine/key-range.js';
@@ -54,15 +58,11 @@ export class IndexLists {
       const pinned = direct.pinReads(transaction, prefix);
       return this.#checks.withIndex(transaction, (index) => {
         const plan = planSearch(index.format, this.#search);
-        const source = direct.listEntries(
-          transaction.scan(plan.scan as ByteRange),
-          plan,
-          (entry) => {
-            const key = this.#keys.rowKey(entry.value);
-            const value = pinned.get(key) as Uint8Array | undefined;
-            return this.#checks.rowOf(index, joinedEntry(pinned, entry, key, value)) ?? SKIPPED;
-          },
-        );
+        const source = direct.listEntries(transaction.scan(plan.scan as ByteRange), plan, (entry) => {
+          const key = this.#keys.rowKey(entry.value);
+          const value = pinned.get(key) as Uint8Array | undefined;
+          return this.#checks.rowOf(index, joinedEntry(pinned, entry, key, value)) ?? SKIPPED;
+        });
         return { source, index };
       });
     };
@@ -82,13 +82,14 @@ export class IndexLists {
       definition: { start: definitionKey, end: successorOf(definitionKey) },
       format,
       open: (read) =>
-        this.#read(rowOf, ({ source, index }) =>
-          closing(source, () => read(source, this.#positionsIn(index))),
-        ),
+        this.#read(rowOf, ({ source, index }) => closing(source, () => read(source, this.#positionsIn(index)))),
     });
   }
 
-  /** A list compares encoded entries, because JavaScript orders strings differently, and knows nothing of `ignoreCase` or `sparse`. */
+  /**
+   * A list compares encoded entries, because JavaScript orders strings differently, and knows nothing of `ignoreCase`
+   * or `sparse`.
+   */
   #positionsIn(index: LiveIndex): PositionsOf {
     const { format } = this.#keys;
     return ({ key }, shared) =>
@@ -104,10 +105,7 @@ export class IndexLists {
   }
 
   /** Opens the rows outside a transaction. `use` must close their source. */
-  async #read<R extends IndexRow, T>(
-    rowOf: RowOf<R>,
-    use: (opened: Opened<R>) => Promise<T>,
-  ): Promise<T> {
+  async #read<R extends IndexRow, T>(rowOf: RowOf<R>, use: (opened: Opened<R>) => Promise<T>): Promise<T> {
     const { store, direct } = this.#keys.host;
     const given = this.#snapshot;
     if (direct === undefined) {
@@ -124,11 +122,7 @@ export class IndexLists {
     }
   }
 
-  #openEmbedded<R extends IndexRow>(
-    direct: DirectAccess,
-    own: object | undefined,
-    rowOf: RowOf<R>,
-  ): Opened<R> {
+  #openEmbedded<R extends IndexRow>(direct: DirectAccess, own: object | undefined, rowOf: RowOf<R>): Opened<R> {
     const { store } = this.#keys.host;
     const snapshot = own ?? this.#snapshot;
     // The store validates a snapshot of the caller when it reads the definition.
@@ -150,20 +144,15 @@ export class IndexLists {
     const open = async (index: LiveIndex): Promise<Opened<R>> => {
       const plan = planSearch(index.format, this.#search);
       const scan = reads.scan(plan.scan as ByteRange);
-      const source = new ChunkSource<R>(
-        scan,
-        plan,
-        this.#search.maxRead,
-        async (entries, weigh) => {
-          const keys = entries.map(({ value }) => this.#keys.rowKey(value));
-          const values = await getMany(keys);
-          for (const value of values) weigh(value);
-          return (at) => {
-            const [entry, key] = [entries[at] as (typeof entries)[0], keys[at] as Uint8Array];
-            return rowOf(index, joinedEntry(reads, entry, key, values[at])) ?? SKIPPED;
-          };
-        },
-      );
+      const source = new ChunkSource<R>(scan, plan, this.#search.maxRead, async (entries, weigh) => {
+        const keys = entries.map(({ value }) => this.#keys.rowKey(value));
+        const values = await getMany(keys);
+        for (const value of values) weigh(value);
+        return (at) => {
+          const [entry, key] = [entries[at] as (typeof entries)[0], keys[at] as Uint8Array];
+          return rowOf(index, joinedEntry(reads, entry, key, values[at])) ?? SKIPPED;
+        };
+      });
       await source.wait().catch((error: unknown) => {
         source.close();
         throw error;

@@ -1,4 +1,8 @@
-/** Opens the scan of a range of an index, or counts its entries. Each reads the definition from the same state as the entries. */
+/**
+ * Opens the scan of a range of an index, or counts its entries. Each reads the definition from the same state as the
+ * entries.
+ */
+
 import { checkCallbacks } from '../../base/arguments.js';
 import { unlessAborted } from '../../base/time/aborted.js';
 import { rangeOptions } from '../../encoding/call-options.js';
@@ -6,8 +10,9 @@ import type { ScanOptions } from '../../engine/requests.js';
 import { scanLimitOf } from '../../requests/checks.js';
 import { checkNames } from '../../requests/option-names.js';
 import { andThen, type Awaitable } from '../awaitable.js';
-import type { CollectionKeys, LiveIndex } from '../collection-keys.js';
 import { handled } from '../cluster/deferred-scan.js';
+import { ClusterIndexScan, type ClusterSource } from '../cluster/index-scan.js';
+import type { CollectionKeys, LiveIndex } from '../collection-keys.js';
 import type {
   ByteRange,
   ByteReads,
@@ -19,9 +24,8 @@ import type {
   JoinedEntry,
   RowScan,
 } from '../host.js';
-import { ClusterIndexScan, type ClusterSource } from '../cluster/index-scan.js';
-import { joinedEntry, readsAt } from './joined-reads.js';
 import type { Scope } from '../txn/scope.js';
+import { joinedEntry, readsAt } from './joined-reads.js';
 
 /** The options of a read of an index, apart from its bounds. */
 export interface ReadOptions extends Pick<ScanOptions, 'reverse' | 'limit'> {
@@ -30,12 +34,11 @@ export interface ReadOptions extends Pick<ScanOptions, 'reverse' | 'limit'> {
 
 /** The checks of an `IndexReader`. */
 export interface Checks {
-  /** Runs `read` on the stored index. `discard` receives the result of a wrong guess. @throws NokvError unless the index can be read */
-  withIndex<T>(
-    reads: ByteReads,
-    read: (index: LiveIndex) => Awaitable<T>,
-    discard?: (result: T) => void,
-  ): Awaitable<T>;
+  /**
+   * Runs `read` on the stored index. `discard` receives the result of a wrong guess. @throws NokvError unless the index
+   * can be read
+   */
+  withIndex<T>(reads: ByteReads, read: (index: LiveIndex) => Awaitable<T>, discard?: (result: T) => void): Awaitable<T>;
   /** Like `withIndex`, for the direct reads of an embedded database. */
   readyIn(reads: DirectReads): LiveIndex;
   readonly rowOf: (index: LiveIndex, entry: JoinedEntry) => IndexRow | undefined;
@@ -71,7 +74,8 @@ export class IndexRange {
     const { store, direct, unheldReads } = this.#keys.host;
     const given = this.#snapshot;
     if (unheldReads !== undefined) {
-      // This call sends no request. It throws at once for a closed client or a bad snapshot, as the scan of a collection does.
+      // This call sends no request. It throws at once for a closed client or a bad snapshot, as the scan of a
+      // collection does.
       readsAt(store, given).scan({}).close();
       const open = (): Awaitable<ClusterSource> => {
         const reads = given === undefined ? unheldReads() : readsAt(store, given);
@@ -114,8 +118,7 @@ export class IndexRange {
     return andThen(this.#openEntries(reads), ({ entries, index }): EntryScan => ({
       entries,
       keyOf: ({ value }) => this.#keys.rowKey(value),
-      rowOf: (entry, key, value) =>
-        this.#checks.rowOf(index, joinedEntry(pinned, entry, key, value)),
+      rowOf: (entry, key, value) => this.#checks.rowOf(index, joinedEntry(pinned, entry, key, value)),
     }));
   }
 
@@ -144,8 +147,7 @@ export class IndexRange {
       const { store, isEmbedded } = this.#keys.host;
       const given = this.#snapshot;
       if (!isEmbedded) {
-        const count = (reads: ByteReads): Promise<number> =>
-          this.#countOf(this.#openKeys(reads), signal);
+        const count = (reads: ByteReads): Promise<number> => this.#countOf(this.#openKeys(reads), signal);
         return given === undefined ? this.#keys.read(count) : count(readsAt(store, given));
       }
       const own = given === undefined ? (store.snapshot() as { close(): void }) : undefined;
@@ -184,7 +186,10 @@ export class IndexRange {
   }
 }
 
-/** Validates the options of a count, and ends the wait for it when its signal aborts. @throws TypeError, or the reason of the signal */
+/**
+ * Validates the options of a count, and ends the wait for it when its signal aborts. @throws TypeError, or the reason
+ * of the signal
+ */
 function abortable(
   options: CountOptions,
   count: (signal: AbortSignal | undefined) => Promise<number>,

@@ -1,35 +1,32 @@
-/** The reads of one index. Programs see it as `Index`. Every read checks the definition, and compares each entry with its row. */
+/**
+ * The reads of one index. Programs see it as `Index`. Every read checks the definition, and compares each entry with
+ * its row.
+ */
+
 import { isDate } from 'node:util/types';
 import { detach } from '../../base/bytes/bytes.js';
 import { typeError } from '../../base/errors.js';
 import { endOf, isPrefixEnd, prefixIn } from '../../base/prefix-end.js';
 import { KeyWriter } from '../../encoding/key-writer.js';
-import { checkNames } from '../../requests/option-names.js';
 import { countIn, countSearchOf, findIn, type Search, searchOf } from '../../lists/find.js';
 import { encodeCursor } from '../../paging/cursor.js';
 import { planPage } from '../../paging/page-plan.js';
 import type { Page } from '../../paging/types.js';
+import { checkNames } from '../../requests/option-names.js';
 import { andThen, type Awaitable } from '../awaitable.js';
-import { folded } from '../format/case-folding.js';
+import { handled } from '../cluster/deferred-scan.js';
 import { type CollectionKeys, joined, type LiveIndex } from '../collection-keys.js';
 import { copied } from '../copied-argument.js';
-import { handled } from '../cluster/deferred-scan.js';
+import { folded } from '../format/case-folding.js';
 import { type IndexShape, isSameShape } from '../format/definition.js';
 import { hasEntry, hasFields, isIndexable, writeClaim } from '../format/entries.js';
-import type {
-  ByteReads,
-  ByteTransaction,
-  DirectReads,
-  IndexReads,
-  IndexScan,
-  JoinedEntry,
-} from '../host.js';
-import { contradiction, missingIndex, unreadableIndex } from '../index-errors.js';
 import { kindOf } from '../format/index-kinds.js';
+import type { ByteReads, ByteTransaction, DirectReads, IndexReads, IndexScan, JoinedEntry } from '../host.js';
+import { contradiction, missingIndex, unreadableIndex } from '../index-errors.js';
+import { Scope } from '../txn/scope.js';
 import { IndexLists } from './index-lists.js';
 import { type Checks, IndexRange, type ReadOptions } from './index-range.js';
 import { joinedEntry, readsAt, readsOf } from './joined-reads.js';
-import { Scope } from '../txn/scope.js';
 
 type Row = Page<unknown, unknown>['rows'][number];
 
@@ -41,9 +38,7 @@ export interface IndexPosition {
 }
 
 const BOUNDS = ['prefix', 'gte', 'gt', 'lte', 'lt'] as const;
-const namesWith = (
-  ...more: string[]
-): Record<'get' | 'count' | 'scan' | 'page' | 'find', ReadonlySet<string>> => ({
+const namesWith = (...more: string[]): Record<'get' | 'count' | 'scan' | 'page' | 'find', ReadonlySet<string>> => ({
   get: new Set(more),
   count: new Set([...BOUNDS, 'filter', ...more]),
   scan: new Set([...BOUNDS, 'reverse', 'limit', ...more]),
@@ -51,13 +46,7 @@ const namesWith = (
   find: new Set([...BOUNDS, 'reverse', 'limit', 'cursor', 'filter', 'maxRead', 'signal', ...more]),
 });
 const [NAMES, NAMES_IN_TRANSACTION] = [namesWith('snapshot'), namesWith()];
-const LIVE_NAMES: ReadonlySet<string> = new Set([
-  ...BOUNDS,
-  'reverse',
-  'limit',
-  'filter',
-  'signal',
-]);
+const LIVE_NAMES: ReadonlySet<string> = new Set([...BOUNDS, 'reverse', 'limit', 'filter', 'signal']);
 
 export class IndexReader implements IndexShape {
   readonly name: string;
@@ -69,7 +58,10 @@ export class IndexReader implements IndexShape {
   readonly keys: CollectionKeys;
   /** The stored index, as a read has last found it ready. */
   #known: LiveIndex | undefined;
-  /** The index that a direct read has found ready, by the state of that read. A weak map does not keep old memtables alive. */
+  /**
+   * The index that a direct read has found ready, by the state of that read. A weak map does not keep old memtables
+   * alive.
+   */
   readonly #readyIn = new WeakMap<object, { readonly seq: number; readonly index: LiveIndex }>();
   /** Holds the claim of the latest lookup. */
   readonly #claim = new KeyWriter();
@@ -107,14 +99,13 @@ export class IndexReader implements IndexShape {
     const entry = reads.joinOne(claim.bytes, claim.length, keys.format.prefix);
     if (entry === undefined) return undefined;
     const row = this.#decode(entry);
-    return row !== undefined && hasFields(index, row.value, fields)
-      ? row
-      : this.#verified(index, entry, row);
+    return row !== undefined && hasFields(index, row.value, fields) ? row : this.#verified(index, entry, row);
   }
 
   /**
-   * A lookup of a claim needs no snapshot. A row that has the fields proves a hit. An absent claim proves a miss if the index was readable
-   * under the same id before and after the read, because an index never becomes readable twice under one id of a generation.
+   * A lookup of a claim needs no snapshot. A row that has the fields proves a hit. An absent claim proves a miss if the
+   * index was readable under the same id before and after the read, because an index never becomes readable twice under
+   * one id of a generation.
    */
   async #getLater(given: unknown, options: object | undefined): Promise<Row | undefined> {
     const fields = this.#tupleOf(copied(given), true);
@@ -128,10 +119,7 @@ export class IndexReader implements IndexShape {
     const claim = detach(bytes, 0, length);
     const own = await store.get(claim);
     const stored = own && keys.rowKey(own);
-    const [definition, value] = await Promise.all([
-      store.get(keys.definitionKey),
-      stored && store.get(stored),
-    ]);
+    const [definition, value] = await Promise.all([store.get(keys.definitionKey), stored && store.get(stored)]);
     const { id, generation } = this.#ready(definition);
     if (id !== index.id || generation !== index.generation) return this.#getAtSnapshot(fields);
     if (own === undefined || stored === undefined) return undefined;
@@ -149,8 +137,7 @@ export class IndexReader implements IndexShape {
     if (direct === undefined) return this.#pageLater(copied(given));
     // The getters of the options may use the database, so they must run before the direct reads begin.
     const options = this.#optionsOf(given, NAMES.page);
-    if (options.snapshot !== undefined)
-      return this.#pageAt(readsAt(this.keys.host.store, options.snapshot), options);
+    if (options.snapshot !== undefined) return this.#pageAt(readsAt(this.keys.host.store, options.snapshot), options);
     const reads = direct.read();
     return this.#page(reads, this.#readyNow(reads), options);
   }
@@ -212,8 +199,7 @@ export class IndexReader implements IndexShape {
         }, fields),
       page: (given: unknown = {}) => scope.readIndex((own) => this.pageIn(transaction, own), given),
       scan: (given: unknown = {}) => this.#range(given, names.scan).scanIn(scope),
-      count: async (given: unknown = {}, options: object = {}) =>
-        this.#count(given, options, scope),
+      count: async (given: unknown = {}, options: object = {}) => this.#count(given, options, scope),
       find: async (given: object = {}) => {
         const search = searchOf(given, names.find);
         return findIn(this.#lists(search).rowsIn(scope), search);
@@ -243,9 +229,9 @@ export class IndexReader implements IndexShape {
   }
 
   /**
-   * Runs `read` on the index as it is defined in the state of `reads`. On a cluster, it guesses that this is the index that was last seen,
-   * and starts while the definition is being read. Neither the result nor the error of the guess counts unless the definition confirms it.
-   * `discard` receives a result that does not count.
+   * Runs `read` on the index as it is defined in the state of `reads`. On a cluster, it guesses that this is the index
+   * that was last seen, and starts while the definition is being read. Neither the result nor the error of the guess
+   * counts unless the definition confirms it. `discard` receives a result that does not count.
    */
   #withIndex<T>(
     reads: ByteReads,
@@ -254,8 +240,9 @@ export class IndexReader implements IndexShape {
   ): Awaitable<T> {
     const definition = reads.get(this.keys.definitionKey);
     const guess = this.#known;
-    if (!(definition instanceof Promise) || guess === undefined)
+    if (!(definition instanceof Promise) || guess === undefined) {
       return andThen(definition, (bytes) => read(this.#ready(bytes)));
+    }
     const early = handled((async () => read(guess))());
     return (async () => {
       let index: LiveIndex | undefined;
@@ -269,11 +256,7 @@ export class IndexReader implements IndexShape {
   }
 
   /** Looks up a claim with point reads. Unlike a scan, they need no sorted list of the transaction's writes. */
-  #holderIn(
-    transaction: ByteReads,
-    index: LiveIndex,
-    fields: readonly unknown[],
-  ): Awaitable<Row | undefined> {
+  #holderIn(transaction: ByteReads, index: LiveIndex, fields: readonly unknown[]): Awaitable<Row | undefined> {
     const { bytes, length } = this.#claimOf(index, fields);
     const key = detach(bytes, 0, length);
     return andThen(transaction.getEntry(key), (claim) => {
@@ -291,8 +274,9 @@ export class IndexReader implements IndexShape {
   }
 
   /**
-   * Like `pageIn`, for tools that page in both directions. It returns the stored key of each row, and the position of its entry, which a
-   * rebuild does not change. The page begins behind the position `after`, and `next` is set if another page follows.
+   * Like `pageIn`, for tools that page in both directions. It returns the stored key of each row, and the position of
+   * its entry, which a rebuild does not change. The page begins behind the position `after`, and `next` is set if
+   * another page follows.
    */
   positionsIn(
     transaction: ByteReads,
@@ -315,19 +299,16 @@ export class IndexReader implements IndexShape {
   }
 
   #pageAt(transaction: ByteReads, options: object): Awaitable<Page<unknown, unknown>> {
-    return this.#withIndex(transaction, (index) =>
-      this.#page(readsOf(transaction), index, options),
-    );
+    return this.#withIndex(transaction, (index) => this.#page(readsOf(transaction), index, options));
   }
 
-  /** Returns the result of a lookup from a page. A page is empty but has a cursor if its only entry has outlived its row. */
-  #first(
-    reads: IndexReads,
-    index: LiveIndex,
-    prefix: readonly unknown[],
-    after?: string,
-  ): Awaitable<Row | undefined> {
-    // Any number of rows may lack all the fields, so the first of them would be a stranger, such as a user without a token.
+  /**
+   * Returns the result of a lookup from a page. A page is empty but has a cursor if its only entry has outlived its
+   * row.
+   */
+  #first(reads: IndexReads, index: LiveIndex, prefix: readonly unknown[], after?: string): Awaitable<Row | undefined> {
+    // Any number of rows may lack all the fields, so the first of them would be a stranger, such as a user without a
+    // token.
     if (index.unique && prefix.every((value) => value === null)) return undefined;
     const page = this.#page(reads, index, { prefix, limit: 1, cursor: after });
     return andThen(page, ({ rows, cursor }) =>
@@ -358,9 +339,10 @@ export class IndexReader implements IndexShape {
   }
 
   /**
-   * Returns the row if it has the entry, which must come from the same state. An entry with an expiry time may outlive its row, and is then
-   * skipped. A writer that replaces an expired row does not delete its entries, and they can be visible again after the clock of an
-   * embedded database is set back. In a cluster, one region may see them expire later than another sees the row expire.
+   * Returns the row if it has the entry, which must come from the same state. An entry with an expiry time may outlive
+   * its row, and is then skipped. A writer that replaces an expired row does not delete its entries, and they can be
+   * visible again after the clock of an embedded database is set back. In a cluster, one region may see them expire
+   * later than another sees the row expire.
    * @throws NokvError if any other entry contradicts its row
    */
   #verified(index: LiveIndex, entry: JoinedEntry, row: Row | undefined): Row | undefined {
@@ -379,7 +361,10 @@ export class IndexReader implements IndexShape {
     return index;
   }
 
-  /** @throws NokvError unless the definition has complete entries of this index, which during a rebuild are the previous ones */
+  /**
+   * @throws NokvError unless the definition has complete entries of this index, which during a rebuild are the previous
+   * ones
+   */
   #ready(definition: Uint8Array | undefined): LiveIndex {
     const indexes = this.keys.maintainedOf(definition);
     if (this.#known !== undefined && indexes.includes(this.#known)) return this.#known;
@@ -390,7 +375,10 @@ export class IndexReader implements IndexShape {
     return (this.#known = readable);
   }
 
-  /** The key of an entry may continue after its fields, so `lte` and `gt` must lie behind all keys that begin with their tuple. */
+  /**
+   * The key of an entry may continue after its fields, so `lte` and `gt` must lie behind all keys that begin with their
+   * tuple.
+   */
   #optionsOf(given: unknown, names: ReadonlySet<string>): ReadOptions {
     checkNames(given as object, names);
     const options: Record<string, unknown> = { ...(given as object) };
@@ -404,28 +392,24 @@ export class IndexReader implements IndexShape {
     return options;
   }
 
-  /** Returns the values of a lookup or of a bound as an entry would hold them. A bound may omit the last fields. @throws TypeError */
+  /**
+   * Returns the values of a lookup or of a bound as an entry would hold them. A bound may omit the last fields. @throws
+   * TypeError
+   */
   #tupleOf(given: unknown, isWhole: boolean): readonly unknown[] {
     const { fields } = this;
-    if (
-      !Array.isArray(given) ||
-      given.length > fields.length ||
-      (isWhole && given.length < fields.length)
-    ) {
+    if (!Array.isArray(given) || given.length > fields.length || (isWhole && given.length < fields.length)) {
       const which = isWhole ? 'values' : 'leading values';
-      throw typeError(
-        `Cannot read index "${this.name}": pass an array with the ${which} of ${fields.join(', ')}`,
-      );
+      throw typeError(`Cannot read index "${this.name}": pass an array with the ${which} of ${fields.join(', ')}`);
     }
     const isJson = this.keys.encodings.valueEncoding === 'json';
     const tuple = [...(given as unknown[])];
     for (let i = 0; i < tuple.length; i++) {
       const value = tuple[i];
       const reason = whyNoFieldValue(value, isJson);
-      if (reason !== undefined)
-        throw typeError(
-          `Cannot read index "${this.name}": the value for "${fields[i] as string}" ${reason}`,
-        );
+      if (reason !== undefined) {
+        throw typeError(`Cannot read index "${this.name}": the value for "${fields[i] as string}" ${reason}`);
+      }
       if (isJson && typeof value === 'object' && isDate(value)) tuple[i] = value.toJSON();
       if (this.ignoreCase?.includes(fields[i] as string) === true) tuple[i] = folded(tuple[i]);
     }
@@ -437,25 +421,23 @@ export class IndexReader implements IndexShape {
       writeClaim(this.#claim, index, fields);
       return this.#claim;
     } catch (cause) {
-      throw typeError(
-        `Cannot read index "${this.name}" with this tuple: ${(cause as Error).message}`,
-        { cause },
-      );
+      throw typeError(`Cannot read index "${this.name}" with this tuple: ${(cause as Error).message}`, { cause });
     }
   }
 }
 
 /** `map` passes a position as the second argument of a lookup, which release 0.7.0 ignores. */
-const isOptions = (options: unknown): options is object =>
-  options !== undefined && typeof options !== 'number';
+const isOptions = (options: unknown): options is object => options !== undefined && typeof options !== 'number';
 
 /** A lookup of a value that no row can hold would silently find nothing. */
 function whyNoFieldValue(value: unknown, isJson: boolean): string | undefined {
   if (value === undefined) return 'is undefined; a missing field counts as null';
   if (!isIndexable(value)) return 'is an array or an object';
-  if (isJson && typeof value === 'object' && isDate(value))
+  if (isJson && typeof value === 'object' && isDate(value)) {
     return Number.isNaN(value.getTime()) ? 'is an invalid date' : undefined;
-  if (isJson && (typeof value === 'bigint' || (typeof value === 'object' && value !== null)))
+  }
+  if (isJson && (typeof value === 'bigint' || (typeof value === 'object' && value !== null))) {
     return 'has a type that JSON does not store';
+  }
   return undefined;
 }

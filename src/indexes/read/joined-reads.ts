@@ -1,16 +1,12 @@
-/** Reads index entries together with their rows in a transaction or a snapshot. api/direct-rows.ts does the same without one. */
+/**
+ * Reads index entries together with their rows in a transaction or a snapshot. api/direct-rows.ts does the same without
+ * one.
+ */
+
 import type { RowEntry } from '../../requests/types.js';
 import { andThen } from '../awaitable.js';
 import { joined } from '../collection-keys.js';
-import type {
-  ByteRange,
-  ByteReads,
-  ByteRow,
-  ByteStore,
-  IndexReads,
-  JoinedEntry,
-  PinnedReads,
-} from '../host.js';
+import type { ByteRange, ByteReads, ByteRow, ByteStore, IndexReads, JoinedEntry, PinnedReads } from '../host.js';
 
 /** The store validates the snapshot at each read. */
 export function readsAt(store: ByteStore, snapshot: unknown): ByteReads & PinnedReads {

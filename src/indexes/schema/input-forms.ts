@@ -1,11 +1,13 @@
 /**
- * A read does not return every value in the form in which a schema takes it. These conversions restore that form, and lose nothing:
+ * A read does not return every value in the form in which a schema takes it. These conversions restore that form, and
+ * lose nothing:
  *
  *   stored as                               input
  *   a Date, or its text under `json`        ISO text, if the schema parses that into the same Date
  *   the text of a Date under `json`         the Date
  *   a Uint8Array, or a Buffer under `json`  a Buffer
  */
+
 import { isDate } from 'node:util/types';
 import { isBytes } from '../../base/realms.js';
 import type { SchemaResult } from '../standard-schema.js';
@@ -19,8 +21,8 @@ interface Conversion {
 }
 
 /**
- * Runs the schema again on a row that it has refused with `first`. It leaves out the fields that are undefined, and tries the other forms
- * of the refused values. `run` validates the edited row. Returns `first` unless that helps.
+ * Runs the schema again on a row that it has refused with `first`. It leaves out the fields that are undefined, and
+ * tries the other forms of the refused values. `run` validates the edited row. Returns `first` unless that helps.
  */
 export function withInputForms(
   row: Tree,
@@ -51,7 +53,10 @@ export function withInputForms(
   return best;
 }
 
-/** Finds the values with other forms in the parts of the row that the schema has refused. A union may refuse a whole object. */
+/**
+ * Finds the values with other forms in the parts of the row that the schema has refused. A union may refuse a whole
+ * object.
+ */
 function refusedIn(row: Tree, { issues }: SchemaResult, isJson: boolean): Map<Tree, Conversion> {
   const conversions = new Map<Tree, Conversion>();
   const visit = (path: Path, part: Tree): void => {
@@ -74,8 +79,8 @@ function formsOf(value: unknown, isJson: boolean): unknown[] {
 }
 
 /**
- * Returns the ISO text of a date, and then its shorter forms without the milliseconds, the seconds or the time of day, if those are zero.
- * The forms without a zone come last, because a schema may parse them as local time.
+ * Returns the ISO text of a date, and then its shorter forms without the milliseconds, the seconds or the time of day,
+ * if those are zero. The forms without a zone come last, because a schema may parse them as local time.
  */
 function textsOf(date: Date): string[] {
   const text = date.toISOString();
@@ -86,12 +91,14 @@ function textsOf(date: Date): string[] {
 
 function isJsonOfBuffer(value: unknown): value is { readonly data: number[] } {
   const { type, data } = (value ?? {}) as { type?: unknown; data?: unknown };
-  if (type !== 'Buffer' || !Array.isArray(data) || Object.keys(value as object).length !== 2)
-    return false;
+  if (type !== 'Buffer' || !Array.isArray(data) || Object.keys(value as object).length !== 2) return false;
   return data.every((byte) => typeof byte === 'number' && (byte & 0xff) === byte);
 }
 
-/** True if the output has a Date for each text among the edits. It may be in another place, because a schema can sort a list. */
+/**
+ * True if the output has a Date for each text among the edits. It may be in another place, because a schema can sort a
+ * list.
+ */
 function parsesDates(value: unknown, edits: readonly Edit[]): boolean {
   const texts = edits.filter(([, form]) => typeof form === 'string');
   if (texts.length === 0) return true;

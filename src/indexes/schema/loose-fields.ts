@@ -1,7 +1,9 @@
 /**
- * Protects the unknown fields of loose objects, which are the default of ArkType. A loose object copies such fields to its output, so
- * row-merge.ts takes them for known ones. They differ in that the schema lets any value pass, even a symbol.
+ * Protects the unknown fields of loose objects, which are the default of ArkType. A loose object copies such fields to
+ * its output, so row-merge.ts takes them for known ones. They differ in that the schema lets any value pass, even a
+ * symbol.
  */
+
 import { MODIFY_PROBES_MAX } from '../../base/limits.js';
 import type { SchemaResult } from '../standard-schema.js';
 import { isAligned, originsOf } from './pairing.js';
@@ -23,7 +25,10 @@ interface Loss {
   readonly given: Tree;
   readonly names: readonly unknown[];
   readonly path: Path;
-  /** It is the same for the objects of one list or record that have, and lose, the same fields. One of them is tested for all. */
+  /**
+   * It is the same for the objects of one list or record that have, and lose, the same fields. One of them is tested
+   * for all.
+   */
   readonly shape: string;
 }
 
@@ -67,24 +72,14 @@ function hasMarks(result: ReturnType<Probe>, path: Path, names: readonly unknown
 }
 
 /** `place` is `path` without the positions in lists and the keys of records. */
-function* lossesOf(
-  stored: Tree,
-  given: Tree,
-  result: Tree,
-  path: Path = [],
-  place = '',
-): Generator<Loss, void, void> {
+function* lossesOf(stored: Tree, given: Tree, result: Tree, path: Path = [], place = ''): Generator<Loss, void, void> {
   if (stored.id === result.id || stored.kind !== given.kind) return;
   const isObject = stored.kind === 'object';
   const fields = isObject ? [...stored.parts.keys()] : [];
   const names = fields.filter(
-    (name) =>
-      partOf(stored, name) !== NONE &&
-      partOf(result, name) === NONE &&
-      given.parts.get(name) !== NONE,
+    (name) => partOf(stored, name) !== NONE && partOf(result, name) === NONE && given.parts.get(name) !== NONE,
   );
-  if (names.length > 0)
-    yield { stored, given, names, path, shape: JSON.stringify([place, fields, names]) };
+  if (names.length > 0) yield { stored, given, names, path, shape: JSON.stringify([place, fields, names]) };
   const origins = isList(given) ? originsOf(stored, given) : undefined;
   const aligned = isAligned(given, result) ? result : given;
   for (const [key, part] of given.parts) {

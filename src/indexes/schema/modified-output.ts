@@ -1,7 +1,8 @@
 /**
- * Applies a schema to the result of the function of `modify`. The usual schema leaves its own output unchanged, so `modify` stores its
- * output just as `put` would. modification.ts handles all other rows.
+ * Applies a schema to the result of the function of `modify`. The usual schema leaves its own output unchanged, so
+ * `modify` stores its output just as `put` would. modification.ts handles all other rows.
  */
+
 import { isMap, isSet } from 'node:util/types';
 import type { CollectionKeys } from '../collection-keys.js';
 import type { SchemaResult, StandardSchema } from '../standard-schema.js';
@@ -9,7 +10,10 @@ import { Modification } from './modification.js';
 import { validate } from './validate.js';
 import { copyOfValue, kindOf } from './value-tree.js';
 
-/** Returns the row to store in place of `stored`. `result` is that of the caller's function. @throws NokvError NOKV_INVALID */
+/**
+ * Returns the row to store in place of `stored`. `result` is that of the caller's function. @throws NokvError
+ * NOKV_INVALID
+ */
 export function modifiedOutput(
   keys: CollectionKeys,
   schema: StandardSchema,
@@ -34,7 +38,10 @@ export function modifiedOutput(
   return new Modification(keys, schema, key, startMs).rowOf(before, result, { output, baseline });
 }
 
-/** True if `after` has every field of `before`, at any depth. A row that loses a field needs the checks of loose-fields.ts. */
+/**
+ * True if `after` has every field of `before`, at any depth. A row that loses a field needs the checks of
+ * loose-fields.ts.
+ */
 function keepsFields(before: unknown, after: unknown): boolean {
   const kind = kindOf(before);
   if (kind === 'leaf') return true;
@@ -47,9 +54,7 @@ function keepsFields(before: unknown, after: unknown): boolean {
   return Object.keys(old).every(
     (name) =>
       old[name] === undefined ||
-      (Object.hasOwn(fields, name) &&
-        fields[name] !== undefined &&
-        keepsFields(old[name], fields[name])),
+      (Object.hasOwn(fields, name) && fields[name] !== undefined && keepsFields(old[name], fields[name])),
   );
 }
 

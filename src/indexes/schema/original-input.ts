@@ -1,8 +1,11 @@
-/** Estimates the input from which a transform has made a stored value. The estimate only serves to test a schema, and is never stored. */
+/**
+ * Estimates the input from which a transform has made a stored value. The estimate only serves to test a schema, and is
+ * never stored.
+ */
 
 /**
- * `second` is the transform's output for `stored`, and `third` its output for `second`, if there is one. The estimate is right for a
- * factor, an offset, a prefix and a suffix. Returns undefined if there is no estimate, as for a hash.
+ * `second` is the transform's output for `stored`, and `third` its output for `second`, if there is one. The estimate
+ * is right for a factor, an offset, a prefix and a suffix. Returns undefined if there is no estimate, as for a hash.
  */
 export function originalInput(stored: unknown, second: unknown, third: unknown): unknown {
   if (typeof stored === 'number' && typeof second === 'number') {

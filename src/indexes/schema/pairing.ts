@@ -1,12 +1,16 @@
-/** Finds out which element of an earlier list each element of a later list stems from. The work is linear in the size of the lists. */
+/**
+ * Finds out which element of an earlier list each element of a later list stems from. The work is linear in the size of
+ * the lists.
+ */
+
 import { isList, type Tree } from './value-tree.js';
 
 /** The elements that have no partner yet, by their positions. */
 type Unpaired = Map<unknown, Tree>;
 
 /**
- * Maps positions in `later` to positions in `earlier`. It pairs equal elements first, then objects that share a distinctive field such as
- * an id, and then the rest in their order. Only the first kind of pair is certain.
+ * Maps positions in `later` to positions in `earlier`. It pairs equal elements first, then objects that share a
+ * distinctive field such as an id, and then the rest in their order. Only the first kind of pair is certain.
  */
 export function originsOf(earlier: Tree, later: Tree): ReadonlyMap<unknown, unknown> {
   const origins = new Map<unknown, unknown>();
@@ -40,19 +44,22 @@ function sameValue(sources: Unpaired): Finder {
   return ({ id }) => positions.get(id)?.pop();
 }
 
-/** A field that only one source has is a vote for that source. A source goes to the element that has the most votes for it. */
+/**
+ * A field that only one source has is a vote for that source. A source goes to the element that has the most votes for
+ * it.
+ */
 function sharedFields(sources: Unpaired, targets: Unpaired): Finder {
-  const fieldsOf = ({ parts }: Tree): string[] =>
-    Array.from(parts, ([name, { id }]) => `${id} ${String(name)}`);
+  const fieldsOf = ({ parts }: Tree): string[] => Array.from(parts, ([name, { id }]) => `${id} ${String(name)}`);
   const owners = new Map<string, unknown>();
-  for (const [position, element] of sources)
-    for (const field of fieldsOf(element))
-      owners.set(field, owners.has(field) ? undefined : position);
+  for (const [position, element] of sources) {
+    for (const field of fieldsOf(element)) owners.set(field, owners.has(field) ? undefined : position);
+  }
   const claims = new Map<unknown, { readonly position: unknown; readonly count: number }>();
   for (const [position, element] of targets) {
     const votes = new Map<unknown, number>();
-    for (const owner of fieldsOf(element).map((field) => owners.get(field)))
+    for (const owner of fieldsOf(element).map((field) => owners.get(field))) {
       if (sources.has(owner)) votes.set(owner, (votes.get(owner) ?? 0) + 1);
+    }
     let best = position;
     for (const [owner, count] of votes) if (count > (votes.get(best) ?? 0)) best = owner;
     const count = votes.get(best) ?? 0;
@@ -67,7 +74,10 @@ function nextInOrder(sources: Unpaired): Finder {
   return () => positions.next().value;
 }
 
-/** True if each part of a schema's output stems from the part of its input with the same key. A schema may sort or filter a list. */
+/**
+ * True if each part of a schema's output stems from the part of its input with the same key. A schema may sort or
+ * filter a list.
+ */
 export function isAligned(input: Tree, output: Tree): boolean {
   if (input.kind === 'leaf' || input.kind !== output.kind) return false;
   if (!isList(input) || input.id === output.id) return true;

@@ -1,7 +1,9 @@
 /**
- * Computes the row that `modify` stores if the schema would not leave the stored row as it is. A Standard Schema can only be run, and not
- * inspected, so the merge compares four versions of each field. docs/reference/modify-with-schemas.md states the rules that result.
+ * Computes the row that `modify` stores if the schema would not leave the stored row as it is. A Standard Schema can
+ * only be run, and not inspected, so the merge compares four versions of each field.
+ * docs/reference/modify-with-schemas.md states the rules that result.
  */
+
 import { isAligned, originsOf } from './pairing.js';
 import type { Field } from './stale-fields.js';
 import type { Path } from './validate.js';
@@ -11,7 +13,10 @@ export interface Versions {
   /** The path of `stored` in the stored row. */
   readonly origin: Path;
   readonly stored: Tree;
-  /** The schema's output for `stored`. It is undefined if the schema refuses that row, or has rearranged this part of it. */
+  /**
+   * The schema's output for `stored`. It is undefined if the schema refuses that row, or has rearranged this part of
+   * it.
+   */
   readonly baseline: Tree | undefined;
   /** The result of the caller's function. */
   readonly given: Tree;
@@ -20,21 +25,16 @@ export interface Versions {
 }
 
 /** The reasons for which a field cannot be merged. */
-export type Obstacle =
-  | 'transformed'
-  | 'rearranged'
-  | 'unknown'
-  | 'lost'
-  | 'omitted'
-  | 'derived'
-  | 'stale';
+export type Obstacle = 'transformed' | 'rearranged' | 'unknown' | 'lost' | 'omitted' | 'derived' | 'stale';
 
-/** Says whether a part lies in an element of a list, and whether that element equals the stored one with which it is paired. */
+/**
+ * Says whether a part lies in an element of a list, and whether that element equals the stored one with which it is
+ * paired.
+ */
 type Pairing = 'none' | 'equal' | 'guessed';
 
 /** Identifies a value with the name of its field, wherever it lies. The elements of a list have no name. */
-const labelOf = (key: unknown, { id }: Tree): string =>
-  `${id} ${typeof key === 'string' ? key : ''}`;
+const labelOf = (key: unknown, { id }: Tree): string => `${id} ${typeof key === 'string' ? key : ''}`;
 
 export class RowMerge {
   readonly value: unknown;
@@ -48,7 +48,10 @@ export class RowMerge {
   readonly added: Path[] = [];
   /** The unchanged fields to which the schema gives a new value because of the change. */
   readonly derived: Path[] = [];
-  /** The unchanged fields that have three different values in `stored`, `baseline` and `output`. They keep the stored one. */
+  /**
+   * The unchanged fields that have three different values in `stored`, `baseline` and `output`. They keep the stored
+   * one.
+   */
   readonly disputed: Field[] = [];
   /** The fields that the function has added to a stored object, and that the schema's output lacks. */
   readonly dropped: Path[] = [];
@@ -73,9 +76,9 @@ export class RowMerge {
       this.#fragile.add(stored);
     }
     if (baseline === NONE) return true;
-    for (const [name, part] of stored.parts)
-      if (this.#markFragile(name, part, aligned && partOf(aligned, name)))
-        this.#fragile.add(stored);
+    for (const [name, part] of stored.parts) {
+      if (this.#markFragile(name, part, aligned && partOf(aligned, name))) this.#fragile.add(stored);
+    }
     return this.#fragile.has(stored);
   }
 
@@ -122,15 +125,16 @@ export class RowMerge {
       const isOmitted = given.kind === 'object' && !given.parts.has(name) && field.output === NONE;
       const isNew = stored !== NONE && field.stored === NONE && field.given !== NONE;
       if (isNew && field.output === NONE) this.dropped.push(own);
-      const value = isOmitted
-        ? this.#omitted(field, own, pairing)
-        : this.#merge(field, own, pairing);
+      const value = isOmitted ? this.#omitted(field, own, pairing) : this.#merge(field, own, pairing);
       if (value !== undefined || output.parts.has(name)) fields.push([name, value]);
     }
     return fields;
   }
 
-  /** A function that builds a new object leaves out the fields that its program does not know, and does not mean to remove them. */
+  /**
+   * A function that builds a new object leaves out the fields that its program does not know, and does not mean to
+   * remove them.
+   */
   #omitted({ stored, baseline }: Versions, path: Path, pairing: Pairing): unknown {
     if (stored === NONE || (baseline !== undefined && baseline !== NONE)) return undefined;
     // After a wrong guess, the field would end up in an unrelated element.
@@ -138,14 +142,11 @@ export class RowMerge {
     return stored.value;
   }
 
-  #unchanged(
-    { origin, stored, baseline, output }: Versions,
-    path: Path,
-    pairing: Pairing,
-  ): unknown {
+  #unchanged({ origin, stored, baseline, output }: Versions, path: Path, pairing: Pairing): unknown {
     if (output === NONE && (baseline ?? NONE) === NONE) return noted(this.unknown, path, stored);
     if (output.id === baseline?.id) return noted(this.kept, path, stored);
-    // If the output for an equal element differs, the schema may have sorted the list in a way that `isAligned` has missed.
+    // If the output for an equal element differs, the schema may have sorted the list in a way that `isAligned` has
+    // missed.
     if (!this.#fragile.has(stored) && pairing !== 'equal') return noted(this.derived, path, output);
     this.disputed.push([path, origin]);
     return stored.value;

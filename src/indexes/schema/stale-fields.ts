@@ -1,7 +1,9 @@
 /**
- * Finds a computed field that `modify` would keep although its input has changed. A Standard Schema can only be run, so the evidence comes
- * from runs on two rows that differ in one respect. A salt or a timestamp differs between any two runs, so one pair of runs proves nothing.
+ * Finds a computed field that `modify` would keep although its input has changed. A Standard Schema can only be run, so
+ * the evidence comes from runs on two rows that differ in one respect. A salt or a timestamp differs between any two
+ * runs, so one pair of runs proves nothing.
  */
+
 import { isDate } from 'node:util/types';
 import { MODIFY_PROBES_MAX } from '../../base/limits.js';
 import { MARK } from './loose-fields.js';
@@ -17,9 +19,14 @@ export type Field = readonly [inFirst: Path, inSecond: Path];
 /** Says whether the schema gives a field the same value for two rows. */
 type Verdict = 'same' | 'different' | 'unknown';
 
-/** So many consecutive runs prove a difference. With fewer, a random field with few values would often pass by chance. */
+/**
+ * So many consecutive runs prove a difference. With fewer, a random field with few values would often pass by chance.
+ */
 const PROOF_RUNS = 5;
-/** A field that has not repeated a value after so many runs is taken to differ on every run. A password hash makes each run expensive. */
+/**
+ * A field that has not repeated a value after so many runs is taken to differ on every run. A password hash makes each
+ * run expensive.
+ */
 const VARYING_RUNS = 7;
 /** A field that is computed from the clock needs further runs only until PROOF_RUNS of them fit between two ticks. */
 const RUNS_MAX = 32;
@@ -27,14 +34,10 @@ const RUNS_MAX = 32;
 const FAR_MS = 1e13;
 
 /**
- * Runs the schema on two rows in turn, and returns a verdict for each field. `outputs` has the earlier runs of that sequence, which
- * begins with the first row.
+ * Runs the schema on two rows in turn, and returns a verdict for each field. `outputs` has the earlier runs of that
+ * sequence, which begins with the first row.
  */
-export function compareRuns(
-  runs: readonly [Run, Run],
-  fields: readonly Field[],
-  outputs: Tree[],
-): Verdict[] {
+export function compareRuns(runs: readonly [Run, Run], fields: readonly Field[], outputs: Tree[]): Verdict[] {
   return fields.map((paths) => {
     const values: number[] = [];
     let hasRepeated = false;
@@ -44,7 +47,8 @@ export function compareRuns(
       values.push(id);
       if (id === values[i - 1]) return 'same';
       hasRepeated ||= id === values[i - 2];
-      // One row has given the same value three times, and the other row another value in between. No tick of a clock explains that.
+      // One row has given the same value three times, and the other row another value in between. No tick of a clock
+      // explains that.
       if (id === values[i - 2] && id === values[i + 1 - PROOF_RUNS]) return 'different';
     }
     return 'unknown';
@@ -58,9 +62,9 @@ type OutputOf = (edits: readonly Edit[]) => Tree | undefined;
 type Inputs = Readonly<Record<'added' | 'changed', readonly Path[]>>;
 
 /**
- * Returns the first of `paths` that the schema computes from the `added` inputs of `given`. A default, a `catch` or a cap also ignores
- * the value that `given` has in its field, so the evidence is that other values of the inputs change the field. The other `changed`
- * fields are varied too, because a new factor of zero hides the effect of an added one.
+ * Returns the first of `paths` that the schema computes from the `added` inputs of `given`. A default, a `catch` or a
+ * cap also ignores the value that `given` has in its field, so the evidence is that other values of the inputs change
+ * the field. The other `changed` fields are varied too, because a new factor of zero hides the effect of an added one.
  */
 export function fieldComputedFrom(
   given: Tree,
@@ -81,17 +85,19 @@ export function fieldComputedFrom(
     if (dependent !== undefined) return dependent;
     for (const [path] of edits) varied.add(path);
   }
-  // A few other values cannot clear an input that the schema drops. It would vanish silently, as a card number whose last digits are kept.
+  // A few other values cannot clear an input that the schema drops. It would vanish silently, as a card number whose
+  // last digits are kept.
   const output = outputOf([]) ?? NONE;
   const isCleared = ([path]: Edit): boolean => varied.has(path) && partAt(output, path) !== NONE;
   if (leaves.length > 0 && leaves.every(isCleared)) return undefined;
-  // Some input is dropped, or has no other known value, like an enum. The remaining evidence is that a field follows no value of its own.
+  // Some input is dropped, or has no other known value, like an enum. The remaining evidence is that a field follows no
+  // value of its own.
   return suspects.find((path, i) => i >= MODIFY_PROBES_MAX || isOverwritten(given, path, outputOf));
 }
 
 /**
- * Like `fieldComputedFrom`, for fields that the schema has set to the current time. Such a field follows no value of its own, so the only
- * evidence is that it is another time for other values of the inputs.
+ * Like `fieldComputedFrom`, for fields that the schema has set to the current time. Such a field follows no value of
+ * its own, so the only evidence is that it is another time for other values of the inputs.
  */
 export function timeComputedFrom(
   given: Tree,
@@ -110,15 +116,10 @@ export function timeComputedFrom(
 }
 
 /** Returns the `leaves` of the added inputs, and the edits that give the inputs other values. */
-function variantsOf(
-  given: Tree,
-  { added, changed }: Inputs,
-): { leaves: Edit[]; variants: Edit[][] } {
+function variantsOf(given: Tree, { added, changed }: Inputs): { leaves: Edit[]; variants: Edit[][] } {
   const leavesAt = (path: Path): Edit[] => [...leavesOf(partAt(given, path), path)];
   const leaves = added.flatMap(leavesAt);
-  const others = changed
-    .flatMap(leavesAt)
-    .filter(([path]) => !added.some((one) => isWithin(path, one)));
+  const others = changed.flatMap(leavesAt).filter(([path]) => !added.some((one) => isWithin(path, one)));
   const byInput = [...leaves, ...others]
     .slice(0, MODIFY_PROBES_MAX)
     .map(([path, value]) => otherValuesOf(value).map((other): Edit => [path, other]));
@@ -128,11 +129,7 @@ function variantsOf(
 }
 
 /** Compares the fields in the outputs with and without the edits. Returns undefined if the schema refuses the edits. */
-function verdictsWith(
-  edits: readonly Edit[],
-  paths: readonly Path[],
-  outputOf: OutputOf,
-): Verdict[] | undefined {
+function verdictsWith(edits: readonly Edit[], paths: readonly Path[], outputOf: OutputOf): Verdict[] | undefined {
   const first = outputOf(edits);
   const fields = paths.map((path): Field => [path, path]);
   return first && compareRuns([() => outputOf(edits), () => outputOf([])], fields, [first]);
@@ -170,8 +167,8 @@ function isOverwritten(given: Tree, path: Path, outputOf: OutputOf): boolean {
 const isWithin = (inner: Path, outer: Path): boolean => outer.every((step, i) => step === inner[i]);
 
 /**
- * Returns a neighbour, and for a number or a date also values that may cross the threshold of a comparison or a cap. The numbers stay near
- * the given one, because a schema may loop that many times.
+ * Returns a neighbour, and for a number or a date also values that may cross the threshold of a comparison or a cap.
+ * The numbers stay near the given one, because a schema may loop that many times.
  */
 function otherValuesOf(value: unknown): unknown[] {
   const others = [neighbourOf(value)];

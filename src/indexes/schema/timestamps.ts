@@ -1,4 +1,5 @@
 /** Recognizes a field, such as `updatedAt`, that a schema sets to the current time. */
+
 import { isDate } from 'node:util/types';
 
 const SECOND_MS = 1000;
@@ -9,14 +10,13 @@ const TIME_OF_DAY = /[T ]\d\d:\d\d:\d\d/;
 const TEXT_LENGTH_MAX = 100;
 
 /**
- * True if the value is a time from `startMs` to `endMs`: a date, its text, or a number of milliseconds or seconds since 1970. There is no
- * tolerance beyond the rounding to seconds, because a time shortly after now may be a deadline that depends on an input.
+ * True if the value is a time from `startMs` to `endMs`: a date, its text, or a number of milliseconds or seconds
+ * since 1970. There is no tolerance beyond the rounding to seconds, because a time shortly after now may be a deadline
+ * that depends on an input.
  */
 export function isTimeWithin(value: unknown, startMs: number, endMs: number): boolean {
   return readingsOf(value).some((ms) =>
-    ms % SECOND_MS === 0
-      ? ms > startMs - SECOND_MS && ms < endMs + SECOND_MS
-      : ms >= startMs && ms <= endMs,
+    ms % SECOND_MS === 0 ? ms > startMs - SECOND_MS && ms < endMs + SECOND_MS : ms >= startMs && ms <= endMs,
   );
 }
 

@@ -1,4 +1,5 @@
 /** Runs the Standard Schema of a handle, and turns its issues into errors. */
+
 import { type Details, SchemaError, typeError } from '../../base/errors.js';
 import { SCHEMA_ISSUES_MAX } from '../../base/limits.js';
 import { isPromiseLike } from '../../base/realms.js';
@@ -18,7 +19,10 @@ export function checkSchema(schema: unknown): void {
   );
 }
 
-/** An error that the schema throws reaches the caller unchanged. @throws TypeError unless the schema returns a result at once */
+/**
+ * An error that the schema throws reaches the caller unchanged. @throws TypeError unless the schema returns a result at
+ * once
+ */
 export function validate(schema: StandardSchema, value: unknown): SchemaResult {
   const result: unknown = schema['~standard'].validate(value);
   if (isPromiseLike(result)) {
@@ -56,9 +60,8 @@ export function invalidRow(
   const { path: field, message } = issues[0] ?? { path: '', message: 'the schema refuses it' };
   const row = { collection: layout.name, key: keyDetail(layout, layout.format.pooledKeyOf(key)) };
   const what = field === '' ? 'the row' : `field "${field}"`;
-  return new SchemaError(
-    'NOKV_INVALID',
-    `Cannot write ${what} to collection "${row.collection}": ${message}`,
-    { details: { field, issues, ...row } as unknown as Details, hint },
-  );
+  return new SchemaError('NOKV_INVALID', `Cannot write ${what} to collection "${row.collection}": ${message}`, {
+    details: { field, issues, ...row } as unknown as Details,
+    hint,
+  });
 }

@@ -1,4 +1,8 @@
-/** A uniform view of the objects, arrays, maps and sets in a value, in which any two parts can be compared in constant time. */
+/**
+ * A uniform view of the objects, arrays, maps and sets in a value, in which any two parts can be compared in constant
+ * time.
+ */
+
 import { isAnyArrayBuffer, isDate, isMap, isSet } from 'node:util/types';
 import { rangeError } from '../../base/errors.js';
 import { MODIFY_DEPTH_MAX } from '../../base/limits.js';
@@ -7,14 +11,19 @@ import { codeOfError } from '../../encoding/msgpack.js';
 import { copied } from '../copied-argument.js';
 import type { Path } from './validate.js';
 
-/** `pairs` is a `Map` with objects as keys. Decoding changes their identity, so it is treated as a list of its entries. */
+/**
+ * `pairs` is a `Map` with objects as keys. Decoding changes their identity, so it is treated as a list of its entries.
+ */
 type Kind = 'leaf' | 'object' | 'map' | 'array' | 'set' | 'pairs';
 export type Part = readonly [key: unknown, value: unknown];
 
 export interface Tree {
   readonly kind: Kind;
   readonly value: unknown;
-  /** The trees of one `Forest` have the same id if their values are equal. A field that is undefined equals a missing one. */
+  /**
+   * The trees of one `Forest` have the same id if their values are equal. A field that is undefined equals a missing
+   * one.
+   */
   readonly id: number;
   /** The fields by their names, or the elements by their positions. */
   readonly parts: ReadonlyMap<unknown, Tree>;
@@ -25,8 +34,7 @@ export const NONE: Tree = { kind: 'leaf', value: undefined, id: 0, parts: new Ma
 
 export const partOf = (tree: Tree, key: unknown): Tree => tree.parts.get(key) ?? NONE;
 export const partAt = (tree: Tree, path: Path): Tree => path.reduce(partOf, tree);
-export const isList = ({ kind }: Pick<Tree, 'kind'>): boolean =>
-  kind === 'array' || kind === 'set' || kind === 'pairs';
+export const isList = ({ kind }: Pick<Tree, 'kind'>): boolean => kind === 'array' || kind === 'set' || kind === 'pairs';
 
 const isObject = (value: unknown): value is object => typeof value === 'object' && value !== null;
 const tagOf = (value: object): string => Object.prototype.toString.call(value);
@@ -60,15 +68,17 @@ export class Forest {
 }
 
 function checkDepth(depth: number): void {
-  if (depth >= MODIFY_DEPTH_MAX)
+  if (depth >= MODIFY_DEPTH_MAX) {
     throw rangeError(`Cannot modify: the row has a cycle, or more than ${MODIFY_DEPTH_MAX} levels`);
+  }
 }
 
 export function kindOf(value: unknown): Kind {
   if (!isObject(value)) return 'leaf';
   if (Array.isArray(value)) return 'array';
-  if (tagOf(value) === '[object Object]')
+  if (tagOf(value) === '[object Object]') {
     return typeof (value as { toJSON?: unknown }).toJSON === 'function' ? 'leaf' : 'object';
+  }
   if (isMap(value)) return [...value.keys()].some(isObject) ? 'pairs' : 'map';
   return isSet(value) ? 'set' : 'leaf';
 }
@@ -85,12 +95,12 @@ function textOf(leaf: unknown): string {
   if (isError(leaf)) return `error ${codeOfError(leaf)} ${String(leaf)}`;
   const view = isAnyArrayBuffer(leaf) ? new Uint8Array(leaf) : leaf;
   if (!ArrayBuffer.isView(view)) return tagOf(leaf) + (leaf as RegExp).toString();
-  return (
-    tagOf(leaf) + Buffer.from(view.buffer, view.byteOffset, view.byteLength).toString('latin1')
-  );
+  return tagOf(leaf) + Buffer.from(view.buffer, view.byteOffset, view.byteLength).toString('latin1');
 }
 
-/** Builds a value of the same kind as `tree`. Unlike an assignment, `fromEntries` makes `__proto__` an ordinary field. */
+/**
+ * Builds a value of the same kind as `tree`. Unlike an assignment, `fromEntries` makes `__proto__` an ordinary field.
+ */
 export function assemble({ kind }: Pick<Tree, 'kind'>, parts: readonly Part[]): unknown {
   if (kind === 'object') return Object.fromEntries(parts as [string, unknown][]);
   if (kind === 'map') return new Map(parts);
@@ -102,7 +112,10 @@ export function assemble({ kind }: Pick<Tree, 'kind'>, parts: readonly Part[]): 
 /** Replaces the part at a path. The value `undefined` removes a field. */
 export type Edit = readonly [path: Path, value: unknown];
 
-/** Returns a copy that a schema may change in place. An instance of a class is not copied. @throws the errors of `Forest.treeOf` */
+/**
+ * Returns a copy that a schema may change in place. An instance of a class is not copied. @throws the errors of
+ * `Forest.treeOf`
+ */
 export function copyOfValue(value: unknown, depth = 0): unknown {
   const kind = kindOf(value);
   if (kind === 'leaf') return copied(value);
@@ -118,8 +131,7 @@ export function copyOfValue(value: unknown, depth = 0): unknown {
   if (isInstance(value)) return value;
   // The spread makes `__proto__` an own field, so the assignment below does not reach the prototype's setter.
   const copy: Record<string, unknown> = { ...(value as object) };
-  for (const name of Object.keys(copy))
-    if (isObject(copy[name])) copy[name] = copyOfValue(copy[name], depth + 1);
+  for (const name of Object.keys(copy)) if (isObject(copy[name])) copy[name] = copyOfValue(copy[name], depth + 1);
   return copy;
 }
 
@@ -157,8 +169,11 @@ export function* leavesOf(tree: Tree, path: Path = []): Generator<Edit, void, vo
 /** Yields the paths of the smallest parts in which two trees of one `Forest` differ. */
 export function* differencesOf(a: Tree, b: Tree, path: Path = []): Generator<Path, void, void> {
   if (a.id === b.id) return;
-  if (a.kind === 'leaf' || a.kind !== b.kind) yield path;
-  else
-    for (const key of new Set([...a.parts.keys(), ...b.parts.keys()]))
+  if (a.kind === 'leaf' || a.kind !== b.kind) {
+    yield path;
+  } else {
+    for (const key of new Set([...a.parts.keys(), ...b.parts.keys()])) {
       yield* differencesOf(partOf(a, key), partOf(b, key), [...path, key]);
+    }
+  }
 }

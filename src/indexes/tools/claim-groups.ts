@@ -1,7 +1,8 @@
 /**
- * Orders the writes of rows that wait for each other's unique values. The result is only a plan: the transaction of each group still
- * checks the claims.
+ * Orders the writes of rows that wait for each other's unique values. The result is only a plan: the transaction of
+ * each group still checks the claims.
  */
+
 import type { CollectionKeys } from '../collection-keys.js';
 import { entriesOf } from '../format/entries.js';
 import { STEP_ROWS } from '../maintenance/steps.js';
@@ -20,29 +21,24 @@ interface Node<R> {
 }
 
 /**
- * Returns groups of rows, each of which must be written atomically. Rows that wait for each other, as in a swap, share a group. A group
- * comes after the groups whose claims it needs. So a true duplicate fails only its own group, and the groups that depend on it.
+ * Returns groups of rows, each of which must be written atomically. Rows that wait for each other, as in a swap, share
+ * a group. A group comes after the groups whose claims it needs. So a true duplicate fails only its own group, and the
+ * groups that depend on it.
  */
-export async function groupsOf<R extends Row>(
-  keys: CollectionKeys,
-  rows: readonly R[],
-): Promise<R[][]> {
+export async function groupsOf<R extends Row>(keys: CollectionKeys, rows: readonly R[]): Promise<R[][]> {
   const { store } = keys.host;
-  const indexes = keys
-    .maintainedOf(await store.get(keys.definitionKey))
-    .filter(({ unique }) => unique);
+  const indexes = keys.maintainedOf(await store.get(keys.definitionKey)).filter(({ unique }) => unique);
   const claimsOf = (key: Uint8Array, bytes: Uint8Array | undefined): string[] =>
-    bytes === undefined
-      ? []
-      : entriesOf(keys, indexes, key, bytes).flatMap(({ claim }) => claim ?? []);
+    bytes === undefined ? [] : entriesOf(keys, indexes, key, bytes).flatMap(({ claim }) => claim ?? []);
   const nodes = rows.map((row): Node<R> => ({ row, waiters: [], holders: [] }));
   // The holders come from the stored rows, because a stale index may lack their entries.
   const holders = new Map<string, Node<R>>();
   for (let at = 0; at < nodes.length; at += STEP_ROWS) {
     const some = nodes.slice(at, at + STEP_ROWS);
     const stored = await store.getMany(some.map(({ row }) => row.key));
-    for (const [i, node] of some.entries())
+    for (const [i, node] of some.entries()) {
       for (const claim of claimsOf(node.row.key, stored[i])) holders.set(claim, node);
+    }
   }
   for (const node of nodes) {
     for (const claim of claimsOf(node.row.key, node.row.value)) {
@@ -62,7 +58,9 @@ export async function groupsOf<R extends Row>(
     .filter((group) => group.length > 0);
 }
 
-/** Walks depth first over the nodes that are not in `seen`. It does not recurse, because a chain may have any length. */
+/**
+ * Walks depth first over the nodes that are not in `seen`. It does not recurse, because a chain may have any length.
+ */
 function postOrder<R>(root: Node<R>, edges: 'waiters' | 'holders', seen: Set<Node<R>>): Node<R>[] {
   if (seen.has(root)) return [];
   seen.add(root);

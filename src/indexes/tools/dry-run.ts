@@ -1,8 +1,9 @@
 /**
- * Lets an undo or an import find out which rows the indexes would refuse, without a write. The changes of claims go into a map, from which
- * later reads are answered. All other writes are dropped, which is enough if each row is written at most once. If an index is checked
- * against the rows, the map holds the changed rows too.
+ * Lets an undo or an import find out which rows the indexes would refuse, without a write. The changes of claims go
+ * into a map, from which later reads are answered. All other writes are dropped, which is enough if each row is written
+ * at most once. If an index is checked against the rows, the map holds the changed rows too.
  */
+
 import { MIB } from '../../base/limits.js';
 import { CollectionKeys, idOf } from '../collection-keys.js';
 import { type Definition, idsOf, needsRowCheck } from '../format/definition.js';
@@ -19,12 +20,10 @@ export class DryRun {
   readonly #claims = new Map<string, string | undefined>();
   #bytes = 0;
 
-  /** With `rowPrefix`, the map also holds the changed rows that have this prefix, so that a row may be written again. */
-  constructor(
-    real: CollectionKeys,
-    { indexes }: Pick<Definition, 'indexes'>,
-    rowPrefix?: Uint8Array,
-  ) {
+  /**
+   * With `rowPrefix`, the map also holds the changed rows that have this prefix, so that a row may be written again.
+   */
+  constructor(real: CollectionKeys, { indexes }: Pick<Definition, 'indexes'>, rowPrefix?: Uint8Array) {
     // The host gets no direct access, which would bypass the store that drops the writes.
     const { store, direct: _direct, ...others } = real.host;
     const ids = indexes.filter(({ unique }) => unique).flatMap(idsOf);
@@ -40,7 +39,9 @@ export class DryRun {
     this.keys = new CollectionKeys(host, real.name, real.encodings);
   }
 
-  /** True once the memory for claims is used up. A duplicate may then be an artefact of a change that was not recorded. */
+  /**
+   * True once the memory for claims is used up. A duplicate may then be an artefact of a change that was not recorded.
+   */
   get isFull(): boolean {
     return this.#bytes >= CLAIM_BYTES_MAX;
   }
@@ -59,9 +60,11 @@ export class DryRun {
       hasReached: (expiresAt) => reads.hasReached(expiresAt),
       visitRows: (prefix, visit) => {
         const start = idOf(prefix);
-        for (const [id, value] of this.#claims)
-          if (value !== undefined && id.startsWith(start))
+        for (const [id, value] of this.#claims) {
+          if (value !== undefined && id.startsWith(start)) {
             visit(Buffer.from(id, 'latin1'), Buffer.from(value, 'latin1'));
+          }
+        }
         return reads.visitRows(prefix, (key, value) => {
           if (!this.#claims.has(idOf(key))) visit(key, value);
         });
@@ -72,18 +75,12 @@ export class DryRun {
     return transaction as ByteTransaction;
   }
 
-  async #getMany(
-    reads: ByteReads,
-    keys: readonly Uint8Array[],
-  ): Promise<(Uint8Array | undefined)[]> {
+  async #getMany(reads: ByteReads, keys: readonly Uint8Array[]): Promise<(Uint8Array | undefined)[]> {
     return this.#withClaims(keys, await reads.getMany(keys));
   }
 
   /** Replaces the stored values of the claims that this run has changed. */
-  #withClaims(
-    keys: readonly Uint8Array[],
-    stored: readonly (Uint8Array | undefined)[],
-  ): (Uint8Array | undefined)[] {
+  #withClaims(keys: readonly Uint8Array[], stored: readonly (Uint8Array | undefined)[]): (Uint8Array | undefined)[] {
     return keys.map(idOf).map((id, i) => {
       if (!this.#claims.has(id)) return stored[i];
       const owner = this.#claims.get(id);

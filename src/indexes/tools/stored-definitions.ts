@@ -1,4 +1,8 @@
-/** Reads the definitions of collections for the commands that work on stored keys. `place` is the database or client itself. */
+/**
+ * Reads the definitions of collections for the commands that work on stored keys. `place` is the database or client
+ * itself.
+ */
+
 import { hasCode } from '../../base/errors.js';
 import { CollectionKeys } from '../collection-keys.js';
 import type { Encodings } from '../format/definition.js';
@@ -18,13 +22,10 @@ export function keysAt(place: object, path: Path, encodings = NO_ENCODINGS): Col
 }
 
 /**
- * Returns the stored definitions of the collections, in one read. A role of plain collections has no grant on their definitions, and needs
- * none, so a denied read finds no definition.
+ * Returns the stored definitions of the collections, in one read. A role of plain collections has no grant on their
+ * definitions, and needs none, so a denied read finds no definition.
  */
-export async function storedDefinitions(
-  place: object,
-  paths: readonly Path[],
-): Promise<(Uint8Array | undefined)[]> {
+export async function storedDefinitions(place: object, paths: readonly Path[]): Promise<(Uint8Array | undefined)[]> {
   if (paths.length === 0) return [];
   const { store, prefix } = hostOf(place);
   try {

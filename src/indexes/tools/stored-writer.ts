@@ -1,18 +1,20 @@
 /**
  * Writes stored rows of one defined collection, as an undo or an import finds them, and maintains the indexes.
  *
- * The rows arrive in key order, so a row may need a unique value that a later row has yet to give up, and rows may exchange their values.
- * A row that is refused as a duplicate is therefore deferred. `finish` writes the deferred rows in groups that can succeed together.
+ * The rows arrive in key order, so a row may need a unique value that a later row has yet to give up, and rows may
+ * exchange their values. A row that is refused as a duplicate is therefore deferred. `finish` writes the deferred rows
+ * in groups that can succeed together.
  */
+
 import { hasCode, type NokvError } from '../../base/errors.js';
 import { MIB } from '../../base/limits.js';
-import { groupsOf } from './claim-groups.js';
+import { mayBeTooLarge } from '../cluster/collection-write-queue.js';
 import { type CollectionKeys, idOf } from '../collection-keys.js';
 import { encodeDefinition, withStaleIndexes } from '../format/definition.js';
 import type { ByteTransaction } from '../host.js';
 import { IndexedRowWriter } from '../write/row-writer.js';
-import { mayBeTooLarge } from '../cluster/collection-write-queue.js';
 import { fixedExpiry, plainWrite, type Write } from '../write/writes.js';
+import { groupsOf } from './claim-groups.js';
 
 /** The limits of one transaction. A single row or group may exceed them. */
 const STEP_CALLS = 200;
@@ -29,11 +31,16 @@ export interface StoredChange {
   readonly expiresAt: number;
 }
 
-/** An error says why an index has refused the row. `changed` means that the row has failed the test of `areUnchanged`. */
+/**
+ * An error says why an index has refused the row. `changed` means that the row has failed the test of `areUnchanged`.
+ */
 export type Outcome = 'written' | 'changed' | Error;
 
 export interface StoredWriterOptions<C> {
-  /** Tests a precondition of each row. The transaction has read the rows by then, so its commit proves that the result still holds. */
+  /**
+   * Tests a precondition of each row. The transaction has read the rows by then, so its commit proves that the result
+   * still holds.
+   */
   readonly areUnchanged?: (changes: readonly C[]) => Promise<readonly boolean[]>;
   /** Called once for each change, unless a later change of the same row replaces it. */
   readonly onEnd: (change: C, outcome: Outcome) => void;
@@ -42,10 +49,7 @@ export interface StoredWriterOptions<C> {
 }
 
 type Group<C> = readonly C[];
-type Apply<C> = (
-  transaction: ByteTransaction,
-  groups: readonly Group<C>[],
-) => Promise<readonly (Error | undefined)[]>;
+type Apply<C> = (transaction: ByteTransaction, groups: readonly Group<C>[]) => Promise<readonly (Error | undefined)[]>;
 
 export class StoredWriter<C extends StoredChange> {
   readonly #keys: CollectionKeys;
@@ -71,8 +75,9 @@ export class StoredWriter<C extends StoredChange> {
         const replaced = this.#deferred.get(id);
         if (replaced !== undefined) this.#deferredBytes -= bytesOf([replaced]);
         this.#deferred.delete(id);
-        if (!hasCode(outcome, 'NOKV_DUPLICATE') || this.#deferredBytes >= DEFERRED_BYTES_MAX)
+        if (!hasCode(outcome, 'NOKV_DUPLICATE') || this.#deferredBytes >= DEFERRED_BYTES_MAX) {
           return this.#options.onEnd(change, outcome);
+        }
         // A view would keep the whole page or chunk of its source in memory.
         const [key, value] = [Buffer.from(change.key), change.value && Buffer.from(change.value)];
         this.#deferred.set(id, { ...change, key, value });
@@ -91,8 +96,8 @@ export class StoredWriter<C extends StoredChange> {
   }
 
   /**
-   * Writes the changes without entries. If the collection has a definition, each transaction also marks its indexes for a rebuild, so no
-   * crash can separate the rows from the mark.
+   * Writes the changes without entries. If the collection has a definition, each transaction also marks its indexes for
+   * a rebuild, so no crash can separate the rows from the mark.
    */
   async bypass(changes: readonly C[], onEnd = this.#options.onEnd): Promise<void> {
     const keys = this.#keys;
@@ -100,8 +105,9 @@ export class StoredWriter<C extends StoredChange> {
     const apply: Apply<C> = async (transaction, groups) => {
       const definition = await keys.readableDefinition(transaction);
       isMarked = definition !== undefined && definition.indexes.length > 0;
-      if (definition !== undefined && isMarked)
+      if (definition !== undefined && isMarked) {
         transaction.put(keys.definitionKey, encodeDefinition(withStaleIndexes(definition)));
+      }
       for (const { key, value, expiresAt } of groups.flat()) {
         if (value === undefined) transaction.del(key);
         else transaction.put(key, value, fixedExpiry(expiresAt));
@@ -114,10 +120,7 @@ export class StoredWriter<C extends StoredChange> {
     }
   }
 
-  async #inSteps(
-    groups: readonly Group<C>[],
-    onEnd: StoredWriterOptions<C>['onEnd'],
-  ): Promise<void> {
+  async #inSteps(groups: readonly Group<C>[], onEnd: StoredWriterOptions<C>['onEnd']): Promise<void> {
     const apply: Apply<C> = async (transaction, step) =>
       new IndexedRowWriter(this.#keys, transaction).apply(
         step.map((group) => group.map(writeOf)),
@@ -130,28 +133,19 @@ export class StoredWriter<C extends StoredChange> {
         if (!mayBeTooLarge(error) || isAboutDefinition(error as NokvError)) throw error;
         const half = step.length >> 1;
         if (half === 0) await this.bypass(step[0] as Group<C>, onEnd);
-        else
-          for (const part of [step.slice(0, half), step.slice(half)])
-            await this.#inSteps(part, onEnd);
+        else for (const part of [step.slice(0, half), step.slice(half)]) await this.#inSteps(part, onEnd);
       }
     }
   }
 
   /** Applies the unchanged rows of the groups in one transaction, and reports all outcomes after its commit. */
-  async #commit(
-    groups: readonly Group<C>[],
-    apply: Apply<C>,
-    onEnd: StoredWriterOptions<C>['onEnd'],
-  ): Promise<void> {
+  async #commit(groups: readonly Group<C>[], apply: Apply<C>, onEnd: StoredWriterOptions<C>['onEnd']): Promise<void> {
     const outcomes = await this.#keys.transaction(async (transaction) => {
       const changed = await this.#changedAmong(groups.flat(), transaction);
       const kept = groups.map((group) => group.filter((change) => !changed.has(change)));
       const refusals = await apply(transaction, kept);
       return groups.flatMap((group, i) =>
-        group.map((one): [C, Outcome] => [
-          one,
-          changed.has(one) ? 'changed' : (refusals[i] ?? 'written'),
-        ]),
+        group.map((one): [C, Outcome] => [one, changed.has(one) ? 'changed' : (refusals[i] ?? 'written')]),
       );
     });
     for (const [change, outcome] of outcomes) onEnd(change, outcome);
@@ -166,22 +160,16 @@ export class StoredWriter<C extends StoredChange> {
   }
 }
 
-const isAboutDefinition = ({ details }: NokvError): boolean =>
-  'collection' in details && !('index' in details);
+const isAboutDefinition = ({ details }: NokvError): boolean => 'collection' in details && !('index' in details);
 
 function writeOf({ key, value, expiresAt }: StoredChange): Write {
   return { ...plainWrite(Buffer.from(key), value), expiry: fixedExpiry(expiresAt) };
 }
 
 const bytesOf = (group: Group<StoredChange>): number =>
-  group.reduce(
-    (sum, { key, value }) => sum + key.length + (value?.length ?? 0) + BYTES_PER_DEFERRED,
-    0,
-  );
+  group.reduce((sum, { key, value }) => sum + key.length + (value?.length ?? 0) + BYTES_PER_DEFERRED, 0);
 
-function* stepsOfGroups<C extends StoredChange>(
-  groups: readonly Group<C>[],
-): Generator<Group<C>[]> {
+function* stepsOfGroups<C extends StoredChange>(groups: readonly Group<C>[]): Generator<Group<C>[]> {
   let step: Group<C>[] = [];
   let bytes = 0;
   for (const group of groups) {

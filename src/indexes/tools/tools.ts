@@ -1,19 +1,21 @@
 /**
- * What commands need beyond the public API. A `place` is a database, a client or a plain collection, as `open`, `connect` and
- * `collection` return them. `bytePlaceOf` returns the place of an engine's database or of a byte-level `ClusterClient`.
+ * What commands need beyond the public API. A `place` is a database, a client or a plain collection, as `open`,
+ * `connect` and `collection` return them. `bytePlaceOf` returns the place of an engine's database or of a byte-level
+ * `ClusterClient`.
  */
+
 import { intersectRanges, overlaps, type UserRange } from '../../base/key-range.js';
 import { COLLECTIONS_MARK, splitCollectionKey } from '../../base/rows/collection-key.js';
 import { collectionPrefix } from '../../encoding/collection-prefix.js';
-import { isCausedByRow, rebuild } from '../maintenance/backfill.js';
 import { CollectionKeys, idOf } from '../collection-keys.js';
 import { DefinedRows } from '../defined-rows.js';
 import { decodeDefinition, definitionIfReadable, withStaleIndexes } from '../format/definition.js';
+import { definitionKeyOf, isInternalName, META_NAME, ROWS_NAME } from '../format/layout.js';
 import type { IndexHost } from '../host.js';
 import { missingIndex } from '../index-errors.js';
-import { IndexReader } from '../read/index-reader.js';
-import { definitionKeyOf, isInternalName, META_NAME, ROWS_NAME } from '../format/layout.js';
+import { isCausedByRow, rebuild } from '../maintenance/backfill.js';
 import { alterWithStoredIds, firstKeys, internalRangeOf } from '../maintenance/stored-ids.js';
+import { IndexReader } from '../read/index-reader.js';
 
 /** The part of a defined collection that a stored key belongs to. */
 export interface DefinedKey {
@@ -25,29 +27,25 @@ export interface DefinedKey {
   readonly key: Uint8Array;
 }
 
-/** Classifies a stored key of the default column family by its bytes alone. Returns undefined for any key of plain rows. */
+/**
+ * Classifies a stored key of the default column family by its bytes alone. Returns undefined for any key of plain rows.
+ */
 export function classifyKey(stored: Uint8Array): DefinedKey | undefined {
   const split = splitCollectionKey(stored);
   const part = split?.names.at(-1);
-  if (split === undefined || part === undefined || split.names.length < 2 || !isInternalName(part))
-    return undefined;
+  if (split === undefined || part === undefined || split.names.length < 2 || !isInternalName(part)) return undefined;
   const { names, key } = split;
   const path = names.slice(0, -1);
-  if (part === META_NAME)
-    return { kind: idOf(key) === 'def' ? 'definition' : 'position', path, key };
+  if (part === META_NAME) return { kind: idOf(key) === 'def' ? 'definition' : 'position', path, key };
   return { kind: part === ROWS_NAME ? 'row' : 'entry', path, key };
 }
 
-export const hostOf = (place: object): IndexHost =>
-  (place as { readonly indexHost: IndexHost }).indexHost;
+export const hostOf = (place: object): IndexHost => (place as { readonly indexHost: IndexHost }).indexHost;
 
 export const prefixOf = (parent: Uint8Array, path: readonly string[]): Uint8Array =>
   path.reduce(collectionPrefix, parent);
 
-async function keysOf(
-  host: IndexHost,
-  path: readonly string[],
-): Promise<CollectionKeys | undefined> {
+async function keysOf(host: IndexHost, path: readonly string[]): Promise<CollectionKeys | undefined> {
   const name = path.at(-1) ?? '';
   const prefix = prefixOf(host.prefix, path.slice(0, -1));
   const bytes = await host.store.get(definitionKeyOf(collectionPrefix(prefix, name)));
@@ -55,14 +53,12 @@ async function keysOf(
 }
 
 /**
- * Opens the defined collection at `path` inside `place` with its stored encodings, or returns undefined if it is not defined. It writes
- * nothing, and unlike `define` it accepts stray plain rows. `indexes()` of the result lists the states and the progress of the indexes.
+ * Opens the defined collection at `path` inside `place` with its stored encodings, or returns undefined if it is not
+ * defined. It writes nothing, and unlike `define` it accepts stray plain rows. `indexes()` of the result lists the
+ * states and the progress of the indexes.
  * @throws NokvError NOKV_INVALID during an adoption, NOKV_FORMAT or NOKV_CORRUPTION if the definition cannot be read
  */
-export async function openDefined(
-  place: object,
-  path: readonly string[],
-): Promise<DefinedRows | undefined> {
+export async function openDefined(place: object, path: readonly string[]): Promise<DefinedRows | undefined> {
   const keys = await keysOf(hostOf(place), path);
   keys?.indexesOf(await keys.host.store.get(keys.definitionKey));
   return keys && new DefinedRows(keys);
@@ -79,11 +75,11 @@ export async function openIndex({ keys }: DefinedRows, name: string): Promise<In
 /** No name begins with 0xff, so the keys from there on, such as those of Redis, belong to no collection. */
 const ALL_COLLECTIONS = { start: COLLECTIONS_MARK, end: Uint8Array.of(...COLLECTIONS_MARK, 0xff) };
 
-/** Returns the paths of all defined collections, at every depth, or of those with a definition `within` a range of stored keys. */
-export async function definedPaths(
-  place: object,
-  within?: UserRange,
-): Promise<(readonly string[])[]> {
+/**
+ * Returns the paths of all defined collections, at every depth, or of those with a definition `within` a range of
+ * stored keys.
+ */
+export async function definedPaths(place: object, within?: UserRange): Promise<(readonly string[])[]> {
   const paths: (readonly string[])[] = [];
   for await (const key of firstKeys(hostOf(place), intersectRanges(ALL_COLLECTIONS, within))) {
     const found = classifyKey(key);
@@ -100,9 +96,10 @@ export interface MarkedIndexes {
 }
 
 /**
- * Gives the state `stale` to the indexes of every defined collection whose rows, entries or definition overlap one of the ranges of
- * stored keys. Reads of such an index fail with NOKV_UNHEALTHY until `rebuild`. The marks are on disk when the promise resolves, and the
- * result lists them. `place` is the database or client itself. `searched` limits the search for definitions to these ranges.
+ * Gives the state `stale` to the indexes of every defined collection whose rows, entries or definition overlap one of
+ * the ranges of stored keys. Reads of such an index fail with NOKV_UNHEALTHY until `rebuild`. The marks are on disk
+ * when the promise resolves, and the result lists them. `place` is the database or client itself. `searched` limits the
+ * search for definitions to these ranges.
  */
 export async function markForRebuild(
   place: object,
@@ -121,11 +118,11 @@ export async function markForRebuild(
   return marked;
 }
 
-/** Like `markForRebuild`, for a command that has finished its changes. It also lists the collections that are left without a definition. */
-export async function markAfterChanges(
-  place: object,
-  ranges: readonly UserRange[],
-): Promise<MarkedIndexes[]> {
+/**
+ * Like `markForRebuild`, for a command that has finished its changes. It also lists the collections that are left
+ * without a definition.
+ */
+export async function markAfterChanges(place: object, ranges: readonly UserRange[]): Promise<MarkedIndexes[]> {
   const host = hostOf(place);
   const paths = new Map<string, readonly string[]>();
   for await (const key of firstKeys(host, ALL_COLLECTIONS)) {
@@ -144,8 +141,9 @@ export async function markAfterChanges(
 }
 
 /**
- * Rebuilds the indexes of a collection that a command has marked, once that command has made its last write. Returns the names of those
- * that a row has stopped. They are marked again, because an unfinished rebuild would make `index` fail at the next start of a program.
+ * Rebuilds the indexes of a collection that a command has marked, once that command has made its last write. Returns
+ * the names of those that a row has stopped. They are marked again, because an unfinished rebuild would make `index`
+ * fail at the next start of a program.
  */
 export async function rebuildMarked(
   place: object,
@@ -159,18 +157,16 @@ export async function rebuildMarked(
     return [];
   } catch (error) {
     if (!isCausedByRow(error)) throw error;
-    const { indexes } = await keys.alter((now) =>
-      withStaleIndexes(now, ({ state }) => state === 'rebuilding'),
-    );
+    const { indexes } = await keys.alter((now) => withStaleIndexes(now, ({ state }) => state === 'rebuilding'));
     return indexes.filter(({ state }) => state === 'stale').map(({ name }) => name);
   }
 }
 
-/** Marks the indexes of one collection, and returns their names. Returns undefined if the definition is absent or malformed. */
-export async function markCollection(
-  place: object,
-  path: readonly string[],
-): Promise<string[] | undefined> {
+/**
+ * Marks the indexes of one collection, and returns their names. Returns undefined if the definition is absent or
+ * malformed.
+ */
+export async function markCollection(place: object, path: readonly string[]): Promise<string[] | undefined> {
   const host = hostOf(place);
   const [name, plainPrefix] = [path.at(-1) ?? '', prefixOf(host.prefix, path)];
   // A malformed definition makes all reads of its indexes fail already.

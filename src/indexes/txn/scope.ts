@@ -1,30 +1,27 @@
 /**
  * The state of the defined collections in one transaction, which all of its views share.
  *
- * A write must read the old row and its claims, but `put` returns nothing. An embedded transaction therefore applies each write at once.
- * On a cluster the writes wait in a log, and are applied together before the next read of a defined collection and before the commit. On
- * both, a refused write fails the whole transaction, even if the function catches its error. Only a rollback to an earlier savepoint
- * clears that failure.
+ * A write must read the old row and its claims, but `put` returns nothing. An embedded transaction therefore applies
+ * each write at once. On a cluster the writes wait in a log, and are applied together before the next read of a defined
+ * collection and before the commit. On both, a refused write fails the whole transaction, even if the function catches
+ * its error. Only a rollback to an earlier savepoint clears that failure.
  */
-import {
-  atCaller,
-  rangeError,
-  throwAtCaller,
-  TransactionTooLargeError,
-  typeError,
-} from '../../base/errors.js';
+
+import { atCaller, rangeError, throwAtCaller, TransactionTooLargeError, typeError } from '../../base/errors.js';
 import { MIB } from '../../base/limits.js';
 import type { TransactionLayer } from '../../base/rows/transaction-layer.js';
 import { andThen, type Awaitable } from '../awaitable.js';
 import type { CollectionKeys } from '../collection-keys.js';
-import { untilSettled, writesOf } from '../write/collection-writes.js';
 import { copied } from '../copied-argument.js';
 import type { ByteTransaction, IndexHost, ReadRow, RowAccess } from '../host.js';
 import type { PendingWrites } from '../open-collections.js';
+import { untilSettled, writesOf } from '../write/collection-writes.js';
 import { type ReadAhead, IndexedRowWriter } from '../write/row-writer.js';
 import type { Write } from '../write/writes.js';
 
-/** The limit on the memory of the log. It far exceeds the size of a commit, because the log keeps every write of a key. */
+/**
+ * The limit on the memory of the log. It far exceeds the size of a commit, because the log keeps every write of a key.
+ */
 const LOG_BYTES_MAX = 256 * MIB;
 /** The memory of a write in the log, apart from its key and its value. */
 const LOGGED_BYTES = 256;
@@ -38,11 +35,16 @@ interface Logged {
 interface Writing {
   readonly writer: IndexedRowWriter;
   readonly rollbacks: number;
-  /** On a cluster, the changes of the running step. They reach the buffer together, so no savepoint separates a row from its entries. */
+  /**
+   * On a cluster, the changes of the running step. They reach the buffer together, so no savepoint separates a row from
+   * its entries.
+   */
   readonly staged: (() => void)[];
 }
 
-/** The state at a savepoint. The first `length` writes of `log` were waiting, so a rollback removes their effects too. */
+/**
+ * The state at a savepoint. The first `length` writes of `log` were waiting, so a rollback removes their effects too.
+ */
 interface Mark {
   readonly log: readonly Logged[];
   readonly length: number;
@@ -58,11 +60,17 @@ const bytesOf = ({ key, value }: Write): number => LOGGED_BYTES + key.length + (
 export class Scope implements TransactionLayer {
   readonly host: IndexHost;
   readonly transaction: ByteTransaction;
-  /** The queues that were clearing at the call of the transaction. If they are unknown, any running clear may be an earlier one. */
+  /**
+   * The queues that were clearing at the call of the transaction. If they are unknown, any running clear may be an
+   * earlier one.
+   */
   clearingAtCall: readonly PendingWrites[] | undefined = undefined;
   /** The queues of the collections that the transaction has used before their clears had ended. */
   #clearing: Set<PendingWrites> | undefined = undefined;
-  /** The collections to which a manual transaction has written. It takes its place among the clears at the call of its commit. */
+  /**
+   * The collections to which a manual transaction has written. It takes its place among the clears at the call of its
+   * commit.
+   */
   #written: Set<CollectionKeys> | undefined = undefined;
   /** The queue of a clear for which the commit has had to wait. */
   #heldBy: PendingWrites | undefined = undefined;
@@ -70,7 +78,10 @@ export class Scope implements TransactionLayer {
   #rows: RowAccess | undefined = undefined;
   /** The writers by the description of their collection, so that two handles of a collection share one. */
   readonly #writers = new Map<string, Writing>();
-  /** The writes that are not in the buffer of the transaction yet. Marks share this array, so it only grows or is replaced. */
+  /**
+   * The writes that are not in the buffer of the transaction yet. Marks share this array, so it only grows or is
+   * replaced.
+   */
   #log: Logged[] = [];
   #logBytes = 0;
   /** The number of writes at the start of the log that belong to a step. */
@@ -103,8 +114,7 @@ export class Scope implements TransactionLayer {
 
   #noteClear(queue: PendingWrites): void {
     if (this.transaction.ticket?.awaitedQueues?.has(queue) === true) return;
-    if (this.clearingAtCall?.includes(queue) ?? queue.isClearing)
-      (this.#clearing ??= new Set()).add(queue);
+    if (this.clearingAtCall?.includes(queue) ?? queue.isClearing) (this.#clearing ??= new Set()).add(queue);
   }
 
   get hasWrites(): boolean {
@@ -126,14 +136,16 @@ export class Scope implements TransactionLayer {
     await untilSettled(this.host, queues);
   }
 
-  /** @throws TransactionDoneError, ReadOnlyError, RangeError, TransactionTooLargeError; in an embedded database, the errors of `flush` */
+  /**
+   * @throws TransactionDoneError, ReadOnlyError, RangeError, TransactionTooLargeError; in an embedded database, the
+   * errors of `flush`
+   */
   write(keys: CollectionKeys, write: Write): void {
     this.#rows = this.transaction.rowsForLayer(write.value === undefined ? 'del' : 'put');
     if (this.transaction.ticket === undefined) (this.#written ??= new Set()).add(keys);
     if (this.host.isEmbedded) this.#mustNotHaveFailed();
     try {
-      if (this.host.isEmbedded)
-        mustAccept(this.#writingOf(keys).writer.apply([[write]]) as Error[]);
+      if (this.host.isEmbedded) mustAccept(this.#writingOf(keys).writer.apply([[write]]) as Error[]);
       else this.#append({ keys, write });
     } catch (error) {
       this.#failure ??= { error };
@@ -150,8 +162,8 @@ export class Scope implements TransactionLayer {
   }
 
   /**
-   * Reads a row together with the definition, and keeps both for the write of that row. It requires a new serializable transaction, whose
-   * commit validates both reads, and which makes no other write.
+   * Reads a row together with the definition, and keeps both for the write of that row. It requires a new serializable
+   * transaction, whose commit validates both reads, and which makes no other write.
    */
   async readAhead(keys: CollectionKeys, key: Buffer): Promise<ReadRow | undefined> {
     const [row, definition] = await this.transaction.getEntries([key, keys.definitionKey]);
@@ -162,8 +174,7 @@ export class Scope implements TransactionLayer {
 
   #append(logged: Logged): void {
     const bytes = this.#logBytes + bytesOf(logged.write);
-    if (bytes > LOG_BYTES_MAX)
-      throw new TransactionTooLargeError({ bytes, bytesMax: LOG_BYTES_MAX });
+    if (bytes > LOG_BYTES_MAX) throw new TransactionTooLargeError({ bytes, bytesMax: LOG_BYTES_MAX });
     this.#log.push(logged);
     this.#logBytes = bytes;
   }
@@ -208,9 +219,7 @@ export class Scope implements TransactionLayer {
       calls.get(writing)?.push([write]);
     }
     try {
-      const refusals = await Promise.all(
-        [...calls].map(async ([one, own]) => one.writer.apply(own)),
-      );
+      const refusals = await Promise.all([...calls].map(async ([one, own]) => one.writer.apply(own)));
       if (rollbacks !== this.#rollbacks) return;
       refusals.forEach(mustAccept);
       for (const writing of calls.keys()) bufferStaged(writing);
@@ -266,12 +275,15 @@ export class Scope implements TransactionLayer {
     if (!(read instanceof Promise) || !this.hasWrites) return read;
     const rollbacks = this.#rollbacks;
     return read.finally(() => {
-      if (rollbacks !== this.#rollbacks)
+      if (rollbacks !== this.#rollbacks) {
         throw typeError('Cannot read a defined collection: await the read before rollbackTo');
+      }
     });
   }
 
-  /** A clear would delete the rows of a commit that overtakes it, so a transaction that cannot begin again waits here. */
+  /**
+   * A clear would delete the rows of a commit that overtakes it, so a transaction that cannot begin again waits here.
+   */
   finish(): Awaitable<void> {
     this.#written?.forEach((keys) => this.#noteClear(writesOf(keys)));
     const cleared = this.isTooEarly && this.hasWrites ? this.untilCleared() : undefined;
@@ -315,6 +327,5 @@ function mustAccept(refusals: readonly (Error | undefined)[]): void {
 
 /** @throws RangeError unless the collection belongs to this database or client */
 export function mustBeOf({ host }: CollectionKeys, database: object): void {
-  if (host.database !== database)
-    throw rangeError('Cannot use collection: it belongs to another database');
+  if (host.database !== database) throw rangeError('Cannot use collection: it belongs to another database');
 }

@@ -1,19 +1,20 @@
 /** The view of a transaction on a defined collection. The state that all views share is in scope.ts. */
+
+import { retriesOf } from '../../engine/txn/attempts.js';
+import { modifyInTransaction } from '../../engine/txn/modify-in-transaction.js';
+import { type ModifyOptions, modifyRow } from '../../engine/txn/modify.js';
 import { rejectedWith } from '../../requests/checks.js';
 import { checkNames } from '../../requests/option-names.js';
 import type { PutOptions, RowEntry } from '../../requests/types.js';
-import { retriesOf } from '../../engine/txn/attempts.js';
-import { type ModifyOptions, modifyRow } from '../../engine/txn/modify.js';
-import { modifyInTransaction } from '../../engine/txn/modify-in-transaction.js';
 import { andThen, type Awaitable } from '../awaitable.js';
-import type { CollectionKeys } from '../collection-keys.js';
-import { afterEarlierWrites } from '../write/collection-writes.js';
-import { copied } from '../copied-argument.js';
 import { DeferredScan } from '../cluster/deferred-scan.js';
+import type { CollectionKeys } from '../collection-keys.js';
+import { copied } from '../copied-argument.js';
 import type { DecodedReads, RunOptions } from '../host.js';
+import { afterEarlierWrites } from '../write/collection-writes.js';
 import { modifiedRow } from '../write/modify.js';
-import { Scope } from './scope.js';
 import { DELETED, rangeWriteOf, WRITE_NAMES, writeOf } from '../write/writes.js';
+import { Scope } from './scope.js';
 
 /** What a transaction needs of a defined collection. */
 export interface DefinedPlace {
@@ -26,8 +27,8 @@ export interface DefinedPlace {
 type Body<T> = (transaction: DefinedTransactionView) => T;
 
 /**
- * Runs the `transaction` of a defined collection, which is serializable and begins after the writes that were called before it.
- * `isConfined` promises that `fn` uses no other collection.
+ * Runs the `transaction` of a defined collection, which is serializable and begins after the writes that were called
+ * before it. `isConfined` promises that `fn` uses no other collection.
  */
 export function transact<T>(
   place: DefinedPlace,
@@ -49,8 +50,8 @@ export function transact<T>(
 }
 
 /**
- * Runs the `modify` of a defined collection on a cluster, which needs fewer round trips than a general transaction. It does not wait for
- * the writes of other collections, and it reads the definition together with the row.
+ * Runs the `modify` of a defined collection on a cluster, which needs fewer round trips than a general transaction. It
+ * does not wait for the writes of other collections, and it reads the definition together with the row.
  */
 export function modifyOnCluster(
   place: DefinedPlace,
@@ -162,10 +163,7 @@ export class DefinedTransactionView {
   }
 
   del(key: unknown, options?: object): void {
-    this.#scope.write(
-      this.#keys,
-      writeOf(this.#keys, key, DELETED, options, WRITE_NAMES.transactionDel),
-    );
+    this.#scope.write(this.#keys, writeOf(this.#keys, key, DELETED, options, WRITE_NAMES.transactionDel));
   }
 
   deleteRange(start: unknown, end: unknown, options: object = {}): void {

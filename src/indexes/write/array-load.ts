@@ -1,7 +1,8 @@
 /**
- * Measures the entries of indexes with `each`. A small row may have thousands of them, so a number of rows does not bound a transaction.
- * The entries of other indexes do not count here.
+ * Measures the entries of indexes with `each`. A small row may have thousands of them, so a number of rows does not
+ * bound a transaction. The entries of other indexes do not count here.
  */
+
 import { hasCode, type NokvError, TransactionTooLargeError } from '../../base/errors.js';
 import type { CollectionLayout, LiveIndex } from '../collection-keys.js';
 import { type Entries, entriesOf } from '../format/entries.js';
@@ -11,16 +12,16 @@ import type { ExtraBytes } from '../maintenance/steps.js';
 const BYTES_PER_ENTRY = 200;
 /** The old and new entries of the calls that share a transaction without having to. */
 const GROUP_ENTRIES_MAX = 20_000;
-/** The old and new entries of any calls. No transaction could write as many, and all are computed before the first one is written. */
+/**
+ * The old and new entries of any calls. No transaction could write as many, and all are computed before the first one
+ * is written.
+ */
 const CALL_ENTRIES_MAX = 2_000_000;
 
 export const hasEach = (index: LiveIndex): boolean => index.eachAt >= 0;
 
 /** Returns the function with which `readStep` counts the entries of a row. */
-export function entryBytesIn(
-  keys: CollectionLayout,
-  indexes: readonly LiveIndex[],
-): ExtraBytes | undefined {
+export function entryBytesIn(keys: CollectionLayout, indexes: readonly LiveIndex[]): ExtraBytes | undefined {
   const ofArrays = indexes.filter(hasEach);
   if (ofArrays.length === 0) return undefined;
   return ({ key, value }) =>
@@ -48,8 +49,9 @@ export class ArrayLoad {
       this.#total++;
     }
     const entriesMax = isDivisible ? GROUP_ENTRIES_MAX : CALL_ENTRIES_MAX;
-    if (this.#total > entriesMax)
+    if (this.#total > entriesMax) {
       throw this.withField(new TransactionTooLargeError({ entries: this.#total, entriesMax }));
+    }
   }
 
   /** Begins the count of the next calls. The writer has released the plans of the earlier ones. */
@@ -57,7 +59,10 @@ export class ArrayLoad {
     this.#total = 0;
   }
 
-  /** Adds the field with the most entries to the error of a transaction that is too large. Returns any other error as it is. */
+  /**
+   * Adds the field with the most entries to the error of a transaction that is too large. Returns any other error as it
+   * is.
+   */
   withField(error: unknown): unknown {
     const [index] = [...this.#counts].sort((a, b) => b[1] - a[1])[0] ?? [];
     if (index?.each === undefined || !hasCode(error, 'NOKV_TXN_TOO_LARGE')) return error;

@@ -1,4 +1,7 @@
-/** A Bloom filter of claims. Its size is fixed, so it passes more absent claims as it fills: about 0.4 % with five million claims. */
+/**
+ * A Bloom filter of claims. Its size is fixed, so it passes more absent claims as it fills: about 0.4 % with five
+ * million claims.
+ */
 const BITS_LOG2 = 26;
 const PROBES = 4;
 
@@ -15,14 +18,11 @@ export class ClaimFilter {
 
   add(claim: string): void {
     const bits = this.#bits;
-    for (const bit of bitsOf(claim))
-      bits[bit >>> 3] = (bits[bit >>> 3] as number) | (1 << (bit & 7));
+    for (const bit of bitsOf(claim)) bits[bit >>> 3] = (bits[bit >>> 3] as number) | (1 << (bit & 7));
   }
 
   mayHave(claim: string): boolean {
-    return bitsOf(claim).every(
-      (bit) => ((this.#bits[bit >>> 3] as number) & (1 << (bit & 7))) !== 0,
-    );
+    return bitsOf(claim).every((bit) => ((this.#bits[bit >>> 3] as number) & (1 << (bit & 7))) !== 0);
   }
 }
 

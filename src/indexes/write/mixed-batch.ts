@@ -1,4 +1,8 @@
-/** Implements a `batch` that names a defined collection. It sorts the operations by collection, and passes them to the write queues. */
+/**
+ * Implements a `batch` that names a defined collection. It sorts the operations by collection, and passes them to the
+ * write queues.
+ */
+
 import { ClosedError, rangeError } from '../../base/errors.js';
 import { BATCH_COLLECTIONS_MAX } from '../../base/limits.js';
 import { isBytes } from '../../base/realms.js';
@@ -9,11 +13,11 @@ import { familyOf } from '../../requests/families.js';
 import { checkNames, NAMES } from '../../requests/option-names.js';
 import type { BatchInput, WriteOptions } from '../../requests/types.js';
 import type { CollectionKeys } from '../collection-keys.js';
-import { writesOf } from './collection-writes.js';
-import type { IndexHost } from '../host.js';
 import { internalPrefixOf } from '../format/layout.js';
+import type { IndexHost } from '../host.js';
 import { mustBeOf } from '../txn/scope.js';
 import type { DefinedPlace } from '../txn/transaction.js';
+import { writesOf } from './collection-writes.js';
 import { batchOf, type Write } from './writes.js';
 
 /** The handle whose `batch` was called. */
@@ -23,7 +27,10 @@ export interface BatchCaller {
   encode(operations: readonly unknown[]): readonly unknown[];
 }
 
-/** At least one operation names a defined collection. @throws TypeError, RangeError, and the errors of `CollectionWrites.write` */
+/**
+ * At least one operation names a defined collection. @throws TypeError, RangeError, and the errors of
+ * `CollectionWrites.write`
+ */
 export function writeMixedBatch(
   caller: BatchCaller,
   operations: readonly unknown[],
@@ -43,48 +50,42 @@ export function writeMixedBatch(
     const { keys } = place as unknown as DefinedPlace;
     mustBeOf(keys, host.database);
     if (host.open.isClosed || keys.host.open.isClosed) throw new ClosedError('write');
-    if (!byCollection.has(keys.description))
-      byCollection.set(keys.description, { keys, writes: [] });
+    if (!byCollection.has(keys.description)) byCollection.set(keys.description, { keys, writes: [] });
     // Each handle applies its own schema.
     byCollection.get(keys.description)?.writes.push(...batchOf(keys, [own]));
   }
   const defined = [...byCollection.values()];
-  if (defined.length > BATCH_COLLECTIONS_MAX)
-    throw rangeError(
-      `Cannot write batch: it names more than ${BATCH_COLLECTIONS_MAX} defined collections`,
-    );
+  if (defined.length > BATCH_COLLECTIONS_MAX) {
+    throw rangeError(`Cannot write batch: it names more than ${BATCH_COLLECTIONS_MAX} defined collections`);
+  }
   const { keys, writes } = defined[0] as (typeof defined)[number];
-  if (defined.length === 1 && others.length === 0)
-    return writesOf(keys).write(keys, writes, options.durability);
+  if (defined.length === 1 && others.length === 0) return writesOf(keys).write(keys, writes, options.durability);
   const plain = caller.encode(others) as BatchInput[];
   checkOperations(plain, host.env.clock.nowMs());
-  for (const operation of plain)
+  for (const operation of plain) {
     if (operation.type === 'deleteRange') for (const one of defined) mustSpare(one.keys, operation);
+  }
   const queues = defined.map((one) => writesOf(one.keys));
-  return writesOf(keys).writeMixed(
-    { defined, plain: plain.map(owned) },
-    queues,
-    options.durability,
-  );
+  return writesOf(keys).writeMixed({ defined, plain: plain.map(owned) }, queues, options.durability);
 }
 
-/** The entries are derived from the state before the batch, so a range of byte keys must not delete a part of that state. */
-function mustSpare(
-  keys: CollectionKeys,
-  range: Extract<BatchInput, { type: 'deleteRange' }>,
-): void {
+/**
+ * The entries are derived from the state before the batch, so a range of byte keys must not delete a part of that
+ * state.
+ */
+function mustSpare(keys: CollectionKeys, range: Extract<BatchInput, { type: 'deleteRange' }>): void {
   if (familyOf(range) !== familyOf({})) return;
   const [start, end] = [Buffer.from(range.start), Buffer.from(range.end)];
-  if (start.compare(keys.definitionKey) <= 0 && end.compare(internalPrefixOf(keys.plainPrefix)) > 0)
+  if (start.compare(keys.definitionKey) <= 0 && end.compare(internalPrefixOf(keys.plainPrefix)) > 0) {
     throw rangeError(
       `Cannot write batch: a deleteRange covers the defined collection "${keys.name}", to which the batch writes`,
     );
+  }
 }
 
 /** Copies the bytes of an operation, because the caller may reuse them while the batch waits. */
 function owned(operation: BatchInput): BatchInput {
   const own: Record<string, unknown> = { ...operation };
-  for (const [name, field] of Object.entries(own))
-    if (isBytes(field)) own[name] = Buffer.from(field);
+  for (const [name, field] of Object.entries(own)) if (isBytes(field)) own[name] = Buffer.from(field);
   return own as unknown as BatchInput;
 }

@@ -1,7 +1,9 @@
 /**
- * The range deletes of defined collections. A range delete travels as one `Write`, and so has the order and the atomicity of any other
- * write. `IndexedRowWriter` must find the entries of every row, so it first replaces the range by one delete for each row in it.
+ * The range deletes of defined collections. A range delete travels as one `Write`, and so has the order and the
+ * atomicity of any other write. `IndexedRowWriter` must find the entries of every row, so it first replaces the range
+ * by one delete for each row in it.
  */
+
 import { NokvError } from '../../base/errors.js';
 import { DEFINED_RANGE_BYTES_MAX, DEFINED_RANGE_ROWS_MAX, MIB } from '../../base/limits.js';
 import { andThen, type Awaitable } from '../awaitable.js';
@@ -18,11 +20,7 @@ export const hasRange = (writes: readonly Write[]): boolean => writes.some(isRan
  * Returns the calls with deletes of single rows instead of their range deletes.
  * @throws NokvError NOKV_TXN_TOO_LARGE if the ranges of a call exceed the limits
  */
-export function withoutRanges(
-  keys: CollectionLayout,
-  access: RowAccess,
-  calls: Calls,
-): Awaitable<Calls> {
+export function withoutRanges(keys: CollectionLayout, access: RowAccess, calls: Calls): Awaitable<Calls> {
   const found = new Map<Write, Set<string>>();
   let reading: Awaitable<void> = undefined;
   for (const writes of calls) {
@@ -32,8 +30,7 @@ export function withoutRanges(
       found.set(write, ids);
       const visit = (key: Uint8Array, value: Uint8Array): void => {
         bytes += key.length + value.length;
-        if (++rows > DEFINED_RANGE_ROWS_MAX || bytes > DEFINED_RANGE_BYTES_MAX)
-          throw tooLarge(keys);
+        if (++rows > DEFINED_RANGE_ROWS_MAX || bytes > DEFINED_RANGE_BYTES_MAX) throw tooLarge(keys);
         ids.add(idOf(key));
       };
       const range = { gte: write.key, lt: write.end as Buffer };

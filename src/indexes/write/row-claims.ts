@@ -1,18 +1,21 @@
 /**
- * Finds the duplicates of an `IndexedRowWriter` in the rows themselves, for unique indexes whose entries prove nothing (`needsRowCheck`).
- * Only a write that *takes* a claim, which its row did not have, can be refused. So stored duplicates can still be edited and deleted.
+ * Finds the duplicates of an `IndexedRowWriter` in the rows themselves, for unique indexes whose entries prove nothing
+ * (`needsRowCheck`). Only a write that *takes* a claim, which its row did not have, can be refused. So stored
+ * duplicates can still be edited and deleted.
  *
  * Every writer that takes a claim reads and writes its entry. Two things follow:
  *
  * - The commit need not validate the pass over the rows, because a concurrent taker conflicts on the entry.
- * - A claim is free if an earlier pass has not seen it and it has no entry, so most writes need no pass. That holds until a command
- *   bypasses the indexes again. Such a command writes its mark, which gives the definition a new version.
+ * - A claim is free if an earlier pass has not seen it and it has no entry, so most writes need no pass. That holds
+ *   until a command bypasses the indexes again. Such a command writes its mark, which gives the definition a new
+ *   version.
  */
+
 import { andThen, type Awaitable } from '../awaitable.js';
-import { ClaimFilter, type SeenClaims } from './claim-filter.js';
 import { type CollectionLayout, idOf, type LiveIndex } from '../collection-keys.js';
 import { duplicate, type Entries, entriesOf } from '../format/entries.js';
 import type { RowAccess } from '../host.js';
+import { ClaimFilter, type SeenClaims } from './claim-filter.js';
 import type { Write } from './writes.js';
 
 /** The effect of a call on one row. */
@@ -44,16 +47,15 @@ export class RowClaims {
     const holders = this.#knownHolders;
     for (const claim of this.#known.get(id) ?? []) holders.get(claim)?.delete(id);
     const claims = this.#claimsOf(entries);
-    for (const claim of claims)
-      holders.set(claim, (holders.get(claim) ?? new Set<string>()).add(id));
+    for (const claim of claims) holders.set(claim, (holders.get(claim) ?? new Set<string>()).add(id));
     this.#known.set(id, claims);
   }
 
-  /** Prepares `duplicateIn` for the changes of a group of calls, in at most one pass. `owners` has the rows that their entries name. */
-  findHolders(
-    changes: readonly Change[],
-    owners: ReadonlyMap<string, string | undefined>,
-  ): Awaitable<void> {
+  /**
+   * Prepares `duplicateIn` for the changes of a group of calls, in at most one pass. `owners` has the rows that their
+   * entries name.
+   */
+  findHolders(changes: readonly Change[], owners: ReadonlyMap<string, string | undefined>): Awaitable<void> {
     this.#otherHolders.clear();
     const taken = this.#takenBy(changes);
     if (taken.size === 0) return undefined;
@@ -62,13 +64,10 @@ export class RowClaims {
       return owner === undefined || this.#known.has(owner) ? undefined : owner;
     };
     // Most entries are still right, so the rows that they name prove most duplicates.
-    const named = [...taken]
-      .flatMap((claim) => otherOwnerOf(claim) ?? [])
-      .map((id) => Buffer.from(id, 'latin1'));
+    const named = [...taken].flatMap((claim) => otherOwnerOf(claim) ?? []).map((id) => Buffer.from(id, 'latin1'));
     const reading = this.#access.getEntries([this.#keys.definitionKey, ...named]);
     return andThen(reading, ([definition, ...rows]) => {
-      for (const [i, row] of rows.entries())
-        if (row !== undefined) this.#visit(named[i] as Buffer, row.value, taken);
+      for (const [i, row] of rows.entries()) if (row !== undefined) this.#visit(named[i] as Buffer, row.value, taken);
       const seen = this.#seenAt(definition?.version ?? 0);
       const isUncertain = (claim: string): boolean =>
         !this.#otherHolders.has(claim) &&
@@ -86,11 +85,8 @@ export class RowClaims {
         if (!index.needsRowCheck || claim === undefined || this.#has(write.id, claim)) continue;
         const keeps = (id: string): boolean => after.get(id)?.has(claim) ?? true;
         const holder =
-          this.#otherHolders.get(claim) ??
-          takers.get(claim) ??
-          [...(this.#knownHolders.get(claim) ?? [])].find(keeps);
-        if (holder !== undefined)
-          return duplicate(this.#keys, index, write.key, Buffer.from(holder, 'latin1'));
+          this.#otherHolders.get(claim) ?? takers.get(claim) ?? [...(this.#knownHolders.get(claim) ?? [])].find(keeps);
+        if (holder !== undefined) return duplicate(this.#keys, index, write.key, Buffer.from(holder, 'latin1'));
         takers.set(claim, write.id);
       }
     }
@@ -102,12 +98,13 @@ export class RowClaims {
   }
 
   #claimsOf(entries: Entries): Set<string> {
-    return new Set(
-      entries.flatMap(({ index, claim }) => (index.needsRowCheck ? (claim ?? []) : [])),
-    );
+    return new Set(entries.flatMap(({ index, claim }) => (index.needsRowCheck ? (claim ?? []) : [])));
   }
 
-  /** A row may give up a claim in one call and take it back in a later one, so this method follows what each row is sure to keep. */
+  /**
+   * A row may give up a claim in one call and take it back in a later one, so this method follows what each row is sure
+   * to keep.
+   */
   #takenBy(changes: readonly Change[]): Set<string> {
     const taken = new Set<string>();
     const kept = new Map<string, ReadonlySet<string>>();
@@ -117,10 +114,7 @@ export class RowClaims {
       for (const claim of claims) if (!before.has(claim)) taken.add(claim);
       const expiresAt = write.expiry?.expiresAt;
       const isExpired = expiresAt !== undefined && this.#access.hasReached(expiresAt);
-      kept.set(
-        write.id,
-        new Set(isExpired ? [] : [...before].filter((claim) => claims.has(claim))),
-      );
+      kept.set(write.id, new Set(isExpired ? [] : [...before].filter((claim) => claims.has(claim))));
     }
     return taken;
   }
@@ -142,12 +136,7 @@ export class RowClaims {
   }
 
   /** Records a stored row as the holder of its claims among `taken`, and adds all its claims to `filter`. */
-  #visit(
-    key: Uint8Array,
-    bytes: Uint8Array,
-    taken: ReadonlySet<string>,
-    filter?: ClaimFilter,
-  ): void {
+  #visit(key: Uint8Array, bytes: Uint8Array, taken: ReadonlySet<string>, filter?: ClaimFilter): void {
     for (const { claim } of entriesOf(this.#keys, this.#indexes, key, bytes)) {
       if (claim === undefined) continue;
       filter?.add(claim);

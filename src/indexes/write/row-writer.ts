@@ -1,19 +1,19 @@
 /**
- * Buffers writes of rows, and the changes of their index entries, in one serializable transaction. One round of reads usually serves any
- * number of calls: it has the old rows, the definition, and the claims that the new rows need if the definition has not changed. A second
- * round reads any other claims. The commit validates all of these reads.
+ * Buffers writes of rows, and the changes of their index entries, in one serializable transaction. One round of reads
+ * usually serves any number of calls: it has the old rows, the definition, and the claims that the new rows need if the
+ * definition has not changed. A second round reads any other claims. The commit validates all of these reads.
  *
- * The writer remembers the rows and claims that it has read or written, so each call sees the calls before it. A refused call buffers
- * nothing.
+ * The writer remembers the rows and claims that it has read or written, so each call sees the calls before it. A
+ * refused call buffers nothing.
  *
- * The arrays on the hot path are built with loops. V8 gives the result of `map` another elements kind once the caller is optimized,
- * which would deoptimize the functions that read the array.
+ * The arrays on the hot path are built with loops. V8 gives the result of `map` another elements kind once the caller
+ * is optimized, which would deoptimize the functions that read the array.
  */
+
 import { compareArrays } from '../../base/bytes/bytes.js';
 import { pooledCopy } from '../../base/bytes/pooled-bytes.js';
 import { UsedFormats } from '../../encoding/conflict-key.js';
 import { unmetCondition } from '../../engine/shown-key.js';
-import { ArrayLoad, hasEach } from './array-load.js';
 import { andThen, type Awaitable } from '../awaitable.js';
 import { type CollectionLayout, idOf, type LiveIndex } from '../collection-keys.js';
 import {
@@ -27,6 +27,7 @@ import {
   unindexable,
 } from '../format/entries.js';
 import type { Expiry, ReadRow, RowAccess } from '../host.js';
+import { ArrayLoad, hasEach } from './array-load.js';
 import { hasRange, withoutRanges } from './range-deletes.js';
 import { type Change, RowClaims } from './row-claims.js';
 import { fixedExpiry, plainWrite, type Write } from './writes.js';
@@ -77,7 +78,10 @@ export class IndexedRowWriter {
   /** The ids of the rows that a predecessor may have written. See `succeed`. */
   #inherited: readonly string[] | undefined;
 
-  /** A caller that has already read the definition in this transaction passes its `indexes`, which saves reading it again. */
+  /**
+   * A caller that has already read the definition in this transaction passes its `indexes`, which saves reading it
+   * again.
+   */
   constructor(keys: CollectionLayout, transaction: RowAccess, indexes?: readonly LiveIndex[]) {
     this.#keys = keys;
     this.#transaction = transaction;
@@ -85,8 +89,8 @@ export class IndexedRowWriter {
   }
 
   /**
-   * Takes over from a writer of the same transaction whose memory a rollback has invalidated. A pass over the rows does not see buffered
-   * writes, so this writer must read the rows of its predecessor again.
+   * Takes over from a writer of the same transaction whose memory a rollback has invalidated. A pass over the rows does
+   * not see buffered writes, so this writer must read the rows of its predecessor again.
    */
   succeed(other: IndexedRowWriter): void {
     this.#inherited = other.#rowClaims === undefined ? other.#inherited : [...other.#rows.keys()];
@@ -99,15 +103,13 @@ export class IndexedRowWriter {
 
   #withInherited(calls: Calls): Calls {
     if (this.#inherited === undefined || this.#rowClaims !== undefined) return calls;
-    return [
-      this.#inherited.map((id) => plainWrite(Buffer.from(id, 'latin1'), undefined)),
-      ...calls,
-    ];
+    return [this.#inherited.map((id) => plainWrite(Buffer.from(id, 'latin1'), undefined)), ...calls];
   }
 
   /**
-   * Buffers the calls in order, and returns for each the error that refuses it, or undefined. Await the result before the next call.
-   * A caller that answers NOKV_TXN_TOO_LARGE with smaller transactions passes `isDivisible`, and then gets that error for fewer entries.
+   * Buffers the calls in order, and returns for each the error that refuses it, or undefined. Await the result before
+   * the next call. A caller that answers NOKV_TXN_TOO_LARGE with smaller transactions passes `isDivisible`, and then
+   * gets that error for fewer entries.
    */
   apply(calls: Calls, isDivisible = false): Awaitable<(Error | undefined)[]> {
     if (calls.some(hasRange)) {
@@ -122,8 +124,9 @@ export class IndexedRowWriter {
     this.#beginLoad(expected);
     const needed: Claims = new Map();
     // The checks of row-claims.ts are rare, so they read the row again.
-    if (ahead !== undefined && !expected.some(isCheckedInRows))
+    if (ahead !== undefined && !expected.some(isCheckedInRows)) {
       this.#noteStored(expected, plainWrite(ahead.key, undefined), ahead.row, needed);
+    }
     const unread: Write[] = [];
     const wanted: Uint8Array[] = [];
     for (const writes of this.#withInherited(calls)) {
@@ -141,11 +144,9 @@ export class IndexedRowWriter {
     return andThen(this.#transaction.getEntries(wanted), (found) => {
       const indexes = (this.#indexes ??= this.#keys.maintainedOf(found[unread.length]?.value));
       if (indexes !== expected) this.#beginLoad(indexes);
-      if (indexes.some(isCheckedInRows))
-        this.#rowClaims ??= new RowClaims(this.#keys, this.#transaction, indexes);
+      if (indexes.some(isCheckedInRows)) this.#rowClaims ??= new RowClaims(this.#keys, this.#transaction, indexes);
       const claims: Claims = new Map();
-      for (let i = 0; i < unread.length; i++)
-        this.#noteStored(indexes, unread[i] as Write, found[i], claims);
+      for (let i = 0; i < unread.length; i++) this.#noteStored(indexes, unread[i] as Write, found[i], claims);
       for (const claim of needed.keys()) {
         const own = found[at++]?.value;
         if (claims.delete(claim) || !this.#owners.has(claim)) this.#noteOwner(claim, own);
@@ -179,24 +180,23 @@ export class IndexedRowWriter {
     return refusals;
   }
 
-  /** Returns the error of a change that the transaction has refused, with the array that may have made the transaction too large. */
+  /**
+   * Returns the error of a change that the transaction has refused, with the array that may have made the transaction
+   * too large.
+   */
   explained(error: unknown): unknown {
     return this.#load?.withField(error) ?? error;
   }
 
   /** Records a stored row, and adds to `claims` those of its claims whose owner is uncertain. */
-  #noteStored(
-    indexes: readonly LiveIndex[],
-    { key, id }: Write,
-    row: ReadRow | undefined,
-    claims: Claims,
-  ): void {
+  #noteStored(indexes: readonly LiveIndex[], { key, id }: Write, row: ReadRow | undefined, claims: Claims): void {
     if (row === undefined) return this.#rowClaims?.note(id, NO_ENTRIES);
     const entries = entriesOf(this.#keys, indexes, key, row.value);
     this.#load?.add(entries, this.#isDivisible);
     for (const entry of entries) {
       if (entry.claim === undefined || this.#owners.has(entry.claim)) continue;
-      // Another row may hold the claim if a backfill has not reached this row, or if the claim's region has seen it expire first.
+      // Another row may hold the claim if a backfill has not reached this row, or if the claim's region has seen it
+      // expire first.
       if (entry.index.state === 'ready' && row.expiresAt === 0) this.#owners.set(entry.claim, id);
       else claims.set(entry.claim, entry.key);
     }
@@ -226,8 +226,7 @@ export class IndexedRowWriter {
         if (fault !== undefined) return unindexable(keys, index, write.key, value, fault);
       }
       this.#load?.add(entries, this.#isDivisible);
-      for (const { claim, key } of entries)
-        if (claim !== undefined && !this.#owners.has(claim)) claims.set(claim, key);
+      for (const { claim, key } of entries) if (claim !== undefined && !this.#owners.has(claim)) claims.set(claim, key);
     }
     return changes;
   }
@@ -254,10 +253,7 @@ export class IndexedRowWriter {
   }
 
   #applyCall(writes: readonly Write[], changes: readonly Change[]): Error | undefined {
-    const refusal =
-      this.#unmetCondition(writes) ??
-      this.#duplicate(changes) ??
-      this.#rowClaims?.duplicateIn(changes);
+    const refusal = this.#unmetCondition(writes) ?? this.#duplicate(changes) ?? this.#rowClaims?.duplicateIn(changes);
     if (refusal !== undefined) return refusal;
     // All old entries go first, so that the rows of a batch can exchange their claims.
     for (const change of changes) this.#deleteOldEntries(change);
@@ -293,11 +289,9 @@ export class IndexedRowWriter {
         const { index, claim } = entries[i] as Entry;
         if (claim === undefined || index.needsRowCheck) continue;
         const stored = this.#owners.get(claim);
-        const isFree =
-          stored === undefined || stored === write.id || batch?.rows.has(stored) === true;
+        const isFree = stored === undefined || stored === write.id || batch?.rows.has(stored) === true;
         const owner = isFree ? batch?.claims.get(claim) : stored;
-        if (owner !== undefined)
-          return duplicate(this.#keys, index, write.key, Buffer.from(owner, 'latin1'));
+        if (owner !== undefined) return duplicate(this.#keys, index, write.key, Buffer.from(owner, 'latin1'));
         batch?.claims.set(claim, write.id);
       }
     }
@@ -328,26 +322,21 @@ export class IndexedRowWriter {
     const expiry = write.keepsExpiry && old.value !== undefined ? old.expiry : write.expiry;
     this.#put(key, value, expiry);
     // A row that has expired already is absent for the later calls, and holds no claim.
-    const isExpired =
-      expiry?.expiresAt !== undefined && this.#transaction.hasReached(expiry.expiresAt);
+    const isExpired = expiry?.expiresAt !== undefined && this.#transaction.hasReached(expiry.expiresAt);
     const isLasting = expiry === undefined && old.expiry === undefined;
     const ownAt = this.#keys.format.prefix.length;
     const own = pooledCopy(key, ownAt, key.length - ownAt);
     for (let i = 0; i < entries.length; i++) {
       const entry = entries[i] as Entry;
       // Only a ready index is sure to have the old entry.
-      if (isLasting && entry.index.state === 'ready' && includesEntry(old.entries, entry, i))
+      if (isLasting && entry.index.state === 'ready' && includesEntry(old.entries, entry, i)) continue;
+      // A stored duplicate must leave the entry to its owner. A backfill that has passed the owner would otherwise miss
+      // the duplicate.
+      if (entry.index.needsRowCheck && includesEntry(old.entries, entry, i) && this.#belongsToOther(entry, write)) {
         continue;
-      // A stored duplicate must leave the entry to its owner. A backfill that has passed the owner would otherwise miss the duplicate.
-      if (
-        entry.index.needsRowCheck &&
-        includesEntry(old.entries, entry, i) &&
-        this.#belongsToOther(entry, write)
-      )
-        continue;
+      }
       this.#put(entry.key, own, expiry);
-      if (entry.claim !== undefined)
-        this.#owners.set(entry.claim, isExpired ? undefined : write.id);
+      if (entry.claim !== undefined) this.#owners.set(entry.claim, isExpired ? undefined : write.id);
     }
     this.#setState(write.id, isExpired ? ABSENT : { value, version: 0, expiry, entries });
   }
@@ -367,15 +356,17 @@ export class IndexedRowWriter {
     if (expiry?.ttlMs === undefined) {
       this.#ttls?.delete(idOf(key));
     } else if (transaction.startTtlsAtCommit !== undefined) {
-      // An embedded transaction starts each TTL at its put, which could give a row another expiry time than its entries.
-      if (this.#ttls === undefined)
-        transaction.startTtlsAtCommit((this.#ttls = new Map<string, number>()));
+      // An embedded transaction starts each TTL at its put, which could give a row another expiry time than its
+      // entries.
+      if (this.#ttls === undefined) transaction.startTtlsAtCommit((this.#ttls = new Map<string, number>()));
       this.#ttls.set(idOf(key), expiry.ttlMs);
     }
   }
 }
 
-/** Returns the last write of each row in a batch. A write with `keepExpiry` inherits the expiry of the write before it. */
+/**
+ * Returns the last write of each row in a batch. A write with `keepExpiry` inherits the expiry of the write before it.
+ */
 function lastWrites(writes: readonly Write[]): Write[] {
   const last = new Map<string, Write>();
   for (const write of writes) {

@@ -1,4 +1,5 @@
 /** Validates and encodes a write when it is called, so that the caller may reuse its key and value at once. */
+
 import { rangeError, typeError } from '../../base/errors.js';
 import { KEY_BYTES_MAX } from '../../base/limits.js';
 import { writeOptions } from '../../encoding/call-options.js';
@@ -67,7 +68,10 @@ function encoded(keys: CollectionKeys, key: unknown, value: unknown): Buffer {
   return encodedRow(keys, key, result === undefined ? value : result.value);
 }
 
-/** `names` lists the options that the call accepts. @throws TypeError, RangeError; NokvError NOKV_INVALID from the schema */
+/**
+ * `names` lists the options that the call accepts. @throws TypeError, RangeError; NokvError NOKV_INVALID from the
+ * schema
+ */
 export function writeOf(
   keys: CollectionKeys,
   key: unknown,
@@ -77,8 +81,9 @@ export function writeOf(
 ): Write {
   const { format, host } = keys;
   const stored = format.pooledKeyOf(key);
-  if (stored.length > KEY_BYTES_MAX)
+  if (stored.length > KEY_BYTES_MAX) {
     throw rangeError(`Cannot use key: with its collection, it exceeds ${KEY_BYTES_MAX} bytes`);
+  }
   const bytes = value === DELETED ? undefined : valueBytes(encoded(keys, key, value));
   if (options === undefined) return plainWrite(stored, bytes);
   checkNames(options, names);
@@ -113,27 +118,22 @@ export function rangeWriteOf({ format }: CollectionKeys, start: unknown, end: un
   return rangeWrite(from, to);
 }
 
-export const fixedExpiry = (expiresAt: number): Expiry | undefined =>
-  expiresAt === 0 ? undefined : { expiresAt };
+export const fixedExpiry = (expiresAt: number): Expiry | undefined => (expiresAt === 0 ? undefined : { expiresAt });
 
-type Operation = PutOptions &
-  Partial<Record<'type' | 'key' | 'value' | 'start' | 'end' | 'in', unknown>>;
+type Operation = PutOptions & Partial<Record<'type' | 'key' | 'value' | 'start' | 'end' | 'in', unknown>>;
 
 /** @throws TypeError, RangeError */
 export function batchOf(keys: CollectionKeys, operations: readonly unknown[]): Write[] {
-  if (!Array.isArray(operations))
-    throw typeError('Cannot write batch: the operations must be an array');
+  if (!Array.isArray(operations)) throw typeError('Cannot write batch: the operations must be an array');
   return Array.from(operations, (given: unknown) => {
     const operation = (given ?? {}) as Operation;
     const { type, key, value } = operation;
-    if (operation.in !== undefined)
-      throw typeError('Cannot write batch: use db.batch to write to several collections');
+    if (operation.in !== undefined) throw typeError('Cannot write batch: use db.batch to write to several collections');
     if (type === 'put') return writeOf(keys, key, value, operation, WRITE_NAMES.batchPut);
     if (type === 'del') return writeOf(keys, key, DELETED, operation, WRITE_NAMES.batchDel);
-    if (type !== 'deleteRange')
-      throw typeError(
-        'Cannot write batch: a defined collection takes only put and del operations, and deleteRange',
-      );
+    if (type !== 'deleteRange') {
+      throw typeError('Cannot write batch: a defined collection takes only put and del operations, and deleteRange');
+    }
     checkNames(operation, WRITE_NAMES.batchRange);
     return rangeWriteOf(keys, operation.start, operation.end);
   });

@@ -1,7 +1,9 @@
 /**
- * A guest watches a shared database through its owner, without being a member. It has no engine, never competes for the workdir, and does
- * not count as a living member. The application therefore never waits for a guest, even if the guest's process is stopped.
+ * A guest watches a shared database through its owner, without being a member. It has no engine, never competes for the
+ * workdir, and does not count as a living member. The application therefore never waits for a guest, even if the
+ * guest's process is stopped.
  */
+
 import type { Env, MemberSite } from '../../base/env.js';
 import { IoError } from '../../base/errors.js';
 import type { EncodedRange } from '../../base/key-range.js';
@@ -40,8 +42,10 @@ export class Guest {
   }
 
   /**
-   * Resolves to false if there is no owner, or if the signal has aborted. The caller must call `close` whatever the result is.
-   * @throws (rejects) the owner's refusal; TimeoutError if the owner does not respond; IoError if the user may not connect
+   * Resolves to false if there is no owner, or if the signal has aborted. The caller must call `close` whatever the
+   * result is.
+   * @throws (rejects) the owner's refusal; TimeoutError if the owner does not respond; IoError if the user may not
+   * connect
    */
   async join(signal: AbortSignal): Promise<boolean> {
     const { clock } = this.#env;

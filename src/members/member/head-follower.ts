@@ -1,10 +1,12 @@
 /**
- * Keeps a member's read-only engine at the position that the owner has published (head.ts). If only the WAL has grown, that takes one read
- * of the new records. After any change of the manifest, it takes a refresh.
+ * Keeps a member's read-only engine at the position that the owner has published (head.ts). If only the WAL has grown,
+ * that takes one read of the new records. After any change of the manifest, it takes a refresh.
  *
- * The files may hold more than the head shows, such as a write that waits for its sync. Those entries are loaded, but stay invisible. They
- * also stay invisible after the owner's death, until the next owner publishes them, so that all members see them at the same time.
+ * The files may hold more than the head shows, such as a write that waits for its sync. Those entries are loaded, but
+ * stay invisible. They also stay invisible after the owner's death, until the next owner publishes them, so that all
+ * members see them at the same time.
  */
+
 import type { Clock, FsFile, MemberSite } from '../../base/env.js';
 import type { Tailer } from '../../engine/core.js';
 import { NO_KEY } from '../../engine/memtable/memtable.js';
@@ -55,8 +57,9 @@ export class HeadFollower {
   }
 
   /**
-   * Hides what the engine has loaded, until the head shows it. `isOwnerless` is true if there is proof that no owner has run since the
-   * engine was opened. A head from before the last boot may then lack durable writes, so all that is loaded stays visible. @throws IoError
+   * Hides what the engine has loaded, until the head shows it. `isOwnerless` is true if there is proof that no owner
+   * has run since the engine was opened. A head from before the last boot may then lack durable writes, so all that is
+   * loaded stays visible. @throws IoError
    */
   start(isOwnerless: boolean): void {
     this.#readHead();
@@ -87,8 +90,9 @@ export class HeadFollower {
   }
 
   /**
-   * Returns true if a member that does not read should skip the `catchUp` of this tick. While it writes and the WAL grows fast, it waits
-   * until the owner has flushed the memtable, so that most entries never have to be indexed. @throws IoError
+   * Returns true if a member that does not read should skip the `catchUp` of this tick. While it writes and the WAL
+   * grows fast, it waits until the owner has flushed the memtable, so that most entries never have to be
+   * indexed. @throws IoError
    */
   skipsTick(hasWritten: boolean): boolean {
     if (this.#isStopped || (!hasWritten && this.#lazyTicks === 0)) return false;
@@ -105,10 +109,7 @@ export class HeadFollower {
   #advance(): void {
     this.#skips = 0;
     const head = this.#head;
-    const isSameTree =
-      head.isValid &&
-      head.manifest === this.#manifest &&
-      head.manifestBytes === this.#manifestBytes;
+    const isSameTree = head.isValid && head.manifest === this.#manifest && head.manifestBytes === this.#manifestBytes;
     if (isSameTree && this.#tailer.readTo(head.log, head.end, this.#evict)) {
       this.#isBehind = false;
       this.#show(head.seq);
@@ -117,7 +118,9 @@ export class HeadFollower {
     }
   }
 
-  /** Like `catchUp`, but refreshes even if the head is unchanged. That finds the writes of a program that is no member. */
+  /**
+   * Like `catchUp`, but refreshes even if the head is unchanged. That finds the writes of a program that is no member.
+   */
   catchUpWithAll(): void {
     if (this.#isStopped) return;
     this.#readHead();
@@ -158,14 +161,17 @@ export class HeadFollower {
       this.#parts.setVisibleSeq(seq);
       // A new table may lack the versions that the head had shown before the refresh, so only a later head is safe.
       this.#readHead();
-      // A program that is no member may have compacted those versions away. If the head has just moved, an owner runs instead.
-      const isOutdated =
-        !head.isValid || (!this.#isBehind && this.#tailer.hasLaterWriter(head.activeLog));
+      // A program that is no member may have compacted those versions away. If the head has just moved, an owner runs
+      // instead.
+      const isOutdated = !head.isValid || (!this.#isBehind && this.#tailer.hasLaterWriter(head.activeLog));
       this.#show(isOutdated ? Infinity : head.seq);
     }
   }
 
-  /** Raises the visible sequence number, as far as the entries are loaded. It falls only if another database has replaced this one. */
+  /**
+   * Raises the visible sequence number, as far as the entries are loaded. It falls only if another database has
+   * replaced this one.
+   */
   #show(seq: number): void {
     const parts = this.#parts;
     const before = parts.visibleSeq();

@@ -1,4 +1,5 @@
 /** Keeps the process alive while a member's caller waits for something. An idle member lets its process exit. */
+
 import type { MemberSite } from '../../base/env.js';
 
 export class KeepAlive {

@@ -1,11 +1,12 @@
 /**
- * Writes a run through an owner of protocol version 1, which cannot derive index entries. The member derives the batch from its own
- * engine, and the owner validates it like the commit of a transaction. No earlier write of the member is in flight, and its later ones
- * wait, so the order of writes holds.
+ * Writes a run through an owner of protocol version 1, which cannot derive index entries. The member derives the batch
+ * from its own engine, and the owner validates it like the commit of a transaction. No earlier write of the member is
+ * in flight, and its later ones wait, so the order of writes holds.
  */
+
+import { unreachable } from '../../base/assert.js';
 import { ByteReader } from '../../base/bytes/byte-reader.js';
 import { ConflictError, NokvError } from '../../base/errors.js';
-import { unreachable } from '../../base/assert.js';
 import type { BatchOperation, PendingGroups } from '../../engine/batch.js';
 import { mergeSpans } from '../../engine/encoded-ranges.js';
 import { encodeKey, FAMILY_DEFAULT } from '../../engine/key.js';
@@ -57,9 +58,7 @@ const isFull = (error: unknown): error is NokvError =>
 
 function keySetsOf({ operations, keysRead = [], rangesRead = [] }: QueueRows): KeySets<string> {
   const written = new Set(operations.map(({ family, key }) => textOf(family, key)));
-  const read = keysRead
-    .map((key) => textOf(FAMILY_DEFAULT, key))
-    .filter((text) => !written.has(text));
+  const read = keysRead.map((key) => textOf(FAMILY_DEFAULT, key)).filter((text) => !written.has(text));
   return { written: [...written], read, deleted: [], scanned: mergeSpans(rangesRead) };
 }
 
@@ -74,11 +73,7 @@ export async function emulateRun(
   const reader = new ByteReader(request.body, 0, request.body.length);
   let turn = reader.read();
   const isAtomic = (request.flags & FLAG_ATOMIC) !== 0;
-  const { calls } = readRun(
-    reader,
-    (text) => collections.find((one) => one.description === text),
-    isAtomic,
-  );
+  const { calls } = readRun(reader, (text) => collections.find((one) => one.description === text), isAtomic);
   const run = new Run(parts, calls, isAtomic);
   try {
     // The request may time out during a wait. It must then have no further effect.

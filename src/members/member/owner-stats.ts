@@ -1,7 +1,8 @@
 /**
- * Adds the owner's metrics to those of a member. `stats` must not wait for another process, so it uses the last metrics that have arrived.
- * The member starts to poll for them with the first call.
+ * Adds the owner's metrics to those of a member. `stats` must not wait for another process, so it uses the last metrics
+ * that have arrived. The member starts to poll for them with the first call.
  */
+
 import type { Clock, Timer } from '../../base/env.js';
 import type { Stats } from '../../engine/stats.js';
 import type { RequestWriter } from './request-writer.js';

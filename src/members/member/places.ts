@@ -1,11 +1,12 @@
 /**
- * The wait lines inside a member (engine/txn/wait-lines.ts). A transaction may request a turn from the owner only while it holds its
- * lines here, so the member has one place per key at the owner. A stopped member thus stalls a key for one lease, however many of its
- * transactions wait.
+ * The wait lines inside a member (engine/txn/wait-lines.ts). A transaction may request a turn from the owner only while
+ * it holds its lines here, so the member has one place per key at the owner. A stopped member thus stalls a key for one
+ * lease, however many of its transactions wait.
  *
- * A request for a turn stays unanswered while other transactions run, and their functions may await writes. Such requests therefore have
- * a window of their own, beside that of the ordered writes (requests.ts).
+ * A request for a turn stays unanswered while other transactions run, and their functions may await writes. Such
+ * requests therefore have a window of their own, beside that of the ordered writes (requests.ts).
  */
+
 import type { Clock } from '../../base/env.js';
 import { Fifo } from '../../base/fifo.js';
 import { runSoon } from '../../base/time/microtask.js';
@@ -16,7 +17,10 @@ import type { KeySets } from '../operations.js';
 import { linesOf } from '../turn-lines.js';
 import { type Request, type Requests, WINDOW_BYTES, WINDOW_REQUESTS } from './requests.js';
 
-/** A commit that also requests a turn waits inside the window of the writes. These limits leave most of that window free. */
+/**
+ * A commit that also requests a turn waits inside the window of the writes. These limits leave most of that window
+ * free.
+ */
 const COMMITS_MAX = WINDOW_REQUESTS / 8;
 const COMMIT_BYTES_MAX = WINDOW_BYTES / WINDOW_REQUESTS;
 
@@ -29,7 +33,10 @@ export class Places {
   readonly #held = new Map<Reservation, Place>();
   /** The requests that have got their lines, and wait for room in the window. */
   readonly #unsent = new Fifo<Request>();
-  /** The only place of the member. It joins its lines only when a second place appears, which saves that work in most commits. */
+  /**
+   * The only place of the member. It joins its lines only when a second place appears, which saves that work in most
+   * commits.
+   */
   #lone: Place | undefined = undefined;
   #inFlight = 0;
   #bytesInFlight = 0;
@@ -60,7 +67,10 @@ export class Places {
     return true;
   }
 
-  /** Sends a deferred request for a turn once the reservation holds its lines. `written` has the keys that the request lists as written. */
+  /**
+   * Sends a deferred request for a turn once the reservation holds its lines. `written` has the keys that the request
+   * lists as written.
+   */
   enqueue(reservation: Reservation, written: readonly string[], request: Request): void {
     const begin = (): void => {
       // The request may have timed out meanwhile, or the member may have closed.

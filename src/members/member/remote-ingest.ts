@@ -5,10 +5,12 @@
  * 2. The owner ingests the staged files exactly once, and removes them (owner/ingest-server.ts).
  * 3. With `move`, the member removes the sources.
  *
- * A staged file is thus never the only copy of its rows, and an owner may remove it whenever the member is not connected.
+ * A staged file is thus never the only copy of its rows, and an owner may remove it whenever the member is not
+ * connected.
  */
+
+import { rangeError } from '../../base/errors.js';
 import type { PlacedTable } from '../../engine/external/ingest-job.js';
-import { removeTablesLater } from '../../engine/external/remove-tables.js';
 import {
   checkForeign,
   checkRequest,
@@ -18,7 +20,7 @@ import {
   placeSources,
   removeSources,
 } from '../../engine/external/ingest-sources.js';
-import { rangeError } from '../../base/errors.js';
+import { removeTablesLater } from '../../engine/external/remove-tables.js';
 import { stagedPrefix } from '../../engine/files/file-names.js';
 import { settledFile } from '../../engine/files/settled-path.js';
 import type { DbParts } from '../../engine/parts.js';
@@ -44,10 +46,9 @@ export class RemoteIngester {
     parts.writer('ingest');
     parts.core.member?.catchUp();
     if (paths.length === 0) return { tables: [], seq: parts.visibleSeq(), leftBehind: [] };
-    if (paths.length > STAGED_FILES_MAX)
-      throw rangeError(
-        `Cannot ingest more than ${STAGED_FILES_MAX} files at once with multiProcess`,
-      );
+    if (paths.length > STAGED_FILES_MAX) {
+      throw rangeError(`Cannot ingest more than ${STAGED_FILES_MAX} files at once with multiProcess`);
+    }
     // The paths are resolved now, but reported as the caller spelled them.
     const given = [...paths];
     const sources = given.map((path) => settledFile(parts.env.fs, path));
@@ -78,11 +79,7 @@ export class RemoteIngester {
       path,
       target: env.fs.join(workdir, `${prefix}${i}.sst`),
     }));
-    const placed = await placeSources(
-      parts,
-      { sources, isLinked: move, isVerified: verify },
-      signal,
-    );
+    const placed = await placeSources(parts, { sources, isLinked: move, isVerified: verify }, signal);
     try {
       signal?.throwIfAborted();
       const writer = parts.writer('ingest') as RequestWriter;

@@ -1,10 +1,13 @@
 /**
- * The change source of a member's backup follower. The follow loop, the target and the full backups are in the member, and only the changes
- * come from the owner (owner/log-server.ts). Each read names the point after the previous batch, so a new owner continues there.
+ * The change source of a member's backup follower. The follow loop, the target and the full backups are in the member,
+ * and only the changes come from the owner (owner/log-server.ts). Each read names the point after the previous batch,
+ * so a new owner continues there.
  *
- * A run (backup/log/run-note.ts) outlasts a takeover, because the new owner proves by the point's checksum that it has the same history.
- * If it cannot, the log has a gap, and the next chain gets a new run. A backup of the earlier history is therefore never its base.
+ * A run (backup/log/run-note.ts) outlasts a takeover, because the new owner proves by the point's checksum that it has
+ * the same history. If it cannot, the log has a gap, and the next chain gets a new run. A backup of the earlier history
+ * is therefore never its base.
  */
+
 import type { ChangeBatch, LogPoint, SourceIdentity } from '../../backup/log/change-source.js';
 import { identityOfDatabase } from '../../backup/log/database-source.js';
 import type { BackUp, OpenSource } from '../../backup/log/follow-database.js';
@@ -21,7 +24,10 @@ export class RemoteSource implements OpenSource {
   run: string;
   latestMs = 0;
   workdirFormat: number;
-  /** While the caller of `followBackup` waits, the calls keep the process alive and can time out. Set it to `background` afterwards. */
+  /**
+   * While the caller of `followBackup` waits, the calls keep the process alive and can time out. Set it to `background`
+   * afterwards.
+   */
   priority: Priority = 'urgent';
   readonly #parts: DbParts;
   readonly #writer: RequestWriter;
@@ -68,11 +74,7 @@ export class RemoteSource implements OpenSource {
 
   async #start(run: string, point: LogPoint | undefined, signal: AbortSignal): Promise<LogPoint> {
     signal.throwIfAborted();
-    const reply = this.#writer.call(
-      'startLog',
-      { follower: this.#follower, run, point },
-      this.priority,
-    );
+    const reply = this.#writer.call('startLog', { follower: this.#follower, run, point }, this.priority);
     this.#stored = this.#take(await unlessAborted(reply, signal)).point;
     return this.#stored as LogPoint;
   }
@@ -82,9 +84,7 @@ export class RemoteSource implements OpenSource {
     // A new owner takes its latest time from the point, and thereby notices a clock that was set back.
     const point = this.#point && { ...this.#point, checkpointMs: this.latestMs };
     const request = { follower: this.#follower, run: this.run, point, stored: this.#stored };
-    return this.#take(
-      await unlessAborted(this.#writer.call('readLog', request, 'background'), signal),
-    );
+    return this.#take(await unlessAborted(this.#writer.call('readLog', request, 'background'), signal));
   }
 
   #take({ batch, latestMs, workdirFormat }: LogReply): ChangeBatch {
@@ -120,7 +120,8 @@ export class RemoteSource implements OpenSource {
     this.#isEnded = true;
     const release = (priority: Priority): Promise<void> =>
       this.#writer.call('releaseLog', this.#follower, priority).catch(() => undefined);
-    // An urgent call is dropped after its timeout, while the open calls of this follower would claim the next owner again.
+    // An urgent call is dropped after its timeout, while the open calls of this follower would claim the next owner
+    // again.
     void release('background');
     await release('urgent');
   }

@@ -1,7 +1,9 @@
 /**
- * A watch of a member. It pulls its changes from the owner in batches, and asks for the next batch only when the consumer has taken the
- * last one. Each pull names the position after the previous batch, so a new owner continues without a gap or a repetition.
+ * A watch of a member. It pulls its changes from the owner in batches, and asks for the next batch only when the
+ * consumer has taken the last one. Each pull names the position after the previous batch, so a new owner continues
+ * without a gap or a repetition.
  */
+
 import type { EncodedRange } from '../../base/key-range.js';
 import type { Change } from '../../base/rows/change.js';
 import type { OpenWatch, WatchStart } from '../../engine/member-link.js';
@@ -154,13 +156,14 @@ function owned({ version = 0, ...change }: Change): Change {
   const copy = (bytes: Uint8Array): Uint8Array => new Uint8Array(bytes);
   const versioned = version === 0 ? {} : { version };
   if (change.type === 'del') return { ...change, key: copy(change.key), ...versioned };
-  if (change.type === 'deleteRange')
+  if (change.type === 'deleteRange') {
     return {
       ...change,
       start: copy(change.start),
       end: change.end && copy(change.end),
       ...versioned,
     };
+  }
   const { expiresAt = 0, ...put } = change;
   return {
     ...put,

@@ -1,10 +1,12 @@
 /**
- * The reservations that the owner has granted to a member's transactions (owner/turns.ts). A turn has the id of the request that
- * obtained it.
+ * The reservations that the owner has granted to a member's transactions (owner/turns.ts). A turn has the id of the
+ * request that obtained it.
  *
  * A transaction's function may await a write of its own that the turn stalls. The turn then yields, by the rules of
- * engine/txn/reservation.ts: the member releases it, and withholds the result of that write until the lease would have ended.
+ * engine/txn/reservation.ts: the member releases it, and withholds the result of that write until the lease would have
+ * ended.
  */
+
 import type { Env } from '../../base/env.js';
 import { GRACE_MS, type Reservation } from '../../engine/txn/reservation.js';
 import { KIND_RELEASE } from '../protocol.js';
@@ -62,7 +64,10 @@ export class GrantedTurns {
     for (const turn of this.#held.values()) turn.isBlocking ||= turn.id === id;
   }
 
-  /** Returns the promise for the caller of a write. It differs from `done` only in the function of a transaction with a turn. */
+  /**
+   * Returns the promise for the caller of a write. It differs from `done` only in the function of a transaction with a
+   * turn.
+   */
   guard(done: Promise<void>): Promise<void> {
     if (this.#held.size === 0) return done;
     const own = this.#env.asyncContext?.tags().find((tag) => this.#held.has(tag));
@@ -76,16 +81,16 @@ export class GrantedTurns {
     const sinceMs = clock.monotonicMs();
     const check = (): void => {
       if (!isCurrent() || turn.hasYielded) return;
-      turn.hasYielded =
-        turn.isBlocking && reservation.yieldsToOwnWrite(clock.monotonicMs() - sinceMs);
+      turn.hasYielded = turn.isBlocking && reservation.yieldsToOwnWrite(clock.monotonicMs() - sinceMs);
       if (turn.hasYielded) {
         this.sendRelease(turn.id);
         this.places.leave(reservation);
-      } else timer = clock.setTimer(GRACE_MS, check);
+      } else {
+        timer = clock.setTimer(GRACE_MS, check);
+      }
     };
     let timer = clock.setTimer(GRACE_MS, check);
-    const isWithheld = (): boolean =>
-      turn.hasYielded && isCurrent() && reservation.untilMs > clock.monotonicMs();
+    const isWithheld = (): boolean => turn.hasYielded && isCurrent() && reservation.untilMs > clock.monotonicMs();
     try {
       await done;
     } finally {

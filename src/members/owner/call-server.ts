@@ -1,4 +1,5 @@
 /** Executes the calls of one member (calls.ts), and holds what they have left open. */
+
 import type { ByteReader } from '../../base/bytes/byte-reader.js';
 import { ByteWriter } from '../../base/bytes/byte-writer.js';
 import type { Db } from '../../engine/db.js';
@@ -13,26 +14,26 @@ import {
   type ResultOf,
 } from '../calls.js';
 import { KIND_PROGRESS, VERSION_PROGRESS, violation, WATCHES_MAX } from '../protocol.js';
+import type { OpenRequest, ConnectedMember } from './connected-member.js';
 import { Feed } from './feed.js';
 import type { IngestServer } from './ingest-server.js';
 import type { LogServer } from './log-server.js';
-import type { OpenRequest, ConnectedMember } from './connected-member.js';
 import type { Writes } from './writes.js';
 
 /** The limit on the open calls of a member: a pull and an end for each watch, and the window of ordered requests. */
 const CALLS_MAX = 4 * WATCHES_MAX;
 
 type Handlers = {
-  readonly [Name in CallName]: (
-    argument: ArgumentOf<Name>,
-  ) => ResultOf<Name> | Promise<ResultOf<Name> | void> | void;
+  readonly [Name in CallName]: (argument: ArgumentOf<Name>) => ResultOf<Name> | Promise<ResultOf<Name> | void> | void;
 };
 
 /** The parts of the owner that serve the calls of all members. */
 export interface SharedServers {
   readonly ingests: IngestServer;
   readonly log: LogServer;
-  /** Drops the history that the owner keeps without watchers, if no member can need it. The memtables must be flushed. */
+  /**
+   * Drops the history that the owner keeps without watchers, if no member can need it. The memtables must be flushed.
+   */
   readonly dropShortHistory: () => Promise<void>;
 }
 
@@ -86,8 +87,7 @@ export class CallServer {
   onCall(reader: ByteReader): void {
     const start = reader.at;
     const [id, name] = [reader.read(), reader.text()];
-    if (!Object.hasOwn(CALLS, name) || ++this.#calls > CALLS_MAX)
-      throw violation('an unknown call, or too many calls');
+    if (!Object.hasOwn(CALLS, name) || ++this.#calls > CALLS_MAX) throw violation('an unknown call, or too many calls');
     const type = CALLS[name as CallName] as CallType<unknown, unknown>;
     const argument = type.argument.read(reader);
     if (!reader.ok) throw violation('a malformed call');
@@ -101,8 +101,8 @@ export class CallServer {
   }
 
   /**
-   * Continues the watches after the member's connection was congested, and reports their progress. All idle watches share one message. It
-   * is written at once, so it precedes the responses to their open pulls.
+   * Continues the watches after the member's connection was congested, and reports their progress. All idle watches
+   * share one message. It is written at once, so it precedes the responses to their open pulls.
    */
   poke(): void {
     const { channel } = this.#member;
@@ -114,8 +114,7 @@ export class CallServer {
       if (this.#member.version < VERSION_PROGRESS || !feed.isIdle) feed.sendToken();
       else if ((token ??= feed.token) !== undefined && feed.advance(token)) watches.push(id);
     });
-    if (token !== undefined && watches.length > 0)
-      PROGRESS.write(channel.begin(KIND_PROGRESS), { token, watches });
+    if (token !== undefined && watches.length > 0) PROGRESS.write(channel.begin(KIND_PROGRESS), { token, watches });
   }
 
   close(): void {

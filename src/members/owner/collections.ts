@@ -1,4 +1,5 @@
 /** The defined collections that the runs of members have named recently. Each caches its decoded definition. */
+
 import { CollectionLayout } from '../../indexes/collection-keys.js';
 
 const COLLECTIONS_MAX = 1024;
@@ -13,8 +14,7 @@ export class Collections {
     if (known !== undefined) return known;
     const keys = CollectionLayout.describedBy(description);
     if (keys === undefined) return undefined;
-    if (this.#known.size >= COLLECTIONS_MAX)
-      this.#known.delete(this.#known.keys().next().value as string);
+    if (this.#known.size >= COLLECTIONS_MAX) this.#known.delete(this.#known.keys().next().value as string);
     this.#known.set(description, keys);
     return keys;
   };

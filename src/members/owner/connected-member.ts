@@ -1,7 +1,8 @@
 /**
- * A connected member, as the owner sees it: the requests that it has open, and the responses to them. The owner stops reading from a member
- * whose requests take too much memory, or that does not read its responses.
+ * A connected member, as the owner sees it: the requests that it has open, and the responses to them. The owner stops
+ * reading from a member whose requests take too much memory, or that does not read its responses.
  */
+
 import type { ByteWriter } from '../../base/bytes/byte-writer.js';
 import { EMPTY_BYTES } from '../../base/bytes/bytes.js';
 import type { Connection } from '../../base/env.js';
@@ -60,13 +61,7 @@ export class ConnectedMember {
   #turns = 0;
   #isPaused = false;
 
-  constructor(
-    channel: Channel,
-    connection: Connection,
-    memberId: string,
-    sinceMs: number,
-    version: number,
-  ) {
+  constructor(channel: Channel, connection: Connection, memberId: string, sinceMs: number, version: number) {
     this.version = version;
     this.channel = channel;
     this.#connection = connection;
@@ -79,9 +74,7 @@ export class ConnectedMember {
   }
 
   receiptKey(slot: number): Uint8Array {
-    return (this.#receiptKeys[slot] ??= Buffer.from(
-      receiptPrefixOf(this.memberId) + slot.toString(36),
-    ));
+    return (this.#receiptKeys[slot] ??= Buffer.from(receiptPrefixOf(this.memberId) + slot.toString(36)));
   }
 
   /** Accounts for a request until it is answered. @throws NokvError NOKV_REFUSED if the member exceeds its limits */
@@ -110,7 +103,8 @@ export class ConnectedMember {
   }
 
   regulate(): void {
-    // The commit that ends a turn must get through, or the turn would stall other writes for its whole lease and protect nothing.
+    // The commit that ends a turn must get through, or the turn would stall other writes for its whole lease and
+    // protect nothing.
     const isFull = this.#openBytes > PAUSE_BYTES && this.#turns === 0;
     const mustPause = isFull || this.channel.isCongested;
     if (mustPause === this.#isPaused) return;

@@ -1,7 +1,8 @@
 /**
- * The owner's side of a member's watch. It reads changes only while the member has a pull open, so a slow consumer costs no more memory
- * than it does in a database with one process.
+ * The owner's side of a member's watch. It reads changes only while the member has a pull open, so a slow consumer
+ * costs no more memory than it does in a database with one process.
  */
+
 import { ClosedError } from '../../base/errors.js';
 import { KIB } from '../../base/limits.js';
 import type { Change } from '../../base/rows/change.js';
@@ -36,11 +37,7 @@ export class Feed {
   #wake: () => void = () => undefined;
 
   /** @throws ClosedError, IoError */
-  constructor(
-    parts: DbParts,
-    member: ConnectedMember,
-    { range, after, skipped, isTransient }: Pull,
-  ) {
+  constructor(parts: DbParts, member: ConnectedMember, { range, after, skipped, isTransient }: Pull) {
     this.#parts = parts;
     this.#member = member;
     this.#token = after;
@@ -62,7 +59,9 @@ export class Feed {
     });
   }
 
-  /** True if the member waits for changes, and has received all that are visible. All idle feeds have the same `token`. */
+  /**
+   * True if the member waits for changes, and has received all that are visible. All idle feeds have the same `token`.
+   */
   get isIdle(): boolean {
     return this.#pull !== undefined && this.#changes.length === 0 && this.#watcher.isIdle;
   }
@@ -71,7 +70,10 @@ export class Feed {
     return this.#watcher.durableToken;
   }
 
-  /** Notes that the caller reports the `token` of this idle feed to the member. Returns false if the member has it already. */
+  /**
+   * Notes that the caller reports the `token` of this idle feed to the member. Returns false if the member has it
+   * already.
+   */
   advance(token: string): boolean {
     const isNew = token !== this.#token;
     this.#token = token;
@@ -115,19 +117,13 @@ export class Feed {
   }
 
   #mustWait(): boolean {
-    const isFull =
-      this.#pull === undefined || this.#bytes >= BATCH_BYTES || this.#member.channel.isCongested;
+    const isFull = this.#pull === undefined || this.#bytes >= BATCH_BYTES || this.#member.channel.isCongested;
     return isFull && this.#watcher.isOpen;
   }
 
   /** The changes that become available in one turn of the event loop share a batch. */
   #sendSoon(): void {
-    if (
-      this.#isSending ||
-      this.#pull === undefined ||
-      (this.#changes.length === 0 && !this.#isOver)
-    )
-      return;
+    if (this.#isSending || this.#pull === undefined || (this.#changes.length === 0 && !this.#isOver)) return;
     this.#isSending = true;
     void this.#parts.env.clock.nextTurn().then(() => {
       this.#isSending = false;
@@ -147,7 +143,6 @@ export class Feed {
 }
 
 function bytesOf(change: Change): number {
-  if (change.type === 'deleteRange')
-    return CHANGE_BYTES + change.start.length + (change.end?.length ?? 0);
+  if (change.type === 'deleteRange') return CHANGE_BYTES + change.start.length + (change.end?.length ?? 0);
   return CHANGE_BYTES + change.key.length + (change.type === 'put' ? change.value.length : 0);
 }

@@ -1,14 +1,15 @@
 /**
- * The owner's side of an ingest (member/remote-ingest.ts). A member sends only numbers, from which the owner builds the names of the staged
- * files, so the owner opens nothing outside the workdir.
+ * The owner's side of an ingest (member/remote-ingest.ts). A member sends only numbers, from which the owner builds the
+ * names of the staged files, so the owner opens nothing outside the workdir.
  *
- * The manifest edit of an ingest also adds a table with a receipt, which therefore exists if and only if the ingest has happened. A call
- * that is repeated after a takeover is answered from it. Its key is `receipt/` and the prefix of the staged names, and its value is the
- * number of the first table in decimal digits.
+ * The manifest edit of an ingest also adds a table with a receipt, which therefore exists if and only if the ingest has
+ * happened. A call that is repeated after a takeover is answered from it. Its key is `receipt/` and the prefix of the
+ * staged names, and its value is the number of the first table in decimal digits.
  */
+
 import { IoError, NokvError } from '../../base/errors.js';
-import { MIB } from '../../base/limits.js';
 import { directorySync } from '../../base/files/sync-steps.js';
+import { MIB } from '../../base/limits.js';
 import type { Db } from '../../engine/db.js';
 import type { Ingester } from '../../engine/external/ingest.js';
 import { writeSystemRows } from '../../engine/external/system-rows.js';
@@ -24,7 +25,9 @@ const STAGED_MS_MAX = 3_600_000;
 
 export class IngestServer {
   readonly #db: Db;
-  /** By the prefix of the staged names. A member that connects again repeats its call while the ingest may still run. */
+  /**
+   * By the prefix of the staged names. A member that connects again repeats its call while the ingest may still run.
+   */
   readonly #running = new Map<string, Promise<Ingested | undefined>>();
 
   constructor(db: Db) {
@@ -54,8 +57,7 @@ export class IngestServer {
   }
 
   async #run(prefix: string, request: Ingest): Promise<Ingested | undefined> {
-    const isOwn = (name: string): boolean =>
-      name.startsWith(prefix) && parseStagedName(name) !== undefined;
+    const isOwn = (name: string): boolean => name.startsWith(prefix) && parseStagedName(name) !== undefined;
     // A sweep may still be deleting the files of this member, which then stages them again.
     await this.#db.parts.tree.remover.drained();
     const ingested = this.#recall(prefix, request) ?? (await this.#ingest(prefix, request));
@@ -64,7 +66,9 @@ export class IngestServer {
     return ingested;
   }
 
-  /** Returns the result of an ingest that has happened. @throws NokvError NOKV_TIMEOUT if its receipt may have expired */
+  /**
+   * Returns the result of an ingest that has happened. @throws NokvError NOKV_TIMEOUT if its receipt may have expired
+   */
   #recall(prefix: string, { files, sentMs }: Ingest): Ingested | undefined {
     const { env, tree } = this.#db.parts;
     const receipt = this.#db.getEntry(RECEIPT_PREFIX + prefix, { columnFamily: SYSTEM_FAMILY });
@@ -76,18 +80,16 @@ export class IngestServer {
     // A table that compaction has rewritten since then is reported in level 0.
     const levels = Array.from({ length: files }, () => 0);
     for (const [level, metas] of tree.manifest.version.levels.entries()) {
-      for (const { fileNumber } of metas)
-        if (levels[fileNumber - firstNumber] !== undefined)
-          levels[fileNumber - firstNumber] = level;
+      for (const { fileNumber } of metas) {
+        if (levels[fileNumber - firstNumber] !== undefined) levels[fileNumber - firstNumber] = level;
+      }
     }
     return { firstNumber, seqBase: receipt.version - ROW_SEQ, levels };
   }
 
   async #ingest(prefix: string, { files, verify }: Ingest): Promise<Ingested | undefined> {
     const { env, tree, workdir } = this.#db.parts;
-    const paths = Array.from({ length: files }, (_, i) =>
-      env.fs.join(workdir, `${prefix}${i}.sst`),
-    );
+    const paths = Array.from({ length: files }, (_, i) => env.fs.join(workdir, `${prefix}${i}.sst`));
     for (const path of paths) {
       const found = env.fs.lstat(path);
       if (found === undefined) return undefined;
@@ -98,9 +100,11 @@ export class IngestServer {
     // An earlier owner may have left its table.
     await this.#remove(isReceipt);
     try {
-      const sources = [...paths, ...(await this.#writeReceipt(prefix, firstNumber))].map(
-        (path, i) => ({ path, target: tree.tablePath(firstNumber + i), mayBeSystem: i === files }),
-      );
+      const sources = [...paths, ...(await this.#writeReceipt(prefix, firstNumber))].map((path, i) => ({
+        path,
+        target: tree.tablePath(firstNumber + i),
+        mayBeSystem: i === files,
+      }));
       const ingester = this.#db.ingester as Ingester;
       const { addTables } = await ingester.ingestChecked(sources, firstNumber, verify);
       const levels = addTables.slice(0, files).map(({ level }) => level);

@@ -1,7 +1,9 @@
 /**
- * The owner's side of `followBackup`. It reads the database's changes for the one member that follows them (member/remote-source.ts), and
- * knows nothing of the target. It holds one batch at a time, and the times of the writes that the target lacks.
+ * The owner's side of `followBackup`. It reads the database's changes for the one member that follows them
+ * (member/remote-source.ts), and knows nothing of the target. It holds one batch at a time, and the times of the writes
+ * that the target lacks.
  */
+
 import type { ChangeBatch } from '../../backup/log/change-source.js';
 import { alreadyFollowed, DatabaseSource } from '../../backup/log/database-source.js';
 import { withoutUsers } from '../../backup/log/logged-users.js';
@@ -35,12 +37,18 @@ export class LogServer {
     this.#parts = parts;
   }
 
-  /** Returns the latest time of a write. @throws NokvError NOKV_INVALID if the database has another follower, as all calls do */
+  /**
+   * Returns the latest time of a write. @throws NokvError NOKV_INVALID if the database has another follower, as all
+   * calls do
+   */
   claim(member: ConnectedMember, follower: number): number {
     return this.#claimOf(member, follower).source.latestMs;
   }
 
-  /** Resolves when the follower has ended. The open call reaches a new owner at once, which then records times and retains the WAL. */
+  /**
+   * Resolves when the follower has ended. The open call reaches a new owner at once, which then records times and
+   * retains the WAL.
+   */
   keep(member: ConnectedMember, follower: number): Promise<void> {
     const { onEnd } = this.#claimOf(member, follower);
     return new Promise((resolve) => onEnd.push(resolve));

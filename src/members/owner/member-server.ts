@@ -1,13 +1,18 @@
-/** Accepts the members of an open database, and passes their requests on. A malformed message closes only its own connection. */
+/**
+ * Accepts the members of an open database, and passes their requests on. A malformed message closes only its own
+ * connection.
+ */
+
 import type { ByteReader } from '../../base/bytes/byte-reader.js';
+import { keyError } from '../../base/encryption-keys/key-errors.js';
 import type { Connection, ConnectionHandler, OwnerSite, Timer } from '../../base/env.js';
 import { errorToPlain, FormatError } from '../../base/errors.js';
 import { KIB } from '../../base/limits.js';
 import { OWNER_SOCKET_NAME } from '../../base/member-site.js';
 import type { Db } from '../../engine/db.js';
+import { lostFileIn } from '../../engine/files/lost-file.js';
 import { resolveOptions } from '../../engine/options.js';
 import { SYSTEM_FAMILY } from '../../requests/families.js';
-import { lostFileIn } from '../../engine/files/lost-file.js';
 import { Channel, FRAME_BYTES_MAX } from '../channel.js';
 import {
   HEARTBEAT_MS,
@@ -32,12 +37,11 @@ import {
 } from '../protocol.js';
 import { receiptPrefixOf } from '../receipts.js';
 import { CallServer, type SharedServers } from './call-server.js';
+import { ConnectedMember } from './connected-member.js';
 import { IngestServer } from './ingest-server.js';
 import { LogServer } from './log-server.js';
-import { ConnectedMember } from './connected-member.js';
 import type { Publisher } from './publisher.js';
 import { Writes } from './writes.js';
-import { keyError } from '../../base/encryption-keys/key-errors.js';
 
 const HELLO_BYTES_MAX = 4 * KIB;
 /** The interval at which changes of the files, and the progress of idle watches, reach the members. */
@@ -77,7 +81,8 @@ export class MemberServer {
     this.#shared = {
       ingests: new IngestServer(db),
       log: new LogServer(db.parts),
-      // A member of the previous owner may not have connected yet, and a new member announces itself only after its welcome.
+      // A member of the previous owner may not have connected yet, and a new member announces itself only after its
+      // welcome.
       dropShortHistory: () => this.#dropShortHistory(),
     };
     db.parts.background().sweep.dropShortHistory = this.#shared.dropShortHistory;
@@ -86,8 +91,9 @@ export class MemberServer {
   }
 
   /**
-   * Aborts when the owner must make way for another. After a permanent failure, only a recovery lets writes continue. As in a single
-   * process, the application asks for it by opening the database again, and it may do that in any process.
+   * Aborts when the owner must make way for another. After a permanent failure, only a recovery lets writes continue.
+   * As in a single process, the application asks for it by opening the database again, and it may do that in any
+   * process.
    */
   get retired(): AbortSignal {
     return this.#retirement.signal;
@@ -105,10 +111,11 @@ export class MemberServer {
         joined?.calls.poke();
       },
       onClose: (reason: unknown): void => {
-        if (reason !== undefined)
+        if (reason !== undefined) {
           this.#db.parts.env.log.write('warn', 'member disconnected after a bad request', {
             message: errorToPlain(reason).message,
           });
+        }
         this.#channels.delete(channel);
         if (joined !== undefined) this.#onLeft(joined);
       },
@@ -126,12 +133,7 @@ export class MemberServer {
     for (const joined of this.#members.values()) this.#forget(joined);
   }
 
-  #onHello(
-    channel: Channel,
-    connection: Connection,
-    kind: number,
-    reader: ByteReader,
-  ): Joined | undefined {
+  #onHello(channel: Channel, connection: Connection, kind: number, reader: ByteReader): Joined | undefined {
     const [min, max] = [reader.read(), reader.read()];
     if (kind !== KIND_HELLO || !reader.ok) throw violation('a malformed greeting');
     const version = Math.min(max, this.versionMax);
@@ -180,7 +182,8 @@ export class MemberServer {
     }
     publisher.restore(this.#site);
     publisher.refresh();
-    // After a failure, the WAL may hold a write of this member that never becomes visible here. The next owner knows its outcome.
+    // After a failure, the WAL may hold a write of this member that never becomes visible here. The next owner knows
+    // its outcome.
     const receipts = this.#receiptsOf(member);
     channel.frames.bytesMax = FRAME_BYTES_MAX;
     WELCOME.write(channel.begin(KIND_WELCOME), {
@@ -190,22 +193,22 @@ export class MemberServer {
       isNew: this.#db.recovery.isNew,
       identity: parts.tree.manifest.identity,
       seq: queue.visibleSeq,
-      options: Object.fromEntries(
-        Object.entries(options).map(([name, value]) => [name, optionText(value)]),
-      ),
+      options: Object.fromEntries(Object.entries(options).map(([name, value]) => [name, optionText(value)])),
       receipts,
     });
     joined.isWelcomed = true;
     this.#sendRanks();
   }
 
-  /** @throws IoError if a file was lost and earlier members remain. A recovery would take away the rows that only they can still read. */
+  /**
+   * @throws IoError if a file was lost and earlier members remain. A recovery would take away the rows that only they
+   * can still read.
+   */
   #retireIfFailed(): void {
     const failure = this.#db.parts.failure();
     if (failure === undefined) return;
     const loss = lostFileIn(failure);
-    if (loss !== undefined && [...this.#members.values()].some(({ isWelcomed }) => isWelcomed))
-      throw loss;
+    if (loss !== undefined && [...this.#members.values()].some(({ isWelcomed }) => isWelcomed)) throw loss;
     this.#retirement.abort();
   }
 
@@ -220,12 +223,10 @@ export class MemberServer {
 
   #receiptsOf(member: string): StoredReceipt[] {
     const inFamily = { columnFamily: SYSTEM_FAMILY };
-    return [...this.#db.scan({ prefix: receiptPrefixOf(member), ...inFamily })].flatMap(
-      ({ key }) => {
-        const entry = this.#db.getEntry(key, inFamily);
-        return entry === undefined ? [] : [{ seq: entry.version, value: entry.value }];
-      },
-    );
+    return [...this.#db.scan({ prefix: receiptPrefixOf(member), ...inFamily })].flatMap(({ key }) => {
+      const entry = this.#db.getEntry(key, inFamily);
+      return entry === undefined ? [] : [{ seq: entry.version, value: entry.value }];
+    });
   }
 
   #refuse(channel: Channel, error: unknown): void {
@@ -265,21 +266,24 @@ export class MemberServer {
     calls.close();
   }
 
-  /** The member that has run longest is likely to stay, so it takes over first. The host comes last, as it usually ends with the owner. */
+  /**
+   * The member that has run longest is likely to stay, so it takes over first. The host comes last, as it usually ends
+   * with the owner.
+   */
   #sendRanks(): void {
-    const members = [...this.#members.values()]
-      .filter(({ isWelcomed }) => isWelcomed)
-      .map(({ member }) => member);
+    const members = [...this.#members.values()].filter(({ isWelcomed }) => isWelcomed).map(({ member }) => member);
     const orderOf = ({ memberId, sinceMs }: ConnectedMember): number =>
       memberId === this.#host ? Number.MAX_SAFE_INTEGER : sinceMs;
     members.sort((a, b) => orderOf(a) - orderOf(b));
-    for (const [rank, { channel }] of members.entries())
+    for (const [rank, { channel }] of members.entries()) {
       if (!channel.isCongested) channel.begin(KIND_RANK).varint(rank);
+    }
   }
 
   /**
-   * The history that the owner keeps without watchers would pin the newest segments of the value log. Another member may need it for a
-   * watch whose first pull has not arrived, while the pulls of the only member precede its call or write.
+   * The history that the owner keeps without watchers would pin the newest segments of the value log. Another member
+   * may need it for a watch whose first pull has not arrived, while the pulls of the only member precede its call or
+   * write.
    */
   async #dropShortHistory(): Promise<void> {
     const isAlone = (await this.#site.livingMembers()).length === 1 && this.#members.size === 1;

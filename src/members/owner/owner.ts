@@ -1,23 +1,25 @@
 /**
- * The owner of a database that several processes share. It is an ordinary writable database, in a thread of one member's process, that
- * executes the writes of all members. See docs/internals/members.md.
+ * The owner of a database that several processes share. It is an ordinary writable database, in a thread of one
+ * member's process, that executes the writes of all members. See docs/internals/members.md.
  */
+
 import type { Env, FsFile, Listener, OwnerSite } from '../../base/env.js';
 import { errorToPlain, LockedError } from '../../base/errors.js';
 import type { OwnerNotice, OwnerStart } from '../../base/member-site.js';
 import { runAll } from '../../base/run-all.js';
 import { aborted, sleepUntilAborted, unlessAborted } from '../../base/time/aborted.js';
 import { type Db, openDb } from '../../engine/db.js';
+import { withOwnerKeys } from '../owner-keys.js';
 import { VERSION_MAX } from '../protocol.js';
 import { MemberServer } from './member-server.js';
 import { Publisher } from './publisher.js';
-import { withOwnerKeys } from '../owner-keys.js';
 
 const LOCK_POLL_MS = 20;
 
 /**
- * Competes for the workdir, and serves its members until `stop` aborts or the owner retires. The caller sends the notice `ended`, and must
- * keep the thread alive until then. The simulator lowers `versionMax` to imitate the owner of an earlier release.
+ * Competes for the workdir, and serves its members until `stop` aborts or the owner retires. The caller sends the
+ * notice `ended`, and must keep the thread alive until then. The simulator lowers `versionMax` to imitate the owner of
+ * an earlier release.
  * @throws (rejects) the errors of `open` and `Db.close`
  */
 export async function runOwner(

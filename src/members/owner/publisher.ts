@@ -1,4 +1,5 @@
 /** Writes the head (head.ts) whenever more of the database has become visible, or its files have changed. */
+
 import type { HeadFile, OwnerSite } from '../../base/env.js';
 import { IoError, NokvError } from '../../base/errors.js';
 import { runSoon } from '../../base/time/microtask.js';
@@ -13,11 +14,16 @@ import { Head, LEASE_MS } from '../head.js';
 const RESTORES_MAX = 64;
 
 export class Publisher implements WritePublisher {
-  /** Set once the head could not be written. Members may then miss visible writes, so the owner must not acknowledge any. */
+  /**
+   * Set once the head could not be written. Members may then miss visible writes, so the owner must not acknowledge
+   * any.
+   */
   failure: unknown = undefined;
   readonly #parts: DbParts;
   readonly #queue: WriteQueue;
-  /** The file in the workdir, followed by those that were deleted or replaced. Members may still have the latter open. */
+  /**
+   * The file in the workdir, followed by those that were deleted or replaced. Members may still have the latter open.
+   */
   readonly #files: [HeadFile, ...HeadFile[]];
   readonly #block: OwnerSite['block'];
   readonly #head = new Head();
@@ -74,8 +80,9 @@ export class Publisher implements WritePublisher {
   }
 
   /**
-   * Publishes the head again if its file was deleted or replaced, as by `git clean`. A member that opens the file would otherwise never
-   * see another write. It does nothing if the workdir has moved, or has lost its manifest too. @throws IoError
+   * Publishes the head again if its file was deleted or replaced, as by `git clean`. A member that opens the file would
+   * otherwise never see another write. It does nothing if the workdir has moved, or has lost its manifest too. @throws
+   * IoError
    */
   restore(site: OwnerSite): void {
     const [displaced] = this.#files;
@@ -96,8 +103,8 @@ export class Publisher implements WritePublisher {
   }
 
   /**
-   * Calls `restore` for read-only members, which never greet the owner. It waits for a second tick, because a new file would disturb a
-   * command that is deleting the whole workdir.
+   * Calls `restore` for read-only members, which never greet the owner. It waits for a second tick, because a new file
+   * would disturb a command that is deleting the whole workdir.
    */
   restoreOnTick(site: OwnerSite): void {
     try {
@@ -138,11 +145,7 @@ export class Publisher implements WritePublisher {
     // A database that was opened on a full disk has no WAL segment yet.
     const position = this.#queue.active.wal?.position;
     if (position === undefined) return;
-    [this.#head.log, this.#head.end, this.#head.chain] = [
-      position.fileNumber,
-      position.bytes,
-      position.chain,
-    ];
+    [this.#head.log, this.#head.end, this.#head.chain] = [position.fileNumber, position.bytes, position.chain];
   }
 
   #write(): void {

@@ -1,9 +1,12 @@
 /**
- * Runs the requests of each member in their order. A write that waits for a reservation holds back only its own member's later requests.
+ * Runs the requests of each member in their order. A write that waits for a reservation holds back only its own
+ * member's later requests.
  *
- * The write queue stalls all writes alike, when it has no room or an ingest holds it. The scheduler then runs nothing until that stall
- * has ended. At most one request therefore waits inside the queue, and no other write can come between its checks and its entries.
+ * The write queue stalls all writes alike, when it has no room or an ingest holds it. The scheduler then runs nothing
+ * until that stall has ended. At most one request therefore waits inside the queue, and no other write can come between
+ * its checks and its entries.
  */
+
 import type { WriteQueue } from '../../engine/write/write-queue.js';
 import type { ConnectedMember, Step } from './connected-member.js';
 

@@ -1,4 +1,8 @@
-/** Validates the commit of a member by the rules of engine/txn/conflicts.ts, from the keys and ranges that the member has sent. */
+/**
+ * Validates the commit of a member by the rules of engine/txn/conflicts.ts, from the keys and ranges that the member
+ * has sent.
+ */
+
 import type { ConflictReason } from '../../base/errors.js';
 import { hashEncodedKey, userKeyOf } from '../../engine/key.js';
 import type { RecentWrite, RecentWrites } from '../../engine/txn/recent-writes.js';
@@ -13,8 +17,9 @@ export function findConflict(
   sets: KeySets,
 ): Conflict | undefined {
   // A snapshot beyond the owner's last write belongs to another history of the workdir.
-  if (sinceSeq < recent.floor || sinceSeq > lastSeq)
+  if (sinceSeq < recent.floor || sinceSeq > lastSeq) {
     return { reason: 'history', key: undefined, startTs: sinceSeq, conflictTs: recent.floor };
+  }
   return (
     conflictWith(
       'write',
@@ -26,11 +31,7 @@ export function findConflict(
   );
 }
 
-function findInKeys(
-  recent: RecentWrites,
-  keys: readonly Uint8Array[],
-  sinceSeq: number,
-): RecentWrite | undefined {
+function findInKeys(recent: RecentWrites, keys: readonly Uint8Array[], sinceSeq: number): RecentWrite | undefined {
   for (const key of keys) {
     const found = recent.findKey(key, hashEncodedKey(key, 0, key.length), sinceSeq);
     if (found !== undefined) return found;

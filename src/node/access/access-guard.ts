@@ -1,30 +1,25 @@
 /**
- * Stands between the RPC server and the service of a node that has a secret. It checks each request against the table in call-rules.ts,
- * writes the audit log, and answers the `access` call.
+ * Stands between the RPC server and the service of a node that has a secret. It checks each request against the table
+ * in call-rules.ts, writes the audit log, and answers the `access` call.
  *
- * A user who may not write all keys is restricted. Some of the calls that such a user needs could reach other users' rows indirectly,
- * through timestamps and locks, so the guard also limits those calls and edits their responses.
+ * A user who may not write all keys is restricted. Some of the calls that such a user needs could reach other users'
+ * rows indirectly, through timestamps and locks, so the guard also limits those calls and edits their responses.
  */
+
 import { AuditLog } from '../../auth/audit-log.js';
 import { Authenticator, type Session } from '../../auth/authenticator.js';
-import {
-  CATALOG_KEY,
-  decodeCatalog,
-  NO_CATALOG,
-  NO_USERS,
-  peekCatalog,
-} from '../../auth/catalog-codec.js';
+import { CATALOG_KEY, decodeCatalog, NO_CATALOG, NO_USERS, peekCatalog } from '../../auth/catalog-codec.js';
 import type { Permissions } from '../../auth/permissions.js';
 import { assert } from '../../base/assert.js';
 import type { Env, Log, LogFields, Timer } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { containsKey } from '../../base/key-range.js';
+import { wallMsOf } from '../../base/time/timestamp.js';
 import type { ReachedCluster } from '../../client/reach-cluster.js';
 import { FAMILY_REPLICATED_SYSTEM } from '../../engine/key.js';
 import type { OpenedStore } from '../../raftstore/lifecycle/open-store.js';
 import type { Peer } from '../../raftstore/peer.js';
 import { WAITS_TO_BE_ADDED } from '../../raftstore/region/bootstrap-agreement.js';
-import { wallMsOf } from '../../base/time/timestamp.js';
 import { latestTimestampOf, SKEW_MS_MAX } from '../../raftstore/request-checks.js';
 import { EXPIRED, found, refused, refusedFor, type Reply } from '../../raftstore/responses.js';
 import type { AccessCall } from '../../rpc/messages/access.js';
@@ -37,35 +32,35 @@ import { isAdminAction, type Need, needOf } from './call-rules.js';
 import { LockDelegate } from './lock-delegate.js';
 import { TimestampPacer } from './timestamp-pacer.js';
 
-/** How often a store looks for a newer catalog in its replica of the catalog's row, and how often while it has no catalog. */
+/**
+ * How often a store looks for a newer catalog in its replica of the catalog's row, and how often while it has no
+ * catalog.
+ */
 const POLL_MS = 1_000;
 const FIRST_POLL_MS = 100;
 
-const NOT_ISSUED = refused(
-  'NOKV_TIMEOUT',
-  'Cannot use the timestamp: it is ahead of the time of the cluster',
-  { hint: 'Check that PD runs, and that the clocks of the nodes agree', isRetryable: true },
-);
+const NOT_ISSUED = refused('NOKV_TIMEOUT', 'Cannot use the timestamp: it is ahead of the time of the cluster', {
+  hint: 'Check that PD runs, and that the clocks of the nodes agree',
+  isRetryable: true,
+});
 
 const NEEDS_UPGRADE = refused('NOKV_REFUSED', 'Cannot store users: the cluster is not upgraded', {
   hint: 'Update all nodes, and run "nokv cluster upgrade"',
 });
 
-const USERS_UNKNOWN = refused(
-  'NOKV_BUSY',
-  'Cannot read the users: the node has not learned them yet',
-  {
-    hint: 'Use another node, or check that this node reaches its cluster',
-    isRetryable: true,
-  },
-);
+const USERS_UNKNOWN = refused('NOKV_BUSY', 'Cannot read the users: the node has not learned them yet', {
+  hint: 'Use another node, or check that this node reaches its cluster',
+  isRetryable: true,
+});
 
 export interface GuardParts {
   readonly opened: Pick<OpenedStore, 'db' | 'cluster' | 'regions'>;
   readonly service: Pick<StoreService, 'handle'>;
   /** Default: the log of the node. */
   readonly auditLog?: Log | undefined;
-  /** Connects to the cluster with the node's own credentials. A PD member has no rows of users, and so does not need it. */
+  /**
+   * Connects to the cluster with the node's own credentials. A PD member has no rows of users, and so does not need it.
+   */
   readonly connect?: (() => Promise<ReachedCluster>) | undefined;
 }
 
@@ -94,12 +89,7 @@ export class AccessGuard implements AccessControl {
     if (connect !== undefined) this.#poll();
   }
 
-  handle(
-    session: Session,
-    request: Request,
-    isGone: () => boolean,
-    caller: Remote | undefined,
-  ): Promise<RpcResponse> {
+  handle(session: Session, request: Request, isGone: () => boolean, caller: Remote | undefined): Promise<RpcResponse> {
     const { permissions } = session;
     const { call } = request;
     assert(permissions !== undefined, 'access: the server closes a revoked session');
@@ -111,7 +101,8 @@ export class AccessGuard implements AccessControl {
     if (call.kind === 'access') return this.#answerAccess(call);
     if (permissions.writable.isAll) return this.#service.handle(request, isGone, caller);
     if (call.kind === 'timestamp') {
-      // PD would move its time up to `above`. A real version is behind PD's time, or will be after the next report of its store.
+      // PD would move its time up to `above`. A real version is behind PD's time, or will be after the next report of
+      // its store.
       const unbounded = call.above === 0 ? request : { ...request, call: { ...call, above: 0 } };
       const turn = this.#pacer.wait(call.count, isGone);
       if (turn === undefined) return this.#service.handle(unbounded, isGone, caller);
@@ -126,11 +117,7 @@ export class AccessGuard implements AccessControl {
     );
   }
 
-  amend(
-    session: Session,
-    request: Request,
-    response: RpcResponse,
-  ): Promise<RpcResponse> | undefined {
+  amend(session: Session, request: Request, response: RpcResponse): Promise<RpcResponse> | undefined {
     const { permissions } = session;
     // The server closes the connection of a revoked session, and does not send the response.
     if (permissions === undefined) return undefined;
@@ -141,8 +128,8 @@ export class AccessGuard implements AccessControl {
       const need = needOf(request, permissions, this.#opened.cluster.record);
       if (need !== undefined) return Promise.resolve(this.#deny(session, request, need));
     }
-    // `handle` removes the lower bound from the request of a restricted user. The result is checked for every caller, because the user's
-    // roles may have changed since then.
+    // `handle` removes the lower bound from the request of a restricted user. The result is checked for every caller,
+    // because the user's roles may have changed since then.
     if (call.kind === 'timestamp' && result?.kind === 'numbers' && result.first <= call.above) {
       return Promise.resolve(this.#respond(NOT_ISSUED));
     }
@@ -156,8 +143,9 @@ export class AccessGuard implements AccessControl {
   }
 
   /**
-   * A region accepts a timestamp that is slightly ahead of its own time, and moves its time there. Repeating that would expire the rows of
-   * all users, so the timestamps of a restricted user are measured against the node's clock, which no request moves.
+   * A region accepts a timestamp that is slightly ahead of its own time, and moves its time there. Repeating that would
+   * expire the rows of all users, so the timestamps of a restricted user are measured against the node's clock, which
+   * no request moves.
    */
   #isAhead(timestamp: number): boolean {
     if (timestamp === 0) return false;
@@ -170,24 +158,20 @@ export class AccessGuard implements AccessControl {
     const { peers, timestamps } = this.#opened.regions;
     const addressed = regionId === 0 ? [...peers.values()] : [peers.get(regionId)];
     const isReached = addressed.some(
-      (peer) =>
-        peer !== undefined &&
-        (timestamp <= peer.region.maxVersion || wallMsOf(timestamp) <= peer.region.nowMs),
+      (peer) => peer !== undefined && (timestamp <= peer.region.maxVersion || wallMsOf(timestamp) <= peer.region.nowMs),
     );
     if (isReached || timestamps === undefined) return isReached;
     return timestamp <= timestamps.latest || timestamp <= (await timestamps.next(1, 0));
   }
 
-  #restrictedResult(
-    { isMonitor }: Permissions,
-    result: Extract<Result, { kind: 'status' | 'survey' }>,
-  ): Result {
+  #restrictedResult({ isMonitor }: Permissions, result: Extract<Result, { kind: 'status' | 'survey' }>): Result {
     if (result.kind === 'survey') {
       for (const lock of result.locks) void this.#locks?.resolve(lock);
       return { ...result, locks: [] };
     }
     if (isMonitor) return result;
-    // Alarms and problems quote errors, which may name files and keys. WAITS_TO_BE_ADDED is a fixed text that marks a state.
+    // Alarms and problems quote errors, which may name files and keys. WAITS_TO_BE_ADDED is a fixed text that marks a
+    // state.
     const regions = result.status.regions.map((region) =>
       region.problem === WAITS_TO_BE_ADDED ? region : { ...region, problem: '' },
     );
@@ -219,13 +203,12 @@ export class AccessGuard implements AccessControl {
   }
 
   /**
-   * An administrator may die between its commit and its `access` calls. The stores that replicate the row then spread the change. They are
-   * also the first to know that a new or upgraded cluster has no users.
+   * An administrator may die between its commit and its `access` calls. The stores that replicate the row then spread
+   * the change. They are also the first to know that a new or upgraded cluster has no users.
    */
   #readReplica(): void {
     const { db, cluster, regions } = this.#opened;
-    const hasKey = ({ region }: Peer): boolean =>
-      region.state === 'live' && containsKey(region, CATALOG_KEY);
+    const hasKey = ({ region }: Peer): boolean => region.state === 'live' && containsKey(region, CATALOG_KEY);
     try {
       const bytes = db.reader.get(FAMILY_REPLICATED_SYSTEM, CATALOG_KEY, 1);
       if (bytes !== undefined) {
@@ -243,9 +226,7 @@ export class AccessGuard implements AccessControl {
     const { user } = session;
     this.authenticator.audit.denied(session, labelOf(call.kind), need);
     const message = `Permission denied: user "${user}" needs ${need}`;
-    const ranges = need.endsWith('these keys')
-      ? '. A range must lie within the granted prefixes'
-      : '';
+    const ranges = need.endsWith('these keys') ? '. A range must lie within the granted prefixes' : '';
     const hint = `See "nokv user list" and "nokv role list"${ranges}`;
     return this.#respond(refused('NOKV_DENIED', message, { hint, details: { user } }));
   }
@@ -262,7 +243,8 @@ export class AccessGuard implements AccessControl {
 }
 
 /**
- * A node without a secret treats every caller as a peer, so a forgotten flag would give each user with a certificate all keys.
+ * A node without a secret treats every caller as a peer, so a forgotten flag would give each user with a certificate
+ * all keys.
  * @throws NokvError NOKV_INVALID if the node has users but no secret, unless it runs with --let-everybody-in
  */
 export function checkUsersEnforced(
@@ -276,12 +258,16 @@ export function checkUsersEnforced(
   });
 }
 
-/** The fields of an administrative call that the audit log shows. Keys are byte arrays, and are left out with all other objects. */
+/**
+ * The fields of an administrative call that the audit log shows. Keys are byte arrays, and are left out with all other
+ * objects.
+ */
 function auditFieldsOf({ call, regionId }: Request): LogFields {
   const fields: Record<string, string | number | boolean> = { region: regionId };
   for (const [name, value] of Object.entries(call) as [string, unknown][]) {
-    if (typeof value === 'number' || typeof value === 'boolean') fields[name] = value;
-    else if (typeof value === 'string' && name !== 'kind') {
+    if (typeof value === 'number' || typeof value === 'boolean') {
+      fields[name] = value;
+    } else if (typeof value === 'string' && name !== 'kind') {
       fields[name === 'address' ? 'store_address' : name] = value.slice(0, 256);
     }
   }

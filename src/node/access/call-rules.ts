@@ -1,22 +1,18 @@
 /**
- * The permission that each RPC requires. The table must list every kind of call, and a kind that it does not list is denied to all callers.
+ * The permission that each RPC requires. The table must list every kind of call, and a kind that it does not list is
+ * denied to all callers.
  * docs/internals/access-control.md gives the reasons for the entries.
  */
+
 import { CATALOG_KEY } from '../../auth/catalog-codec.js';
 import type { KeySet, Permissions } from '../../auth/permissions.js';
 import { compareArrays } from '../../base/bytes/bytes.js';
 import { containsKey, isEmptyRange, type RowRange } from '../../base/key-range.js';
-import {
-  FAMILY_DEFAULT,
-  FAMILY_LOCK,
-  FAMILY_REPLICATED_SYSTEM,
-  FAMILY_WRITE,
-  ROW_FAMILIES,
-} from '../../engine/key.js';
+import { isMarkerPutOf } from '../../cluster-backup/follow/log-marker.js';
+import { FAMILY_DEFAULT, FAMILY_LOCK, FAMILY_REPLICATED_SYSTEM, FAMILY_WRITE, ROW_FAMILIES } from '../../engine/key.js';
 import type { Call, Request } from '../../rpc/messages/calls.js';
 import { type ClusterRecord, mergeRecords } from '../../rpc/messages/cluster-record.js';
 import type { Unchanged, WriteCall } from '../../rpc/messages/kv.js';
-import { isMarkerPutOf } from '../../cluster-backup/follow/log-marker.js';
 import { TIMESTAMP_BATCH_MAX } from '../../rpc/messages/pd.js';
 
 /** A permission that a caller lacks, worded to follow "needs". */
@@ -34,10 +30,8 @@ export type Need =
 type Rule<C> = (call: C, caller: Permissions, record: ClusterRecord) => Need | undefined;
 
 const anyUser: Rule<Call> = () => undefined;
-const monitor = (_: Call, { isMonitor }: Permissions): Need | undefined =>
-  isMonitor ? undefined : 'the role monitor';
-const admin = (_: Call, { isAdmin }: Permissions): Need | undefined =>
-  isAdmin ? undefined : 'the role admin';
+const monitor = (_: Call, { isMonitor }: Permissions): Need | undefined => (isMonitor ? undefined : 'the role monitor');
+const admin = (_: Call, { isAdmin }: Permissions): Need | undefined => (isAdmin ? undefined : 'the role admin');
 const peer: Rule<Call> = (_, { isPeer }) => (isPeer ? undefined : 'the cluster secret');
 
 const readsAll = (_: Call, { readable }: Permissions): Need | undefined =>
@@ -45,13 +39,10 @@ const readsAll = (_: Call, { readable }: Permissions): Need | undefined =>
 const writesAll = (_: Call, { writable }: Permissions): Need | undefined =>
   writable.isAll ? undefined : 'write access to all keys';
 
-const toRead = (isAllowed: boolean): Need | undefined =>
-  isAllowed ? undefined : 'read access to these keys';
-const toWrite = (isAllowed: boolean): Need | undefined =>
-  isAllowed ? undefined : 'write access to these keys';
+const toRead = (isAllowed: boolean): Need | undefined => (isAllowed ? undefined : 'read access to these keys');
+const toWrite = (isAllowed: boolean): Need | undefined => (isAllowed ? undefined : 'write access to these keys');
 
-const readsRange: Rule<RowRange> = (range, caller) =>
-  toRead(hasRange(caller, caller.readable, range));
+const readsRange: Rule<RowRange> = (range, caller) => toRead(hasRange(caller, caller.readable, range));
 
 const RULES: { readonly [C in Call as C['kind']]: Rule<C> } = {
   // Reads.
@@ -66,8 +57,7 @@ const RULES: { readonly [C in Call as C['kind']]: Rule<C> } = {
   'content-digest': readsRange,
   // The store trusts the caller that the changes are complete, and serves the same result to the next backup follower.
   history: (call, caller) =>
-    readsAll(call, caller) ??
-    toRead(call.parts.every((part) => hasRange(caller, caller.readable, part))),
+    readsAll(call, caller) ?? toRead(call.parts.every((part) => hasRange(caller, caller.readable, part))),
   survey: readsAll,
   // Writes.
   write: (call, caller) => (raisesLogMarker(call, caller) ? undefined : needOfWrite(call, caller)),
@@ -87,16 +77,13 @@ const RULES: { readonly [C in Call as C['kind']]: Rule<C> } = {
   // A reservation makes writers wait, so it counts as a write.
   reserve: ({ reads }, caller) => toWrite(hasReads(caller, caller.writable, reads)),
   // A large count would move the time of the cluster (timestamp-pacer.ts).
-  timestamp: (call, caller) =>
-    call.count > TIMESTAMP_BATCH_MAX ? writesAll(call, caller) : undefined,
+  timestamp: (call, caller) => (call.count > TIMESTAMP_BATCH_MAX ? writesAll(call, caller) : undefined),
   'region-timestamp': anyUser,
   // The state of the cluster. Every client needs routes, and gets the cluster record with its handshake.
   status: anyUser,
   record: (call, caller, record) => {
     if (call.merge === undefined) return undefined;
-    return caller.readable.isAll && onlyNotesBackup(record, call.merge)
-      ? undefined
-      : admin(call, caller);
+    return caller.readable.isAll && onlyNotesBackup(record, call.merge) ? undefined : admin(call, caller);
   },
   view: monitor,
   stores: (call, caller) => (call.step === 'look' ? monitor : admin)(call, caller),
@@ -118,11 +105,7 @@ const RULES: { readonly [C in Call as C['kind']]: Rule<C> } = {
 };
 
 /** Returns the permission that the caller lacks for this request, or undefined if the request is allowed. */
-export function needOf(
-  { call, restoreRun }: Request,
-  caller: Permissions,
-  record: ClusterRecord,
-): Need | undefined {
+export function needOf({ call, restoreRun }: Request, caller: Permissions, record: ClusterRecord): Need | undefined {
   const rule = RULES[call.kind] as Rule<Call> | undefined;
   if (rule === undefined) return 'a permission that does not exist';
   if (caller.isPeer) return undefined;
@@ -187,9 +170,7 @@ function decidesTransaction(
 function hasReads(caller: Permissions, keys: KeySet, reads: readonly Unchanged[]): boolean {
   for (const { family, rows } of reads) {
     const isAllowed =
-      'key' in rows
-        ? hasRow(caller, keys, family, rows.key)
-        : hasRange(caller, keys, { family, ...rows });
+      'key' in rows ? hasRow(caller, keys, family, rows.key) : hasRange(caller, keys, { family, ...rows });
     if (!isAllowed) return false;
   }
   return true;
@@ -199,9 +180,10 @@ function hasReads(caller: Permissions, keys: KeySet, reads: readonly Unchanged[]
 const isUserFamily = (family: number): boolean =>
   family === FAMILY_DEFAULT || family === FAMILY_LOCK || family === FAMILY_WRITE;
 
-/** The keys of the hidden families do not follow the prefixes of applications, so these rows need a grant of all keys. */
-const hasHiddenFamily = (keys: KeySet, family: number): boolean =>
-  keys.isAll && ROW_FAMILIES.includes(family);
+/**
+ * The keys of the hidden families do not follow the prefixes of applications, so these rows need a grant of all keys.
+ */
+const hasHiddenFamily = (keys: KeySet, family: number): boolean => keys.isAll && ROW_FAMILIES.includes(family);
 
 function hasRow(caller: Permissions, keys: KeySet, family: number, key: Uint8Array): boolean {
   if (isUserFamily(family)) return keys.has(key);
@@ -212,7 +194,6 @@ function hasRow(caller: Permissions, keys: KeySet, family: number, key: Uint8Arr
 function hasRange(caller: Permissions, keys: KeySet, range: RowRange): boolean {
   const { family, start, end } = range;
   if (isUserFamily(family)) return keys.covers(start, end);
-  const hasCatalog =
-    family === FAMILY_REPLICATED_SYSTEM && (containsKey(range, CATALOG_KEY) || isEmptyRange(range));
+  const hasCatalog = family === FAMILY_REPLICATED_SYSTEM && (containsKey(range, CATALOG_KEY) || isEmptyRange(range));
   return caller.isAdmin || (hasHiddenFamily(keys, family) && !hasCatalog);
 }

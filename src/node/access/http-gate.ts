@@ -1,7 +1,8 @@
 /**
- * The permission that each HTTP route requires, on a node that has a secret. A caller gives a user and its password by basic
- * authentication, or the secret with any name, or has a client certificate that names a user.
+ * The permission that each HTTP route requires, on a node that has a secret. A caller gives a user and its password by
+ * basic authentication, or the secret with any name, or has a client certificate that names a user.
  */
+
 import type { Authenticator, Session } from '../../auth/authenticator.js';
 import type { Permissions } from '../../auth/permissions.js';
 import type { SharedSecret } from '../../base/env.js';
@@ -82,16 +83,14 @@ class HttpGate implements Gate {
     if (level === 'public') return undefined;
     const isKnown = await this.#authenticator.awaitCatalog(CATALOG_WAIT_MS);
     if (isOpenWithoutUsers && isKnown && !this.#authenticator.hasUsers) {
-      // The server waives its Host check of a /debug route for a caller that gives the secret. The response therefore shows whether a
-      // guess was right, so the guess must pass the login throttle.
+      // The server waives its Host check of a /debug route for a caller that gives the secret. The response therefore
+      // shows whether a guess was right, so the guess must pass the login throttle.
       if (path.startsWith('/debug/')) this.#sessions.set(request, await this.#logIn(request));
       return undefined;
     }
     const session = await this.#logIn(request);
     const permissions = session?.permissions;
-    const need = isKnown
-      ? NEEDS[level]
-      : `${NEEDS.peer} until the node has learned whether there are users`;
+    const need = isKnown ? NEEDS[level] : `${NEEDS.peer} until the node has learned whether there are users`;
     const text = `This route needs ${need}. The secret is accepted as the password of any user name\n`;
     if (session === undefined || permissions === undefined) return answerOf(401, text);
     if (hasLevel(permissions, level)) {
@@ -108,7 +107,10 @@ class HttpGate implements Gate {
     return this.#sessions.get(request)?.permissions?.readable.isAll === true;
   }
 
-  /** Returns the entry of the table. The audit log shows its name and not the path, which a caller could fill with anything. */
+  /**
+   * Returns the entry of the table. The audit log shows its name and not the path, which a caller could fill with
+   * anything.
+   */
   #ruleOf(path: string): readonly [route: string, rule: RouteRule] {
     const isMatch = (route: string): boolean =>
       route === path || (route !== '/' && route.endsWith('/') && path.startsWith(route));
@@ -122,9 +124,7 @@ class HttpGate implements Gate {
       return this.#authenticator.loginByPassword({ ...basic, address, secret: this.#secret });
     }
     const user = this.#authenticator.hasUsers ? clientName() : undefined;
-    return user === undefined
-      ? undefined
-      : this.#authenticator.loginByCertificate({ user, address });
+    return user === undefined ? undefined : this.#authenticator.loginByCertificate({ user, address });
   }
 }
 

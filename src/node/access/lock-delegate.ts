@@ -1,10 +1,12 @@
 /**
  * Resolves locks on behalf of users who may not write all keys.
  *
- * In Percolator, a client that meets a lock reads the decision at the lock's primary key, and applies that decision itself. A restricted
- * user must do neither: the primary key may belong to another application, and the user could lie about the decision. So the node resolves
- * the lock with its own client, and tells the user only whether that has succeeded.
+ * In Percolator, a client that meets a lock reads the decision at the lock's primary key, and applies that decision
+ * itself. A restricted user must do neither: the primary key may belong to another application, and the user could lie
+ * about the decision. So the node resolves the lock with its own client, and tells the user only whether that has
+ * succeeded.
  */
+
 import type { Clock } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import type { ReachedCluster } from '../../client/reach-cluster.js';
@@ -26,7 +28,9 @@ export class LockDelegate {
     this.#connect = connect;
   }
 
-  /** Tries to resolve the lock of a NOKV_KEY_LOCKED failure. Returns the failure without the primary key. Never rejects. */
+  /**
+   * Tries to resolve the lock of a NOKV_KEY_LOCKED failure. Returns the failure without the primary key. Never rejects.
+   */
   async resolveFor(failure: Failure, leftMs: number): Promise<Failure> {
     const { code, message, details } = failure;
     const lock = lockOf(new NokvError(code, message, { details })) as LockInfo;

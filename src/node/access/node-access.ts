@@ -1,4 +1,5 @@
 /** The secret and the audit log of a `nokv serve` or `nokv pd` process. SIGHUP reloads the file of the secret. */
+
 import { AuditLog } from '../../auth/audit-log.js';
 import type { Env, Log, SharedSecret } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';

@@ -1,9 +1,11 @@
 /**
  * Limits the rate at which a node takes timestamps from PD for users who may not write all keys.
  *
- * A millisecond holds 4,096 timestamps. A caller that takes more pushes them ahead of the clock, and the next write then moves the time of
- * the whole cluster there. That time never goes back, so repeating this would expire the rows and the history of all users.
+ * A millisecond holds 4,096 timestamps. A caller that takes more pushes them ahead of the clock, and the next write
+ * then moves the time of the whole cluster there. That time never goes back, so repeating this would expire the rows
+ * and the history of all users.
  */
+
 import type { Clock } from '../../base/env.js';
 import { TIMESTAMP_BATCH_MAX } from '../../rpc/messages/pd.js';
 
@@ -29,8 +31,8 @@ export class TimestampPacer {
   }
 
   /**
-   * Returns undefined if the request may proceed at once. Otherwise the promise resolves to true at the request's turn, or to false if its
-   * caller has gone by then. Requires a count of at most TIMESTAMP_BATCH_MAX.
+   * Returns undefined if the request may proceed at once. Otherwise the promise resolves to true at the request's turn,
+   * or to false if its caller has gone by then. Requires a count of at most TIMESTAMP_BATCH_MAX.
    */
   wait(count: number, isGone: () => boolean): Promise<boolean> | undefined {
     if (this.#waiters.length === 0 && this.#admit(count)) return undefined;

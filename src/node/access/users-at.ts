@@ -1,4 +1,7 @@
-/** The users and roles that the flags of `nokv user` and `nokv role` name: those of a cluster, or those of a workdir. */
+/**
+ * The users and roles that the flags of `nokv user` and `nokv role` name: those of a cluster, or those of a workdir.
+ */
+
 import type { Catalog } from '../../auth/catalog.js';
 import { LockedError, NokvError } from '../../base/errors.js';
 import { ClusterAdmin } from '../../client/admin/cluster-admin.js';

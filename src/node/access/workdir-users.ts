@@ -1,13 +1,14 @@
 /** The users of an embedded database, which only its Redis gateway enforces. They are one row of the system family. */
-import { type Catalog, EMPTY_CATALOG } from '../../auth/catalog.js';
+
 import { CATALOG_KEY, decodeCatalog, encodeCatalog } from '../../auth/catalog-codec.js';
+import { type Catalog, EMPTY_CATALOG } from '../../auth/catalog.js';
 import { NokvError } from '../../base/errors.js';
 import { SerialQueue } from '../../base/serial-queue.js';
 import type { Db } from '../../engine/db.js';
-import { SYSTEM_FAMILY } from '../../requests/families.js';
 import { FORMAT_REDIS_7_4 } from '../../engine/write/format-gate.js';
 import { systemPut } from '../../raftstore/system-rows.js';
 import type { UserEdit, UserStore } from '../../redis/acl/user-store.js';
+import { SYSTEM_FAMILY } from '../../requests/families.js';
 
 export class WorkdirUsers implements UserStore {
   readonly isShared = false;
@@ -16,7 +17,10 @@ export class WorkdirUsers implements UserStore {
   readonly #db: Db;
   readonly #changes = new SerialQueue();
 
-  /** @throws as `Db.get` and `decodeCatalog`. A gateway must not start without its users, because the default user would be open. */
+  /**
+   * @throws as `Db.get` and `decodeCatalog`. A gateway must not start without its users, because the default user would
+   * be open.
+   */
   constructor(db: Db) {
     const bytes = db.get(CATALOG_KEY, { columnFamily: SYSTEM_FAMILY });
     this.#db = db;

@@ -1,19 +1,16 @@
 /** The process behind `nokv backup follow`: the target, the metrics endpoint, and the follower of a cluster. */
-import { followCluster } from '../../cluster-backup/follow/follow-cluster.js';
-import { nodeKeyWarning } from '../../cluster-backup/node-key-warning.js';
+
+import type { LogFollower } from '../../backup/log/follower.js';
+import { openTarget } from '../../backup/target/target.js';
 import type { LogLevel } from '../../base/env.js';
 import type { S3Options } from '../../base/object-store.js';
 import { type ClusterFlags, credentialsOf, seedAddressesOf } from '../../client/connect-to.js';
+import { followCluster } from '../../cluster-backup/follow/follow-cluster.js';
+import { nodeKeyWarning } from '../../cluster-backup/node-key-warning.js';
 import { tlsStats } from '../../config/tls-stats.js';
 import { backupLogStats } from '../../engine/backup-log-stats.js';
-import type { LogFollower } from '../../backup/log/follower.js';
-import { openTarget } from '../../backup/target/target.js';
 import { createNodeEnv } from '../../env/node-env.js';
-import type {
-  MetricsServer,
-  MetricsServerOptions,
-  SiteAnswer,
-} from '../../metrics/metrics-server.js';
+import type { MetricsServer, MetricsServerOptions, SiteAnswer } from '../../metrics/metrics-server.js';
 
 export interface FollowerNodeOptions {
   readonly cluster: ClusterFlags;
@@ -71,8 +68,7 @@ export async function startFollowerNode(options: FollowerNodeOptions): Promise<F
     signal.removeEventListener('abort', cancel);
   }
   const warning = nodeKeyWarning(env, store);
-  if (warning !== undefined)
-    env.log.write('warn', 'backups use the key of a node', { message: warning });
+  if (warning !== undefined) env.log.write('warn', 'backups use the key of a node', { message: warning });
   const started = follower;
   const stop = (): Promise<void> => started.stop().finally(close);
   return { follower, location: store.location, metricsUrl: metrics?.url, stop };

@@ -1,4 +1,5 @@
 /** Bootstraps an empty workdir on the real machine as a PD member without serving it, for `nokv config catalog`. */
+
 import { createNodeEnv } from '../../env/node-env.js';
 import { bootstrapPdMember } from './member.js';
 import type { PdConfig } from './pd-config.js';

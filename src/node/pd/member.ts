@@ -1,11 +1,14 @@
-/** Assembles a PD member: a store whose single region replicates PD's state, the PD service on top of it, and the RPC server. */
+/**
+ * Assembles a PD member: a store whose single region replicates PD's state, the PD service on top of it, and the RPC
+ * server.
+ */
+
 import type { Env } from '../../base/env.js';
 import { MIB } from '../../base/limits.js';
 import { type AdminOptions, ClusterAdmin } from '../../client/admin/cluster-admin.js';
 import type { OpenOptions } from '../../engine/options.js';
 import type { StoreCaller } from '../../pd/operator-controller.js';
 import { pdRegion } from '../../pd/own-region.js';
-import { pdStoreId } from '../../rpc/pd-region.js';
 import { PdService } from '../../pd/pd-service.js';
 import { DEFAULT_SCHEDULE, type ScheduleOptions } from '../../pd/schedule/snapshot.js';
 import { SLOT_BYTES } from '../../raft/log/region-log.js';
@@ -15,15 +18,10 @@ import type { StoreAddress } from '../../rpc/messages/status.js';
 import { PeerTransport } from '../../rpc/net/peer-transport.js';
 import { checkReach, serveRpc } from '../../rpc/net/server.js';
 import { silentTransport } from '../../rpc/net/silent-transport.js';
+import { pdStoreId } from '../../rpc/pd-region.js';
 import { AccessGuard, checkUsersEnforced } from '../access/access-guard.js';
 import { type CheckedStore, withIntegrityChecks } from '../store/integrity-checks.js';
-import {
-  closerOf,
-  type ClusterNode,
-  type CommonNodeOptions,
-  DEFAULT_TIMES,
-  pendingRecords,
-} from '../store/node.js';
+import { closerOf, type ClusterNode, type CommonNodeOptions, DEFAULT_TIMES, pendingRecords } from '../store/node.js';
 import { startReplicaRepair } from '../store/replica-repair.js';
 
 export interface PdMemberOptions extends CommonNodeOptions {
@@ -134,10 +132,7 @@ function storesOf({ addresses }: Pick<PdMemberOptions, 'addresses'>): StoreAddre
   return [...addresses].map(([member, address]) => ({ storeId: pdStoreId(member), address }));
 }
 
-function storeOptionsOf(
-  options: Omit<PdMemberOptions, 'listen'>,
-  stores: readonly StoreAddress[],
-): OpenStoreOptions {
+function storeOptionsOf(options: Omit<PdMemberOptions, 'listen'>, stores: readonly StoreAddress[]): OpenStoreOptions {
   const members = stores.map((store) => store.storeId);
   return {
     clusterId: options.clusterId,
@@ -161,8 +156,7 @@ function storeCaller(options: AdminOptions): StoreCaller {
   return {
     send: async (address, call, regionId) =>
       (await admin.call('status', address, call, { regionId, timeoutMs: STORE_TIMEOUT_MS })).status,
-    createPeer: (address, regionId, clusterId) =>
-      admin.createPeer(address, regionId, clusterId, STORE_TIMEOUT_MS),
+    createPeer: (address, regionId, clusterId) => admin.createPeer(address, regionId, clusterId, STORE_TIMEOUT_MS),
     merge: async (addresses, regionId, into) => {
       await new ClusterAdmin(addresses, options).merge(regionId, into, { failsIfBusy: true });
     },

@@ -1,9 +1,10 @@
 /**
- * The static files of PD's cluster page. The build replaces this module with one that embeds them. When the code runs from
- * source, this module reads the files of the last build.
+ * The static files of PD's cluster page. The build replaces this module with one that embeds them. When the code runs
+ * from source, this module reads the files of the last build.
  */
-import { createNodeEnv } from '../../env/node-env.js';
+
 import { fileURLToPath } from 'node:url';
+import { createNodeEnv } from '../../env/node-env.js';
 
 /** The build output of src/pd/ui. */
 export interface PageFiles {

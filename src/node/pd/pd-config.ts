@@ -1,22 +1,20 @@
 /** Reads the settings of one PD member from a topology file. */
-import { parseBytes } from '../../base/text/byte-size.js';
+
 import { NokvError } from '../../base/errors.js';
-import { resolvePd, type Scope } from '../../config/topology.js';
+import { parseBytes } from '../../base/text/byte-size.js';
 import { readTopologySource } from '../../config/topology-file.js';
 import type { Report } from '../../config/topology-parse.js';
 import { expandWorkdir } from '../../config/topology-workdir.js';
+import { resolvePd, type Scope } from '../../config/topology.js';
 import { mergeBytesFor } from '../../pd/schedule/snapshot.js';
 import type { ServePdOptions } from './serve-pd.js';
 
-export type PdConfig = Pick<
-  ServePdOptions,
-  'workdir' | 'clusterId' | 'listen' | 'addresses' | 'http'
-> &
+export type PdConfig = Pick<ServePdOptions, 'workdir' | 'clusterId' | 'listen' | 'addresses' | 'http'> &
   Partial<Pick<ServePdOptions, 'schedule'>>;
 
 /**
- * `workdir` overrides the directory in the file. @throws NokvError NOKV_INVALID for an unknown member, or if there is no
- * directory
+ * `workdir` overrides the directory in the file. @throws NokvError NOKV_INVALID for an unknown member, or if there is
+ * no directory
  */
 export function readPdConfig(
   config: string,

@@ -10,10 +10,13 @@
  *   /api/MEASURE        traffic by key range and time
  *   /api/page/VIEW      any of these views for the page, without keys unless the caller may read all of them
  *
- * If the cluster has a secret, the gate in ../access/http-gate.ts guards the page. With TLS, the client certificate is checked before
- * that. Without a secret, an endpoint on a loopback address accepts only local host
- * names. That prevents DNS rebinding, in which a foreign web page reads the endpoint through a browser on this machine.
+ * If the cluster has a secret, the gate in ../access/http-gate.ts guards the page. With TLS, the client certificate is
+ * checked before that. Without a secret, an endpoint on a loopback address accepts only local host names. That prevents
+ * DNS rebinding, in which a foreign web page reads the endpoint through a browser on this machine.
  */
+
+import { nameOfHost } from '../../metrics/http-access.js';
+import type { Site, SiteAnswer, SiteHeaders } from '../../metrics/metrics-server.js';
 import {
   alarmsWithoutKeys,
   clusterWithoutKeys,
@@ -24,8 +27,6 @@ import { LOAD_VIEW } from '../../pd/dashboard/load-history.js';
 import { MEASURES } from '../../pd/dashboard/traffic-history.js';
 import { CLUSTER_VIEW } from '../../pd/dashboard/views.js';
 import { isLoopback } from '../../rpc/net/server.js';
-import { nameOfHost } from '../../metrics/http-access.js';
-import type { Site, SiteAnswer, SiteHeaders } from '../../metrics/metrics-server.js';
 import type { PageFiles } from './page-files.js';
 
 export interface PdSiteHost {
@@ -36,7 +37,10 @@ export interface PdSiteHost {
   readonly view: (name: string) => Promise<string>;
 }
 
-/** The Content Security Policy. The page loads nothing from other origins, and text in a key or a name cannot run as a script. */
+/**
+ * The Content Security Policy. The page loads nothing from other origins, and text in a key or a name cannot run as a
+ * script.
+ */
 const POLICY = [
   "default-src 'none'",
   "script-src 'self'",
@@ -80,11 +84,7 @@ export class PdSite implements Site {
   }
 
   /** Returns undefined for an unknown path. @throws (rejects) NokvError if PD has no leader */
-  async answer(
-    path: string,
-    headers: SiteHeaders,
-    mayReadKeys = true,
-  ): Promise<SiteAnswer | undefined> {
+  async answer(path: string, headers: SiteHeaders, mayReadKeys = true): Promise<SiteAnswer | undefined> {
     const { files, isLocalOnly } = this.#host;
     const file = new Map([
       ['/', [files.html, 'text/html']],
@@ -97,10 +97,7 @@ export class PdSite implements Site {
     if (isLocalOnly && !isLoopback(nameOfHost(headers.host))) {
       return answerOf(403, 'Only for names of this machine, such as localhost, or with a secret\n');
     }
-    const [body = '', type = ''] = file ?? [
-      await this.#view(name, mayReadKeys || prefix === API),
-      'application/json',
-    ];
+    const [body = '', type = ''] = file ?? [await this.#view(name, mayReadKeys || prefix === API), 'application/json'];
     return answerOf(200, body, type);
   }
 

@@ -1,28 +1,29 @@
 /** The process behind `nokv pd`: a PD member on the real machine, and its HTTP endpoint. */
+
 import type { Env } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { type AdminOptions, ClusterAdmin } from '../../client/admin/cluster-admin.js';
+import { tlsOf } from '../../config/tls-files.js';
 import { createNodeEnv, type LogOptions } from '../../env/node-env.js';
 import { claimThreadPool } from '../../env/pooled-calls.js';
+import type { MetricsServer, PageQuery, StatsSource } from '../../metrics/metrics-server.js';
 import type { AlarmView } from '../../pd/dashboard/view-types.js';
 import { PdLink } from '../../pd/link/pd-link.js';
 import type { ScheduleOptions } from '../../pd/schedule/snapshot.js';
 import { addressOf } from '../../rpc/address.js';
 import { alarmTexts, nodeNameOf } from '../../rpc/messages/alarm-text.js';
 import type { StoreAddress } from '../../rpc/messages/status.js';
-import { PD_REGION, pdStoreId } from '../../rpc/pd-region.js';
 import { isLoopback } from '../../rpc/net/server.js';
+import { PD_REGION, pdStoreId } from '../../rpc/pd-region.js';
 import { gateOf } from '../access/http-gate.js';
 import { type AccessFiles, openNodeAccess } from '../access/node-access.js';
+import type { IntegrityOptions } from '../store/integrity-checks.js';
 import { healthOf, readinessOf, startEndpoint, warningsOf } from '../store/node-endpoint.js';
 import { type MonitorOptions, NodeMonitor } from '../store/node-monitor.js';
-import { tlsOf } from '../../config/tls-files.js';
-import type { MetricsServer, PageQuery, StatsSource } from '../../metrics/metrics-server.js';
-import type { IntegrityOptions } from '../store/integrity-checks.js';
 import { DEFAULT_TIMES } from '../store/node.js';
+import { type PdMember, startPdMember } from './member.js';
 import { pageFiles } from './page-files.js';
 import { MEMBER_ALARMS_VIEW, type OVERVIEWS, PdSite } from './pd-site.js';
-import { type PdMember, startPdMember } from './member.js';
 
 export interface ServePdOptions extends AccessFiles, MonitorOptions, LogOptions, IntegrityOptions {
   readonly clusterId: string;
@@ -131,14 +132,14 @@ export async function servePd(options: ServePdOptions): Promise<ServedPd> {
 }
 
 /**
- * Returns the checks behind /health and /readyz. Both fail while the member cannot vote, so that an orchestrator stops no other member.
- * The first start is the exception, because the orchestrator may start the other members only after this one is ready.
+ * Returns the checks behind /health and /readyz. Both fail while the member cannot vote, so that an orchestrator stops
+ * no other member. The first start is the exception, because the orchestrator may start the other members only after
+ * this one is ready.
  */
 export function probesOf(member: PdMember): { health: () => string; readiness: () => string } {
   const { store } = member;
   const readiness = readinessOf(store);
-  const missingVote = (): string =>
-    store.bootstrap.isRunning || isVoter(store) ? '' : 'this member cannot vote yet';
+  const missingVote = (): string => (store.bootstrap.isRunning || isVoter(store) ? '' : 'this member cannot vote yet');
   return {
     health: () => healthOf(member) || missingVote(),
     readiness: () => readiness() || missingVote(),
@@ -192,20 +193,14 @@ function siteOf(
 function countOf(batch: string | null): number {
   if (batch === null) return 1;
   if (/^[1-9]\d{0,6}$/.test(batch)) return Number(batch);
-  throw new NokvError(
-    'NOKV_INVALID',
-    'Cannot allocate timestamps: batch must be from 1 to 1000000',
-  );
+  throw new NokvError('NOKV_INVALID', 'Cannot allocate timestamps: batch must be from 1 to 1000000');
 }
 
 /**
- * Collects the alarms of PD's members for the cluster page. Each member is asked directly, so this works while PD has no leader.
- * `addresses` are those of all members, by member id.
+ * Collects the alarms of PD's members for the cluster page. Each member is asked directly, so this works while PD has
+ * no leader. `addresses` are those of all members, by member id.
  */
-export async function memberAlarms(
-  admin: ClusterAdmin,
-  addresses: ReadonlyMap<number, string>,
-): Promise<AlarmView[]> {
+export async function memberAlarms(admin: ClusterAdmin, addresses: ReadonlyMap<number, string>): Promise<AlarmView[]> {
   const all = [...addresses].map(async ([member, address]): Promise<AlarmView[]> => {
     const storeId = pdStoreId(member);
     try {
@@ -221,9 +216,9 @@ export async function memberAlarms(
 }
 
 /**
- * Adds a PD member with an empty workdir to a running PD, to replace a lost disk or to grow from one member to three. PD's state is a
- * region, so this is an ordinary configuration change.
- * Does nothing if the member has joined before. `addresses` maps the id of every member to its address.
+ * Adds a PD member with an empty workdir to a running PD, to replace a lost disk or to grow from one member to three.
+ * PD's state is a region, so this is an ordinary configuration change. Does nothing if the member has joined before.
+ * `addresses` maps the id of every member to its address.
  * @throws NokvError NOKV_NOT_LEADER if the other members have no leader; as `ClusterAdmin.addPeer`
  */
 export async function joinPd(
@@ -251,7 +246,9 @@ export async function joinPd(
   await admin.addPeer({ ...change, wait: undefined, addr: addresses.get(member) });
 }
 
-/** Waits while the leader replaces the former peer (raftstore/repair/lost-replicas.ts). Returns false if it does not. */
+/**
+ * Waits while the leader replaces the former peer (raftstore/repair/lost-replicas.ts). Returns false if it does not.
+ */
 async function becomesVoter({ clock }: Env, store: PdMember['store']): Promise<boolean> {
   const beganMs = clock.monotonicMs();
   for (;;) {

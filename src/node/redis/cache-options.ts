@@ -1,6 +1,7 @@
 /** Checks the flags --maxmemory and --maxmemory-policy. */
-import { parseBytes } from '../../base/text/byte-size.js';
+
 import { NokvError } from '../../base/errors.js';
+import { parseBytes } from '../../base/text/byte-size.js';
 import { type CacheOptions, EVICTION_POLICIES, parsePolicy } from '../../redis/cache/settings.js';
 import { parseSize } from '../../redis/setting.js';
 
@@ -10,10 +11,7 @@ export interface CacheFlags {
 }
 
 /** Returns undefined if neither flag is given. @throws NokvError NOKV_INVALID */
-export function cacheOptionsOf({
-  maxmemory,
-  'maxmemory-policy': name,
-}: CacheFlags): CacheOptions | undefined {
+export function cacheOptionsOf({ maxmemory, 'maxmemory-policy': name }: CacheFlags): CacheOptions | undefined {
   if (maxmemory === undefined && name === undefined) return undefined;
   const policy = parsePolicy(name ?? 'noeviction');
   if (policy === undefined) {
@@ -27,7 +25,10 @@ export function cacheOptionsOf({
   return { bytesMax: bytes >= 0 && Number.isSafeInteger(bytes) ? bytes : parseRest(text), policy };
 }
 
-/** Accepts the binary units of the other flags. Their decimal units are refused, because "1.5gb" must not be less than 1.5 times "1gb". */
+/**
+ * Accepts the binary units of the other flags. Their decimal units are refused, because "1.5gb" must not be less than
+ * 1.5 times "1gb".
+ */
 function parseRest(text: string): number {
   if (/ib$/i.test(text)) return parseBytes(text);
   throw new NokvError('NOKV_INVALID', `Cannot serve: "${text}" is not a size`, {

@@ -1,8 +1,9 @@
 /**
- * The users of a cluster, as one Redis gateway knows them. A gateway inside a store shares that store's copy of the catalog. Any other
- * gateway polls the nodes in turn, so that a node that is cut off cannot hide a change. See docs/internals/access-control.md.
+ * The users of a cluster, as one Redis gateway knows them. A gateway inside a store shares that store's copy of the
+ * catalog. Any other gateway polls the nodes in turn, so that a node that is cut off cannot hide a change. See
+ * docs/internals/access-control.md.
  */
-import { type Catalog, EMPTY_CATALOG } from '../../auth/catalog.js';
+
 import {
   decodeCatalog,
   encodeCatalog,
@@ -12,6 +13,7 @@ import {
   NO_USERS,
   peekCatalog,
 } from '../../auth/catalog-codec.js';
+import { type Catalog, EMPTY_CATALOG } from '../../auth/catalog.js';
 import { newSalting } from '../../auth/scram.js';
 import type { Env, Timer } from '../../base/env.js';
 import { hasCode, NokvError } from '../../base/errors.js';
@@ -22,9 +24,15 @@ import type { UserEdit, UserStore } from '../../redis/acl/user-store.js';
 import { ClientRecord } from '../../rpc/messages/cluster-record.js';
 
 const POLL_MS = 1000;
-/** A single node may deny the gateway because its own copy is old. A denial counts only if no node has answered for this long. */
+/**
+ * A single node may deny the gateway because its own copy is old. A denial counts only if no node has answered for this
+ * long.
+ */
 const DENIED_MS = 3000;
-/** The first node that answers may have missed changes, so a starting gateway waits this much longer for the other nodes. */
+/**
+ * The first node that answers may have missed changes, so a starting gateway waits this much longer for the other
+ * nodes.
+ */
 const START_WAIT_MS = 1000;
 const READ = { kind: 'access', offer: undefined } as const;
 
@@ -43,14 +51,13 @@ export interface UsersSource {
 }
 
 /**
- * Resolves when the nodes have been asked for the users. If they do not know them yet, the result has `isUnknown` set until one does.
- * Resolves to undefined if the gateway has no credentials, because no node with a secret serves such a gateway.
- * @throws (rejects) NokvError NOKV_DENIED if the gateway's own user may not read them; the error of a node, if none answers
+ * Resolves when the nodes have been asked for the users. If they do not know them yet, the result has `isUnknown` set
+ * until one does. Resolves to undefined if the gateway has no credentials, because no node with a secret serves such a
+ * gateway.
+ * @throws (rejects) NokvError NOKV_DENIED if the gateway's own user may not read them; the error of a node, if none
+ * answers
  */
-export async function openClusterUsers(
-  env: Env,
-  source: UsersSource,
-): Promise<ClusterUsers | undefined> {
+export async function openClusterUsers(env: Env, source: UsersSource): Promise<ClusterUsers | undefined> {
   const { secret, user, tls } = source.credentials;
   if ((secret ?? user ?? tls?.cert) === undefined) return undefined;
   const users = new ClusterUsers(env, source);
@@ -65,14 +72,10 @@ export async function openClusterUsers(
   users.close();
   if (denial !== undefined) {
     // The built-in default user has all rights, and the gateway cannot know whether the cluster has closed it.
-    throw new NokvError(
-      'NOKV_DENIED',
-      'Cannot serve: the gateway may not read the users of the cluster',
-      {
-        hint: 'Give it the secret or a user with the role admin. With --default-user-only, all its clients have all rights',
-        cause: denial,
-      },
-    );
+    throw new NokvError('NOKV_DENIED', 'Cannot serve: the gateway may not read the users of the cluster', {
+      hint: 'Give it the secret or a user with the role admin. With --default-user-only, all its clients have all rights',
+      cause: denial,
+    });
   }
   throw errors[0];
 }
@@ -115,7 +118,10 @@ class ClusterUsers implements UserStore {
     return this.#source.local?.isUnknown ?? (this.#encoded === NO_CATALOG && !this.#isDenied);
   }
 
-  /** Reads the catalog for the first time. Resolves to the errors of all nodes if none has answered, and otherwise to an empty list. */
+  /**
+   * Reads the catalog for the first time. Resolves to the errors of all nodes if none has answered, and otherwise to an
+   * empty list.
+   */
   async start(): Promise<readonly unknown[]> {
     const { local, nodes } = this.#source;
     if (local !== undefined) {
@@ -137,10 +143,12 @@ class ClusterUsers implements UserStore {
     return errors;
   }
 
-  /** Records that a node has no secret. That proves nothing while another node denies the gateway, and it never replaces known users. */
+  /**
+   * Records that a node has no secret. That proves nothing while another node denies the gateway, and it never replaces
+   * known users.
+   */
   noteLackOfSecret(): void {
-    if (!this.#source.nodes.addresses.some((address) => this.#deniers.has(address)))
-      this.#adopt(NO_USERS);
+    if (!this.#source.nodes.addresses.some((address) => this.#deniers.has(address))) this.#adopt(NO_USERS);
   }
 
   async change(edit: UserEdit): Promise<void> {
@@ -193,7 +201,8 @@ class ClusterUsers implements UserStore {
 
   #followLocal(): void {
     const enforced = this.#source.local?.enforced ?? NO_CATALOG;
-    // A store returns to a lower revision only if it had borrowed the users of another cluster than the one that it has joined.
+    // A store returns to a lower revision only if it had borrowed the users of another cluster than the one that it has
+    // joined.
     if (isNewerCatalog(this.#local, enforced)) this.#encoded = NO_CATALOG;
     this.#local = enforced;
     this.#adopt(enforced);
@@ -210,7 +219,10 @@ class ClusterUsers implements UserStore {
     this.onChange?.();
   }
 
-  /** The gateway would miss revocations, so it ends all logins. A disabled default user replaces the built-in one, which has all rights. */
+  /**
+   * The gateway would miss revocations, so it ends all logins. A disabled default user replaces the built-in one, which
+   * has all rights.
+   */
   #lockOut(): void {
     if (this.#isDenied) return;
     this.#isDenied = true;

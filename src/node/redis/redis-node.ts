@@ -1,7 +1,9 @@
 /**
- * The process behind `nokv redis`: a backend (an embedded database or a cluster client), the Redis gateway on top of it, and the
- * listeners. They open in this order and close in the reverse order.
+ * The process behind `nokv redis`: a backend (an embedded database or a cluster client), the Redis gateway on top of
+ * it, and the listeners. They open in this order and close in the reverse order.
  */
+
+import { mustHaveRoom } from '../../api/open-workdir.js';
 import type {
   Connection,
   ConnectionHandler,
@@ -21,29 +23,19 @@ import { openAuditFile } from '../../env/audit-file.js';
 import { readPemFile } from '../../env/input-file.js';
 import { clientsRoom } from '../../env/net/descriptor-budget.js';
 import { createNodeEnv } from '../../env/node-env.js';
-import {
-  memoryMetrics,
-  platformFacts,
-  processorMetrics,
-  usedMemoryShare,
-} from '../../env/process-facts.js';
-import type { ServerFacts } from '../../redis/session/client.js';
+import { memoryMetrics, platformFacts, processorMetrics, usedMemoryShare } from '../../env/process-facts.js';
 import { SCRIPT_TOOLS } from '../../env/script-tools.js';
-import {
-  type Compatibility,
-  commandTable,
-  compatibility,
-} from '../../redis/commands/all-commands.js';
+import type { HeldCredentials } from '../../metrics/http-access.js';
+import type { GateRequest, MetricsServer } from '../../metrics/metrics-server.js';
+import { type Compatibility, commandTable, compatibility } from '../../redis/commands/all-commands.js';
 import { DATA_COMMANDS } from '../../redis/commands/data-commands.js';
 import { type AppendFsync, GatewayConfig } from '../../redis/config.js';
 import { Gateway } from '../../redis/gateway.js';
 import type { Transport } from '../../redis/group/access-class.js';
 import { parseEventFlags } from '../../redis/push/event-flags.js';
 import { SENTINEL_NAME, SENTINEL_NAME_RULE } from '../../redis/sentinel-name.js';
+import type { ServerFacts } from '../../redis/session/client.js';
 import { addressOf, isWildcard } from '../../rpc/address.js';
-import type { HeldCredentials } from '../../metrics/http-access.js';
-import type { GateRequest, MetricsServer } from '../../metrics/metrics-server.js';
-import { mustHaveRoom } from '../../api/open-workdir.js';
 import { type CacheFlags, cacheOptionsOf } from './cache-options.js';
 import {
   type BackupSettings,
@@ -145,13 +137,9 @@ export async function startRedisNode(options: RedisNodeOptions): Promise<RedisNo
 function eventFlagsOf({ keyspaceEvents = '' }: RedisNodeOptions): number {
   const flags = parseEventFlags(keyspaceEvents);
   if (flags !== undefined) return flags;
-  throw new NokvError(
-    'NOKV_INVALID',
-    `Cannot serve: "${keyspaceEvents}" is not a valid list of keyspace events`,
-    {
-      hint: 'Give --notify-keyspace-events letters of Ag$lshzxeKEtmdn, such as Ex or KEA',
-    },
-  );
+  throw new NokvError('NOKV_INVALID', `Cannot serve: "${keyspaceEvents}" is not a valid list of keyspace events`, {
+    hint: 'Give --notify-keyspace-events letters of Ag$lshzxeKEtmdn, such as Ex or KEA',
+  });
 }
 
 /** @throws NokvError NOKV_INVALID */
@@ -170,11 +158,7 @@ function checkSentinelOptions({ sentinelName: name, announcedAddress }: RedisNod
   });
 }
 
-async function openStoreOf(
-  env: Env,
-  options: RedisNodeOptions,
-  tls: TlsMaterial | undefined,
-): Promise<RedisStore> {
+async function openStoreOf(env: Env, options: RedisNodeOptions, tls: TlsMaterial | undefined): Promise<RedisStore> {
   const { workdir, cluster, amongFiles } = options;
   if (cluster !== undefined) return openClusterStore(env, cluster);
   if (workdir === undefined) throw new TypeError('redis node: neither a workdir nor a cluster');
@@ -252,9 +236,7 @@ export class RedisNode {
     this.#warnOfLimit(gateway.config.clientsMax);
     const listen = async (where: ListenAddress, material?: TlsMaterial): Promise<Listener> => {
       const isKnown = isEnough && material?.ca !== undefined;
-      const listener = await net.listen(where, material, (connection) =>
-        gateway.accept(connection, isKnown),
-      );
+      const listener = await net.listen(where, material, (connection) => gateway.accept(connection, isKnown));
       this.#listeners.push(listener);
       return listener;
     };
@@ -289,22 +271,18 @@ export class RedisNode {
 
   #credentials(): HeldCredentials {
     const { tls } = this.#options;
-    // The heap holds the passwords of users. Like a key, they must not go to a caller that knows only the default user's password.
-    const hasClusterKey =
-      this.#store.tls?.key !== undefined || this.#gateway?.acl.hasUsers === true;
+    // The heap holds the passwords of users. Like a key, they must not go to a caller that knows only the default
+    // user's password.
+    const hasClusterKey = this.#store.tls?.key !== undefined || this.#gateway?.acl.hasUsers === true;
     return { password: this.password, hasClusterKey, hasServerKey: tls !== undefined };
   }
 
   async #mayReadKeys({ acl }: Gateway, { address, authorization }: GateRequest): Promise<boolean> {
     // The metrics port cannot check a client certificate, which may be all that protects the keys.
     const { address: plain, unixSocket } = this.#options;
-    if (acl.isOpen && this.#tls?.ca !== undefined && (plain ?? unixSocket) === undefined)
-      return false;
+    if (acl.isOpen && this.#tls?.ca !== undefined && (plain ?? unixSocket) === undefined) return false;
     const { basicCredentialsOf } = await import('../../metrics/http-access.js');
-    return acl.mayReadAllKeys(
-      address.replace(/^(.*:.*)(:\d+)$/, '[$1]$2'),
-      basicCredentialsOf(authorization),
-    );
+    return acl.mayReadAllKeys(address.replace(/^(.*:.*)(:\d+)$/, '[$1]$2'), basicCredentialsOf(authorization));
   }
 
   #warnOfLimit(clientsMax: number): void {
@@ -357,7 +335,9 @@ export class RedisNode {
     });
   }
 
-  /** An announced port that is neither of the two is mapped to one of them. It counts as the plain one, if there is one. */
+  /**
+   * An announced port that is neither of the two is mapped to one of them. It counts as the plain one, if there is one.
+   */
   #transportOf(address: string): Transport {
     const isSecure = this.#plain === undefined || address.endsWith(`:${this.#secure?.port}`);
     if (this.#tls === undefined || !isSecure) return 'tcp';
@@ -419,8 +399,8 @@ export class RedisNode {
   }
 
   /**
-   * Answers the commands already received, disconnects the clients, syncs and closes the backend. Idempotent, and bounded in
-   * time.
+   * Answers the commands already received, disconnects the clients, syncs and closes the backend. Idempotent, and
+   * bounded in time.
    */
   stop(): Promise<void> {
     this.#stopping ??= this.#stop();

@@ -1,20 +1,21 @@
 /** Opens the storage behind `nokv redis`, an embedded database or a cluster, together with its gateway backend. */
+
+import { loadOptions, openAlone } from '../../api/open-workdir.js';
+import type { FollowBackupOptions } from '../../backup/log/follow-database.js';
 import type { Env } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
+import { type ClusterFlags, credentialsOf, seedAddressesOf } from '../../client/connect-to.js';
 import { type ConnectOptions, reachCluster } from '../../client/reach-cluster.js';
-import type { FollowBackupOptions } from '../../backup/log/follow-database.js';
 import type { Db } from '../../engine/db.js';
 import type { OpenOptions } from '../../engine/options.js';
-import type { Backend } from '../../redis/backend.js';
-import type { GatewayConfig } from '../../redis/config.js';
-import { totalKeysOf } from '../../redis/keyspace/key-counts.js';
-import { ClusterBackend } from '../../redis/backend/cluster/cluster-backend.js';
-import { GatewayLink } from '../../redis/backend/relay/gateway-link.js';
-import type { GroupOptions } from '../../redis/group/gateway-group.js';
-import { type ClusterFlags, credentialsOf, seedAddressesOf } from '../../client/connect-to.js';
-import { openEmbeddedBackend } from '../../redis/backend/embedded/embedded-backend.js';
-import { loadOptions, openAlone } from '../../api/open-workdir.js';
 import type { UserStore } from '../../redis/acl/user-store.js';
+import type { Backend } from '../../redis/backend.js';
+import { ClusterBackend } from '../../redis/backend/cluster/cluster-backend.js';
+import { openEmbeddedBackend } from '../../redis/backend/embedded/embedded-backend.js';
+import { GatewayLink } from '../../redis/backend/relay/gateway-link.js';
+import type { GatewayConfig } from '../../redis/config.js';
+import type { GroupOptions } from '../../redis/group/gateway-group.js';
+import { totalKeysOf } from '../../redis/keyspace/key-counts.js';
 import { WorkdirUsers } from '../access/workdir-users.js';
 import type { LocalCatalog } from './cluster-users.js';
 
@@ -56,7 +57,10 @@ export interface BackupSettings extends FollowBackupOptions {
   readonly target: string;
 }
 
-/** The gateway keeps its key count and its pending writes in memory, so it must be the only writer. @throws as `open` and `followBackup` */
+/**
+ * The gateway keeps its key count and its pending writes in memory, so it must be the only writer. @throws as `open`
+ * and `followBackup`
+ */
 export async function openDatabaseStore(
   env: Env,
   workdir: string,
@@ -118,13 +122,7 @@ export async function openClusterStore(env: Env, place: ClusterPlace): Promise<R
   const warn = (error: unknown): void =>
     env.log.write('warn', 'the Redis gateway waits for a node', { message: String(error) });
   const onUnreached = place.catalogCopy && warn;
-  const cluster = await reachCluster(
-    env,
-    seedAddressesOf(place),
-    options,
-    place.recordHolder,
-    onUnreached,
-  );
+  const cluster = await reachCluster(env, seedAddressesOf(place), options, place.recordHolder, onUnreached);
   cluster.nodes.localStoreId = place.storeId ?? 0;
   const credentials = { ...options, records: place.recordHolder };
   const source = { nodes: cluster.nodes, credentials, local: place.catalogCopy };

@@ -1,17 +1,18 @@
 /**
- * The threads in which a cluster gateway runs large commands and long scripts. They execute this module. Import it only with `import()`,
- * so that the build gives it its own file.
+ * The threads in which a cluster gateway runs large commands and long scripts. They execute this module. Import it only
+ * with `import()`, so that the build gives it its own file.
  *
- * A thread has its own connections to the cluster, and runs one command at a time. It starts when it is needed, and ends when it has been
- * idle for a while, which returns its memory.
+ * A thread has its own connections to the cluster, and runs one command at a time. It starts when it is needed, and
+ * ends when it has been idle for a while, which returns its memory.
  */
+
 import type { Env, Timer } from '../../base/env.js';
 import { ClosedError, NokvError } from '../../base/errors.js';
 import { type ConnectOptions, reachCluster } from '../../client/reach-cluster.js';
 import type { Nodes } from '../../client/routing/nodes.js';
 import { createNodeEnv } from '../../env/node-env.js';
-import { memoryMetrics, usedMemoryShare } from '../../env/process-facts.js';
 import { memorySize } from '../../env/node-host.js';
+import { memoryMetrics, usedMemoryShare } from '../../env/process-facts.js';
 import { SCRIPT_TOOLS } from '../../env/script-tools.js';
 import { ModuleThread } from '../../env/workers/module-thread.js';
 import { serveCalls } from '../../env/workers/serve-calls.js';
@@ -23,7 +24,10 @@ import { type ClusterRecord, pinnedTo } from '../../rpc/messages/cluster-record.
 
 const IDLE_MS = 30_000;
 
-/** The record binds the thread to the gateway's cluster. Each command carries the TLS texts, because the gateway may have reloaded them. */
+/**
+ * The record binds the thread to the gateway's cluster. Each command carries the TLS texts, because the gateway may
+ * have reloaded them.
+ */
 type Request = { readonly record: ClusterRecord } & (
   | { readonly addresses: readonly string[]; readonly options: ConnectOptions }
   | { readonly input: Uint8Array; readonly slot: Slot; readonly tls: ConnectOptions['tls'] }
@@ -68,12 +72,14 @@ export class WorkerThreads implements Workers {
         ? partlyDone(error, 'The command may have been executed: read before you send it again')
         : error;
     } finally {
-      if (thread.hasEnded) this.#threads.delete(thread);
-      else
+      if (thread.hasEnded) {
+        this.#threads.delete(thread);
+      } else {
         this.#idle.set(
           thread,
           this.#env.clock.setTimer(IDLE_MS, () => void this.#end(thread)),
         );
+      }
     }
   }
 
@@ -111,7 +117,10 @@ export class WorkerThreads implements Workers {
     return thread.terminate();
   }
 
-  /** Ends all threads, even in the middle of a command. Its transaction is then decided like that of a gateway that has died. */
+  /**
+   * Ends all threads, even in the middle of a command. Its transaction is then decided like that of a gateway that has
+   * died.
+   */
   async close(): Promise<void> {
     this.#isClosed = true;
     await Promise.all([...this.#threads].map((thread) => this.#end(thread)));

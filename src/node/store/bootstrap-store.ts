@@ -1,4 +1,5 @@
 /** Bootstraps an empty workdir as a store of a cluster without serving it, for `nokv config catalog`. */
+
 import { createNodeEnv } from '../../env/node-env.js';
 import { openStore } from '../../raftstore/lifecycle/open-store.js';
 import { silentTransport } from '../../rpc/net/silent-transport.js';

@@ -1,10 +1,11 @@
 /**
- * Keeps a store from starting while another process runs under its id, such as a clone of its machine. Both would vote and acknowledge
- * entries under the same peer ids.
+ * Keeps a store from starting while another process runs under its id, such as a clone of its machine. Both would vote
+ * and acknowledge entries under the same peer ids.
  *
- * The starting store asks other nodes for the address that they have for it, and calls that address. It does not listen yet, so any
- * answer comes from another process. After a restart or a move to a new address, nothing answers there.
+ * The starting store asks other nodes for the address that they have for it, and calls that address. It does not listen
+ * yet, so any answer comes from another process. After a restart or a move to a new address, nothing answers there.
  */
+
 import type { Env } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import type { OpenedStore } from '../../raftstore/lifecycle/open-store.js';
@@ -12,7 +13,10 @@ import type { NodeStatus } from '../../rpc/messages/status.js';
 import { type NodeCredentials, storeCalls } from './store-calls.js';
 
 const ASKED_MAX = 4;
-/** Unreachable nodes delay the start by this many ticks. A missed duplicate raises an alarm (raftstore/repair/duplicate-stores.ts). */
+/**
+ * Unreachable nodes delay the start by this many ticks. A missed duplicate raises an alarm
+ * (raftstore/repair/duplicate-stores.ts).
+ */
 const WAIT_TICKS = 10;
 const STATUS = { kind: 'status' } as const;
 
@@ -35,14 +39,10 @@ export async function refuseDuplicate(
     if (address === undefined) return;
     const running = await call(storeId, address, STATUS, 0);
     if (running === undefined || mayBeOfAnotherCluster(opened, running)) return;
-    throw new NokvError(
-      'NOKV_REFUSED',
-      `Cannot start: store ${storeId} already runs at ${address}`,
-      {
-        details: { storeId, address },
-        hint: 'To move the store, stop that process first. To add a store, use an empty workdir, --join and a new store id',
-      },
-    );
+    throw new NokvError('NOKV_REFUSED', `Cannot start: store ${storeId} already runs at ${address}`, {
+      details: { storeId, address },
+      hint: 'To move the store, stop that process first. To add a store, use an empty workdir, --join and a new store id',
+    });
   };
   await new Promise<void>((resolve, reject) => {
     const timer = env.clock.setTimer(WAIT_TICKS * times.tickMs, resolve);
@@ -53,13 +53,11 @@ export async function refuseDuplicate(
 }
 
 /**
- * A store of an upgraded cluster may not know the cluster's identity yet, so a wrong address can lead it to a store of another cluster
- * with the same id. Only a shared peer id then proves a clone.
+ * A store of an upgraded cluster may not know the cluster's identity yet, so a wrong address can lead it to a store of
+ * another cluster with the same id. Only a shared peer id then proves a clone.
  */
 function mayBeOfAnotherCluster({ cluster, store }: OpenedStore, running: NodeStatus): boolean {
   const { peers } = store.regions;
   if (cluster.record.identity !== 0 || peers.size === 0) return false;
-  return !running.regions.some(
-    ({ regionId, peerId }) => peers.get(regionId)?.region.peerId === peerId,
-  );
+  return !running.regions.some(({ regionId, peerId }) => peers.get(regionId)?.region.peerId === peerId);
 }

@@ -1,13 +1,12 @@
-/** Starts the two background checks of a store or PD member: the scrub of its files, and the comparison of its replicas. */
+/**
+ * Starts the two background checks of a store or PD member: the scrub of its files, and the comparison of its replicas.
+ */
+
 import type { Env } from '../../base/env.js';
-import {
-  DEFAULT_COMPARE,
-  DEFAULT_SCRUB,
-  type SweepLimits,
-} from '../../raftstore/scrub/sweep-limits.js';
 import { AdminSession } from '../../client/admin/admin-session.js';
 import type { OpenedStore } from '../../raftstore/lifecycle/open-store.js';
 import { Scrubber } from '../../raftstore/scrub/scrubber.js';
+import { DEFAULT_COMPARE, DEFAULT_SCRUB, type SweepLimits } from '../../raftstore/scrub/sweep-limits.js';
 import { pinnedTo } from '../../rpc/messages/cluster-record.js';
 import { ReplicaComparer } from './replica-comparer.js';
 import type { NodeCredentials } from './store-calls.js';

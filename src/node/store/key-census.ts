@@ -1,21 +1,19 @@
 /**
- * Advances the encryption rule from `backups` to `all` once every store has had a key (rpc/messages/key-rule.ts). It runs on each
- * encrypted store, and sends requests only while the rule is `backups`.
+ * Advances the encryption rule from `backups` to `all` once every store has had a key (rpc/messages/key-rule.ts). It
+ * runs on each encrypted store, and sends requests only while the rule is `backups`.
  *
- * The proof is that the reported regions cover all keys, and that each store which the regions, the stores or PD know has reported a key.
- * A store that is down counts only if it has reported one earlier. If the cluster has a PD, the proof waits for its list of stores.
+ * The proof is that the reported regions cover all keys, and that each store which the regions, the stores or PD know
+ * has reported a key. A store that is down counts only if it has reported one earlier. If the cluster has a PD, the
+ * proof waits for its list of stores.
  */
+
 import type { Env, Timer } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { gapsBetween } from '../../base/key-range.js';
 import { backoffMs } from '../../base/time/backoff.js';
 import type { AdminSession } from '../../client/admin/admin-session.js';
 import { readSettings } from '../../client/admin/cluster-settings.js';
-import {
-  type AnsweredNode,
-  answeredNodes,
-  observedRegions,
-} from '../../client/admin/cluster-status.js';
+import { type AnsweredNode, answeredNodes, observedRegions } from '../../client/admin/cluster-status.js';
 import type { ClusterState } from '../../raftstore/cluster/cluster-state.js';
 import { encryptionRuleOf, withEncryptionRule } from '../../rpc/messages/key-rule.js';
 import type { StoreAddress } from '../../rpc/messages/status.js';
@@ -71,8 +69,9 @@ export class KeyCensus {
     // The result has the revision from before the requests, so a later change by an administrator wins.
     const { record } = this.#cluster;
     try {
-      if (encryptionRuleOf(record) === 'backups' && (await this.#haveAllKeys(session)))
+      if (encryptionRuleOf(record) === 'backups' && (await this.#haveAllKeys(session))) {
         await this.#cluster.merge(withEncryptionRule(record, 'all'));
+      }
     } catch (error) {
       if (!(error instanceof NokvError)) throw error;
       this.#env.log.write('debug', 'cannot check the keys of the stores', {
@@ -106,7 +105,9 @@ export class KeyCensus {
     );
   }
 
-  /** Checks the known stores that are not in `counted`. Only PD may know a store that has joined and has no replica yet. */
+  /**
+   * Checks the known stores that are not in `counted`. Only PD may know a store that has joined and has no replica yet.
+   */
   async #haveOthersKeys(session: AdminSession, counted: ReadonlySet<number>): Promise<boolean> {
     const { nodes, pdProblem } = await readSettings(session);
     const others = nodes.filter(({ storeId }) => !isPdStore(storeId) && !counted.has(storeId));
@@ -119,8 +120,9 @@ export class KeyCensus {
 
   #count({ address, status }: AnsweredNode): void {
     if (isPdStore(status.storeId)) return;
-    if (status.isEncrypted === true) this.#withKey.add(status.storeId);
-    else {
+    if (status.isEncrypted === true) {
+      this.#withKey.add(status.storeId);
+    } else {
       this.#withKey.delete(status.storeId);
       this.#plainStore = { storeId: status.storeId, address };
     }
@@ -128,10 +130,7 @@ export class KeyCensus {
 }
 
 /** The request expects no cluster id, because a store has none before its first replica. */
-async function statusOf(
-  session: AdminSession,
-  { storeId, address }: StoreAddress,
-): Promise<AnsweredNode> {
+async function statusOf(session: AdminSession, { storeId, address }: StoreAddress): Promise<AnsweredNode> {
   const expected = { clusterId: '', storeId };
   const { status } = await session.call('status', address, WITHOUT_REGIONS, { expected });
   return { address, status };

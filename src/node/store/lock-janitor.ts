@@ -1,16 +1,20 @@
 /**
- * Resolves the locks of crashed transactions on keys that no client reads. A reader resolves the locks that it meets, but any
- * other lock would stay forever and hold back the safe point of garbage collection.
+ * Resolves the locks of crashed transactions on keys that no client reads. A reader resolves the locks that it meets,
+ * but any other lock would stay forever and hold back the safe point of garbage collection.
  *
- * Each store scans the regions that it leads. It resolves locks as an ordinary client of its cluster, and connects only when it
- * first finds one.
+ * Each store scans the regions that it leads. It resolves locks as an ordinary client of its cluster, and connects only
+ * when it first finds one.
  */
+
 import type { Env, Timer } from '../../base/env.js';
 import type { ReachedCluster } from '../../client/reach-cluster.js';
-import type { HeldLock } from '../../raftstore/txn/lock-table.js';
 import type { Store } from '../../raftstore/store.js';
+import type { HeldLock } from '../../raftstore/txn/lock-table.js';
 
-/** The scan interval. A transaction that holds locks in two consecutive scans is checked. Its locks stay if its client is alive. */
+/**
+ * The scan interval. A transaction that holds locks in two consecutive scans is checked. Its locks stay if its client
+ * is alive.
+ */
 const SCAN_INTERVAL_MS = 10_000;
 /** The most locks that one scan collects. It takes one for each transaction and region. */
 const LOCKS_MAX = 1_000;

@@ -1,22 +1,20 @@
 /** The HTTP endpoint of a store or a PD member, and its health checks. */
+
 import type { TlsMaterial } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { groupBy } from '../../base/group-by.js';
+import { type MetricsServer, startMetricsServer, type StatsSource } from '../../metrics/metrics-server.js';
 import { FROZEN_PROBLEM, problemOf } from '../../raftstore/status/store-status.js';
+import { addressOf } from '../../rpc/address.js';
 import { alarmTexts } from '../../rpc/messages/alarm-text.js';
 import type { AlarmRule } from '../../rpc/messages/alarms.js';
-import { addressOf } from '../../rpc/address.js';
 import { isLoopback } from '../../rpc/net/server.js';
-import {
-  type MetricsServer,
-  startMetricsServer,
-  type StatsSource,
-} from '../../metrics/metrics-server.js';
 import type { ClusterNode } from './node.js';
 
 /**
  * Starts nothing if `address` is undefined.
- * @throws NokvError NOKV_INVALID for a public address without TLS, unless `allowEverybody` is set; as `startMetricsServer`
+ * @throws NokvError NOKV_INVALID for a public address without TLS, unless `allowEverybody` is set; as
+ * `startMetricsServer`
  */
 export function startEndpoint(
   source: StatsSource,
@@ -44,10 +42,12 @@ export function healthOf(node: ClusterNode): string {
 }
 
 /**
- * Returns the check behind /readyz. A node is ready once all its replicas have known a leader, which paces a rolling restart. It then
- * stays ready, because one region without a leader would otherwise take all its stores out of a load balancer.
+ * Returns the check behind /readyz. A node is ready once all its replicas have known a leader, which paces a rolling
+ * restart. It then stays ready, because one region without a leader would otherwise take all its stores out of a load
+ * balancer.
  *
- * A node without replicas is ready too. It waits for other nodes, which an orchestrator may start only after this one is ready.
+ * A node without replicas is ready too. It waits for other nodes, which an orchestrator may start only after this one
+ * is ready.
  */
 export function readinessOf(store: {
   readonly failure: string;
@@ -70,9 +70,7 @@ export const warningsOf = (node: ClusterNode): readonly string[] => alarmLines(n
 
 /** One line for each kind of alarm, which describes the oldest alarm of that kind. */
 function alarmLines({ store, regions }: ClusterNode, wanted: AlarmRule['severity']): string[] {
-  const alarms = alarmTexts(store.options.storeId, regions.alarms.list).filter(
-    ({ severity }) => severity === wanted,
-  );
+  const alarms = alarmTexts(store.options.storeId, regions.alarms.list).filter(({ severity }) => severity === wanted);
   return [...groupBy(alarms, ({ kind }) => kind)].map(([kind, [first, ...others]]) => {
     const more = others.length === 0 ? '' : ` (and ${others.length} more)`;
     return `${kind}: ${first.text}${more}. ${first.help}`;

@@ -1,7 +1,8 @@
 /**
- * What the process of a store or PD member reports about itself: its stats, the views that it answers itself, and the alarms about its
- * certificates.
+ * What the process of a store or PD member reports about itself: its stats, the views that it answers itself, and the
+ * alarms about its certificates.
  */
+
 import type { Env, Timer } from '../../base/env.js';
 import { redactedCopy } from '../../base/text/redacted-copy.js';
 import { PACKAGE_VERSION } from '../../base/version.js';
@@ -62,13 +63,10 @@ export class NodeMonitor {
 
   readonly view = (name: string): string | undefined => {
     if (this.#started === undefined) return undefined;
-    if (name === NODE_STATS_VIEW)
-      return JSON.stringify(redactedCopy({ ...this.stats(), process: processMetrics() }));
+    if (name === NODE_STATS_VIEW) return JSON.stringify(redactedCopy({ ...this.stats(), process: processMetrics() }));
     if (name !== NODE_VIEW) return undefined;
     const { node, extras, ms } = this.#started;
-    const [due] = (this.#tlsStats()?.certificates ?? []).toSorted(
-      (a, b) => a.renew_ms - b.renew_ms,
-    );
+    const [due] = (this.#tlsStats()?.certificates ?? []).toSorted((a, b) => a.renew_ms - b.renew_ms);
     const summary: NodeSummary = {
       version: PACKAGE_VERSION,
       runtime: runtimeText(),
@@ -76,9 +74,7 @@ export class NodeMonitor {
       latency: node.server.times.latency(),
       certificate: due && { renewMs: due.renew_ms, expiresMs: due.expires_ms },
       exposedFiles: this.#exposedFiles(),
-      plainFolders:
-        node.db.db.parts.env.encryption &&
-        plainSetAsideDirectories(this.#env.fs, this.#options.workdir),
+      plainFolders: node.db.db.parts.env.encryption && plainSetAsideDirectories(this.#env.fs, this.#options.workdir),
       lastBackupMs: node.cluster.record.lastBackup.value,
       logLagMs: node.regions.logLag.ms,
       isPdLeader: extras.isPdLeader?.(),
@@ -96,7 +92,10 @@ export class NodeMonitor {
     return tlsStats({ node: this.#tls }, this.#env.clock.nowMs());
   }
 
-  /** A node without a secret and without TLS reports none, because every local user can read its rows through its port anyway. */
+  /**
+   * A node without a secret and without TLS reports none, because every local user can read its rows through its port
+   * anyway.
+   */
   #exposedFiles(): string[] {
     const { workdir, keyFile, secret, secretFile } = this.#options;
     if (secret === undefined && keyFile === undefined) return [];
@@ -172,11 +171,7 @@ export function nodeStats(node: ClusterNode): object {
 }
 
 /** True if the peer leads, and some store of its region is not connected. */
-function isMissingReplica(
-  { isLeader, region }: Peer,
-  { options, addressBook }: ClusterNode['store'],
-): boolean {
-  const isDisconnected = (storeId: number): boolean =>
-    storeId !== options.storeId && !addressBook.isConnected(storeId);
+function isMissingReplica({ isLeader, region }: Peer, { options, addressBook }: ClusterNode['store']): boolean {
+  const isDisconnected = (storeId: number): boolean => storeId !== options.storeId && !addressBook.isConnected(storeId);
   return isLeader && membersOf(region).some(({ storeId }) => isDisconnected(storeId));
 }

@@ -1,55 +1,43 @@
-/** Assembles a store node: the store, its RPC server, its connections to other stores and to PD, and its background tasks. */
+/**
+ * Assembles a store node: the store, its RPC server, its connections to other stores and to PD, and its background
+ * tasks.
+ */
+
 import type { Authenticator } from '../../auth/authenticator.js';
-import type {
-  ClientTls,
-  Env,
-  ListenAddress,
-  Log,
-  SharedSecret,
-  TlsMaterial,
-} from '../../base/env.js';
 import { isKeyError } from '../../base/encryption-keys/key-errors.js';
+import type { ClientTls, Env, ListenAddress, Log, SharedSecret, TlsMaterial } from '../../base/env.js';
 import { runAll } from '../../base/run-all.js';
+import { AdminSession } from '../../client/admin/admin-session.js';
+import { reachAs, type ReachedCluster } from '../../client/reach-cluster.js';
 import type { OpenOptions } from '../../engine/options.js';
 import { SCRIPT_TOOLS } from '../../env/script-tools.js';
 import { PdLink } from '../../pd/link/pd-link.js';
 import type { RaftLogOptions } from '../../raft/log/raft-log-store.js';
+import { AutoSplitter, REGION_BYTES, REGION_ROWS } from '../../raftstore/admin/split.js';
 import type { Evaluators } from '../../raftstore/execute/evaluator.js';
-import type { InitialRegion } from '../../raftstore/region/initial-regions.js';
 import type { LogLimits } from '../../raftstore/lifecycle/log-budget.js';
 import { openStore, type OpenedStore } from '../../raftstore/lifecycle/open-store.js';
 import type { RaftTimes } from '../../raftstore/peer.js';
+import type { InitialRegion } from '../../raftstore/region/initial-regions.js';
 import { RedisEvaluator } from '../../redis/backend/leader/redis-evaluator.js';
 import { addressOf } from '../../rpc/address.js';
-import { reachAs, type ReachedCluster } from '../../client/reach-cluster.js';
+import { bannedError, type ClusterRecord, pinnedTo, type RecordHolder } from '../../rpc/messages/cluster-record.js';
+import { EVALUATOR_REDIS } from '../../rpc/messages/execute.js';
+import type { StoreAddress } from '../../rpc/messages/status.js';
+import { callOnce } from '../../rpc/net/call-once.js';
+import type { CallerIdentity } from '../../rpc/net/caller.js';
+import { PeerTransport } from '../../rpc/net/peer-transport.js';
+import { checkReach, type RpcServer, serveRpc } from '../../rpc/net/server.js';
+import type { LocalViews } from '../../rpc/node-views.js';
 import { AccessGuard, checkUsersEnforced } from '../access/access-guard.js';
 import { refuseDuplicate } from './duplicate-store.js';
-import {
-  type CheckedStore,
-  type IntegrityOptions,
-  withIntegrityChecks,
-} from './integrity-checks.js';
-import { AdminSession } from '../../client/admin/admin-session.js';
+import { type CheckedStore, type IntegrityOptions, withIntegrityChecks } from './integrity-checks.js';
 import { KeyCensus } from './key-census.js';
 import { LockJanitor } from './lock-janitor.js';
 import { NodeService } from './node-service.js';
-import { startReplicaRepair } from './replica-repair.js';
 import { PdMembersRow } from './pd-members-row.js';
+import { startReplicaRepair } from './replica-repair.js';
 import { loadReaderOf } from './store-load.js';
-import { AutoSplitter, REGION_BYTES, REGION_ROWS } from '../../raftstore/admin/split.js';
-import type { CallerIdentity } from '../../rpc/net/caller.js';
-import { callOnce } from '../../rpc/net/call-once.js';
-import {
-  bannedError,
-  type ClusterRecord,
-  pinnedTo,
-  type RecordHolder,
-} from '../../rpc/messages/cluster-record.js';
-import { EVALUATOR_REDIS } from '../../rpc/messages/execute.js';
-import type { StoreAddress } from '../../rpc/messages/status.js';
-import type { LocalViews } from '../../rpc/node-views.js';
-import { PeerTransport } from '../../rpc/net/peer-transport.js';
-import { checkReach, type RpcServer, serveRpc } from '../../rpc/net/server.js';
 
 /** The options that a store and a PD member have in common. */
 export interface CommonNodeOptions extends IntegrityOptions {
@@ -134,10 +122,7 @@ export async function startNode(env: Env, options: NodeOptions): Promise<Cluster
   const identity = () => ({ ...own, clusterId: transport.clusterId });
   let service: NodeService | undefined;
   const onReported = (record: ClusterRecord) => service?.confirmedBy(record);
-  const pd =
-    addresses.length === 0
-      ? undefined
-      : new PdLink(env, { addresses, identity, records, onReported });
+  const pd = addresses.length === 0 ? undefined : new PdLink(env, { addresses, identity, records, onReported });
   let janitor: LockJanitor | undefined;
   let splitter: AutoSplitter | undefined;
   let access: AccessGuard | undefined;
@@ -157,16 +142,14 @@ export async function startNode(env: Env, options: NodeOptions): Promise<Cluster
     };
     const bare = await openStore(env, options.workdir, storeOptions, transport);
     opened = withIntegrityChecks(env, bare, options);
-    if (bare.cluster.record.bannedStores.includes(storeId))
-      throw bannedError('Cannot start', storeId);
+    if (bare.cluster.record.bannedStores.includes(storeId)) throw bannedError('Cannot start', storeId);
     checkUsersEnforced(bare, { secret, allowEverybody });
     await refuseDuplicate(env, opened, options);
     service = new NodeService(env, opened, transport, options.localViews);
     pd?.discoverMembers(new PdMembersRow(opened, env.log, addresses));
     provide(service);
     const connect = connectorOf(env, options, opened);
-    access =
-      secret && new AccessGuard(env, { opened, service, connect, auditLog: options.auditLog });
+    access = secret && new AccessGuard(env, { opened, service, connect, auditLog: options.auditLog });
     const { alarms } = opened.regions;
     const onOverload = (detail: string): void => {
       if (detail === '') alarms.clear('overloaded');
@@ -201,27 +184,21 @@ function withRefusedStoreHint(error: unknown): unknown {
   return Object.assign(error, { hint: `${advice} ${error.hint}` });
 }
 
-/** The identity with which a store calls its cluster as a client. Such a call never reaches a node of another cluster. */
+/**
+ * The identity with which a store calls its cluster as a client. Such a call never reaches a node of another cluster.
+ */
 function clientIdentityOf(options: NodeOptions, { store, cluster }: OpenedStore): CallerIdentity {
   const { secret, peerTls: tls } = options;
   const records = pinnedTo(cluster);
   return { clusterId: store.clusterId, storeId: 0, wantedStoreId: 0, secret, tls, records };
 }
 
-function connectorOf(
-  env: Env,
-  options: NodeOptions,
-  opened: OpenedStore,
-): () => Promise<ReachedCluster> {
+function connectorOf(env: Env, options: NodeOptions, opened: OpenedStore): () => Promise<ReachedCluster> {
   const addresses = options.stores.map(({ address }) => address);
   return () => reachAs(env, addresses, clientIdentityOf(options, opened), CLIENT_TIMEOUT_MS);
 }
 
-function startKeyCensus(
-  env: Env,
-  options: NodeOptions,
-  opened: OpenedStore,
-): KeyCensus | undefined {
+function startKeyCensus(env: Env, options: NodeOptions, opened: OpenedStore): KeyCensus | undefined {
   if (opened.db.db.parts.env.encryption === undefined) return undefined;
   return new KeyCensus(env, opened.cluster, () => {
     const addresses = opened.store.addressBook.list(new Set()).map(({ address }) => address);
@@ -256,7 +233,9 @@ function startBackgroundTasks(
   return { janitor, splitter };
 }
 
-/** A node creates its outgoing connections before its store is open. They wait for `records`, which `provide` resolves. */
+/**
+ * A node creates its outgoing connections before its store is open. They wait for `records`, which `provide` resolves.
+ */
 export function pendingRecords(): {
   readonly records: Promise<RecordHolder>;
   readonly provide: (holder: RecordHolder) => void;
@@ -266,7 +245,10 @@ export function pendingRecords(): {
   return { records, provide };
 }
 
-/** Returns the function that stops a node. It transfers leaderships and answers running requests before the connections close. */
+/**
+ * Returns the function that stops a node. It transfers leaderships and answers running requests before the connections
+ * close.
+ */
 export function closerOf(opened: OpenedStore, server: RpcServer, closeLinks: () => void) {
   return (): Promise<void> =>
     runAll('Cannot close cleanly: see errors', [

@@ -1,20 +1,22 @@
 /**
  * Protects Redis data from the gateways and tools of protocol version 3, once the cluster version has been raised.
  *
- * Such a gateway opens its connections like any other client, and obeys no stored marker: it takes a head of an unknown type for a
- * string, and its reaper deletes the rows of that collection. A store therefore refuses the writes that only a gateway sends. It also
- * refuses to return a value in a newer layout, which the gateway would misread and `nokv export` would copy without its elements.
- * All other calls look like those of a plain client and stay allowed. See docs/reference/earlier-releases.md.
+ * Such a gateway opens its connections like any other client, and obeys no stored marker: it takes a head of an unknown
+ * type for a string, and its reaper deletes the rows of that collection. A store therefore refuses the writes that only
+ * a gateway sends. It also refuses to return a value in a newer layout, which the gateway would misread and
+ * `nokv export` would copy without its elements. All other calls look like those of a plain client and stay allowed.
+ * See docs/reference/earlier-releases.md.
  */
+
 import { FAMILY_DEFAULT } from '../../engine/key.js';
+import { refused, type Reply } from '../../raftstore/responses.js';
 import { hasNewLayout } from '../../redis/backend/embedded/new-layouts.js';
 import { hasHeadMark } from '../../redis/keyspace/head.js';
 import { databaseOf, NO_DATABASE } from '../../redis/keyspace/row-keys.js';
-import { refused, type Reply } from '../../raftstore/responses.js';
+import { VERSION_OF_CLUSTER_RECORD } from '../../rpc/format.js';
 import type { Call } from '../../rpc/messages/calls.js';
 import { CLUSTER_VERSION_OF_PROTOCOL_4, type Remote } from '../../rpc/messages/cluster-record.js';
 import type { RowOperation } from '../../rpc/messages/kv.js';
-import { VERSION_OF_CLUSTER_RECORD } from '../../rpc/format.js';
 
 const TOO_OLD = refused(
   'NOKV_REFUSED',
@@ -35,7 +37,8 @@ export function isOlderThanCluster({ protocol }: Remote, clusterVersion: number)
 /** Returns undefined if an older caller may make this call. */
 export function olderWriteRefusal(call: Call): Reply | undefined {
   if (call.kind !== 'write' && call.kind !== 'prewrite') return undefined;
-  // A plain client of that version clears a range with single deletes. Only FLUSHDB, FLUSHALL and the reaper send ranges.
+  // A plain client of that version clears a range with single deletes. Only FLUSHDB, FLUSHALL and the reaper send
+  // ranges.
   const { clears = [], operations } = call;
   return clears.length > 0 || operations.some(putsCollection) ? TOO_OLD : undefined;
 }

@@ -1,15 +1,16 @@
 /** The PD members that a store has learned, as a row of the system family (docs/internals/formats/cluster-rows.md). */
+
 import { ByteReader } from '../../base/bytes/byte-reader.js';
 import { ByteWriter } from '../../base/bytes/byte-writer.js';
 import { equalBytes } from '../../base/bytes/bytes.js';
+import { checkRowFormat } from '../../base/bytes/format-byte.js';
 import type { Log } from '../../base/env.js';
 import { CorruptionError, hasCode, NokvError } from '../../base/errors.js';
-import { checkRowFormat } from '../../base/bytes/format-byte.js';
 import { FAMILY_SYSTEM } from '../../engine/key.js';
 import type { MemberMemory } from '../../pd/link/pd-members.js';
-import { systemPut } from '../../raftstore/system-rows.js';
 import type { OpenedStore } from '../../raftstore/lifecycle/open-store.js';
 import { PD_MEMBERS_KEY } from '../../raftstore/region/store-rows.js';
+import { systemPut } from '../../raftstore/system-rows.js';
 import { CLUSTER_VERSION_OF_PROTOCOL_4 } from '../../rpc/messages/cluster-record.js';
 import type { StoreAddress } from '../../rpc/messages/status.js';
 
@@ -19,18 +20,15 @@ export class PdMembersRow implements MemberMemory {
   readonly #opened: Pick<OpenedStore, 'db' | 'cluster'>;
   readonly #log: Log;
   /**
-   * The configured addresses, which the row records too. An operator who changes them may be moving the store to a rebuilt PD, so
-   * the members that were learned under other addresses are ignored. A store must never take timestamps from two PDs.
+   * The configured addresses, which the row records too. An operator who changes them may be moving the store to a
+   * rebuilt PD, so the members that were learned under other addresses are ignored. A store must never take timestamps
+   * from two PDs.
    */
   readonly #configured: string;
   /** The row as it is stored or being stored. Empty if that is unknown. */
   #stored: Uint8Array;
 
-  constructor(
-    opened: Pick<OpenedStore, 'db' | 'cluster'>,
-    log: Log,
-    configured: readonly string[],
-  ) {
+  constructor(opened: Pick<OpenedStore, 'db' | 'cluster'>, log: Log, configured: readonly string[]) {
     this.#opened = opened;
     this.#log = log;
     this.#configured = [...configured].sort().join(',');
@@ -57,8 +55,7 @@ export class PdMembersRow implements MemberMemory {
     const { db, cluster } = this.#opened;
     if (!cluster.allows(CLUSTER_VERSION_OF_PROTOCOL_4)) return;
     const row = this.#encode(members);
-    if (row.length === this.#stored.length && equalBytes(row, 0, this.#stored, 0, row.length))
-      return;
+    if (row.length === this.#stored.length && equalBytes(row, 0, this.#stored, 0, row.length)) return;
     this.#stored = row;
     cluster
       .serialize(async () => {
@@ -95,8 +92,7 @@ export class PdMembersRow implements MemberMemory {
     for (let left = reader.read(); left > 0 && reader.ok; left--) {
       members.push({ storeId: reader.read(), address: utf8.decode(reader.sized()) });
     }
-    if (!reader.isDone)
-      throw new CorruptionError('PD members row does not decode', { file, offset: 0 });
+    if (!reader.isDone) throw new CorruptionError('PD members row does not decode', { file, offset: 0 });
     return configured === this.#configured ? members : [];
   }
 }

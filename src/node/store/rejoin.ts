@@ -1,22 +1,26 @@
-/** Turns the workdir of a stopped store into that of a store without replicas, which the leaders of its regions then fill again. */
+/**
+ * Turns the workdir of a stopped store into that of a store without replicas, which the leaders of its regions then
+ * fill again.
+ */
+
+import { isKeyError, keyError } from '../../base/encryption-keys/key-errors.js';
 import type { Env } from '../../base/env.js';
-import { unlessAborted } from '../../base/time/aborted.js';
 import { CorruptionError, NokvError } from '../../base/errors.js';
 import { lockOffThread, lockPatiently } from '../../base/files/patient-lock.js';
 import { runOffThread } from '../../base/files/sync-steps.js';
+import { unlessAborted } from '../../base/time/aborted.js';
 import type { ClusterAdmin } from '../../client/admin/cluster-admin.js';
 import { ClusterStatus } from '../../client/admin/cluster-status.js';
 import { needOf } from '../../client/admin/survival.js';
+import { hasKeyFile } from '../../engine/files/key-file-names.js';
 import { CLUSTER, hasDatabase, readMode } from '../../engine/files/mode-file.js';
+import { unlockCorruptWorkdir } from '../../engine/unlock-workdir.js';
 import { createNodeEnv } from '../../env/node-env.js';
 import { openStore } from '../../raftstore/lifecycle/open-store.js';
 import { setAsideDirectories, setAsideSteps } from '../../raftstore/lifecycle/set-aside.js';
 import { silentTransport } from '../../rpc/net/silent-transport.js';
 import { isPdStore } from '../../rpc/pd-region.js';
 import { DEFAULT_TIMES } from './node.js';
-import { hasKeyFile } from '../../engine/files/key-file-names.js';
-import { unlockCorruptWorkdir } from '../../engine/unlock-workdir.js';
-import { isKeyError, keyError } from '../../base/encryption-keys/key-errors.js';
 
 export interface Rejoined {
   readonly storeId: number;
@@ -25,9 +29,10 @@ export interface Rejoined {
 }
 
 /**
- * Reads nothing of the old database, so it works however corrupt that is. It can be interrupted at any point and run again.
- * @throws NokvError NOKV_INVALID if the workdir is not that of a store; NOKV_REFUSED if the cluster needs the store's data, or is another
- * cluster; LockedError if the store runs; IoError; the errors of ClusterAdmin
+ * Reads nothing of the old database, so it works however corrupt that is. It can be interrupted at any point and run
+ * again.
+ * @throws NokvError NOKV_INVALID if the workdir is not that of a store; NOKV_REFUSED if the cluster needs the store's
+ * data, or is another cluster; LockedError if the store runs; IoError; the errors of ClusterAdmin
  */
 export async function rejoinStore(
   workdir: string,
@@ -47,11 +52,7 @@ export async function rejoinStore(
   let clusterId: string;
   let oldFiles: string | undefined;
   try {
-    clusterId = checkCluster(
-      new ClusterStatus(await unlessAborted(admin.statuses(), signal)),
-      named,
-      storeId,
-    );
+    clusterId = checkCluster(new ClusterStatus(await unlessAborted(admin.statuses(), signal)), named, storeId);
     oldFiles = await runOffThread(setAsideSteps(env.fs, workdir));
   } finally {
     lock.release();
@@ -65,8 +66,9 @@ export async function rejoinStore(
 }
 
 /**
- * A wrong or missing key must not replace a replica. A plain store may rejoin with a key, and an encrypted one with an explicit `false`,
- * which converts it. A store whose key files are damaged may rejoin too, but needs a key or `false` for its new files.
+ * A wrong or missing key must not replace a replica. A plain store may rejoin with a key, and an encrypted one with an
+ * explicit `false`, which converts it. A store whose key files are damaged may rejoin too, but needs a key or `false`
+ * for its new files.
  */
 function mustNotLoseKey(env: Env, workdir: string): void {
   if (env.keys?.encryptionKey?.length === 0) return;
@@ -79,11 +81,14 @@ function mustNotLoseKey(env: Env, workdir: string): void {
   }
   if (env.keys?.encryptionKey !== undefined || hasDatabase(env.fs, workdir)) return;
   // An interrupted attempt may have moved the key files already.
-  if (setAsideDirectories(env.fs, workdir).some((directory) => hasKeyFile(env.fs, directory)))
+  if (setAsideDirectories(env.fs, workdir).some((directory) => hasKeyFile(env.fs, directory))) {
     throw keyError(workdir, 'encryptionKey', 'key-missing');
+  }
 }
 
-/** Returns the id of the cluster. `named` is the id in the workdir, which is empty for a store that joined without one. */
+/**
+ * Returns the id of the cluster. `named` is the id in the workdir, which is empty for a store that joined without one.
+ */
 function checkCluster(cluster: ClusterStatus, named: string, storeId: number): string {
   const statuses = [...cluster.nodes.values()].filter((status) => status !== undefined);
   const clusterId = statuses.find((status) => status.clusterId !== '')?.clusterId ?? '';

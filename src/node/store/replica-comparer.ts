@@ -1,20 +1,22 @@
 /**
  * Compares the replicas of a store with those on other stores, to find divergence that no checksum shows.
  *
- * Each voter compares itself with one other voter, page by page. After a difference it reads that page from all voters, twice, each time
- * at a new snapshot. It replaces itself only if a majority of all voters agrees against it both times. A store never judges another
- * store's replica, so no verdict can be delayed or reach the wrong peer. Digests bypass Raft, and leave hibernating regions asleep.
+ * Each voter compares itself with one other voter, page by page. After a difference it reads that page from all voters,
+ * twice, each time at a new snapshot. It replaces itself only if a majority of all voters agrees against it both times.
+ * A store never judges another store's replica, so no verdict can be delayed or reach the wrong peer. Digests bypass
+ * Raft, and leave hibernating regions asleep.
  */
+
 import type { Env } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { FIRST_KEY, type RowRange } from '../../base/key-range.js';
 import { KIB } from '../../base/limits.js';
 import { readableKey } from '../../base/text/escaped-text.js';
-import type { SweepLimits } from '../../raftstore/scrub/sweep-limits.js';
 import type { AdminSession } from '../../client/admin/admin-session.js';
 import { digestText, type RowTotals, sumOfPages } from '../../engine/digest/row-digest.js';
 import { ROW_FAMILIES } from '../../engine/key.js';
 import type { Peer } from '../../raftstore/peer.js';
+import type { SweepLimits } from '../../raftstore/scrub/sweep-limits.js';
 import { Sweep } from '../../raftstore/scrub/sweep.js';
 import type { Store } from '../../raftstore/store.js';
 import type { DigestCall, DigestResult } from '../../rpc/messages/admin.js';
@@ -24,7 +26,10 @@ import { CLUSTER_VERSION_OF_PROTOCOL_4 } from '../../rpc/messages/cluster-record
 /** A region with the alarm is compared again after this time, until the alarm can be cleared. */
 const RECHECK_MS = 10_000;
 
-/** A replica refuses a digest while it is behind or holds locks from before the snapshot. Both normally end within milliseconds. */
+/**
+ * A replica refuses a digest while it is behind or holds locks from before the snapshot. Both normally end within
+ * milliseconds.
+ */
 const ATTEMPTS = 10;
 const RETRY_MS = 100;
 const TIMEOUT_MS = 3_000;
@@ -41,8 +46,8 @@ export interface ComparerHost {
 }
 
 /**
- * `sound`: a majority has the rows of the local replica. `outvoted`: a majority agrees on other rows. `undecided`: there is no
- * majority.
+ * `sound`: a majority has the rows of the local replica. `outvoted`: a majority agrees on other rows. `undecided`:
+ * there is no majority.
  */
 type Verdict = 'sound' | 'outvoted' | 'undecided';
 
@@ -66,13 +71,12 @@ export class ReplicaComparer {
     const { regions, options } = host.store;
     void this.#sweep.run(async (isDue) => {
       // The store id staggers the voters of a region.
-      for (const regionId of [...regions.peers.keys()].filter((id) =>
-        isDue(id + options.storeId),
-      )) {
+      for (const regionId of [...regions.peers.keys()].filter((id) => isDue(id + options.storeId))) {
         if (regions.alarms.has('replica-mismatch', regionId)) continue;
         const verdict = await this.#check(regionId);
-        if (verdict === 'outvoted' || verdict === 'undecided')
+        if (verdict === 'outvoted' || verdict === 'undecided') {
           void this.#follow(regionId, Math.min(RECHECK_MS, limits.intervalMs));
+        }
       }
     });
   }
@@ -108,8 +112,9 @@ export class ReplicaComparer {
       peer?.region.state !== 'live' ||
       store.regions.isFrozen(peer) ||
       !store.regions.cluster.allows(CLUSTER_VERSION_OF_PROTOCOL_4)
-    )
+    ) {
       return undefined;
+    }
     const { members, peerId, epochVersion: rangeVersion } = peer.region;
     if (!members.voters.includes(peerId) || this.#sweep.isClosed) return undefined;
     const ring = members.voters.map((id) => peer.storeOf(id)).sort((a, b) => a - b);
@@ -151,8 +156,7 @@ export class ReplicaComparer {
         });
         const span: RowRange = { family, start, end: own.next };
         const theirs = digestText(await firstDigest(digests, others, span));
-        const verdict =
-          theirs === digestText(own.totals) ? 'sound' : await this.#resolve(comparison, span);
+        const verdict = theirs === digestText(own.totals) ? 'sound' : await this.#resolve(comparison, span);
         if (verdict !== 'sound') return verdict;
         start = own.next;
       }
@@ -167,8 +171,7 @@ export class ReplicaComparer {
   }
 
   #checkUnchanged({ peer, rangeVersion }: Comparison): void {
-    if (this.#host.store.regions.isCurrent(peer) && peer.region.epochVersion === rangeVersion)
-      return;
+    if (this.#host.store.regions.isCurrent(peer) && peer.region.epochVersion === rangeVersion) return;
     throw new NokvError('NOKV_EPOCH', 'Cannot compare: the replica has changed');
   }
 
@@ -183,16 +186,16 @@ export class ReplicaComparer {
       message: place,
     });
     const verdict = await this.#vote(comparison, span);
-    if (verdict !== (await this.#vote(comparison, span)))
+    if (verdict !== (await this.#vote(comparison, span))) {
       throw new NokvError('NOKV_CHANGED', 'Cannot compare: the votes differ');
+    }
     this.#checkUnchanged(comparison);
     if (verdict === 'sound') {
       // The other replica finds its own fault. The rest of the region is compared with the next voter.
       others.push(others.shift() as number);
       return verdict;
     }
-    const votes =
-      verdict === 'outvoted' ? 'a majority agrees against this replica' : 'no majority agrees';
+    const votes = verdict === 'outvoted' ? 'a majority agrees against this replica' : 'no majority agrees';
     // The alarm names no key, because /health shows it to every caller.
     const reason = `some rows differ from those of store ${others[0]}, and ${votes}`;
     store.regions.alarms.raise('replica-mismatch', reason, peer.regionId);
@@ -209,9 +212,7 @@ export class ReplicaComparer {
       const digest = await digests.range(storeId, span).catch(ignoreRefusal);
       if (digest !== undefined) all.push(digestText(digest));
     }
-    const majority = all.find(
-      (one) => 2 * all.filter((other) => other === one).length > comparison.others.length + 1,
-    );
+    const majority = all.find((one) => 2 * all.filter((other) => other === one).length > comparison.others.length + 1);
     if (majority !== undefined) return majority === own ? 'sound' : 'outvoted';
     if (all.some((one) => one !== own)) return 'undecided';
     throw new NokvError('NOKV_BUSY', 'Cannot compare: too few replicas answer');
@@ -219,11 +220,7 @@ export class ReplicaComparer {
 }
 
 /** Returns the digest of the first store that gives one, and moves the stores before it to the end of the list. */
-async function firstDigest(
-  digests: ReplicaDigests,
-  stores: number[],
-  span: RowRange,
-): Promise<RowTotals> {
+async function firstDigest(digests: ReplicaDigests, stores: number[], span: RowRange): Promise<RowTotals> {
   for (let left = stores.length; left > 1; left--) {
     const digest = await digests.range(stores[0] as number, span).catch(ignoreRefusal);
     if (digest !== undefined) return digest;
@@ -246,8 +243,9 @@ class ReplicaDigests {
   readonly #snapshot: Pick<DigestCall, 'applied' | 'at'>;
 
   /**
-   * The snapshot is the applied state of `peer`. Later entries write only higher versions, except for the commits of transactions that
-   * hold locks now, and a replica answers only after those locks are gone. All replicas judge expiry by the one time in the request.
+   * The snapshot is the applied state of `peer`. Later entries write only higher versions, except for the commits of
+   * transactions that hold locks now, and a replica answers only after those locks are gone. All replicas judge expiry
+   * by the one time in the request.
    */
   constructor(store: Store, session: AdminSession, sweep: Sweep, { region, clock }: Peer) {
     this.#store = store;
@@ -278,10 +276,7 @@ class ReplicaDigests {
         return result;
       }
       if (failure?.code !== 'NOKV_BUSY' || attempt === ATTEMPTS) {
-        throw new NokvError(
-          failure?.code ?? 'NOKV_REFUSED',
-          `store ${storeId}: ${failure?.message ?? 'no digest'}`,
-        );
+        throw new NokvError(failure?.code ?? 'NOKV_REFUSED', `store ${storeId}: ${failure?.message ?? 'no digest'}`);
       }
       await this.#sweep.sleep(RETRY_MS);
     }
@@ -295,10 +290,7 @@ class ReplicaDigests {
   #send(storeId: number, call: DigestCall): Promise<RpcResponse> {
     const store = this.#store;
     if (storeId === store.options.storeId) {
-      return store.handle(
-        { ...this.#region, leftMs: TIMEOUT_MS, term: 0, requestId: undefined, call },
-        () => false,
-      );
+      return store.handle({ ...this.#region, leftMs: TIMEOUT_MS, term: 0, requestId: undefined, call }, () => false);
     }
     const options = {
       ...this.#region,

@@ -1,4 +1,5 @@
 /** Runs the periodic repairs of raftstore/repair on a store or a PD member. */
+
 import type { Env, Timer } from '../../base/env.js';
 import type { OpenedStore } from '../../raftstore/lifecycle/open-store.js';
 import { DuplicateStores } from '../../raftstore/repair/duplicate-stores.js';
@@ -36,15 +37,11 @@ export function startReplicaRepair(
       return isRunning() ? status : undefined;
     },
   };
-  // PD's region never merges, so it cannot become obsolete. Its replicas take entries even on a full disk, so they cannot starve.
+  // PD's region never merges, so it cannot become obsolete. Its replicas take entries even on a full disk, so they
+  // cannot starve.
   const repairs = isPdStore(store.options.storeId)
     ? [new LostReplicas(host), new DuplicateStores(host)]
-    : [
-        new LostReplicas(host),
-        new ObsoleteReplicas(host),
-        new DuplicateStores(host),
-        new StarvedReplicas(host),
-      ];
+    : [new LostReplicas(host), new ObsoleteReplicas(host), new DuplicateStores(host), new StarvedReplicas(host)];
   const schedule = (): Timer =>
     env.clock.setTimer(ROUND_TICKS * times.tickMs, () => {
       timer = schedule();

@@ -1,26 +1,29 @@
-/** The process behind `nokv serve`: a store node on the real machine, with an optional HTTP endpoint and Redis gateway. */
+/**
+ * The process behind `nokv serve`: a store node on the real machine, with an optional HTTP endpoint and Redis gateway.
+ */
+
+import { loadOptions } from '../../api/open-workdir.js';
 import type { Log, TlsMaterial } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
+import { type NodeTls, tlsOf } from '../../config/tls-files.js';
 import { clientsRoom } from '../../env/net/descriptor-budget.js';
 import { createNodeEnv, type LogOptions } from '../../env/node-env.js';
 import { claimThreadPool } from '../../env/pooled-calls.js';
-import type { InitialRegion } from '../../raftstore/region/initial-regions.js';
-import { type ClusterRecord, pinnedTo } from '../../rpc/messages/cluster-record.js';
-import type { StoreAddress } from '../../rpc/messages/status.js';
-import { addressOf } from '../../rpc/address.js';
 import type { HeldCredentials } from '../../metrics/http-access.js';
 import type { MetricsServer } from '../../metrics/metrics-server.js';
+import type { InitialRegion } from '../../raftstore/region/initial-regions.js';
+import { addressOf } from '../../rpc/address.js';
+import { type ClusterRecord, pinnedTo } from '../../rpc/messages/cluster-record.js';
+import type { StoreAddress } from '../../rpc/messages/status.js';
 import { gateOf } from '../access/http-gate.js';
 import { type AccessFiles, type NodeAccess, openNodeAccess } from '../access/node-access.js';
-import type { IntegrityOptions } from './integrity-checks.js';
-import { DEFAULT_TIMES, startNode } from './node.js';
 import type { CacheFlags } from '../redis/cache-options.js';
 import type { LocalCatalog } from '../redis/cluster-users.js';
 import type { RedisNode } from '../redis/redis-node.js';
-import { loadOptions } from '../../api/open-workdir.js';
+import type { IntegrityOptions } from './integrity-checks.js';
 import { healthOf, readinessOf, startEndpoint, warningsOf } from './node-endpoint.js';
 import { type MonitorOptions, NodeMonitor } from './node-monitor.js';
-import { type NodeTls, tlsOf } from '../../config/tls-files.js';
+import { DEFAULT_TIMES, startNode } from './node.js';
 
 export interface ServeOptions extends AccessFiles, MonitorOptions, LogOptions, IntegrityOptions {
   readonly clusterId: string;
@@ -50,7 +53,10 @@ export interface ServeOptions extends AccessFiles, MonitorOptions, LogOptions, I
 export interface ServedRedis {
   readonly address: string;
   readonly password: string | undefined;
-  /** Serves the port with the node's certificate. `mutual` also requires a client certificate from the node's CA. Default: plain TCP. */
+  /**
+   * Serves the port with the node's certificate. `mutual` also requires a client certificate from the node's CA.
+   * Default: plain TCP.
+   */
   readonly tls?: 'server' | 'mutual' | undefined;
   /** The value of Redis' notify-keyspace-events setting. */
   readonly keyspaceEvents?: string | undefined;
@@ -135,12 +141,17 @@ export async function serve(options: ServeOptions): Promise<ServedNode> {
   }
 }
 
-/** The number of clients that each server of the node has descriptors for. The store and its gateway share them equally. */
+/**
+ * The number of clients that each server of the node has descriptors for. The store and its gateway share them equally.
+ */
 function roomOf({ redis }: ServeOptions): number {
   return Math.ceil(clientsRoom() / (redis === undefined ? 1 : 2));
 }
 
-/** Warns of a plain Redis port on a node with TLS. @throws NokvError NOKV_INVALID if the port needs a certificate that is not given */
+/**
+ * Warns of a plain Redis port on a node with TLS. @throws NokvError NOKV_INVALID if the port needs a certificate that
+ * is not given
+ */
 function checkRedisTls(log: Log, redis: ServedRedis | undefined, tls: NodeTls | undefined): void {
   if (redis?.tls !== undefined && tls === undefined) {
     throw new NokvError('NOKV_INVALID', 'Cannot use --redis-tls: the node has no certificate', {

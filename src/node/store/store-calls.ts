@@ -1,4 +1,5 @@
 /** The calls with which a node inspects other nodes of its cluster. Each call uses a client connection of its own. */
+
 import type { ClientTls, Env, SharedSecret } from '../../base/env.js';
 import type { OpenedStore } from '../../raftstore/lifecycle/open-store.js';
 import type { Call } from '../../rpc/messages/calls.js';
@@ -13,8 +14,9 @@ export interface NodeCredentials {
 }
 
 /**
- * Resolves with the status in the response, or with undefined after any failure. The status lists the replicas that the named node holds
- * itself. A `storeId` of 0 accepts any node, and a member of PD then lists the routes of the cluster instead.
+ * Resolves with the status in the response, or with undefined after any failure. The status lists the replicas that the
+ * named node holds itself. A `storeId` of 0 accepts any node, and a member of PD then lists the routes of the cluster
+ * instead.
  */
 export type StoreCall = (
   storeId: number,

@@ -1,16 +1,17 @@
 /** Reads the settings of one store from a topology file, or from its workdir. */
-import { parseBytes } from '../../base/text/byte-size.js';
-import { isStrayName } from '../../base/files/stray-names.js';
+
 import { NokvError } from '../../base/errors.js';
-import type { InitialRegion } from '../../raftstore/region/initial-regions.js';
-import { regionsOf, resolvePd, resolveStore, type Scope } from '../../config/topology.js';
+import { isStrayName } from '../../base/files/stray-names.js';
+import { parseBytes } from '../../base/text/byte-size.js';
+import { shellWord } from '../../base/text/shell-word.js';
 import { readTopologySource } from '../../config/topology-file.js';
 import type { Report } from '../../config/topology-parse.js';
 import { missingPd } from '../../config/topology-warnings.js';
 import { expandWorkdir } from '../../config/topology-workdir.js';
-import { shellWord } from '../../base/text/shell-word.js';
+import { regionsOf, resolvePd, resolveStore, type Scope } from '../../config/topology.js';
 import { readMode } from '../../engine/files/mode-file.js';
 import { createNodeEnv } from '../../env/node-env.js';
+import type { InitialRegion } from '../../raftstore/region/initial-regions.js';
 import { isPdStore } from '../../rpc/pd-region.js';
 import type { ServeOptions } from './serve.js';
 
@@ -21,7 +22,8 @@ export type StoreConfig = Pick<
 
 /**
  * `workdir` and `pd` override the file.
- * @throws NokvError NOKV_INVALID for an unknown store, if there is no directory, or if there are several regions and no PD
+ * @throws NokvError NOKV_INVALID for an unknown store, if there is no directory, or if there are several regions and no
+ * PD
  */
 export function readStoreConfig(
   config: string,
@@ -51,11 +53,9 @@ export function readStoreConfig(
   }
   const directory = workdir ?? expandWorkdir(own.workdir, report);
   if (directory === undefined) {
-    throw new NokvError(
-      'NOKV_INVALID',
-      `Cannot serve: ${config} names no directory for the store`,
-      { hint: 'Give --workdir, or store_work_dir_template in the file' },
-    );
+    throw new NokvError('NOKV_INVALID', `Cannot serve: ${config} names no directory for the store`, {
+      hint: 'Give --workdir, or store_work_dir_template in the file',
+    });
   }
   const pd = resolvePd(topology, scope).map(({ address }) => address);
   const { region_size: size } = topology;
@@ -80,7 +80,9 @@ export function isNewWorkdir(workdir: string): boolean {
   return found === undefined || (found.isDirectory && fs.list(workdir).every(isStrayName));
 }
 
-/** Returns the store id that a workdir records, or undefined if it is not the workdir of a store. @throws as `readMode` */
+/**
+ * Returns the store id that a workdir records, or undefined if it is not the workdir of a store. @throws as `readMode`
+ */
 export function storeIdIn(workdir: string): number | undefined {
   const { storeId } = readMode(createNodeEnv().fs, workdir);
   return storeId === undefined || isPdStore(storeId) ? undefined : storeId;

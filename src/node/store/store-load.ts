@@ -1,4 +1,8 @@
-/** Reads the load of a store for its reports to PD. It uses only counters that the store keeps anyway, so requests pay nothing for it. */
+/**
+ * Reads the load of a store for its reports to PD. It uses only counters that the store keeps anyway, so requests pay
+ * nothing for it.
+ */
+
 import type { Clock } from '../../base/env.js';
 import { storedBytes } from '../../engine/write/reserve.js';
 import type { OpenedStore } from '../../raftstore/lifecycle/open-store.js';

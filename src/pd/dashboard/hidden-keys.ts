@@ -1,9 +1,10 @@
 /**
- * Removes the keys from the views of the cluster page, for a user who may not read all keys. The member that serves the page does this,
- * so it also covers the views of a PD leader of an older release.
+ * Removes the keys from the views of the cluster page, for a user who may not read all keys. The member that serves the
+ * page does this, so it also covers the views of a PD leader of an older release.
  *
  * Besides the bounds of regions, the messages of errors are removed, because they may quote a key.
  */
+
 import type { AlarmView, ClusterView, FindingView, RegionView, TrafficView } from './view-types.js';
 
 const HIDDEN_KEY = '(hidden)';
@@ -18,12 +19,7 @@ const ABOUT_REGION = /^region \d+:? /;
 const hidden = (key: string): string => (key === '' ? '' : HIDDEN_KEY);
 
 export function clusterWithoutKeys(view: ClusterView): ClusterView {
-  const regionOf = ([id, start, end, ...rest]: RegionView): RegionView => [
-    id,
-    hidden(start),
-    hidden(end),
-    ...rest,
-  ];
+  const regionOf = ([id, start, end, ...rest]: RegionView): RegionView => [id, hidden(start), hidden(end), ...rest];
   return {
     ...view,
     hidesKeys: true,
@@ -31,9 +27,7 @@ export function clusterWithoutKeys(view: ClusterView): ClusterView {
     alarms: alarmsWithoutKeys(view.alarms ?? []),
     operators: view.operators.map((operator) => ({ ...operator, problem: '' })),
     snapshots: view.snapshots?.map((snapshot) => ({ ...snapshot, problem: '' })),
-    snapshotLines: (view.snapshotLines ?? []).map((line) =>
-      line.replace(/: failed: .*/s, ': failed'),
-    ),
+    snapshotLines: (view.snapshotLines ?? []).map((line) => line.replace(/: failed: .*/s, ': failed')),
   };
 }
 

@@ -1,12 +1,14 @@
 /**
- * The last hour of the stores' load, and of the moves, elections and alarms, for the charts of the cluster page. The PD leader keeps it
- * in memory, and a new leader starts with an empty history.
+ * The last hour of the stores' load, and of the moves, elections and alarms, for the charts of the cluster page. The PD
+ * leader keeps it in memory, and a new leader starts with an empty history.
  *
  * Time is divided into slots by the leader's monotonic clock. No wall clock takes part, so none can distort the axis.
  *
- * The memory is bounded: a store takes 17 KiB, and the history has at most STORES_MAX of them. A slot counts all its events, but
- * describes only the first few of each kind. A storm of elections therefore needs no more memory, and displaces no earlier event.
+ * The memory is bounded: a store takes 17 KiB, and the history has at most STORES_MAX of them. A slot counts all its
+ * events, but describes only the first few of each kind. A storm of elections therefore needs no more memory, and
+ * displaces no earlier event.
  */
+
 import type { Clock } from '../../base/env.js';
 import { nodeNameOf } from '../../rpc/messages/alarm-text.js';
 import { ruleOf } from '../../rpc/messages/alarms.js';
@@ -54,7 +56,8 @@ export class LoadHistory {
       const name = `${kind} ${regionId}`;
       names.add(name);
       if (store.alarms.has(name)) continue;
-      // A store that was cut off reports its alarms late. The detail of an alarm is left out, because it may quote a key.
+      // A store that was cut off reports its alarms late. The detail of an alarm is left out, because it may quote a
+      // key.
       const raised = Math.floor((this.#elapsedMs - ageMs) / SLOT_MS);
       const region = regionId === 0 ? '' : ` (region ${regionId})`;
       const since = raised < this.#firstSlot ? ', since before the history' : '';
@@ -64,7 +67,10 @@ export class LoadHistory {
     store.alarms = names;
   }
 
-  /** Records the election and the moves between two routes of a region, whether PD, an operator or the region itself has caused them. */
+  /**
+   * Records the election and the moves between two routes of a region, whether PD, an operator or the region itself has
+   * caused them.
+   */
   recordRoute(before: Route, after: Route): void {
     const slot = this.#advance();
     const region = `region ${after.regionId}`;
@@ -75,14 +81,16 @@ export class LoadHistory {
     }
     for (const { peerId, storeId, role } of after.members) {
       const earlier = before.members.find((member) => member.peerId === peerId);
-      if (earlier === undefined && role === 'learner')
+      if (earlier === undefined && role === 'learner') {
         this.#mark('move', `${region}: a copy to store ${storeId} begins`, slot);
-      else if (earlier?.role !== 'voter' && role === 'voter')
+      } else if (earlier?.role !== 'voter' && role === 'voter') {
         this.#mark('move', `${region}: store ${storeId} has a new replica`, slot);
+      }
     }
     for (const { peerId, storeId } of before.members) {
-      if (after.members.every((member) => member.peerId !== peerId))
+      if (after.members.every((member) => member.peerId !== peerId)) {
         this.#mark('move', `${region}: the replica on store ${storeId} is removed`, slot);
+      }
     }
   }
 
@@ -122,7 +130,10 @@ export class LoadHistory {
     return Math.max(0, this.#slot - SLOTS_MAX);
   }
 
-  /** Returns the present slot. Once per slot, it drops what is older than an hour, and adds the stores that have never reported. */
+  /**
+   * Returns the present slot. Once per slot, it drops what is older than an hour, and adds the stores that have never
+   * reported.
+   */
   #advance(): number {
     const slot = Math.floor(this.#elapsedMs / SLOT_MS);
     if (slot <= this.#slot) return this.#slot;
@@ -137,8 +148,9 @@ export class LoadHistory {
 
   /** Returns undefined if the store is new, and there is no room for it. */
   #historyOf(storeId: number): StoreHistory | undefined {
-    if (!this.#stores.has(storeId) && this.#stores.size < STORES_MAX)
+    if (!this.#stores.has(storeId) && this.#stores.size < STORES_MAX) {
       this.#stores.set(storeId, new StoreHistory(this.#slot));
+    }
     return this.#stores.get(storeId);
   }
 

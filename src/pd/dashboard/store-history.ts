@@ -1,4 +1,5 @@
 /** The load of one store in each of the last slots of time (load-history.ts). Its memory is fixed. */
+
 import { DURATION_BOUNDS_MS } from '../../base/time/duration-histogram.js';
 import type { StoreLoad } from '../../rpc/messages/status.js';
 import type { StoreSeries } from './view-types.js';
@@ -9,7 +10,10 @@ export const SLOTS_MAX = 360;
 /** The ring also holds the slot that is being filled. */
 const RING_LENGTH = SLOTS_MAX + 1;
 
-/** The offsets of the numbers of a slot in the ring. SLOT is the number of the slot, which tells it from those of earlier rounds. */
+/**
+ * The offsets of the numbers of a slot in the ring. SLOT is the number of the slot, which tells it from those of
+ * earlier rounds.
+ */
 const [SLOT, IS_OLDER, REQUESTS, READ_MS, WRITE_MS, DISK_BYTES, WIDTH] = [0, 1, 2, 3, 4, 5, 6];
 
 /** The sums over the replicas of a report. They stand in for the load of a store of an older release. */
@@ -36,7 +40,10 @@ export class StoreHistory {
     this.firstSlot = this.lastSlot = slot;
   }
 
-  /** True if the store has started since its last report. A report that a later one has overtaken also has lower counters. */
+  /**
+   * True if the store has started since its last report. A report that a later one has overtaken also has lower
+   * counters.
+   */
   showsRestart(slot: number, load: StoreLoad | undefined): boolean {
     if (load === undefined || this.#last === undefined || continues(load, this.#last)) return false;
     return load.uptimeMs < (slot + 1 - this.lastSlot) * SLOT_MS;
@@ -85,8 +92,7 @@ export class StoreHistory {
 /** False if the store has restarted between the two reports, which resets its counters. */
 function continues(load: StoreLoad, last: StoreLoad): boolean {
   if (load.uptimeMs < last.uptimeMs) return false;
-  const hasGrown = (kind: 'reads' | 'writes'): boolean =>
-    last[kind].every((count, i) => (load[kind][i] ?? 0) >= count);
+  const hasGrown = (kind: 'reads' | 'writes'): boolean => last[kind].every((count, i) => (load[kind][i] ?? 0) >= count);
   return hasGrown('reads') && hasGrown('writes');
 }
 

@@ -1,11 +1,12 @@
 /**
- * The history of reads and writes by key range, for the heat map of the dashboard. The PD leader keeps six hours in memory, and a
- * new leader starts with an empty history.
+ * The history of reads and writes by key range, for the heat map of the dashboard. The PD leader keeps six hours in
+ * memory, and a new leader starts with an empty history.
  *
- * Time is divided into spans of one minute. A span has one row per region, or per group of adjacent regions if there are more
- * than ROWS_MAX. The history therefore takes at most about SPANS_MAX * ROWS_MAX * (16 + KEY_BYTES_MAX) bytes plus overhead, or 15
- * MB. Most spans have the same boundaries and share them, which makes 2 MB typical.
+ * Time is divided into spans of one minute. A span has one row per region, or per group of adjacent regions if there
+ * are more than ROWS_MAX. The history therefore takes at most about SPANS_MAX * ROWS_MAX * (16 + KEY_BYTES_MAX) bytes
+ * plus overhead, or 15 MB. Most spans have the same boundaries and share them, which makes 2 MB typical.
  */
+
 import { compareArrays } from '../../base/bytes/bytes.js';
 import type { Clock } from '../../base/env.js';
 import { FIRST_KEY } from '../../base/key-range.js';
@@ -53,11 +54,14 @@ export class TrafficHistory {
     this.#clock = clock;
   }
 
-  /** Takes a sample if one is due. PD calls it after every report. `nowMs` is monotonic, and `wallMs` is the wall clock. */
+  /**
+   * Takes a sample if one is due. PD calls it after every report. `nowMs` is monotonic, and `wallMs` is the wall clock.
+   */
   async sample(routes: readonly KnownRoute[], nowMs: number, wallMs: number): Promise<void> {
     const fromMs = wallMs - (wallMs % SPAN_MS);
     let span = this.#spans.at(-1);
-    // The first sample of a new cluster sees only the regions that have a leader by then, and would fix the rows for a minute.
+    // The first sample of a new cluster sees only the regions that have a leader by then, and would fix the rows for a
+    // minute.
     if (span?.fromMs === fromMs && span.regions <= ROWS_MAX && routes.length > span.regions) {
       span = withRowsOf(routes, span);
       this.#spans[this.#spans.length - 1] = span;
@@ -87,23 +91,13 @@ export class TrafficHistory {
   }
 }
 
-function newSpan(
-  fromMs: number,
-  routes: readonly KnownRoute[],
-  before: readonly Uint8Array[] = [],
-): Span {
+function newSpan(fromMs: number, routes: readonly KnownRoute[], before: readonly Uint8Array[] = []): Span {
   const step = Math.ceil(routes.length / ROWS_MAX);
-  const firsts = Array.from(
-    { length: Math.ceil(routes.length / step) },
-    (_, i) => routes[i * step] as KnownRoute,
-  );
+  const firsts = Array.from({ length: Math.ceil(routes.length / step) }, (_, i) => routes[i * step] as KnownRoute);
   // The keys are copied, because they are views of a larger network buffer.
-  const own = firsts.map(({ route }) =>
-    beginningOf(route.start ?? FIRST_KEY, KEY_BYTES_MAX).slice(),
-  );
+  const own = firsts.map(({ route }) => beginningOf(route.start ?? FIRST_KEY, KEY_BYTES_MAX).slice());
   const isSame =
-    own.length === before.length &&
-    own.every((key, i) => compareArrays(key, before[i] as Uint8Array) === 0);
+    own.length === before.length && own.every((key, i) => compareArrays(key, before[i] as Uint8Array) === 0);
   const starts = isSame ? before : own;
   const sums = new Float32Array(starts.length * MEASURES.length);
   return { fromMs, starts, regions: routes.length, sums, samples: 0 };
@@ -121,8 +115,8 @@ function withRowsOf(routes: readonly KnownRoute[], span: Span): Span {
 }
 
 /**
- * Adds the traffic of some regions to a sample. A region without a row of its own, as after a merge during the span, counts for the row
- * that contains its start key.
+ * Adds the traffic of some regions to a sample. A region without a row of its own, as after a merge during the span,
+ * counts for the row that contains its start key.
  */
 function add(span: Span, routes: readonly KnownRoute[]): void {
   const { starts, sums } = span;
@@ -154,7 +148,9 @@ function commonStarts(spans: readonly Span[]): readonly Uint8Array[] {
   return all.filter((_, i) => i % step === 0);
 }
 
-/** Resamples a span to the common rows. The rate of each of its rows is divided evenly among the common rows inside it. */
+/**
+ * Resamples a span to the common rows. The rate of each of its rows is divided evenly among the common rows inside it.
+ */
 function spread(span: Span, measure: number, starts: readonly Uint8Array[]): Float32Array {
   const values = new Float32Array(starts.length);
   let from = 0;
@@ -173,8 +169,7 @@ function spread(span: Span, measure: number, starts: readonly Uint8Array[]): Flo
   return values;
 }
 
-const isBefore = (a: Uint8Array | undefined, b: Uint8Array): boolean =>
-  a !== undefined && compareArrays(a, b) < 0;
+const isBefore = (a: Uint8Array | undefined, b: Uint8Array): boolean => a !== undefined && compareArrays(a, b) < 0;
 
 /** Returns a prefix of at most `bytesMax` bytes that does not end inside a UTF-8 character. */
 export function beginningOf(key: Uint8Array, bytesMax: number): Uint8Array {

@@ -1,4 +1,8 @@
-/** The JSON that PD sends to its dashboard page. The page and views.ts share these types. Keys are formatted for display. */
+/**
+ * The JSON that PD sends to its dashboard page. The page and views.ts share these types. Keys are formatted for
+ * display.
+ */
+
 import type { ReportedOperator, ReportedStore, StoresReport } from '../../rpc/messages/pd.js';
 
 export type { ReportedOperator, ReportedStore };
@@ -8,9 +12,7 @@ export interface ClusterView extends StoresReport {
   /** The regions in key order. Each is a tuple, which keeps the response small for ten thousand regions. */
   readonly regions: readonly RegionView[];
   /** The totals of the regions that the list leaves out. Absent if it is complete. */
-  readonly unlisted?: Readonly<
-    Record<'regions' | 'problems' | 'bytes' | 'writes' | 'reads', number>
-  >;
+  readonly unlisted?: Readonly<Record<'regions' | 'problems' | 'bytes' | 'writes' | 'reads', number>>;
   /** One line for each of the first `snapshots`. A PD leader of an older release sends none. */
   readonly snapshotLines?: readonly string[];
   /** The alarms in the last report of each store. A PD leader of an older release sends none. */
@@ -52,17 +54,26 @@ export interface TrafficView {
   readonly from: readonly number[];
   /** The start key of each row. The first row includes all keys before the second. */
   readonly starts: readonly string[];
-  /** One byte per row for each span, in base64. A byte b stands for a rate of about 2^(b / levelsPerDoubling) - 1 per second. */
+  /**
+   * One byte per row for each span, in base64. A byte b stands for a rate of about 2^(b / levelsPerDoubling) - 1 per
+   * second.
+   */
   readonly levels: string;
   readonly levelsPerDoubling: number;
 }
 
-/** The last hour of the stores. Time is divided into slots, and every list of values has one entry per slot, oldest first. */
+/**
+ * The last hour of the stores. Time is divided into slots, and every list of values has one entry per slot, oldest
+ * first.
+ */
 export interface LoadView {
   readonly slotMs: number;
   /** The number of complete slots. */
   readonly slots: number;
-  /** The time since the last of them ended. The view has no wall time, so that a wrong clock in the cluster cannot distort it. */
+  /**
+   * The time since the last of them ended. The view has no wall time, so that a wrong clock in the cluster cannot
+   * distort it.
+   */
   readonly ageMs: number;
   /** True if the first slot is that in which this PD member became the leader. */
   readonly beginsWithTerm: boolean;
@@ -89,7 +100,10 @@ export interface StoreSeries {
   /** The store has belonged to the cluster from slot `from` up to slot `to`, exclusively. */
   readonly from: number;
   readonly to: number;
-  /** The slots in which the store ran an older release. Their `requests` count rows, and their `diskBytes` is an estimate. */
+  /**
+   * The slots in which the store ran an older release. Their `requests` count rows, and their `diskBytes` is an
+   * estimate.
+   */
   readonly olderSlots: readonly number[];
   /** Per second. */
   readonly requests: readonly (number | null)[];

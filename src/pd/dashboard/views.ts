@@ -1,8 +1,12 @@
-/** Builds the data of PD's dashboard page, which is served as JSON. Keys are formatted for display, and long keys are truncated. */
-import { describeRange, GapFinder, type UserRange } from '../../base/key-range.js';
-import { readableKey } from '../../base/text/escaped-text.js';
+/**
+ * Builds the data of PD's dashboard page, which is served as JSON. Keys are formatted for display, and long keys are
+ * truncated.
+ */
+
 import type { Clock } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
+import { describeRange, GapFinder, type UserRange } from '../../base/key-range.js';
+import { readableKey } from '../../base/text/escaped-text.js';
 import { alarmTexts } from '../../rpc/messages/alarm-text.js';
 import type { StoresReport } from '../../rpc/messages/pd.js';
 import { snapshotLine } from '../../rpc/messages/snapshot-text.js';
@@ -10,13 +14,7 @@ import type { Registry } from '../registry.js';
 import type { KnownRoute } from '../routes.js';
 import { SILENT_MS } from '../schedule/snapshot.js';
 import { forEachSlice } from '../slices.js';
-import {
-  beginningOf,
-  type Measure,
-  MEASURES,
-  SPAN_MS,
-  type TrafficHistory,
-} from './traffic-history.js';
+import { beginningOf, type Measure, MEASURES, SPAN_MS, type TrafficHistory } from './traffic-history.js';
 import type { AlarmView, ClusterView, RegionView, TrafficView } from './view-types.js';
 
 /** The name of the view of stores and regions. The other views are named after the traffic measures. */
@@ -40,14 +38,14 @@ export function clusterView(
   routes = registry.routes,
 ): ClusterView {
   const regions = routes.map((known) => regionView(known, nowMs));
-  const alarms = [...registry.known].flatMap(([storeId, { facts }]) =>
-    alarmTexts(storeId, facts?.alarms),
-  );
+  const alarms = [...registry.known].flatMap(([storeId, { facts }]) => alarmTexts(storeId, facts?.alarms));
   const snapshotLines = report.snapshots?.slice(0, SNAPSHOTS_LISTED_MAX).map(snapshotLine);
   return { clusterId, ...report, regions, alarms, ...(snapshotLines && { snapshotLines }) };
 }
 
-/** Returns `head`, a view without regions, as JSON with at most `listedMax` of the routes. The work is done in slices. */
+/**
+ * Returns `head`, a view without regions, as JSON with at most `listedMax` of the routes. The work is done in slices.
+ */
 export async function clusterViewJson(
   clock: Pick<Clock, 'nextTurn'>,
   head: ClusterView,
@@ -97,8 +95,7 @@ export async function clusterViewJson(
 function gapAlarms(gaps: readonly UserRange[]): AlarmView[] {
   if (gaps.length === 0) return [];
   const listed = gaps.slice(0, GAPS_LISTED_MAX).map((gap) => describeRange(gap, shown));
-  const more =
-    gaps.length > listed.length ? `; and ${gaps.length - listed.length} more ranges` : '';
+  const more = gaps.length > listed.length ? `; and ${gaps.length - listed.length} more ranges` : '';
   const text = `no region leader has reported these keys: ${listed.join('; ')}${more}`;
   const help =
     'This is normal for a few seconds after a start or a split. ' +
@@ -109,8 +106,7 @@ function gapAlarms(gaps: readonly UserRange[]): AlarmView[] {
 const isLedAt = ({ status, heardMs }: KnownRoute, nowMs: number): boolean =>
   status !== undefined && nowMs - heardMs <= SILENT_MS;
 
-const hasProblem = (known: KnownRoute, nowMs: number): boolean =>
-  !isLedAt(known, nowMs) || problemOf(known) !== '';
+const hasProblem = (known: KnownRoute, nowMs: number): boolean => !isLedAt(known, nowMs) || problemOf(known) !== '';
 
 function regionView(known: KnownRoute, nowMs: number): RegionView {
   const { route, status } = known;
@@ -144,8 +140,7 @@ function problemOf({ route, status }: KnownRoute): string {
   const away = progress.filter(({ isActive }) => !isActive);
   if (away.length > 0) return `${named(away)} away`;
   const learners = route.members.filter(({ role }) => role === 'learner');
-  if (learners.length > 0)
-    return `${named(learners)} ${learners.length === 1 ? 'gets' : 'get'} a copy`;
+  if (learners.length > 0) return `${named(learners)} ${learners.length === 1 ? 'gets' : 'get'} a copy`;
   const behind = progress.filter(({ match }) => lastIndex - match > LAG_MAX);
   return behind.length > 0 ? `${named(behind)} behind` : '';
 }
@@ -182,5 +177,4 @@ export function trafficView(history: TrafficHistory, name: string): TrafficView 
 
 const isMeasure = (name: string): name is Measure => MEASURES.some((measure) => measure === name);
 
-const levelOf = (value: number): number =>
-  Math.min(255, Math.round(LEVELS_PER_DOUBLING * Math.log2(1 + value)));
+const levelOf = (value: number): number => Math.min(255, Math.round(LEVELS_PER_DOUBLING * Math.log2(1 + value)));

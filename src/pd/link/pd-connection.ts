@@ -1,13 +1,10 @@
 /** A store's connection to one PD member. It reconnects with exponential backoff whenever it breaks. */
+
 import type { Env } from '../../base/env.js';
 import { addressOf } from '../../rpc/address.js';
+import { BLANK_RECORD, type ClusterRecord, type RecordHolder } from '../../rpc/messages/cluster-record.js';
 import type { CallerIdentity } from '../../rpc/net/caller.js';
 import { type PendingRequest, ClientConnection } from '../../rpc/net/client-connection.js';
-import {
-  BLANK_RECORD,
-  type ClusterRecord,
-  type RecordHolder,
-} from '../../rpc/messages/cluster-record.js';
 import { LinkLog } from '../../rpc/net/link-log.js';
 import { ReconnectingLink } from '../../rpc/net/reconnecting-link.js';
 import type { TurnOutbox } from '../../rpc/net/turn-outbox.js';
@@ -17,8 +14,8 @@ export class PdConnection {
   readonly #env: Env;
   readonly #link: ReconnectingLink<ClientConnection>;
   /**
-   * When a request last timed out on this connection, in monotonic milliseconds, or -1. The connection is not used until data
-   * arrives.
+   * When a request last timed out on this connection, in monotonic milliseconds, or -1. The connection is not used
+   * until data arrives.
    */
   #silentMs = -1;
   #failure = '';
@@ -37,12 +34,8 @@ export class PdConnection {
       log: new LinkLog(env, 'the control plane', { address }),
       records,
       dial: (holder) =>
-        ClientConnection.open(
-          env,
-          outbox,
-          addressOf(address),
-          { ...identity(), records: holder },
-          (_, reason) => this.#link.onLost(reason),
+        ClientConnection.open(env, outbox, addressOf(address), { ...identity(), records: holder }, (_, reason) =>
+          this.#link.onLost(reason),
         ),
       callerOf: ({ caller }) => caller,
       onOpen: () => {
@@ -89,7 +82,10 @@ export class PdConnection {
     this.#link.connection?.send(request);
   }
 
-  /** Returns true if the member has sent nothing since `sinceMs`. In that case it gets no more requests until it sends something. */
+  /**
+   * Returns true if the member has sent nothing since `sinceMs`. In that case it gets no more requests until it sends
+   * something.
+   */
   markIfSilent(sinceMs: number): boolean {
     const heardMs = this.#link.connection?.caller.channel.receivedMs ?? sinceMs;
     if (heardMs <= sinceMs) this.#silentMs = this.#env.clock.monotonicMs();

@@ -1,7 +1,8 @@
 /**
- * The connections of a store to PD's members. The store starts with the configured addresses, asks the members for the others, and
- * remembers those, so that one configured address is enough even if that member is down at the next start.
+ * The connections of a store to PD's members. The store starts with the configured addresses, asks the members for the
+ * others, and remembers those, so that one configured address is enough even if that member is down at the next start.
  */
+
 import { isAddress, isWildcard } from '../../rpc/address.js';
 import type { StoreAddress } from '../../rpc/messages/status.js';
 import { isPdStore, PD_REGION } from '../../rpc/pd-region.js';
@@ -52,10 +53,11 @@ export class PdMembers {
     this.#learn(memory.load(), false);
   }
 
-  /** Asks a member for the list of members. Every member answers, also one that does not lead or runs an older release. */
+  /**
+   * Asks a member for the list of members. Every member answers, also one that does not lead or runs an older release.
+   */
   requestFrom(connection: PdConnection): void {
-    if (this.#memory === undefined || !connection.isResponsive || this.#asking.has(connection))
-      return;
+    if (this.#memory === undefined || !connection.isResponsive || this.#asking.has(connection)) return;
     this.#asking.add(connection);
     connection.send({
       request: () => STATUS_REQUEST,
@@ -67,15 +69,16 @@ export class PdMembers {
           stores,
           regions.some(({ regionId, role }) => regionId === PD_REGION && role === 'leader'),
         );
-        this.#memory.save(
-          Array.from(this.#learned, ([storeId, { address }]) => ({ storeId, address })),
-        );
+        this.#memory.save(Array.from(this.#learned, ([storeId, { address }]) => ({ storeId, address })));
       },
       onConnectionLost: () => this.#asking.delete(connection),
     });
   }
 
-  /** A follower's list may be outdated, so only the leader's makes the store drop a member. An open connection is never replaced. */
+  /**
+   * A follower's list may be outdated, so only the leader's makes the store drop a member. An open connection is never
+   * replaced.
+   */
   #learn(listed: readonly StoreAddress[], isFromLeader: boolean): void {
     const members = listed.filter((member) => this.#isNew(member));
     for (const [storeId, connection] of this.#learned) {

@@ -1,8 +1,9 @@
 /**
- * Balances the number of region leaders per store, because leaders do most of the work. Leadership moves from the store with the
- * most leaders to the store with the fewest. If the two share no region, it moves along a chain of stores, each of which gains
- * one and loses one.
+ * Balances the number of region leaders per store, because leaders do most of the work. Leadership moves from the store
+ * with the most leaders to the store with the fewest. If the two share no region, it moves along a chain of stores,
+ * each of which gains one and loses one.
  */
+
 import { type Plan, type PlannedRegion, type PlannedStore, transfersMaxOf } from './plan.js';
 
 /** The tolerated difference, as a fraction of the average leader count. A difference of one is always tolerated. */
@@ -11,9 +12,7 @@ const TOLERANCE = 0.05;
 export function balanceLeaders(plan: Plan): void {
   const exhausted = new Set<PlannedStore>();
   while (plan.mayBalance) {
-    const open = [...plan.stores.values()].filter(
-      (store) => plan.mayLead(store) && store.replicas > 0,
-    );
+    const open = [...plan.stores.values()].filter((store) => plan.mayLead(store) && store.replicas > 0);
     const count = open.reduce((sum, { leaders }) => sum + leaders, 0);
     const gapMin = Math.max(1, (TOLERANCE * count) / open.length);
     if (!transferOne(plan, open, gapMin, exhausted)) return;
@@ -58,7 +57,10 @@ interface Step {
   readonly to: PlannedStore;
 }
 
-/** Finds the reachable stores by breadth-first search, each with the last step of the shortest chain of leader transfers to it. */
+/**
+ * Finds the reachable stores by breadth-first search, each with the last step of the shortest chain of leader transfers
+ * to it.
+ */
 function reachableFrom(
   plan: Plan,
   stores: ReadonlyMap<number, PlannedStore>,
@@ -79,10 +81,7 @@ function reachableFrom(
 }
 
 /** Returns the chain to the reached store with the fewest leaders, or an empty chain if none has fewer than `below`. */
-function bestChain(
-  reached: ReadonlyMap<PlannedStore, Step | undefined>,
-  below: number,
-): readonly Step[] {
+function bestChain(reached: ReadonlyMap<PlannedStore, Step | undefined>, below: number): readonly Step[] {
   let last: Step | undefined;
   for (const step of reached.values()) {
     if (step !== undefined && step.to.leaders < (last?.to.leaders ?? below)) last = step;

@@ -1,11 +1,12 @@
 /**
- * Balances the data size of the stores. A replica moves from a larger store to a smaller one when they differ by more than 5 % of
- * the average. The source must remain at least as large as the target, so that replicas never move back and forth.
- * If the placement rules keep a store empty, the plan lists a refused move that says why.
+ * Balances the data size of the stores. A replica moves from a larger store to a smaller one when they differ by more
+ * than 5 % of the average. The source must remain at least as large as the target, so that replicas never move back and
+ * forth. If the placement rules keep a store empty, the plan lists a refused move that says why.
  */
+
 import { hasRoom, keepsFaultTolerance } from './place.js';
-import { weightOf } from './snapshot.js';
 import type { Plan, PlannedRegion, PlannedStore } from './plan.js';
+import { weightOf } from './snapshot.js';
 
 const TOLERANCE = 0.05;
 
@@ -23,18 +24,16 @@ export function balanceSizes(plan: Plan): void {
 }
 
 /** Returns why the placement rules forbid a move, or undefined if they allow it. */
-function obstacleOf(
-  plan: Plan,
-  region: PlannedRegion,
-  from: PlannedStore,
-  to: PlannedStore,
-): string | undefined {
+function obstacleOf(plan: Plan, region: PlannedRegion, from: PlannedStore, to: PlannedStore): string | undefined {
   if (!hasRoom(to, region)) return 'it has too little free disk space';
   if (keepsFaultTolerance(plan, region, from.storeId, to)) return undefined;
   return 'its host already has a replica of each region that could move';
 }
 
-/** Records a refusal if some moves to an empty store would improve the balance, and the placement rules forbid all of them. */
+/**
+ * Records a refusal if some moves to an empty store would improve the balance, and the placement rules forbid all of
+ * them.
+ */
 function explainEmpty(plan: Plan, stores: readonly PlannedStore[], to: PlannedStore): void {
   const obstacles = new Map<PlannedRegion, string>();
   for (const from of stores) {
@@ -52,8 +51,8 @@ function explainEmpty(plan: Plan, stores: readonly PlannedStore[], to: PlannedSt
 }
 
 /**
- * Proposes one move, and returns false if none is possible. `stores` is sorted largest first. `exhausted` collects the stores from
- * which nothing can move in this round.
+ * Proposes one move, and returns false if none is possible. `stores` is sorted largest first. `exhausted` collects the
+ * stores from which nothing can move in this round.
  */
 function moveOne(
   plan: Plan,
@@ -93,7 +92,10 @@ function isMovable(plan: Plan, region: PlannedRegion): boolean {
   return leader === undefined || plan.takesSnapshot(leader);
 }
 
-/** Picks the largest region that fits. A region that `from` leads counts half, because moving a follower does not disturb clients. */
+/**
+ * Picks the largest region that fits. A region that `from` leads counts half, because moving a follower does not
+ * disturb clients.
+ */
 function bestRegion(
   plan: Plan,
   movable: readonly PlannedRegion[],

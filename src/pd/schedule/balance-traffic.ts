@@ -1,19 +1,23 @@
 /**
- * Balances client traffic across the stores. A busy store transfers the leadership of a hot region to a less busy store, and
- * takes over a quiet region in return, so that the leader counts stay balanced.
+ * Balances client traffic across the stores. A busy store transfers the leadership of a hot region to a less busy
+ * store, and takes over a quiet region in return, so that the leader counts stay balanced.
  */
+
 import { FEW_TRANSFERS, type Plan, type PlannedRegion, type PlannedStore } from './plan.js';
 
 /** Two stores must differ by this fraction of the average load, and by at least ROWS_MIN rows per second. */
 const TOLERANCE = 0.2;
 const ROWS_MIN = 500;
-/** An exchange moves at most this fraction of the difference between two stores. With more, they would only swap roles. */
+/**
+ * An exchange moves at most this fraction of the difference between two stores. With more, they would only swap roles.
+ */
 const PART_MAX = 0.6;
 
 export function balanceTraffic(plan: Plan): void {
   const exhausted = new Set<PlannedStore>();
   while (plan.mayBalance) {
-    // Even a large store exchanges few hot regions at a time, because their load shows at the new leader only after seconds.
+    // Even a large store exchanges few hot regions at a time, because their load shows at the new leader only after
+    // seconds.
     const open = [...plan.stores.values()].filter(
       (store) => plan.mayLead(store) && store.replicas > 0 && store.transfers + 2 <= FEW_TRANSFERS,
     );
@@ -24,8 +28,8 @@ export function balanceTraffic(plan: Plan): void {
 }
 
 /**
- * Proposes one exchange, and returns false if none is possible. `stores` is sorted busiest first. `exhausted` collects the stores that
- * have nothing to exchange in this round.
+ * Proposes one exchange, and returns false if none is possible. `stores` is sorted busiest first. `exhausted` collects
+ * the stores that have nothing to exchange in this round.
  */
 function exchangeOne(
   plan: Plan,
@@ -67,12 +71,7 @@ function quietest(plan: Plan, from: PlannedStore, to: PlannedStore): PlannedRegi
   return more.reduce((a, b) => (b.load < a?.load ? b : a), first as PlannedRegion);
 }
 
-function busiest(
-  plan: Plan,
-  from: PlannedStore,
-  to: PlannedStore,
-  loadMax: number,
-): PlannedRegion | undefined {
+function busiest(plan: Plan, from: PlannedStore, to: PlannedStore, loadMax: number): PlannedRegion | undefined {
   const [first, ...more] = transferable(plan, from, to).filter(({ load }) => load <= loadMax);
   return more.reduce((a, b) => (b.load > a?.load ? b : a), first as PlannedRegion);
 }

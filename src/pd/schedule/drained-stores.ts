@@ -1,4 +1,7 @@
-/** Empties the stores that an operator drains. For each region, the leadership moves away first, and then the replica. */
+/**
+ * Empties the stores that an operator drains. For each region, the leadership moves away first, and then the replica.
+ */
+
 import { takeFrom } from './place.js';
 import type { Plan, PlannedRegion, PlannedStore } from './plan.js';
 

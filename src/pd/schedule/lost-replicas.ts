@@ -1,22 +1,24 @@
 /**
- * Restores the replica count of regions. It replaces replicas on dead stores, adds missing replicas, and removes learners that do not
- * catch up. A replica that a running store has lost is replaced by its leader; PD does that only for the leaders of older releases.
+ * Restores the replica count of regions. It replaces replicas on dead stores, adds missing replicas, and removes
+ * learners that do not catch up. A replica that a running store has lost is replaced by its leader; PD does that only
+ * for the leaders of older releases.
  */
+
 import { MIB } from '../../base/limits.js';
 import { placeFor, takeFrom } from './place.js';
-import { SILENT_MS } from './snapshot.js';
 import type { Plan, PlannedRegion } from './plan.js';
+import { SILENT_MS } from './snapshot.js';
 
 /**
- * An operator who changes members by hand has this long for the next step. It must exceed SILENT_MS, so that every report which still
- * counts was sent after the members became what they are.
+ * An operator who changes members by hand has this long for the next step. It must exceed SILENT_MS, so that every
+ * report which still counts was sent after the members became what they are.
  */
 const SETTLED_MS = 20_000;
 /** A learner is removed when its store has been silent for this long. */
 const LOST_LEARNER_MS = 60_000;
 /**
- * A learner without an operator is removed when its snapshot has not advanced for this time plus a second per MiB, because it blocks
- * other repairs of its region.
+ * A learner without an operator is removed when its snapshot has not advanced for this time plus a second per MiB,
+ * because it blocks other repairs of its region.
  */
 const STUCK_LEARNER_MS = 1_800_000;
 
@@ -33,9 +35,7 @@ export function repairRegions(plan: Plan): void {
 
 function repair(plan: Plan, region: PlannedRegion): void {
   const { replicas } = plan.options;
-  const dead = region.voters
-    .map((id) => plan.stores.get(id))
-    .find((one) => one && plan.isDead(one));
+  const dead = region.voters.map((id) => plan.stores.get(id)).find((one) => one && plan.isDead(one));
   if (dead !== undefined) {
     const reason = `store ${dead.storeId} is silent for ${durationText(dead.silentMs)}`;
     takeFrom(plan, region, dead.storeId, reason);
@@ -54,10 +54,15 @@ function repair(plan: Plan, region: PlannedRegion): void {
   if (place === undefined) {
     const why = `${reason}, and no other store can take one`;
     plan.refuse(region, { kind: 'add', from: 0, reason: why });
-  } else plan.propose(region, { kind: 'add', from: 0, to: place.storeId, reason });
+  } else {
+    plan.propose(region, { kind: 'add', from: 0, to: place.storeId, reason });
+  }
 }
 
-/** Moves a replica whose disk was lost. If no other store can take it, the replica is removed, and a later round adds a new one. */
+/**
+ * Moves a replica whose disk was lost. If no other store can take it, the replica is removed, and a later round adds a
+ * new one.
+ */
 function replaceLost(plan: Plan, region: PlannedRegion, from: number): void {
   const reason = `store ${from} has lost its disk`;
   const place = placeFor(plan, region, from);
@@ -65,7 +70,9 @@ function replaceLost(plan: Plan, region: PlannedRegion, from: number): void {
   else plan.propose(region, { kind: 'move', from, to: place.storeId, reason });
 }
 
-/** Handles a region that cannot take an ordinary operator: reports a lost quorum, or removes a learner that is stuck. */
+/**
+ * Handles a region that cannot take an ordinary operator: reports a lost quorum, or removes a learner that is stuck.
+ */
 function explain(plan: Plan, region: PlannedRegion): void {
   const silent = region.voters.filter((id) => (plan.stores.get(id)?.silentMs ?? 0) > SILENT_MS);
   if (2 * silent.length >= region.voters.length && silent.length > 0) {
@@ -92,8 +99,7 @@ function explain(plan: Plan, region: PlannedRegion): void {
   }
 }
 
-const storesText = (ids: readonly number[]): string =>
-  `${ids.length === 1 ? 'store' : 'stores'} ${ids.join(', ')}`;
+const storesText = (ids: readonly number[]): string => `${ids.length === 1 ? 'store' : 'stores'} ${ids.join(', ')}`;
 
 export function durationText(ms: number): string {
   if (ms < 120_000) return `${Math.round(ms / 1000)} s`;

@@ -1,6 +1,6 @@
 /**
- * An operator is one change that PD schedules for one region. The region completes it without further help, and a failed operator
- * can simply be dropped.
+ * An operator is one change that PD schedules for one region. The region completes it without further help, and a
+ * failed operator can simply be dropped.
  */
 
 /**
@@ -17,14 +17,19 @@ export type OperatorKind = 'lead' | 'move' | 'add' | 'remove' | 'merge';
 export interface Operator {
   readonly kind: OperatorKind;
   readonly regionId: number;
-  /** The source and target store ids, or 0 where the kind has none. For `merge`, `to` is the id of the target region. */
+  /**
+   * The source and target store ids, or 0 where the kind has none. For `merge`, `to` is the id of the target region.
+   */
   readonly from: number;
   readonly to: number;
   /** Why the operator was planned, for display. */
   readonly reason: string;
 }
 
-/** An operator that is needed but impossible; `reason` says why. It stands for `regions` regions, and `regionId` is one of them. */
+/**
+ * An operator that is needed but impossible; `reason` says why. It stands for `regions` regions, and `regionId` is one
+ * of them.
+ */
 export interface Refusal extends Operator {
   readonly regions: number;
 }

@@ -1,7 +1,8 @@
 /**
- * Chooses the store for a new replica. It prefers a host that has no replica of the region yet, and then the store with the least
- * data.
+ * Chooses the store for a new replica. It prefers a host that has no replica of the region yet, and then the store with
+ * the least data.
  */
+
 import { groupBy } from '../../base/group-by.js';
 import { MIB } from '../../base/limits.js';
 import type { PlannedRegion, PlannedStore, Plan } from './plan.js';
@@ -27,14 +28,10 @@ export function hasRoom({ freeBytes }: StoreInfo, { bytes }: PlannedRegion): boo
 }
 
 /**
- * Returns the best store for a new replica, or undefined if none can take it. `leaving` is the store whose replica is replaced,
- * or 0.
+ * Returns the best store for a new replica, or undefined if none can take it. `leaving` is the store whose replica is
+ * replaced, or 0.
  */
-export function placeFor(
-  plan: Plan,
-  region: PlannedRegion,
-  leaving: number,
-): PlannedStore | undefined {
+export function placeFor(plan: Plan, region: PlannedRegion, leaving: number): PlannedStore | undefined {
   const taken = hostsOf(plan, region, leaving);
   let best: PlannedStore | undefined;
   let bestRank = 0;
@@ -43,8 +40,7 @@ export function placeFor(
     if (!hasRoom(store, region)) continue;
     // A store at its snapshot limit ranks lower, so that the region does not wait while another store is free.
     const rank = 2 * Number(taken.has(hostOf(store))) + Number(!plan.takesSnapshot(store));
-    const order =
-      best && (rank - bestRank || store.bytes - best.bytes || store.storeId - best.storeId);
+    const order = best && (rank - bestRank || store.bytes - best.bytes || store.storeId - best.storeId);
     if (order !== undefined && order >= 0) continue;
     best = store;
     bestRank = rank;
@@ -53,25 +49,16 @@ export function placeFor(
 }
 
 /** True if the region is on as many hosts after the move as before. */
-export function keepsHosts(
-  plan: Plan,
-  region: PlannedRegion,
-  from: number,
-  to: StoreInfo,
-): boolean {
+export function keepsHosts(plan: Plan, region: PlannedRegion, from: number, to: StoreInfo): boolean {
   return new Set([...hostsOf(plan, region, from), hostOf(to)]).size >= hostsOf(plan, region).size;
 }
 
 /**
- * True if a move keeps the region's number of hosts, and does not make its quorum depend on one host. The second condition matters only
- * with more than three replicas: five that are spread 2-2-1 survive the loss of any host, but not when they are spread 3-1-1.
+ * True if a move keeps the region's number of hosts, and does not make its quorum depend on one host. The second
+ * condition matters only with more than three replicas: five that are spread 2-2-1 survive the loss of any host, but
+ * not when they are spread 3-1-1.
  */
-export function keepsFaultTolerance(
-  plan: Plan,
-  region: PlannedRegion,
-  from: number,
-  to: StoreInfo,
-): boolean {
+export function keepsFaultTolerance(plan: Plan, region: PlannedRegion, from: number, to: StoreInfo): boolean {
   if (!keepsHosts(plan, region, from, to)) return false;
   const before = region.voters.flatMap((id) => plan.stores.get(id) ?? []);
   const after = [...before.filter(({ storeId }) => storeId !== from), to];
@@ -84,8 +71,9 @@ function dependsOnOneHost(voters: readonly StoreInfo[]): boolean {
 }
 
 /**
- * Moves the replica of a dead or drained store to another store, or removes it if the region has enough others. A store that PD takes for
- * dead may only be cut off from PD. As long as its replica is healthy, the region must not lose a replica or a host for it.
+ * Moves the replica of a dead or drained store to another store, or removes it if the region has enough others. A store
+ * that PD takes for dead may only be cut off from PD. As long as its replica is healthy, the region must not lose a
+ * replica or a host for it.
  */
 export function takeFrom(plan: Plan, region: PlannedRegion, from: number, reason: string): void {
   const { replicas } = plan.options;
@@ -95,8 +83,7 @@ export function takeFrom(plan: Plan, region: PlannedRegion, from: number, reason
   const counted = isHealthy ? others.filter((id) => plan.isHealthy(region, id)) : others;
   const place = placeFor(plan, region, from);
   const otherHosts = hostsOf(plan, region, from);
-  const gainsHost =
-    place !== undefined && otherHosts.size < replicas && !otherHosts.has(hostOf(place));
+  const gainsHost = place !== undefined && otherHosts.size < replicas && !otherHosts.has(hostOf(place));
   if (mayLose && counted.length >= replicas && !gainsHost) {
     plan.propose(region, { kind: 'remove', from, to: 0, reason });
   } else if (place !== undefined && (mayLose || keepsHosts(plan, region, from, place))) {

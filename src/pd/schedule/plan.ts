@@ -1,7 +1,9 @@
 /**
- * The result of one scheduling round: the operators chosen so far, and the cluster as it will be once they finish. Each decision
- * sees the effect of the earlier ones and of the operators that are already running. PD builds a new plan in every round.
+ * The result of one scheduling round: the operators chosen so far, and the cluster as it will be once they finish. Each
+ * decision sees the effect of the earlier ones and of the operators that are already running. PD builds a new plan in
+ * every round.
  */
+
 import { MIB } from '../../base/limits.js';
 import { needsSnapshot, type Operator, type Refusal } from './operator.js';
 import {
@@ -14,8 +16,8 @@ import {
 } from './snapshot.js';
 
 /**
- * A store with two or more snapshots gets no further one while they add up to this size. The store limits the rate itself; the
- * operators only have to keep it busy, and must not time out in its queue.
+ * A store with two or more snapshots gets no further one while they add up to this size. The store limits the rate
+ * itself; the operators only have to keep it busy, and must not time out in its queue.
  */
 const SNAPSHOT_BYTES_MAX = 256 * MIB;
 /** The most operators that run in the cluster at a time. */
@@ -48,14 +50,11 @@ export interface PlannedRegion extends RegionInfo {
 }
 
 /**
- * The most leader transfers that a store takes part in at a time. A transfer counts until a report shows its result, and a store with more
- * replicas reports less often, so the limit grows with the replicas.
+ * The most leader transfers that a store takes part in at a time. A transfer counts until a report shows its result,
+ * and a store with more replicas reports less often, so the limit grows with the replicas.
  */
 export function transfersMaxOf({ replicas }: PlannedStore): number {
-  return Math.min(
-    TRANSFERS_MAX,
-    Math.max(FEW_TRANSFERS, Math.floor(replicas / REPLICAS_PER_TRANSFER)),
-  );
+  return Math.min(TRANSFERS_MAX, Math.max(FEW_TRANSFERS, Math.floor(replicas / REPLICAS_PER_TRANSFER)));
 }
 
 function plannedStore(store: StoreInfo): PlannedStore {
@@ -123,7 +122,10 @@ export class Plan {
     return [...this.#refused.values()];
   }
 
-  /** Leaves half of each limit to the repairs of later rounds. The schedulers that only improve the cluster run after this call. */
+  /**
+   * Leaves half of each limit to the repairs of later rounds. The schedulers that only improve the cluster run after
+   * this call.
+   */
   reserveForRepairs(): void {
     this.#share = 1 / 2;
   }
@@ -158,10 +160,12 @@ export class Plan {
     return ready.includes(storeId) && !lost.includes(storeId);
   }
 
-  /** True if the region may be moved or merged without need: all its replicas are healthy, and their stores report where they are. */
+  /**
+   * True if the region may be moved or merged without need: all its replicas are healthy, and their stores report where
+   * they are.
+   */
   isSteady(region: PlannedRegion): boolean {
-    const isSound = (id: number): boolean =>
-      this.isHealthy(region, id) && this.stores.get(id)?.isReporting === true;
+    const isSound = (id: number): boolean => this.isHealthy(region, id) && this.stores.get(id)?.isReporting === true;
     return this.isFree(region) && region.voters.every(isSound);
   }
 
@@ -175,7 +179,10 @@ export class Plan {
     return this.isOpen(store) && store.isUnfit !== true;
   }
 
-  /** Adds an operator to the plan. Returns false, and defers the operator, if its stores are at a limit or the plan is full. */
+  /**
+   * Adds an operator to the plan. Returns false, and defers the operator, if its stores are at a limit or the plan is
+   * full.
+   */
   propose(region: PlannedRegion, what: Omit<Operator, 'regionId'>): boolean {
     const operator = { ...what, regionId: region.regionId };
     if (this.#isFull || !this.#hasRoomFor(region, operator)) {
@@ -210,9 +217,7 @@ export class Plan {
     const isFree = (storeId: number): boolean => {
       const store = this.stores.get(storeId);
       if (store === undefined) return true;
-      return needsSnapshot(operator)
-        ? this.takesSnapshot(store)
-        : store.transfers < transfersMaxOf(store);
+      return needsSnapshot(operator) ? this.takesSnapshot(store) : store.transfers < transfersMaxOf(store);
     };
     if (operator.kind === 'remove') return true;
     // The region's leader sends the snapshot, so the limit applies to its store.
@@ -228,12 +233,15 @@ export class Plan {
       if (needsSnapshot(operator)) {
         store.snapshots++;
         store.snapshotBytes += region.bytes;
-      } else store.transfers++;
+      } else {
+        store.transfers++;
+      }
     }
     this.#count(region, -1);
     const successor = region.voters.find((id) => id !== from) ?? 0;
-    if (kind === 'lead') region.leader = to;
-    else {
+    if (kind === 'lead') {
+      region.leader = to;
+    } else {
       const others = region.voters.filter((id) => id !== from && id !== to);
       region.voters = to === 0 ? others : [...others, to];
       if (region.leader === from) region.leader = successor;

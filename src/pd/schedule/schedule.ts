@@ -1,19 +1,23 @@
 /**
- * Runs all schedulers in order of priority: repairs, drains and host separation first, then merging and balancing. The function
- * is pure.
+ * Runs all schedulers in order of priority: repairs, drains and host separation first, then merging and balancing. The
+ * function is pure.
  */
-import { drainStores } from './drained-stores.js';
+
 import { balanceLeaders } from './balance-leaders.js';
 import { balanceSizes } from './balance-sizes.js';
 import { balanceTraffic } from './balance-traffic.js';
+import { drainStores } from './drained-stores.js';
 import { repairRegions } from './lost-replicas.js';
 import type { Operator } from './operator.js';
-import type { ClusterSnapshot, ScheduleOptions } from './snapshot.js';
 import { Plan } from './plan.js';
 import { separateHosts } from './separate-hosts.js';
 import { mergeSmallRegions } from './small-neighbours.js';
+import type { ClusterSnapshot, ScheduleOptions } from './snapshot.js';
 
-/** `running` holds the operators in progress. `coolingDown` holds the ids of the regions that are in their cooldown after an operator. */
+/**
+ * `running` holds the operators in progress. `coolingDown` holds the ids of the regions that are in their cooldown
+ * after an operator.
+ */
 export function schedule(
   snapshot: ClusterSnapshot,
   options: ScheduleOptions,

@@ -1,7 +1,8 @@
 /**
- * Separates replicas of one region that share a host, because they would fail together. One of them moves to a store on another
- * host.
+ * Separates replicas of one region that share a host, because they would fail together. One of them moves to a store on
+ * another host.
  */
+
 import { hostOf, hostsOf, placeFor } from './place.js';
 import type { Plan, PlannedStore } from './plan.js';
 

@@ -1,8 +1,9 @@
 /**
- * Merges adjacent regions that have been small and quiet for a long time, because even an empty region has a cost. This applies
- * only when the stores have many regions. If the two regions are on different stores, the replicas of the source first move to
- * those of the target.
+ * Merges adjacent regions that have been small and quiet for a long time, because even an empty region has a cost. This
+ * applies only when the stores have many regions. If the two regions are on different stores, the replicas of the
+ * source first move to those of the target.
  */
+
 import { WHOLE_REGION } from '../../base/cluster-ids.js';
 import { hasRoom, hostsOf, keepsHosts } from './place.js';
 import type { Plan, PlannedRegion } from './plan.js';
@@ -23,7 +24,8 @@ export function mergeSmallRegions(plan: Plan): void {
     const next = plan.regions[i + 1];
     if (next === undefined || region.bytes + next.bytes > mergeBytes) return;
     if (!isDue(region) || !isDue(next)) return;
-    // The smaller region is the source. Region 1 is never the source, because commands that name no region mean region 1.
+    // The smaller region is the source. Region 1 is never the source, because commands that name no region mean
+    // region 1.
     const isFirst = region.regionId === WHOLE_REGION;
     const isNextFirst = next.regionId === WHOLE_REGION;
     const isSource = !isFirst && (isNextFirst || region.bytes < next.bytes);

@@ -1,10 +1,14 @@
 /**
- * The input of the schedulers: an immutable snapshot of the stores and regions, and the scheduling options. Schedulers are pure
- * functions of this input.
+ * The input of the schedulers: an immutable snapshot of the stores and regions, and the scheduling options. Schedulers
+ * are pure functions of this input.
  */
+
 import { MIB } from '../../base/limits.js';
 
-/** What a store holds: the weight and number of its voters, the number of its leaders, and their load in rows per second. */
+/**
+ * What a store holds: the weight and number of its voters, the number of its leaders, and their load in rows per
+ * second.
+ */
 export interface StoreTotals {
   bytes: number;
   replicas: number;
@@ -18,7 +22,10 @@ export interface StoreInfo {
   readonly host: string;
   /** The time since the store last reported. */
   readonly silentMs: number;
-  /** True if a recent report exists. `silentMs` does not show that: it restarts at 0 when PD has been away or has a new leader. */
+  /**
+   * True if a recent report exists. `silentMs` does not show that: it restarts at 0 when PD has been away or has a new
+   * leader.
+   */
   readonly isReporting: boolean;
   /** True if an operator is draining the store. */
   readonly isDrained: boolean;
@@ -26,7 +33,10 @@ export interface StoreInfo {
   readonly replacesLost?: boolean | undefined;
   /** True if the store hands its leaderships away, because its disk or its connection to PD has a fault. */
   readonly isUnfit?: boolean | undefined;
-  /** True if the regions that this store leads may be far larger than it reports, because it has yet to sample some tables. */
+  /**
+   * True if the regions that this store leads may be far larger than it reports, because it has yet to sample some
+   * tables.
+   */
   readonly hasGuessedSizes?: boolean | undefined;
   /** The free disk space, or undefined if it is unknown. */
   readonly freeBytes: number | undefined;
@@ -45,7 +55,9 @@ export interface RegionInfo {
   readonly isStale: boolean;
   /** The store ids of the voters. */
   readonly voters: readonly number[];
-  /** The voters that could take over the leadership at once: they respond to the leader, and have nearly all of its log. */
+  /**
+   * The voters that could take over the leadership at once: they respond to the leader, and have nearly all of its log.
+   */
   readonly ready: readonly number[];
   /** Stores of members whose recent reports lack the replica: their disks were lost. */
   readonly lost: readonly number[];
@@ -78,11 +90,14 @@ export interface ScheduleOptions {
   /** The largest combined size of two regions that are merged. */
   readonly mergeBytes: number;
   /**
-   * Regions are merged only if stores hold at least this many replicas on average, because an operator may want a few small
-   * regions.
+   * Regions are merged only if stores hold at least this many replicas on average, because an operator may want a few
+   * small regions.
    */
   readonly regionsMin: number;
-  /** The most operators whose snapshots one store sends or receives at a time. Balancing and merging may use half of them. */
+  /**
+   * The most operators whose snapshots one store sends or receives at a time. Balancing and merging may use half of
+   * them.
+   */
   readonly snapshotsMax: number;
 }
 
@@ -96,7 +111,10 @@ export const DEFAULT_SCHEDULE: ScheduleOptions = {
   snapshotsMax: 32,
 };
 
-/** Returns `mergeBytes` for a split threshold. It is far below that threshold, so that a merged region is not split again. */
+/**
+ * Returns `mergeBytes` for a split threshold. It is far below that threshold, so that a merged region is not split
+ * again.
+ */
 export function mergeBytesFor(regionBytes: number): number {
   return Math.min(DEFAULT_SCHEDULE.mergeBytes, regionBytes / 6);
 }

@@ -1,7 +1,8 @@
 /**
- * A persisted upper bound for timestamps or ids. PD allocates only below the bound, so its successor can safely start at the
- * bound. Only one write is in flight at a time, so that a reordered write cannot lower the bound.
+ * A persisted upper bound for timestamps or ids. PD allocates only below the bound, so its successor can safely start
+ * at the bound. Only one write is in flight at a time, so that a reordered write cannot lower the bound.
  */
+
 import type { OwnRegion } from '../own-region.js';
 import { numberRow } from '../pd-rows.js';
 
@@ -28,8 +29,8 @@ export class DurableBound {
   }
 
   /**
-   * Raises the bound, or joins the write that is in flight. That write may reserve fewer than `count` numbers, so the caller
-   * checks again.
+   * Raises the bound, or joins the write that is in flight. That write may reserve fewer than `count` numbers, so the
+   * caller checks again.
    * @throws (rejects) as OwnRegion.write
    */
   raise(count: number): Promise<void> {

@@ -1,7 +1,8 @@
 /**
- * The allocator of store and region ids during one PD term. No id is allocated twice. Ids start far above those that operators
- * write into topology files, and skip every id that is reported as in use.
+ * The allocator of store and region ids during one PD term. No id is allocated twice. Ids start far above those that
+ * operators write into topology files, and skip every id that is reported as in use.
  */
+
 import { assert } from '../../base/assert.js';
 import { NokvError } from '../../base/errors.js';
 import { EPOCH_MS } from '../../base/time/timestamp.js';
@@ -13,7 +14,10 @@ const IDS_MAX = 1_000_000;
 const AHEAD = 1_000;
 /** A rebuilt PD skips at least this many ids. */
 const UNSEEN = 1_000_000;
-/** A cluster uses far fewer than a hundred ids a second, and this rate stays below ID_MAX for as long as timestamps last. */
+/**
+ * A cluster uses far fewer than a hundred ids a second, and this rate stays below ID_MAX for as long as timestamps
+ * last.
+ */
 const MS_PER_ID = 10;
 /** The ids of PD's own members and region are above this limit. */
 const ID_MAX = 2 ** 39;
@@ -41,15 +45,17 @@ export class Ids {
   }
 
   /**
-   * A rebuilt PD calls this after it has passed all reported ids. Its predecessors also gave out ids that no report shows, such as those of
-   * merged regions, and they may have been rebuilt too. So it continues at a number that grows with the cluster time.
+   * A rebuilt PD calls this after it has passed all reported ids. Its predecessors also gave out ids that no report
+   * shows, such as those of merged regions, and they may have been rebuilt too. So it continues at a number that grows
+   * with the cluster time.
    */
   skipUnseen(timeMs: number): void {
     this.#next = Math.max(this.#next + UNSEEN, Math.floor((timeMs - EPOCH_MS) / MS_PER_ID));
   }
 
   /**
-   * Allocates `count` ids and returns the first. Returns 0 if the persisted bound must first be raised to `boundFor(count)`.
+   * Allocates `count` ids and returns the first. Returns 0 if the persisted bound must first be raised to
+   * `boundFor(count)`.
    * @throws NokvError NOKV_INVALID
    */
   take(count: number): number {

@@ -1,13 +1,14 @@
 /**
- * The timestamp oracle (TSO) of one PD term. Timestamps are unique and strictly increasing, whatever the clocks of the members
- * say. They also serve as MVCC versions, so a "version" here is a timestamp at which a region has written.
+ * The timestamp oracle (TSO) of one PD term. Timestamps are unique and strictly increasing, whatever the clocks of the
+ * members say. They also serve as MVCC versions, so a "version" here is a timestamp at which a region has written.
  *
  *   allocated ... last | free ... | until (persisted) | not available yet
  *
- * The next leader starts at `until`, so this leader may allocate only below it. Timestamps follow the confirmed time: the latest
- * time that a majority of the nodes' wall clocks has reached (raftstore/time/node-clocks.ts). While the confirmed time is behind
- * the timestamps, they advance with the monotonic clock.
+ * The next leader starts at `until`, so this leader may allocate only below it. Timestamps follow the confirmed time:
+ * the latest time that a majority of the nodes' wall clocks has reached (raftstore/time/node-clocks.ts). While the
+ * confirmed time is behind the timestamps, they advance with the monotonic clock.
  */
+
 import { assert } from '../../base/assert.js';
 import { BusyError, NokvError } from '../../base/errors.js';
 import { EPOCH_MS, LEAP_MS_MAX, timestampOf, wallMsOf } from '../../base/time/timestamp.js';
@@ -22,11 +23,14 @@ export interface TimestampDemand {
 
 /** The most timestamps that one request may allocate. */
 export const TIMESTAMPS_MAX = 1_000_000;
-/** 500 ms as a difference of timestamps. `until` is raised this far ahead, which also bounds the jump of timestamps at a failover. */
+/**
+ * 500 ms as a difference of timestamps. `until` is raised this far ahead, which also bounds the jump of timestamps at a
+ * failover.
+ */
 const AHEAD = timestampOf(EPOCH_MS + 500);
 /**
- * One second as a difference of timestamps. A millisecond holds only 4096 timestamps, so large requests can outrun the clock. A
- * request for more than MANY timestamps is refused as busy if it would get this far ahead of the clock.
+ * One second as a difference of timestamps. A millisecond holds only 4096 timestamps, so large requests can outrun the
+ * clock. A request for more than MANY timestamps is refused as busy if it would get this far ahead of the clock.
  */
 const LEAD = timestampOf(EPOCH_MS + 1000);
 const MANY = 100;
@@ -35,9 +39,10 @@ export class Timestamps {
   /** The time that timestamps follow: the confirmed time, advanced by the versions that requests and reports name. */
   readonly #time: RegionClock;
   /**
-   * The time from which the limit of one day is measured. Unlike `#time`, it ignores `advancePast`, so callers cannot push the
-   * timestamps ahead a day at a time. It does follow the previous leader's bound and `resumeAbove`: if the cluster time has once
-   * leaped ahead of the wall clocks, the versions of all regions are that far ahead and must remain acceptable.
+   * The time from which the limit of one day is measured. Unlike `#time`, it ignores `advancePast`, so callers cannot
+   * push the timestamps ahead a day at a time. It does follow the previous leader's bound and `resumeAbove`: if the
+   * cluster time has once leaped ahead of the wall clocks, the versions of all regions are that far ahead and must
+   * remain acceptable.
    */
   readonly #trusted: RegionClock;
   #last: number;
@@ -47,7 +52,9 @@ export class Timestamps {
   /** The values that the last `checkInvariants` has seen. */
   #checked = { last: 0, until: 0 };
 
-  /** `clock` gives the confirmed time. `until` is the bound that the previous leader persisted, or 0 if there was none. */
+  /**
+   * `clock` gives the confirmed time. `until` is the bound that the previous leader persisted, or 0 if there was none.
+   */
   constructor(clock: TimeSource, until: number) {
     const fromMs = until === 0 ? 0 : wallMsOf(until);
     this.#time = new RegionClock(clock, fromMs);
@@ -71,8 +78,8 @@ export class Timestamps {
   /**
    * Allocates timestamps and returns the first. Returns 0 if `until` must first be raised to `boundFor(count)`.
    *
-   * `hasWaited` says that the caller has already waited for such a raise. If the write was so slow that the clock has passed the
-   * new bound, the timestamps come from just below the bound; otherwise a slow disk would starve the caller.
+   * `hasWaited` says that the caller has already waited for such a raise. If the write was so slow that the clock has
+   * passed the new bound, the timestamps come from just below the bound; otherwise a slow disk would starve the caller.
    * @throws NokvError NOKV_INVALID, BusyError
    */
   take(wanted: TimestampDemand, hasWaited = false): number {
@@ -85,10 +92,7 @@ export class Timestamps {
     const last = first + count - 1;
     if (count > MANY && last > now + LEAD) {
       const details = { queue: 'timestamps', limit: TIMESTAMPS_MAX, backoffMs: 100 };
-      throw new BusyError(
-        'Cannot allocate so many timestamps: a millisecond holds only 4096',
-        details,
-      );
+      throw new BusyError('Cannot allocate so many timestamps: a millisecond holds only 4096', details);
     }
     if (last >= this.#until) return 0;
     this.#last = last;
@@ -115,17 +119,17 @@ export class Timestamps {
   }
 
   /**
-   * Records that a region has written this version, so that later timestamps are above it. A version more than a day ahead is
-   * ignored.
+   * Records that a region has written this version, so that later timestamps are above it. A version more than a day
+   * ahead is ignored.
    */
   advancePast(version: number): void {
     if (!this.#isTooLate(version)) this.#raiseTo(version);
   }
 
   /**
-   * Makes all later timestamps greater than `version`, without the limit of one day. A PD that has no persisted bound calls this
-   * with the highest timestamp in each store's report, because an earlier PD whose data is lost may have allocated that
-   * timestamp.
+   * Makes all later timestamps greater than `version`, without the limit of one day. A PD that has no persisted bound
+   * calls this with the highest timestamp in each store's report, because an earlier PD whose data is lost may have
+   * allocated that timestamp.
    */
   resumeAbove(version: number): void {
     if (version > 0) this.#trusted.advanceTo(wallMsOf(version));
@@ -148,7 +152,10 @@ export class Timestamps {
     return Math.max(this.#last, this.#passed, timestampOf(this.nowMs())) + count + AHEAD;
   }
 
-  /** Asserts that timestamps and their bound only grow, and that the next leader would start above all that this one has allocated. */
+  /**
+   * Asserts that timestamps and their bound only grow, and that the next leader would start above all that this one has
+   * allocated.
+   */
   checkInvariants(): void {
     const [last, until] = [this.#last, this.#until];
     assert(last === 0 || last < until, 'timestamps: all are below the persisted bound');

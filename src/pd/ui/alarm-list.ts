@@ -1,4 +1,5 @@
 /** The list of the alarms of stores and PD members. It is hidden while there are none. */
+
 import type { AlarmView } from '../dashboard/view-types.js';
 import { byId, element } from './element.js';
 import { countText, durationText } from './format.js';
@@ -13,9 +14,7 @@ export function showAlarms(alarms: readonly AlarmView[]): void {
     .slice(0, ALARMS_MAX)
     .map(lineOf);
   if (alarms.length > ALARMS_MAX) {
-    lines.push(
-      element('li', 'hint', `and ${countText(alarms.length - ALARMS_MAX)} more: nokv doctor`),
-    );
+    lines.push(element('li', 'hint', `and ${countText(alarms.length - ALARMS_MAX)} more: nokv doctor`));
   }
   byId('trouble', HTMLElement).hidden = alarms.length === 0;
   byId('alarms', HTMLElement).replaceChildren(...lines);

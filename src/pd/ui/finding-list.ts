@@ -1,4 +1,5 @@
 /** The list of the doctor's findings. */
+
 import type { FindingView } from '../dashboard/view-types.js';
 import { byId, element } from './element.js';
 

@@ -1,4 +1,5 @@
 /** Formats numbers, sizes and times for the dashboard. */
+
 import { formatBytes, formatCount } from '../../base/text/number-format.js';
 
 /** "512 B", "72.0 MiB", "240 MiB". */
@@ -31,23 +32,25 @@ export function clockText(wallMs: number, hasSeconds = false): string {
 }
 
 /**
- * Formats a size that a store has reported. A size of 0 means unknown: PD has no report yet, or the samples from which the leader
- * estimates the size have missed the region.
+ * Formats a size that a store has reported. A size of 0 means unknown: PD has no report yet, or the samples from which
+ * the leader estimates the size have missed the region.
  */
 export const sizeText = (bytes: number): string => (bytes === 0 ? '-' : bytesText(bytes));
 
 /** The clocks of two machines may differ by this much without notice. */
 const CLOCK_SKEW_MS_MAX = 60_000;
 
-/** Rounds a slightly negative age up to 0. Any other negative age stays, because a wrong clock must not make an old backup look fresh. */
-export const recordedAgeMs = (ms: number): number =>
-  ms < -CLOCK_SKEW_MS_MAX ? ms : Math.max(0, ms);
+/**
+ * Rounds a slightly negative age up to 0. Any other negative age stays, because a wrong clock must not make an old
+ * backup look fresh.
+ */
+export const recordedAgeMs = (ms: number): number => (ms < -CLOCK_SKEW_MS_MAX ? ms : Math.max(0, ms));
 
-/** Formats the age of the last full backup and the lag of the change log, for the tiles of both pages. Null means unknown. */
-export function backupTexts(
-  ageMs: number | null,
-  lagMs: number | null,
-): { full: string; log: string } {
+/**
+ * Formats the age of the last full backup and the lag of the change log, for the tiles of both pages. Null means
+ * unknown.
+ */
+export function backupTexts(ageMs: number | null, lagMs: number | null): { full: string; log: string } {
   const textOf = (ms: number | null, word: string): string => {
     if (ms === null) return 'no record';
     return ms < 0 ? 'in the future' : `${durationText(ms)} ${word}`;

@@ -1,4 +1,5 @@
 /** The traffic heat map. Each canvas pixel is one minute of one key range, and the browser scales the canvas up. */
+
 import type { TrafficView } from '../dashboard/view-types.js';
 import { byId, element } from './element.js';
 import { bytesText, clockText, countText } from './format.js';
@@ -25,7 +26,10 @@ const DARK: readonly Color[] = [
 const DOUBLINGS_SHOWN = 8;
 /** The lowest part of the color scale is reserved for rates that are almost zero. */
 const SHARE_MIN = 0.06;
-/** The color scale reaches at least this rate per second, so that the background work of an idle cluster does not look hot. */
+/**
+ * The color scale reaches at least this rate per second, so that the background work of an idle cluster does not look
+ * hot.
+ */
 const TOP_RATE_MIN = { bytes: 8192, rows: 1000 } as const;
 /** The map shows at least this many minutes, so that the first minute does not fill its whole width. */
 const COLUMNS_MIN = 10;
@@ -209,8 +213,7 @@ export class HeatMap {
   }
 
   #moveTo(row: number, column: number): void {
-    const within = (value: number, count: number): number =>
-      Math.max(0, Math.min(count - 1, Math.floor(value)));
+    const within = (value: number, count: number): number => Math.max(0, Math.min(count - 1, Math.floor(value)));
     const { width, height } = this.#canvas;
     this.#at = { row: within(row, height), column: within(column, width) };
     this.#showCursor();

@@ -1,4 +1,5 @@
 /** One load chart, with a line for each store. A line has a gap wherever its store has no value. */
+
 import type { StoreSeries } from '../dashboard/view-types.js';
 import { element, shape } from './element.js';
 import { bytesText, countText, latencyText } from './format.js';
@@ -91,7 +92,9 @@ export function drawChart(chart: Chart, stores: readonly StoreSeries[], axis: Ti
   return [...grid, shape('svg', box, ...lines)];
 }
 
-/** Every run of values begins a subpath. It starts with a segment of length zero, so that a single value shows as a dot. */
+/**
+ * Every run of values begins a subpath. It starts with a segment of length zero, so that a single value shows as a dot.
+ */
 function pathOf(values: readonly (number | null)[], scale: Scale, axis: TimeAxis): string {
   const steps = values.map((value, slot) => {
     if (value === null) return '';

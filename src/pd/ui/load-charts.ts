@@ -1,7 +1,8 @@
 /**
- * The section with the last hour of the stores: lanes of events and four charts over one time axis. A cursor selects a slot, and a table
- * and a list show the values and the events of that slot. The table is also the legend.
+ * The section with the last hour of the stores: lanes of events and four charts over one time axis. A cursor selects a
+ * slot, and a table and a list show the values and the events of that slot. The table is also the legend.
  */
+
 import type { LoadEventKind, LoadView, StoreSeries } from '../dashboard/view-types.js';
 import { byId, element } from './element.js';
 import { clockText, countText } from './format.js';
@@ -30,7 +31,9 @@ export class LoadCharts {
   readonly #overlay = byId('overlay', HTMLElement);
   readonly #cursor = byId('moment', HTMLElement);
   #shown: { readonly view: LoadView; readonly axis: TimeAxis } | undefined = undefined;
-  /** The wall time under the cursor, which stays in place while the history moves on. Undefined selects the newest slot. */
+  /**
+   * The wall time under the cursor, which stays in place while the history moves on. Undefined selects the newest slot.
+   */
   #cursorMs: number | undefined = undefined;
   /** The store whose lines stand out, if the user has chosen one. */
   #chosen: number | undefined = undefined;
@@ -62,12 +65,7 @@ export class LoadCharts {
       ...LANES.map(([kind, title]) => rowOf('lane', title, '', marksOf(kind, view, axis))),
       rowOf('lane', 'No report', '', bars),
       ...CHARTS.map((chart) => {
-        return rowOf(
-          `chart ${chart.field}`,
-          chart.title,
-          chart.unit,
-          drawChart(chart, view.stores, axis),
-        );
+        return rowOf(`chart ${chart.field}`, chart.title, chart.unit, drawChart(chart, view.stores, axis));
       }),
     );
     this.#overlay.replaceChildren(
@@ -130,12 +128,7 @@ export class LoadCharts {
     const time = clockText(axis.timeOf(slot), true);
     const heads = CHARTS.map(({ title }) => element('th', 'number', title));
     const rows = view.stores.map((store, index) => {
-      return element(
-        'tr',
-        '',
-        element('td', '', this.#button(store, index)),
-        ...cellsOf(store, slot),
-      );
+      return element('tr', '', element('td', '', this.#button(store, index)), ...cellsOf(store, slot));
     });
     const table = byId('values', HTMLTableElement);
     const focused = [...table.querySelectorAll('button')].findIndex((one) => one.matches(':focus'));

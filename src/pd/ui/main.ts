@@ -1,12 +1,6 @@
 /** The entry point of PD's dashboard page. It polls PD every few seconds while the page is visible. */
-import type {
-  AlarmView,
-  ClusterView,
-  FindingView,
-  LoadView,
-  NodesView,
-  TrafficView,
-} from '../dashboard/view-types.js';
+
+import type { AlarmView, ClusterView, FindingView, LoadView, NodesView, TrafficView } from '../dashboard/view-types.js';
 import { showAlarms } from './alarm-list.js';
 import { byId } from './element.js';
 import { showFindings } from './finding-list.js';
@@ -14,8 +8,8 @@ import { clockText } from './format.js';
 import { HeatMap } from './heat-map.js';
 import { LoadCharts } from './load-charts.js';
 import { showNodes } from './node-tables.js';
-import { regionOf } from './region.js';
 import { RegionTable } from './region-table.js';
+import { regionOf } from './region.js';
 import { showStores } from './store-table.js';
 import { Tiles } from './tiles.js';
 
@@ -96,7 +90,8 @@ async function refreshLoad(): Promise<void> {
 const running = new Set<() => Promise<void>>();
 
 async function refreshCluster(): Promise<void> {
-  // A node that hangs must not delay the rest of the page. If the endpoint itself is gone, the request below reports that.
+  // A node that hangs must not delay the rest of the page. If the endpoint itself is gone, the request below reports
+  // that.
   for (const refresh of [refreshMembers, refreshNodes, refreshFindings, refreshLoad]) {
     if (running.has(refresh)) continue;
     running.add(refresh);

@@ -1,4 +1,5 @@
 /** The tables of PD's members and of the stores' latencies, versions and certificates. */
+
 import type { LatencyView, NodeRow, NodesView } from '../dashboard/view-types.js';
 import { byId, element } from './element.js';
 import { durationText, latencyText } from './format.js';
@@ -23,10 +24,8 @@ export function showNodes({ members, stores, nowMs, windowMs }: NodesView): void
     ['Store', ...heads, 'Reads, p50 / p99', 'Writes, p50 / p99'],
     stores.map((row) => [...common(row), latencyCell(row.reads), latencyCell(row.writes)]),
   );
-  const period =
-    windowMs === 0 ? 'since each node started' : `of the last ${durationText(windowMs)}`;
-  byId('window', HTMLElement).textContent =
-    `Latencies ${period}, rounded up by at most a factor of 2.`;
+  const period = windowMs === 0 ? 'since each node started' : `of the last ${durationText(windowMs)}`;
+  byId('window', HTMLElement).textContent = `Latencies ${period}, rounded up by at most a factor of 2.`;
 }
 
 function fill(id: string, heads: readonly string[], rows: readonly HTMLElement[][]): void {

@@ -1,4 +1,5 @@
 /** The region table, with search, sorting and paging, because a cluster may have ten thousand regions. */
+
 import { byId, element } from './element.js';
 import { countText, sizeText } from './format.js';
 import type { Region } from './region.js';
@@ -143,9 +144,7 @@ export class RegionTable {
     this.#page = Math.max(0, Math.min(this.#page, last));
     const first = this.#page * PAGE_ROWS;
     const rows = found.slice(first, first + PAGE_ROWS);
-    this.#body.replaceChildren(
-      ...rows.map((region) => element('tr', '', ...COLUMNS.map(({ cell }) => cell(region)))),
-    );
+    this.#body.replaceChildren(...rows.map((region) => element('tr', '', ...COLUMNS.map(({ cell }) => cell(region)))));
     const to = first + rows.length;
     const range = `${countText(first + 1)} to ${countText(to)} of ${countText(found.length)}`;
     byId('range', HTMLElement).textContent = found.length === 0 ? 'no such region' : range;

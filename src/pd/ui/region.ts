@@ -1,4 +1,5 @@
 /** A region as the dashboard page uses it. */
+
 import type { RegionView } from '../dashboard/view-types.js';
 
 export interface Region {

@@ -1,28 +1,16 @@
 /** The table of stores, and the list of Raft snapshots and operators. */
+
 import type { ClusterView, ReportedOperator, ReportedStore } from '../dashboard/view-types.js';
 import { byId, element, meter } from './element.js';
 import { countText, durationText, sizeText } from './format.js';
 
-const COLUMNS = [
-  'Store',
-  'Address',
-  'Machine',
-  'State',
-  'Replicas',
-  'Leaders',
-  'Est. size',
-  'Free',
-];
+const COLUMNS = ['Store', 'Address', 'Machine', 'State', 'Replicas', 'Leaders', 'Est. size', 'Free'];
 const NUMBERS = ['Replicas', 'Leaders', 'Free'];
 /** The most operators that the page lists. */
 const OPERATORS_MAX = 8;
 
 export function showStores({ stores, operators, snapshotLines = [] }: ClusterView): void {
-  const head = element(
-    'tr',
-    '',
-    ...COLUMNS.map((name) => element('th', NUMBERS.includes(name) ? 'number' : '', name)),
-  );
+  const head = element('tr', '', ...COLUMNS.map((name) => element('th', NUMBERS.includes(name) ? 'number' : '', name)));
   const largest = Math.max(1, ...stores.map(({ bytes }) => bytes));
   const rows = stores.map((store) => rowOf(store, largest));
   const parts = [element('thead', '', head), element('tbody', '', ...rows)];

@@ -1,4 +1,5 @@
 /** The summary tiles for the cluster. The tile that counts regions with problems is a button that lists them. */
+
 import { shellWord } from '../../base/text/shell-word.js';
 import type { ClusterView, NodesView, ReportedStore } from '../dashboard/view-types.js';
 import { byId, element } from './element.js';
@@ -60,11 +61,7 @@ export class Tiles {
     byId('no-backup', HTMLElement).hidden = isKnown;
   }
 
-  show(
-    stores: readonly ReportedStore[],
-    regions: readonly Region[],
-    unlisted?: ClusterView['unlisted'],
-  ): void {
+  show(stores: readonly ReportedStore[], regions: readonly Region[], unlisted?: ClusterView['unlisted']): void {
     const running = stores.filter(({ state }) => state !== 'silent' && state !== 'dead');
     const up = running.length;
     showAddress(running[0]?.address);
@@ -85,17 +82,17 @@ export class Tiles {
     this.#bytes.show(sum('bytes'), 'per copy, estimated');
     this.#writes.show(sum('writes'), 'rows written a second');
     this.#reads.show(sum('reads'), 'rows read a second');
-    this.#bad.show(
-      countText(bad),
-      bad === 1 ? 'region has a problem' : 'regions have a problem',
-      bad > 0 ? 'bad' : '',
-    );
+    this.#bad.show(countText(bad), bad === 1 ? 'region has a problem' : 'regions have a problem', bad > 0 ? 'bad' : '');
   }
 }
 
-/** Completes the commands that the page suggests. Unchanged text is left alone, so that a refresh keeps the user's selection. */
+/**
+ * Completes the commands that the page suggests. Unchanged text is left alone, so that a refresh keeps the user's
+ * selection.
+ */
 function showAddress(address: string | undefined): void {
   const word = shellWord(address || 'HOST:PORT');
-  for (const element of document.querySelectorAll('.cluster-address'))
+  for (const element of document.querySelectorAll('.cluster-address')) {
     if (element.textContent !== word) element.textContent = word;
+  }
 }

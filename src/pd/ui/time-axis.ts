@@ -1,7 +1,8 @@
 /**
- * The time axis that the load charts and their event lanes share. It has one column per slot of the history, and the newest is on the
- * right. Times of day come from the browser's clock alone, because the view has only durations.
+ * The time axis that the load charts and their event lanes share. It has one column per slot of the history, and the
+ * newest is on the right. Times of day come from the browser's clock alone, because the view has only durations.
  */
+
 import type { LoadView } from '../dashboard/view-types.js';
 import { element } from './element.js';
 import { clockText } from './format.js';

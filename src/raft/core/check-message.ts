@@ -1,11 +1,12 @@
 /**
- * Validates a message before it reaches the state of a replica, so that a malformed message cannot put NaN into the log or throw
- * in the middle of a step.
+ * Validates a message before it reaches the state of a replica, so that a malformed message cannot put NaN into the log
+ * or throw in the middle of a step.
  *
- * The check rejects invalid indexes, terms and ids; entries that do not follow `index` consecutively, or whose terms decrease or
- * exceed the sender's; messages between nodes without a sender or a term; and proposals and reads without an entry. It accepts
- * stale terms and duplicates, which a correct sender can cause.
+ * The check rejects invalid indexes, terms and ids; entries that do not follow `index` consecutively, or whose terms
+ * decrease or exceed the sender's; messages between nodes without a sender or a term; and proposals and reads without
+ * an entry. It accepts stale terms and duplicates, which a correct sender can cause.
  */
+
 import { ENTRY_CONF_CHANGE_V2, type Entry } from './entry.js';
 import { INDEX_MAX, isCount, isLocalTarget, NONE, TERM_MAX } from './ids.js';
 import {
@@ -30,7 +31,10 @@ import type { Snapshot } from './state.js';
 
 const ID_MAX = Number.MAX_SAFE_INTEGER;
 
-/** Returns what is wrong with the message, or undefined. Once `ownTerm` is above 0, messages between nodes must carry a term. */
+/**
+ * Returns what is wrong with the message, or undefined. Once `ownTerm` is above 0, messages between nodes must carry a
+ * term.
+ */
 export function messageProblem(m: Message, ownId: number, ownTerm: number): string | undefined {
   if (!isCount(m.type, MESSAGE_TYPE_NAMES.length - 1)) return 'unknown type';
   if (!isCount(m.from, ID_MAX) || !isCount(m.to, ID_MAX)) return 'no node id';
@@ -82,15 +86,17 @@ function problemOfSender(m: Message): string | undefined {
   return m.term === 0 ? 'no term' : undefined;
 }
 
-/** Checks that the entries follow (index, logTerm) without a gap, and that their terms neither decrease nor exceed the leader's. */
+/**
+ * Checks that the entries follow (index, logTerm) without a gap, and that their terms neither decrease nor exceed the
+ * leader's.
+ */
 function problemOfRun(m: Message): string | undefined {
   let index = m.index;
   let term = m.logTerm;
   for (let i = 0; i < m.entries.length; i++) {
     const entry = m.entries[i] as Entry;
     if (entry.index !== ++index) return 'entries with a gap';
-    if (entry.term < term || entry.term > m.term || entry.term === 0)
-      return 'entry of a wrong term';
+    if (entry.term < term || entry.term > m.term || entry.term === 0) return 'entry of a wrong term';
     term = entry.term;
   }
   return term > m.term ? 'previous entry of a later term' : undefined;
@@ -111,8 +117,7 @@ function isSnapshot(snapshot: Snapshot): boolean {
   const { confState } = snapshot;
   if (typeof confState !== 'object' || confState === null) return false;
   const isIds = (ids: unknown): boolean =>
-    Array.isArray(ids) &&
-    ids.every((id) => isCount(id, ID_MAX) && id !== NONE && !isLocalTarget(id));
+    Array.isArray(ids) && ids.every((id) => isCount(id, ID_MAX) && id !== NONE && !isLocalTarget(id));
   return (
     isCount(snapshot.index, INDEX_MAX) &&
     isCount(snapshot.term, TERM_MAX) &&

@@ -7,11 +7,12 @@
  * A field is a varint tag (number * 8 + wire type) and a varint or a length and bytes. Unknown fields
  * are skipped; absent ones are zero, so no bytes at all are the empty change of version 2.
  */
+
 import { EMPTY_BYTES } from '../../base/bytes/bytes.js';
 import { RaftError } from '../../base/errors.js';
+import type { AnyConfChange, ConfChange, ConfChangeSingle, ConfChangeV2 } from './conf-change.js';
 import { ENTRY_CONF_CHANGE, ENTRY_NORMAL, varintSize, type Entry } from './entry.js';
 import { isCount, NODE_ID_MAX } from './ids.js';
-import type { AnyConfChange, ConfChange, ConfChangeSingle, ConfChangeV2 } from './conf-change.js';
 
 const WIRE_VARINT = 0;
 const WIRE_FIXED64 = 1;
@@ -61,9 +62,7 @@ function bytesFieldSize(bytes: Uint8Array): number {
 /** The change in an entry; undefined in a normal one. @throws RaftError `invalid` when malformed. */
 export function decodeEntryChange(entry: Entry): AnyConfChange | undefined {
   if (entry.type === ENTRY_NORMAL) return undefined;
-  return entry.type === ENTRY_CONF_CHANGE
-    ? decodeConfChangeV1(entry.data)
-    : decodeConfChangeV2(entry.data);
+  return entry.type === ENTRY_CONF_CHANGE ? decodeConfChangeV1(entry.data) : decodeConfChangeV2(entry.data);
 }
 
 /** @throws RaftError `invalid` when the bytes are no configuration change. */

@@ -3,6 +3,7 @@
  * through a joint configuration, and an empty one leaves a joint configuration. How they become bytes
  * of an entry: conf-change-codec.ts. What they do to a configuration: conf-changer.ts.
  */
+
 import { EMPTY_BYTES } from '../../base/bytes/bytes.js';
 import { quoteBytes } from './go-text.js';
 
@@ -55,11 +56,7 @@ export interface ConfChangeV2 {
 
 export type AnyConfChange = ConfChange | ConfChangeV2;
 
-export function confChange(
-  type: ConfChangeType,
-  nodeId: number,
-  context: Uint8Array = EMPTY_BYTES,
-): ConfChange {
+export function confChange(type: ConfChangeType, nodeId: number, context: Uint8Array = EMPTY_BYTES): ConfChange {
   return { version: 1, type, nodeId, context };
 }
 
@@ -74,11 +71,7 @@ export function confChangeV2(
 /** The same change as version 2. */
 export function asV2(change: AnyConfChange): ConfChangeV2 {
   if (change.version === 2) return change;
-  return confChangeV2(
-    [{ type: change.type, nodeId: change.nodeId }],
-    TRANSITION_AUTO,
-    change.context,
-  );
+  return confChangeV2([{ type: change.type, nodeId: change.nodeId }], TRANSITION_AUTO, change.context);
 }
 
 /** Ends a joint configuration: no changes, and no transition asked for. */

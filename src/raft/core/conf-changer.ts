@@ -6,12 +6,8 @@
  *   enterJoint  (1 2 3) becomes (1 2 3)&&(1 2 3), and the changes apply to the left half
  *   leaveJoint  the left half decides alone; learners that were held back join
  */
+
 import { AssertionError } from '../../base/assert.js';
-import type { ProgressMap } from './progress.js';
-import type { ProgressTracker, TrackerConfig } from './tracker.js';
-import { IdSet, MajorityConfig } from './quorum.js';
-import { isCount, NODE_ID_MAX } from './ids.js';
-import type { ConfState } from './state.js';
 import {
   CONF_ADD_LEARNER,
   CONF_ADD_NODE,
@@ -19,6 +15,11 @@ import {
   CONF_UPDATE_NODE,
   type ConfChangeSingle,
 } from './conf-change.js';
+import { isCount, NODE_ID_MAX } from './ids.js';
+import type { ProgressMap } from './progress.js';
+import { IdSet, MajorityConfig } from './quorum.js';
+import type { ConfState } from './state.js';
+import type { ProgressTracker, TrackerConfig } from './tracker.js';
 
 export interface Membership {
   readonly config: TrackerConfig;
@@ -29,8 +30,8 @@ export interface Membership {
 export type ChangeResult = Membership | string;
 
 /**
- * Computes configuration changes. New peers are probed from `lastIndex`, the last index of the log. @throws AssertionError if the
- * tracker already violates an invariant.
+ * Computes configuration changes. New peers are probed from `lastIndex`, the last index of the log. @throws
+ * AssertionError if the tracker already violates an invariant.
  */
 export class ConfChanger {
   readonly #tracker: ProgressTracker;
@@ -89,7 +90,10 @@ export class ConfChanger {
     return checked({ config: config.clone(), progress: progress.clone() });
   }
 
-  /** Applies the changes to the incoming half and leaves the outgoing half alone. Returns the reason if they are rejected. */
+  /**
+   * Applies the changes to the incoming half and leaves the outgoing half alone. Returns the reason if they are
+   * rejected.
+   */
   #apply(next: Membership, changes: readonly ConfChangeSingle[]): string | undefined {
     for (const { type, nodeId } of changes) {
       if (nodeId === 0) continue;
@@ -112,8 +116,8 @@ export class ConfChanger {
   }
 
   /**
-   * Makes a node a learner. A voter of the outgoing half is only recorded in `learnersNext`, and stays a voter until the joint
-   * configuration is left.
+   * Makes a node a learner. A voter of the outgoing half is only recorded in `learnersNext`, and stays a voter until
+   * the joint configuration is left.
    */
   #makeLearner(next: Membership, id: number): void {
     const { config, progress } = next;
@@ -179,11 +183,7 @@ function checked(next: Membership): Membership {
 }
 
 /** Builds the membership that `state` describes. `tracker` must be empty; it is left with the result. */
-export function restoreMembership(
-  tracker: ProgressTracker,
-  lastIndex: number,
-  state: ConfState,
-): ChangeResult {
+export function restoreMembership(tracker: ProgressTracker, lastIndex: number, state: ConfState): ChangeResult {
   const change = (type: number) => (nodeId: number) => ({ type, nodeId });
   const outgoing = state.votersOutgoing.map(change(CONF_ADD_NODE));
   const incoming = [

@@ -1,6 +1,7 @@
 /** Options of a replica: defaults, units, and what must hold between them. */
-import { RaftError } from '../../base/errors.js';
+
 import type { Random } from '../../base/env.js';
+import { RaftError } from '../../base/errors.js';
 import { INDEX_MAX, isCount, NODE_ID_MAX, NO_LIMIT } from './ids.js';
 import { SILENT_LOGGER, type RaftLogger } from './logger.js';
 import { READ_ONLY_LEASE_BASED, READ_ONLY_SAFE, type ReadOnlyOption } from './read-index.js';
@@ -33,8 +34,8 @@ export interface RaftConfig {
   /** If true, a leader steps down when no quorum has responded for `electionTicks`. Default false. */
   readonly checkQuorum?: boolean;
   /**
-   * If true, a candidate runs a pre-vote before it raises its term, so that a partitioned node cannot disrupt the group. Default
-   * false.
+   * If true, a candidate runs a pre-vote before it raises its term, so that a partitioned node cannot disrupt the
+   * group. Default false.
    */
   readonly preVote?: boolean;
   /** How reads are confirmed. Default READ_ONLY_SAFE; READ_ONLY_LEASE_BASED requires checkQuorum. */
@@ -46,14 +47,15 @@ export interface RaftConfig {
   /** A leader that is removed or demoted steps down at once. Default false. */
   readonly stepDownOnRemoval?: boolean;
   /**
-   * The leader sends no message only to announce a new commit index. Followers learn the index from the next append, or at the
-   * leader's next tick. The first entry of a term, conf changes and urgent proposals are still announced at once. The leader also
-   * checks for lost appends only after a periodic heartbeat, and not after each heartbeat of a read. Default false.
+   * The leader sends no message only to announce a new commit index. Followers learn the index from the next append, or
+   * at the leader's next tick. The first entry of a term, conf changes and urgent proposals are still announced at
+   * once. The leader also checks for lost appends only after a periodic heartbeat, and not after each heartbeat of a
+   * read. Default false.
    */
   readonly lazyCommitBroadcast?: boolean;
   /**
-   * Matches etcd's raft even where that can violate safety or stall a group (docs/internals/raft-core.md lists the differences).
-   * Use it only for tests that compare with etcd, never for real data. Default false.
+   * Matches etcd's raft even where that can violate safety or stall a group (docs/internals/raft-core.md lists the
+   * differences). Use it only for tests that compare with etcd, never for real data. Default false.
    */
   readonly likeEtcd?: boolean;
   readonly logger?: RaftLogger;

@@ -1,4 +1,5 @@
 /** Campaigns and votes. */
+
 import { RaftError } from '../../base/errors.js';
 import { isConfChangeEntry } from './entry.js';
 import { hex, INDEX_MAX, NONE, TERM_MAX } from './ids.js';
@@ -13,9 +14,9 @@ import {
   NO_CONTEXT,
   voteResponseType,
 } from './messages.js';
+import { VOTE_LOST, VOTE_WON } from './quorum.js';
 import type { Raft } from './raft.js';
 import { broadcastAppend } from './replication.js';
-import { VOTE_LOST, VOTE_WON } from './quorum.js';
 import { STATE_LEADER, STATE_PRE_CANDIDATE } from './state.js';
 
 /** First phase of an election with preVote. */
@@ -23,10 +24,7 @@ export const CAMPAIGN_PRE_ELECTION = 0;
 export const CAMPAIGN_ELECTION = 1;
 /** A campaign for a leader transfer. Voters ignore the current leader's lease. */
 export const CAMPAIGN_TRANSFER = 2;
-export type CampaignType =
-  | typeof CAMPAIGN_PRE_ELECTION
-  | typeof CAMPAIGN_ELECTION
-  | typeof CAMPAIGN_TRANSFER;
+export type CampaignType = typeof CAMPAIGN_PRE_ELECTION | typeof CAMPAIGN_ELECTION | typeof CAMPAIGN_TRANSFER;
 
 /** Context of a vote request of a CAMPAIGN_TRANSFER; frozen, it crosses the wire. */
 const TRANSFER_CONTEXT = new TextEncoder().encode('CampaignTransfer');
@@ -55,10 +53,14 @@ export function hup(r: Raft, campaignType: CampaignType): void {
   campaign(r, campaignType);
 }
 
-/** True if a committed conf change is not applied yet. The node then does not know its own quorum, and must not campaign. */
+/**
+ * True if a committed conf change is not applied yet. The node then does not know its own quorum, and must not
+ * campaign.
+ */
 function hasUnappliedConfChanges(r: Raft): boolean {
-  // The application may truncate the applied part of a batch before it acknowledges the batch, and the conf changes of that part are in
-  // force. The node must not wait for the acknowledgement, because the rest of the batch may need a leader, as an unreadable ingest does.
+  // The application may truncate the applied part of a batch before it acknowledges the batch, and the conf changes of
+  // that part are in force. The node must not wait for the acknowledgement, because the rest of the batch may need a
+  // leader, as an unreadable ingest does.
   const truncated = Math.min(r.log.firstIndex() - 1, r.log.applying);
   for (let lo = Math.max(r.log.applied, truncated) + 1; lo <= r.log.committed;) {
     // Scan in pages, because the unapplied tail may be long.
@@ -111,9 +113,7 @@ export function campaign(r: Raft, campaignType: CampaignType): void {
 export function handleVoteResponse(r: Raft, m: Message): void {
   const type = messageTypeName(m.type);
   const isGranted = !m.reject;
-  r.logger.info(
-    `${hex(r.id)} received ${type}${isGranted ? '' : ' rejection'} from ${hex(m.from)} at term ${r.term}`,
-  );
+  r.logger.info(`${hex(r.id)} received ${type}${isGranted ? '' : ' rejection'} from ${hex(m.from)} at term ${r.term}`);
   r.tracker.recordVote(m.from, isGranted);
   if (m.reject) {
     const { state } = r;
@@ -121,9 +121,7 @@ export function handleVoteResponse(r: Raft, m: Message): void {
     if (r.state !== state) return;
   }
   const { granted, rejected, result } = r.tracker.tallyVotes();
-  r.logger.info(
-    `${hex(r.id)} has received ${granted} ${type} votes and ${rejected} vote rejections`,
-  );
+  r.logger.info(`${hex(r.id)} has received ${granted} ${type} votes and ${rejected} vote rejections`);
   if (result === VOTE_LOST) {
     // A pre-vote response may carry the next term, so keep the current one.
     r.becomeFollower(r.term, NONE);
@@ -131,8 +129,8 @@ export function handleVoteResponse(r: Raft, m: Message): void {
     if (r.state === STATE_PRE_CANDIDATE) {
       campaign(r, CAMPAIGN_ELECTION);
     } else if (r.likeEtcd || r.tracker.hasVoted(r.id)) {
-      // With asynchronous writes, the candidate must wait for its own vote to be durable even if the others form a quorum.
-      // Otherwise it could lead, crash, forget the term, win it again and append different entries in it.
+      // With asynchronous writes, the candidate must wait for its own vote to be durable even if the others form a
+      // quorum. Otherwise it could lead, crash, forget the term, win it again and append different entries in it.
       r.becomeLeader();
       broadcastAppend(r);
     }
@@ -147,9 +145,7 @@ export function awaitedVoteType(r: Raft): number {
 /** Handles a vote request in any role. The request has this node's term or, for a pre-vote, possibly a later one. */
 export function handleVoteRequest(r: Raft, m: Message): void {
   const canVote =
-    r.vote === m.from ||
-    (r.vote === NONE && r.lead === NONE) ||
-    (m.type === MSG_PRE_VOTE && m.term > r.term);
+    r.vote === m.from || (r.vote === NONE && r.lead === NONE) || (m.type === MSG_PRE_VOTE && m.term > r.term);
   const line = voteLine(r, m);
   const response = new Message(voteResponseType(m.type), m.from);
   // Learners vote, too: the candidate may know of a promotion that has not reached this node.
@@ -168,8 +164,8 @@ export function handleVoteRequest(r: Raft, m: Message): void {
   response.term = r.term;
   response.reject = true;
   if (!r.likeEtcd && !r.isPromotable()) {
-    // This node may have been removed by a change that the candidate does not know to be committed. With the longer log it would
-    // reject the candidate forever, yet it cannot lead. So the rejection carries its commit index.
+    // This node may have been removed by a change that the candidate does not know to be committed. With the longer log
+    // it would reject the candidate forever, yet it cannot lead. So the rejection carries its commit index.
     response.index = r.log.committed;
     response.logTerm = r.log.termOrZero(r.log.committed);
     // A pre-candidate requests the term after its own, and ignores responses with a term older than its own.
@@ -178,7 +174,10 @@ export function handleVoteRequest(r: Raft, m: Message): void {
   r.send(response);
 }
 
-/** Adopts the commit index from the rejection of a node that cannot lead. If that commits a conf change, the campaign ends. */
+/**
+ * Adopts the commit index from the rejection of a node that cannot lead. If that commits a conf change, the campaign
+ * ends.
+ */
 function learnCommit(r: Raft, m: Message): void {
   if (r.log.maybeCommit(m.index, m.logTerm) && hasUnappliedConfChanges(r)) {
     r.becomeFollower(r.term, NONE);
@@ -188,9 +187,7 @@ function learnCommit(r: Raft, m: Message): void {
 /** The two halves of what is logged about a vote request, around the verdict. */
 export function voteLine(r: Raft, m: Message): { before: string; after: string } {
   return {
-    before:
-      `${hex(r.id)} [logterm: ${r.log.lastTerm()}, index: ${r.log.lastIndex()}, ` +
-      `vote: ${hex(r.vote)}]`,
+    before: `${hex(r.id)} [logterm: ${r.log.lastTerm()}, index: ${r.log.lastIndex()}, ` + `vote: ${hex(r.vote)}]`,
     after: `${hex(m.from)} [logterm: ${m.logTerm}, index: ${m.index}] at term ${r.term}`,
   };
 }
@@ -198,8 +195,5 @@ export function voteLine(r: Raft, m: Message): { before: string; after: string }
 /** The leader itself asked this candidate to take over. */
 export function isTransferCampaign(m: Message): boolean {
   const { context } = m;
-  return (
-    context.length === TRANSFER_CONTEXT.length &&
-    TRANSFER_CONTEXT.every((byte, i) => byte === context[i])
-  );
+  return context.length === TRANSFER_CONTEXT.length && TRANSFER_CONTEXT.every((byte, i) => byte === context[i]);
 }

@@ -8,10 +8,7 @@ export const ENTRY_NORMAL = 0;
 export const ENTRY_CONF_CHANGE = 1;
 /** Data is an encoded ConfChangeV2. */
 export const ENTRY_CONF_CHANGE_V2 = 2;
-export type EntryType =
-  | typeof ENTRY_NORMAL
-  | typeof ENTRY_CONF_CHANGE
-  | typeof ENTRY_CONF_CHANGE_V2;
+export type EntryType = typeof ENTRY_NORMAL | typeof ENTRY_CONF_CHANGE | typeof ENTRY_CONF_CHANGE_V2;
 
 /** Data of an entry that carries none; sizes count no field for it. */
 export const NO_DATA = new Uint8Array(0);

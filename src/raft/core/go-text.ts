@@ -2,6 +2,7 @@
  * Text as Go's fmt package and its protocol buffers print it, where log lines and descriptions of
  * etcd's raft contain it: quoted bytes, and members of a group.
  */
+
 import type { ConfState } from './state.js';
 
 const ESCAPES: Readonly<Record<string, string>> = {
@@ -69,8 +70,7 @@ function hexDigits(value: number, digits: number): string {
 
 /** Members of a group in the text format of protocol buffers. */
 export function confStateText(state: ConfState): string {
-  const fields = (name: string, ids: readonly number[]): string[] =>
-    ids.map((id) => `${name}:${id}`);
+  const fields = (name: string, ids: readonly number[]): string[] => ids.map((id) => `${name}:${id}`);
   return [
     ...fields('voters', state.voters),
     ...fields('learners', state.learners),

@@ -3,6 +3,7 @@
  * by count and by bytes. A ring of (index of the last entry, bytes); it grows on demand up to the
  * limit, because a process holds thousands of groups. Owned by one Progress.
  */
+
 import { AssertionError } from '../../base/assert.js';
 import { NO_LIMIT } from './ids.js';
 

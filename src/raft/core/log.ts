@@ -5,6 +5,7 @@
  * Invariants: applied <= applying <= committed <= lastIndex(). Committed entries are never replaced.
  * What storage answers is checked: a storage that contradicts itself makes the replica fail.
  */
+
 import { RaftError } from '../../base/errors.js';
 import { countWithin, entriesSize, type Entries, type Entry } from './entry.js';
 import { INDEX_MAX, isCount, TERM_MAX } from './ids.js';
@@ -121,10 +122,7 @@ export class RaftLog {
     const conflict = this.#findConflict(entries);
     if (conflict !== 0) {
       if (conflict <= this.committed) {
-        throw fatal(
-          this.#logger,
-          `entry ${conflict} conflict with committed entry [committed(${this.committed})]`,
-        );
+        throw fatal(this.#logger, `entry ${conflict} conflict with committed entry [committed(${this.committed})]`);
       }
       this.append(entries, conflict - (index + 1));
     }
@@ -150,8 +148,7 @@ export class RaftLog {
       if (this.matchTerm(index, term)) continue;
       if (index <= this.lastIndex()) {
         this.#logger.info(
-          `found conflict at index ${index} ` +
-            `[existing term: ${this.termOrZero(index)}, conflicting term: ${term}]`,
+          `found conflict at index ${index} ` + `[existing term: ${this.termOrZero(index)}, conflicting term: ${term}]`,
         );
       }
       return index;
@@ -160,8 +157,8 @@ export class RaftLog {
   }
 
   /**
-   * Returns the largest index up to `index` at which a log with `term` there could match this one. Terms never decrease along a
-   * log, so entries with a later term are skipped. The search stops at an entry whose term is unknown.
+   * Returns the largest index up to `index` at which a log with `term` there could match this one. Terms never decrease
+   * along a log, so entries with a later term are skipped. The search stops at an entry whose term is unknown.
    */
   findConflictByTerm(index: number, term: number): number {
     let at = index;
@@ -195,8 +192,7 @@ export class RaftLog {
     if (this.committed < index || index < this.applied) {
       throw fatal(
         this.#logger,
-        `applied(${index}) is out of range ` +
-          `[prevApplied(${this.applied}), committed(${this.committed})]`,
+        `applied(${index}) is out of range ` + `[prevApplied(${this.applied}), committed(${this.committed})]`,
       );
     }
     this.applied = index;
@@ -210,8 +206,7 @@ export class RaftLog {
     if (this.committed < index) {
       throw fatal(
         this.#logger,
-        `applying(${index}) is out of range ` +
-          `[prevApplying(${this.applying}), committed(${this.committed})]`,
+        `applying(${index}) is out of range ` + `[prevApplying(${this.applying}), committed(${this.committed})]`,
       );
     }
     this.applying = index;
@@ -227,17 +222,17 @@ export class RaftLog {
     return this.applying < this.#appliableIndex(allowUnstable);
   }
 
-  /** Returns the next committed entries within the size limit. `allowUnstable` includes entries that are not yet durable locally. */
+  /**
+   * Returns the next committed entries within the size limit. `allowUnstable` includes entries that are not yet durable
+   * locally.
+   */
   nextCommitted(allowUnstable: boolean): Entry[] {
     if (!this.hasNextCommitted(allowUnstable)) return [];
     const lo = this.applying + 1;
     const hi = this.#appliableIndex(allowUnstable) + 1;
     const entries = this.slice(lo, hi, this.applyingBytesMax - this.#applyingBytes);
     if (entries !== undefined) return entries;
-    throw fatal(
-      this.#logger,
-      `unexpected error when getting unapplied entries (${termProblem(TERM_COMPACTED)})`,
-    );
+    throw fatal(this.#logger, `unexpected error when getting unapplied entries (${termProblem(TERM_COMPACTED)})`);
   }
 
   #appliableIndex(allowUnstable: boolean): number {
@@ -251,8 +246,7 @@ export class RaftLog {
 
   restore(snapshot: Snapshot): void {
     this.#logger.info(
-      `log [${String(this)}] starts to restore snapshot ` +
-        `[index: ${snapshot.index}, term: ${snapshot.term}]`,
+      `log [${String(this)}] starts to restore snapshot ` + `[index: ${snapshot.index}, term: ${snapshot.term}]`,
     );
     this.committed = snapshot.index;
     this.unstable.restore(snapshot);

@@ -1,4 +1,5 @@
 /** Where the core's log lines go. Steady replication writes none, so lines are built eagerly. */
+
 import { RaftError } from '../../base/errors.js';
 
 export interface RaftLogger {

@@ -1,4 +1,5 @@
 /** Applies configuration changes and snapshots to the membership of a group. */
+
 import { RaftError } from '../../base/errors.js';
 import {
   entersJoint,
@@ -8,14 +9,14 @@ import {
   type ConfChangeV2,
 } from './conf-change.js';
 import { ConfChanger, restoreMembership, type Membership } from './conf-changer.js';
+import { isConfChangeEntry, NO_DATA } from './entry.js';
+import { confStateText } from './go-text.js';
 import { hex, NO_LIMIT, NONE } from './ids.js';
 import { fatal } from './logger.js';
 import { Message, MSG_APP_RESP } from './messages.js';
 import type { Raft } from './raft.js';
 import { broadcastAppend, maybeSendAppend } from './replication.js';
 import { ConfState, equalConfStates, Snapshot, STATE_FOLLOWER, STATE_LEADER } from './state.js';
-import { confStateText } from './go-text.js';
-import { isConfChangeEntry, NO_DATA } from './entry.js';
 
 /** @throws RaftError `invalid`, and nothing changes, when the change does not fit the configuration. */
 export function applyConfChange(r: Raft, change: ConfChangeV2): ConfState {
@@ -59,7 +60,10 @@ export function switchTo(r: Raft, membership: Membership): ConfState {
   return state;
 }
 
-/** Handles a snapshot on a follower. The response reports the follower's log position, whether or not the snapshot was restored. */
+/**
+ * Handles a snapshot on a follower. The response reports the follower's log position, whether or not the snapshot was
+ * restored.
+ */
 export function handleSnapshot(r: Raft, m: Message): void {
   const snapshot = m.snapshot ?? NO_SNAPSHOT;
   const isRestored = restore(r, snapshot);
@@ -74,7 +78,10 @@ export function handleSnapshot(r: Raft, m: Message): void {
 
 const NO_SNAPSHOT = new Snapshot(0, 0, new ConfState(), NO_DATA);
 
-/** Restores a snapshot. Returns false if it is ignored because it is stale, excludes this node, or is already covered by the log. */
+/**
+ * Restores a snapshot. Returns false if it is ignored because it is stale, excludes this node, or is already covered by
+ * the log.
+ */
 function restore(r: Raft, snapshot: Snapshot): boolean {
   const { index, term, confState } = snapshot;
   if (index <= r.log.committed) return false;
@@ -82,9 +89,7 @@ function restore(r: Raft, snapshot: Snapshot): boolean {
     throw fatal(r.logger, `${hex(r.id)} attempted to restore snapshot as leader`);
   }
   const isMember =
-    confState.voters.includes(r.id) ||
-    confState.learners.includes(r.id) ||
-    confState.votersOutgoing.includes(r.id);
+    confState.voters.includes(r.id) || confState.learners.includes(r.id) || confState.votersOutgoing.includes(r.id);
   if (!isMember) {
     r.logger.warning(
       `${hex(r.id)} attempted to restore snapshot but it is not in the ConfState ` +
@@ -93,7 +98,8 @@ function restore(r: Raft, snapshot: Snapshot): boolean {
     return false;
   }
   if (!r.likeEtcd && isChangeBeingApplied(r)) {
-    // The pending change would be applied on top of the snapshot's configuration. The leader will send another snapshot.
+    // The pending change would be applied on top of the snapshot's configuration. The leader will send another
+    // snapshot.
     r.logger.info(`${hex(r.id)} ignored snapshot while a conf change is being applied`);
     return false;
   }
@@ -128,8 +134,7 @@ function isChangeBeingApplied(r: Raft): boolean {
 /** The membership that `state` describes, with fresh progress; or why it cannot be. */
 export function membershipOf(r: Raft, lastIndex: number, state: ConfState): Membership | string {
   const result = restoreMembership(r.tracker.emptied(), lastIndex, state);
-  if (typeof result === 'string')
-    return `unable to restore config ${confStateText(state)}: ${result}`;
+  if (typeof result === 'string') return `unable to restore config ${confStateText(state)}: ${result}`;
   if (equalConfStates(result.config.confState(), state)) return result;
   return `unable to restore config ${confStateText(state)}: it contradicts itself`;
 }

@@ -3,6 +3,7 @@
  * every field set in the constructor: one shape at every call site. A message handed to step() or
  * taken from a Ready has one owner at a time; entries, snapshot and context are shared and immutable.
  */
+
 import { NO_ENTRIES, type Entries } from './entry.js';
 import { NONE } from './ids.js';
 import type { Snapshot } from './state.js';

@@ -2,6 +2,7 @@
  * Quorums: which index a majority has acknowledged, and how a vote stands. A joint configuration
  * decides only what both of its majorities decide; an empty half agrees to everything.
  */
+
 import { hex } from './ids.js';
 
 /** The committed index of an empty majority: above every other. */
@@ -117,8 +118,7 @@ export class MajorityConfig extends IdSet {
     for (const { id, index } of rows) {
       // Equal indexes have equal bars: the rank of the first of them.
       const bar = indexes.indexOf(Math.max(0, index));
-      text +=
-        index === -1 ? `?${' '.repeat(count)}` : `${'x'.repeat(bar)}>${' '.repeat(count - bar)}`;
+      text += index === -1 ? `?${' '.repeat(count)}` : `${'x'.repeat(bar)}>${' '.repeat(count - bar)}`;
       text += ` ${indexText(Math.max(0, index)).padStart(5)}    (id=${hex(id)})\n`;
     }
     return text;
@@ -172,8 +172,6 @@ export class JointConfig {
 
   /** "(1 2)" or "(1 2)&&(1 2 3)" */
   toString(): string {
-    return this.isJoint
-      ? `${String(this.incoming)}&&${String(this.outgoing)}`
-      : String(this.incoming);
+    return this.isJoint ? `${String(this.incoming)}&&${String(this.outgoing)}` : String(this.incoming);
   }
 }

@@ -1,10 +1,13 @@
 /**
  * A replica of one group, as its embedder sees it: messages and ticks in, Ready out. Synchronous and
- * without IO; not reentrant. index.ts has the embedder's loop, and docs/internals/raft-core.md the duties on which safety rests.
+ * without IO; not reentrant. index.ts has the embedder's loop, and docs/internals/raft-core.md the duties on which
+ * safety rests.
  *
- * - Write the snapshot, entries and hard state of a Ready atomically. If that is impossible, write the entries before the hard state,
- *   and never a snapshot without its hard state, because a restart checks the commit index against the log.
- * - If a crash leaves the applied index above the stored commit index, raise the commit index to it before the next start.
+ * - Write the snapshot, entries and hard state of a Ready atomically. If that is impossible, write the entries before
+ *   the hard state, and never a snapshot without its hard state, because a restart checks the commit index against the
+ *   log.
+ * - If a crash leaves the applied index above the stored commit index, raise the commit index to it before the next
+ *   start.
  * - Call `reportSnapshot` with the outcome of each MSG_SNAP, and of nothing else.
  * - A bootstrapped peer has started once its first Ready is durable. After an earlier crash, bootstrap it again.
  *
@@ -13,20 +16,14 @@
  * `failed`): from then on every call throws the same error, because what is in memory may be wrong.
  * Nothing of the failed call was handed out. Build the replica again from its storage.
  */
+
 import { AssertionError } from '../../base/assert.js';
 import { ProposalDroppedError, RaftError } from '../../base/errors.js';
 import { messageProblem } from './check-message.js';
 import { encodeConfChange } from './conf-change-codec.js';
 import { asV2, confChange, CONF_ADD_NODE, type AnyConfChange } from './conf-change.js';
 import { checkConfig, type RaftConfig } from './config.js';
-import {
-  ENTRY_CONF_CHANGE,
-  ENTRY_CONF_CHANGE_V2,
-  ENTRY_NORMAL,
-  Entry,
-  NO_ENTRIES,
-  type Entries,
-} from './entry.js';
+import { ENTRY_CONF_CHANGE, ENTRY_CONF_CHANGE_V2, ENTRY_NORMAL, Entry, NO_ENTRIES, type Entries } from './entry.js';
 import { isCount, isLocalTarget, NODE_ID_MAX, NONE } from './ids.js';
 import { applyConfChange } from './membership.js';
 import {
@@ -46,14 +43,7 @@ import {
 import { Raft } from './raft.js';
 import { Ready } from './ready.js';
 import { restart } from './restart.js';
-import {
-  EMPTY_HARD_STATE,
-  HardState,
-  SoftState,
-  STATE_LEADER,
-  type ConfState,
-  type ReadState,
-} from './state.js';
+import { EMPTY_HARD_STATE, HardState, SoftState, STATE_LEADER, type ConfState, type ReadState } from './state.js';
 import { BasicStatus, Status } from './status.js';
 import { step, tick } from './step.js';
 import {
@@ -120,9 +110,7 @@ export class RaftNode {
       throw new RaftError('invalid', "can't bootstrap a nonempty Storage");
     }
     const changes = peers.map(({ id, context }) => confChange(CONF_ADD_NODE, id, context));
-    const entries = changes.map(
-      (one, i) => new Entry(ENTRY_CONF_CHANGE, 1, i + 1, encodeConfChange(one)),
-    );
+    const entries = changes.map((one, i) => new Entry(ENTRY_CONF_CHANGE, 1, i + 1, encodeConfChange(one)));
     try {
       // The hard state is new to the storage, too.
       this.#hardState = EMPTY_HARD_STATE;
@@ -137,8 +125,8 @@ export class RaftNode {
   }
 
   /**
-   * One tick of the embedder's clock: the unit of electionTicks and heartbeatTicks. `electionDelayTicks` makes this node campaign that much
-   * later, so that other nodes come first. It does not extend the leader's lease.
+   * One tick of the embedder's clock: the unit of electionTicks and heartbeatTicks. `electionDelayTicks` makes this
+   * node campaign that much later, so that other nodes come first. It does not extend the leader's lease.
    */
   tick(electionDelayTicks = 0): void {
     if (this.#failure !== undefined) throw this.#failure;
@@ -165,19 +153,15 @@ export class RaftNode {
     if (isLocalMessage(m.type) && !isFromThread) {
       throw new RaftError('local-message', 'raft: cannot step raft local message');
     }
-    if (
-      isResponseMessage(m.type) &&
-      !isFromThread &&
-      this.#raft.tracker.progress.get(m.from) === undefined
-    ) {
+    if (isResponseMessage(m.type) && !isFromThread && this.#raft.tracker.progress.get(m.from) === undefined) {
       throw new RaftError('unknown-peer', 'raft: cannot step as peer not found');
     }
     this.#step(m);
   }
 
   /**
-   * Sets the ticks since a follower last heard of its leader, for an embedder that withholds ticks and watches the leader by other means.
-   * The next `tick` campaigns if the election timeout is over. A leader ignores this call.
+   * Sets the ticks since a follower last heard of its leader, for an embedder that withholds ticks and watches the
+   * leader by other means. The next `tick` campaigns if the election timeout is over. A leader ignores this call.
    */
   setElectionElapsed(ticks: number): void {
     if (this.#raft.state !== STATE_LEADER) this.#raft.electionElapsed = ticks;
@@ -229,9 +213,9 @@ export class RaftNode {
   }
 
   /**
-   * Applies a committed conf change. Call it when the entry is applied, unless the application rejects the change. Returns the
-   * new configuration, to be stored with the next snapshot. @throws RaftError `invalid` if the change does not fit; the
-   * application must then reject it on every node.
+   * Applies a committed conf change. Call it when the entry is applied, unless the application rejects the change.
+   * Returns the new configuration, to be stored with the next snapshot. @throws RaftError `invalid` if the change does
+   * not fit; the application must then reject it on every node.
    */
   applyConfChange(change: AnyConfChange): ConfState {
     this.#mustLive();
@@ -243,8 +227,8 @@ export class RaftNode {
   }
 
   /**
-   * Requests a read index: once that index is applied, a read is linearizable. The result arrives in a Ready with `context`. A
-   * leader change can lose the request, so the caller should retry after a timeout.
+   * Requests a read index: once that index is applied, a read is linearizable. The result arrives in a Ready with
+   * `context`. A leader change can lose the request, so the caller should retry after a timeout.
    */
   readIndex(context: Uint8Array): void {
     mustBeBytes(context);
@@ -257,8 +241,8 @@ export class RaftNode {
   }
 
   /**
-   * Makes a follower forget its leader, so that it can grant votes at once. Use it when the leader is known to be dead. It has no
-   * effect with READ_ONLY_LEASE_BASED.
+   * Makes a follower forget its leader, so that it can grant votes at once. Use it when the leader is known to be dead.
+   * It has no effect with READ_ONLY_LEASE_BASED.
    */
   forgetLeader(): void {
     this.#request(MSG_FORGET_LEADER, NONE, NO_ENTRIES);
@@ -284,7 +268,10 @@ export class RaftNode {
     return r.readStates.length > 0 || r.log.unstable.nextSnapshot() !== undefined;
   }
 
-  /** Returns the pending work, exactly once. Without asyncStorageWrites, the caller must finish the work and then call `advance`. */
+  /**
+   * Returns the pending work, exactly once. Without asyncStorageWrites, the caller must finish the work and then call
+   * `advance`.
+   */
   ready(): Ready {
     this.#mustLive();
     if (this.#stepsOnAdvance.length > 0) {
@@ -340,25 +327,19 @@ export class RaftNode {
     const r = this.#raft;
     const allowUnstable = !this.#isAsync;
     const entries = r.log.unstable.hasNextEntries ? r.log.unstable.nextEntries() : NO_ENTRIES;
-    const committed = r.log.hasNextCommitted(allowUnstable)
-      ? r.log.nextCommitted(allowUnstable)
-      : NO_ENTRIES;
+    const committed = r.log.hasNextCommitted(allowUnstable) ? r.log.nextCommitted(allowUnstable) : NO_ENTRIES;
     const snapshot = r.log.unstable.nextSnapshot();
     const isSoftNew = r.lead !== this.#softState.lead || r.state !== this.#softState.raftState;
     const softState = isSoftNew ? new SoftState(r.lead, r.state) : undefined;
     const hardState = this.#isHardStateNew() ? this.#currentHardState() : undefined;
-    const mustSync =
-      entries.length > 0 || r.vote !== this.#hardState.vote || r.term !== this.#hardState.term;
+    const mustSync = entries.length > 0 || r.vote !== this.#hardState.vote || r.term !== this.#hardState.term;
     const readStates = r.readStates.length === 0 ? NO_READ_STATES : r.readStates;
     const messages = r.messages;
     r.messages = [];
 
     if (this.#isAsync) {
       const needsAppend =
-        entries.length > 0 ||
-        hardState !== undefined ||
-        snapshot !== undefined ||
-        r.messagesAfterAppend.length > 0;
+        entries.length > 0 || hardState !== undefined || snapshot !== undefined || r.messagesAfterAppend.length > 0;
       if (needsAppend) messages.push(storageAppendMessage(r, entries, hardState, snapshot));
       if (committed.length > 0) messages.push(storageApplyMessage(r, committed));
     } else {
@@ -377,16 +358,7 @@ export class RaftNode {
     if (hardState !== undefined) this.#hardState = hardState;
     if (readStates.length > 0) r.readStates = [];
     acceptHandedOut(r, committed, allowUnstable);
-    return new Ready(
-      softState,
-      hardState,
-      readStates,
-      entries,
-      snapshot,
-      committed,
-      messages,
-      mustSync,
-    );
+    return new Ready(softState, hardState, readStates, entries, snapshot, committed, messages, mustSync);
   }
 
   #currentHardState(): HardState {

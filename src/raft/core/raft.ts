@@ -8,6 +8,7 @@
  *
  * Fields are public to those files only. Nothing here waits, reads a clock or touches a disk.
  */
+
 import type { Random } from '../../base/env.js';
 import type { CheckedConfig } from './config.js';
 import { EMPTY_DATA, ENTRY_NORMAL, Entry, NO_DATA, payloadsSize, type Entries } from './entry.js';
@@ -73,7 +74,10 @@ export class Raft {
   leadTransferee = NONE;
   /** At or above the index of the latest conf change that may not be applied yet. */
   pendingConfIndex = 0;
-  /** With `lazyCommitBroadcast`, the leader still announces each commit index at once until followers know of this entry. */
+  /**
+   * With `lazyCommitBroadcast`, the leader still announces each commit index at once until followers know of this
+   * entry.
+   */
   urgentIndex = 0;
   /** Data bytes appended and not committed; an estimate that is never too high. */
   #uncommittedBytes = 0;
@@ -108,10 +112,7 @@ export class Raft {
     if (m.from === NONE) m.from = this.id;
     const { type } = m;
     const isCampaign =
-      type === MSG_VOTE ||
-      type === MSG_VOTE_RESP ||
-      type === MSG_PRE_VOTE ||
-      type === MSG_PRE_VOTE_RESP;
+      type === MSG_VOTE || type === MSG_VOTE_RESP || type === MSG_PRE_VOTE || type === MSG_PRE_VOTE_RESP;
     if (isCampaign) {
       // The term is the one campaigned for, which for a pre-vote is not ours.
       if (m.term === 0) {
@@ -119,10 +120,7 @@ export class Raft {
       }
     } else {
       if (m.term !== 0) {
-        throw fatal(
-          this.logger,
-          `term should not be set when sending ${messageTypeName(type)} (was ${m.term})`,
-        );
+        throw fatal(this.logger, `term should not be set when sending ${messageTypeName(type)} (was ${m.term})`);
       }
       // Proposals and reads carry no term, because they are forwarded to whichever node is the leader when they arrive.
       if (type !== MSG_PROP && type !== MSG_READ_INDEX) m.term = this.term;
@@ -133,10 +131,7 @@ export class Raft {
       return;
     }
     if (m.to === this.id) {
-      throw fatal(
-        this.logger,
-        `message should not be self-addressed when sending ${messageTypeName(type)}`,
-      );
+      throw fatal(this.logger, `message should not be self-addressed when sending ${messageTypeName(type)}`);
     }
     this.messages.push(m);
   }

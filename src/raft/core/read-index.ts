@@ -3,6 +3,7 @@
  * heartbeat carries the number of the latest one (8 bytes, little-endian), and an answer to it
  * confirms that request and every earlier one. Owned by one Raft; replaced at every change of term.
  */
+
 import type { Message } from './messages.js';
 import { NO_CONTEXT } from './messages.js';
 import type { AckedIndexer, JointConfig } from './quorum.js';

@@ -1,4 +1,5 @@
 /** What a replica wants done: the output of the core. index.ts has the order of the duties. */
+
 import type { Entry } from './entry.js';
 import type { Message } from './messages.js';
 import type { HardState, ReadState, Snapshot, SoftState } from './state.js';

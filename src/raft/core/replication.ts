@@ -1,4 +1,6 @@
 /** Log replication: the leader's appends, snapshots and heartbeats, and the followers' responses. */
+
+import { NO_ENTRIES, payloadsSize, type Entries } from './entry.js';
 import { hex } from './ids.js';
 import { fatal } from './logger.js';
 import {
@@ -10,7 +12,6 @@ import {
   MSG_SNAP,
   MSG_TIMEOUT_NOW,
 } from './messages.js';
-import { NO_ENTRIES, payloadsSize, type Entries } from './entry.js';
 import { PROGRESS_REPLICATE, type Progress } from './progress.js';
 import type { Raft } from './raft.js';
 
@@ -54,9 +55,7 @@ function maybeSendSnapshot(r: Raft, progress: Progress): boolean {
   }
   const snapshot = r.log.snapshot(progress.id);
   if (snapshot === undefined) {
-    r.logger.debug(
-      `${hex(r.id)} failed to send snapshot to ${to} because snapshot is temporarily unavailable`,
-    );
+    r.logger.debug(`${hex(r.id)} failed to send snapshot to ${to} because snapshot is temporarily unavailable`);
     return false;
   }
   if (snapshot.index === 0) throw fatal(r.logger, 'need non-empty snapshot');
@@ -78,7 +77,9 @@ export function broadcastAppend(r: Raft): void {
   }
 }
 
-/** Sends the commit index to the followers that have acknowledged entries, but do not know yet that they are committed. */
+/**
+ * Sends the commit index to the followers that have acknowledged entries, but do not know yet that they are committed.
+ */
 export function announceCommit(r: Raft): void {
   for (const progress of r.tracker.progress.all) {
     const isBehind = progress.sentCommit < Math.min(progress.match, r.log.committed);

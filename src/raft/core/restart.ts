@@ -1,4 +1,5 @@
 /** Restores a replica from storage: its configuration, hard state and applied index. */
+
 import type { CheckedConfig } from './config.js';
 import { hex, INDEX_MAX, isCount, NODE_ID_MAX, NONE, TERM_MAX } from './ids.js';
 import { fatal } from './logger.js';
@@ -35,8 +36,7 @@ function loadHardState(r: Raft, { term, vote, commit }: HardState): void {
   if (commit < r.log.committed || commit > r.log.lastIndex()) {
     throw fatal(
       r.logger,
-      `${hex(r.id)} state.commit ${commit} is out of range ` +
-        `[${r.log.committed}, ${r.log.lastIndex()}]`,
+      `${hex(r.id)} state.commit ${commit} is out of range ` + `[${r.log.committed}, ${r.log.lastIndex()}]`,
     );
   }
   r.log.committed = commit;

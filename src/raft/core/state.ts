@@ -1,4 +1,5 @@
 /** Plain values of a replica: what must be durable, what a snapshot says, what role it plays. */
+
 import { NONE } from './ids.js';
 
 /** Must be durable before the messages of the same Ready are sent. */
@@ -92,12 +93,7 @@ export type StateType =
   | typeof STATE_LEADER
   | typeof STATE_PRE_CANDIDATE;
 
-const STATE_NAMES = [
-  'StateFollower',
-  'StateCandidate',
-  'StateLeader',
-  'StatePreCandidate',
-] as const;
+const STATE_NAMES = ['StateFollower', 'StateCandidate', 'StateLeader', 'StatePreCandidate'] as const;
 
 export function stateName(state: StateType): string {
   return STATE_NAMES[state];

@@ -1,4 +1,5 @@
 /** The status of a replica as plain data, for diagnostics, tests and schedulers. All values are copies. */
+
 import { hex } from './ids.js';
 import { progressStateName, ProgressMap, type Progress } from './progress.js';
 import type { Raft } from './raft.js';

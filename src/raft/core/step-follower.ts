@@ -1,4 +1,5 @@
 /** What candidates and followers do with a message of their term. */
+
 import { CAMPAIGN_TRANSFER, awaitedVoteType, handleVoteResponse, hup } from './election.js';
 import type { Entry } from './entry.js';
 import { hex, NONE } from './ids.js';
@@ -17,8 +18,8 @@ import {
   MSG_VOTE_RESP,
   type Message,
 } from './messages.js';
-import { READ_ONLY_LEASE_BASED } from './read-index.js';
 import type { Raft } from './raft.js';
+import { READ_ONLY_LEASE_BASED } from './read-index.js';
 import { handleAppendEntries, handleHeartbeat } from './replication.js';
 import { ReadState, stateName } from './state.js';
 
@@ -40,8 +41,7 @@ export function stepCandidate(r: Raft, m: Message): boolean {
       return true;
     case MSG_TIMEOUT_NOW:
       r.logger.debug(
-        `${hex(r.id)} [term ${r.term} state ${stateName(r.state)}] ` +
-          `ignored MsgTimeoutNow from ${hex(m.from)}`,
+        `${hex(r.id)} [term ${r.term} state ${stateName(r.state)}] ` + `ignored MsgTimeoutNow from ${hex(m.from)}`,
       );
       return true;
     default:
@@ -108,9 +108,7 @@ function dropProposal(r: Raft): false {
 function forwardProposal(r: Raft, m: Message): boolean {
   if (r.lead === NONE) return dropProposal(r);
   if (r.disableProposalForwarding) {
-    r.logger.info(
-      `${hex(r.id)} not forwarding to leader ${hex(r.lead)} at term ${r.term}; dropping proposal`,
-    );
+    r.logger.info(`${hex(r.id)} not forwarding to leader ${hex(r.lead)} at term ${r.term}; dropping proposal`);
     return false;
   }
   r.forwardToLeader(m);
@@ -131,8 +129,7 @@ function forgetLeader(r: Raft): void {
 function takeReadResponse(r: Raft, m: Message): void {
   if (m.entries.length !== 1) {
     r.logger.error(
-      `${hex(r.id)} invalid format of MsgReadIndexResp from ${hex(m.from)}, ` +
-        `entries count: ${m.entries.length}`,
+      `${hex(r.id)} invalid format of MsgReadIndexResp from ${hex(m.from)}, ` + `entries count: ${m.entries.length}`,
     );
     return;
   }

@@ -1,9 +1,9 @@
 /**
- * Dispatches every message: first the term checks, then the handling common to all roles, then the current role's. Ticks become
- * local messages.
+ * Dispatches every message: first the term checks, then the handling common to all roles, then the current role's.
+ * Ticks become local messages.
  */
+
 import { RaftError } from '../../base/errors.js';
-import { ENTRY_CONF_CHANGE_V2, entriesSize, Entry, NO_DATA, payloadsSize } from './entry.js';
 import {
   CAMPAIGN_ELECTION,
   CAMPAIGN_PRE_ELECTION,
@@ -12,6 +12,7 @@ import {
   isTransferCampaign,
   voteLine,
 } from './election.js';
+import { ENTRY_CONF_CHANGE_V2, entriesSize, Entry, NO_DATA, payloadsSize } from './entry.js';
 import { hex, NONE } from './ids.js';
 import {
   Message,
@@ -67,12 +68,16 @@ export function step(r: Raft, m: Message): boolean {
   }
 }
 
-/** Handles a message with a later term, which usually makes this node a follower. Returns false if the message is ignored. */
+/**
+ * Handles a message with a later term, which usually makes this node a follower. Returns false if the message is
+ * ignored.
+ */
 function stepLaterTerm(r: Raft, m: Message): boolean {
   if (m.type === MSG_VOTE || m.type === MSG_PRE_VOTE) {
     const hasLease = r.checkQuorum && r.lead !== NONE && r.electionElapsed < r.electionTicks;
     if (hasLease && !isTransferCampaign(m)) {
-      // The leader's lease still holds, because it sent a message within the election timeout. Ignore the disruptive candidate.
+      // The leader's lease still holds, because it sent a message within the election timeout. Ignore the disruptive
+      // candidate.
       const line = voteLine(r, m);
       r.logger.info(
         `${line.before} ignored ${messageTypeName(m.type)} from ${line.after}: ` +
@@ -109,7 +114,8 @@ function stepOlderTerm(r: Raft, m: Message): void {
     r.send(response);
   } else if (m.type === MSG_STORAGE_APPEND_RESP) {
     if (m.index !== 0) {
-      // The entries may have been replaced since, and the write of the new ones may still be in flight. See storage-messages.ts.
+      // The entries may have been replaced since, and the write of the new ones may still be in flight. See
+      // storage-messages.ts.
       r.logger.info(
         `${hex(r.id)} [term: ${r.term}] ignored entry appends from a ` +
           `${messageTypeName(m.type)} message with lower term [term: ${m.term}]`,
@@ -132,8 +138,9 @@ function isReachedByOurCampaigns(r: Raft, id: number): boolean {
 }
 
 /**
- * True if a vote request with an old term needs a rejection: the candidate would never learn the term otherwise, and may need
- * this vote. A node that has a leader stays silent, so that a removed node cannot learn the term and depose that leader.
+ * True if a vote request with an old term needs a rejection: the candidate would never learn the term otherwise, and
+ * may need this vote. A node that has a leader stays silent, so that a removed node cannot learn the term and depose
+ * that leader.
  */
 function isVoteToAnswer(r: Raft, m: Message): boolean {
   return m.type === MSG_VOTE && r.lead === NONE && !isReachedByOurCampaigns(r, m.from);
@@ -161,9 +168,7 @@ function appliedTo(r: Raft, index: number, bytes: number): void {
   const m = new Message(MSG_PROP, NONE);
   m.entries = [new Entry(ENTRY_CONF_CHANGE_V2, 0, 0, NO_DATA)];
   if (tryStep(r, m)) {
-    r.logger.info(
-      `initiating automatic transition out of joint configuration ${String(r.tracker.config)}`,
-    );
+    r.logger.info(`initiating automatic transition out of joint configuration ${String(r.tracker.config)}`);
   } else {
     r.logger.debug(
       'not initiating automatic transition out of joint configuration ' +

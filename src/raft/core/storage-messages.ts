@@ -1,10 +1,12 @@
 /**
- * Storage work as messages to local threads, and what comes back. Each thread must do its work in order and lose none, but the two are
- * independent of each other:
+ * Storage work as messages to local threads, and what comes back. Each thread must do its work in order and lose none,
+ * but the two are independent of each other:
  *
- * - MSG_STORAGE_APPEND: persist `snapshot`, `entries`, and the hard state unless `term`, `vote` and `commit` are all 0. Then deliver
- *   `responses` in order, using `step` for those to the peer itself. A message without responses needs no sync.
- * - MSG_STORAGE_APPLY: apply `entries`, and then deliver `responses`. A snapshot can overtake these entries; skip those up to its index.
+ * - MSG_STORAGE_APPEND: persist `snapshot`, `entries`, and the hard state unless `term`, `vote` and `commit` are all 0.
+ *   Then deliver `responses` in order, using `step` for those to the peer itself. A message without responses needs no
+ *   sync.
+ * - MSG_STORAGE_APPLY: apply `entries`, and then deliver `responses`. A snapshot can overtake these entries; skip those
+ *   up to its index.
  *
  * Why an acknowledgement of appended entries names (index, term) of the end of the log, and our term:
  *
@@ -19,6 +21,7 @@
  * ever follows from the other half: every append message while anything is unstable, also one with
  * a hard state only (there is one after every change of term), acknowledges the whole log.
  */
+
 import { entriesSize, type Entry } from './entry.js';
 import { LOCAL_APPEND_THREAD, LOCAL_APPLY_THREAD } from './ids.js';
 import {
@@ -49,7 +52,8 @@ export function storageAppendMessage(
   m.snapshot = snapshot;
   m.responses = r.messagesAfterAppend;
   if (needsAppendResponse(r, snapshot)) {
-    // This response comes last, so that the self-addressed acknowledgements still find their entries' terms in the unstable log.
+    // This response comes last, so that the self-addressed acknowledgements still find their entries' terms in the
+    // unstable log.
     m.responses = [...r.messagesAfterAppend, storageAppendResponse(r, snapshot)];
   }
   return m;
@@ -88,11 +92,7 @@ export function storageApplyResponse(r: Raft, entries: readonly Entry[]): Messag
 }
 
 /** Marks what a Ready carries as handed out. */
-export function acceptHandedOut(
-  r: Raft,
-  committed: readonly Entry[],
-  allowUnstable: boolean,
-): void {
+export function acceptHandedOut(r: Raft, committed: readonly Entry[], allowUnstable: boolean): void {
   r.log.unstable.acceptInProgress();
   const last = committed[committed.length - 1];
   if (last === undefined) return;

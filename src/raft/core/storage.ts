@@ -3,9 +3,11 @@
  * core never does. All calls are synchronous: an implementation keeps what they ask for in memory, or
  * reads it with blocking calls. Whatever a method throws makes the replica fail.
  *
- * The storage must reflect the last finished write, and may compact only applied entries. A snapshot must have its recipient in its
- * configuration, or the recipient ignores it and the leader resends it forever. So take it at or after the last configuration change.
+ * The storage must reflect the last finished write, and may compact only applied entries. A snapshot must have its
+ * recipient in its configuration, or the recipient ignores it and the leader resends it forever. So take it at or after
+ * the last configuration change.
  */
+
 import type { Entry } from './entry.js';
 import type { ConfState, HardState, Snapshot } from './state.js';
 
@@ -39,6 +41,9 @@ export interface RaftStorage {
   /** Index of the first entry that is there; what is before it is in the snapshot. */
   firstIndex(): number;
 
-  /** Returns the latest snapshot, or undefined if it is temporarily unavailable. `to` is the id of the follower that needs it. */
+  /**
+   * Returns the latest snapshot, or undefined if it is temporarily unavailable. `to` is the id of the follower that
+   * needs it.
+   */
   snapshot(to?: number): Snapshot | undefined;
 }

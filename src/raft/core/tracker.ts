@@ -2,6 +2,7 @@
  * The configuration in force, the progress of every member and the votes of the current campaign.
  * Quorum questions about a group are answered here. Owned by one Raft.
  */
+
 import { Inflights } from './inflights.js';
 import { Progress, ProgressMap } from './progress.js';
 import { IdSet, JointConfig, MajorityConfig, VOTE_WON, type AckedIndexer } from './quorum.js';
@@ -30,12 +31,7 @@ export class TrackerConfig {
   }
 
   clone(): TrackerConfig {
-    return new TrackerConfig(
-      this.voters.clone(),
-      this.learners.clone(),
-      this.learnersNext.clone(),
-      this.autoLeave,
-    );
+    return new TrackerConfig(this.voters.clone(), this.learners.clone(), this.learnersNext.clone(), this.autoLeave);
   }
 
   confState(): ConfState {
@@ -79,7 +75,8 @@ export class ProgressTracker implements AckedIndexer {
   newProgress(id: number, next: number, isLearner: boolean): Progress {
     const inflights = new Inflights(this.#inflightCountMax, this.#inflightBytesMax);
     const progress = new Progress(id, next, inflights, isLearner);
-    // A new peer counts as active, because otherwise a quorum check could depose the leader before the peer has responded.
+    // A new peer counts as active, because otherwise a quorum check could depose the leader before the peer has
+    // responded.
     progress.recentActive = true;
     return progress;
   }
@@ -90,8 +87,8 @@ export class ProgressTracker implements AckedIndexer {
   }
 
   /**
-   * True if `id` is the only voter and no joint change is in progress. A removed leader does not qualify, even if one voter
-   * remains.
+   * True if `id` is the only voter and no joint change is in progress. A removed leader does not qualify, even if one
+   * voter remains.
    */
   isOnlyVoter(id: number): boolean {
     const { incoming, isJoint } = this.config.voters;

@@ -5,6 +5,7 @@
  *
  * Invariants: entries[i] has index offset + i; offset <= offsetInProgress <= offset + entries.length.
  */
+
 import type { Entries, Entry } from './entry.js';
 import { fatal, type RaftLogger } from './logger.js';
 import type { Snapshot } from './state.js';
@@ -142,10 +143,7 @@ export class Unstable {
     if (lo > hi) throw fatal(this.#logger, `invalid unstable.slice ${lo} > ${hi}`);
     const upper = this.offset + this.#entries.length;
     if (lo < this.offset || hi > upper) {
-      throw fatal(
-        this.#logger,
-        `unstable.slice[${lo},${hi}) out of bound [${this.offset},${upper}]`,
-      );
+      throw fatal(this.#logger, `unstable.slice[${lo},${hi}) out of bound [${this.offset},${upper}]`);
     }
   }
 }

@@ -1,5 +1,6 @@
 /**
- * What a record of the raft log holds: for each region that a turn touched, one part. Page: docs/internals/formats/raft-log.md.
+ * What a record of the raft log holds: for each region that a turn touched, one part. Page:
+ * docs/internals/formats/raft-log.md.
  *
  *   part = kind u8 , region varint , fields by kind
  *
@@ -12,6 +13,7 @@
  *
  *   hard state = term , vote , commit           entries = count , first index , (type u8 , term , length , bytes)*
  */
+
 import { ByteReader } from '../../base/bytes/byte-reader.js';
 import type { ByteWriter } from '../../base/bytes/byte-writer.js';
 import { CorruptionError } from '../../base/errors.js';
@@ -74,13 +76,10 @@ export function putEntries(
   }
 }
 
-/** The parts of a payload that lies at `bytes[start, start + length)`; `file` is for messages. @throws CorruptionError */
-export function decodeParts(
-  bytes: Uint8Array,
-  start: number,
-  length: number,
-  file: string,
-): LogPart[] {
+/**
+ * The parts of a payload that lies at `bytes[start, start + length)`; `file` is for messages. @throws CorruptionError
+ */
+export function decodeParts(bytes: Uint8Array, start: number, length: number, file: string): LogPart[] {
   const reader = new ByteReader(bytes, start, start + length);
   const parts: LogPart[] = [];
   while (reader.ok && reader.at < reader.end) parts.push(decodePart(reader));

@@ -1,24 +1,30 @@
 /**
- * The Raft log of a store: a segmented log that all its regions share, separate from the engine. Each turn of the store's loop
- * writes one record and syncs at most once. The format is in docs/internals/formats/raft-log.md. One thread owns the log; only
- * syncs and deletions run in the thread pool.
+ * The Raft log of a store: a segmented log that all its regions share, separate from the engine. Each turn of the
+ * store's loop writes one record and syncs at most once. The format is in docs/internals/formats/raft-log.md. One
+ * thread owns the log; only syncs and deletions run in the thread pool.
  *
  * During a rotation the log accepts parts as usual, but holds their record back until the new segment may be used.
  *
- * A record that fails for lack of space is kept, and the next write repeats it together with any parts added since. After a failed
- * sync the log accepts nothing more, because the contents of the disk are unknown. The store then stops, and its next start replays
- * what is there.
+ * A record that fails for lack of space is kept, and the next write repeats it together with any parts added since.
+ * After a failed sync the log accepts nothing more, because the contents of the disk are unknown. The store then stops,
+ * and its next start replays what is there.
  *
  * Invariant: every entry in a RegionLog is either written or part of the record being built.
  */
+
 import { assert } from '../../base/assert.js';
 import { ByteWriter } from '../../base/bytes/byte-writer.js';
+import { detach } from '../../base/bytes/bytes.js';
 import { checksum } from '../../base/bytes/checksum.js';
 import { viewOf } from '../../base/bytes/codec.js';
 import type { Env, FsFile } from '../../base/env.js';
 import { CorruptionError, IoError, NokvError } from '../../base/errors.js';
+import { directorySync } from '../../base/files/sync-steps.js';
+import { writeAgain } from '../../base/files/write-whole.js';
 import { MIB } from '../../base/limits.js';
 import { FORMAT_VERSION_COMPATIBLE } from '../../log/format-version.js';
+import { RAFT_DIRECTORY, segmentName } from '../../log/raft-log-files.js';
+import { crashOf } from '../../log/record-log-tail.js';
 import { createLogFile, RecordLogWriter } from '../../log/record-log-writer.js';
 import {
   LOG_HEADER_BYTES,
@@ -27,11 +33,7 @@ import {
   MAGIC_RAFT,
   RECORD_HEADER_BYTES,
 } from '../../log/record-log.js';
-import { crashOf } from '../../log/record-log-tail.js';
-import { directorySync } from '../../base/files/sync-steps.js';
-import { writeAgain } from '../../base/files/write-whole.js';
 import { type Entries, HardState } from '../core/index.js';
-import { RAFT_DIRECTORY, segmentName } from '../../log/raft-log-files.js';
 import {
   PART_APPEND,
   PART_COPY,
@@ -45,15 +47,7 @@ import {
   RECORD_TURN,
 } from './log-record.js';
 import { type ReplayedSegment, replayRaftLog } from './log-replay.js';
-import {
-  type FoundSlot,
-  type RecordPlace,
-  RegionLog,
-  type SegmentUse,
-  type Slot,
-  use,
-} from './region-log.js';
-import { detach } from '../../base/bytes/bytes.js';
+import { type FoundSlot, type RecordPlace, RegionLog, type SegmentUse, type Slot, use } from './region-log.js';
 
 export interface RaftLogOptions {
   /** A segment ends when it has this many bytes. */
@@ -70,8 +64,8 @@ export const DEFAULT_RAFT_LOG_OPTIONS: RaftLogOptions = {
 /** An old segment is freed by rewriting its live entries if they take at most this many bytes. */
 const COPY_BYTES_MAX = MIB;
 /**
- * The cache holds this many entries, and some more for each region. A cached entry takes about 500 bytes of heap beside its data, and
- * may keep a network buffer alive, so a limit on data alone would let small entries fill the memory.
+ * The cache holds this many entries, and some more for each region. A cached entry takes about 500 bytes of heap beside
+ * its data, and may keep a network buffer alive, so a limit on data alone would let small entries fill the memory.
  */
 const CACHED_ENTRIES = 2048;
 const CACHED_ENTRIES_PER_REGION = 4;
@@ -108,7 +102,10 @@ export class RaftLogStore {
   #segmentBytes: number;
   /** The path of a segment that has left the log, until its removal is durable. */
   #unremoved: string | undefined = undefined;
-  /** Set while that segment belongs to a failed rotation. It names the present end of the active segment, which must not move. */
+  /**
+   * Set while that segment belongs to a failed rotation. It names the present end of the active segment, which must not
+   * move.
+   */
   #writeError: Error | undefined = undefined;
   #isRotating = false;
   readonly #regions = new Map<number, RegionLog>();
@@ -121,12 +118,18 @@ export class RaftLogStore {
   /** The location of the record being built. It is filled in when the record is written. */
   #place: RecordPlace;
   readonly #slots: PlacedSlot[] = [];
-  /** A record that an encrypted segment has refused, with its header. It is repeated unchanged, and later parts form another record. */
+  /**
+   * A record that an encrypted segment has refused, with its header. It is repeated unchanged, and later parts form
+   * another record.
+   */
   #refused: { readonly bytes: Uint8Array; readonly slots: readonly PlacedSlot[] } | undefined;
   /** Records written, and those of them that are synced. */
   written = 0;
   synced = 0;
-  /** Opened in advance to read old entries back. A read that failed for lack of a file descriptor would stop its Raft peer. */
+  /**
+   * Opened in advance to read old entries back. A read that failed for lack of a file descriptor would stop its Raft
+   * peer.
+   */
   readonly #readers = new Map<number, FsFile>();
   #lastRead: { readonly place: RecordPlace; readonly bytes: Uint8Array } | undefined = undefined;
 
@@ -135,12 +138,7 @@ export class RaftLogStore {
   #previousEnd: LogPosition | undefined;
   #openId = '';
 
-  private constructor(
-    env: LogEnv,
-    directory: string,
-    options: RaftLogOptions,
-    segments: readonly ReplayedSegment[],
-  ) {
+  private constructor(env: LogEnv, directory: string, options: RaftLogOptions, segments: readonly ReplayedSegment[]) {
     this.#env = env;
     this.#directory = directory;
     this.#options = options;
@@ -159,8 +157,9 @@ export class RaftLogStore {
   }
 
   /**
-   * Reads what is there and begins a new segment; before it is used, `position` must be made durable in the engine. `synced`: what the
-   * engine knows. @throws CorruptionError when something that was synced is missing, FormatError, IoError
+   * Reads what is there and begins a new segment; before it is used, `position` must be made durable in the engine.
+   * `synced`: what the engine knows. @throws CorruptionError when something that was synced is missing, FormatError,
+   * IoError
    */
   static async open(
     env: LogEnv,
@@ -179,10 +178,10 @@ export class RaftLogStore {
     const last = replayed.segments.at(-1);
     if (last !== undefined) await finishSegment(env, last);
     const log = new RaftLogStore(env, directory, options, replayed.segments);
-    // A segment that the engine has not recorded was never used. An interrupted open or rotation leaves such a segment behind.
-    // If the recorded segment is gone, the log has freed it after a failed rotation, and has gone on in the next one.
-    const used =
-      synced && replayed.segments.find(({ fileNumber }) => fileNumber >= synced.fileNumber);
+    // A segment that the engine has not recorded was never used. An interrupted open or rotation leaves such a segment
+    // behind. If the recorded segment is gone, the log has freed it after a failed rotation, and has gone on in the
+    // next one.
+    const used = synced && replayed.segments.find(({ fileNumber }) => fileNumber >= synced.fileNumber);
     log.#previousEnd = used === undefined ? synced : { fileNumber: used.fileNumber, ...used.tail };
     for (const { regionId, hardState, offset, offsetTerm, slots, missing } of replayed.regions) {
       if (missing > 0) {
@@ -246,8 +245,9 @@ export class RaftLogStore {
   }
 
   /**
-   * Evicts the entries that a region has finished with, unless it caches little. An entry keeps the buffer of its frame alive, and only
-   * a buffer that dies young is freed without a full garbage collection. `finishedThrough` returns the index of the last such entry.
+   * Evicts the entries that a region has finished with, unless it caches little. An entry keeps the buffer of its frame
+   * alive, and only a buffer that dies young is freed without a full garbage collection. `finishedThrough` returns the
+   * index of the last such entry.
    */
   evictFinished(region: RegionLog, finishedThrough: () => number): void {
     if (this.hasRecord || region.cachedBytes <= FINISHED_SHARE * this.#options.cacheBytes) return;
@@ -265,7 +265,10 @@ export class RaftLogStore {
     putHardState(record, hardState);
   }
 
-  /** Drops the entries of a region that no longer needs them, provided that it gets no new ones. Its term and vote remain. */
+  /**
+   * Drops the entries of a region that no longer needs them, provided that it gets no new ones. Its term and vote
+   * remain.
+   */
   dropEntries(regionId: number): void {
     const region = this.#regions.get(regionId);
     if (region === undefined || region.lastIndex() === 0) return;
@@ -366,7 +369,10 @@ export class RaftLogStore {
     return this.#options.segmentBytes;
   }
 
-  /** Ends segments earlier, until the next call. Only whole segments can be freed, so a disk with little space needs small ones. */
+  /**
+   * Ends segments earlier, until the next call. Only whole segments can be freed, so a disk with little space needs
+   * small ones.
+   */
   limitSegmentsTo(bytes: number): void {
     this.#segmentBytes = Math.min(this.#options.segmentBytes, Math.max(SEGMENT_BYTES_MIN, bytes));
   }
@@ -388,8 +394,8 @@ export class RaftLogStore {
   }
 
   /**
-   * Ends the segment and begins another. `keepPosition` makes the new position durable in the engine before the new segment is used.
-   * Neither `free` nor `finishRemoval` may run meanwhile. @throws IoError
+   * Ends the segment and begins another. `keepPosition` makes the new position durable in the engine before the new
+   * segment is used. Neither `free` nor `finishRemoval` may run meanwhile. @throws IoError
    */
   async rotate(keepPosition: (position: LogPosition) => Promise<void>): Promise<void> {
     assert(!this.#isRotating, 'raft log: one rotation runs at a time');
@@ -414,7 +420,10 @@ export class RaftLogStore {
     }
   }
 
-  /** Makes a new segment durable, and then the active one. After a failure, the old segment stays active. @throws IoError */
+  /**
+   * Makes a new segment durable, and then the active one. After a failure, the old segment stays active. @throws
+   * IoError
+   */
   async #switchSegment(states: ByteWriter): Promise<void> {
     const old = this.#active;
     const { fileNumber, bytes, chain } = old;
@@ -439,7 +448,10 @@ export class RaftLogStore {
     this.#rotatedFrom ??= { fileNumber, bytes, chain };
   }
 
-  /** True if the last step of a rotation is running or has failed. `lastingPosition` stands still until `recordSegment` succeeds. */
+  /**
+   * True if the last step of a rotation is running or has failed. `lastingPosition` stands still until `recordSegment`
+   * succeeds.
+   */
   get isSegmentUnrecorded(): boolean {
     return this.#rotatedFrom !== undefined;
   }
@@ -460,7 +472,10 @@ export class RaftLogStore {
     return this.#segments;
   }
 
-  /** Returns an error if the open segment is no longer in the workdir. A failed lookup proves nothing, so it returns none. */
+  /**
+   * Returns an error if the open segment is no longer in the workdir. A failed lookup proves nothing, so it returns
+   * none.
+   */
   checkPlace(): NokvError | undefined {
     const { path } = this.#segments.at(-1) as Segment;
     try {
@@ -485,8 +500,9 @@ export class RaftLogStore {
   }
 
   /**
-   * Removes old segments. If the oldest has up to `liveBytesMax` of live entries, or the log is wasteful, they are rewritten first,
-   * about COPY_BYTES_MAX in each call. Rewrites and truncations are synced before a file is removed. @throws IoError
+   * Removes old segments. If the oldest has up to `liveBytesMax` of live entries, or the log is wasteful, they are
+   * rewritten first, about COPY_BYTES_MAX in each call. Rewrites and truncations are synced before a file is
+   * removed. @throws IoError
    */
   async free(liveBytesMax = COPY_BYTES_MAX): Promise<void> {
     for (;;) {
@@ -506,14 +522,16 @@ export class RaftLogStore {
     }
   }
 
-  /** True if the removal of a segment is running or has failed. After a failure, the owner must call `finishRemoval`. */
+  /**
+   * True if the removal of a segment is running or has failed. After a failure, the owner must call `finishRemoval`.
+   */
   get hasUnfinishedRemoval(): boolean {
     return this.#unremoved !== undefined;
   }
 
   /**
-   * Removes the segment that has left the log, durably. A power loss could otherwise bring back an old segment without the newer ones, or
-   * the segment of a failed rotation, which names an earlier end of the active one. @throws IoError
+   * Removes the segment that has left the log, durably. A power loss could otherwise bring back an old segment without
+   * the newer ones, or the segment of a failed rotation, which names an earlier end of the active one. @throws IoError
    */
   async finishRemoval(): Promise<void> {
     const { fs } = this.#env;
@@ -575,9 +593,7 @@ export class RaftLogStore {
   #createSegment(fileNumber: number, continues: LogPosition | undefined): NewSegment {
     const { fs, host, random } = this.#env;
     const path = this.#pathOf(fileNumber);
-    const identity = [random.u32(), random.u32()]
-      .map((word) => word.toString(16).padStart(8, '0'))
-      .join('');
+    const identity = [random.u32(), random.u32()].map((word) => word.toString(16).padStart(8, '0')).join('');
     this.#openId ||= identity;
     const formatVersion = FORMAT_VERSION_COMPATIBLE;
     const init = { fileNumber, identity, formatVersion, bootId: host.bootId, continues };
@@ -660,13 +676,10 @@ const isNext = (one: FoundSlot | undefined, other: FoundSlot | undefined): boole
   other?.entry.index === (one?.entry.index ?? 0) + 1;
 
 /**
- * Truncates a torn tail and makes the rest of the segment durable. After a kill the segment may hold unsynced data. If its sync
- * had failed, only writing that data again gets it to the disk.
+ * Truncates a torn tail and makes the rest of the segment durable. After a kill the segment may hold unsynced data. If
+ * its sync had failed, only writing that data again gets it to the disk.
  */
-async function finishSegment(
-  { fs, host }: LogEnv,
-  { path, tail, header }: ReplayedSegment,
-): Promise<void> {
+async function finishSegment({ fs, host }: LogEnv, { path, tail, header }: ReplayedSegment): Promise<void> {
   const file = fs.open(path, 'update');
   try {
     if (tail.tornBytes > 0) file.truncate(Math.max(tail.bytes, LOG_HEADER_BYTES));

@@ -1,9 +1,11 @@
 /**
- * The raft log of one region, as the consensus core reads it: where each entry lies, and the newest entries themselves. Owned by
- * raft-log-store.ts, which writes the records; an entry whose data is not in memory any more is read back from its record, and checked.
+ * The raft log of one region, as the consensus core reads it: where each entry lies, and the newest entries themselves.
+ * Owned by raft-log-store.ts, which writes the records; an entry whose data is not in memory any more is read back from
+ * its record, and checked.
  *
  * Invariant: #slots[i] is the entry with index offset + 1 + i.
  */
+
 import { RaftError } from '../../base/errors.js';
 import {
   ConfState,
@@ -34,8 +36,8 @@ export interface SegmentUse {
 }
 
 /**
- * The heap that an entry takes until it is truncated, rounded up: its Slot (80 bytes), the RecordPlace if its record holds no other
- * entry (56), their boxed numbers, and its element of the array of slots.
+ * The heap that an entry takes until it is truncated, rounded up: its Slot (80 bytes), the RecordPlace if its record
+ * holds no other entry (56), their boxed numbers, and its element of the array of slots.
  */
 export const SLOT_BYTES = 200;
 
@@ -139,7 +141,10 @@ export class RegionLog implements RaftStorage {
     return index >= this.#offset && index <= this.lastIndex() && this.term(index) === term;
   }
 
-  /** Returns the last index of the longest prefix that fits in `bytes`, if each entry counts `overheadBytes` beside its data. */
+  /**
+   * Returns the last index of the longest prefix that fits in `bytes`, if each entry counts `overheadBytes` beside its
+   * data.
+   */
   indexWithin(bytes: number, overheadBytes = 0): number {
     let left = bytes;
     let at = 0;
@@ -163,7 +168,10 @@ export class RegionLog implements RaftStorage {
     }
   }
 
-  /** Appends; what was there from the first index on is replaced. Returns where the entries lie, to be filled in. @throws RaftError */
+  /**
+   * Appends; what was there from the first index on is replaced. Returns where the entries lie, to be filled
+   * in. @throws RaftError
+   */
   append(entries: Entries, place: RecordPlace): readonly Slot[] {
     const first = entries[0];
     if (first === undefined) return [];
@@ -200,7 +208,10 @@ export class RegionLog implements RaftStorage {
     this.#offsetTerm = term;
   }
 
-  /** Returns the entries stored in `segment` and loads them into memory, because they are about to be rewritten elsewhere. */
+  /**
+   * Returns the entries stored in `segment` and loads them into memory, because they are about to be rewritten
+   * elsewhere.
+   */
   slotsIn(segment: SegmentUse, bytesMax: number): FoundSlot[] {
     const found: FoundSlot[] = [];
     let bytes = 0;

@@ -1,31 +1,31 @@
 /**
- * The only place where a leader proposes a configuration change, whether an operator or PD requested it or the leader continues an earlier
- * one. The guard appends an empty entry as a probe, sees which replicas acknowledge it, and applies the rules of change-safety.ts.
+ * The only place where a leader proposes a configuration change, whether an operator or PD requested it or the leader
+ * continues an earlier one. The guard appends an empty entry as a probe, sees which replicas acknowledge it, and
+ * applies the rules of change-safety.ts.
  *
- * PD contributes what Raft cannot know: the hosts of the stores, which stores an operator drains, and which changes PD scheduled itself.
- * The guard never relies on PD for the health of a replica, and an operator can change the members while PD is down.
+ * PD contributes what Raft cannot know: the hosts of the stores, which stores an operator drains, and which changes PD
+ * scheduled itself. The guard never relies on PD for the health of a replica, and an operator can change the members
+ * while PD is down.
  */
+
 import type { Clock } from '../../base/env.js';
 import { Poller } from '../../base/time/poll.js';
 import type { AnyConfChange } from '../../raft/core/index.js';
 import type { StoresReport } from '../../rpc/messages/pd.js';
-import { NOT_LEADER, refused, type Reply } from '../responses.js';
-import {
-  type Hazard,
-  hazardOf,
-  isScheduled,
-  type ReplicaFacts,
-  type VoterChange,
-} from './change-safety.js';
-import { type FollowerActivity, SILENT_ELECTIONS } from './follower-activity.js';
 import type { Peer, RaftTimes } from '../peer.js';
 import type { Regions } from '../regions.js';
+import { NOT_LEADER, refused, type Reply } from '../responses.js';
 import type { StoreTimestamps } from '../time/store-timestamps.js';
+import { type Hazard, hazardOf, isScheduled, type ReplicaFacts, type VoterChange } from './change-safety.js';
+import { type FollowerActivity, SILENT_ELECTIONS } from './follower-activity.js';
 
 const POLL_MS = 20;
 const NO_REPORT: StoresReport = { stores: [], operators: [] };
 
-/** A configuration change, and its effect on the voters. The addition of a replacement has the effect of the whole replacement. */
+/**
+ * A configuration change, and its effect on the voters. The addition of a replacement has the effect of the whole
+ * replacement.
+ */
 export interface PlannedChange extends VoterChange {
   readonly change: AnyConfChange;
   /** True if the command itself shows that it comes from PD. */
@@ -51,8 +51,9 @@ export class ChangeGuard {
   }
 
   /**
-   * Proposes the change if it is safe, and otherwise resolves to the hazard, after about two election timeouts. A change that meets another
-   * one, a split or a merge is dropped without a hazard, as Raft drops it; its sender has to repeat it. Never rejects.
+   * Proposes the change if it is safe, and otherwise resolves to the hazard, after about two election timeouts. A
+   * change that meets another one, a split or a merge is dropped without a hazard, as Raft drops it; its sender has to
+   * repeat it. Never rejects.
    */
   async propose(peer: Peer, planned: PlannedChange): Promise<Hazard | 'not-leader' | undefined> {
     if (peer.requests.isChangingRange) return undefined;
@@ -91,7 +92,8 @@ export class ChangeGuard {
   #factsOf(peer: Peer, planned: PlannedChange, probe: number, report: StoresReport): ReplicaFacts {
     const { stores, members, regionId } = peer.region;
     const { progress } = peer.node.status();
-    // A replica that is not a member yet is assumed to be healthy. The guard checks the change again before that replica votes.
+    // A replica that is not a member yet is assumed to be healthy. The guard checks the change again before that
+    // replica votes.
     const isNew = planned.joins !== 0 && ![...stores.values()].includes(planned.joins);
     const storesWhere = (holds: (peerId: number) => boolean): ReadonlySet<number> => {
       const ids = [...stores].flatMap(([id, storeId]) => (holds(id) ? [storeId] : []));

@@ -1,4 +1,8 @@
-/** The rules that every change of a region's voters must satisfy. The functions are pure; change-guard.ts collects the facts. */
+/**
+ * The rules that every change of a region's voters must satisfy. The functions are pure; change-guard.ts collects the
+ * facts.
+ */
+
 import type { ReportedOperator, StoresReport } from '../../rpc/messages/pd.js';
 
 /** What a configuration change does to the voters, by store id. 0 means that no store joins, or that none leaves. */
@@ -10,7 +14,9 @@ export interface VoterChange {
 /** What the leader knows about the replicas of its region. All ids are store ids. */
 export interface ReplicaFacts {
   readonly voters: readonly number[];
-  /** Replicas that have acknowledged an entry which the leader appended after the change came up, and are not corrupt. */
+  /**
+   * Replicas that have acknowledged an entry which the leader appended after the change came up, and are not corrupt.
+   */
   readonly healthy: ReadonlySet<number>;
   /** Replicas that answer the leader, including those that lag. */
   readonly answering: ReadonlySet<number>;
@@ -29,20 +35,18 @@ export interface ReplicaFacts {
 export type Hazard = 'lagging' | 'no-majority' | 'replicas' | 'hosts';
 
 /**
- * Returns why the change is unsafe, or undefined if it is safe. Doubt counts against the change: a replica that stays must prove that it is
- * healthy, whereas the replica that leaves counts as a loss as long as it answers at all.
+ * Returns why the change is unsafe, or undefined if it is safe. Doubt counts against the change: a replica that stays
+ * must prove that it is healthy, whereas the replica that leaves counts as a loss as long as it answers at all.
  */
 export function hazardOf({ joins, leaves }: VoterChange, facts: ReplicaFacts): Hazard | undefined {
   const { healthy, answering, hosts } = facts;
   const staying = facts.voters.filter((id) => id !== leaves && id !== joins);
   const after = joins === 0 ? staying : [...staying, joins];
-  const isMajority = (ids: ReadonlySet<number>): boolean =>
-    2 * after.filter((id) => ids.has(id)).length > after.length;
+  const isMajority = (ids: ReadonlySet<number>): boolean => 2 * after.filter((id) => ids.has(id)).length > after.length;
   if (!isMajority(answering)) return 'no-majority';
   if (answering.has(leaves) && !facts.isRequested) {
     if (joins === 0) return 'replicas';
-    const hostCount = (ids: readonly number[]): number =>
-      new Set(ids.map((id) => hosts.get(id) ?? id)).size;
+    const hostCount = (ids: readonly number[]): number => new Set(ids.map((id) => hosts.get(id) ?? id)).size;
     const losesHost = (others: readonly number[]): boolean =>
       hostCount([...others, joins]) < hostCount([...others, leaves]);
     if (losesHost(staying) || losesHost(staying.filter((id) => answering.has(id)))) return 'hosts';
@@ -50,18 +54,17 @@ export function hazardOf({ joins, leaves }: VoterChange, facts: ReplicaFacts): H
   return isMajority(healthy) && (joins === 0 || healthy.has(joins)) ? undefined : 'lagging';
 }
 
-/** PD may still send the commands of an operator that has just failed, and it then removes the replica that the operator added. */
+/**
+ * PD may still send the commands of an operator that has just failed, and it then removes the replica that the operator
+ * added.
+ */
 const FAILED_OPERATOR_MS = 10_000;
 
 /**
- * True if PD's report shows that the change is one of its scheduling operators. A command does not say who sent it, and this test also
- * works with a PD of an older version.
+ * True if PD's report shows that the change is one of its scheduling operators. A command does not say who sent it, and
+ * this test also works with a PD of an older version.
  */
-export function isScheduled(
-  regionId: number,
-  { joins, leaves }: VoterChange,
-  { operators }: StoresReport,
-): boolean {
+export function isScheduled(regionId: number, { joins, leaves }: VoterChange, { operators }: StoresReport): boolean {
   const matches = ({ state, kind, from, to, agoMs }: ReportedOperator): boolean => {
     if (kind === 'lead' || kind === 'merge') return false;
     const hasJustFailed = state === 'failed' && agoMs < FAILED_OPERATOR_MS;

@@ -1,24 +1,24 @@
 /**
  * Configuration change: adding, removing or replacing a replica of a region.
  *
- * 1. Trigger. An operator or PD sends a `members` command to the leader. Before an addition, the sender has sent `join` to the new
- *    store, which has drawn a peer id and created an uninitialized replica.
- * 2. The leader proposes the first step (`memberChangeOf`). A new replica becomes a learner, and catches up from a Raft snapshot. A
- *    voter that is to be removed is demoted to a learner. The entry also records which replicas are leaving, so any later leader can
- *    continue.
- * 3. At every tick the leader proposes the next step, if one is due (`nextChangeOf`). It promotes a learner that has caught up, and
- *    removes a demoted one. In a replacement, promotion and demotion happen together through joint consensus. A leader that is
- *    itself being replaced first transfers its leadership.
- * 4. Every replica applies each step: region/conf-change.ts computes the new metadata. A replica that is no longer a member is
- *    destroyed.
+ * 1. Trigger. An operator or PD sends a `members` command to the leader. Before an addition, the sender has sent `join`
+ *    to the new store, which has drawn a peer id and created an uninitialized replica.
+ * 2. The leader proposes the first step (`memberChangeOf`). A new replica becomes a learner, and catches up from a Raft
+ *    snapshot. A voter that is to be removed is demoted to a learner. The entry also records which replicas are
+ *    leaving, so any later leader can continue.
+ * 3. At every tick the leader proposes the next step, if one is due (`nextChangeOf`). It promotes a learner that has
+ *    caught up, and removes a demoted one. In a replacement, promotion and demotion happen together through joint
+ *    consensus. A leader that is itself being replaced first transfers its leadership.
+ * 4. Every replica applies each step: region/conf-change.ts computes the new metadata. A replica that is no longer a
+ *    member is destroyed.
  *
- * The leader also starts a change by itself, for a member that its store has lost (`lostChangeOf`, repair/lost-replicas.ts),
- * and for a member on a store that a recovery has banned.
+ * The leader also starts a change by itself, for a member that its store has lost (`lostChangeOf`,
+ * repair/lost-replicas.ts), and for a member on a store that a recovery has banned.
  *
- * Each step passes through change-guard.ts, which refuses it if it would endanger the quorum. The planning functions here are pure.
+ * Each step passes through change-guard.ts, which refuses it if it would endanger the quorum. The planning functions
+ * here are pure.
  */
-import { isWildcard } from '../../rpc/address.js';
-import type { ChangePeerCall } from '../../rpc/messages/admin.js';
+
 import {
   type AnyConfChange,
   CONF_ADD_LEARNER,
@@ -29,10 +29,12 @@ import {
   confChangeV2,
   type Status,
 } from '../../raft/core/index.js';
-import { encodeContext } from '../region/conf-change.js';
-import type { RegionMeta } from '../region/metadata.js';
+import { isWildcard } from '../../rpc/address.js';
+import type { ChangePeerCall } from '../../rpc/messages/admin.js';
 import type { AddressBook } from '../cluster/address-book.js';
 import type { Peer } from '../peer.js';
+import { encodeContext } from '../region/conf-change.js';
+import type { RegionMeta } from '../region/metadata.js';
 import { refused, type Reply } from '../responses.js';
 import { ChangeGuard, type GuardHost, type PlannedChange, refusalOf } from './change-guard.js';
 import type { VoterChange } from './change-safety.js';
@@ -79,10 +81,7 @@ export class ConfChanges {
     const { book, status } = this.#host;
     const { storeId, address } = call;
     if (address !== '' && !book.learn(storeId, address)) {
-      return refused(
-        'NOKV_INVALID',
-        `Cannot add store ${storeId}: "${address}" is not a valid address`,
-      );
+      return refused('NOKV_INVALID', `Cannot add store ${storeId}: "${address}" is not a valid address`);
     }
     const planned = memberChangeOf(leader.region, call, book);
     if (typeof planned === 'string') {
@@ -117,8 +116,7 @@ export class ConfChanges {
     const { bannedStores } = this.#host.regions.cluster.record;
     if (bannedStores.length === 0 || region.members.votersOutgoing.length > 0) return undefined;
     const members = [...region.stores].filter(([, storeId]) => bannedStores.includes(storeId));
-    const isLearner = ([id]: readonly [number, number]): boolean =>
-      region.members.learners.includes(id);
+    const isLearner = ([id]: readonly [number, number]): boolean => region.members.learners.includes(id);
     // Voters go first, because they count against the quorum.
     const [peerId, storeId] = members.find((one) => !isLearner(one)) ?? members[0] ?? [];
     if (peerId === undefined || storeId === undefined) return undefined;
@@ -138,8 +136,7 @@ export class ConfChanges {
     const status = leader.node.status();
     if (status.leadTransferee !== 0 || this.#stepping.has(leader)) return;
     if (leader.region.appliedTerm !== leader.term) return;
-    const next =
-      repair ?? nextChangeOf(leader.region, status, book, (id) => activity.isSilent(leader, id));
+    const next = repair ?? nextChangeOf(leader.region, status, book, (id) => activity.isSilent(leader, id));
     if (typeof next === 'object') void this.#step(leader, next);
     else if (next !== undefined) leader.callRaft(() => leader.node.transferLeader(next));
   }
@@ -148,7 +145,8 @@ export class ConfChanges {
   async #step(leader: Peer, planned: PlannedChange): Promise<void> {
     this.#stepping.add(leader);
     if ((await this.#guard.propose(leader, planned)) === 'hosts') {
-      // Waiting does not help here, so the leader cancels the replacement. Typically a store that PD took for dead has come back.
+      // Waiting does not help here, so the leader cancels the replacement. Typically a store that PD took for dead has
+      // come back.
       const cancellation = learnerRemoval(leader.region, planned.joins, this.#host.book);
       if (cancellation !== undefined) await this.#guard.propose(leader, cancellation);
     }
@@ -159,8 +157,8 @@ export class ConfChanges {
 const SAME_VOTERS: VoterChange = { joins: 0, leaves: 0 };
 
 /**
- * Plans the first step of a `members` command. Returns a string with the reason if it is invalid, and undefined if it is already
- * under way.
+ * Plans the first step of a `members` command. Returns a string with the reason if it is invalid, and undefined if it
+ * is already under way.
  */
 export function memberChangeOf(
   region: RegionMeta,
@@ -169,26 +167,24 @@ export function memberChangeOf(
 ): PlannedChange | string | undefined {
   const { isAdded, storeId } = call;
   const found = memberOn(region, storeId);
-  if (isAdded)
-    return found === undefined
-      ? addition(region, call, known)
-      : `store ${storeId} is already a member`;
+  if (isAdded) return found === undefined ? addition(region, call, known) : `store ${storeId} is already a member`;
   if (found === undefined) return `store ${storeId} is not a member`;
   if (call.peerId !== 0 && call.peerId !== found) return `store ${storeId} has a new replica`;
   if (found === region.peerId) return leaderRemovalRefusal(region, storeId);
   if (region.members.learners.includes(found)) {
     return region.leaving.has(found) ? undefined : learnerRemoval(region, storeId, known);
   }
-  // Replicas that have not applied this change still count the leaving replica's vote. It is therefore only demoted now, and is
-  // removed after a majority without it has committed the demotion.
+  // Replicas that have not applied this change still count the leaving replica's vote. It is therefore only demoted
+  // now, and is removed after a majority without it has committed the demotion.
   const leaving = new Map([...region.leaving, [found, found]]);
   const change = changeOf([demote(found)], { ...region, leaving }, known);
   return { joins: 0, leaves: storeId, change, isAutomatic: call.peerId !== 0 };
 }
 
 /**
- * Plans the next step in the replacement of a lost member on its own store. A voter is demoted. A learner is exchanged for the new
- * replica in one step, so the region never has two peers on the store, and never forgets that it should have one there.
+ * Plans the next step in the replacement of a lost member on its own store. A voter is demoted. A learner is exchanged
+ * for the new replica in one step, so the region never has two peers on the store, and never forgets that it should
+ * have one there.
  */
 function lostChangeOf(
   region: RegionMeta,
@@ -206,19 +202,13 @@ function lostChangeOf(
   if (replacement === 0 || region.stores.has(replacement)) return undefined;
   const stores = new Map([...region.stores, [replacement, storeId]]);
   // If the lost learner was to replace a voter, the new replica takes over that task.
-  const leaving = new Map(
-    [...region.leaving].map(([id, next]) => [id, next === peerId ? replacement : next]),
-  );
+  const leaving = new Map([...region.leaving].map(([id, next]) => [id, next === peerId ? replacement : next]));
   const changes = [remove(peerId), { type: CONF_ADD_LEARNER, nodeId: replacement } as const];
   return { ...SAME_VOTERS, change: changeOf(changes, { ...region, stores, leaving }, known) };
 }
 
 /** Plans the removal of the learner on a store; undefined if the store has no learner. */
-function learnerRemoval(
-  region: RegionMeta,
-  storeId: number,
-  known: KnownStores,
-): PlannedChange | undefined {
+function learnerRemoval(region: RegionMeta, storeId: number, known: KnownStores): PlannedChange | undefined {
   const learner = region.members.learners.find((id) => region.stores.get(id) === storeId);
   if (learner === undefined) return undefined;
   return { ...SAME_VOTERS, change: changeOf([remove(learner)], region, known) };
@@ -231,10 +221,7 @@ const remove = (nodeId: number): ConfChangeSingle => ({ type: CONF_REMOVE_NODE, 
 const memberOn = ({ stores }: RegionMeta, storeId: number): number | undefined =>
   [...stores].find(([, store]) => store === storeId)?.[0];
 
-function leaderRemovalRefusal(
-  { regionId, members, stores, peerId }: RegionMeta,
-  storeId: number,
-): string {
+function leaderRemovalRefusal({ regionId, members, stores, peerId }: RegionMeta, storeId: number): string {
   const next = members.voters.find((id) => id !== peerId);
   if (next === undefined) return `store ${storeId} is the only member`;
   const command = `nokv regions transfer-leader --region ${regionId} --store ${stores.get(next)}`;
@@ -267,7 +254,10 @@ function addition(
   return replaces === 0 ? { ...SAME_VOTERS, change } : { joins: storeId, leaves: replaces, change };
 }
 
-/** Builds the Raft change; several changes at once use joint consensus. The metadata passed in has the new `stores` and `leaving`. */
+/**
+ * Builds the Raft change; several changes at once use joint consensus. The metadata passed in has the new `stores` and
+ * `leaving`.
+ */
 function changeOf(
   changes: readonly ConfChangeSingle[],
   { stores, addresses, leaving }: RegionMeta,
@@ -279,15 +269,13 @@ function changeOf(
   });
   const context = encodeContext({ places, leaving });
   const [one, ...more] = changes as [ConfChangeSingle];
-  return more.length === 0
-    ? confChange(one.type, one.nodeId, context)
-    : confChangeV2(changes, undefined, context);
+  return more.length === 0 ? confChange(one.type, one.nodeId, context) : confChangeV2(changes, undefined, context);
 }
 
 /**
- * Plans the next step of a change that this leader or an earlier one has started. A learner that has caught up is promoted, and
- * the voter that it replaces is demoted in the same step. A demoted replica is removed. If the leader itself is to be replaced,
- * the result is the peer id to which it must first transfer its leadership.
+ * Plans the next step of a change that this leader or an earlier one has started. A learner that has caught up is
+ * promoted, and the voter that it replaces is demoted in the same step. A demoted replica is removed. If the leader
+ * itself is to be replaced, the result is the peer id to which it must first transfer its leadership.
  */
 function nextChangeOf(
   region: RegionMeta,
@@ -308,11 +296,7 @@ function nextChangeOf(
   // Peer ids; `before` is 0 if no voter leaves.
   const step = (next: number, before: number): PlannedChange => {
     const promotion = learners.includes(next) ? [promote(next)] : [];
-    const change = changeOf(
-      before === 0 ? promotion : [...promotion, demote(before)],
-      region,
-      known,
-    );
+    const change = changeOf(before === 0 ? promotion : [...promotion, demote(before)], region, known);
     return { joins: stores.get(next) ?? 0, leaves: stores.get(before) ?? 0, change };
   };
   const pair = [...leaving].find(([, next]) => current.includes(next));
@@ -327,8 +311,8 @@ function nextChangeOf(
 }
 
 /**
- * The Raft core leaves a joint configuration by itself, but drops that proposal during a leader transfer. If nothing is in
- * flight, the leader therefore proposes it here.
+ * The Raft core leaves a joint configuration by itself, but drops that proposal during a leader transfer. If nothing is
+ * in flight, the leader therefore proposes it here.
  */
 function leaveJoint({ applied }: RegionMeta, { id, progress }: Status): PlannedChange | undefined {
   if (progress.get(id)?.match !== applied) return undefined;

@@ -1,9 +1,11 @@
 /**
- * Tracks which followers answer the Raft messages of the leaders on this store. An open connection proves nothing: a store that restarted
- * with an empty disk is connected, and drops every message for its former replicas.
+ * Tracks which followers answer the Raft messages of the leaders on this store. An open connection proves nothing: a
+ * store that restarted with an empty disk is connected, and drops every message for its former replicas.
  *
- * Silence is counted in ticks during which the leader was awake, because a hibernating leader sends nothing that a follower could answer.
+ * Silence is counted in ticks during which the leader was awake, because a hibernating leader sends nothing that a
+ * follower could answer.
  */
+
 import type { Clock } from '../../base/env.js';
 import { type Message, MSG_APP_RESP, MSG_HEARTBEAT_RESP } from '../../raft/core/index.js';
 import type { Peer } from '../peer.js';
@@ -56,9 +58,7 @@ export class FollowerActivity {
   hasQuorumSince(leader: Peer, sinceMs: number): boolean {
     const { members, peerId } = leader.region;
     const { answers } = this.#activityOf(leader);
-    const answering = members.voters.filter(
-      (id) => id === peerId || (answers.get(id)?.ms ?? -Infinity) >= sinceMs,
-    );
+    const answering = members.voters.filter((id) => id === peerId || (answers.get(id)?.ms ?? -Infinity) >= sinceMs);
     return 2 * answering.length > members.voters.length;
   }
 

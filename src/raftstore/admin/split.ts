@@ -1,25 +1,29 @@
 /**
- * Region split. The parent region keeps the keys below the split key, and a new region takes the rest. No row moves, because all
- * replicas of a store share one engine.
+ * Region split. The parent region keeps the keys below the split key, and a new region takes the rest. No row moves,
+ * because all replicas of a store share one engine.
  *
- * 1. Trigger. In a cluster with PD, each store periodically checks the regions that it leads, and splits those that are too large or
- *    too busy (`AutoSplitter`). For `nokv regions split`, the client's admin code performs steps 2 and 3 instead and sends a `split`
- *    request.
+ * 1. Trigger. In a cluster with PD, each store periodically checks the regions that it leads, and splits those that are
+ *    too large or too busy (`AutoSplitter`). For `nokv regions split`, the client's admin code performs steps 2 and 3
+ *    instead and sends a `split` request.
  * 2. The leader gets the id of the new region from PD, which never gives out an id twice.
- * 3. The leader sends `join` to every store of the parent. Each store draws the peer id of its future replica and persists an
- *    uninitialized replica, so all of these stores must be up. No other store takes part.
- * 4. The leader checks the request and proposes the split entry (`proposeSplit`). It proposes nothing else until that entry is
- *    applied or lost.
- * 5. Every replica applies the entry: region/split.ts computes the metadata of both regions, and the applier writes them in one
- *    batch. The store then starts the new replica, which campaigns at once on the store that leads the parent.
+ * 3. The leader sends `join` to every store of the parent. Each store draws the peer id of its future replica and
+ *    persists an uninitialized replica, so all of these stores must be up. No other store takes part.
+ * 4. The leader checks the request and proposes the split entry (`proposeSplit`). It proposes nothing else until that
+ *    entry is applied or lost.
+ * 5. Every replica applies the entry: region/split.ts computes the metadata of both regions, and the applier writes
+ *    them in one batch. The store then starts the new replica, which campaigns at once on the store that leads the
+ *    parent.
  *
- * If step 3 or 4 fails, the leader sends `forget`, and the stores destroy the uninitialized replicas. A store that gets neither the
- * split entry nor `forget` destroys its replica when the parent's epoch version has advanced, because the split can then never be
- * applied. After a minute it asks the leader to advance that version; merge.ts implements this together with the rollback of merges.
+ * If step 3 or 4 fails, the leader sends `forget`, and the stores destroy the uninitialized replicas. A store that gets
+ * neither the split entry nor `forget` destroys its replica when the parent's epoch version has advanced, because the
+ * split can then never be applied. After a minute it asks the leader to advance that version; merge.ts implements this
+ * together with the rollback of merges.
  */
-import type { Env, Timer } from '../../base/env.js';
+
 import { compareArrays } from '../../base/bytes/bytes.js';
+import type { Env, Timer } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
+import { containsKey, FIRST_KEY } from '../../base/key-range.js';
 import { MIB } from '../../base/limits.js';
 import type { ClusterDb } from '../../engine/region/cluster-db.js';
 import type { JoinCall, SplitCall } from '../../rpc/messages/admin.js';
@@ -27,20 +31,24 @@ import type { Call, Request, RpcResponse } from '../../rpc/messages/calls.js';
 import type { Pd } from '../../rpc/messages/pd.js';
 import type { NodeStatus } from '../../rpc/messages/status.js';
 import type { Peer } from '../peer.js';
-import { containsKey, FIRST_KEY } from '../../base/key-range.js';
 import { assignsOwnTimestamps, type RegionDependency } from '../region/metadata.js';
 import { chooseSplitKey, OVERLOAD_MAX } from '../region/split-key.js';
 import type { Regions } from '../regions.js';
 import { NOT_LEADER, refused, type Reply } from '../responses.js';
 
-/** The default size above which a region is split. Sending a Raft snapshot of a region should take seconds, not minutes. */
+/**
+ * The default size above which a region is split. Sending a Raft snapshot of a region should take seconds, not minutes.
+ */
 export const REGION_BYTES = 96 * MIB;
-/** The default load above which a region is split, in rows read and written per second. It is high, as commits across regions cost more. */
+/**
+ * The default load above which a region is split, in rows read and written per second. It is high, as commits across
+ * regions cost more.
+ */
 export const REGION_ROWS = 20_000;
 const CHECK_MS = 10_000;
 /**
- * The most splits after one check. Many regions can be too large at once, for example when an upgrade has corrected their sizes, and each
- * split holds up the writes of its region and starts an election.
+ * The most splits after one check. Many regions can be too large at once, for example when an upgrade has corrected
+ * their sizes, and each split holds up the writes of its region and starts an election.
  */
 export const SPLITS_PER_CHECK = 8;
 /** A region is split for its load only if this many consecutive checks find it busy. */
@@ -134,7 +142,9 @@ export class AutoSplitter {
         const storeIds = [...region.stores.values()];
         const overload = Math.max(size, load);
         splits.push({ regionId, epochVersion: region.epochVersion, storeIds, key, overload });
-      } else if (checks > 0) busyChecks.set(regionId, checks);
+      } else if (checks > 0) {
+        busyChecks.set(regionId, checks);
+      }
     }
     this.#busyChecks = busyChecks;
     return splits.sort((a, b) => b.overload - a.overload);
@@ -148,9 +158,7 @@ export class AutoSplitter {
       throw new NokvError('NOKV_IO', `Cannot split: store ${unreachable} does not answer`);
     }
     const newRegionId = await this.#host.pd.ids(1);
-    const joins = await Promise.allSettled(
-      storeIds.map((storeId) => this.#join(storeId, newRegionId, planned)),
-    );
+    const joins = await Promise.allSettled(storeIds.map((storeId) => this.#join(storeId, newRegionId, planned)));
     const peers = joins.flatMap((join) => (join.status === 'fulfilled' ? [join.value] : []));
     try {
       for (const join of joins) if (join.status === 'rejected') throw join.reason;
@@ -182,12 +190,7 @@ export class AutoSplitter {
   }
 
   /** Sends an admin command. A store that accepts it responds with its status. */
-  async #send(
-    storeId: number,
-    call: Call,
-    regionId: number,
-    epochVersion = 0,
-  ): Promise<NodeStatus> {
+  async #send(storeId: number, call: Call, regionId: number, epochVersion = 0): Promise<NodeStatus> {
     if (this.#isClosed) throw new NokvError('NOKV_CLOSED', 'Cannot split: the store is stopping');
     const request = {
       leftMs: RESPONSE_MS,
@@ -211,7 +214,8 @@ export class AutoSplitter {
 }
 
 /**
- * Step 3 on each store: returns the parent that an uninitialized replica has to remember, or undefined if the `join` is not for a split.
+ * Step 3 on each store: returns the parent that an uninitialized replica has to remember, or undefined if the `join` is
+ * not for a split.
  * @throws NokvError NOKV_EPOCH if the parent can no longer split at the epoch version in the request
  */
 export function parentOfJoin(regions: Regions, { from }: JoinCall): RegionDependency | undefined {
@@ -229,7 +233,8 @@ export function parentOfJoin(regions: Regions, { from }: JoinCall): RegionDepend
 export function proposeSplit(regions: Regions, leader: Peer, call: SplitCall): Reply | undefined {
   const { region } = leader;
   const { adminProposer } = leader.requests;
-  // The Raft core drops all proposals while the leadership is being transferred. After this refusal, the caller sends the split again.
+  // The Raft core drops all proposals while the leadership is being transferred. After this refusal, the caller sends
+  // the split again.
   if (adminProposer === undefined || leader.node.status().leadTransferee !== 0) return NOT_LEADER;
   const { key, regionId } = call;
   const peers = new Map(call.peers.map(({ storeId, peerId }) => [storeId, peerId]));
@@ -250,10 +255,7 @@ export function proposeSplit(regions: Regions, leader: Peer, call: SplitCall): R
   }
   const missing = [...region.stores.values()].find((storeId) => !peers.has(storeId));
   if (missing !== undefined) {
-    return refused(
-      'NOKV_INVALID',
-      `Cannot split: store ${missing} has no replica for the new region`,
-    );
+    return refused('NOKV_INVALID', `Cannot split: store ${missing} has no replica for the new region`);
   }
   if (regions.timestamps === undefined) {
     return refused('NOKV_INVALID', 'Cannot split: the cluster has no control plane', {
@@ -261,14 +263,15 @@ export function proposeSplit(regions: Regions, leader: Peer, call: SplitCall): R
     });
   }
   const split = { key, regionId, peers };
-  // The new region accepts the parent's read snapshots up to the version at the split. The entry therefore raises the parent's version,
-  // so that the new region refuses every snapshot that is taken in the parent afterwards: such a snapshot would miss its writes.
+  // The new region accepts the parent's read snapshots up to the version at the split. The entry therefore raises the
+  // parent's version, so that the new region refuses every snapshot that is taken in the parent afterwards: such a
+  // snapshot would miss its writes.
   const propose = (): void => {
     adminProposer.proposeRangeChange({ split, closed: adminProposer.lastVersion + 1 });
   };
-  // The only region of a cluster has assigned its own versions so far. After the split, both regions use timestamps from PD.
-  if (assignsOwnTimestamps(region))
-    void adminProposer.afterPdCatchesUp(regions.timestamps, propose);
+  // The only region of a cluster has assigned its own versions so far. After the split, both regions use timestamps
+  // from PD.
+  if (assignsOwnTimestamps(region)) void adminProposer.afterPdCatchesUp(regions.timestamps, propose);
   else propose();
   return undefined;
 }

@@ -6,9 +6,11 @@
  * - The store is shutting down (`drainLeaders`). Each of its leaders then picks its most up-to-date follower.
  * - The leader has a follower that is fitter to lead (fitness/handover.ts).
  *
- * The Raft core does the rest, and no log entry is involved. The leader stops accepting proposals, brings the target up to date, and tells
- * it to campaign at once. If the target has not won after an election timeout, the leader abandons the transfer and resumes its work.
+ * The Raft core does the rest, and no log entry is involved. The leader stops accepting proposals, brings the target up
+ * to date, and tells it to campaign at once. If the target has not won after an election timeout, the leader abandons
+ * the transfer and resumes its work.
  */
+
 import type { Clock } from '../../base/env.js';
 import { Poller } from '../../base/time/poll.js';
 import type { Fitness } from '../fitness/fitness.js';
@@ -18,7 +20,10 @@ import { refused, type Reply } from '../responses.js';
 
 const POLL_MS = 10;
 
-/** Starts the transfer to the voter on a store. Returns the refusal if that store has no voter, or would hand the leadership back. */
+/**
+ * Starts the transfer to the voter on a store. Returns the refusal if that store has no voter, or would hand the
+ * leadership back.
+ */
 export function transferLeader(leader: Peer, storeId: number, fitness: Fitness): Reply | undefined {
   const { members, stores, peerId } = leader.region;
   const target = members.voters.find((id) => stores.get(id) === storeId);
@@ -52,15 +57,10 @@ export interface DrainLeadersHost {
 }
 
 /**
- * Moves all leaders away before a shutdown, so that their regions need not wait for an election timeout. Resolves when no leader with a
- * possible successor is left, and at the latest after one election timeout.
+ * Moves all leaders away before a shutdown, so that their regions need not wait for an election timeout. Resolves when
+ * no leader with a possible successor is left, and at the latest after one election timeout.
  */
-export async function drainLeaders({
-  clock,
-  times,
-  leading,
-  wake,
-}: DrainLeadersHost): Promise<void> {
+export async function drainLeaders({ clock, times, leading, wake }: DrainLeadersHost): Promise<void> {
   const timeoutMs = times.tickMs * times.electionTicks;
   const poller = new Poller(clock, { timeoutMs, delayMs: POLL_MS });
   for (; !poller.isOver; await poller.sleep()) {

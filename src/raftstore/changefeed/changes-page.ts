@@ -1,4 +1,5 @@
 /** Cuts a list of changes into the page that a changefeed response carries. */
+
 import { compareArrays } from '../../base/bytes/bytes.js';
 import {
   CHANGE_COST,
@@ -10,21 +11,19 @@ import {
 import type { FoundChanges } from './stored-changes.js';
 
 /** The highest version of which all changes lie before a position. */
-export const aboveOf = ({ version, key }: ChangePosition): number =>
-  key === undefined ? version : version - 1;
+export const aboveOf = ({ version, key }: ChangePosition): number => (key === undefined ? version : version - 1);
 
 /** Returns the index of the first change after a position. The changes are sorted by version, and then by key. */
 export function firstAfter(rows: readonly ChangedRow[], { version, key }: ChangePosition): number {
   const isBehind = (row: ChangedRow): boolean =>
-    row.version > version ||
-    (row.version === version && key !== undefined && compareArrays(row.key, key) > 0);
+    row.version > version || (row.version === version && key !== undefined && compareArrays(row.key, key) > 0);
   const first = rows.findIndex(isBehind);
   return first < 0 ? rows.length : first;
 }
 
 /**
- * Builds the page that follows the position `after`. `closed` is the resolved version, up to which the region writes nothing
- * more.
+ * Builds the page that follows the position `after`. `closed` is the resolved version, up to which the region writes
+ * nothing more.
  */
 export function pageOf(
   { rows, upTo }: FoundChanges,

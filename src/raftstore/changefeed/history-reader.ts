@@ -1,17 +1,14 @@
 /**
- * Reads the changes of many regions for a backup follower. Unlike a watch, the read closes no version and waits for no lock, because
- * the follower's resolved timestamp (resolve-ts.ts) has shown that the changes which it asks for are complete.
+ * Reads the changes of many regions for a backup follower. Unlike a watch, the read closes no version and waits for no
+ * lock, because the follower's resolved timestamp (resolve-ts.ts) has shown that the changes which it asks for are
+ * complete.
  */
+
 import type { Clock } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import type { ClusterDb } from '../../engine/region/cluster-db.js';
 import { CHANGE_COST } from '../../rpc/messages/changes.js';
-import {
-  HISTORY_PARTS_MAX,
-  type HistoryCall,
-  type HistoryPage,
-  type HistoryPart,
-} from '../../rpc/messages/follow.js';
+import { HISTORY_PARTS_MAX, type HistoryCall, type HistoryPage, type HistoryPart } from '../../rpc/messages/follow.js';
 import type { RunHistory } from '../lifecycle/run-history.js';
 import type { Peer } from '../peer.js';
 import { familyNameOf } from '../read/region-reader.js';
@@ -35,7 +32,10 @@ const PARTS_PER_TURN = 16;
 
 export class HistoryReader {
   readonly #host: HistoryReaderHost;
-  /** Separate from the scans of watchers, which must not be served a result that only a resolved timestamp has declared complete. */
+  /**
+   * Separate from the scans of watchers, which must not be served a result that only a resolved timestamp has declared
+   * complete.
+   */
   readonly #stored: StoredChanges;
 
   constructor(host: HistoryReaderHost) {
@@ -43,7 +43,10 @@ export class HistoryReader {
     this.#stored = new StoredChanges(host.db, host.clock, true);
   }
 
-  /** Reads the leading parts of a call. An error is reported only for the first part. The caller stops waiting after `leftMs`. */
+  /**
+   * Reads the leading parts of a call. An error is reported only for the first part. The caller stops waiting after
+   * `leftMs`.
+   */
   async read({ parts, upTo, bytesMax }: HistoryCall, leftMs: number): Promise<Reply> {
     const { clock } = this.#host;
     const startMs = clock.monotonicMs();
@@ -68,18 +71,13 @@ export class HistoryReader {
     return found({ kind: 'history', pages, runs: this.#host.runs.report });
   }
 
-  async #page(
-    part: HistoryPart,
-    upTo: number,
-    bytesMax: number,
-    endMs: number,
-  ): Promise<HistoryPage> {
+  async #page(part: HistoryPart, upTo: number, bytesMax: number, endMs: number): Promise<HistoryPage> {
     const leader = this.#leaderOf(part);
-    // The result of a scan is kept for later calls, so it must not reach beyond the versions that the region has closed.
+    // The result of a scan is kept for later calls, so it must not reach beyond the versions that the region has
+    // closed.
     const last = Math.min(upTo, leader.region.maxVersion);
     const above = aboveOf(part.after);
-    const changes =
-      leader.changes.findRecent(part, above, last) ?? (await this.#scan(part, above, last, endMs));
+    const changes = leader.changes.findRecent(part, above, last) ?? (await this.#scan(part, above, last, endMs));
     const { rows, to } = pageOf(changes, { bytesMax }, part.after, 0);
     const isEnd = to.key === undefined && to.version >= last;
     return {
@@ -90,12 +88,7 @@ export class HistoryReader {
     };
   }
 
-  async #scan(
-    part: HistoryPart,
-    above: number,
-    upTo: number,
-    endMs: number,
-  ): Promise<FoundChanges> {
+  async #scan(part: HistoryPart, above: number, upTo: number, endMs: number): Promise<FoundChanges> {
     const isWanted = (): boolean => {
       // A replica that no longer leads may have been removed, and its rows deleted.
       if (!this.#leaderOf(part).changes.keepsChangesAbove(above)) {

@@ -1,13 +1,14 @@
 /** An in-memory cache of a region's latest changes for its watchers. A new leader rebuilds it from the Raft log. */
+
 import { compareArrays } from '../../base/bytes/bytes.js';
 import { compareStarts, type RowRange } from '../../base/key-range.js';
 import { lowerBound } from '../../base/lower-bound.js';
 import type { BatchOperation } from '../../engine/batch.js';
 import { KIND_PUT } from '../../engine/entry.js';
 import { ROW_FAMILIES } from '../../engine/key.js';
-import type { ChangedRow } from '../../rpc/messages/changes.js';
 import { ENTRY_NORMAL } from '../../raft/core/index.js';
 import type { RegionLog } from '../../raft/log/region-log.js';
+import type { ChangedRow } from '../../rpc/messages/changes.js';
 import { decodeRegionEntry, type RegionEntry } from '../region/entry.js';
 import type { RegionMeta } from '../region/metadata.js';
 
@@ -34,8 +35,8 @@ export class RecentChanges {
   }
 
   /**
-   * Builds the cache from the end of the applied log. It stops at the last change of the range, because before that, other
-   * regions wrote some of these keys. It also stops at an ingest, whose rows are only in the engine.
+   * Builds the cache from the end of the applied log. It stops at the last change of the range, because before that,
+   * other regions wrote some of these keys. It also stops at an ingest, whose rows are only in the engine.
    * An entry has a higher version than all earlier ones, which gives `from`.
    * @throws CorruptionError, IoError
    */
@@ -57,7 +58,10 @@ export class RecentChanges {
     return recent;
   }
 
-  /** Adds an applied entry, and evicts the oldest ones above `bytesMax`. Returns the entry's changes, or undefined if it has none. */
+  /**
+   * Adds an applied entry, and evicts the oldest ones above `bytesMax`. Returns the entry's changes, or undefined if it
+   * has none.
+   */
   add(entry: RegionEntry, bytesMax: number): ChangedRows | undefined {
     const rows = entry.operations.filter(({ family }) => ROW_FAMILIES.includes(family));
     if (rows.length === 0) return undefined;
@@ -80,7 +84,9 @@ export class RecentChanges {
     return changed;
   }
 
-  /** Returns the changes in a range with versions in (above, upTo], sorted by version and key. Requires `above >= from`. */
+  /**
+   * Returns the changes in a range with versions in (above, upTo], sorted by version and key. Requires `above >= from`.
+   */
   find(range: RowRange, above: number, upTo: number): ChangedRow[] {
     const found: ChangedRow[] = [];
     for (let i = this.#firstAbove(above); i < this.#list.length; i++) {

@@ -2,53 +2,45 @@
  * The changefeed of a region, which its leader serves by long polling.
  *
  * 1. A watcher's first request has no position, and gets the version at which the watch begins (version-history.ts).
- * 2. Every further request names the position up to which the watcher has received changes. The leader keeps no state between
- *    requests, so the watcher can continue at any later leader.
- * 3. The leader looks for changes after that position in memory (recent-changes.ts), or else in the engine (stored-changes.ts).
+ * 2. Every further request names the position up to which the watcher has received changes. The leader keeps no state
+ *    between requests, so the watcher can continue at any later leader.
+ * 3. The leader looks for changes after that position in memory (recent-changes.ts), or else in the engine
+ *    (stored-changes.ts).
  * 4. If there are none, the request waits until an entry touches its range, or until its time is up.
  *
- * A response is final up to its resolved version (`closed`), because every later entry has a higher version than all applied ones,
- * whichever peer leads. Only the commit of a transaction across regions can write below that. The resolved version therefore stays
- * below the startTs of every lock in the range. If a lock stays for long, the watcher gets NOKV_KEY_LOCKED and resolves it.
+ * A response is final up to its resolved version (`closed`), because every later entry has a higher version than all
+ * applied ones, whichever peer leads. Only the commit of a transaction across regions can write below that. The
+ * resolved version therefore stays below the startTs of every lock in the range. If a lock stays for long, the watcher
+ * gets NOKV_KEY_LOCKED and resolves it.
  *
- * A request with PASS_LOCKS continues past such a lock instead (client/watch/lock-bypass.ts). Its response is not final. It is served only
- * from memory, because the result of a catch-up scan is kept for other watchers, and must be complete.
+ * A request with PASS_LOCKS continues past such a lock instead (client/watch/lock-bypass.ts). Its response is not
+ * final. It is served only from memory, because the result of a catch-up scan is kept for other watchers, and must be
+ * complete.
  */
+
 import type { Clock, Timer } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import type { RowRange } from '../../base/key-range.js';
 import { MIB } from '../../base/limits.js';
+import { TIMESTAMP_MIN, wallMsOf } from '../../base/time/timestamp.js';
 import { ROW_FAMILIES } from '../../engine/key.js';
 import type { LostRanges } from '../../engine/region/lost-ranges.js';
-import {
-  type ChangePosition,
-  type ChangesCall,
-  OLDEST_KEPT,
-  PASS_LOCKS,
-} from '../../rpc/messages/changes.js';
 import type { RegionLog } from '../../raft/log/region-log.js';
+import { type ChangePosition, type ChangesCall, OLDEST_KEPT, PASS_LOCKS } from '../../rpc/messages/changes.js';
+import type { LogBudget } from '../lifecycle/log-budget.js';
+import { familyNameOf } from '../read/region-reader.js';
+import { checkNotMerging, checkRangeInRegion } from '../region-checks.js';
 import type { RegionEntry } from '../region/entry.js';
 import type { RegionMeta } from '../region/metadata.js';
-import { TIMESTAMP_MIN, wallMsOf } from '../../base/time/timestamp.js';
-import {
-  found as foundReply,
-  NOT_LEADER,
-  OVERLOADED,
-  refused,
-  refusedFor,
-  type Reply,
-} from '../responses.js';
-import { aboveOf, firstAfter, pageOf } from './changes-page.js';
-import { keyLocked } from '../txn/lock-view.js';
-import type { LogBudget } from '../lifecycle/log-budget.js';
-import { VersionHistory } from './version-history.js';
-import { type ChangedRows, RecentChanges, touches } from './recent-changes.js';
+import { found as foundReply, NOT_LEADER, OVERLOADED, refused, refusedFor, type Reply } from '../responses.js';
 import type { HeldLock, LockTable } from '../txn/lock-table.js';
-import { checkNotMerging, checkRangeInRegion } from '../region-checks.js';
-import { familyNameOf } from '../read/region-reader.js';
+import { keyLocked } from '../txn/lock-view.js';
 import type { RegionWriteQueue } from '../write/region-write-queue.js';
 import type { PendingRequest } from '../write/write-requests.js';
+import { aboveOf, firstAfter, pageOf } from './changes-page.js';
+import { type ChangedRows, RecentChanges, touches } from './recent-changes.js';
 import type { FoundChanges, StoredChanges } from './stored-changes.js';
+import { VersionHistory } from './version-history.js';
 
 export interface RegionChangesHost {
   readonly clock: Clock;
@@ -61,7 +53,9 @@ export interface RegionChangesHost {
     readonly isLeader: boolean;
   };
   readonly stored: StoredChanges;
-  /** A lost range may have held a lock, without which the resolved version would pass a commit that is still to come. */
+  /**
+   * A lost range may have held a lock, without which the resolved version would pass a commit that is still to come.
+   */
   readonly lost: Pick<LostRanges, 'checkRange'>;
   readonly logShare: Pick<LogBudget, 'bytesEach'>;
   /** The region time in wall milliseconds. */
@@ -98,14 +92,23 @@ interface Watcher {
 const READ_BYTES_MAX = 2 * MIB;
 /** The cache is dropped after this time without a request. */
 const CACHE_IDLE_MS = 60_000;
-/** A watch begins at a version that is at most this old, because the safe point would soon pass an older one, or has passed it. */
+/**
+ * A watch begins at a version that is at most this old, because the safe point would soon pass an older one, or has
+ * passed it.
+ */
 const START_AGE_MS_MAX = 30_000;
-/** The allowance for comparing the age of a watch with the age of a version. A watch that is younger than this can always begin. */
+/**
+ * The allowance for comparing the age of a watch with the age of a version. A watch that is younger than this can
+ * always begin.
+ */
 const CLOCK_ERROR_MS = 500;
 const WATCHERS_MAX = 100_000;
 /** The longest delay of a timer. */
 const WAIT_MS_MAX = 2 ** 31 - 1;
-/** A commit across regions takes milliseconds. A lock that stays for this long is reported, so that the watcher can resolve it. */
+/**
+ * A commit across regions takes milliseconds. A lock that stays for this long is reported, so that the watcher can
+ * resolve it.
+ */
 const LOCKED_MS = 100;
 
 export class RegionChanges {
@@ -176,7 +179,8 @@ export class RegionChanges {
       this.#host.wake();
       return OVERLOADED;
     }
-    // No row has been written or locked up to `limit` since that moment, so the watch skips the versions that were only closed.
+    // No row has been written or locked up to `limit` since that moment, so the watch skips the versions that were only
+    // closed.
     const { limit } = past;
     const version = Math.max(past.version, Math.min(region.maxVersion, limit));
     // `closed` tells the client the limit, which it recognizes by being different from the version.
@@ -186,15 +190,15 @@ export class RegionChanges {
 
   /**
    * Answers a watcher's first request with the oldest version that the region keeps.
-   * @throws NokvError NOKV_HISTORY_GONE if that version is later than the start of the watch, which would then miss changes
+   * @throws NokvError NOKV_HISTORY_GONE if that version is later than the start of the watch, which would then miss
+   * changes
    */
   #oldestPosition({ sinceMs }: ChangesCall): Reply {
     const { maxVersion, safePoint } = this.#region;
     const version = Math.min(maxVersion, Math.max(safePoint, TIMESTAMP_MIN));
     const presentMs = Math.max(this.#host.nowMs(), wallMsOf(this.#host.latestTimestamp()));
     const keptMs = presentMs - wallMsOf(version);
-    if (this.#nowMs - sinceMs > Math.max(CLOCK_ERROR_MS, keptMs - CLOCK_ERROR_MS))
-      throw historyGone();
+    if (this.#nowMs - sinceMs > Math.max(CLOCK_ERROR_MS, keptMs - CLOCK_ERROR_MS)) throw historyGone();
     return beginning(version, 0);
   }
 
@@ -203,7 +207,10 @@ export class RegionChanges {
     this.#past.absorb(source.#past);
   }
 
-  /** Takes an entry whose writes are answered before its apply. A watch that the writer starts from now on must begin after that entry. */
+  /**
+   * Takes an entry whose writes are answered before its apply. A watch that the writer starts from now on must begin
+   * after that entry.
+   */
   answered(entry: RegionEntry): void {
     if (entry.operations.length === 0) return;
     this.#answeredVersion = entry.version;
@@ -211,7 +218,10 @@ export class RegionChanges {
     this.#past.note(this.#nowMs, entry.version, this.#host.peer.locks.oldest);
   }
 
-  /** Takes newly applied entries and answers the watchers that they affect. `isRangeNew` is true if the epoch version has changed. */
+  /**
+   * Takes newly applied entries and answers the watchers that they affect. `isRangeNew` is true if the epoch version
+   * has changed.
+   */
   applied(entries: readonly RegionEntry[], isRangeNew: boolean): void {
     const region = this.#region;
     const { bytesEach } = this.#host.logShare;
@@ -236,8 +246,7 @@ export class RegionChanges {
       watcher.isTouched ||= isUnknown || changed.some((rows) => touches(rows, watcher.call));
       if (watcher.isTouched || watcher.call.upTo > 0) this.#tryToAnswer(watcher);
     }
-    const isForgotten =
-      this.#watchers.size === 0 && this.#nowMs - this.#lastRequestMs > CACHE_IDLE_MS;
+    const isForgotten = this.#watchers.size === 0 && this.#nowMs - this.#lastRequestMs > CACHE_IDLE_MS;
     if (isForgotten) this.#recent = undefined;
   }
 
@@ -298,7 +307,10 @@ export class RegionChanges {
     else this.#waitFor(watcher);
   }
 
-  /** Returns the changes up to `upTo`, or a prefix of them. Returns undefined if they first have to be read from the engine. */
+  /**
+   * Returns the changes up to `upTo`, or a prefix of them. Returns undefined if they first have to be read from the
+   * engine.
+   */
   #find({ call, after, mayPassLocks }: Watcher, upTo: number): FoundChanges | undefined {
     const above = aboveOf(after);
     const recent = this.findRecent(call, above, upTo);
@@ -329,7 +341,8 @@ export class RegionChanges {
     const above = aboveOf(after);
     const { peer } = this.#host;
     const isWanted = (): boolean => {
-      // The scan may wait long for its turn. A replica that no longer leads may have been removed, and its rows deleted.
+      // The scan may wait long for its turn. A replica that no longer leads may have been removed, and its rows
+      // deleted.
       if (!peer.isLeader) return false;
       if (above < peer.safePoint) throw historyGone();
       return !pending.isGone() && this.#nowMs < pending.untilMs;
@@ -393,8 +406,8 @@ export class RegionChanges {
   }
 
   /**
-   * Ends the wait of a watcher with the lock that holds it back, with a retryable error if its version is still open, or with a
-   * page. A watcher that may pass the lock goes on instead.
+   * Ends the wait of a watcher with the lock that holds it back, with a retryable error if its version is still open,
+   * or with a page. A watcher that may pass the lock goes on instead.
    */
   #endWaiting(watcher: Watcher): void {
     if (watcher.mayPassLocks) watcher.passedTs = Math.max(watcher.passedTs, watcher.lockedBy);
@@ -402,11 +415,17 @@ export class RegionChanges {
     const lock = lockedBy === 0 ? undefined : this.#host.peer.locks.oldestIn(call, passedTs);
     if (lock?.start === lockedBy) {
       this.#end(watcher, refusedFor(keyLocked(lock, this.#host.nowMs())));
-    } else if (goalOf(watcher) > this.#region.maxVersion) this.#end(watcher, OVERLOADED);
-    else this.#tryToAnswer(watcher);
+    } else if (goalOf(watcher) > this.#region.maxVersion) {
+      this.#end(watcher, OVERLOADED);
+    } else {
+      this.#tryToAnswer(watcher);
+    }
   }
 
-  /** Refuses all waiting requests when the leadership ends or the range changes. The watchers continue at the new leader. */
+  /**
+   * Refuses all waiting requests when the leadership ends or the range changes. The watchers continue at the new
+   * leader.
+   */
   refuseAll(reply = NOT_LEADER): void {
     for (const { pending } of this.#watchers) pending.resolve(reply);
     this.#watchers.clear();
@@ -435,13 +454,9 @@ const beginning = (version: number, closed: number): Reply =>
   foundReply({ kind: 'changes', rows: [], to: { version, key: undefined }, closed });
 
 const historyGone = (): NokvError =>
-  new NokvError(
-    'NOKV_HISTORY_GONE',
-    'Cannot resume the watch: the changes after this token are no longer kept',
-    {
-      hint: 'Read the rows again, and start a new watch. "nokv cluster history" sets how long changes are kept',
-    },
-  );
+  new NokvError('NOKV_HISTORY_GONE', 'Cannot resume the watch: the changes after this token are no longer kept', {
+    hint: 'Read the rows again, and start a new watch. "nokv cluster history" sets how long changes are kept',
+  });
 
 /** The error for a watch token whose version has not been issued yet. */
 export const tokenFromFuture = (): NokvError =>

@@ -1,11 +1,14 @@
 /**
- * Resolves a timestamp for a backup follower: which leaders on this store have applied all their writes up to a timestamp from PD?
+ * Resolves a timestamp for a backup follower: which leaders on this store have applied all their writes up to a
+ * timestamp from PD?
  *
- * A write that arrives after this request gets a later timestamp from PD, and so does the commit of a later prewrite. A leader is therefore
- * resolved as soon as it has no older write in progress and no lock of an older transaction. It needs no Raft entry to promise that,
- * and a hibernating region stays asleep. The follower checks with the terms of the other replicas that the leader was not deposed.
+ * A write that arrives after this request gets a later timestamp from PD, and so does the commit of a later prewrite. A
+ * leader is therefore resolved as soon as it has no older write in progress and no lock of an older transaction. It
+ * needs no Raft entry to promise that, and a hibernating region stays asleep. The follower checks with the terms of the
+ * other replicas that the leader was not deposed.
  * docs/internals/backups.md has the whole argument.
  */
+
 import type { Clock } from '../../base/env.js';
 import { Poller } from '../../base/time/poll.js';
 import type { LostRanges } from '../../engine/region/lost-ranges.js';
@@ -31,10 +34,7 @@ const WAIT_MS = 250;
 const RECHECK_MS = 4;
 const LOCKS_MAX = 256;
 
-export async function resolveTs(
-  host: ResolveTsHost,
-  { timestamp, logLagMs }: ResolveTsCall,
-): Promise<Reply> {
+export async function resolveTs(host: ResolveTsHost, { timestamp, logLagMs }: ResolveTsCall): Promise<Reply> {
   const { clock, regions, book } = host;
   if (logLagMs !== undefined) regions.logLag.record(logLagMs);
   const poller = new Poller(clock, { timeoutMs: WAIT_MS, delayMs: RECHECK_MS });
@@ -100,7 +100,10 @@ function describe({ region, term, safePoint, requests, clock }: Peer): ResolvedR
   };
 }
 
-/** Returns one lock per region of each transaction that holds the timestamp back. Its client may have died, so the follower resolves it. */
+/**
+ * Returns one lock per region of each transaction that holds the timestamp back. Its client may have died, so the
+ * follower resolves it.
+ */
 function blockingLocks(leaders: readonly Peer[], timestamp: number): BlockingLock[] {
   const blocking: BlockingLock[] = [];
   for (const { locks, clock, region } of leaders) {

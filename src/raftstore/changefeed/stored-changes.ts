@@ -1,8 +1,10 @@
 /**
- * The catch-up scan: reads changes that are older than the in-memory cache from the MVCC history in the engine. A store runs one
- * such scan at a time for all its regions. It keeps the last result for a few seconds, because the watcher fetches it in several
- * pages. One pass collects a bounded amount of changes, so a watcher that is far behind in a large region causes several passes.
+ * The catch-up scan: reads changes that are older than the in-memory cache from the MVCC history in the engine. A store
+ * runs one such scan at a time for all its regions. It keeps the last result for a few seconds, because the watcher
+ * fetches it in several pages. One pass collects a bounded amount of changes, so a watcher that is far behind in a
+ * large region causes several passes.
  */
+
 import { compareArrays } from '../../base/bytes/bytes.js';
 import type { Clock, Timer } from '../../base/env.js';
 import type { RowRange } from '../../base/key-range.js';
@@ -32,19 +34,24 @@ export class StoredChanges {
   #timer: Timer | undefined = undefined;
   readonly #reads = new SerialQueue();
 
-  /** With `mayCutRange`, a result that would be too large has all versions of the first keys, instead of the first versions of all keys. */
+  /**
+   * With `mayCutRange`, a result that would be too large has all versions of the first keys, instead of the first
+   * versions of all keys.
+   */
   constructor(db: ClusterDb, clock: Clock, mayCutRange = false) {
     this.#mayCutRange = mayCutRange;
     this.#db = db;
     this.#clock = clock;
   }
 
-  /** Returns the result of the last scan if it covers this range and the versions just after `above`. It ends at `upTo` or earlier. */
+  /**
+   * Returns the result of the last scan if it covers this range and the versions just after `above`. It ends at `upTo`
+   * or earlier.
+   */
   find(range: RowRange, above: number, upTo: number): FoundChanges | undefined {
     const found = this.#found;
     if (found === undefined || above < found.above || above >= found.upTo) return undefined;
-    const isUpToCut =
-      found.cutAt !== undefined && isSameRange({ ...found.range, end: found.cutAt }, range);
+    const isUpToCut = found.cutAt !== undefined && isSameRange({ ...found.range, end: found.cutAt }, range);
     if (!isUpToCut && !isSameRange(found.range, range)) return undefined;
     const cutAt = isUpToCut ? undefined : found.cutAt;
     if (found.upTo <= upTo) return { ...found, cutAt };
@@ -52,8 +59,9 @@ export class StoredChanges {
   }
 
   /**
-   * Scans for the changes in (above, upTo], which `find` then returns. The result holds as many whole versions as fit, and at
-   * least one. `isWanted` is called between steps, and the promise resolves to false if it has cancelled the scan.
+   * Scans for the changes in (above, upTo], which `find` then returns. The result holds as many whole versions as fit,
+   * and at least one. `isWanted` is called between steps, and the promise resolves to false if it has cancelled the
+   * scan.
    * @throws (rejects) as `isWanted`; CorruptionError, IoError, ClosedError
    */
   read(range: RowRange, above: number, upTo: number, isWanted: () => boolean): Promise<boolean> {

@@ -1,13 +1,16 @@
 /**
- * Records which version was a region's newest at past times, so that a watch can begin at the time of its client's call. The
- * record is bounded: older marks are thinned out, and a lookup then returns an earlier version, which is safe.
+ * Records which version was a region's newest at past times, so that a watch can begin at the time of its client's
+ * call. The record is bounded: older marks are thinned out, and a lookup then returns an earlier version, which is
+ * safe.
  */
 
 /** The region's newest version from the monotonic time `ms` until the next mark. */
 interface Mark {
   readonly ms: number;
   readonly version: number;
-  /** The same as `version`, unless regions have been merged since. It is then the lowest of their versions at that time. */
+  /**
+   * The same as `version`, unless regions have been merged since. It is then the lowest of their versions at that time.
+   */
   readonly least: number;
   /** The lowest startTs of the locks that the region had until the next mark; Infinity if it had none. */
   readonly oldestLock: number;
@@ -18,13 +21,14 @@ interface Mark {
 /** The starting point of a watcher that wants every change after a given time. */
 export interface PastVersion {
   /**
-   * Every write that began after the moment has a later version. A transaction that had its commitTs before may lie below it, although its
-   * locks are resolved later. That can take seconds, and a new watcher must not receive the other writes of that time.
+   * Every write that began after the moment has a later version. A transaction that had its commitTs before may lie
+   * below it, although its locks are resolved later. That can take seconds, and a new watcher must not receive the
+   * other writes of that time.
    */
   readonly version: number;
   /**
-   * A version before every change and lock that the region has had since the moment, or Infinity. The other regions of the watcher must
-   * begin no later, because they may hold the other part of such a transaction.
+   * A version before every change and lock that the region has had since the moment, or Infinity. The other regions of
+   * the watcher must begin no later, because they may hold the other part of such a transaction.
    */
   readonly limit: number;
 }
@@ -32,8 +36,8 @@ export interface PastVersion {
 const MARKS_MAX = 256;
 
 /**
- * RPC messages round times down to a microsecond on each hop, so a mark is dated slightly earlier. Nothing is written in so short
- * a time.
+ * RPC messages round times down to a microsecond on each hop, so a mark is dated slightly earlier. Nothing is written
+ * in so short a time.
  */
 const floorOf = (ms: number): number => ms - 0.003;
 
@@ -68,7 +72,10 @@ export class VersionHistory {
     return copy;
   }
 
-  /** Records that `version` is the newest one from `ms` on. `oldestLock` is the lowest startTs of the region's locks, or 0. */
+  /**
+   * Records that `version` is the newest one from `ms` on. `oldestLock` is the lowest startTs of the region's locks,
+   * or 0.
+   */
   note(ms: number, version: number, oldestLock: number): void {
     if (version <= (this.#marks.at(-1) as Mark).version) return;
     this.#marks.push(markOf(ms, version, oldestLock));
@@ -79,11 +86,13 @@ export class VersionHistory {
     });
   }
 
-  /** A row was written at this version. The locks alone do not show that: a replica that catches up never holds them between marks. */
+  /**
+   * A row was written at this version. The locks alone do not show that: a replica that catches up never holds them
+   * between marks.
+   */
   noteChange(version: number): void {
     const last = this.#marks.at(-1) as Mark;
-    if (version < last.oldestChange)
-      this.#marks[this.#marks.length - 1] = { ...last, oldestChange: version };
+    if (version < last.oldestChange) this.#marks[this.#marks.length - 1] = { ...last, oldestChange: version };
   }
 
   /** Adds the marks of a region that is merged into this one. Only moments that both regions know remain. */
@@ -92,10 +101,7 @@ export class VersionHistory {
     this.#marks = [...new Set(times)].flatMap((ms) => {
       const [own, other] = [this.#marks[this.#indexAt(ms)], source.#marks[source.#indexAt(ms)]];
       if (own === undefined || other === undefined) return [];
-      const [version, least] = [
-        Math.max(own.version, other.version),
-        Math.min(own.least, other.least),
-      ];
+      const [version, least] = [Math.max(own.version, other.version), Math.min(own.least, other.least)];
       return [{ ...joined(own, other), ms, version, least }];
     });
   }
@@ -111,7 +117,10 @@ export class VersionHistory {
     };
   }
 
-  /** True if the marks prove that no row has a version in (above, upTo]. False if one has, or if the marks do not reach back that far. */
+  /**
+   * True if the marks prove that no row has a version in (above, upTo]. False if one has, or if the marks do not reach
+   * back that far.
+   */
   isUnchanged(above: number, upTo: number): boolean {
     const index = this.#marks.findLastIndex(({ version }) => version <= above);
     return index >= 0 && this.#marks.slice(index).every(({ oldestChange }) => oldestChange > upTo);

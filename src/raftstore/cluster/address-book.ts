@@ -1,7 +1,8 @@
 /**
- * The addresses of the other stores. The book starts with the configured addresses, and region metadata fills the gaps. An
- * address that a store announces for itself overrides both.
+ * The addresses of the other stores. The book starts with the configured addresses, and region metadata fills the gaps.
+ * An address that a store announces for itself overrides both.
  */
+
 import { isAddress } from '../../rpc/address.js';
 import type { StoreAddress } from '../../rpc/messages/status.js';
 import type { Transport } from '../../rpc/services.js';
@@ -39,7 +40,10 @@ export class AddressBook {
     return [...this.#addresses.keys()].filter((id) => id !== this.#storeId);
   }
 
-  /** Sets the address of a store and connects to it. Returns false if the address is invalid, the store is banned or the book is full. */
+  /**
+   * Sets the address of a store and connects to it. Returns false if the address is invalid, the store is banned or the
+   * book is full.
+   */
   learn(storeId: number, address: string): boolean {
     if (storeId === this.#storeId || address === this.addressOf(storeId)) return true;
     if (this.#banned.includes(storeId)) return false;
@@ -61,7 +65,9 @@ export class AddressBook {
     }
   }
 
-  /** The previous address of each store that has announced another one, until repair/duplicate-stores.ts has checked it. */
+  /**
+   * The previous address of each store that has announced another one, until repair/duplicate-stores.ts has checked it.
+   */
   get formerAddresses(): ReadonlyMap<number, string> {
     return this.#former;
   }
@@ -77,7 +83,10 @@ export class AddressBook {
     }
   }
 
-  /** The addresses for clients, with this store first. A store is listed if it is configured, is in `members`, or is connected. */
+  /**
+   * The addresses for clients, with this store first. A store is listed if it is configured, is in `members`, or is
+   * connected.
+   */
   list(members: ReadonlySet<number>): StoreAddress[] {
     const isOwn = (id: number): number => Number(id === this.#storeId);
     return [...this.#addresses]

@@ -1,14 +1,14 @@
 /**
- * A node's copy of the access catalog, as a row of the system family. Logins and permission checks use only this copy, so they need no
- * majority. See docs/internals/access-control.md.
+ * A node's copy of the access catalog, as a row of the system family. Logins and permission checks use only this copy,
+ * so they need no majority. See docs/internals/access-control.md.
  *
- * Every catalog that reaches a node has been committed through Raft. The copy therefore takes effect before it is durable here, so that a
- * full or slow disk does not delay a revocation.
+ * Every catalog that reaches a node has been committed through Raft. The copy therefore takes effect before it is
+ * durable here, so that a full or slow disk does not delay a revocation.
  *
- * A node without the row does not know whether the cluster has users. If it has a secret, it admits only callers with that secret until it
- * has learned the catalog, which may be NO_USERS.
+ * A node without the row does not know whether the cluster has users. If it has a secret, it admits only callers with
+ * that secret until it has learned the catalog, which may be NO_USERS.
  */
-import { type Catalog, EMPTY_CATALOG } from '../../auth/catalog.js';
+
 import {
   decodeCatalog,
   type EncodedCatalog,
@@ -16,6 +16,7 @@ import {
   NO_CATALOG,
   peekCatalog,
 } from '../../auth/catalog-codec.js';
+import { type Catalog, EMPTY_CATALOG } from '../../auth/catalog.js';
 import type { Log } from '../../base/env.js';
 import { hasCode, NokvError } from '../../base/errors.js';
 import { ThrottledLog } from '../../base/throttled-log.js';
@@ -31,7 +32,10 @@ export class CatalogCopy {
   encoded: EncodedCatalog = NO_CATALOG;
   /** The encoding of `catalog`. It differs from `encoded` only after `borrow`. */
   enforced: EncodedCatalog = NO_CATALOG;
-  /** Set if the node has a secret, before it opens a connection. Other nodes cannot have users, and so need not learn that. */
+  /**
+   * Set if the node has a secret, before it opens a connection. Other nodes cannot have users, and so need not learn
+   * that.
+   */
   isRequired = false;
   /** These are called when another catalog has taken effect. */
   readonly listeners = new Set<(catalog: Catalog) => void>();
@@ -64,7 +68,10 @@ export class CatalogCopy {
     return this.isRequired || this.encoded !== NO_CATALOG ? this.encoded : undefined;
   }
 
-  /** Enforces `offered` if it is newer, and resolves when the copy is durable. @throws (rejects) as `decodeCatalog` and an engine commit */
+  /**
+   * Enforces `offered` if it is newer, and resolves when the copy is durable. @throws (rejects) as `decodeCatalog` and
+   * an engine commit
+   */
   async adopt(offered: EncodedCatalog): Promise<void> {
     if (isNewerCatalog(offered, this.encoded)) {
       this.encoded = this.#enforce(offered.bytes);
@@ -75,7 +82,9 @@ export class CatalogCopy {
     }
   }
 
-  /** Like `adopt`, in the background. Connections offer their catalog every second, which also repeats a failed write. */
+  /**
+   * Like `adopt`, in the background. Connections offer their catalog every second, which also repeats a failed write.
+   */
   learn(offered: EncodedCatalog): void {
     const isUnsaved = this.#saved !== this.encoded && this.#saving === undefined;
     if (!isUnsaved && !isNewerCatalog(offered, this.encoded)) return;
@@ -83,8 +92,9 @@ export class CatalogCopy {
   }
 
   /**
-   * Enforces the users of a cluster that the node has reached but has not joined yet. The node may still join another cluster, so it
-   * neither stores them nor passes them on. It also forgets that there were no users, so that it is closed after a restart.
+   * Enforces the users of a cluster that the node has reached but has not joined yet. The node may still join another
+   * cluster, so it neither stores them nor passes them on. It also forgets that there were no users, so that it is
+   * closed after a restart.
    */
   borrow(offered: EncodedCatalog): void {
     if (this.encoded.revision > 0) return;
@@ -114,9 +124,7 @@ export class CatalogCopy {
   async #save(): Promise<void> {
     const { encoded } = this;
     const operation =
-      encoded === NO_CATALOG
-        ? systemDelete(CATALOG_COPY_KEY)
-        : systemPut(CATALOG_COPY_KEY, encoded.bytes);
+      encoded === NO_CATALOG ? systemDelete(CATALOG_COPY_KEY) : systemPut(CATALOG_COPY_KEY, encoded.bytes);
     await this.#db.db.commit([operation], 'disk');
     this.#saved = encoded;
   }

@@ -1,14 +1,15 @@
 /**
- * The system rows that identify a node: its store row and its copy of the cluster record. Changes run one at a time, and become
- * visible only when they are durable.
+ * The system rows that identify a node: its store row and its copy of the cluster record. Changes run one at a time,
+ * and become visible only when they are durable.
  */
+
 import { assert } from '../../base/assert.js';
 import type { Log } from '../../base/env.js';
 import { hasCode, NokvError } from '../../base/errors.js';
 import { SerialQueue } from '../../base/serial-queue.js';
 import type { BatchOperation } from '../../engine/batch.js';
-import type { ClusterDb } from '../../engine/region/cluster-db.js';
 import { FAMILY_SYSTEM } from '../../engine/key.js';
+import type { ClusterDb } from '../../engine/region/cluster-db.js';
 import {
   BANNED_STORES_MAX,
   BLANK_RECORD,
@@ -23,10 +24,10 @@ import {
 import { encryptionRuleOf, withEncryptionRule } from '../../rpc/messages/key-rule.js';
 import { laterRestore, NO_RESTORE, type RestoreState } from '../../rpc/messages/restore-state.js';
 import { isPdStore } from '../../rpc/pd-region.js';
+import { recordPut, storePut } from '../lifecycle/initial-metadata.js';
+import type { StoreRow } from '../region/store-rows.js';
 import { CatalogCopy } from './catalog-copy.js';
 import { decodeRecordRow, RECORD_KEY, type RecordRow } from './record-row.js';
-import type { StoreRow } from '../region/store-rows.js';
-import { recordPut, storePut } from '../lifecycle/initial-metadata.js';
 
 export class ClusterState {
   /** The users and roles. */
@@ -49,10 +50,7 @@ export class ClusterState {
     this.#db = db;
     this.#log = log;
     this.#store = store;
-    this.#row =
-      bytes === undefined
-        ? { record: LEGACY_RECORD, proposal: 0 }
-        : decodeRecordRow(bytes, db.db.workdir);
+    this.#row = bytes === undefined ? { record: LEGACY_RECORD, proposal: 0 } : decodeRecordRow(bytes, db.db.workdir);
   }
 
   get store(): StoreRow {
@@ -69,8 +67,9 @@ export class ClusterState {
   }
 
   /**
-   * True if the store's gate is open although another node has reported a later restore. Until that state is durable here, the store
-   * must serve no rows and accept no entries: it could otherwise show a part of the restored rows, even after a restart.
+   * True if the store's gate is open although another node has reported a later restore. Until that state is durable
+   * here, the store must serve no rows and accept no entries: it could otherwise show a part of the restored rows, even
+   * after a restart.
    */
   get isBehindRestore(): boolean {
     const heard = this.#heard;
@@ -85,8 +84,7 @@ export class ClusterState {
   /** Notes the restore in the record of another node, before `learn` has stored it. A new workdir believes any node. */
   observeRestore(other: ClusterRecord): void {
     const { identity, revision, restore } = this.record;
-    const isOurs =
-      identity === 0 ? revision === BLANK_RECORD.revision : identity === other.identity;
+    const isOurs = identity === 0 ? revision === BLANK_RECORD.revision : identity === other.identity;
     const known = this.isBehindRestore ? (this.#heard?.restore ?? restore) : restore;
     const isLater = laterRestore(known, other.restore) !== known;
     if (isOurs && isLater && !isPdStore(this.#store.storeId)) this.#heard = other;
@@ -98,16 +96,17 @@ export class ClusterState {
   }
 
   /**
-   * True if the node may use the formats and calls of this cluster version, such as CLUSTER_VERSION_OF_PROTOCOL_4. The answer never
-   * changes back to false. Other nodes may learn of the version later, but all of them can already read what it allows.
+   * True if the node may use the formats and calls of this cluster version, such as CLUSTER_VERSION_OF_PROTOCOL_4. The
+   * answer never changes back to false. Other nodes may learn of the version later, but all of them can already read
+   * what it allows.
    */
   allows(version: number): boolean {
     return this.record.version >= version;
   }
 
   /**
-   * Raises the format of the workdir as far as the cluster version allows. The node works in either format, so a failure is only
-   * logged, and the next start or change of the record tries again.
+   * Raises the format of the workdir as far as the cluster version allows. The node works in either format, so a
+   * failure is only logged, and the next start or change of the record tries again.
    */
   async raiseWorkdirFormat(): Promise<void> {
     if (!this.allows(CLUSTER_VERSION_OF_PROTOCOL_4)) return;
@@ -124,7 +123,10 @@ export class ClusterState {
     return this.#changes.run(change);
   }
 
-  /** Writes the store row together with `rows`. Call it only within `serialize`. @throws (rejects) the errors of an engine commit */
+  /**
+   * Writes the store row together with `rows`. Call it only within `serialize`. @throws (rejects) the errors of an
+   * engine commit
+   */
   async saveStore(store: StoreRow, rows: readonly BatchOperation[] = []): Promise<void> {
     await this.#db.db.commit([storePut(store, this.record.version), ...rows], 'disk');
     this.#store = store;
@@ -132,7 +134,8 @@ export class ClusterState {
 
   /**
    * Merges another copy of the record into this one, durably.
-   * @throws (rejects) NokvError NOKV_REFUSED for another identity or an unsupported version; the errors of an engine commit
+   * @throws (rejects) NokvError NOKV_REFUSED for another identity or an unsupported version; the errors of an engine
+   * commit
    */
   merge(other: ClusterRecord): Promise<void> {
     return this.serialize(async () => {
@@ -148,15 +151,14 @@ export class ClusterState {
     });
   }
 
-  /** A store with a key never holds a record that could say so and does not. Returns the present record itself if nothing changes. */
+  /**
+   * A store with a key never holds a record that could say so and does not. Returns the present record itself if
+   * nothing changes.
+   */
   #mergedWith(other: ClusterRecord): ClusterRecord {
     const record = mergeRecords(this.record, other);
-    const hasKey =
-      this.#db.db.parts.env.encryption !== undefined && !isPdStore(this.#store.storeId);
-    const isDue =
-      hasKey &&
-      record.version >= CLUSTER_VERSION_OF_PROTOCOL_8 &&
-      encryptionRuleOf(record) === 'unset';
+    const hasKey = this.#db.db.parts.env.encryption !== undefined && !isPdStore(this.#store.storeId);
+    const isDue = hasKey && record.version >= CLUSTER_VERSION_OF_PROTOCOL_8 && encryptionRuleOf(record) === 'unset';
     return isDue ? withEncryptionRule(record, 'backups') : record;
   }
 

@@ -1,20 +1,22 @@
 /**
- * Finds the identity for a store that has replicas but no identity: a store of an upgraded cluster, or one that joined late.
+ * Finds the identity for a store that has replicas but no identity: a store of an upgraded cluster, or one that joined
+ * late.
  *
- * Such a store must not believe just any node, because a wrong address may lead to another cluster. It asks the other members of its
- * regions, and accepts only messages that name the random peer id of its own replica. If no member knows an identity, the members of
- * the first region agree on one (region/cluster-identity.ts).
+ * Such a store must not believe just any node, because a wrong address may lead to another cluster. It asks the other
+ * members of its regions, and accepts only messages that name the random peer id of its own replica. If no member knows
+ * an identity, the members of the first region agree on one (region/cluster-identity.ts).
  */
+
 import type { Env, Timer } from '../../base/env.js';
 import { hasCode } from '../../base/errors.js';
-import type { Transport } from '../../rpc/services.js';
-import { LEGACY_RECORD } from '../../rpc/messages/cluster-record.js';
 import { VERSION_OF_CLUSTER_RECORD } from '../../rpc/format.js';
+import { LEGACY_RECORD } from '../../rpc/messages/cluster-record.js';
 import type { IdentityMessage } from '../../rpc/messages/peer.js';
+import type { Transport } from '../../rpc/services.js';
 import { nextAgreementStep } from '../region/cluster-identity.js';
 import type { RegionMeta } from '../region/metadata.js';
-import type { ClusterState } from './cluster-state.js';
 import type { Regions } from '../regions.js';
+import type { ClusterState } from './cluster-state.js';
 
 const ROUND_MS = 200;
 

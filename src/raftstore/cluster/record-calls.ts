@@ -1,4 +1,5 @@
 /** Handles the cluster records that other nodes and operators send. Stores and PD members share this code. */
+
 import { type EncodedCatalog, NO_CATALOG, NO_USERS } from '../../auth/catalog-codec.js';
 import type { Clock } from '../../base/env.js';
 import { PACKAGE_VERSION } from '../../base/version.js';
@@ -20,8 +21,8 @@ const NO_IDENTITY = refused(
 );
 
 /**
- * Checks another node, and merges its record and its users if both have the same identity. A node without an identity adopts that
- * of `remote` only if `isTrusted` is set. @throws NokvError NOKV_REFUSED if the two nodes must not talk
+ * Checks another node, and merges its record and its users if both have the same identity. A node without an identity
+ * adopts that of `remote` only if `isTrusted` is set. @throws NokvError NOKV_REFUSED if the two nodes must not talk
  */
 export function observeNode(cluster: ClusterState, remote: Remote, isTrusted: boolean): void {
   const { record } = cluster;
@@ -42,13 +43,11 @@ export function hasCatalog(remote: Remote): remote is Remote & { catalog: Encode
 }
 
 /**
- * A node's answer that there are no users counts only if that node has heard from its cluster. A node of an earlier release gives this
- * answer on a new disk too. A node that has missed the upgrade which allows users is no witness either.
+ * A node's answer that there are no users counts only if that node has heard from its cluster. A node of an earlier
+ * release gives this answer on a new disk too. A node that has missed the upgrade which allows users is no witness
+ * either.
  */
-function provesNoUsers(
-  { access, record: own }: ClusterState,
-  { catalog, record }: Remote,
-): boolean {
+function provesNoUsers({ access, record: own }: ClusterState, { catalog, record }: Remote): boolean {
   if (!access.isRequired || catalog === undefined || catalog === NO_CATALOG) return false;
   const isInformed = record.revision !== BLANK_RECORD.revision && record.version >= own.version;
   // Borrowed users give way only to an answer from the cluster that the node has joined.
@@ -57,11 +56,7 @@ function provesNoUsers(
 }
 
 /** Answers a `record` call. Never rejects. */
-export async function answerRecordCall(
-  cluster: ClusterState,
-  clock: Clock,
-  call: RecordCall,
-): Promise<RpcResponse> {
+export async function answerRecordCall(cluster: ClusterState, clock: Clock, call: RecordCall): Promise<RpcResponse> {
   const reply = await replyTo(cluster, call).catch(refusedFor);
   return { ...reply, clockMs: clock.monotonicMs(), leaderStore: 0, term: 0 };
 }

@@ -1,12 +1,14 @@
 /**
- * A node's copy of the cluster record, as a row of the system family (docs/internals/formats/cluster-rows.md). Builds of protocol version 3
- * never read this row, so a node can go back to one of them while the cluster version is 1.
+ * A node's copy of the cluster record, as a row of the system family (docs/internals/formats/cluster-rows.md). Builds
+ * of protocol version 3 never read this row, so a node can go back to one of them while the cluster version is 1.
  */
+
 import { ByteReader } from '../../base/bytes/byte-reader.js';
 import { ByteWriter } from '../../base/bytes/byte-writer.js';
+import { checkRowFormat } from '../../base/bytes/format-byte.js';
 import { int, struct } from '../../base/bytes/schema.js';
 import { CorruptionError } from '../../base/errors.js';
-import { checkRowFormat } from '../../base/bytes/format-byte.js';
+import { VERSION_OF_ENCRYPTION_RULE } from '../../rpc/format.js';
 import {
   CLUSTER_RECORD,
   CLUSTER_VERSION_MAX,
@@ -15,12 +17,14 @@ import {
   withRecordTrailer,
   writeRecordTrailer,
 } from '../../rpc/messages/cluster-record.js';
-import { VERSION_OF_ENCRYPTION_RULE } from '../../rpc/format.js';
 
 export const RECORD_KEY = new TextEncoder().encode('cluster/record');
 
 const FORMAT = 1;
-/** The row may end with the encryption rule. Older releases would take that for corruption, so the format makes them refuse the row. */
+/**
+ * The row may end with the encryption rule. Older releases would take that for corruption, so the format makes them
+ * refuse the row.
+ */
 const FORMAT_WITH_TRAILER = 2;
 
 export interface RecordRow {
@@ -40,7 +44,10 @@ export function encodeRecordRow(row: RecordRow): Uint8Array {
   return writer.copy();
 }
 
-/** `file` says where the bytes were found. @throws FormatError, also for a cluster version newer than this build; CorruptionError */
+/**
+ * `file` says where the bytes were found. @throws FormatError, also for a cluster version newer than this build;
+ * CorruptionError
+ */
 export function decodeRecordRow(bytes: Uint8Array, file: string): RecordRow {
   const reader = new ByteReader(bytes, 0, bytes.length);
   const format = reader.u8();

@@ -1,7 +1,9 @@
 /**
- * Keeps ordinary clients away from the rows while a backup is being restored into the cluster. The cluster record names the one process
- * that the stores serve, and that process sends its number with every request. See docs/internals/backups.md.
+ * Keeps ordinary clients away from the rows while a backup is being restored into the cluster. The cluster record names
+ * the one process that the stores serve, and that process sends its number with every request. See
+ * docs/internals/backups.md.
  */
+
 import type { Call, Request } from '../../rpc/messages/calls.js';
 import { type RestoreState, restoreText } from '../../rpc/messages/restore-state.js';
 import { NOT_LEADER, refused, type Reply } from '../responses.js';
@@ -25,7 +27,8 @@ const IS_GATED: Readonly<Record<Call['kind'], boolean>> = {
   piece: true,
   assemble: true,
   'content-digest': true,
-  // A transaction that has taken its locks may finish. The restore meets these locks when it checks that the cluster is empty.
+  // A transaction that has taken its locks may finish. The restore meets these locks when it checks that the cluster is
+  // empty.
   resolve: false,
   survey: false,
   digest: false,
@@ -49,17 +52,13 @@ const IS_GATED: Readonly<Record<Call['kind'], boolean>> = {
   view: false,
 };
 
-const RECORD_IS_BEHIND = refused(
-  'NOKV_BUSY',
-  'Cannot answer: the store is still learning the state of a restore',
-  { isRetryable: true },
-);
+const RECORD_IS_BEHIND = refused('NOKV_BUSY', 'Cannot answer: the store is still learning the state of a restore', {
+  isRetryable: true,
+});
 
-const TAKEN_OVER = refused(
-  'NOKV_REFUSED',
-  'Cannot go on with the restore: another process has taken it over',
-  { hint: 'Run only one "nokv backup restore" for a cluster at a time' },
-);
+const TAKEN_OVER = refused('NOKV_REFUSED', 'Cannot go on with the restore: another process has taken it over', {
+  hint: 'Run only one "nokv backup restore" for a cluster at a time',
+});
 
 const WATCH_IS_TOO_OLD = refused(
   'NOKV_HISTORY_GONE',
@@ -67,7 +66,10 @@ const WATCH_IS_TOO_OLD = refused(
   { hint: 'Read the rows again, and start a new watch' },
 );
 
-/** Returns undefined if the store may serve the request. `isFollower` is true if the addressed replica does not lead its region. */
+/**
+ * Returns undefined if the store may serve the request. `isFollower` is true if the addressed replica does not lead its
+ * region.
+ */
 export function restoreRefusal(
   cluster: Pick<ClusterState, 'restore' | 'isBehindRestore'>,
   { call, restoreRun = 0 }: Request,

@@ -1,10 +1,14 @@
-/** What the rows of read-only and of writing `execute` calls have in common: the region's bounds, the disk, and the time offset. */
+/**
+ * What the rows of read-only and of writing `execute` calls have in common: the region's bounds, the disk, and the time
+ * offset.
+ */
+
 import { NokvError } from '../../base/errors.js';
+import { containsKey } from '../../base/key-range.js';
 import { ABORTED } from '../../engine/async/async-read.js';
 import type { ClusterDb } from '../../engine/region/cluster-db.js';
 import type { ExecuteCall } from '../../rpc/messages/execute.js';
 import type { FoundValue, RowOperation, Unchanged } from '../../rpc/messages/kv.js';
-import { containsKey } from '../../base/key-range.js';
 import type { RegionMeta } from '../region/metadata.js';
 import type { TrafficMeter } from '../status/traffic-meter.js';
 import type { NodeClocks } from '../time/node-clocks.js';
@@ -40,8 +44,9 @@ export abstract class CallRows implements LeaderRows {
   /** @throws NokvError NOKV_REFUSED without the call's evaluator; the errors of the evaluator and of the engine */
   evaluate({ evaluator: id, input, key }: ExecuteCall): Evaluation {
     const evaluator = this.#host.evaluators?.get(id);
-    if (evaluator === undefined)
+    if (evaluator === undefined) {
       throw new NokvError('NOKV_REFUSED', `Cannot execute: this node has no evaluator ${id}`);
+    }
     this.#host.traffic.keys.record(key, true);
     const evaluation = evaluator.evaluate(input, this);
     if (this.#failure !== undefined) throw this.#failure.error;

@@ -1,7 +1,8 @@
 /**
- * The rows of a read-only `execute` call. The call has passed the stages of read/read-queue.ts, and reads the applied state under the
- * same rules as a get of the newest state.
+ * The rows of a read-only `execute` call. The call has passed the stages of read/read-queue.ts, and reads the applied
+ * state under the same rules as a get of the newest state.
  */
+
 import type { FoundValue } from '../../rpc/messages/kv.js';
 import type { ReadRules } from '../read/read-rules.js';
 import { type ReadTimes, type RegionReader, TIME_UNKNOWN } from '../read/region-reader.js';
@@ -21,7 +22,9 @@ export interface ReadRowsParts {
 
 export class ReadRows extends CallRows {
   readonly isReadOnly = true;
-  /** Set if the evaluation is void and must be repeated: after an entry has replicated the time, or has removed a lock. */
+  /**
+   * Set if the evaluation is void and must be repeated: after an entry has replicated the time, or has removed a lock.
+   */
   waitsFor: typeof TIME_UNKNOWN | Proposal | undefined = undefined;
   readonly #parts: ReadRowsParts;
 

@@ -1,12 +1,16 @@
 /**
- * The rows of an `execute` call that may write. A read sees the writes of this call, then the draft of the next entry, then the entries
- * in flight, and then the engine. Plain writes are evaluated on the same overlay, so each kind sees the other.
+ * The rows of an `execute` call that may write. A read sees the writes of this call, then the draft of the next entry,
+ * then the entries in flight, and then the engine. Plain writes are evaluated on the same overlay, so each kind sees
+ * the other.
  *
- * The response waits for the call's own entry, even if the call writes nothing. That entry follows every entry whose rows the call has
- * seen, its commit proves that this peer still led after the call had arrived, and it replicates the time by which rows have expired.
+ * The response waits for the call's own entry, even if the call writes nothing. That entry follows every entry whose
+ * rows the call has seen, its commit proves that this peer still led after the call had arrived, and it replicates the
+ * time by which rows have expired.
  */
+
 import { hasCode } from '../../base/errors.js';
 import { rowName } from '../../base/rows/row-name.js';
+import { wallMsOf } from '../../base/time/timestamp.js';
 import type { BatchOperation } from '../../engine/batch.js';
 import { KIND_PUT } from '../../engine/entry.js';
 import {
@@ -17,11 +21,10 @@ import {
   WRITE_OPERATIONS_MAX,
 } from '../../rpc/messages/kv.js';
 import type { DiskSpace } from '../fitness/disk-space.js';
-import { CLOCK_LAG_MS_MAX } from '../time/region-clock.js';
 import { type RegionReader, TIME_UNKNOWN } from '../read/region-reader.js';
 import { spanHolds } from '../region/ingest.js';
 import type { RegionMeta } from '../region/metadata.js';
-import { wallMsOf } from '../../base/time/timestamp.js';
+import { CLOCK_LAG_MS_MAX } from '../time/region-clock.js';
 import { shiftExpiry } from '../time/wall-times.js';
 import { keyLocked, type LockView } from '../txn/lock-view.js';
 import type { Proposals } from '../write/proposals.js';
@@ -48,8 +51,8 @@ interface UnappliedRow {
 }
 
 /**
- * The time of a call. A later transaction judges expiry by its timestamp, and the region's time can be slightly ahead of PD's. So the
- * call must not see a row as expired that the timestamp of its own entry still shows.
+ * The time of a call. A later transaction judges expiry by its timestamp, and the region's time can be slightly ahead
+ * of PD's. So the call must not see a row as expired that the timestamp of its own entry still shows.
  */
 function timeOf({ timeMs, version }: EntryDraft): number {
   return Math.max(Math.min(timeMs, wallMsOf(version)), timeMs - CLOCK_LAG_MS_MAX);
@@ -80,9 +83,7 @@ export class WriteRows extends CallRows {
     const row = this.#unapplied(family, key);
     if (row !== undefined) {
       const { value, expiresAt } = row;
-      return value !== undefined && isLive(expiresAt, this.#timeMs)
-        ? { value, expiresAt }
-        : undefined;
+      return value !== undefined && isLive(expiresAt, this.#timeMs) ? { value, expiresAt } : undefined;
     }
     const times = { regionMs: this.#timeMs, leaderMs: this.#timeMs };
     const found = this.fromEngine(() => this.#parts.reader.value(family, key, times));
@@ -110,16 +111,13 @@ export class WriteRows extends CallRows {
       return { value: kind === KIND_PUT ? value : undefined, expiresAt };
     }
     // The leader does not know ingested rows until it has applied them.
-    if (proposals.hasIngests && proposals.lastIngest((span) => spanHolds(span, family, key)))
-      throw UNAVAILABLE;
+    if (proposals.hasIngests && proposals.lastIngest((span) => spanHolds(span, family, key))) throw UNAVAILABLE;
     return proposals.rowNamed(name);
   }
 
   #mustNotBeLocked(family: number, key: Uint8Array): void {
     const { locks, draft } = this.#parts;
-    const lock = locks.isEmpty(draft.changes)
-      ? undefined
-      : locks.on({ family, key }, draft.changes);
+    const lock = locks.isEmpty(draft.changes) ? undefined : locks.on({ family, key }, draft.changes);
     if (lock !== undefined) throw keyLocked(lock, draft.timeMs);
   }
 
@@ -128,8 +126,7 @@ export class WriteRows extends CallRows {
     const call = { kind: 'write', conditions: [], operations } as const;
     const bytes = checkWrite(call);
     const isFull =
-      this.#bytes + bytes > WRITE_BYTES_MAX ||
-      this.#changes.size + operations.length > WRITE_OPERATIONS_MAX;
+      this.#bytes + bytes > WRITE_BYTES_MAX || this.#changes.size + operations.length > WRITE_OPERATIONS_MAX;
     if (isFull) throw UNAVAILABLE;
     for (const { family, key } of operations) this.mustHold(family, key);
     const needs = reservations.isEmpty ? undefined : { rows: rowSetOf(operations), holder: 0 };
@@ -147,8 +144,7 @@ export class WriteRows extends CallRows {
     }
     this.#bytes += bytes;
     for (const one of operations) {
-      const shifted =
-        one.type === 'put' && this.offsetMs !== 0 ? shiftExpiry(one, this.offsetMs) : one;
+      const shifted = one.type === 'put' && this.offsetMs !== 0 ? shiftExpiry(one, this.offsetMs) : one;
       this.#changes.set(rowName(one.family, one.key), changeOf(shifted, draft));
     }
   }

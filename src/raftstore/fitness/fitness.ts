@@ -1,7 +1,8 @@
 /**
- * Tracks how fit this store and the other stores are to lead (handicaps.ts). Each store assesses itself at every tick, and sends the
- * result to the other stores once a second and after every change. handover.ts acts on the results.
+ * Tracks how fit this store and the other stores are to lead (handicaps.ts). Each store assesses itself at every tick,
+ * and sends the result to the other stores once a second and after every change. handover.ts acts on the results.
  */
+
 import type { Clock } from '../../base/env.js';
 import { VERSION_OF_FITNESS } from '../../rpc/format.js';
 import { type FitnessMessage, UNFIT_REGIONS_MAX } from '../../rpc/messages/peer.js';
@@ -13,15 +14,23 @@ import type { SyncSummary } from './recent-syncs.js';
 const SEND_MS = 1_000;
 /** A store whose last report is older than this does not count as a possible leader. */
 const REPORT_MS_MAX = 2_500;
-/** A difference in the lesser faults counts after this time. It exceeds the interval at which an idle store contacts PD. */
+/**
+ * A difference in the lesser faults counts after this time. It exceeds the interval at which an idle store contacts PD.
+ */
 const SETTLE_MS = 2_000;
 /** A grave fault counts after this time, in which the other stores report whether it has struck them too. */
 const GRAVE_SETTLE_MS = 300;
 /** A store that has had no timestamp for this long cannot reach PD. */
 const PD_SILENCE_MS_MAX = 2_500;
-/** Before the first timestamp, the alarm waits this long. A PD that starts too must hold its election and collect reports first. */
+/**
+ * Before the first timestamp, the alarm waits this long. A PD that starts too must hold its election and collect
+ * reports first.
+ */
 const PD_START_MS_MAX = 10_000;
-/** A disk is slow if its recent syncs reach this mean and this total, and take SLOW_FACTOR times as long as those of other stores. */
+/**
+ * A disk is slow if its recent syncs reach this mean and this total, and take SLOW_FACTOR times as long as those of
+ * other stores.
+ */
 const SLOW_MEAN_MS = 50;
 const SLOW_TOTAL_MS = 750;
 const SLOW_FACTOR = 8;
@@ -71,7 +80,10 @@ export class Fitness {
     this.#host = host;
   }
 
-  /** Marks this store's replica of a region as unfit to lead, or as fit again. The caller must clear the mark of a destroyed replica. */
+  /**
+   * Marks this store's replica of a region as unfit to lead, or as fit again. The caller must clear the mark of a
+   * destroyed replica.
+   */
   setReplicaUnfit(regionId: number, isUnfit: boolean): void {
     if (this.#unfitRegions.has(regionId) === isUnfit) return;
     if (isUnfit) this.#unfitRegions.add(regionId);
@@ -109,8 +121,7 @@ export class Fitness {
     if (this.#isOlder(storeId)) return own > LESSER_FAULTS && transport.isConnected(storeId);
     const other = this.handicapOf(storeId, regionId);
     if (other === undefined || other >= own) return false;
-    if ((own ^ other) > LESSER_FAULTS)
-      return clock.monotonicMs() - this.#sinceMs >= GRAVE_SETTLE_MS;
+    if ((own ^ other) > LESSER_FAULTS) return clock.monotonicMs() - this.#sinceMs >= GRAVE_SETTLE_MS;
     const changedMs = Math.max(this.#sinceMs, (this.#reports.get(storeId) as Report).sinceMs);
     return clock.monotonicMs() - changedMs >= SETTLE_MS;
   }
@@ -131,9 +142,11 @@ export class Fitness {
     const lacksPd = vitals.pdSilentMs > PD_SILENCE_MS_MAX;
     if (isSlow) alarms.raise('disk-slow', `a sync takes ${Math.round(vitals.syncs.meanMs)} ms`);
     else alarms.clear('disk-slow');
-    if (vitals.hasReachedPd ? lacksPd : vitals.pdSilentMs > PD_START_MS_MAX)
+    if (vitals.hasReachedPd ? lacksPd : vitals.pdSilentMs > PD_START_MS_MAX) {
       alarms.raise('pd-unreachable', `no timestamp for ${Math.round(vitals.pdSilentMs / 1000)} s`);
-    else alarms.clear('pd-unreachable');
+    } else {
+      alarms.clear('pd-unreachable');
+    }
     const grave = (vitals.isStalled ? STALLED : 0) | (vitals.isFull ? FULL_DISK : 0);
     const handicap = grave | (lacksPd || this.isCutOff() ? NO_PD : 0) | (isSlow ? SLOW_DISK : 0);
     const isChanged = handicap !== this.#handicap;
@@ -155,17 +168,20 @@ export class Fitness {
     };
     this.#sentSpareBytes = spareBytes;
     for (const storeId of others()) {
-      if (transport.isConnected(storeId) && !this.#isOlder(storeId))
+      if (transport.isConnected(storeId) && !this.#isOlder(storeId)) {
         transport.send(storeId, { kind: 'fitness', payload });
+      }
     }
-    for (const storeId of this.#reports.keys())
+    for (const storeId of this.#reports.keys()) {
       if (this.#recentReport(storeId) === undefined) this.#reports.delete(storeId);
-    this.isSpaceScarce = [...this.#reports.values()].some(
-      (report) => report.spareBytes !== Infinity,
-    );
+    }
+    this.isSpaceScarce = [...this.#reports.values()].some((report) => report.spareBytes !== Infinity);
   }
 
-  /** Compares this disk with the median of the others. A slow disk must get twice as fast as the thresholds to count as normal again. */
+  /**
+   * Compares this disk with the median of the others. A slow disk must get twice as fast as the thresholds to count as
+   * normal again.
+   */
   #isSlow({ meanMs, totalMs }: SyncSummary): boolean {
     const weight = (this.#handicap & SLOW_DISK) === 0 ? 1 : 2;
     if (weight * meanMs < SLOW_MEAN_MS || weight * totalMs < SLOW_TOTAL_MS) return false;

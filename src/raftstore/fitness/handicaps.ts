@@ -1,12 +1,17 @@
 /**
- * The faults that make a replica unfit to lead. A replica's handicap is the sum of its faults, and 0 if it is fit. Each fault outweighs all
- * lesser ones together, so the replica with the lower number is the better leader. The numbers are part of the wire protocol.
+ * The faults that make a replica unfit to lead. A replica's handicap is the sum of its faults, and 0 if it is fit. Each
+ * fault outweighs all lesser ones together, so the replica with the lower number is the better leader. The numbers are
+ * part of the wire protocol.
  */
+
 import { PD_REGION } from '../../rpc/pd-region.js';
 
 /** The disk syncs much more slowly than those of the other stores. */
 export const SLOW_DISK = 1;
-/** The store gets no timestamps from PD, which transactions across regions need. For a member of PD: no store reaches it. */
+/**
+ * The store gets no timestamps from PD, which transactions across regions need. For a member of PD: no store reaches
+ * it.
+ */
 export const NO_PD = 2;
 /** The disk is down to its reserve, so the store's leaders accept only deletes. */
 export const FULL_DISK = 4;
@@ -16,8 +21,8 @@ export const BAD_REPLICA = 8;
 export const STALLED = 16;
 
 /**
- * The lesser faults can strike all stores at once, and each store notices them at a different time. A difference in these faults counts
- * only when it has lasted for a while.
+ * The lesser faults can strike all stores at once, and each store notices them at a different time. A difference in
+ * these faults counts only when it has lasted for a while.
  */
 export const LESSER_FAULTS = SLOW_DISK | NO_PD;
 
@@ -33,7 +38,6 @@ const DESCRIPTIONS: readonly (readonly [number, string])[] = [
 
 /** Describes the worst fault of a region's replica, in words that follow "the store". */
 export function describeHandicap(handicap: number, regionId: number): string {
-  if (regionId === PD_REGION && handicap >= NO_PD && handicap < FULL_DISK)
-    return 'gets no requests from the stores';
+  if (regionId === PD_REGION && handicap >= NO_PD && handicap < FULL_DISK) return 'gets no requests from the stores';
   return DESCRIPTIONS.find(([fault]) => (handicap & fault) !== 0)?.[1] ?? 'is unfit to lead';
 }

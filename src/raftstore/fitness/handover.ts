@@ -1,10 +1,12 @@
 /**
- * The rule that keeps leadership on healthy stores: a replica that has a fitter peer hands its leadership over, and lets that peer
- * campaign first. fitness.ts says which peers are fitter.
+ * The rule that keeps leadership on healthy stores: a replica that has a fitter peer hands its leadership over, and
+ * lets that peer campaign first. fitness.ts says which peers are fitter.
  *
- * The rule compares replicas, so a fault that all of them share moves nothing, and an unfit replica still leads if no other can. Leadership
- * only ever moves towards a lower handicap, and `transferLeader` refuses the opposite direction, so it cannot go back and forth.
+ * The rule compares replicas, so a fault that all of them share moves nothing, and an unfit replica still leads if no
+ * other can. Leadership only ever moves towards a lower handicap, and `transferLeader` refuses the opposite direction,
+ * so it cannot go back and forth.
  */
+
 import type { Env } from '../../base/env.js';
 import type { FollowerActivity } from '../admin/follower-activity.js';
 import type { Peer, RaftTimes } from '../peer.js';
@@ -13,9 +15,15 @@ import { describeHandicap } from './handicaps.js';
 
 /** An unfit replica waits this many election timeouts longer before it campaigns. A fit one waits for two at most. */
 const DELAY_ELECTIONS = 2;
-/** A leader takes no writes during a transfer, so after an attempt it works for a while. The unit is the election timeout. */
+/**
+ * A leader takes no writes during a transfer, so after an attempt it works for a while. The unit is the election
+ * timeout.
+ */
 const PAUSE_ELECTIONS = 3;
-/** A follower that lags by more entries than this is no successor, because the region takes no writes until it has caught up. */
+/**
+ * A follower that lags by more entries than this is no successor, because the region takes no writes until it has
+ * caught up.
+ */
 const LAG_ENTRIES_MAX = 1_000;
 /** Limits the elections that one store causes at a time. */
 const TRANSFERS_PER_TICK = 256;
@@ -56,15 +64,17 @@ export class Handover {
     return DELAY_ELECTIONS * times.electionTicks;
   }
 
-  /** Starts a leader transfer if the peer leads and a fitter follower can take over. This also wakes a hibernating leader. */
+  /**
+   * Starts a leader transfer if the peer leads and a fitter follower can take over. This also wakes a hibernating
+   * leader.
+   */
   visit(peer: Peer): void {
     const { env, fitness, times } = this.#host;
     if (!peer.isLeader || this.#transfersLeft === 0) return;
     const handicap = fitness.ownHandicap(peer.regionId);
     if (handicap === 0) return;
     const last = this.#lastAttempts.get(peer);
-    if (last !== undefined && this.#ticks - last.tick < PAUSE_ELECTIONS * times.electionTicks)
-      return;
+    if (last !== undefined && this.#ticks - last.tick < PAUSE_ELECTIONS * times.electionTicks) return;
     const to = this.#successorOf(peer, last?.to ?? 0);
     if (to === undefined) return;
     this.#transfersLeft--;
@@ -87,8 +97,7 @@ export class Handover {
     if (fitter.length === 0) return undefined;
     const { progress, leadTransferee } = leader.node.status();
     if (leadTransferee !== 0) return undefined;
-    const handicapOf = (id: number): number =>
-      fitness.handicapOf(leader.storeOf(id), leader.regionId) ?? 0;
+    const handicapOf = (id: number): number => fitness.handicapOf(leader.storeOf(id), leader.regionId) ?? 0;
     const matchMin = Math.max(1, leader.log.offset, leader.log.hardState.commit - LAG_ENTRIES_MAX);
     const [best] = progress.all
       .filter(({ id, match }) => fitter.includes(id) && match >= matchMin)
@@ -103,8 +112,6 @@ export class Handover {
 
   #fitterVoters(peer: Peer): number[] {
     const { members, peerId, regionId } = peer.region;
-    return members.voters.filter(
-      (id) => id !== peerId && this.#host.fitness.isFitter(peer.storeOf(id), regionId),
-    );
+    return members.voters.filter((id) => id !== peerId && this.#host.fitness.isFitter(peer.storeOf(id), regionId));
   }
 }

@@ -22,13 +22,12 @@ export class RecentSyncs {
   }
 
   /**
-   * Summarizes the recent syncs without the longest one, because a single stall says little about a disk. `runningMs` is the age of the
-   * sync in progress, or 0. That sync counts too, so that a very slow disk shows before several syncs have ended.
+   * Summarizes the recent syncs without the longest one, because a single stall says little about a disk. `runningMs`
+   * is the age of the sync in progress, or 0. That sync counts too, so that a very slow disk shows before several syncs
+   * have ended.
    */
   summary(nowMs: number, runningMs: number): SyncSummary {
-    const times = [...this.#tookMs].filter(
-      (_, i) => nowMs - (this.#endMs[i] as number) < AGE_MS_MAX,
-    );
+    const times = [...this.#tookMs].filter((_, i) => nowMs - (this.#endMs[i] as number) < AGE_MS_MAX);
     if (runningMs > 0) times.push(runningMs);
     if (times.length < 2) return { meanMs: 0, totalMs: 0 };
     const totalMs = times.reduce((sum, ms) => sum + ms, 0) - Math.max(...times);

@@ -1,8 +1,9 @@
 /**
- * Tracks why a store temporarily cannot write: its disk is full or hangs, its workdir is gone, or the process lacks file descriptors. A
- * stalled store keeps running its turns, so it still sends heartbeats, confirms reads and learns of new leaders. It only adds no more
- * entries to its log.
+ * Tracks why a store temporarily cannot write: its disk is full or hangs, its workdir is gone, or the process lacks
+ * file descriptors. A stalled store keeps running its turns, so it still sends heartbeats, confirms reads and learns of
+ * new leaders. It only adds no more entries to its log.
  */
+
 import type { Env } from '../../base/env.js';
 import { lacksDescriptors, NokvError } from '../../base/errors.js';
 import { unreadableFileOf } from '../../engine/inspect/bad-sectors.js';
@@ -11,7 +12,10 @@ import { refused, type Reply } from '../responses.js';
 import type { Alarms } from '../status/alarms.js';
 
 export const DISK_SILENT = 'the disk does not respond';
-/** A store writes no record while its log switches to a new segment. If that takes longer than this, the disk counts as hung. */
+/**
+ * A store writes no record while its log switches to a new segment. If that takes longer than this, the disk counts as
+ * hung.
+ */
 const ROTATION_MS_MAX = 2_000;
 /** A lack of file descriptors that lasts this long is probably a leak, which only a restart ends. */
 const SHORTAGE_MS_MAX = 60_000;
@@ -21,8 +25,9 @@ const DISK_HANGS = refused('NOKV_IO', `Cannot accept the request: ${DISK_SILENT}
 });
 
 /**
- * True if the store may repeat the disk write that failed with this error. After a failed sync, the contents of the disk are unknown.
- * A stalled write gets the error of the flush or compaction that it waits for, which may be unable to read a table. That job is repeated.
+ * True if the store may repeat the disk write that failed with this error. After a failed sync, the contents of the
+ * disk are unknown. A stalled write gets the error of the flush or compaction that it waits for, which may be unable to
+ * read a table. That job is repeated.
  */
 export function isTransient(error: unknown): error is NokvError {
   if (!(error instanceof NokvError)) return false;
@@ -50,7 +55,10 @@ export class WriteStall {
   readonly #host: WriteStallHost;
   /** The error with which the current record of the Raft log keeps failing. */
   #logError: NokvError | undefined;
-  /** Set while the Raft log is not in the workdir. Writes to its open segment would succeed, but no restart would find them. */
+  /**
+   * Set while the Raft log is not in the workdir. Writes to its open segment would succeed, but no restart would find
+   * them.
+   */
   #placeError: NokvError | undefined;
   #loggedMessage = '';
   /** A file that a request could not open for lack of descriptors. Each tick tries it again. */
@@ -100,7 +108,10 @@ export class WriteStall {
     return error && refused(error.code, error.message, { hint: error.hint, isRetryable: true });
   }
 
-  /** Writes the log's record. After a transient error, the record stays in the log and grows, and the write is repeated once a tick. */
+  /**
+   * Writes the log's record. After a transient error, the record stays in the log and grows, and the write is repeated
+   * once a tick.
+   */
   writeRecord(log: RaftLogStore): void {
     if (this.#logError !== undefined && !this.#isRetryDue) return;
     this.#isRetryDue = false;
@@ -114,7 +125,9 @@ export class WriteStall {
     }
   }
 
-  /** Handles a failed rotation or truncation of the log. The store can do without both for a while, so that is no stall. */
+  /**
+   * Handles a failed rotation or truncation of the log. The store can do without both for a while, so that is no stall.
+   */
   onUpkeepError(error: unknown): void {
     if (!isTransient(error)) {
       this.#host.onFailure(error);
@@ -130,7 +143,10 @@ export class WriteStall {
     this.#unopenedPath = path;
   }
 
-  /** True while reads fail for lack of descriptors. Writes may still work, because their files are open, but the store should not lead. */
+  /**
+   * True while reads fail for lack of descriptors. Writes may still work, because their files are open, but the store
+   * should not lead.
+   */
   get cannotOpenFiles(): boolean {
     return this.#unopenedPath !== undefined;
   }
@@ -174,8 +190,10 @@ export class WriteStall {
       return;
     }
     this.#noShortageMs = nowMs;
-    if (this.#host.env.net?.isShortOfDescriptors === true)
+    if (this.#host.env.net?.isShortOfDescriptors === true) {
       alarms.raise('descriptors', 'new connections are closed at once');
-    else alarms.clear('descriptors');
+    } else {
+      alarms.clear('descriptors');
+    }
   }
 }

@@ -1,17 +1,20 @@
 /**
- * A replica's side of an ingest: the slow work that precedes the apply batch of such an entry (docs/internals/replication-safety.md).
+ * A replica's side of an ingest: the slow work that precedes the apply batch of such an entry
+ * (docs/internals/replication-safety.md).
  *
- * A table goes into the engine before the applied index does. Its rows have a version above all that the region has applied, so no read
- * sees them early. After a crash in between, the replica ingests the table again, which only adds duplicates of the same versions.
+ * A table goes into the engine before the applied index does. Its rows have a version above all that the region has
+ * applied, so no read sees them early. After a crash in between, the replica ingests the table again, which only adds
+ * duplicates of the same versions.
  */
+
 import type { Clock } from '../../base/env.js';
 import { CorruptionError, IoError } from '../../base/errors.js';
+import { containsKey } from '../../base/key-range.js';
 import type { BatchOperation } from '../../engine/batch.js';
 import { KIND_PUT } from '../../engine/entry.js';
 import { unreadableFileOf } from '../../engine/inspect/bad-sectors.js';
 import { encodeKey, FAMILY_DEFAULT, keySuccessor } from '../../engine/key.js';
 import type { ClusterDb } from '../../engine/region/cluster-db.js';
-import { containsKey } from '../../base/key-range.js';
 import type { Ingest, ValueIngest } from '../region/ingest.js';
 import type { RegionMeta } from '../region/metadata.js';
 
@@ -28,8 +31,8 @@ export class UnreadablePieceError extends Error {
 }
 
 /**
- * True if a snapshot includes the effect on `key` of the entry that follows the applied index of `replica`. The snapshot of another region
- * does so if that region has received the key in a later split or merge.
+ * True if a snapshot includes the effect on `key` of the entry that follows the applied index of `replica`. The
+ * snapshot of another region does so if that region has received the key in a later split or merge.
  */
 export function hasValueOf(snapshot: RegionMeta, replica: RegionMeta, key: Uint8Array): boolean {
   const isLater =
@@ -40,11 +43,12 @@ export function hasValueOf(snapshot: RegionMeta, replica: RegionMeta, key: Uint8
 }
 
 /**
- * Returns the writes that the entry's apply batch must add. All earlier entries of the region must be applied. The call may be repeated
- * after an error.
+ * Returns the writes that the entry's apply batch must add. All earlier entries of the region must be applied. The call
+ * may be repeated after an error.
  *
- * A read error or a wrong checksum may pass, and may strike all replicas at once. Such an error in a piece therefore loses no key, and the
- * entry must stay unapplied, unless `mayLose` says that another replica has proved that it has the value.
+ * A read error or a wrong checksum may pass, and may strike all replicas at once. Such an error in a piece therefore
+ * loses no key, and the entry must stay unapplied, unless `mayLose` says that another replica has proved that it has
+ * the value.
  * @throws (rejects) the errors of a write; UnreadablePieceError
  */
 export async function prepareIngest(
@@ -74,13 +78,10 @@ export async function prepareIngest(
 }
 
 /**
- * Returns undefined if a piece is missing, because this replica has lagged so long that it has collected the piece as garbage, or has
- * given it up in a repair. @throws (rejects) UnreadablePieceError, IoError
+ * Returns undefined if a piece is missing, because this replica has lagged so long that it has collected the piece as
+ * garbage, or has given it up in a repair. @throws (rejects) UnreadablePieceError, IoError
  */
-async function assemble(
-  { clock, db }: IngestHost,
-  ingest: ValueIngest,
-): Promise<Uint8Array | undefined> {
+async function assemble({ clock, db }: IngestHost, ingest: ValueIngest): Promise<Uint8Array | undefined> {
   const value = new Uint8Array(ingest.bytes);
   let at = 0;
   for (const version of ingest.pieces) {

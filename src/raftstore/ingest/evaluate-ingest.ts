@@ -1,10 +1,12 @@
 /**
- * The leader's side of an ingest (docs/internals/replication-safety.md): it validates the calls, so that every replica can apply their
- * entries, and evaluates them like blind writes.
+ * The leader's side of an ingest (docs/internals/replication-safety.md): it validates the calls, so that every replica
+ * can apply their entries, and evaluates them like blind writes.
  *
- * A value that is too large for an entry arrives in pieces. Each piece is one version of the row's own key in FAMILY_PIECES, so all pieces
- * stay with that key through splits, merges and Raft snapshots. They are readable until the safe point passes them.
+ * A value that is too large for an entry arrives in pieces. Each piece is one version of the row's own key in
+ * FAMILY_PIECES, so all pieces stay with that key through splits, merges and Raft snapshots. They are readable until
+ * the safe point passes them.
  */
+
 import { compareArrays } from '../../base/bytes/bytes.js';
 import { NokvError } from '../../base/errors.js';
 import { VALUE_BYTES_MAX } from '../../base/limits.js';
@@ -40,8 +42,7 @@ const PIECE_TTL_MS = 60_000;
 /** Validates the fields of a call, and returns its size. @throws NokvError NOKV_INVALID */
 export function checkBulkCall(call: BulkCall): number {
   const [first, last] = keysOfBulkCall(call);
-  for (const key of [first, last])
-    checkKey(call.kind === 'piece' ? FAMILY_DEFAULT : call.family, key);
+  for (const key of [first, last]) checkKey(call.kind === 'piece' ? FAMILY_DEFAULT : call.family, key);
   if (compareArrays(first, last) > 0) throw invalid('the first key is above the last one');
   if (call.kind === 'assemble') {
     if (call.pieces.length > PIECES_MAX) throw invalid(`more than ${PIECES_MAX} pieces`);
@@ -53,7 +54,10 @@ export function checkBulkCall(call: BulkCall): number {
   return first.length + last.length + length;
 }
 
-/** Reads all rows of a table in a worker. Resolves to the refusal of a table that a replica could not ingest, or else to undefined. */
+/**
+ * Reads all rows of a table in a worker. Resolves to the refusal of a table that a replica could not ingest, or else to
+ * undefined.
+ */
 export async function tableRefusal(db: ClusterDb, call: IngestCall): Promise<Reply | undefined> {
   const { family, first, last, table } = call;
   try {
@@ -63,11 +67,8 @@ export async function tableRefusal(db: ClusterDb, call: IngestCall): Promise<Rep
     return undefined;
   } catch (error) {
     // The corruption is in the request, and must not be mistaken for that of a replica.
-    const isBadTable =
-      error instanceof NokvError && /^NOKV_(?:CORRUPTION|FORMAT)$/.test(error.code);
-    return isBadTable
-      ? refused('NOKV_INVALID', `Cannot ingest: ${error.message}`)
-      : refusedFor(error);
+    const isBadTable = error instanceof NokvError && /^NOKV_(?:CORRUPTION|FORMAT)$/.test(error.code);
+    return isBadTable ? refused('NOKV_INVALID', `Cannot ingest: ${error.message}`) : refusedFor(error);
   }
 }
 
@@ -80,29 +81,25 @@ export function admitBulkCall(context: TxnContext, call: BulkCall, proposals: Pr
   for (const key of keysOfBulkCall(call)) checkKeyInRegion(region, key);
   db.lost.checkRange(region);
   if (call.kind !== 'assemble') return checkBulkCall(call);
-  // No store collects garbage beyond a safe point that a leader has applied. So the pieces stay until a leader has applied this entry.
+  // No store collects garbage beyond a safe point that a leader has applied. So the pieces stay until a leader has
+  // applied this entry.
   const safePoint = Math.max(region.safePoint, proposals.safePoint);
   let bytes = 0;
   for (const version of call.pieces) {
     const isKept = version > safePoint && version <= region.maxVersion;
     const length = isKept ? db.pieceBytes(call.key, version) : undefined;
     if (length === undefined) {
-      throw new NokvError(
-        'NOKV_CHANGED',
-        'Cannot assemble the value: a piece is missing or too old',
-        {
-          hint: 'All pieces of a value must arrive within the history window. Raise the rate limit or the window',
-        },
-      );
+      throw new NokvError('NOKV_CHANGED', 'Cannot assemble the value: a piece is missing or too old', {
+        hint: 'All pieces of a value must arrive within the history window. Raise the rate limit or the window',
+      });
     }
     bytes += length;
   }
-  if (bytes > VALUE_BYTES_MAX)
-    throw invalid(`a value of ${bytes} bytes exceeds ${VALUE_BYTES_MAX}`);
-  // A replica needs almost three times the value to apply it. Without that memory it would die at this entry after every restart.
+  if (bytes > VALUE_BYTES_MAX) throw invalid(`a value of ${bytes} bytes exceeds ${VALUE_BYTES_MAX}`);
+  // A replica needs almost three times the value to apply it. Without that memory it would die at this entry after
+  // every restart.
   const { totalBytes } = db.db.parts.core.env.host.memory ?? AMPLE_MEMORY;
-  if (bytes > totalBytes / 4)
-    throw invalid(`a value of ${bytes} bytes exceeds a quarter of the memory of the store`);
+  if (bytes > totalBytes / 4) throw invalid(`a value of ${bytes} bytes exceeds a quarter of the memory of the store`);
   return bytes;
 }
 
@@ -114,11 +111,7 @@ export function addPiece({ draft }: TxnContext, { key, bytes: value }: PieceCall
 }
 
 /** Makes an empty draft ingest rows. `bytes` is the result of `admitBulkCall`. @throws NokvError NOKV_KEY_LOCKED */
-export function addIngest(
-  context: TxnContext,
-  call: IngestCall | AssembleCall,
-  bytes: number,
-): void {
+export function addIngest(context: TxnContext, call: IngestCall | AssembleCall, bytes: number): void {
   const { draft } = context;
   const [first, last] = keysOfBulkCall(call);
   const span = { family: call.family, first, last };
@@ -143,8 +136,8 @@ function checkNoLocks({ locks, draft }: TxnContext, span: KeySpan): void {
 }
 
 /**
- * Returns the last entry in flight that ingests into keys which the evaluation of a write reads. The write has to wait for that entry,
- * because the leader does not know those rows until it has applied them.
+ * Returns the last entry in flight that ingests into keys which the evaluation of a write reads. The write has to wait
+ * for that entry, because the leader does not know those rows until it has applied them.
  */
 export function ingestInFlight(proposals: Proposals, write: Write): RegionEntry | undefined {
   if (!proposals.hasIngests) return undefined;

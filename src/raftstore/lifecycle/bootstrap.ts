@@ -1,25 +1,27 @@
 /**
  * Bootstrap: how the first regions of a new cluster start.
  *
- * 1. `--init` makes each store draw a random peer id for each of its regions, and store it as `empty` metadata (initial-metadata.ts).
- * 2. The stores broadcast their peer ids every few ticks. A store that has heard the ids of all members persists that set, and then
- *    broadcasts it too.
- * 3. When all members have reported the same set, each writes the same `live` metadata and starts its peer at log index 1. The founding
- *    region also derives the identity of the cluster from the set.
+ * 1. `--init` makes each store draw a random peer id for each of its regions, and store it as `empty` metadata
+ *    (initial-metadata.ts).
+ * 2. The stores broadcast their peer ids every few ticks. A store that has heard the ids of all members persists that
+ *    set, and then broadcasts it too.
+ * 3. When all members have reported the same set, each writes the same `live` metadata and starts its peer at log
+ *    index 1. The founding region also derives the identity of the cluster from the set.
  * 4. A store that has started answers late broadcasts with the ids in its metadata, so that slower members can finish.
  *
- * region/bootstrap-agreement.ts has the rules of this agreement. Because peer ids are random, a store that lost its disk comes
- * back with a new id, and can never vote under the old one. A store that finds that the region started without it waits to be added
- * (join.ts). Every step is durable before the store tells others about it.
+ * region/bootstrap-agreement.ts has the rules of this agreement. Because peer ids are random, a store that lost its
+ * disk comes back with a new id, and can never vote under the old one. A store that finds that the region started
+ * without it waits to be added (join.ts). Every step is durable before the store tells others about it.
  */
+
 import type { Env, Log } from '../../base/env.js';
 import { hasCode, NokvError } from '../../base/errors.js';
 import type { RaftLogStore } from '../../raft/log/raft-log-store.js';
 import { newClusterRecord } from '../../rpc/messages/cluster-record.js';
 import type { BootstrapMessage, PeerMessage } from '../../rpc/messages/peer.js';
+import { BootstrapAgreement, WAITS_TO_BE_ADDED } from '../region/bootstrap-agreement.js';
 import { identityOfFirstPeers } from '../region/cluster-identity.js';
 import type { InitialRegion } from '../region/initial-regions.js';
-import { BootstrapAgreement, WAITS_TO_BE_ADDED } from '../region/bootstrap-agreement.js';
 import type { RegionMeta } from '../region/metadata.js';
 import type { PendingReplica, Regions } from '../regions.js';
 import { refused, type Reply } from '../responses.js';
@@ -29,11 +31,9 @@ import { emptyRegion, BOOTSTRAP_CONF_VERSION, bootstrappedRegion } from './initi
 const BROADCAST_TICKS = 5;
 /** Limits how many unknown peer ids are logged and remembered. */
 const UNKNOWN_PEERS_MAX = 100;
-const DISK_LOST =
-  'Cannot take part: this store has lost its disk, and must not vote in place of its earlier peer';
+const DISK_LOST = 'Cannot take part: this store has lost its disk, and must not vote in place of its earlier peer';
 const DISK_LOST_HINT = 'Use another node until the leader of the region has replaced this replica';
-const START_HINT =
-  'A new cluster starts only when all of its nodes are running; after that, a majority is enough';
+const START_HINT = 'A new cluster starts only when all of its nodes are running; after that, a majority is enough';
 
 export interface BootstrapHost {
   readonly env: Pick<Env, 'simulation'>;
@@ -63,15 +63,18 @@ export class Bootstrap {
     return [...this.#host.regions.pending.values()].some(isBootstrapping);
   }
 
-  /** True while this store takes part in the bootstrap of the founding region, from which it derives the cluster's identity. */
+  /**
+   * True while this store takes part in the bootstrap of the founding region, from which it derives the cluster's
+   * identity.
+   */
   get isFounding(): boolean {
     const replica = this.#host.regions.pending.get(this.#host.foundingRegion ?? 0);
     return replica !== undefined && isBootstrapping(replica);
   }
 
   /**
-   * Checks that the store is started with the same members as at the bootstrap. Otherwise a store that was bootstrapped alone would serve
-   * alone while the other stores wait for it, and acknowledge writes that are on one disk only.
+   * Checks that the store is started with the same members as at the bootstrap. Otherwise a store that was bootstrapped
+   * alone would serve alone while the other stores wait for it, and acknowledge writes that are on one disk only.
    * @throws NokvError NOKV_REFUSED
    */
   checkMembers({ regionId, state, stores, confVersion }: RegionMeta): void {
@@ -92,14 +95,7 @@ export class Bootstrap {
   }
 
   /** Registers a pending replica. An `empty` one starts or resumes its bootstrap; a `waiting` one waits to be added. */
-  addPending({
-    regionId,
-    peerId,
-    state,
-    stores,
-    confVersion,
-    dependsOn: dependency,
-  }: RegionMeta): void {
+  addPending({ regionId, peerId, state, stores, confVersion, dependsOn: dependency }: RegionMeta): void {
     const { regions, raftLog } = this.#host;
     const isWaiting = state === 'waiting';
     const members = isWaiting ? [] : (this.#firstRegion(regionId)?.members ?? []);
@@ -146,7 +142,9 @@ export class Bootstrap {
     }
   }
 
-  /** The reply to a request for which the store has no peer. It describes the first pending replica, if there is one. */
+  /**
+   * The reply to a request for which the store has no peer. It describes the first pending replica, if there is one.
+   */
   notStartedReply(): Reply {
     const [replica] = this.#host.regions.pending.values();
     const problem = replica?.problem ?? '';
@@ -167,19 +165,19 @@ export class Bootstrap {
   }
 
   /**
-   * Logs each unknown peer id once. The sender may be unable to log the problem itself: if two stores have the same id, the answer goes
-   * to the address of the other one.
+   * Logs each unknown peer id once. The sender may be unable to log the problem itself: if two stores have the same id,
+   * the answer goes to the address of the other one.
    */
   #logUnknownPeer({ regionId, storeId, peerId }: BootstrapMessage): void {
     if (this.#unknownPeers.has(peerId) || this.#unknownPeers.size >= UNKNOWN_PEERS_MAX) return;
     this.#unknownPeers.add(peerId);
-    const message =
-      'ignoring an unknown peer: its store has lost its disk, or two stores have the same id';
+    const message = 'ignoring an unknown peer: its store has lost its disk, or two stores have the same id';
     this.#host.log.write('error', message, { region: regionId, store: storeId });
   }
 
   #broadcastIds({ regionId, peerId, stores, confVersion }: RegionMeta, isStarted: boolean): void {
-    // After a configuration change the bootstrap is over for good. The empty set tells the receiver to wait until it is added.
+    // After a configuration change the bootstrap is over for good. The empty set tells the receiver to wait until it is
+    // added.
     const hasChanged = isStarted && confVersion !== BOOTSTRAP_CONF_VERSION;
     const kept = hasChanged ? new Map<number, number>() : peerIdsByStore(stores);
     const { storeId } = this.#host.regions.store;
@@ -230,7 +228,10 @@ export class Bootstrap {
     );
   }
 
-  /** The cluster record is durable before the founding region serves. After a crash in between, the same ids give the same record. */
+  /**
+   * The cluster record is durable before the founding region serves. After a crash in between, the same ids give the
+   * same record.
+   */
   async #persist(region: RegionMeta): Promise<void> {
     const { env, regions, foundingRegion } = this.#host;
     if (region.state === 'live' && region.regionId === foundingRegion) {
@@ -242,11 +243,9 @@ export class Bootstrap {
   }
 }
 
-const isBootstrapping = ({ problem, agreement }: PendingReplica): boolean =>
-  problem === '' && !agreement.mustBeAdded;
+const isBootstrapping = ({ problem, agreement }: PendingReplica): boolean => problem === '' && !agreement.mustBeAdded;
 
 const peerIdsByStore = (stores: RegionMeta['stores']): Map<number, number> =>
   new Map([...stores].map(([peerId, storeId]) => [storeId, peerId]));
 
-const storeNames = (ids: readonly number[]): string =>
-  `${ids.length === 1 ? 'store' : 'stores'} ${ids.join(', ')}`;
+const storeNames = (ids: readonly number[]): string => `${ids.length === 1 ? 'store' : 'stores'} ${ids.join(', ')}`;

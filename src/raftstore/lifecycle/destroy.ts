@@ -1,22 +1,28 @@
 /**
- * Destroy: how a store gets rid of a replica that was removed from its region, or whose region was merged into another one.
+ * Destroy: how a store gets rid of a replica that was removed from its region, or whose region was merged into another
+ * one.
  *
  * Removal:
  *
- * 1. The peer learns of its removal by applying the configuration change. A peer that missed the change no longer hears from a leader,
- *    so it asks the other stores. A store that has applied a later configuration without that peer id confirms the removal.
+ * 1. The peer learns of its removal by applying the configuration change. A peer that missed the change no longer hears
+ *    from a leader, so it asks the other stores. A store that has applied a later configuration without that peer id
+ *    confirms the removal.
  * 2. The store stops the peer, and waits until the applier has finished the peer's entries.
- * 3. The store replaces the metadata with a pending replica under a new peer id, so that the region can be added here again (join.ts).
+ * 3. The store replaces the metadata with a pending replica under a new peer id, so that the region can be added here
+ *    again (join.ts).
  * 4. Only now does the data belong to no region, and orphaned-data.ts deletes it in the background.
  *
  * Merge:
  *
- * 1. The store stops the peer of the source, and marks its metadata `gone`. The data stays, because it now belongs to the target.
+ * 1. The store stops the peer of the source, and marks its metadata `gone`. The data stays, because it now belongs to
+ *    the target.
  * 2. The Raft log drops the region, and is synced.
- * 3. The store deletes the metadata. This comes last, because a restart could not tell what log entries without metadata are for.
+ * 3. The store deletes the metadata. This comes last, because a restart could not tell what log entries without
+ *    metadata are for.
  *
  * After a crash, `resume` continues either procedure from the `gone` metadata.
  */
+
 import { drawPeerId } from '../../base/cluster-ids.js';
 import type { Env } from '../../base/env.js';
 import { hasCode, NokvError } from '../../base/errors.js';
@@ -70,8 +76,8 @@ export class Destroyer {
   }
 
   /**
-   * Runs at every tick of a peer that is awake. If no leader has contacted the peer for a long time, a live peer asks whether it was
-   * removed, and an uninitialized peer becomes a pending replica again.
+   * Runs at every tick of a peer that is awake. If no leader has contacted the peer for a long time, a live peer asks
+   * whether it was removed, and an uninitialized peer becomes a pending replica again.
    */
   checkStalePeer(peer: Peer): void {
     const { times, regions, bootstrap } = this.#host;
@@ -129,17 +135,16 @@ export class Destroyer {
     void this.#host.drained(peer).then(() => this.#replaceWithPending(peer.region, freeKeys));
   }
 
-  /** Destroys a peer that has lost acknowledged state. Its leader then finds the peer id missing, and adds the new one. */
+  /**
+   * Destroys a peer that has lost acknowledged state. Its leader then finds the peer id missing, and adds the new one.
+   */
   destroyLost(peer: Peer, loss: string): void {
     const message = `the disk of this store is older than the replica was: ${loss}`;
     this.#host.env.log.write('error', 'replica has lost data', { region: peer.regionId, message });
     this.destroyRemoved(peer);
   }
 
-  async #replaceWithPending(
-    { regionId, confVersion }: RegionMeta,
-    freeKeys?: () => void,
-  ): Promise<void> {
+  async #replaceWithPending({ regionId, confVersion }: RegionMeta, freeKeys?: () => void): Promise<void> {
     const { env, bootstrap, orphanedData } = this.#host;
     const region = waitingRegion(regionId, drawPeerId(env.random), confVersion);
     if (!(await this.#save(region, 'cannot store a new peer id after a removal'))) return;
@@ -148,7 +153,10 @@ export class Destroyer {
     orphanedData.scheduleScan();
   }
 
-  /** Writes the metadata, and retries after transient errors, because the replica owns its keys until then. Returns true on success. */
+  /**
+   * Writes the metadata, and retries after transient errors, because the replica owns its keys until then. Returns true
+   * on success.
+   */
   async #save(region: RegionMeta, warning: string): Promise<boolean> {
     const { env, regions } = this.#host;
     for (const poller = new Poller(env.clock, { delayMs: RETRY_MS }); ; await poller.sleep()) {
@@ -162,7 +170,10 @@ export class Destroyer {
     }
   }
 
-  /** Destroys the peer of a region that was merged into another one. `isPersisted` says that its stored metadata is `gone` already. */
+  /**
+   * Destroys the peer of a region that was merged into another one. `isPersisted` says that its stored metadata is
+   * `gone` already.
+   */
   destroyMerged(source: Peer, isPersisted: boolean): void {
     const { regions, env, orphanedData } = this.#host;
     if (!regions.isCurrent(source) || (regions.isFrozen(source) && !isPersisted)) return;
@@ -219,13 +230,11 @@ export class Destroyer {
         .then(() => regions.cluster.serialize(() => regions.deleteMetadata(regionId)))
         .catch((error: unknown) => {
           // After any other error, the next start of the store deletes the metadata.
-          if (mayRetry(error) && !hasCode(error, 'NOKV_CLOSED'))
-            this.#dropRecords.set(regionId, record);
+          if (mayRetry(error) && !hasCode(error, 'NOKV_CLOSED')) this.#dropRecords.set(regionId, record);
         });
     }
   }
 }
 
 /** The store survives every transient error, so a removal must outlast those too. */
-const mayRetry = (error: unknown): boolean =>
-  isTransient(error) || (error instanceof NokvError && error.retryable);
+const mayRetry = (error: unknown): boolean => isTransient(error) || (error instanceof NokvError && error.retryable);

@@ -1,17 +1,13 @@
 /** Builds the initial metadata of a store and its regions, and the engine operations that write metadata. Pure. */
+
 import { drawPeerId } from '../../base/cluster-ids.js';
 import type { BatchOperation } from '../../engine/batch.js';
-import { BLANK_RECORD, CLUSTER_VERSION_MIN } from '../../rpc/messages/cluster-record.js';
 import { ConfState } from '../../raft/core/index.js';
-import type { InitialRegion } from '../region/initial-regions.js';
-import type { IdSet } from '../region/bootstrap-agreement.js';
+import { BLANK_RECORD, CLUSTER_VERSION_MIN } from '../../rpc/messages/cluster-record.js';
 import { encodeRecordRow, RECORD_KEY, type RecordRow } from '../cluster/record-row.js';
-import {
-  encodeRegionMeta,
-  NONE_REFUSED,
-  type RegionMeta,
-  type RegionDependency,
-} from '../region/metadata.js';
+import type { IdSet } from '../region/bootstrap-agreement.js';
+import type { InitialRegion } from '../region/initial-regions.js';
+import { encodeRegionMeta, NONE_REFUSED, type RegionMeta, type RegionDependency } from '../region/metadata.js';
 import { encodeStoreRow, regionKey, STORE_KEY, type StoreRow } from '../region/store-rows.js';
 import { systemPut } from '../system-rows.js';
 
@@ -19,39 +15,28 @@ import { systemPut } from '../system-rows.js';
 export const BOOTSTRAP_CONF_VERSION = 1;
 
 /**
- * The rows of a new store: the store row, a blank cluster record, and a random peer id for each region. With `isJoining` the
- * replicas wait to be added, and take no part in a bootstrap.
+ * The rows of a new store: the store row, a blank cluster record, and a random peer id for each region. With
+ * `isJoining` the replicas wait to be added, and take no part in a bootstrap.
  */
-export function initialRows(
-  store: StoreRow,
-  random: { u32(): number },
-  isJoining: boolean,
-): BatchOperation[] {
+export function initialRows(store: StoreRow, random: { u32(): number }, isJoining: boolean): BatchOperation[] {
   const rows = store.regions.map((regionId) => {
     const peerId = drawPeerId(random);
-    return regionPut(
-      isJoining ? waitingRegion(regionId, peerId, 0) : emptyRegion(regionId, peerId, new Map()),
-    );
+    return regionPut(isJoining ? waitingRegion(regionId, peerId, 0) : emptyRegion(regionId, peerId, new Map()));
   });
-  return [
-    storePut(store, BLANK_RECORD.version),
-    recordPut({ record: BLANK_RECORD, proposal: 0 }),
-    ...rows,
-  ];
+  return [storePut(store, BLANK_RECORD.version), recordPut({ record: BLANK_RECORD, proposal: 0 }), ...rows];
 }
 
 export const storePut = (store: StoreRow, clusterVersion: number): BatchOperation =>
   systemPut(STORE_KEY, encodeStoreRow(store, clusterVersion > CLUSTER_VERSION_MIN));
 
-export const recordPut = (row: RecordRow): BatchOperation =>
-  systemPut(RECORD_KEY, encodeRecordRow(row));
+export const recordPut = (row: RecordRow): BatchOperation => systemPut(RECORD_KEY, encodeRecordRow(row));
 
 export const regionPut = (region: RegionMeta): BatchOperation =>
   systemPut(regionKey(region.regionId), encodeRegionMeta(region));
 
 /**
- * The metadata of a replica that waits to be added. The conf version is the one at which an earlier replica was removed from this
- * store, or 0. The last argument names the parent region if a split is to create this one.
+ * The metadata of a replica that waits to be added. The conf version is the one at which an earlier replica was removed
+ * from this store, or 0. The last argument names the parent region if a split is to create this one.
  */
 export function waitingRegion(
   regionId: number,

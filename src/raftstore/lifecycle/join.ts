@@ -1,16 +1,18 @@
 /**
  * Join: how a store gets a replica of a region after the bootstrap.
  *
- * 1. A `join` request, which precedes an add-peer or a split, makes the store draw a random peer id and persist it as `waiting` metadata.
- *    The replica is now pending, and the caller reads its peer id from the status in the response.
- * 2. For an add-peer, the leader proposes a configuration change with that peer id. Its first Raft message to the id creates an
- *    uninitialized peer, which has no range, no data and no vote. A Raft snapshot initializes the peer (snapshot/install.ts).
- *    For a split, the store starts the peer when it applies the parent's split entry (applier.ts).
+ * 1. A `join` request, which precedes an add-peer or a split, makes the store draw a random peer id and persist it as
+ *    `waiting` metadata. The replica is now pending, and the caller reads its peer id from the status in the response.
+ * 2. For an add-peer, the leader proposes a configuration change with that peer id. Its first Raft message to the id
+ *    creates an uninitialized peer, which has no range, no data and no vote. A Raft snapshot initializes the peer
+ *    (snapshot/install.ts). For a split, the store starts the peer when it applies the parent's split entry
+ *    (applier.ts).
  * 3. If the split does not happen, `forget` deletes the pending replica.
  *
- * Unlike in TiKV, a Raft message alone never creates a peer: the message must name the id of a pending replica. Peer ids are never
- * reused, so a delayed message cannot bring back a replica that was removed.
+ * Unlike in TiKV, a Raft message alone never creates a peer: the message must name the id of a pending replica. Peer
+ * ids are never reused, so a delayed message cannot bring back a replica that was removed.
  */
+
 import { drawPeerId } from '../../base/cluster-ids.js';
 import type { Env } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
@@ -37,10 +39,10 @@ export class Joiner {
   }
 
   /**
-   * Creates a pending replica of a region, unless one waits already. `parent` names the region whose split is to create it. Resolves when
-   * the replica and the cluster id of the store are durable.
-   * @throws (rejects) NokvError NOKV_BUSY if the store has a running replica of the region, NOKV_INVALID if it belongs to another cluster;
-   * the errors of an engine commit
+   * Creates a pending replica of a region, unless one waits already. `parent` names the region whose split is to create
+   * it. Resolves when the replica and the cluster id of the store are durable.
+   * @throws (rejects) NokvError NOKV_BUSY if the store has a running replica of the region, NOKV_INVALID if it belongs
+   * to another cluster; the errors of an engine commit
    */
   join(clusterId: string, regionId: number, parent?: RegionDependency): Promise<void> {
     return this.#regions.cluster.serialize(() => this.#join(clusterId, regionId, parent));
@@ -50,14 +52,10 @@ export class Joiner {
     const { store, cluster, pending } = this.#regions;
     const hasMetadata = store.regions.includes(regionId);
     if (hasMetadata && pending.get(regionId)?.agreement.mustBeAdded !== true) {
-      throw new NokvError(
-        'NOKV_BUSY',
-        'Cannot join: the store already has a replica of the region',
-        {
-          hint: 'If the replica was just removed, try again when the store has learned of the removal',
-          retryable: true,
-        },
-      );
+      throw new NokvError('NOKV_BUSY', 'Cannot join: the store already has a replica of the region', {
+        hint: 'If the replica was just removed, try again when the store has learned of the removal',
+        retryable: true,
+      });
     }
     if (hasMetadata && clusterId !== '' && store.clusterId === clusterId) return;
     if (clusterId === '' || (store.clusterId !== '' && store.clusterId !== clusterId)) {
@@ -90,7 +88,10 @@ export class Joiner {
     });
   }
 
-  /** Starts an uninitialized peer for the first Raft message to a pending replica. Returns undefined if no replica has that peer id. */
+  /**
+   * Starts an uninitialized peer for the first Raft message to a pending replica. Returns undefined if no replica has
+   * that peer id.
+   */
   createUninitializedPeer(regionId: number, peerId: number): Peer | undefined {
     if (this.#waitingReplica(regionId, peerId) === undefined) return undefined;
     this.#regions.removePending(regionId);
@@ -99,8 +100,7 @@ export class Joiner {
 
   #waitingReplica(regionId: number, peerId: number): PendingReplica | undefined {
     const replica = this.#regions.pending.get(regionId);
-    const isWaiting =
-      replica?.peerId === peerId && replica.agreement.mustBeAdded && !replica.isWriting;
+    const isWaiting = replica?.peerId === peerId && replica.agreement.mustBeAdded && !replica.isWriting;
     return isWaiting ? replica : undefined;
   }
 }

@@ -1,7 +1,9 @@
 /**
- * The size budget of the Raft log. The limits apply to the whole store, because the log takes disk space and is read in full at
- * startup. While the store is below its limits no region is truncated. Above them, each region gets an equal share.
+ * The size budget of the Raft log. The limits apply to the whole store, because the log takes disk space and is read in
+ * full at startup. While the store is below its limits no region is truncated. Above them, each region gets an equal
+ * share.
  */
+
 import { GIB, MIB } from '../../base/limits.js';
 import { AMPLE_MEMORY, type MemorySize } from '../../base/memory-size.js';
 import { type RegionLog, SLOT_BYTES } from '../../raft/log/region-log.js';
@@ -19,7 +21,10 @@ export interface LogLimits {
 /** The share of the heap that the entries of the longest permitted log may take. */
 const HEAP_SHARE = 1 / 8;
 
-/** Returns the default limits. The smaller the heap is, the more each entry counts, so that fewer entries reach the limits. */
+/**
+ * Returns the default limits. The smaller the heap is, the more each entry counts, so that fewer entries reach the
+ * limits.
+ */
 export function logLimitsFor({ heapBytes }: MemorySize = AMPLE_MEMORY): LogLimits {
   const keptBytesMax = GIB;
   const entriesMax = Math.min(keptBytesMax, heapBytes * HEAP_SHARE) / SLOT_BYTES;
@@ -86,7 +91,9 @@ export class LogBudget {
     return this.#bytes > keptBytes && this.sizeOf(log) > keptBytes / this.#regions;
   }
 
-  /** The index through which the log may be truncated, or 0. `keepFrom` is the first index that some follower may lack. */
+  /**
+   * The index through which the log may be truncated, or 0. `keepFrom` is the first index that some follower may lack.
+   */
   truncationOf(log: RegionLog, keepFrom: number): number {
     const { keptBytes, keptBytesMax, entryBytes } = this.#limits;
     const size = this.sizeOf(log);

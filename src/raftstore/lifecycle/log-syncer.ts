@@ -1,9 +1,10 @@
 /**
- * Group commit for the Raft log. The syncer runs one sync at a time, and holds back the responses of the peers until the log
- * record that they depend on is durable. A peer must not acknowledge a vote or an entry before that.
+ * Group commit for the Raft log. The syncer runs one sync at a time, and holds back the responses of the peers until
+ * the log record that they depend on is durable. A peer must not acknowledge a vote or an entry before that.
  */
-import { DurationHistogram } from '../../base/time/duration-histogram.js';
+
 import type { Clock } from '../../base/env.js';
+import { DurationHistogram } from '../../base/time/duration-histogram.js';
 import type { Message } from '../../raft/core/index.js';
 import type { RaftLogStore } from '../../raft/log/raft-log-store.js';
 import { RecentSyncs, type SyncSummary } from '../fitness/recent-syncs.js';
@@ -54,8 +55,8 @@ export class LogSyncer {
   }
 
   /**
-   * Queues responses that depend on the record under construction. `needsSync` says that the peer added entries, a term or a
-   * vote.
+   * Queues responses that depend on the record under construction. `needsSync` says that the peer added entries, a term
+   * or a vote.
    */
   expect(peer: Peer, responses: readonly Message[], needsSync: boolean): void {
     // A new commit index alone needs no sync, but its responses still wait for the earlier records that do.
@@ -110,8 +111,8 @@ export class LogSyncer {
   }
 
   /**
-   * Checks at every tick for a hung sync. A hung disk reports no error, so the store would keep leading without committing
-   * anything.
+   * Checks at every tick for a hung sync. A hung disk reports no error, so the store would keep leading without
+   * committing anything.
    */
   checkHung(): void {
     if (!this.isSyncing || this.isHung) return;

@@ -1,14 +1,16 @@
 /**
- * Deletes orphaned data: keys in the engine that lie in no live region of this store, such as those of a removed replica.
+ * Deletes orphaned data: keys in the engine that lie in no live region of this store, such as those of a removed
+ * replica.
  *
- * The cleaner finds the gaps between the live regions, and deletes the data in one gap at a time. That is safe because no Raft
- * entry writes outside a live region or one that is still being destroyed, and because a snapshot for an overlapping range waits until
- * the deletion has finished.
+ * The cleaner finds the gaps between the live regions, and deletes the data in one gap at a time. That is safe because
+ * no Raft entry writes outside a live region or one that is still being destroyed, and because a snapshot for an
+ * overlapping range waits until the deletion has finished.
  */
+
 import type { Log } from '../../base/env.js';
 import { hasCode } from '../../base/errors.js';
-import type { ClusterDb } from '../../engine/region/cluster-db.js';
 import { gapsBetween, isSameRange, overlaps, type UserRange } from '../../base/key-range.js';
+import type { ClusterDb } from '../../engine/region/cluster-db.js';
 import { WAITS_TO_BE_ADDED } from '../region/bootstrap-agreement.js';
 import type { Regions } from '../regions.js';
 
@@ -29,7 +31,9 @@ export class OrphanedDataCleaner {
   readonly #host: OrphanedDataHost;
   /** Ticks until the next scan. */
   #ticksLeft: number;
-  /** The gaps deleted since a replica was last destroyed. Size estimates may still show data there, so scans skip them. */
+  /**
+   * The gaps deleted since a replica was last destroyed. Size estimates may still show data there, so scans skip them.
+   */
   #cleared: readonly UserRange[] = [];
   #clearing: UserRange | undefined = undefined;
 
@@ -59,9 +63,7 @@ export class OrphanedDataCleaner {
     this.#ticksLeft = RESCAN_TICKS;
     const { regions, isInstalling } = this.#host;
     // A bootstrapping region has no range yet, so its range would look like a gap.
-    const isBootstrapping = [...regions.pending.values()].some(
-      ({ problem }) => problem !== WAITS_TO_BE_ADDED,
-    );
+    const isBootstrapping = [...regions.pending.values()].some(({ problem }) => problem !== WAITS_TO_BE_ADDED);
     if (isInstalling() || isBootstrapping) {
       this.#ticksLeft = DELAY_TICKS;
       return;
@@ -72,9 +74,7 @@ export class OrphanedDataCleaner {
 
   #findOrphanedRanges(): readonly UserRange[] {
     const { db, regions } = this.#host;
-    const live = [...regions.peers.values()].flatMap((peer) =>
-      peer.region.state === 'live' ? [peer.region] : [],
-    );
+    const live = [...regions.peers.values()].flatMap((peer) => (peer.region.state === 'live' ? [peer.region] : []));
     const gaps = gapsBetween([...live, ...regions.leaving]).filter(
       (gap) => !this.#cleared.some((one) => isSameRange(one, gap)),
     );

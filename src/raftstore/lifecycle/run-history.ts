@@ -1,7 +1,9 @@
 /**
- * The runs of a workdir. Each open begins a run with a random id, and records where the Raft log ended in the previous run. A copy of the
- * workdir lacks the later runs and the later part of the log, so a backup can tell it from the original (cluster-backup/store-witness.ts).
+ * The runs of a workdir. Each open begins a run with a random id, and records where the Raft log ended in the previous
+ * run. A copy of the workdir lacks the later runs and the later part of the log, so a backup can tell it from the
+ * original (cluster-backup/store-witness.ts).
  */
+
 import { ByteReader } from '../../base/bytes/byte-reader.js';
 import { ByteWriter } from '../../base/bytes/byte-writer.js';
 import { checkRowFormat } from '../../base/bytes/format-byte.js';
@@ -32,8 +34,8 @@ export class RunHistory {
   readonly #earlier: StoreRuns;
 
   /**
-   * Begins a run. `row` is the `row` of the previous run, if the workdir has one. The caller must store the new row before the
-   * store serves.
+   * Begins a run. `row` is the `row` of the previous run, if the workdir has one. The caller must store the new row
+   * before the store serves.
    * @throws FormatError, CorruptionError
    */
   constructor(clock: Clock, storeId: number, log: Log, row: Uint8Array | undefined, file: string) {

@@ -1,15 +1,17 @@
 /**
- * Moves the files of a store into a subdirectory of its workdir, for `nokv stores rejoin`. The workdir itself may be a mount point, so it
- * cannot be renamed. The subdirectory has a fixed name until it is complete, and no store starts while that name exists.
+ * Moves the files of a store into a subdirectory of its workdir, for `nokv stores rejoin`. The workdir itself may be a
+ * mount point, so it cannot be renamed. The subdirectory has a fixed name until it is complete, and no store starts
+ * while that name exists.
  */
+
 import type { Fs } from '../../base/env.js';
 import { IoError, NokvError } from '../../base/errors.js';
-import { shellWord } from '../../base/text/shell-word.js';
 import { isStrayName } from '../../base/files/stray-names.js';
 import { directorySync, type SyncSteps } from '../../base/files/sync-steps.js';
+import { shellWord } from '../../base/text/shell-word.js';
+import { makeDirectorySteps } from '../../engine/files/durable-directory.js';
 import { LOCK_NAME, MODE_NAME } from '../../engine/files/file-names.js';
 import { hasKeyFile } from '../../engine/files/key-file-names.js';
-import { makeDirectorySteps } from '../../engine/files/durable-directory.js';
 import { readMode, writeModeSteps } from '../../engine/files/mode-file.js';
 
 const PREFIX = 'set-aside-';
@@ -20,13 +22,17 @@ const ADDRESSES_MAX = 3;
 const stays = (name: string): boolean =>
   name === MODE_NAME || name === LOCK_NAME || name.startsWith(PREFIX) || isStrayName(name);
 
-/** `others` are the addresses of the other stores. A store that has joined may know none before it has opened its workdir. */
+/**
+ * `others` are the addresses of the other stores. A store that has joined may know none before it has opened its
+ * workdir.
+ */
 export const rejoinCommand = (workdir: string, others: readonly string[]): string =>
   `nokv stores rejoin --workdir ${shellWord(workdir)} --cluster ${shellWord(others.slice(0, ADDRESSES_MAX).join(',') || 'ADDRESSES')}`;
 
 /**
- * Leaves the workdir without a database, and continues an attempt that was interrupted. The caller holds the lock of the workdir.
- * Returns the directory with the old files, which is a complete workdir, or undefined if there were none. @throws IoError
+ * Leaves the workdir without a database, and continues an attempt that was interrupted. The caller holds the lock of
+ * the workdir. Returns the directory with the old files, which is a complete workdir, or undefined if there were
+ * none. @throws IoError
  */
 export function* setAsideSteps(fs: Fs, workdir: string): SyncSteps<string | undefined> {
   const names = fs.list(workdir);
@@ -48,9 +54,7 @@ export function* setAsideSteps(fs: Fs, workdir: string): SyncSteps<string | unde
 
 /** Returns the directories with old files, including an incomplete one. @throws IoError */
 export function setAsideDirectories(fs: Fs, workdir: string): string[] {
-  return fs
-    .list(workdir)
-    .flatMap((name) => (name.startsWith(PREFIX) ? fs.join(workdir, name) : []));
+  return fs.list(workdir).flatMap((name) => (name.startsWith(PREFIX) ? fs.join(workdir, name) : []));
 }
 
 /** Returns the directories whose old files are not encrypted. A directory that cannot be read counts as plain. */
@@ -64,9 +68,7 @@ export function plainSetAsideDirectories(fs: Fs, workdir: string): string[] {
     }
   };
   const isPlain = (directory: string): boolean =>
-    fs.stat(directory)?.isDirectory === true &&
-    !hasKeyFile(fs, directory) &&
-    !fs.list(directory).every(stays);
+    fs.stat(directory)?.isDirectory === true && !hasKeyFile(fs, directory) && !fs.list(directory).every(stays);
   return orElse(() => setAsideDirectories(fs, workdir), []).filter((directory) =>
     orElse(() => isPlain(directory), true),
   );

@@ -1,11 +1,13 @@
 /**
- * The store's side of `nokv compact --cluster` (rpc/messages/compact.ts). A run first frees the Raft log, which takes next to no disk
- * space, and then compacts the engine (engine/region/online-compaction.ts). A store has one run at a time, and keeps it only in memory.
+ * The store's side of `nokv compact --cluster` (rpc/messages/compact.ts). A run first frees the Raft log, which takes
+ * next to no disk space, and then compacts the engine (engine/region/online-compaction.ts). A store has one run at a
+ * time, and keeps it only in memory.
  *
- * A run lasts only while its caller polls. The store holds each request for a moment, so that it nearly always has one whose connection
- * shows that the caller has died. The lease covers a caller that is frozen or cut off. Stopping without proof is harmless, because every
- * finished job is kept.
+ * A run lasts only while its caller polls. The store holds each request for a moment, so that it nearly always has one
+ * whose connection shows that the caller has died. The lease covers a caller that is frozen or cut off. Stopping
+ * without proof is harmless, because every finished job is kept.
  */
+
 import type { Env } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { Poller } from '../../base/time/poll.js';
@@ -20,7 +22,10 @@ import type { LogTruncator } from './log-truncation.js';
 
 const HOLD_MS = 200;
 const LEASE_MS = 5000;
-/** A run goes on without the Raft log if that is not freed within this time, for example because its rotation keeps failing. */
+/**
+ * A run goes on without the Raft log if that is not freed within this time, for example because its rotation keeps
+ * failing.
+ */
 const RAFT_LOG_MS_MAX = 30_000;
 const RAFT_LOG_POLL_MS = 50;
 
@@ -73,8 +78,7 @@ export class StoreCompaction {
   async handle(call: CompactCall, isGone: () => boolean): Promise<Reply> {
     const { env } = this.#host;
     try {
-      if (call.step === 'start' && call.runId !== this.#run?.id && !this.isRunning)
-        this.#start(call);
+      if (call.step === 'start' && call.runId !== this.#run?.id && !this.isRunning) this.#start(call);
     } catch (error) {
       return refusedFor(error);
     }
@@ -101,8 +105,9 @@ export class StoreCompaction {
     const { env, regions } = this.#host;
     const run = this.#run;
     if (run === undefined || run.outcome !== undefined) return;
-    if (env.clock.monotonicMs() - run.requestedMs > LEASE_MS) this.stop('the caller is silent');
-    else if (run.engine.isWriting && regions.space.isFull) {
+    if (env.clock.monotonicMs() - run.requestedMs > LEASE_MS) {
+      this.stop('the caller is silent');
+    } else if (run.engine.isWriting && regions.space.isFull) {
       // Clients or other programs have taken the space that the job was going to use.
       const hint = 'Free or add disk space, and run the command again';
       const message = `Cannot compact: ${regions.space.description}`;

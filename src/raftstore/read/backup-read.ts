@@ -1,4 +1,8 @@
-/** The part of a backup call that one region serves. The read queue admits the call like a scan, and the engine then reads the table. */
+/**
+ * The part of a backup call that one region serves. The read queue admits the call like a scan, and the engine then
+ * reads the table.
+ */
+
 import { NokvError } from '../../base/errors.js';
 import { FIRST_KEY, intersectRanges } from '../../base/key-range.js';
 import type { ClusterDb } from '../../engine/region/cluster-db.js';
@@ -38,12 +42,11 @@ export function scanOf(region: RegionMeta, { family, start, end, at }: BackupCal
   };
 }
 
-/** Reads the table of an admitted call, from the state that the engine has now. `scan` comes from `scanOf`. Never rejects. */
-export async function readBackupTable(
-  db: ClusterDb,
-  call: BackupCall,
-  scan: ScanCall,
-): Promise<Reply> {
+/**
+ * Reads the table of an admitted call, from the state that the engine has now. `scan` comes from `scanOf`. Never
+ * rejects.
+ */
+export async function readBackupTable(db: ClusterDb, call: BackupCall, scan: ScanCall): Promise<Reply> {
   if (db.rangeTablesPending >= TABLES_MAX) return BUSY;
   const { at, offsetMs } = call;
   const limits = { bytesMax: Math.min(call.bytesMax, BACKUP_BYTES_MAX), msMax: TABLE_MS_MAX };

@@ -1,15 +1,16 @@
 /**
- * Computes the digest of a range as a backup defines it, with which a restore checks its work. The leader reads its newest rows
- * without ReadIndex and ignores locks, so the result has a meaning only while nothing else writes.
+ * Computes the digest of a range as a backup defines it, with which a restore checks its work. The leader reads its
+ * newest rows without ReadIndex and ignores locks, so the result has a meaning only while nothing else writes.
  */
+
 import { NokvError } from '../../base/errors.js';
+import { containsRange, FIRST_KEY } from '../../base/key-range.js';
+import { wallMsOf } from '../../base/time/timestamp.js';
 import { ContentDigest } from '../../engine/digest/content-digest.js';
 import type { PageLimits } from '../../engine/digest/digest-walk.js';
 import { boundsOf } from '../../engine/key-range.js';
 import type { ContentDigestCall } from '../../rpc/messages/admin.js';
 import type { Peer } from '../peer.js';
-import { containsRange, FIRST_KEY } from '../../base/key-range.js';
-import { wallMsOf } from '../../base/time/timestamp.js';
 import { checkKeyInRegion, checkNotMerging } from '../region-checks.js';
 import { found, NOT_LEADER, refusedFor, type Reply } from '../responses.js';
 import type { DigestHost } from './digest.js';

@@ -1,8 +1,9 @@
 /**
- * The reads of one peer that wait for a slow disk. Such a read pins nothing. When its bytes have arrived, it is evaluated again from the
- * start, on the state of the region at that time. All checks and the reading of the rows therefore still happen in one step, as they do for
- * a read that has waited for an entry in flight.
+ * The reads of one peer that wait for a slow disk. Such a read pins nothing. When its bytes have arrived, it is
+ * evaluated again from the start, on the state of the region at that time. All checks and the reading of the rows
+ * therefore still happen in one step, as they do for a read that has waited for an entry in flight.
  */
+
 import type { SimulationHooks } from '../../base/simulation.js';
 import { type AsyncRead, REQUEST } from '../../engine/async/async-read.js';
 import type { DiskReads } from '../../engine/async/disk-reads.js';
@@ -29,8 +30,8 @@ export class DiskWaits {
   }
 
   /**
-   * Calls `evaluate` now, and again after each fetch, until it returns or the read is removed. `evaluate` may throw only READ_DEFERRED,
-   * and must then have had no effect on the read.
+   * Calls `evaluate` now, and again after each fetch, until it returns or the read is removed. `evaluate` may throw
+   * only READ_DEFERRED, and must then have had no effect on the read.
    */
   serve(read: PendingRequest, evaluate: (hasWaited: boolean) => void): void {
     let hasWaited = false;
@@ -47,8 +48,8 @@ export class DiskWaits {
   }
 
   /**
-   * Removes and returns the reads for which `isOver` is true. Their queued fetches are dropped. Otherwise the retries of expired reads
-   * would lengthen the queue without bound, and every new read would expire behind them.
+   * Removes and returns the reads for which `isOver` is true. Their queued fetches are dropped. Otherwise the retries
+   * of expired reads would lengthen the queue without bound, and every new read would expire behind them.
    */
   removeIf(isOver: (read: PendingRequest) => boolean): PendingRequest[] {
     const over: PendingRequest[] = [];

@@ -1,12 +1,13 @@
 /** Estimates the number of rows that a region has in a range. The leader answers at once, without ReadIndex. */
-import type { ClusterDb } from '../../engine/region/cluster-db.js';
+
+import { containsRange, FIRST_KEY } from '../../base/key-range.js';
 import { encodeKey } from '../../engine/key.js';
 import { estimateRange } from '../../engine/read/range-estimate.js';
+import type { ClusterDb } from '../../engine/region/cluster-db.js';
 import type { EstimateCall } from '../../rpc/messages/kv.js';
-import { containsRange, FIRST_KEY } from '../../base/key-range.js';
-import { found, NOT_LEADER, refusedFor, type Reply } from '../responses.js';
 import type { Peer } from '../peer.js';
 import { checkKeyInRegion } from '../region-checks.js';
+import { found, NOT_LEADER, refusedFor, type Reply } from '../responses.js';
 import { familyNameOf } from './region-reader.js';
 
 export function estimateRegion(db: ClusterDb, peer: Peer, call: EstimateCall): Reply {

@@ -1,20 +1,21 @@
 /**
- * MVCC reads of a region from the engine. A snapshot consists of a version, and of a time that decides which rows have expired.
- * This file knows nothing of Raft: the caller ensures that the replica has applied enough of the log.
+ * MVCC reads of a region from the engine. A snapshot consists of a version, and of a time that decides which rows have
+ * expired. This file knows nothing of Raft: the caller ensures that the replica has applied enough of the log.
  */
+
 import { EMPTY_BYTES } from '../../base/bytes/bytes.js';
 import { NokvError } from '../../base/errors.js';
 import type { RowRange } from '../../base/key-range.js';
-import type { SimulationHooks } from '../../base/simulation.js';
 import { SEQ_MAX } from '../../base/limits.js';
+import type { SimulationHooks } from '../../base/simulation.js';
 import { ROUND_RANGES_MAX } from '../../engine/async/async-read.js';
 import { READ_DEFERRED } from '../../engine/async/read-gate.js';
-import { keysPutSince } from '../../engine/read/newer-entries.js';
-import { rangeIn } from '../../engine/region/changes-since.js';
-import type { ClusterDb } from '../../engine/region/cluster-db.js';
 import { FAMILY_DEFAULT, FAMILY_ELEMENTS, locksOf } from '../../engine/key.js';
 import type { FamilyName } from '../../engine/options.js';
 import type { DbIterator } from '../../engine/read/db-iterator.js';
+import { keysPutSince } from '../../engine/read/newer-entries.js';
+import { rangeIn } from '../../engine/region/changes-since.js';
+import type { ClusterDb } from '../../engine/region/cluster-db.js';
 import { LOCKS_FAMILIES, ROW_FAMILY_NAMES } from '../../requests/families.js';
 import type { Result } from '../../rpc/messages/calls.js';
 import {
@@ -39,8 +40,8 @@ export function familyNameOf(family: number): FamilyName {
 }
 
 /**
- * The two times by which a read judges expiry. A row that expires between them has expired for the leader, but a new leader with
- * a slower clock could still return it. Such a read waits until an entry has replicated the later time.
+ * The two times by which a read judges expiry. A row that expires between them has expired for the leader, but a new
+ * leader with a slower clock could still return it. Such a read waits until an entry has replicated the later time.
  */
 export interface ReadTimes {
   /** The replicated time in the region's metadata, in wall milliseconds. */
@@ -58,7 +59,10 @@ export const NO_ROWS: GetCall = {
   at: undefined,
 };
 
-/** The read met a row that has expired only by the leader's clock. It has to be repeated after an entry has replicated that time. */
+/**
+ * The read met a row that has expired only by the leader's clock. It has to be repeated after an entry has replicated
+ * that time.
+ */
 export const TIME_UNKNOWN = Symbol('time unknown');
 
 export class RegionReader {
@@ -68,12 +72,7 @@ export class RegionReader {
   readonly #traffic: TrafficMeter | undefined;
 
   /** The reader counts the rows that it reads in `traffic`. */
-  constructor(
-    db: ClusterDb,
-    regionId: number,
-    traffic?: TrafficMeter,
-    simulation?: SimulationHooks,
-  ) {
+  constructor(db: ClusterDb, regionId: number, traffic?: TrafficMeter, simulation?: SimulationHooks) {
     this.#clearRowsMax = simulation?.knob('clearRowsMax', CLEAR_ROWS_MAX) ?? CLEAR_ROWS_MAX;
     this.#db = db;
     this.#regionId = regionId;
@@ -81,15 +80,10 @@ export class RegionReader {
   }
 
   /**
-   * Reads keys. `newest` is the version of the region's last applied write. `isAhead` is true if the engine may already hold
-   * later writes, which must then be hidden, because they are not part of the snapshot that the response names.
+   * Reads keys. `newest` is the version of the region's last applied write. `isAhead` is true if the engine may already
+   * hold later writes, which must then be hidden, because they are not part of the snapshot that the response names.
    */
-  get(
-    call: GetCall,
-    times: ReadTimes,
-    newest: number,
-    isAhead: boolean,
-  ): Result | typeof TIME_UNKNOWN {
+  get(call: GetCall, times: ReadTimes, newest: number, isAhead: boolean): Result | typeof TIME_UNKNOWN {
     familyNameOf(call.family);
     const at = call.at ?? this.#newestSnapshot(times, newest);
     const versionMax = isAhead || call.at !== undefined ? at.version : SEQ_MAX;
@@ -106,7 +100,8 @@ export class RegionReader {
         values.push(withVersion ? { version: this.foundVersion, ...value } : value);
         bytes += value?.value.length ?? 0;
       } catch (error) {
-        // The lookups go on, so that the bytes of many keys are fetched together. A later error may concern a key beyond the page.
+        // The lookups go on, so that the bytes of many keys are fetched together. A later error may concern a key
+        // beyond the page.
         if (error !== READ_DEFERRED && deferred === 0) throw error;
         if (++deferred === ROUND_RANGES_MAX) break;
       }
@@ -118,8 +113,8 @@ export class RegionReader {
   }
 
   /**
-   * Returns the snapshot for a read of the newest state. Its time is the leader's clock, because the last entry of an idle region
-   * is old and rows have expired since. A region without any write uses version 1, at which it has no rows.
+   * Returns the snapshot for a read of the newest state. Its time is the leader's clock, because the last entry of an
+   * idle region is old and rows have expired since. A region without any write uses version 1, at which it has no rows.
    */
   #newestSnapshot({ regionMs, leaderMs }: ReadTimes, newest: number): ReadSnapshot {
     const [version, timeMs] = [Math.max(1, newest), Math.max(1, regionMs, leaderMs)];
@@ -132,12 +127,14 @@ export class RegionReader {
     const { reader } = this.#db;
     return keys.some(
       (key) =>
-        reader.get(locksOf(family), key, 1, version) !== undefined &&
-        reader.newestVersion(family, key) > version,
+        reader.get(locksOf(family), key, 1, version) !== undefined && reader.newestVersion(family, key) > version,
     );
   }
 
-  /** The keys of a range that were locked at `version`. Locks are versioned rows, so their history is kept like that of any other. */
+  /**
+   * The keys of a range that were locked at `version`. Locks are versioned rows, so their history is kept like that of
+   * any other.
+   */
   keysLockedAt({ family, start, end }: RowRange, version: number): Uint8Array[] {
     const iterator = this.#db.db.iterator({
       columnFamily: LOCKS_FAMILIES.get(family) as FamilyName,
@@ -167,18 +164,12 @@ export class RegionReader {
   }
 
   /**
-   * True if the read is a set of keys that a write of `key` leaves valid for a commit at the wall time `atMs`. `putExpiresAt` is undefined
-   * for a delete. A put that has expired by then has removed the key too, and other clients may have seen that.
+   * True if the read is a set of keys that a write of `key` leaves valid for a commit at the wall time `atMs`.
+   * `putExpiresAt` is undefined for a delete. A put that has expired by then has removed the key too, and other clients
+   * may have seen that.
    */
-  isUpdate(
-    read: Unchanged,
-    key: Uint8Array,
-    putExpiresAt: number | undefined,
-    atMs: number,
-  ): boolean {
-    return (
-      putExpiresAt !== undefined && !hasExpired(putExpiresAt, atMs) && this.#isListed(read, key)
-    );
+  isUpdate(read: Unchanged, key: Uint8Array, putExpiresAt: number | undefined, atMs: number): boolean {
+    return putExpiresAt !== undefined && !hasExpired(putExpiresAt, atMs) && this.#isListed(read, key);
   }
 
   #isListed({ family, since, listedAtMs }: Unchanged, key: Uint8Array): boolean {
@@ -186,10 +177,7 @@ export class RegionReader {
   }
 
   /** Returns the keys of the applied rows in a range, or undefined if there are more than one write may clear. */
-  keysIn(
-    { family, start, end }: RowRange,
-    { nowMs, maxVersion }: RegionMeta,
-  ): readonly Uint8Array[] | undefined {
+  keysIn({ family, start, end }: RowRange, { nowMs, maxVersion }: RegionMeta): readonly Uint8Array[] | undefined {
     const range = { kind: 'scan', family, start, end, isReverse: false, isKeysOnly: true } as const;
     const limits = { rowsMax: this.#clearRowsMax, bytesMax: CLEAR_BYTES_MAX, at: undefined };
     // Rows that have only just expired are deleted with the others, because they may not have expired yet by PD's time.
@@ -199,7 +187,10 @@ export class RegionReader {
     return found.rows.map(({ key }) => key);
   }
 
-  /** Returns the newest value of a key up to `versionMax`. The value may be in pooled memory, so the caller must not keep it for long. */
+  /**
+   * Returns the newest value of a key up to `versionMax`. The value may be in pooled memory, so the caller must not
+   * keep it for long.
+   */
   value(
     family: number,
     key: Uint8Array,
@@ -274,8 +265,8 @@ export class RegionReader {
 }
 
 /**
- * Returns the times for a read at a given snapshot. If the snapshot is later than the replicated time, expiry in between is still
- * unknown.
+ * Returns the times for a read at a given snapshot. If the snapshot is later than the replicated time, expiry in
+ * between is still unknown.
  */
 const timesAt = ({ timeMs }: ReadSnapshot, { regionMs }: ReadTimes): ReadTimes => {
   return { regionMs: Math.min(regionMs, timeMs), leaderMs: timeMs };

@@ -1,8 +1,12 @@
-/** The system row that lists the peer ids of the frozen replicas during a recovery (docs/internals/formats/cluster-rows.md). */
+/**
+ * The system row that lists the peer ids of the frozen replicas during a recovery
+ * (docs/internals/formats/cluster-rows.md).
+ */
+
 import { ByteReader } from '../../base/bytes/byte-reader.js';
 import { ByteWriter } from '../../base/bytes/byte-writer.js';
-import { CorruptionError } from '../../base/errors.js';
 import { checkRowFormat } from '../../base/bytes/format-byte.js';
+import { CorruptionError } from '../../base/errors.js';
 import { FAMILY_SYSTEM } from '../../engine/key.js';
 import type { ClusterDb } from '../../engine/region/cluster-db.js';
 

@@ -1,11 +1,13 @@
 /**
- * Interprets the tail of a replica's Raft log: the entries that it has not applied, whether they are committed or not. A recovery keeps
- * their writes, because the lost majority may have acknowledged them.
+ * Interprets the tail of a replica's Raft log: the entries that it has not applied, whether they are committed or not.
+ * A recovery keeps their writes, because the lost majority may have acknowledged them.
  *
- * The applier cannot do this work. It would destroy a replica whose tail removes it, and follow a split or merge that was never committed.
- * Here a configuration change has no effect, and a split or merge counts only if an entry with a later epoch version follows. That proves
- * the commit, because a leader proposes nothing else while it changes its range. Without such an entry, no write depends on the change.
+ * The applier cannot do this work. It would destroy a replica whose tail removes it, and follow a split or merge that
+ * was never committed. Here a configuration change has no effect, and a split or merge counts only if an entry with a
+ * later epoch version follows. That proves the commit, because a leader proposes nothing else while it changes its
+ * range. Without such an entry, no write depends on the change.
  */
+
 import { compareArrays } from '../../base/bytes/bytes.js';
 import { decodeEntryChange, type Entry } from '../../raft/core/index.js';
 import type { RegionLog } from '../../raft/log/region-log.js';
@@ -58,15 +60,19 @@ export class LogTail {
     return this;
   }
 
-  /** Returns the writes of the next entry, or undefined at the end of the tail. @throws CorruptionError, FormatError, IoError */
+  /**
+   * Returns the writes of the next entry, or undefined at the end of the tail. @throws CorruptionError, FormatError,
+   * IoError
+   */
   next(): TailWrites | undefined {
     const { log, region } = this.#host;
     const index = this.#own.lastIndex + 1;
     if (index > log.lastIndex()) return undefined;
     const [entry] = log.entries(index, index + 1, Infinity) as [Entry];
     let writes: TailWrites | undefined = NO_WRITES;
-    if (decodeEntryChange(entry) !== undefined) this.#confVersion++;
-    else if (entry.data.length > 0) {
+    if (decodeEntryChange(entry) !== undefined) {
+      this.#confVersion++;
+    } else if (entry.data.length > 0) {
       const where = `entry ${index} of region ${region.regionId}`;
       writes = this.#follow(decodeRegionEntry(entry.data, where));
     }
@@ -79,15 +85,10 @@ export class LogTail {
     if (epochVersion < this.#own.rangeVersion) return NO_WRITES;
     if (epochVersion > this.#own.rangeVersion && !this.#changeRange(epochVersion)) return undefined;
     const isMerge = merge?.kind === 'commit' && merge.confVersion === this.#confVersion;
-    if (split !== undefined || merge !== undefined)
-      this.#unproven = split !== undefined || isMerge ? entry : undefined;
+    if (split !== undefined || merge !== undefined) this.#unproven = split !== undefined || isMerge ? entry : undefined;
     const operations = entry.operations.filter(isStorable);
     for (const { version } of operations) this.maxVersion = Math.max(this.maxVersion, version);
-    this.maxVersion = Math.max(
-      this.maxVersion,
-      entry.closed ?? 0,
-      entry.ingest ? entry.version : 0,
-    );
+    this.maxVersion = Math.max(this.maxVersion, entry.closed ?? 0, entry.ingest ? entry.version : 0);
     this.#own = { ...this.#own, timeMs: Math.max(this.#own.timeMs, entry.timeMs) };
     return { ...entry, operations };
   }

@@ -1,17 +1,18 @@
 /** Checks a `rebuild` step, and computes the metadata and the commit records that it writes. Pure. */
+
 import { compareArrays } from '../../base/bytes/bytes.js';
 import { drawPeerId } from '../../base/cluster-ids.js';
 import { NokvError } from '../../base/errors.js';
+import { containsKey, FIRST_KEY, overlaps } from '../../base/key-range.js';
 import { KEY_BYTES_MAX } from '../../base/limits.js';
+import { timestampOf, TIME_MS_MAX, wallMsOf } from '../../base/time/timestamp.js';
 import { ConfState } from '../../raft/core/index.js';
 import { isAddress } from '../../rpc/address.js';
 import type { RebuildStep, RebuiltRegion } from '../../rpc/messages/recover.js';
 import { PD_REGION } from '../../rpc/pd-region.js';
 import { emptyRegion } from '../lifecycle/initial-metadata.js';
-import { containsKey, FIRST_KEY, overlaps } from '../../base/key-range.js';
 import { MERGED_MAX } from '../region/merge.js';
 import type { RegionMeta } from '../region/metadata.js';
-import { timestampOf, TIME_MS_MAX, wallMsOf } from '../../base/time/timestamp.js';
 import { checkTransaction } from '../write/write-evaluator.js';
 import type { LogTail } from './log-tail.js';
 
@@ -24,39 +25,40 @@ export const invalidStep = (reason: string): NokvError =>
 /** Checks all that does not depend on the store's replicas. @throws NokvError NOKV_INVALID */
 export function checkRebuild(step: RebuildStep, storeId: number): void {
   const { regions, decisions, epoch, timestamp } = step;
-  if (epoch < 2 || epoch > EPOCH_MAX || timestamp > timestampOf(TIME_MS_MAX))
+  if (epoch < 2 || epoch > EPOCH_MAX || timestamp > timestampOf(TIME_MS_MAX)) {
     throw invalidStep('the epoch or the timestamp is out of range');
-  if (new Set(regions.map(({ regionId }) => regionId)).size < regions.length)
+  }
+  if (new Set(regions.map(({ regionId }) => regionId)).size < regions.length) {
     throw invalidStep('two regions have the same id');
+  }
   regions.forEach((region, i) => {
     const before = regions[i - 1];
-    if (
-      before &&
-      (before.end === undefined || compareArrays(before.end, region.start ?? FIRST_KEY) > 0)
-    )
+    if (before && (before.end === undefined || compareArrays(before.end, region.start ?? FIRST_KEY) > 0)) {
       throw invalidStep('the ranges overlap or are not sorted');
+    }
     checkRegion(region, storeId);
   });
   for (const { transaction, commitTs } of decisions) {
     checkTransaction(transaction);
     const { startTs, primary } = transaction;
-    const isOrdered =
-      (commitTs === 0 || commitTs > startTs) && Math.max(startTs, commitTs) <= timestamp;
-    if (!isOrdered || !regions.some((region) => containsKey(region, primary.key)))
+    const isOrdered = (commitTs === 0 || commitTs > startTs) && Math.max(startTs, commitTs) <= timestamp;
+    if (!isOrdered || !regions.some((region) => containsKey(region, primary.key))) {
       throw invalidStep(`transaction ${startTs} does not belong to them`);
+    }
   }
 }
 
 function checkRegion(region: RebuiltRegion, storeId: number): void {
   const { regionId, start, end, learners } = region;
   if (regionId === 0 || regionId >= PD_REGION) throw invalidStep(`${regionId} is not a region id`);
-  const isKey = (key?: Uint8Array): boolean =>
-    key === undefined || (key.length > 0 && key.length <= KEY_BYTES_MAX);
-  if (!isKey(start) || !isKey(end) || !overlaps(region, region))
+  const isKey = (key?: Uint8Array): boolean => key === undefined || (key.length > 0 && key.length <= KEY_BYTES_MAX);
+  if (!isKey(start) || !isKey(end) || !overlaps(region, region)) {
     throw invalidStep(`region ${regionId} has no valid range`);
+  }
   const stores = new Set([0, storeId, ...learners.map((learner) => learner.storeId)]);
-  if (stores.size < learners.length + 2 || !learners.every(({ address }) => isAddress(address)))
+  if (stores.size < learners.length + 2 || !learners.every(({ address }) => isAddress(address))) {
     throw invalidStep(`region ${regionId} has an invalid learner`);
+  }
 }
 
 export interface RebuildFacts {
@@ -70,8 +72,8 @@ export interface RebuildFacts {
 }
 
 /**
- * The learners get peer ids that their stores do not have. The leader therefore replaces them like any lost replica, and promotes the
- * new ones when they have caught up (repair/lost-replicas.ts).
+ * The learners get peer ids that their stores do not have. The leader therefore replaces them like any lost replica,
+ * and promotes the new ones when they have caught up (repair/lost-replicas.ts).
  */
 export function rebuiltRegion(
   { epoch, timestamp }: RebuildStep,
@@ -82,7 +84,8 @@ export function rebuiltRegion(
   const others = new Map(learners.map((learner) => [drawPeerId(random), learner.storeId]));
   const maxVersion = Math.max(timestamp, source?.tail.maxVersion ?? 0);
   const keepsHistory = source?.region.keepsHistory ?? false;
-  // The log starts after a gap, so that the deduplication table does not claim to know the requests of the earlier region.
+  // The log starts after a gap, so that the deduplication table does not claim to know the requests of the earlier
+  // region.
   const applied = lastIndex + 2;
   const isWhole = start === undefined && end === undefined;
   return {
@@ -93,9 +96,7 @@ export function rebuiltRegion(
     epochVersion: epoch,
     confVersion: epoch,
     stores: new Map([[peerId, storeId], ...others]),
-    addresses: new Map(
-      [{ storeId, address }, ...learners].map((one) => [one.storeId, one.address]),
-    ),
+    addresses: new Map([{ storeId, address }, ...learners].map((one) => [one.storeId, one.address])),
     members: new ConfState(
       [peerId],
       [...others.keys()].sort((a, b) => a - b),
@@ -105,10 +106,12 @@ export function rebuiltRegion(
     origin: applied,
     maxVersion,
     nowMs: Math.max(wallMsOf(timestamp), source?.tail.copies[0]?.timeMs ?? 0),
-    // Readers, transactions and watchers from before the recovery may have seen writes that are lost, so they must start again.
+    // Readers, transactions and watchers from before the recovery may have seen writes that are lost, so they must
+    // start again.
     safePoint: keepsHistory ? (source?.region.safePoint ?? 0) : maxVersion,
     keepsHistory,
-    // A region that covers all keys after merges may have locks, so it must keep following PD's timestamps and safe points.
+    // A region that covers all keys after merges may have locks, so it must keep following PD's timestamps and safe
+    // points.
     merged: isWhole ? (source?.tail.merged.slice(-MERGED_MAX) ?? []) : [],
   };
 }

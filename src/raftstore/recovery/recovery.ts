@@ -1,12 +1,15 @@
 /**
- * A store's part in the recovery from a lost majority (docs/internals/repair.md). `nokv recover apply` makes all decisions, and the
- * store carries out its steps one at a time.
+ * A store's part in the recovery from a lost majority (docs/internals/repair.md). `nokv recover apply` makes all
+ * decisions, and the store carries out its steps one at a time.
  *
- * A frozen replica takes no part in Raft, serves nothing and is never destroyed, also after a restart. What it has reported therefore stays
- * true until `rebuild` replaces all frozen replicas of the store with new regions in one synced batch.
+ * A frozen replica takes no part in Raft, serves nothing and is never destroyed, also after a restart. What it has
+ * reported therefore stays true until `rebuild` replaces all frozen replicas of the store with new regions in one
+ * synced batch.
  */
+
 import type { Env } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
+import { containsRange, gapsBetween, overlaps } from '../../base/key-range.js';
 import type { ClusterDb } from '../../engine/region/cluster-db.js';
 import type { RaftLogStore } from '../../raft/log/raft-log-store.js';
 import { CLUSTER_VERSION_OF_PROTOCOL_4, LEGACY_RECORD } from '../../rpc/messages/cluster-record.js';
@@ -18,17 +21,16 @@ import type {
   ReplicaReport,
 } from '../../rpc/messages/recover.js';
 import { type TransactionId, transactionName } from '../../rpc/messages/txn.js';
-import { systemDelete, systemPut } from '../system-rows.js';
 import type { AddressBook } from '../cluster/address-book.js';
 import { prepareIngest, UnreadablePieceError } from '../ingest/apply-ingest.js';
 import type { Destroyer } from '../lifecycle/destroy.js';
 import { regionPut } from '../lifecycle/initial-metadata.js';
 import type { OrphanedDataCleaner } from '../lifecycle/orphaned-data.js';
 import type { Peer } from '../peer.js';
-import { containsRange, gapsBetween, overlaps } from '../../base/key-range.js';
 import type { RegionMeta } from '../region/metadata.js';
 import type { Regions } from '../regions.js';
 import { found, refusedFor, type Reply } from '../responses.js';
+import { systemDelete, systemPut } from '../system-rows.js';
 import { LockTable } from '../txn/lock-table.js';
 import { commitRecordPut } from '../txn/resolve-lock.js';
 import { checkTransaction } from '../write/write-evaluator.js';
@@ -74,7 +76,10 @@ export class Recovery {
   /** The frozen peers whose log tails this process has written to the engine. */
   readonly #replayed = new WeakSet<Peer>();
   #lastStep: Promise<unknown> = Promise.resolve();
-  /** True while new regions are being written. Snapshots and the deletion of orphaned data must not touch their ranges meanwhile. */
+  /**
+   * True while new regions are being written. Snapshots and the deletion of orphaned data must not touch their ranges
+   * meanwhile.
+   */
   isRebuilding = false;
 
   constructor(host: RecoveryHost) {
@@ -85,9 +90,7 @@ export class Recovery {
   /** Never rejects. */
   handle(call: RecoverCall): Promise<Reply> {
     const reply = this.#lastStep
-      .then(
-        async () => this.#host.stoppedReply() ?? found({ ...NOTHING, ...(await this.#run(call)) }),
-      )
+      .then(async () => this.#host.stoppedReply() ?? found({ ...NOTHING, ...(await this.#run(call)) }))
       .catch(refusedFor);
     this.#lastStep = reply;
     return reply;
@@ -96,26 +99,25 @@ export class Recovery {
   async #run(call: RecoverCall): Promise<Partial<RecoverResult>> {
     const { env, db, regions, book } = this.#host;
     const { cluster } = regions;
-    if (call.step === 'survey')
+    if (call.step === 'survey') {
       return {
         replicas: this.#survey(),
         connected: book.others.filter((id) => book.isConnected(id)),
       };
+    }
     if (call.step === 'identify') {
       // A store without rows may be about to create a new cluster, which has an identity of its own.
-      if (this.#livePeers().length > 0)
-        await cluster.merge({ ...LEGACY_RECORD, identity: call.identity });
+      if (this.#livePeers().length > 0) await cluster.merge({ ...LEGACY_RECORD, identity: call.identity });
       return {};
     }
     // The command raises the cluster version together with the ban.
-    if (cluster.record.bannedStores.length === 0 || !cluster.allows(CLUSTER_VERSION_OF_PROTOCOL_4))
+    if (cluster.record.bannedStores.length === 0 || !cluster.allows(CLUSTER_VERSION_OF_PROTOCOL_4)) {
       throw new NokvError('NOKV_REFUSED', 'Cannot recover: no store has been banned');
+    }
     if (call.step === 'freeze') await this.#freeze(call.peerIds);
     await this.#replayTails().catch((error: unknown) => {
       if (!(error instanceof UnreadablePieceError)) throw error;
-      throw busy(
-        `store ${regions.store.storeId} cannot read a piece of a large value (${error.message})`,
-      );
+      throw busy(`store ${regions.store.storeId} cannot read a piece of a large value (${error.message})`);
     });
     if (call.step === 'rebuild') await this.#rebuild(call);
     if (call.step === 'locks') return { transactions: this.#lockHolders() };
@@ -140,9 +142,7 @@ export class Recovery {
 
   #survey(): ReplicaReport[] {
     const { peers, pending } = this.#host.regions;
-    const uninitialized = [...peers.values()].flatMap(({ region }) =>
-      region.state === 'empty' ? [region] : [],
-    );
+    const uninitialized = [...peers.values()].flatMap(({ region }) => (region.state === 'empty' ? [region] : []));
     const waiting = [...pending.values(), ...uninitialized].map((replica): ReplicaReport => {
       const { regionId, peerId, dependsOn } = replica;
       const related = dependsOn === undefined ? [] : [dependsOn.regionId];
@@ -197,7 +197,10 @@ export class Recovery {
     env.log.write('warn', 'replicas frozen for a recovery', { replicas: peers.length });
   }
 
-  /** Every write has an explicit version, so repeating them after a restart changes nothing. The batch of `rebuild` syncs them. */
+  /**
+   * Every write has an explicit version, so repeating them after a restart changes nothing. The batch of `rebuild`
+   * syncs them.
+   */
   async #replayTails(): Promise<void> {
     const { env, db } = this.#host;
     for (const peer of this.#frozenPeers()) {
@@ -222,13 +225,9 @@ export class Recovery {
       const tables = this.#replayed.has(peer)
         ? this.#tailOf(peer)
             .skipAll()
-            .copies.map(
-              ({ start, end }) => new LockTable(this.#host.db, { ...peer.region, start, end }),
-            )
+            .copies.map(({ start, end }) => new LockTable(this.#host.db, { ...peer.region, start, end }))
         : [peer.locks];
-      for (const [, { start, primaryFamily, primaryKey }] of tables.flatMap((one) => [
-        ...one.all(),
-      ])) {
+      for (const [, { start, primaryFamily, primaryKey }] of tables.flatMap((one) => [...one.all()])) {
         const transaction = { startTs: start, primary: { family: primaryFamily, key: primaryKey } };
         holders.set(transactionName(transaction), transaction);
       }
@@ -244,13 +243,13 @@ export class Recovery {
       await this.#waitWhile(() => isBusy() || orphanedData.isClearing);
       await regions.cluster.serialize(async () => {
         const frozen = new Map(this.#frozenPeers().map((peer) => [peer.region.peerId, peer]));
-        if (frozen.size !== step.frozen.length || !step.frozen.every((id) => frozen.has(id)))
+        if (frozen.size !== step.frozen.length || !step.frozen.every((id) => frozen.has(id))) {
           throw busy('other replicas are frozen than the caller has seen');
+        }
         const running = this.#livePeers().filter(({ region }) => !frozen.has(region.peerId));
         const created = step.regions.map((one) => this.#metadataOf(step, one, frozen, running));
         // An empty region must not expose the leftovers of a replica that was removed from this store.
-        for (const { source, start, end } of step.regions)
-          if (source === 0) await db.installRows(start, end, [], []);
+        for (const { source, start, end } of step.regions) if (source === 0) await db.installRows(start, end, [], []);
         await this.#replace([...frozen.values()], created, step);
       });
     } finally {
@@ -270,27 +269,25 @@ export class Recovery {
     const others = wanted.source === 0 ? this.#livePeers() : running;
     const isTaken = running.some((peer) => peer.regionId === regionId);
     const owners = [...others.map(({ region }) => region), ...regions.leaving];
-    if (isTaken || owners.some((region) => overlaps(region, wanted)))
+    if (isTaken || owners.some((region) => overlaps(region, wanted))) {
       throw busy(`another replica is in the way of region ${regionId}`);
-    const isSettled =
-      regions.peers.has(regionId) || regions.pending.get(regionId)?.isWriting === false;
-    if (!isSettled && regions.store.regions.includes(regionId))
+    }
+    const isSettled = regions.peers.has(regionId) || regions.pending.get(regionId)?.isWriting === false;
+    if (!isSettled && regions.store.regions.includes(regionId)) {
       throw busy(`an earlier replica of region ${regionId} is being destroyed`);
+    }
     const peer = frozen.get(wanted.source);
     const source = peer && { region: peer.region, tail: this.#tailOf(peer).skipAll() };
-    if (wanted.source !== 0 && !source?.tail.copies.some((copy) => containsRange(copy, wanted)))
+    if (wanted.source !== 0 && !source?.tail.copies.some((copy) => containsRange(copy, wanted))) {
       throw invalidStep(`the source of region ${regionId} does not have its range`);
+    }
     const lastIndex = log.knows(regionId) ? log.region(regionId).lastIndex() : 0;
     const own = { storeId, address: book.addressOf(storeId) };
     return rebuiltRegion(step, wanted, { ...own, random: env.random, lastIndex, source });
   }
 
   /** The batch may have been written if it fails, so only a restart can tell which replicas the store has then. */
-  async #replace(
-    frozen: readonly Peer[],
-    created: readonly RegionMeta[],
-    step: RebuildStep,
-  ): Promise<void> {
+  async #replace(frozen: readonly Peer[], created: readonly RegionMeta[], step: RebuildStep): Promise<void> {
     const { env, regions, destroyer, book } = this.#host;
     const ids = new Set(created.map(({ regionId }) => regionId));
     const dropped = frozen.filter(({ regionId }) => !ids.has(regionId));
@@ -307,10 +304,7 @@ export class Recovery {
     try {
       for (const regionId of ids) this.#removeWaiting(regionId);
       const { store } = regions;
-      await regions.cluster.saveStore(
-        { ...store, regions: [...new Set([...store.regions, ...ids])] },
-        rows,
-      );
+      await regions.cluster.saveStore({ ...store, regions: [...new Set([...store.regions, ...ids])] }, rows);
       await this.#waitWhile(() => false);
       for (const peerId of this.#durable) regions.frozen.delete(peerId);
       this.#durable = new Set();
@@ -346,10 +340,11 @@ export class Recovery {
 
   #forgetAbandoned(peerIds: ReadonlySet<number>): void {
     const { regions, destroyer } = this.#host;
-    for (const { regionId, peerId } of [...regions.pending.values()])
+    for (const { regionId, peerId } of [...regions.pending.values()]) {
       if (peerIds.has(peerId)) destroyer.destroyPending(regionId);
-    for (const peer of [...regions.peers.values()])
-      if (peer.region.state === 'empty' && peerIds.has(peer.region.peerId))
-        destroyer.destroyReplaced(peer);
+    }
+    for (const peer of [...regions.peers.values()]) {
+      if (peer.region.state === 'empty' && peerIds.has(peer.region.peerId)) destroyer.destroyReplaced(peer);
+    }
   }
 }

@@ -1,19 +1,21 @@
 /**
  * Finds out whether a transaction has committed, when its commit record may have been lost.
  *
- * A committed key does not name its transaction, but the MVCC history of the locks does. While a transaction holds a lock, nothing else
- * writes that key. Its commitTs is above the version of the prewrite, and below the version of the entry that removes the lock. So a row
- * version between those two is the commitTs. The history is still there, because PD releases no safe point above a lock.
+ * A committed key does not name its transaction, but the MVCC history of the locks does. While a transaction holds a
+ * lock, nothing else writes that key. Its commitTs is above the version of the prewrite, and below the version of the
+ * entry that removes the lock. So a row version between those two is the commitTs. The history is still there, because
+ * PD releases no safe point above a lock.
  */
+
 import type { Clock } from '../../base/env.js';
 import { hasCode } from '../../base/errors.js';
 import type { UserRange } from '../../base/key-range.js';
 import { MIB } from '../../base/limits.js';
 import { commitRecordsOf, locksOf, ROW_FAMILIES } from '../../engine/key.js';
 import type { ClusterDb } from '../../engine/region/cluster-db.js';
+import { decodeCommitRecord, decodeLock } from '../../engine/region/transaction-rows.js';
 import type { TxnEvidence } from '../../rpc/messages/recover.js';
 import { type TransactionId, transactionName } from '../../rpc/messages/txn.js';
-import { decodeCommitRecord, decodeLock } from '../../engine/region/transaction-rows.js';
 import { ownerName } from '../row-name.js';
 
 export interface EvidenceHost {
@@ -53,8 +55,7 @@ export async function findEvidence(
 }
 
 /** The `transactionName` of a lock, or '' for the removal of one. */
-const ownerOf = ({ value }: Change): string =>
-  value === undefined ? '' : ownerName(decodeLock(value, 'a lock'));
+const ownerOf = ({ value }: Change): string => (value === undefined ? '' : ownerName(decodeLock(value, 'a lock')));
 
 /** Returns the version at which this lock became a row, or 0 if it was rolled back or is still held. */
 async function commitTsOf(host: EvidenceHost, family: number, lock: Change): Promise<number> {

@@ -1,17 +1,17 @@
 /**
- * The agreement by which the stores of a bootstrapping region learn each other's random peer ids. lifecycle/bootstrap.ts runs it.
- * Pure.
+ * The agreement by which the stores of a bootstrapping region learn each other's random peer ids.
+ * lifecycle/bootstrap.ts runs it. Pure.
  *
  * 1. Each store persists the first complete set of ids that it hears, including its own, and broadcasts that set.
  * 2. When all stores have broadcast the same set, each writes the same region metadata.
  *
- * A store that loses its disk during the agreement draws a new id. The sets then differ, so the region does not start with a peer
- * that has forgotten what it acknowledged. A store that loses its disk later hears a set with its old id, and is refused.
+ * A store that loses its disk during the agreement draws a new id. The sets then differ, so the region does not start
+ * with a peer that has forgotten what it acknowledged. A store that loses its disk later hears a set with its old id,
+ * and is refused.
  */
 
 /** The status text of a replica for which `isLate` is true. */
-export const WAITS_TO_BE_ADDED =
-  'Waits to be added to a region, by PD or with nokv regions add-peer';
+export const WAITS_TO_BE_ADDED = 'Waits to be added to a region, by PD or with nokv regions add-peer';
 
 /** Peer ids by store id. */
 export type IdSet = ReadonlyMap<number, number>;
@@ -37,12 +37,7 @@ export class BootstrapAgreement {
   #persisted: IdSet | undefined = undefined;
 
   /** `members` is empty if the region exists already. `persisted` is the set that was persisted before a restart. */
-  constructor(
-    storeId: number,
-    peerId: number,
-    members: readonly number[],
-    persisted: IdSet | undefined,
-  ) {
+  constructor(storeId: number, peerId: number, members: readonly number[], persisted: IdSet | undefined) {
     this.storeId = storeId;
     this.peerId = peerId;
     this.#members = members;
@@ -68,7 +63,10 @@ export class BootstrapAgreement {
     if (kept !== undefined) this.#reported.set(storeId, kept);
   }
 
-  /** True if the region started without this store, or has changed its configuration since. The replica can then only be added. */
+  /**
+   * True if the region started without this store, or has changed its configuration since. The replica can then only be
+   * added.
+   */
   get mustBeAdded(): boolean {
     const isExcluded = [...this.#reported.values()].some((ids) => !ids.has(this.storeId));
     return isExcluded || this.#members.length === 0;
@@ -90,7 +88,10 @@ export class BootstrapAgreement {
     return isAgreed ? { kind: 'start', ids } : this.#refusal();
   }
 
-  /** Refuses if a majority, or all other stores, persisted the same other id for this store. They may have started under that id. */
+  /**
+   * Refuses if a majority, or all other stores, persisted the same other id for this store. They may have started under
+   * that id.
+   */
   #refusal(): BootstrapStep {
     const counts = new Map<number, number>();
     for (const [storeId, ids] of this.#reported) {

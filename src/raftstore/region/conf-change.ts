@@ -1,10 +1,11 @@
 /**
- * The effect of a configuration change on region metadata, and the encoding of the change's context. admin/conf-change.ts
- * describes the whole operation. Pure.
+ * The effect of a configuration change on region metadata, and the encoding of the change's context.
+ * admin/conf-change.ts describes the whole operation. Pure.
  *
- * The context lists all peers with their stores and addresses, and the peers that are being removed. So every replica can reach
- * all peers, and a new leader can finish a replacement that its predecessor started.
+ * The context lists all peers with their stores and addresses, and the peers that are being removed. So every replica
+ * can reach all peers, and a new leader can finish a replacement that its predecessor started.
  */
+
 import { ByteReader } from '../../base/bytes/byte-reader.js';
 import { ByteWriter } from '../../base/bytes/byte-writer.js';
 import { RaftError } from '../../base/errors.js';
@@ -39,8 +40,8 @@ export function encodeContext({ places, leaving }: ChangeContext): Uint8Array {
 }
 
 /**
- * Returns undefined for the empty context with which the Raft core leaves a joint configuration. @throws RaftError for invalid
- * bytes
+ * Returns undefined for the empty context with which the Raft core leaves a joint configuration. @throws RaftError for
+ * invalid bytes
  */
 function decodeContext(context: Uint8Array): ChangeContext | undefined {
   if (context.length === 0) return undefined;
@@ -57,14 +58,10 @@ function decodeContext(context: Uint8Array): ChangeContext | undefined {
 }
 
 /**
- * Returns the metadata after a change. `members` is the core's new configuration. @throws RaftError if the store of a peer is
- * unknown
+ * Returns the metadata after a change. `members` is the core's new configuration. @throws RaftError if the store of a
+ * peer is unknown
  */
-export function applyConfChange(
-  region: RegionMeta,
-  change: AnyConfChange,
-  members: ConfState,
-): RegionMeta {
+export function applyConfChange(region: RegionMeta, change: AnyConfChange, members: ConfState): RegionMeta {
   const { voters, learners, votersOutgoing, learnersNext } = members;
   const ids = new Set([...voters, ...learners, ...votersOutgoing, ...learnersNext]);
   const { places, leaving } = decodeContext(change.context) ?? { places: [], ...region };
@@ -93,14 +90,14 @@ export function applyConfChange(
   };
 }
 
-/** Drops the removals that are finished, and cancels the removal of a voter whose replacement has itself been removed. */
+/**
+ * Drops the removals that are finished, and cancels the removal of a voter whose replacement has itself been removed.
+ */
 function stillLeaving(
   leaving: RegionMeta['leaving'],
   { learners }: ConfState,
   ids: ReadonlySet<number>,
 ): RegionMeta['leaving'] {
-  const left = [...leaving].filter(
-    ([id, next]) => ids.has(id) && (ids.has(next) || learners.includes(id)),
-  );
+  const left = [...leaving].filter(([id, next]) => ids.has(id) && (ids.has(next) || learners.includes(id)));
   return new Map(left);
 }

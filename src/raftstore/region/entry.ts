@@ -1,27 +1,22 @@
 /**
  * The payload of a Raft entry of a region, and its encoding (docs/internals/formats/cluster-rows.md).
  *
- * The leader evaluates conditions, locks and TTLs before it proposes, and the entry carries only the resulting puts and deletes.
- * Replicas therefore cannot diverge because their clocks or builds differ.
+ * The leader evaluates conditions, locks and TTLs before it proposes, and the entry carries only the resulting puts and
+ * deletes. Replicas therefore cannot diverge because their clocks or builds differ.
  *
  *   format, kind, epoch version, data version, time, safe point, keep-from, request ids with their results,
  *   split, merge step or ingest, operations, rejected timestamps, closed timestamp
  *
  * A replica that meets an unknown format or kind stops. It never skips the entry.
  */
+
 import { ByteReader } from '../../base/bytes/byte-reader.js';
 import { ByteWriter } from '../../base/bytes/byte-writer.js';
 import { EMPTY_BYTES } from '../../base/bytes/bytes.js';
 import { CorruptionError, FormatError } from '../../base/errors.js';
 import type { BatchOperation } from '../../engine/batch.js';
 import { KIND_DELETE, KIND_PUT } from '../../engine/entry.js';
-import {
-  type Ingest,
-  ingestBytes,
-  readTableIngest,
-  readValueIngest,
-  writeIngest,
-} from './ingest.js';
+import { type Ingest, ingestBytes, readTableIngest, readValueIngest, writeIngest } from './ingest.js';
 import type { MergeStep } from './merge.js';
 import { decodeRegionMeta, encodeRegionMeta, type RefusedTimestamps } from './metadata.js';
 import type { Split } from './split.js';
@@ -42,21 +37,32 @@ const MERGE_STEPS: readonly MergeStep['kind'][] = ['prepare', 'commit', 'rollbac
 /** This flag in the kind of an operation says that the operation has its own version, instead of the entry's. */
 const OWN_VERSION = 0x80;
 
-/** This `unmet` records that an atomic operation was refused. No write has so many conditions. It needs cluster version 3. */
+/**
+ * This `unmet` records that an atomic operation was refused. No write has so many conditions. It needs cluster
+ * version 3.
+ */
 export const UNMET_UPDATE = 2 ** 30;
 
-/** The request id of a write and its result, for the deduplication table. A retry with the same id gets the same result. */
+/**
+ * The request id of a write and its result, for the deduplication table. A retry with the same id gets the same result.
+ */
 export interface RequestRecord {
   readonly client: number;
   readonly number: number;
-  /** The index of the first condition that failed, in which case nothing was written, or UNMET_UPDATE. -1 if the write was done. */
+  /**
+   * The index of the first condition that failed, in which case nothing was written, or UNMET_UPDATE. -1 if the write
+   * was done.
+   */
   readonly unmet: number;
   /** The output of an `execute` call. An entry with a split, a merge step or an ingest has none. */
   readonly output?: Uint8Array | undefined;
 }
 
 export interface RegionEntry {
-  /** The epoch version when the leader proposed the entry. If the version differs at apply time, the entry has no effect. */
+  /**
+   * The epoch version when the leader proposed the entry. If the version differs at apply time, the entry has no
+   * effect.
+   */
   readonly epochVersion: number;
   /** The default MVCC version of the operations. */
   readonly version: number;
@@ -67,7 +73,10 @@ export interface RegionEntry {
   /** The new bound for log truncation, or 0 for no change. */
   readonly keepFrom: number;
   readonly commands: readonly RequestRecord[];
-  /** The writes of a cross-region transaction have its `commitTs` as their version. Other writes have the entry's version. */
+  /**
+   * The writes of a cross-region transaction have its `commitTs` as their version. Other writes have the entry's
+   * version.
+   */
   readonly operations: readonly BatchOperation[];
   /** The new interval of rejected timestamps, or undefined for no change. */
   readonly refused?: RefusedTimestamps | undefined;
@@ -210,7 +219,10 @@ function maxEncodedSize(entry: RegionEntry): number {
   return entry.ingest === undefined ? size : size + ingestBytes(entry.ingest);
 }
 
-/** The decoded keys and values are views of `bytes`. `where` names the entry in errors. @throws FormatError, CorruptionError */
+/**
+ * The decoded keys and values are views of `bytes`. `where` names the entry in errors. @throws FormatError,
+ * CorruptionError
+ */
 export function decodeRegionEntry(bytes: Uint8Array, where: string): RegionEntry {
   const reader = new ByteReader(bytes, 0, bytes.length);
   const head = decodeHead(reader, where);
@@ -247,15 +259,15 @@ export function decodeRegionEntry(bytes: Uint8Array, where: string): RegionEntry
   return Object.assign(entry, hasRefused ? { refused } : {}, closed > 0 ? { closed } : {});
 }
 
-/** Decodes only the request ids, to rebuild the deduplication table after a restart. @throws FormatError, CorruptionError */
+/**
+ * Decodes only the request ids, to rebuild the deduplication table after a restart. @throws FormatError,
+ * CorruptionError
+ */
 export function decodeCommands(bytes: Uint8Array, where: string): readonly RequestRecord[] {
   return decodeHead(new ByteReader(bytes, 0, bytes.length), where).commands;
 }
 
-function decodeHead(
-  reader: ByteReader,
-  where: string,
-): Omit<RegionEntry, 'operations'> & { readonly kind: number } {
+function decodeHead(reader: ByteReader, where: string): Omit<RegionEntry, 'operations'> & { readonly kind: number } {
   const format = reader.u8();
   const kind = reader.u8();
   if (reader.ok && (format !== FORMAT || kind < KIND_ROWS || kind > KIND_MAX)) {
@@ -276,9 +288,7 @@ function decodeHead(
     const number = reader.read();
     const unmet = reader.read() - 1;
     const output = kind === KIND_OUTPUTS ? reader.optional() : undefined;
-    commands.push(
-      output === undefined ? { client, number, unmet } : { client, number, unmet, output },
-    );
+    commands.push(output === undefined ? { client, number, unmet } : { client, number, unmet, output });
   }
   if (!reader.ok) throw corruption(reader, where);
   return { kind, epochVersion, version, timeMs, safePoint, keepFrom, commands };

@@ -1,4 +1,8 @@
-/** The part of a Raft entry that ingests rows at the entry's version, and its encoding (docs/internals/formats/cluster-rows.md). */
+/**
+ * The part of a Raft entry that ingests rows at the entry's version, and its encoding
+ * (docs/internals/formats/cluster-rows.md).
+ */
+
 import type { ByteReader } from '../../base/bytes/byte-reader.js';
 import type { ByteWriter } from '../../base/bytes/byte-writer.js';
 import { compareArrays } from '../../base/bytes/bytes.js';
@@ -38,8 +42,7 @@ export function writeIngest(writer: ByteWriter, ingest: Ingest): void {
     writer.sized(ingest.table);
     return;
   }
-  for (const number of [ingest.bytes, ingest.expiresAt, ingest.pieces.length, ...ingest.pieces])
-    writer.varint(number);
+  for (const number of [ingest.bytes, ingest.expiresAt, ingest.pieces.length, ...ingest.pieces]) writer.varint(number);
 }
 
 export function readTableIngest(reader: ByteReader): TableIngest {
@@ -64,15 +67,10 @@ export function ingestBytes(ingest: Ingest): number {
 /** True if the span and the range have a key in common. */
 export function spanMeets({ family, first, last }: KeySpan, range: RowRange): boolean {
   const { start, end } = range;
-  if (family !== range.family || (start !== undefined && compareArrays(last, start) < 0))
-    return false;
+  if (family !== range.family || (start !== undefined && compareArrays(last, start) < 0)) return false;
   return end === undefined || compareArrays(first, end) < 0;
 }
 
 export function spanHolds(span: KeySpan, family: number, key: Uint8Array): boolean {
-  return (
-    family === span.family &&
-    compareArrays(span.first, key) <= 0 &&
-    compareArrays(key, span.last) <= 0
-  );
+  return family === span.family && compareArrays(span.first, key) <= 0 && compareArrays(key, span.last) <= 0;
 }

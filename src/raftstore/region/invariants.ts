@@ -1,17 +1,17 @@
-/** Assertions on region metadata and entries. A failure is a bug of the store, which stops rather than serve or replicate wrong data. */
+/**
+ * Assertions on region metadata and entries. A failure is a bug of the store, which stops rather than serve or
+ * replicate wrong data.
+ */
+
 import { assert } from '../../base/assert.js';
-import {
-  byStart,
-  compareStarts,
-  containsKey,
-  containsRange,
-  overlaps,
-  type UserRange,
-} from '../../base/key-range.js';
+import { byStart, compareStarts, containsKey, containsRange, overlaps, type UserRange } from '../../base/key-range.js';
 import type { RegionEntry } from './entry.js';
 import type { RegionMeta } from './metadata.js';
 
-/** Asserts that `next` can follow `previous` on one replica, through applied entries or a snapshot. Cheap enough for every batch. */
+/**
+ * Asserts that `next` can follow `previous` on one replica, through applied entries or a snapshot. Cheap enough for
+ * every batch.
+ */
 export function assertAdvances(previous: RegionMeta, next: RegionMeta): void {
   assert(next.regionId === previous.regionId, 'region: a replica keeps its region id');
   assert(next.peerId === previous.peerId, 'region: a replica keeps its peer id');
@@ -38,17 +38,14 @@ export function assertDisjoint(ranges: readonly UserRange[]): void {
 }
 
 /**
- * Asserts that the leader of a region may propose an entry. `isTxnStep` is true if the entry changes locks or commit records. It visits
- * every row of the entry, so callers run it only when costly checks are on.
+ * Asserts that the leader of a region may propose an entry. `isTxnStep` is true if the entry changes locks or commit
+ * records. It visits every row of the entry, so callers run it only when costly checks are on.
  */
 export function assertProposable(region: RegionMeta, entry: RegionEntry, isTxnStep: boolean): void {
   const { operations, ingest, split, merge } = entry;
   for (const { key, version } of operations) {
     assert(containsKey(region, key as Uint8Array), 'entry: its rows lie in the region');
-    assert(
-      isTxnStep || version === entry.version,
-      'entry: only a transaction writes at another version',
-    );
+    assert(isTxnStep || version === entry.version, 'entry: only a transaction writes at another version');
   }
   if (ingest !== undefined) {
     const isInside = containsKey(region, ingest.first) && containsKey(region, ingest.last);
@@ -60,8 +57,7 @@ export function assertProposable(region: RegionMeta, entry: RegionEntry, isTxnSt
   }
   if (merge?.kind === 'commit') {
     const target = merge.source.dependsOn;
-    const isPrepared =
-      target?.regionId === region.regionId && target.version === region.epochVersion;
+    const isPrepared = target?.regionId === region.regionId && target.version === region.epochVersion;
     assert(isPrepared, 'entry: a merge commits at the epoch version that its source has recorded');
   }
 }

@@ -1,15 +1,18 @@
 /**
- * The effect of each merge step on region metadata. admin/merge.ts decides when to propose the steps. The functions are pure, so
- * all replicas compute the same result.
+ * The effect of each merge step on region metadata. admin/merge.ts decides when to propose the steps. The functions are
+ * pure, so all replicas compute the same result.
  *
  *   prepare   An entry of the source. It freezes the source, and records the target and the target's epoch version.
- *   commit    An entry of the target, proposed once every store has applied the prepare. The target takes over the source's range.
- *   rollback  An entry of either region, which increments its epoch version. In the target it makes the commit impossible; in the
+ *   commit    An entry of the target, proposed once every store has applied the prepare. The target takes over the
+ *             source's range.
+ *   rollback  An entry of either region, which increments its epoch version. In the target it makes the commit
+ *             impossible; in the
  *   source it ends the freeze.
  *
- * The target can commit only at the epoch version that the prepare recorded. A store that sees the target at a later version, and
- * still has the source, therefore knows that the commit will never happen.
+ * The target can commit only at the epoch version that the prepare recorded. A store that sees the target at a later
+ * version, and still has the source, therefore knows that the commit will never happen.
  */
+
 import { compareArrays } from '../../base/bytes/bytes.js';
 import { WHOLE_REGION } from '../../base/cluster-ids.js';
 import type { MergedRegion, ParentRegion, RefusedTimestamps, RegionMeta } from './metadata.js';
@@ -34,8 +37,8 @@ export type MergeStep =
   | { readonly kind: 'rollback' };
 
 /**
- * How many merge sources the metadata remembers. A store that missed a merge finds the source named in the target's snapshot. The
- * older names serve replicas that were removed long ago.
+ * How many merge sources the metadata remembers. A store that missed a merge finds the source named in the target's
+ * snapshot. The older names serve replicas that were removed long ago.
  */
 export const MERGED_MAX = 64;
 
@@ -128,18 +131,16 @@ function refusedByBoth(a: RefusedTimestamps, b: RefusedTimestamps): RefusedTimes
 }
 
 /**
- * True if the region's keys were spread over several regions at this data version. Their writes may have had no common order
- * then.
+ * True if the region's keys were spread over several regions at this data version. Their writes may have had no common
+ * order then.
  */
 export function spannedSeveralRegions({ merged, parents }: RegionMeta, version: number): boolean {
-  return merged.some(({ regionId }) =>
-    parents.some((one) => one.regionId === regionId && version <= one.version),
-  );
+  return merged.some(({ regionId }) => parents.some((one) => one.regionId === regionId && version <= one.version));
 }
 
 /**
- * The outcome of a prepared merge, as far as the metadata of one other region proves it: `taken` if the merge was committed,
- * `free` if it can never be committed, and undefined if this metadata proves neither.
+ * The outcome of a prepared merge, as far as the metadata of one other region proves it: `taken` if the merge was
+ * committed, `free` if it can never be committed, and undefined if this metadata proves neither.
  */
 export function mergeOutcomeIn(
   region: RegionMeta,
@@ -147,8 +148,8 @@ export function mergeOutcomeIn(
 ): 'taken' | 'free' | undefined {
   const { merged } = region;
   if (merged.some(({ regionId }) => regionId === source.regionId)) return 'taken';
-  // The source is not listed. That proves a failed merge only if this region is the target at a later version, or has absorbed
-  // the target, and only if its list of sources has not been cut off since then.
+  // The source is not listed. That proves a failed merge only if this region is the target at a later version, or has
+  // absorbed the target, and only if its list of sources has not been cut off since then.
   const since =
     region.regionId === source.into
       ? region.epochVersion

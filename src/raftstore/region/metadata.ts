@@ -1,18 +1,20 @@
 /**
- * The metadata and apply state of one replica, and their encoding (docs/internals/formats/cluster-rows.md). They are stored as
- * one row in the engine's system family, and written in the same batch as the data that they describe.
+ * The metadata and apply state of one replica, and their encoding (docs/internals/formats/cluster-rows.md). They are
+ * stored as one row in the engine's system family, and written in the same batch as the data that they describe.
  *
  * A replica is in one of four states:
  *
- *   empty    It has a peer id but no data: it is bootstrapping, or is an uninitialized peer. The Raft log has its votes.
+ *   empty    It has a peer id but no data: it is bootstrapping, or is an uninitialized peer. The Raft log has its
+ *            votes.
  *   live     It has the region's data.
  *   gone     It was removed or merged away, and is being destroyed. No delayed message can revive it.
  *   waiting  It has a peer id, and waits to be added to an existing region or to be created by a split.
  */
+
 import { ByteReader } from '../../base/bytes/byte-reader.js';
 import { ByteWriter } from '../../base/bytes/byte-writer.js';
-import { CorruptionError } from '../../base/errors.js';
 import { checkRowFormat } from '../../base/bytes/format-byte.js';
+import { CorruptionError } from '../../base/errors.js';
 import type { UserRange } from '../../base/key-range.js';
 import { ConfState } from '../../raft/core/index.js';
 
@@ -22,9 +24,9 @@ const STATES: readonly RegionState[] = ['empty', 'live', 'gone', 'waiting'];
 const FORMAT = 1;
 
 /**
- * The interval [from, to) of timestamps at which the region rejects transactions. While PD was unreachable, the region assigned
- * its own versions, and a snapshot in this interval might miss some of those writes. The transaction must restart with a new
- * timestamp.
+ * The interval [from, to) of timestamps at which the region rejects transactions. While PD was unreachable, the region
+ * assigned its own versions, and a snapshot in this interval might miss some of those writes. The transaction must
+ * restart with a new timestamp.
  *
  * `to` is 0 while PD is still unreachable. Both are 0 if there has been no such period.
  */
@@ -43,14 +45,18 @@ export interface ParentRegion {
 export const NONE_REFUSED: RefusedTimestamps = { from: 0, to: 0 };
 
 /**
- * Says that the Raft log of another region decides the fate of this replica. A `live` replica with a dependency is a prepared
- * merge source: it is frozen, and the other region is the target. A `waiting` replica with a dependency is to be created by a
- * split of the other region. The merge or split can happen only while the other region has the epoch version `version`.
+ * Says that the Raft log of another region decides the fate of this replica. A `live` replica with a dependency is a
+ * prepared merge source: it is frozen, and the other region is the target. A `waiting` replica with a dependency is to
+ * be created by a split of the other region. The merge or split can happen only while the other region has the epoch
+ * version `version`.
  */
 export interface RegionDependency {
   readonly regionId: number;
   readonly version: number;
-  /** For a merge source, the index of its prepare entry. For a split, the `origin` of the parent's replica on this store. */
+  /**
+   * For a merge source, the index of its prepare entry. For a split, the `origin` of the parent's replica on this
+   * store.
+   */
   readonly index: number;
 }
 
@@ -62,11 +68,15 @@ export interface MergedRegion {
 }
 
 /**
- * The two counters that order the states of a region, like TiKV's `RegionEpoch`. The published types of requests and statuses call them
- * `rangeVersion` and `memberVersion`, and so do the client and PD's routes, which are built on those types.
+ * The two counters that order the states of a region, like TiKV's `RegionEpoch`. The published types of requests and
+ * statuses call them `rangeVersion` and `memberVersion`, and so do the client and PD's routes, which are built on those
+ * types.
  */
 export interface RegionEpoch {
-  /** Grows with each split and merge step. 0 means that the region has no range yet. A plain `version` would suggest an MVCC version. */
+  /**
+   * Grows with each split and merge step. 0 means that the region has no range yet. A plain `version` would suggest an
+   * MVCC version.
+   */
   readonly epochVersion: number;
   /** Grows with each configuration change. */
   readonly confVersion: number;
@@ -77,14 +87,19 @@ export interface RegionMeta extends UserRange, RegionEpoch {
   readonly state: RegionState;
   /** The peer id of the replica on this store. */
   readonly peerId: number;
-  /** The store ids of all peers, by peer id. In `empty` metadata, the set of ids that this store has persisted for the bootstrap. */
+  /**
+   * The store ids of all peers, by peer id. In `empty` metadata, the set of ids that this store has persisted for the
+   * bootstrap.
+   */
   readonly stores: ReadonlyMap<number, number>;
-  /** The addresses of the peers' stores by store id, as far as the leader knew them at the last configuration change. */
+  /**
+   * The addresses of the peers' stores by store id, as far as the leader knew them at the last configuration change.
+   */
   readonly addresses: ReadonlyMap<number, string>;
   readonly members: ConfState;
   /**
-   * The peers that are being removed. Each maps to the peer that replaces it once that one can vote, or to itself if there is
-   * none.
+   * The peers that are being removed. Each maps to the peer that replaces it once that one can vote, or to itself if
+   * there is none.
    */
   readonly leaving: ReadonlyMap<number, number>;
   readonly applied: number;
@@ -98,8 +113,8 @@ export interface RegionMeta extends UserRange, RegionEpoch {
   /** The garbage collection safe point. Reads below this timestamp may miss versions. */
   readonly safePoint: number;
   /**
-   * True for a migrated database in which the application chose its own versions. Garbage collection is off until an operator
-   * allows it with an entry that sets a safe point.
+   * True for a migrated database in which the application chose its own versions. Garbage collection is off until an
+   * operator allows it with an entry that sets a safe point.
    */
   readonly keepsHistory: boolean;
   /** The first log index that a lagging follower may still need. */
@@ -113,8 +128,8 @@ export interface RegionMeta extends UserRange, RegionEpoch {
 }
 
 /**
- * True if the region assigns its own timestamps, without PD. That holds only for a region that has always covered all keys. A
- * region that covers all keys again after merges keeps using PD, as its sources did.
+ * True if the region assigns its own timestamps, without PD. That holds only for a region that has always covered all
+ * keys. A region that covers all keys again after merges keeps using PD, as its sources did.
  */
 export function assignsOwnTimestamps({ start, end, merged }: RegionMeta): boolean {
   return start === undefined && end === undefined && merged.length === 0;
@@ -139,12 +154,7 @@ export function encodeRegionMeta(region: RegionMeta): Uint8Array {
     writer.text(region.addresses.get(storeId) ?? '');
   }
   const { members } = region;
-  for (const ids of [
-    members.voters,
-    members.learners,
-    members.votersOutgoing,
-    members.learnersNext,
-  ]) {
+  for (const ids of [members.voters, members.learners, members.votersOutgoing, members.learnersNext]) {
     writer.varint(ids.length);
     for (const id of ids) writer.varint(id);
   }
@@ -273,7 +283,10 @@ function readIds(reader: ByteReader): number[] {
   return ids;
 }
 
-/** The store ids of the voters. In a joint configuration these are the incoming voters, a majority of which the leader also needs. */
+/**
+ * The store ids of the voters. In a joint configuration these are the incoming voters, a majority of which the leader
+ * also needs.
+ */
 export function voterStores({ members, stores }: RegionMeta): number[] {
   return [...new Set(members.voters.map((peerId) => stores.get(peerId) ?? 0))];
 }

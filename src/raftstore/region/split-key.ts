@@ -1,15 +1,18 @@
 /**
- * Chooses the key at which a region is split automatically, from weighted samples of its data or of its requests. Keys that share
- * a long prefix tend to be used together, and a commit across regions costs several times as much as one within a region.
+ * Chooses the key at which a region is split automatically, from weighted samples of its data or of its requests. Keys
+ * that share a long prefix tend to be used together, and a commit across regions costs several times as much as one
+ * within a region.
  *
- * A split key is always the shortest prefix of a sample that sorts above the previous sample. It therefore separates keys with a
- * common prefix only if both samples have that prefix too. Of the keys that balance the halves, the shortest is chosen.
+ * A split key is always the shortest prefix of a sample that sorts above the previous sample. It therefore separates
+ * keys with a common prefix only if both samples have that prefix too. Of the keys that balance the halves, the
+ * shortest is chosen.
  *
- * A key group is the set of keys with a common prefix that ends with a delimiter: `bull:queue:`, `{tag}`, or a key and the
- * zero byte that precedes its element rows. A group that lies in one region is not divided until that region has reached
- * `OVERLOAD_MAX` times its limit. A group that already spans regions has nothing to lose, so a large key space under one prefix
- * waits only for its first split. Locality affects only speed, never correctness.
+ * A key group is the set of keys with a common prefix that ends with a delimiter: `bull:queue:`, `{tag}`, or a key and
+ * the zero byte that precedes its element rows. A group that lies in one region is not divided until that region has
+ * reached `OVERLOAD_MAX` times its limit. A group that already spans regions has nothing to lose, so a large key space
+ * under one prefix waits only for its first split. Locality affects only speed, never correctness.
  */
+
 import { compareArrays } from '../../base/bytes/bytes.js';
 import type { UserRange } from '../../base/key-range.js';
 
@@ -19,7 +22,10 @@ export const OVERLOAD_MAX = 4;
 const DELIMITERS = [0x00, 0x3a, 0x7d];
 /** A balanced split leaves at least this share of the region on either side. */
 const BALANCED_SHARE = 1 / 3;
-/** Any split leaves at least this share of the limit on either side, so that it creates no region that PD would soon merge. */
+/**
+ * Any split leaves at least this share of the limit on either side, so that it creates no region that PD would soon
+ * merge.
+ */
 const SMALLEST_SHARE = 1 / 4;
 
 export interface KeySample {
@@ -58,7 +64,8 @@ export function chooseSplitKey(
 
 /** True if a split at `key` would divide a key group that lies entirely in the region. */
 export function dividesGroup(key: Uint8Array, { start, end }: UserRange): boolean {
-  // It suffices to check the innermost group: if a bound of the region divides that one, it divides the enclosing groups too.
+  // It suffices to check the innermost group: if a bound of the region divides that one, it divides the enclosing
+  // groups too.
   const prefixLength = 1 + key.findLastIndex((byte) => DELIMITERS.includes(byte));
   const isInGroup = (bound: Uint8Array | undefined): boolean =>
     bound !== undefined && bound.length > prefixLength && sharedBytes(bound, key) >= prefixLength;

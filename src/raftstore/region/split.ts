@@ -1,7 +1,8 @@
 /**
- * The effect of a split on region metadata. The parent keeps the keys below the split key, and a new region gets the rest. The
- * function is pure, so all replicas compute the same result. admin/split.ts describes the whole operation.
+ * The effect of a split on region metadata. The parent keeps the keys below the split key, and a new region gets the
+ * rest. The function is pure, so all replicas compute the same result. admin/split.ts describes the whole operation.
  */
+
 import { ConfState } from '../../raft/core/index.js';
 import { type RegionMeta } from './metadata.js';
 
@@ -13,12 +14,16 @@ export interface Split {
   readonly peers: ReadonlyMap<number, number>;
 }
 
-/** The conf version of a new region. It is above that of a bootstrapped region, so no store can enter it through a bootstrap. */
+/**
+ * The conf version of a new region. It is above that of a bootstrapped region, so no store can enter it through a
+ * bootstrap.
+ */
 const FIRST_CONF_VERSION = 2;
 
 /**
- * Returns the metadata of both regions. Returns undefined, so that the split has no effect, if the split names no peer for one of
- * the parent's stores or the parent is in a joint configuration. The leader has checked that the key is inside the range.
+ * Returns the metadata of both regions. Returns undefined, so that the split has no effect, if the split names no peer
+ * for one of the parent's stores or the parent is in a joint configuration. The leader has checked that the key is
+ * inside the range.
  */
 export function applySplit(
   region: RegionMeta,
@@ -34,8 +39,7 @@ export function applySplit(
     newIds.set(peerId, next);
     stores.set(next, storeId);
   }
-  const idsOf = (ids: readonly number[]): number[] =>
-    ids.map((id) => newIds.get(id) as number).sort((a, b) => a - b);
+  const idsOf = (ids: readonly number[]): number[] => ids.map((id) => newIds.get(id) as number).sort((a, b) => a - b);
   const { voters, learners, votersOutgoing } = region.members;
   if (votersOutgoing.length > 0) return undefined;
   const created: RegionMeta = {
@@ -52,13 +56,11 @@ export function applySplit(
     appliedTerm: 1,
     origin: 1,
     keepFrom: 0,
-    // Only a snapshot of the parent may replace the replicas of earlier merge sources. A snapshot of the new region may reach a
-    // store first, and must then wait.
+    // Only a snapshot of the parent may replace the replicas of earlier merge sources. A snapshot of the new region may
+    // reach a store first, and must then wait.
     merged: [],
     // Read snapshots that the parent has issued so far stay valid in both regions.
-    parents: [...region.parents, { regionId: region.regionId, version: region.maxVersion }].slice(
-      -PARENTS_MAX,
-    ),
+    parents: [...region.parents, { regionId: region.regionId, version: region.maxVersion }].slice(-PARENTS_MAX),
   };
   return { parent: { ...region, end: key, epochVersion }, created };
 }

@@ -1,11 +1,12 @@
 /**
- * The keys and encodings of the store-wide system rows: the store's identity, the synced position of its Raft log, and its time
- * offset (docs/internals/formats/cluster-rows.md). They are in the system family, which user scans never see.
+ * The keys and encodings of the store-wide system rows: the store's identity, the synced position of its Raft log, and
+ * its time offset (docs/internals/formats/cluster-rows.md). They are in the system family, which user scans never see.
  */
+
 import { ByteReader } from '../../base/bytes/byte-reader.js';
 import { ByteWriter } from '../../base/bytes/byte-writer.js';
-import { CorruptionError } from '../../base/errors.js';
 import { checkRowFormat } from '../../base/bytes/format-byte.js';
+import { CorruptionError } from '../../base/errors.js';
 import type { LogPosition } from '../../log/record-log.js';
 
 const utf8 = new TextEncoder();
@@ -18,7 +19,9 @@ export const RUNS_KEY = utf8.encode('cluster/runs');
 export const TIME_OFFSET_KEY = utf8.encode('cluster/time-offset');
 /** Exists only on a store that has learned PD members beyond the configured ones. */
 export const PD_MEMBERS_KEY = utf8.encode('cluster/pd-members');
-/** The node's copy of the users and roles. Exists once a node with a secret has learned them, or that there are none. */
+/**
+ * The node's copy of the users and roles. Exists once a node with a secret has learned them, or that there are none.
+ */
 export const CATALOG_COPY_KEY = utf8.encode('cluster/access');
 /** The floor under the safe points of all replicas (txn/safe-point-floor.ts). Exists only from cluster version 2 on. */
 export const SAFE_POINT_KEY = utf8.encode('cluster/safe-point');
@@ -31,7 +34,10 @@ export function regionKey(regionId: number): Uint8Array {
 }
 
 const FORMAT = 1;
-/** The store row once the cluster version is raised. Its fields are the same; the number makes older builds refuse the workdir. */
+/**
+ * The store row once the cluster version is raised. Its fields are the same; the number makes older builds refuse the
+ * workdir.
+ */
 const UPGRADED_FORMAT = 2;
 
 export interface StoreRow {
@@ -42,10 +48,7 @@ export interface StoreRow {
   readonly regions: readonly number[];
 }
 
-export function encodeStoreRow(
-  { clusterId, storeId, regions }: StoreRow,
-  isUpgraded = false,
-): Uint8Array {
+export function encodeStoreRow({ clusterId, storeId, regions }: StoreRow, isUpgraded = false): Uint8Array {
   const writer = new ByteWriter();
   writer.u8(isUpgraded ? UPGRADED_FORMAT : FORMAT);
   writer.sized(utf8.encode(clusterId));

@@ -1,22 +1,22 @@
-/** Corruption that no Raft snapshot repairs: in the manifest, the WAL, the Raft log, or the system rows of a store that is opening. */
+/**
+ * Corruption that no Raft snapshot repairs: in the manifest, the WAL, the Raft log, or the system rows of a store that
+ * is opening.
+ */
+
 import type { Fs } from '../../base/env.js';
 import { type CorruptionDetails, CorruptionError, NokvError } from '../../base/errors.js';
 import { MODE_NAME } from '../../engine/files/file-names.js';
-import {
-  CLUSTER,
-  hasDatabase,
-  hasMode,
-  hasRaftLog,
-  MODE_HINT,
-  readMode,
-} from '../../engine/files/mode-file.js';
+import { CLUSTER, hasDatabase, hasMode, hasRaftLog, MODE_HINT, readMode } from '../../engine/files/mode-file.js';
 import { rejoinCommand } from '../lifecycle/set-aside.js';
 import { corruptionHint, PD_MEMBER_HINT } from './corruption-hint.js';
 
 export const REJOIN_HINT =
   'If other nodes have healthy replicas, let this one fetch them again with "nokv stores rejoin"; see docs/operations/self-healing.md';
 
-/** Adds the way out to the error of a store that cannot open because a file is corrupt or missing. Returns any other error unchanged. */
+/**
+ * Adds the way out to the error of a store that cannot open because a file is corrupt or missing. Returns any other
+ * error unchanged.
+ */
 export function withRejoinHint(
   fs: Fs,
   error: unknown,
@@ -33,8 +33,9 @@ export function withRejoinHint(
     const message = `Cannot open ${workdir}: it has a Raft log, but no ${MODE_NAME}`;
     return new NokvError(error.code, message, { details: { workdir }, hint: MODE_HINT });
   }
-  if (error.code === 'NOKV_NOT_FOUND' && !hasDatabase(fs, workdir) && hasRaftLog(fs, workdir))
+  if (error.code === 'NOKV_NOT_FOUND' && !hasDatabase(fs, workdir) && hasRaftLog(fs, workdir)) {
     return new NokvError(error.code, error.message, { details: error.details, hint });
+  }
   // An error with a cause has been explained already, for example as a workdir that was copied while in use.
   if (!(error instanceof CorruptionError) || error.cause !== undefined) return error;
   // The command needs the store id in the mode file.

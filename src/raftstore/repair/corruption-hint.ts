@@ -1,7 +1,9 @@
 /**
- * Names the step that repairs a corrupt workdir of a node or of a migration. The general advice for corruption, a backup or `nokv repair`,
- * suits only an embedded database: `repair` refuses a node, and a store that starts from an older copy can lose acknowledged writes.
+ * Names the step that repairs a corrupt workdir of a node or of a migration. The general advice for corruption, a
+ * backup or `nokv repair`, suits only an embedded database: `repair` refuses a node, and a store that starts from an
+ * older copy can lose acknowledged writes.
  */
+
 import type { Fs } from '../../base/env.js';
 import { CorruptionError } from '../../base/errors.js';
 import {
@@ -18,9 +20,13 @@ import { rejoinCommand } from '../lifecycle/set-aside.js';
 
 /** What is known about the corruption, beyond the mode of the workdir. */
 export interface CorruptionFacts {
-  /** True if a region of the node, or PD, has no replica on another node. Undefined if the metadata has not been read. */
+  /**
+   * True if a region of the node, or PD, has no replica on another node. Undefined if the metadata has not been read.
+   */
   readonly isOnlyReplica?: boolean;
-  /** True if some regions have replicas on other stores. A restore of the whole cluster would lose their newer writes. */
+  /**
+   * True if some regions have replicas on other stores. A restore of the whole cluster would lose their newer writes.
+   */
   readonly hasReplicatedRegions?: boolean;
   /** The addresses of other stores. */
   readonly others?: readonly string[];
@@ -28,8 +34,7 @@ export interface CorruptionFacts {
 
 const PD_DOCS = 'docs/operations/disasters.md#all-of-pd';
 export const PD_MEMBER_HINT =
-  'If the other PD members run, move this workdir away and start the member with --join. ' +
-  `Otherwise see ${PD_DOCS}`;
+  'If the other PD members run, move this workdir away and start the member with --join. ' + `Otherwise see ${PD_DOCS}`;
 const ONLY_PD_MEMBER_HINT = `PD holds no rows. Stop its only member, move this workdir away and start PD with --init (${PD_DOCS})`;
 const ONLY_REPLICA_HINT =
   'No other store has a replica. Restore a backup into a new cluster with "nokv backup restore", or export the readable rows ' +
@@ -54,14 +59,11 @@ export function corruptionHint(
     if (error instanceof CorruptionError) return MODE_HINT;
     throw error;
   }
-  if (found.mode === STANDALONE)
-    return !hasMode(fs, workdir) && hasRaftLog(fs, workdir) ? MODE_HINT : undefined;
+  if (found.mode === STANDALONE) return !hasMode(fs, workdir) && hasRaftLog(fs, workdir) ? MODE_HINT : undefined;
   // `stores rejoin` needs the id of the store.
   if (found.storeId === undefined) return MODE_HINT;
-  if (isPdStore(found.storeId))
-    return isOnlyReplica === true ? ONLY_PD_MEMBER_HINT : PD_MEMBER_HINT;
+  if (isPdStore(found.storeId)) return isOnlyReplica === true ? ONLY_PD_MEMBER_HINT : PD_MEMBER_HINT;
   if (found.mode !== CLUSTER) return MIGRATED_HINT;
-  if (isOnlyReplica === true)
-    return hasReplicatedRegions === true ? FETCH_AGAIN_HINT : ONLY_REPLICA_HINT;
+  if (isOnlyReplica === true) return hasReplicatedRegions === true ? FETCH_AGAIN_HINT : ONLY_REPLICA_HINT;
   return `Stop this store, and let it fetch its replicas from the other stores: ${rejoinCommand(workdir, others)}`;
 }

@@ -1,7 +1,9 @@
 /**
- * Raises an alarm while two processes run under one store id. The second one normally refuses to start (node/store/duplicate-store.ts),
- * but it cannot know of the first during a partition. Other stores then see the id announce a new address while the old one still answers.
+ * Raises an alarm while two processes run under one store id. The second one normally refuses to start
+ * (node/store/duplicate-store.ts), but it cannot know of the first during a partition. Other stores then see the id
+ * announce a new address while the old one still answers.
  */
+
 import { nodeNameOf } from '../../rpc/messages/alarm-text.js';
 import type { RepairHost } from './repair-host.js';
 

@@ -1,13 +1,17 @@
 /**
- * The evidence that a store needs before it drops unreadable rows whose replacement it does not install in the same step.
+ * The evidence that a store needs before it drops unreadable rows whose replacement it does not install in the same
+ * step.
  *
- * The proof for a region is a Raft snapshot that has arrived whole and passed verification after the file was quarantined. The leader
- * has read every row of the region from its own files to write it. A proof holds only while that leader is still in the same term, and
- * reports a healthy replica. It also counts for the regions that were merged into the snapshot's, which have no leader any more.
+ * The proof for a region is a Raft snapshot that has arrived whole and passed verification after the file was
+ * quarantined. The leader has read every row of the region from its own files to write it. A proof holds only while
+ * that leader is still in the same term, and reports a healthy replica. It also counts for the regions that were merged
+ * into the snapshot's, which have no leader any more.
  *
- * Two replicas therefore cannot drop a range on each other's word. Only leaders give proofs, so the two proofs would be of different terms,
- * and the replica that leads the later term can no longer use the earlier proof. The replica that gave the latest proof keeps its files.
+ * Two replicas therefore cannot drop a range on each other's word. Only leaders give proofs, so the two proofs would be
+ * of different terms, and the replica that leads the later term can no longer use the earlier proof. The replica that
+ * gave the latest proof keeps its files.
  */
+
 import type { EncodedRange } from '../../base/key-range.js';
 import { rangesMeet } from '../../engine/encoded-ranges.js';
 import { encodedRangeOf } from '../../engine/region/lost-ranges.js';
@@ -37,7 +41,9 @@ export class LossProofs {
     this.#salvager = salvager;
   }
 
-  /** Records a verified snapshot from a leader. `blockers` are the files that have prevented its installation, if any. */
+  /**
+   * Records a verified snapshot from a leader. `blockers` are the files that have prevented its installation, if any.
+   */
   add(
     { regionId, epochVersion, merged }: RegionMeta,
     { store, term }: SnapshotOrigin,
@@ -51,7 +57,10 @@ export class LossProofs {
     }
   }
 
-  /** True if every local replica with keys in `ranges` has a proof for this file. Keys that belong to no replica need none. */
+  /**
+   * True if every local replica with keys in `ranges` has a proof for this file. Keys that belong to no replica need
+   * none.
+   */
   cover(file: QuarantinedFile, ranges: readonly EncodedRange[]): boolean {
     for (const peer of this.#regions.peers.values()) {
       if (peer.region.state !== 'live' || this.#proofOf(file, peer) !== undefined) continue;
@@ -61,13 +70,17 @@ export class LossProofs {
     return true;
   }
 
-  /** The ids of the regions that have their proof, and whose next snapshot would be deferred again because other regions lack theirs. */
+  /**
+   * The ids of the regions that have their proof, and whose next snapshot would be deferred again because other regions
+   * lack theirs.
+   */
   waitingRegions(): ReadonlySet<number> {
     const waiting = new Set<number>();
     for (const file of this.#salvager.files.values()) {
       if (this.cover(file, file.unreadable)) continue;
-      for (const peer of this.#regions.peers.values())
+      for (const peer of this.#regions.peers.values()) {
         if (this.#proofOf(file, peer)?.blockers.includes(file) === true) waiting.add(peer.regionId);
+      }
     }
     return waiting;
   }
@@ -76,7 +89,8 @@ export class LossProofs {
     const proof = this.#proofs.get(file)?.get(peer.regionId);
     if (proof === undefined) return undefined;
     const term = this.#regions.peers.get(proof.regionId)?.term;
-    // A replica that has missed a split can only get a snapshot of a later epoch, whose installation gives up the other keys anyway.
+    // A replica that has missed a split can only get a snapshot of a later epoch, whose installation gives up the other
+    // keys anyway.
     if (proof.term !== term || proof.epochVersion < peer.region.epochVersion) return undefined;
     const handicap = this.#regions.fitness.handicapOf(proof.store, proof.regionId);
     return handicap !== undefined && (handicap & BAD_REPLICA) === 0 ? proof : undefined;

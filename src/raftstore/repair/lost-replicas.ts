@@ -1,14 +1,17 @@
 /**
- * Replaces the replicas that their stores no longer have, whatever the cause: a lost disk, an old disk image, or `nokv stores rejoin`.
- * The leader of each region does this, with or without PD, by one rule that keeps no history:
+ * Replaces the replicas that their stores no longer have, whatever the cause: a lost disk, an old disk image, or
+ * `nokv stores rejoin`. The leader of each region does this, with or without PD, by one rule that keeps no history:
  *
  * 1. If a follower does not answer, or its store has restarted, the leader reads the status of that store.
- * 2. A store makes a peer id durable before anyone else learns it. So a member whose peer id is not in the status is lost for good.
- * 3. The leader has the store draw a new peer id (`join`), and reports both ids to admin/conf-change.ts. There the lost voter is demoted,
- *    and the resulting learner is exchanged for the new replica, which is promoted like any other learner.
+ * 2. A store makes a peer id durable before anyone else learns it. So a member whose peer id is not in the status is
+ *    lost for good.
+ * 3. The leader has the store draw a new peer id (`join`), and reports both ids to admin/conf-change.ts. There the lost
+ *    voter is demoted, and the resulting learner is exchanged for the new replica, which is promoted like any other
+ *    learner.
  *
  * The region lists a peer on the store at every step, so a new leader that applies the same rule continues the repair.
  */
+
 import type { NodeStatus } from '../../rpc/messages/status.js';
 import type { LostReplica } from '../admin/conf-change.js';
 import type { Peer } from '../peer.js';
@@ -16,7 +19,9 @@ import type { RepairHost } from './repair-host.js';
 
 /** The leaders of one store rebuild at most this many replicas on another store at a time. */
 const REPAIRS_MAX = 16;
-/** The status of a store that has lost nothing is read again after twice as many rounds each time, up to this number. */
+/**
+ * The status of a store that has lost nothing is read again after twice as many rounds each time, up to this number.
+ */
 const PAUSE_ROUNDS_MAX = 8;
 
 /** A member on another store, and its leader on this store. */
@@ -26,12 +31,18 @@ interface Follower {
 }
 
 interface WatchedStore {
-  /** The connection during which the store last had all its replicas. A restart of the store leads to another connection. */
+  /**
+   * The connection during which the store last had all its replicas. A restart of the store leads to another
+   * connection.
+   */
   intactConnection: number | undefined;
   pauseRounds: number;
   nextRound: number;
   isChecking: boolean;
-  /** The ids of the first regions whose replicas the store has lost. Every status carries their alarms, so the list is short. */
+  /**
+   * The ids of the first regions whose replicas the store has lost. Every status carries their alarms, so the list is
+   * short.
+   */
   lostRegions: readonly number[];
 }
 
@@ -78,7 +89,9 @@ export class LostReplicas {
     return followers;
   }
 
-  /** A hibernating leader sends nothing that a follower could ignore. It relies on the connection to notice a restart. */
+  /**
+   * A hibernating leader sends nothing that a follower could ignore. It relies on the connection to notice a restart.
+   */
   #isDue(storeId: number, watched: WatchedStore, followers: readonly Follower[]): boolean {
     if (watched.isChecking) return false;
     if (watched.intactConnection !== this.#host.connectionTo(storeId)) return true;
@@ -89,12 +102,11 @@ export class LostReplicas {
     return false;
   }
 
-  /** `followers` were members before the status was requested, so their store had drawn their peer ids by then. Never rejects. */
-  async #check(
-    storeId: number,
-    watched: WatchedStore,
-    followers: readonly Follower[],
-  ): Promise<void> {
+  /**
+   * `followers` were members before the status was requested, so their store had drawn their peer ids by then. Never
+   * rejects.
+   */
+  async #check(storeId: number, watched: WatchedStore, followers: readonly Follower[]): Promise<void> {
     const { admin, connectionTo, call } = this.#host;
     const connection = connectionTo(storeId);
     const { regionId } = (followers[0] as Follower).leader;
@@ -103,9 +115,7 @@ export class LostReplicas {
     const present = new Set(status?.regions.map(({ peerId }) => peerId));
     const missing = status ? followers.filter(({ peerId }) => !present.has(peerId)) : [];
     // The other store destroys its replica of a merge source before this one does.
-    const lost = missing.filter(
-      ({ leader }) => leader.isLeader && !leader.requests.isChangingRange,
-    );
+    const lost = missing.filter(({ leader }) => leader.isLeader && !leader.requests.isChangingRange);
     const replacements: LostReplica[] = [];
     for (const follower of nextToRepair(followers, lost)) {
       replacements.push(await this.#prepare(storeId, follower));
@@ -119,7 +129,10 @@ export class LostReplicas {
     watched.isChecking = false;
   }
 
-  /** The store refuses `join` while it still destroys the old replica, or believes that it bootstraps the region. Later rounds retry. */
+  /**
+   * The store refuses `join` while it still destroys the old replica, or believes that it bootstraps the region. Later
+   * rounds retry.
+   */
   async #prepare(storeId: number, { leader, peerId }: Follower): Promise<LostReplica> {
     const { env, regions, call } = this.#host;
     const { regionId } = leader;
@@ -140,8 +153,7 @@ export class LostReplicas {
         raised.add(regionId);
       }
     }
-    for (const regionId of this.#raised)
-      if (!raised.has(regionId)) alarms.clear('lost-replica', regionId);
+    for (const regionId of this.#raised) if (!raised.has(regionId)) alarms.clear('lost-replica', regionId);
     this.#raised = raised;
   }
 }
@@ -159,13 +171,12 @@ function unknownStore(): WatchedStore {
 const peerIdIn = (status: NodeStatus | undefined, regionId: number): number =>
   status?.regions.find((one) => one.regionId === regionId)?.peerId ?? 0;
 
-/** Chooses the lost replicas to work on. Those that were demoted already come first, and new replicas that catch up use up the limit. */
-function nextToRepair(
-  followers: readonly Follower[],
-  lost: readonly Follower[],
-): readonly Follower[] {
-  const isLearner = ({ leader, peerId }: Follower): boolean =>
-    leader.region.members.learners.includes(peerId);
+/**
+ * Chooses the lost replicas to work on. Those that were demoted already come first, and new replicas that catch up use
+ * up the limit.
+ */
+function nextToRepair(followers: readonly Follower[], lost: readonly Follower[]): readonly Follower[] {
+  const isLearner = ({ leader, peerId }: Follower): boolean => leader.region.members.learners.includes(peerId);
   const demoted = lost.filter(isLearner);
   const catchingUp = followers.filter(isLearner).length - demoted.length;
   const ordered = [...demoted, ...lost.filter((one) => !isLearner(one))];

@@ -1,4 +1,5 @@
 /** What the periodic repairs of this folder need from their store. node/store/replica-repair.ts provides it. */
+
 import type { Env } from '../../base/env.js';
 import type { Call } from '../../rpc/messages/calls.js';
 import type { NodeStatus } from '../../rpc/messages/status.js';
@@ -20,13 +21,9 @@ export interface RepairHost {
   /** Identifies the open connection to a store; 0 if there is none. */
   readonly connectionTo: (storeId: number) => number;
   /**
-   * Sends a command to another store of this cluster, and returns the status in its response. Resolves with undefined if the store
-   * refuses or does not answer, or if this store has stopped meanwhile. The address defaults to that in the book.
+   * Sends a command to another store of this cluster, and returns the status in its response. Resolves with undefined
+   * if the store refuses or does not answer, or if this store has stopped meanwhile. The address defaults to that in
+   * the book.
    */
-  readonly call: (
-    storeId: number,
-    call: Call,
-    regionId: number,
-    address?: string,
-  ) => Promise<NodeStatus | undefined>;
+  readonly call: (storeId: number, call: Call, regionId: number, address?: string) => Promise<NodeStatus | undefined>;
 }

@@ -1,17 +1,20 @@
 /**
  * Repairs corrupt replicas in place, without PD and without a configuration change (docs/internals/repair.md).
  *
- * 1. The engine quarantines a corrupt file, and finds the keys that it cannot read (engine/region/salvager.ts). The file stays in the tree.
- * 2. A replica is corrupt while it overlaps such keys or a lost range, or while a file on which it has failed is in quarantine. It keeps
- *    voting and appending, because its Raft log is intact, but it is unfit to lead (fitness/handover.ts).
+ * 1. The engine quarantines a corrupt file, and finds the keys that it cannot read (engine/region/salvager.ts). The
+ *    file stays in the tree.
+ * 2. A replica is corrupt while it overlaps such keys or a lost range, or while a file on which it has failed is in
+ *    quarantine. It keeps voting and appending, because its Raft log is intact, but it is unfit to lead
+ *    (fitness/handover.ts).
  * 3. The replica asks the leader for a Raft snapshot.
- * 4. The installation of the snapshot replaces the region's rows, and with them the corrupt table. If the table has unreadable keys of
- *    other regions too, each of them needs a proof first (loss-proofs.ts). Those keys then become lost ranges, until the snapshots of their
- *    regions clear them (lost-rows.ts).
+ * 4. The installation of the snapshot replaces the region's rows, and with them the corrupt table. If the table has
+ *    unreadable keys of other regions too, each of them needs a proof first (loss-proofs.ts). Those keys then become
+ *    lost ranges, until the snapshots of their regions clear them (lost-rows.ts).
  */
+
 import type { Env } from '../../base/env.js';
-import { directorySync } from '../../base/files/sync-steps.js';
 import { CorruptionError, IoError } from '../../base/errors.js';
+import { directorySync } from '../../base/files/sync-steps.js';
 import type { EncodedRange } from '../../base/key-range.js';
 import { rangesMeet } from '../../engine/encoded-ranges.js';
 import { CORRUPT_DIRECTORY } from '../../engine/files/file-names.js';
@@ -25,8 +28,8 @@ import type { RepairMessage } from '../../rpc/messages/peer.js';
 import type { Transport } from '../../rpc/services.js';
 import type { Peer } from '../peer.js';
 import type { Regions } from '../regions.js';
-import { ScratchDirectory } from '../snapshot/scratch-directory.js';
 import type { SnapshotInstaller } from '../snapshot/install.js';
+import { ScratchDirectory } from '../snapshot/scratch-directory.js';
 import type { SnapshotSender } from '../snapshot/send.js';
 import { LossProofs } from './loss-proofs.js';
 
@@ -53,7 +56,10 @@ export class Repair {
   readonly #host: RepairHost;
   /** Holds the salvaged files until the repair has ended, in case that no healthy replica is left. */
   readonly #directory: ScratchDirectory;
-  /** The quarantined file on which a request has failed, by region id. The salvage tells only later which keys are affected. */
+  /**
+   * The quarantined file on which a request has failed, by region id. The salvage tells only later which keys are
+   * affected.
+   */
   readonly #suspects = new Map<number, QuarantinedFile>();
   /** The ids of the regions whose local replica is corrupt. */
   #corrupt: ReadonlySet<number> = new Set();
@@ -68,8 +74,7 @@ export class Repair {
     this.proofs = new LossProofs(host.regions, db.salvager);
     if (db.lost.isEmpty) this.#directory.clear();
     db.salvager.listener = {
-      mayLose: ({ file, ranges }) =>
-        this.#obstacleTo(ranges) === '' && this.proofs.cover(file, ranges),
+      mayLose: ({ file, ranges }) => this.#obstacleTo(ranges) === '' && this.proofs.cover(file, ranges),
       recordLosses: (losses) => this.#recordLosses(losses),
       onUnrecoverable: (error) => {
         host.onFailure(error);
@@ -78,14 +83,17 @@ export class Repair {
   }
 
   /**
-   * Takes any CorruptionError of the store's files. A corrupt table or value-log segment is repaired, and a file that has been replaced
-   * meanwhile is ignored. Corruption in the manifest, the WAL or the Raft log stops the store.
+   * Takes any CorruptionError of the store's files. A corrupt table or value-log segment is repaired, and a file that
+   * has been replaced meanwhile is ignored. Corruption in the manifest, the WAL or the Raft log stops the store.
    */
   onCorruption(error: CorruptionError): void {
     this.#host.db.salvager.report(error);
   }
 
-  /** Stops serving this store's replica of a region, and fetches it again from the leader. `reason` says what is wrong with it. */
+  /**
+   * Stops serving this store's replica of a region, and fetches it again from the leader. `reason` says what is wrong
+   * with it.
+   */
   replace(regionId: number, reason: string): void {
     const { db, regions } = this.#host;
     const region = regions.peers.get(regionId)?.region;
@@ -93,7 +101,8 @@ export class Repair {
     const error = new CorruptionError(reason, { file: db.db.workdir, offset: 0 });
     const isStored = regions.cluster.allows(CLUSTER_VERSION_OF_PROTOCOL_4);
     db.lost.add([encodedRangeOf(region)], error, isStored);
-    // If the write fails, the range is still repaired unless the store restarts first. The next comparison then finds it again.
+    // If the write fails, the range is still repaired unless the store restarts first. The next comparison then finds
+    // it again.
     if (isStored) db.lost.save().catch(() => undefined);
     this.#refresh();
   }
@@ -144,8 +153,8 @@ export class Repair {
   }
 
   /**
-   * Offers a Raft snapshot, unless one is in transfer. The Raft core is not involved, and keeps replicating to the follower. Returns false
-   * if the store cannot start a snapshot now.
+   * Offers a Raft snapshot, unless one is in transfer. The Raft core is not involved, and keeps replicating to the
+   * follower. Returns false if the store cannot start a snapshot now.
    */
   #offerSnapshot(leader: Peer, peerId: number): boolean {
     const { sender } = this.#host;
@@ -189,80 +198,74 @@ export class Repair {
   }
 
   #corruptionOf(peer: Peer): string {
-    const error =
-      this.#host.db.corruptionIn(peer.region) ?? this.#suspects.get(peer.regionId)?.error;
+    const error = this.#host.db.corruptionIn(peer.region) ?? this.#suspects.get(peer.regionId)?.error;
     if (error === undefined) return '';
     const obstacle = this.#obstacleAt(peer);
-    return obstacle === ''
-      ? error.message
-      : `${error.message}; it is not repaired, because ${obstacle}`;
+    return obstacle === '' ? error.message : `${error.message}; it is not repaired, because ${obstacle}`;
   }
 
   /** Returns the obstacle to the repair of a file that has unreadable rows of this replica, or ''. */
   #obstacleAt({ region }: Peer): string {
     const range = encodedRangeOf(region);
     for (const { unreadable } of this.#host.db.salvager.files.values()) {
-      const obstacle = unreadable.some((one) => rangesMeet(one, range))
-        ? this.#obstacleTo(unreadable)
-        : '';
+      const obstacle = unreadable.some((one) => rangesMeet(one, range)) ? this.#obstacleTo(unreadable) : '';
       if (obstacle !== '') return obstacle;
     }
     return '';
   }
 
   /**
-   * Restarts a replica that could not read its locks (txn/lock-table.ts), once the file has left the quarantine. Its range is lost in
-   * memory only, because nothing was dropped. If the locks are still unreadable, the new peer marks the range again.
+   * Restarts a replica that could not read its locks (txn/lock-table.ts), once the file has left the quarantine. Its
+   * range is lost in memory only, because nothing was dropped. If the locks are still unreadable, the new peer marks
+   * the range again.
    */
   #reloadLocks(): void {
     const { db, installer, regions } = this.#host;
     const quarantined = new Set([...db.salvager.files.values()].map(({ error }) => error.file));
     const healed = db.lost.all.filter(
-      ({ isStored, error }) =>
-        !isStored && DATA_FILE.test(error.file) && !quarantined.has(error.file),
+      ({ isStored, error }) => !isStored && DATA_FILE.test(error.file) && !quarantined.has(error.file),
     );
     if (healed.length === 0 || installer.isBusy) return;
     for (const peer of this.#livePeers()) {
-      if (
-        regions.isFrozen(peer) ||
-        !healed.some((lost) => rangesMeet(lost, encodedRangeOf(peer.region)))
-      )
-        continue;
+      if (regions.isFrozen(peer) || !healed.some((lost) => rangesMeet(lost, encodedRangeOf(peer.region)))) continue;
       void installer.restart(peer, () => {
         db.lost.remove(encodedRangeOf(peer.region), healed);
       });
     }
   }
 
-  /** Asks the leader for a Raft snapshot. The leader serves corrupt replicas, and those that lack disk space (starved-replicas.ts). */
+  /**
+   * Asks the leader for a Raft snapshot. The leader serves corrupt replicas, and those that lack disk space
+   * (starved-replicas.ts).
+   */
   requestSnapshot(peer: Peer): void {
     const { db, transport } = this.#host;
     const { regionId, peerId } = peer.region;
     const storeId = peer.storeOf(peer.leader);
     if (peer.isLeader || storeId === 0) return;
-    // An installation may have to rewrite a table that waits for its salvage, and would then fail after the whole transfer.
+    // An installation may have to rewrite a table that waits for its salvage, and would then fail after the whole
+    // transfer.
     if ([...db.salvager.files.values()].some(({ unreadable }) => unreadable.length === 0)) return;
     if ((transport.versionOf?.(storeId) ?? REPAIR_PROTOCOL) < REPAIR_PROTOCOL) return;
     transport.send(storeId, { kind: 'repair', payload: { regionId, peerId } });
   }
 
   /**
-   * True if another voter is not known to be corrupt. It may be down or behind at the moment, but some follower has every committed
-   * entry, so the client should wait for it.
+   * True if another voter is not known to be corrupt. It may be down or behind at the moment, but some follower has
+   * every committed entry, so the client should wait for it.
    */
   #hasSuccessor(leader: Peer): boolean {
     const { fitness } = this.#host.regions;
     const { members, peerId, regionId } = leader.region;
-    return members.voters.some(
-      (id) => id !== peerId && !fitness.isReplicaUnfit(leader.storeOf(id), regionId),
-    );
+    return members.voters.some((id) => id !== peerId && !fitness.isReplicaUnfit(leader.storeOf(id), regionId));
   }
 
   /** Returns why no snapshot can replace the unreadable rows in these ranges, or '' if one may. */
   #obstacleTo(lost: readonly EncodedRange[]): string {
     // An older release would not know of the lost ranges, and would serve the incomplete rows.
-    if (!this.#host.regions.cluster.allows(CLUSTER_VERSION_OF_PROTOCOL_4))
+    if (!this.#host.regions.cluster.allows(CLUSTER_VERSION_OF_PROTOCOL_4)) {
       return `the cluster version is below ${CLUSTER_VERSION_OF_PROTOCOL_4}`;
+    }
     const alone = this.#livePeers().find(({ region }) => {
       if (region.members.voters.some((id) => id !== region.peerId)) return false;
       return lost.some((range) => rangesMeet(range, encodedRangeOf(region)));

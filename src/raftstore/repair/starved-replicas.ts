@@ -1,10 +1,12 @@
 /**
- * Brings back the replicas that have fallen behind for lack of disk space (fitness/disk-space.ts). Such a replica does not see deletes,
- * because they follow puts for which it has no room, and its leader sends it no Raft snapshot that could fill the disk.
+ * Brings back the replicas that have fallen behind for lack of disk space (fitness/disk-space.ts). Such a replica does
+ * not see deletes, because they follow puts for which it has no room, and its leader sends it no Raft snapshot that
+ * could fill the disk.
  *
- * The store therefore reads the sizes of the regions at their leaders. It asks for a snapshot if the snapshot fits on the disk, and either
- * frees space or is all that the replica needs to catch up.
+ * The store therefore reads the sizes of the regions at their leaders. It asks for a snapshot if the snapshot fits on
+ * the disk, and either frees space or is all that the replica needs to catch up.
  */
+
 import type { RegionStatus } from '../../rpc/messages/status.js';
 import type { Peer } from '../peer.js';
 import type { RepairHost } from './repair-host.js';

@@ -1,13 +1,15 @@
 /**
- * The scrub of a store: it verifies the checksums of all files in the background, so that corruption in cold data is repaired while the
- * other replicas are still good. A corrupt manifest or WAL is written again from memory. All other corruption goes to the store's repair.
+ * The scrub of a store: it verifies the checksums of all files in the background, so that corruption in cold data is
+ * repaired while the other replicas are still good. A corrupt manifest or WAL is written again from memory. All other
+ * corruption goes to the store's repair.
  */
+
 import type { Env } from '../../base/env.js';
 import type { CorruptionError } from '../../base/errors.js';
-import type { SweepLimits } from './sweep-limits.js';
 import type { FileScrub, ScrubFile } from '../../engine/scrub/file-scrub.js';
 import { MAGIC_RAFT } from '../../log/record-log.js';
 import type { RaftLogStore } from '../../raft/log/raft-log-store.js';
+import type { SweepLimits } from './sweep-limits.js';
 import { Sweep } from './sweep.js';
 
 export interface ScrubberHost {
@@ -52,8 +54,7 @@ export class Scrubber {
     const { log, scrub } = this.#host;
     return log.segmentFiles.map(({ fileNumber, path }) => {
       const isLive = (): boolean =>
-        fileNumber <= log.position.fileNumber &&
-        log.segmentFiles.some((one) => one.fileNumber === fileNumber);
+        fileNumber <= log.position.fileNumber && log.segmentFiles.some((one) => one.fileNumber === fileNumber);
       const verify = () => {
         const bytes = fileNumber === log.position.fileNumber ? log.position.bytes : undefined;
         return scrub.verify({ type: 'log', path, magic: MAGIC_RAFT, bytes }, isLive);

@@ -1,4 +1,7 @@
-/** How often and how fast a node scrubs its files and compares its replicas. The command line shows the same defaults. */
+/**
+ * How often and how fast a node scrubs its files and compares its replicas. The command line shows the same defaults.
+ */
+
 import { MIB } from '../../base/limits.js';
 
 export interface SweepLimits {

@@ -1,9 +1,11 @@
 /**
  * The schedule of a background check that visits every item once per interval, at a bounded rate.
  *
- * The interval has SLOTS slots, and an item belongs to the slot of its id modulo SLOTS. The wall clock tells a starting node which slot
- * is due, so a restart resumes the pass without any stored state. From then on the monotonic clock sets the pace.
+ * The interval has SLOTS slots, and an item belongs to the slot of its id modulo SLOTS. The wall clock tells a starting
+ * node which slot is due, so a restart resumes the pass without any stored state. From then on the monotonic clock sets
+ * the pace.
  */
+
 import type { Clock } from '../../base/env.js';
 import { ClosedError } from '../../base/errors.js';
 import type { SweepLimits } from './sweep-limits.js';

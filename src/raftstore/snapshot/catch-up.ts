@@ -1,10 +1,12 @@
 /**
- * Keeps a leader's log for a follower that receives a Raft snapshot, from the start of the transfer until the follower has caught up.
- * The ordinary log budget (lifecycle/log-budget.ts) would truncate the entries that were written during a long transfer. The follower
- * would then need another snapshot, and under steady writes it would never catch up.
+ * Keeps a leader's log for a follower that receives a Raft snapshot, from the start of the transfer until the follower
+ * has caught up. The ordinary log budget (lifecycle/log-budget.ts) would truncate the entries that were written during
+ * a long transfer. The follower would then need another snapshot, and under steady writes it would never catch up.
  *
- * The retention ends early if the retained logs exceed their limit, if the disk is nearly full, or if the follower stops advancing.
+ * The retention ends early if the retained logs exceed their limit, if the disk is nearly full, or if the follower
+ * stops advancing.
  */
+
 import type { Env } from '../../base/env.js';
 import type { ClusterDb } from '../../engine/region/cluster-db.js';
 import type { LogBudget } from '../lifecycle/log-budget.js';

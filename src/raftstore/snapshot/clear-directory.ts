@@ -1,4 +1,5 @@
 /** Deletes NoKV's files from a subdirectory of a workdir, such as the tables of an unfinished snapshot transfer. */
+
 import type { Fs } from '../../base/env.js';
 import { IoError } from '../../base/errors.js';
 import { isOwnFileName } from '../../engine/files/file-names.js';
@@ -11,7 +12,10 @@ export function ownFilesIn(fs: Fs, directory: string): string[] {
   return names.map((name) => fs.join(directory, name));
 }
 
-/** Deletes on the calling thread, so a node uses ScratchDirectory instead. Ignores I/O errors, because the next call removes the rest. */
+/**
+ * Deletes on the calling thread, so a node uses ScratchDirectory instead. Ignores I/O errors, because the next call
+ * removes the rest.
+ */
 export function clearDirectory(fs: Fs, directory: string): void {
   try {
     for (const path of ownFilesIn(fs, directory)) fs.remove(path);

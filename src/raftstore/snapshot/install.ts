@@ -2,25 +2,29 @@
  * Installs a received Raft snapshot, the last step of the transfer that send.ts describes.
  *
  * 1. The store stops stepping the peer, and waits until the applier has finished the peer's entries.
- * 2. The engine atomically replaces the data in the region's range with the snapshot's tables, and writes the new metadata.
- * 3. The store replaces the peer with a new one that starts at the snapshot's index. After a failure it restarts the old peer instead.
+ * 2. The engine atomically replaces the data in the region's range with the snapshot's tables, and writes the new
+ *    metadata.
+ * 3. The store replaces the peer with a new one that starts at the snapshot's index. After a failure it restarts the
+ *    old peer instead.
  *
- * The snapshot may be from after a merge whose source still has a peer here. That peer is marked `gone` in the same atomic step, so that
- * even after a crash each key belongs to exactly one region. An overlap with any other region blocks the installation.
+ * The snapshot may be from after a merge whose source still has a peer here. That peer is marked `gone` in the same
+ * atomic step, so that even after a crash each key belongs to exactly one region. An overlap with any other region
+ * blocks the installation.
  */
+
 import { AssertionError } from '../../base/assert.js';
 import { ClosedError, NokvError } from '../../base/errors.js';
 import type { Failpoints } from '../../base/failpoints.js';
+import { containsRange } from '../../base/key-range.js';
 import type { ClusterDb } from '../../engine/region/cluster-db.js';
 import { LossRefusedError, type QuarantinedFile } from '../../engine/region/salvager.js';
 import { hasValueOf } from '../ingest/apply-ingest.js';
-import { containsRange } from '../../base/key-range.js';
-import { assertAdvances } from '../region/invariants.js';
-import type { RegionMeta } from '../region/metadata.js';
 import type { Destroyer } from '../lifecycle/destroy.js';
 import { regionPut } from '../lifecycle/initial-metadata.js';
 import type { OrphanedDataCleaner } from '../lifecycle/orphaned-data.js';
 import type { Peer } from '../peer.js';
+import { assertAdvances } from '../region/invariants.js';
+import type { RegionMeta } from '../region/metadata.js';
 import type { Regions } from '../regions.js';
 
 /** The store of the leader that has offered a snapshot, and that leader's term. */
@@ -44,7 +48,10 @@ export interface SnapshotInstallerHost {
   /** See `Applier.pieceWaitOf` and `Applier.skipUnreadable`. */
   pieceWaitOf(peer: Peer): Uint8Array | undefined;
   skipUnreadable(peer: Peer, snapshot: RegionMeta): void;
-  /** Reports a verified snapshot. It is installed, unless there are `files`: corrupt ones with unreadable rows of other regions too. */
+  /**
+   * Reports a verified snapshot. It is installed, unless there are `files`: corrupt ones with unreadable rows of other
+   * regions too.
+   */
   onVerified(snapshot: RegionMeta, origin: SnapshotOrigin, files: readonly QuarantinedFile[]): void;
   /** Called after the peers have been restarted, whether or not the installation succeeded. */
   onEnd(): void;
@@ -78,7 +85,10 @@ export class SnapshotInstaller {
     return this.#isRangeFree(snapshot) && !this.#dropsPieces(peer, snapshot);
   }
 
-  /** Returns the peer that waits for an unreadable piece of a large value which the snapshot has. It may be of another region. */
+  /**
+   * Returns the peer that waits for an unreadable piece of a large value which the snapshot has. It may be of another
+   * region.
+   */
   #waitEndedBy(snapshot: RegionMeta): Peer | undefined {
     return [...this.#host.regions.peers.values()].find((peer) => {
       const key = this.#host.pieceWaitOf(peer);
@@ -86,7 +96,10 @@ export class SnapshotInstaller {
     });
   }
 
-  /** True if the peer waits for an unreadable piece, and the snapshot lacks a part of its range, which may hold the only pieces. */
+  /**
+   * True if the peer waits for an unreadable piece, and the snapshot lacks a part of its range, which may hold the only
+   * pieces.
+   */
   #dropsPieces(peer: Peer, snapshot: RegionMeta): boolean {
     return this.#host.pieceWaitOf(peer) !== undefined && !containsRange(snapshot, peer.region);
   }
@@ -100,7 +113,8 @@ export class SnapshotInstaller {
 
   /**
    * Installs the tables at `paths`. `snapshot` is the leader's metadata at the snapshot's index.
-   * Unless the outcome is `installed`, the replica has its old data, and has only missed some messages. That holds after a rejection too.
+   * Unless the outcome is `installed`, the replica has its old data, and has only missed some messages. That holds
+   * after a rejection too.
    * @throws (rejects) NokvError NOKV_BUSY if the range is not free; the errors of ClusterDb.installRows
    */
   async install(
@@ -110,18 +124,18 @@ export class SnapshotInstaller {
     origin: SnapshotOrigin,
   ): Promise<InstallOutcome> {
     const { db, regions, isRunning, drained } = this.#host;
-    // During the transfer the peer may have been removed, or may have caught up. Entries that it has acknowledged must not be dropped.
-    if (!regions.isCurrent(peer) || regions.isFrozen(peer) || peer.coversSnapshot(snapshot))
-      return 'no longer needed';
+    // During the transfer the peer may have been removed, or may have caught up. Entries that it has acknowledged must
+    // not be dropped.
+    if (!regions.isCurrent(peer) || regions.isFrozen(peer) || peer.coversSnapshot(snapshot)) return 'no longer needed';
     const waiting = this.#waitEndedBy(snapshot);
     if (waiting !== undefined && !(waiting === peer && containsRange(snapshot, peer.region))) {
       this.#host.skipUnreadable(waiting, snapshot);
       return 'deferred';
     }
-    // The snapshot proves nothing about keys that were split off, so a replica whose log has the split must keep them by applying it.
+    // The snapshot proves nothing about keys that were split off, so a replica whose log has the split must keep them
+    // by applying it.
     const isReachable = peer.log.matches(snapshot.applied, snapshot.appliedTerm);
-    if (isReachable && peer.region.state === 'live' && !containsRange(snapshot, peer.region))
-      return 'deferred';
+    if (isReachable && peer.region.state === 'live' && !containsRange(snapshot, peer.region)) return 'deferred';
     this.#checkRangeFree(snapshot);
     let region = { ...snapshot, peerId: peer.region.peerId, origin: snapshot.applied };
     this.#pause(peer);
@@ -131,7 +145,8 @@ export class SnapshotInstaller {
       await drained(peer);
       if (this.#dropsPieces(peer, snapshot)) return 'deferred';
       if (snapshot.applied > peer.region.applied) assertAdvances(peer.region, region);
-      // This is a repair, and the replica keeps its log (repair/lost-rows.ts). The entries just applied may have changed its epoch.
+      // This is a repair, and the replica keeps its log (repair/lost-rows.ts). The entries just applied may have
+      // changed its epoch.
       else if (peer.coversSnapshot(snapshot)) return 'no longer needed';
       else region = { ...region, origin: peer.region.origin };
       // The sources are looked up only now, because the entries just applied may have merged some of them.
@@ -158,12 +173,16 @@ export class SnapshotInstaller {
     } finally {
       this.#paused.clear();
       // The entries after the index of a repair snapshot may have removed the peer meanwhile.
-      if (isRunning() && regions.isCurrent(peer))
+      if (isRunning() && regions.isCurrent(peer)) {
         this.#resume(isInstalled ? region : peer.region, sources, isInstalled);
+      }
     }
   }
 
-  /** Replaces a peer with one that loads its state from the engine again, right after `prepare`. The installer must not be busy. */
+  /**
+   * Replaces a peer with one that loads its state from the engine again, right after `prepare`. The installer must not
+   * be busy.
+   */
   async restart(peer: Peer, prepare: () => void): Promise<void> {
     const { regions, isRunning, drained } = this.#host;
     this.#pause(peer);
@@ -174,7 +193,10 @@ export class SnapshotInstaller {
     this.#resume(peer.region, [], false);
   }
 
-  /** Replaces the paused peers. If a new peer cannot read its locks or its log, the store stops, because nothing else would start it. */
+  /**
+   * Replaces the paused peers. If a new peer cannot read its locks or its log, the store stops, because nothing else
+   * would start it.
+   */
   #resume(region: RegionMeta, sources: readonly Peer[], isInstalled: boolean): void {
     const { regions, destroyer, onEnd, onFailure } = this.#host;
     try {
@@ -190,10 +212,11 @@ export class SnapshotInstaller {
   }
 
   #checkRangeFree(snapshot: RegionMeta): void {
-    if (this.isBusy)
+    if (this.isBusy) {
       throw new NokvError('NOKV_BUSY', 'Cannot install the snapshot: a replica is restarting', {
         retryable: true,
       });
+    }
     if (this.#isRangeFree(snapshot)) return;
     const owner = this.#host.regions.findOverlap(snapshot)?.regionId;
     const why = owner === undefined ? 'are being deleted' : `still belong to region ${owner}`;
@@ -208,8 +231,8 @@ export class SnapshotInstaller {
 }
 
 /**
- * The `gone` metadata of a merge source. It names the target even if this replica never applied the prepare step, because that is how
- * a restart tells a merged replica from a removed one.
+ * The `gone` metadata of a merge source. It names the target even if this replica never applied the prepare step,
+ * because that is how a restart tells a merged replica from a removed one.
  */
 function mergedAway(source: RegionMeta, target: RegionMeta): RegionMeta {
   const dependency = source.dependsOn ?? {

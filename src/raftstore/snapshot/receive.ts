@@ -1,25 +1,26 @@
 /**
- * The follower's side of a Raft snapshot transfer (see send.ts). The receiver pulls the SST files from the leader's store piece
- * by piece, and hands them to the installer when all have arrived. Until then the replica is unchanged.
+ * The follower's side of a Raft snapshot transfer (see send.ts). The receiver pulls the SST files from the leader's
+ * store piece by piece, and hands them to the installer when all have arrived. Until then the replica is unchanged.
  *
- * The receiver keeps a window of pulls in flight (pull-window.ts). Messages may be lost, so it goes back to the first missing chunk
- * when nothing arrives. A store receives one snapshot at a time, and queues the other offers.
+ * The receiver keeps a window of pulls in flight (pull-window.ts). Messages may be lost, so it goes back to the first
+ * missing chunk when nothing arrives. A store receives one snapshot at a time, and queues the other offers.
  */
+
 import type { Env, FsFile } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { writeWhole } from '../../base/files/write-whole.js';
 import { MIB } from '../../base/limits.js';
-import type { Transport } from '../../rpc/services.js';
-import type { SnapshotChunk } from '../../rpc/messages/peer.js';
 import type { Message } from '../../raft/core/index.js';
-import { ScratchDirectory } from './scratch-directory.js';
-import type { SnapshotInstaller } from './install.js';
-import { CHUNK_BYTES, KEEPALIVE_OFFSET, PullWindow } from './pull-window.js';
-import { decodeTicket } from './ticket.js';
+import type { SnapshotChunk } from '../../rpc/messages/peer.js';
+import type { Transport } from '../../rpc/services.js';
 import type { DiskSpace } from '../fitness/disk-space.js';
 import type { Peer } from '../peer.js';
 import type { RegionMeta } from '../region/metadata.js';
 import type { SafePointFloor } from '../txn/safe-point-floor.js';
+import type { SnapshotInstaller } from './install.js';
+import { CHUNK_BYTES, KEEPALIVE_OFFSET, PullWindow } from './pull-window.js';
+import { ScratchDirectory } from './scratch-directory.js';
+import { decodeTicket } from './ticket.js';
 
 /** An unanswered pull is repeated after this many ticks. */
 const RETRY_TICKS = 10;
@@ -27,7 +28,10 @@ const RETRY_TICKS = 10;
 const SILENT_TICKS = 100;
 /** The limit for a transfer if other offers are queued and the connection to the sender is broken. */
 const IMPATIENT_TICKS = 30;
-/** An installation keeps its sender waiting for this many ticks per MiB. One that hangs must not block the sender's other snapshots. */
+/**
+ * An installation keeps its sender waiting for this many ticks per MiB. One that hangs must not block the sender's
+ * other snapshots.
+ */
 const INSTALL_TICKS_PER_MIB = 10;
 
 /** A snapshot that a leader has offered, and the progress of its transfer. */
@@ -82,7 +86,10 @@ export class SnapshotReceiver {
     this.#directory.clear();
   }
 
-  /** The index of the snapshot that this peer is receiving or waiting for, or Infinity. A repair needs the log from there on. */
+  /**
+   * The index of the snapshot that this peer is receiving or waiting for, or Infinity. A repair needs the log from
+   * there on.
+   */
   indexFor(peer: Peer): number {
     const offer = [this.#incoming, ...this.#waiting].find((one) => one?.peer === peer);
     return offer?.region.applied ?? Number.POSITIVE_INFINITY;
@@ -93,8 +100,9 @@ export class SnapshotReceiver {
   }
 
   /**
-   * Handles a MsgSnap. The offer replaces an earlier one for the same region. A transfer from an earlier leader goes on if it has
-   * delivered data, because a snapshot holds only committed state, and the new leader can usually continue from its log.
+   * Handles a MsgSnap. The offer replaces an earlier one for the same region. A transfer from an earlier leader goes on
+   * if it has delivered data, because a snapshot holds only committed state, and the new leader can usually continue
+   * from its log.
    */
   receiveOffer(store: number, peer: Peer, { snapshot, term }: Message): void {
     if (snapshot === undefined) return;
@@ -133,9 +141,7 @@ export class SnapshotReceiver {
   /** Starts the first queued offer that the installer can use. */
   #beginNext(): void {
     if (this.#incoming !== undefined) return;
-    const next = this.#waiting.find(({ peer, region }) =>
-      this.#host.installer.canUse(peer, region),
-    );
+    const next = this.#waiting.find(({ peer, region }) => this.#host.installer.canUse(peer, region));
     if (next === undefined) return;
     this.#waiting = this.#waiting.filter((one) => one !== next);
     next.silentTicks = 0;
@@ -159,12 +165,11 @@ export class SnapshotReceiver {
   }
 
   /**
-   * Handles the answer to a pull. The state `gone` means that the sender has abandoned the snapshot, and `waits` that it is still
-   * exporting the files. Duplicate and delayed chunks are ignored.
+   * Handles the answer to a pull. The state `gone` means that the sender has abandoned the snapshot, and `waits` that
+   * it is still exporting the files. Duplicate and delayed chunks are ignored.
    */
   receiveChunk(store: number, payload: SnapshotChunk): void {
-    const isMeant = (one: Incoming): boolean =>
-      one.store === store && one.ticket === payload.ticket;
+    const isMeant = (one: Incoming): boolean => one.store === store && one.ticket === payload.ticket;
     const queued = this.#waiting.find(isMeant);
     if (queued !== undefined) queued.silentTicks = payload.state === 'gone' ? SILENT_TICKS : 0;
     const incoming = this.#incoming;
@@ -175,7 +180,8 @@ export class SnapshotReceiver {
     }
     const isNext = payload.file === fileOf(incoming) && payload.at === incoming.at;
     if (payload.state === 'waits' || isNext) incoming.silentTicks = 0;
-    // The pulls of the ticks keep the offer alive while old files are being deleted, but their chunks cannot be stored yet.
+    // The pulls of the ticks keep the offer alive while old files are being deleted, but their chunks cannot be stored
+    // yet.
     if (payload.state === 'waits' || !isNext || this.#directory.isClearing) return;
     try {
       this.#writeChunk(incoming, payload);
@@ -196,32 +202,29 @@ export class SnapshotReceiver {
       return;
     }
     keepPeer(incoming);
-    const isImpatient =
-      this.#waiting.length > 0 && !this.#host.transport.isConnected(incoming.store);
+    const isImpatient = this.#waiting.length > 0 && !this.#host.transport.isConnected(incoming.store);
     if (++incoming.silentTicks > (isImpatient ? IMPATIENT_TICKS : SILENT_TICKS)) this.#end();
     else if (++incoming.ticks >= RETRY_TICKS) this.#pull(incoming, false);
   }
 
   /**
-   * Keeps an offer alive that only waits for its turn. An offer whose range is not free must expire instead: the overlapping
-   * replica may need a snapshot from the same sender.
+   * Keeps an offer alive that only waits for its turn. An offer whose range is not free must expire instead: the
+   * overlapping replica may need a snapshot from the same sender.
    */
   #keepAlive(queued: Incoming): void {
     keepPeer(queued);
     if (++queued.ticks < RETRY_TICKS) return;
     queued.ticks = 0;
-    if (this.#host.installer.canUse(queued.peer, queued.region))
-      this.#send(queued, KEEPALIVE_OFFSET, false);
+    if (this.#host.installer.canUse(queued.peer, queued.region)) this.#send(queued, KEEPALIVE_OFFSET, false);
   }
 
   /**
-   * Verifying a large snapshot takes longer than the sender waits for a pull. The sender would then release the log that the replica
-   * needs next, and export the region again.
+   * Verifying a large snapshot takes longer than the sender waits for a pull. The sender would then release the log
+   * that the replica needs next, and export the region again.
    */
   #keepSender(incoming: Incoming): void {
     const ticks = ++incoming.silentTicks;
-    const isDue =
-      ticks % RETRY_TICKS === 0 && ticks <= (incoming.bytes / MIB) * INSTALL_TICKS_PER_MIB;
+    const isDue = ticks % RETRY_TICKS === 0 && ticks <= (incoming.bytes / MIB) * INSTALL_TICKS_PER_MIB;
     if (isDue) this.#send(incoming, KEEPALIVE_OFFSET, false);
   }
 
@@ -234,8 +237,9 @@ export class SnapshotReceiver {
   }
 
   /**
-   * Writes a chunk, then pulls the next one or starts the installation, which verifies and syncs the files. `files` is the number
-   * of files, plus one while the sender has more to export. A chunk with `file >= files` has no data and only marks the end.
+   * Writes a chunk, then pulls the next one or starts the installation, which verifies and syncs the files. `files` is
+   * the number of files, plus one while the sender has more to export. A chunk with `file >= files` has no data and
+   * only marks the end.
    */
   #writeChunk(incoming: Incoming, { files, file, fileBytes, data }: SnapshotChunk): void {
     if (file < files) {
@@ -258,8 +262,11 @@ export class SnapshotReceiver {
     }
     if (incoming.handle === undefined && incoming.paths.length >= files) {
       void this.#install(incoming);
-    } else if (incoming.handle === undefined) this.#pull(incoming, false);
-    else this.#fillWindow(incoming, fileBytes);
+    } else if (incoming.handle === undefined) {
+      this.#pull(incoming, false);
+    } else {
+      this.#fillWindow(incoming, fileBytes);
+    }
   }
 
   #mustHaveRoom({ peer, region, bytes }: Incoming, chunkBytes: number): void {
@@ -294,7 +301,8 @@ export class SnapshotReceiver {
       if (this.#incoming === incoming) this.#end();
       if (isInstalled) this.#host.space.onSnapshotInstalled();
       this.#pull(incoming, true);
-      // A later leader that has offered a snapshot meanwhile now probes the replica again, and continues from its log if it can.
+      // A later leader that has offered a snapshot meanwhile now probes the replica again, and continues from its log
+      // if it can.
       const later = this.#waiting.find((one) => one.peer === peer);
       if (isInstalled && later !== undefined) {
         this.#waiting = this.#waiting.filter((one) => one !== later);
@@ -323,9 +331,9 @@ export class SnapshotReceiver {
   }
 
   /**
-   * Requests the next chunk. With `isDone` it instead tells the sender that the snapshot is installed or not needed, which the
-   * sender reports to Raft as a success. No message reports a failure: the sender times out, and the leader offers a new
-   * snapshot.
+   * Requests the next chunk. With `isDone` it instead tells the sender that the snapshot is installed or not needed,
+   * which the sender reports to Raft as a success. No message reports a failure: the sender times out, and the leader
+   * offers a new snapshot.
    */
   #pull(incoming: Incoming, isDone: boolean): void {
     incoming.ticks = 0;
@@ -341,7 +349,10 @@ export class SnapshotReceiver {
   }
 }
 
-/** A store stops an uninitialized peer that hears from no leader (lifecycle/destroy.ts). The peer must outlast its transfer. */
+/**
+ * A store stops an uninitialized peer that hears from no leader (lifecycle/destroy.ts). The peer must outlast its
+ * transfer.
+ */
 function keepPeer({ peer }: Incoming): void {
   if (peer.region.state !== 'live') peer.recordLeaderContact();
 }

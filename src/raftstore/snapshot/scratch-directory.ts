@@ -1,4 +1,8 @@
-/** A subdirectory of a workdir with large temporary files, such as the tables of a snapshot transfer. They are deleted off the thread. */
+/**
+ * A subdirectory of a workdir with large temporary files, such as the tables of a snapshot transfer. They are deleted
+ * off the thread.
+ */
+
 import type { Fs } from '../../base/env.js';
 import { IoError } from '../../base/errors.js';
 import { ownFilesIn } from './clear-directory.js';
@@ -18,7 +22,9 @@ export class ScratchDirectory {
     return this.#removals.size > 0;
   }
 
-  /** Starts to delete the files of NoKV that exist now. Ignores I/O errors, because the next call removes what is left. */
+  /**
+   * Starts to delete the files of NoKV that exist now. Ignores I/O errors, because the next call removes what is left.
+   */
   clear(): void {
     try {
       for (const path of ownFilesIn(this.#fs, this.path)) {

@@ -1,4 +1,5 @@
 /** Remembers, for the status of a store, why its leaders could not send their Raft snapshots. */
+
 import type { Peer } from '../peer.js';
 
 /** A failure is forgotten after this long, unless the leader still tries to send the snapshot. */

@@ -1,38 +1,41 @@
 /**
- * Raft snapshots bring a follower up to date when the leader's log no longer has the entries that it needs. This file is the
- * leader's side.
+ * Raft snapshots bring a follower up to date when the leader's log no longer has the entries that it needs. This file
+ * is the leader's side.
  *
- * 1. The Raft core asks for a snapshot. The sender pins the engine's state, and returns a ticket that the core sends in MsgSnap
- *    (ticket.ts).
- * 2. The sender exports the region's data to SST files, one part at a time. It builds a part in memory, and drops it before it builds
- *    the next. The transfer therefore works on a full disk (engine/external/export-history.ts has the one exception).
+ * 1. The Raft core asks for a snapshot. The sender pins the engine's state, and returns a ticket that the core sends in
+ *    MsgSnap (ticket.ts).
+ * 2. The sender exports the region's data to SST files, one part at a time. It builds a part in memory, and drops it
+ *    before it builds the next. The transfer therefore works on a full disk (engine/external/export-history.ts has the
+ *    one exception).
  * 3. The follower pulls the files piece by piece (receive.ts), installs them (install.ts), and reports that it is done.
- * 4. The sender reports the result to the core, which continues with the entries after the snapshot. The leader keeps those
- *    entries until the follower has caught up (catch-up.ts).
+ * 4. The sender reports the result to the core, which continues with the entries after the snapshot. The leader keeps
+ *    those entries until the follower has caught up (catch-up.ts).
  *
- * A store sends one snapshot at a time, at a limited rate. Its other leaders take their turns in the order in which they asked.
+ * A store sends one snapshot at a time, at a limited rate. Its other leaders take their turns in the order in which
+ * they asked.
  */
+
 import { EMPTY_BYTES } from '../../base/bytes/bytes.js';
 import type { Env, FsFile } from '../../base/env.js';
 import { hasCode } from '../../base/errors.js';
 import { MIB } from '../../base/limits.js';
-import type { ClusterDb } from '../../engine/region/cluster-db.js';
 import type { ExportedTable } from '../../engine/external/export-history.js';
 import { MemoryFile } from '../../engine/external/memory-file.js';
 import { OUTGOING_DIRECTORY } from '../../engine/files/file-names.js';
+import type { ClusterDb } from '../../engine/region/cluster-db.js';
 import type { RegionExport } from '../../engine/region/region-export.js';
-import type { Transport } from '../../rpc/services.js';
+import { Snapshot } from '../../raft/core/index.js';
 import type { SnapshotChunk, ChunkState, SnapshotPull } from '../../rpc/messages/peer.js';
 import type { SnapshotStatus } from '../../rpc/messages/status.js';
-import { Snapshot } from '../../raft/core/index.js';
-import { encodeTicket } from './ticket.js';
+import type { Transport } from '../../rpc/services.js';
+import type { Peer, RaftTimes } from '../peer.js';
+import type { Regions } from '../regions.js';
 import { CatchUps, type Retention } from './catch-up.js';
 import { CHUNK_BYTES, KEEPALIVE_OFFSET, WINDOW_CHUNKS_MAX } from './pull-window.js';
 import { ScratchDirectory } from './scratch-directory.js';
 import { SendFailures } from './send-failures.js';
+import { encodeTicket } from './ticket.js';
 import { TransferMeter } from './transfer-meter.js';
-import type { Regions } from '../regions.js';
-import type { Peer, RaftTimes } from '../peer.js';
 
 /** The default limit on the bytes of snapshots that a store sends per second. */
 const SNAPSHOT_RATE = 100 * MIB;
@@ -68,10 +71,7 @@ interface Offer {
 }
 
 export interface SnapshotSenderHost {
-  readonly regions: Pick<
-    Regions,
-    'floor' | 'gcSafePointOf' | 'logShare' | 'schedule' | 'space' | 'store'
-  >;
+  readonly regions: Pick<Regions, 'floor' | 'gcSafePointOf' | 'logShare' | 'schedule' | 'space' | 'store'>;
   readonly options: { readonly times: RaftTimes; readonly snapshotRate?: number | undefined };
   readonly env: Pick<Env, 'clock' | 'fs' | 'log' | 'random'>;
   readonly db: ClusterDb;
@@ -88,7 +88,10 @@ export class SnapshotSender {
   #backoffTicks = 0;
   /** The running export. It may outlive an abandoned offer. */
   #exporting: Promise<void> | undefined = undefined;
-  /** The leaders that asked for a snapshot while the sender was busy, in the order in which they first asked, with the target store. */
+  /**
+   * The leaders that asked for a snapshot while the sender was busy, in the order in which they first asked, with the
+   * target store.
+   */
   readonly #waiting = new Map<Peer, number>();
   /** The region of the latest offer, and the ticks for which it must leave the sender to a leader that has waited. */
   #lastRegionId = 0;
@@ -105,15 +108,15 @@ export class SnapshotSender {
   }
 
   /**
-   * Starts a snapshot for the Raft core of a leader. Returns undefined if the store cannot send one now; the core asks again
-   * later.
+   * Starts a snapshot for the Raft core of a leader. Returns undefined if the store cannot send one now; the core asks
+   * again later.
    */
   offer(peer: Peer, to: number): Snapshot | undefined {
     const toStore = peer.storeOf(to);
     // Behind another transfer, the snapshot counts as queued again.
     if (this.#offer === undefined) this.#failures.renew(peer, toStore);
-    // A learner waits until the leader has recorded the floor. Any other peer gets the floor in the ticket, because the leader may need
-    // that peer to commit the entry. That includes an outgoing voter of a joint configuration.
+    // A learner waits until the leader has recorded the floor. Any other peer gets the floor in the ticket, because the
+    // leader may need that peer to commit the entry. That includes an outgoing voter of a joint configuration.
     const { floor } = this.#host.regions;
     if (floor.isAbove(peer.region) && peer.region.members.learners.includes(to)) {
       this.#host.regions.schedule(peer);
@@ -178,8 +181,7 @@ export class SnapshotSender {
       const phase = meter.phase(files === undefined);
       list(peer, toStore, { phase, sentBytes, totalBytes, bytesPerSecond });
     }
-    for (const { leader, toStore } of this.#failures.all)
-      list(leader, toStore, { phase: 'failed' });
+    for (const { leader, toStore } of this.#failures.all) list(leader, toStore, { phase: 'failed' });
     for (const [leader, toStore] of this.#waiting) if (leader.isLeader) list(leader, toStore, {});
     return listed;
   }
@@ -227,12 +229,7 @@ export class SnapshotSender {
     }
   }
 
-  #answerPull(
-    fromStore: number,
-    pull: SnapshotPull,
-    offer: Offer,
-    files: readonly ExportedTable[],
-  ): void {
+  #answerPull(fromStore: number, pull: SnapshotPull, offer: Offer, files: readonly ExportedTable[]): void {
     const { earlierFiles, rows } = offer;
     const total = earlierFiles + files.length;
     const table = files[pull.file - earlierFiles];
@@ -297,7 +294,10 @@ export class SnapshotSender {
     }
   }
 
-  /** Sends heartbeats at once. The core resumes the replication to a follower, or asks for its snapshot, only on a response. */
+  /**
+   * Sends heartbeats at once. The core resumes the replication to a follower, or asks for its snapshot, only on a
+   * response.
+   */
   #prompt(leader: Peer): void {
     leader.callRaft(() => {
       leader.node.ping();
@@ -319,11 +319,7 @@ export class SnapshotSender {
     const { env, db } = this.#host;
     try {
       this.#directory.clear();
-      offer.rows ??= await db.beginExport(
-        region.start,
-        region.end,
-        this.#host.regions.gcSafePointOf(region),
-      );
+      offer.rows ??= await db.beginExport(region.start, region.end, this.#host.regions.gcSafePointOf(region));
       // This wait comes second, because the export must pin the state in the turn of the offer.
       if (this.#directory.isClearing) await this.#directory.cleared();
       if (this.#offer !== offer) return;
@@ -345,13 +341,7 @@ export class SnapshotSender {
     this.#answerPulls();
   }
 
-  #sendChunk(
-    fromStore: number,
-    pull: SnapshotPull,
-    offer: Offer,
-    table: ExportedTable,
-    files: number,
-  ): void {
+  #sendChunk(fromStore: number, pull: SnapshotPull, offer: Offer, table: ExportedTable, files: number): void {
     try {
       if (offer.open?.file !== pull.file) {
         offer.open?.handle.close();
@@ -409,5 +399,4 @@ export class SnapshotSender {
   }
 }
 
-const messageOf = (error: unknown): string =>
-  error instanceof Error ? error.message : String(error);
+const messageOf = (error: unknown): string => (error instanceof Error ? error.message : String(error));

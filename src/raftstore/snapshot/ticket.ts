@@ -1,7 +1,8 @@
 /**
- * The payload of a Raft snapshot message. It carries no data: only a random ticket with which the follower pulls the tables,
- * the region metadata at the snapshot's index, and the sender's floor if the metadata is below it.
+ * The payload of a Raft snapshot message. It carries no data: only a random ticket with which the follower pulls the
+ * tables, the region metadata at the snapshot's index, and the sender's floor if the metadata is below it.
  */
+
 import { ByteReader } from '../../base/bytes/byte-reader.js';
 import { ByteWriter } from '../../base/bytes/byte-writer.js';
 import { RaftError } from '../../base/errors.js';
@@ -10,7 +11,10 @@ import { decodeRegionMeta, encodeRegionMeta, type RegionMeta } from '../region/m
 export interface SnapshotTicket {
   readonly ticket: number;
   readonly region: RegionMeta;
-  /** The snapshot may lack the history below this version (txn/safe-point-floor.ts). It is always 0 below cluster version 2. */
+  /**
+   * The snapshot may lack the history below this version (txn/safe-point-floor.ts). It is always 0 below cluster
+   * version 2.
+   */
   readonly floor: number;
 }
 

@@ -1,4 +1,7 @@
-/** Measures one attempt to send a Raft snapshot, for the status of the store. No decision of the transfer depends on it. */
+/**
+ * Measures one attempt to send a Raft snapshot, for the status of the store. No decision of the transfer depends on it.
+ */
+
 import type { Clock } from '../../base/env.js';
 import type { SnapshotPhase } from '../../rpc/messages/status.js';
 
@@ -36,7 +39,10 @@ export class TransferMeter {
     return Math.round((1000 * (this.#sentBytes - oldest.bytes)) / ms);
   }
 
-  /** Records a chunk that ends at the offset `end` of a file. The receiver begins a file only when it has all of the previous one. */
+  /**
+   * Records a chunk that ends at the offset `end` of a file. The receiver begins a file only when it has all of the
+   * previous one.
+   */
   countChunk(file: number, end: number): void {
     if (file > this.#file) [this.#file, this.#fileStart] = [file, this.#sentBytes];
     if (file < this.#file || this.#fileStart + end <= this.#sentBytes) return;

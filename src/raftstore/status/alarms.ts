@@ -1,7 +1,8 @@
 /**
- * The alarms that a store or PD member has raised. They live in memory only: after a restart, the code that finds a fault raises its
- * alarm again. That code also clears the alarm when the fault has ended.
+ * The alarms that a store or PD member has raised. They live in memory only: after a restart, the code that finds a
+ * fault raises its alarm again. That code also clears the alarm when the fault has ended.
  */
+
 import type { Env } from '../../base/env.js';
 import type { Alarm, AlarmKind } from '../../rpc/messages/alarms.js';
 
@@ -22,10 +23,12 @@ export class Alarms {
     this.#env = env;
   }
 
-  /** Raises an alarm and logs it. If the alarm is raised already, only its detail changes, so a caller may repeat this on every tick. */
+  /**
+   * Raises an alarm and logs it. If the alarm is raised already, only its detail changes, so a caller may repeat this
+   * on every tick.
+   */
   raise(kind: AlarmKind, detail: string, regionId = 0): void {
-    const text =
-      detail.length > DETAIL_LENGTH_MAX ? `${detail.slice(0, DETAIL_LENGTH_MAX)}...` : detail;
+    const text = detail.length > DETAIL_LENGTH_MAX ? `${detail.slice(0, DETAIL_LENGTH_MAX)}...` : detail;
     const ofKind = this.#raised.get(kind) ?? new Map<number, Raised>();
     this.#raised.set(kind, ofKind);
     const raised = ofKind.get(regionId);

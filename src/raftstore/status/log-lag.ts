@@ -1,7 +1,8 @@
 /**
- * The lag of the cluster's change log, as backup followers report it with their surveys. It is kept only in memory. The lag grows while
- * no report comes, so a follower that has died or lost its target shows as one that is behind.
+ * The lag of the cluster's change log, as backup followers report it with their surveys. It is kept only in memory. The
+ * lag grows while no report comes, so a follower that has died or lost its target shows as one that is behind.
  */
+
 import type { Clock } from '../../base/env.js';
 
 export class LogLag {

@@ -1,4 +1,5 @@
 /** Passes the lines of the Raft core to the process's log, for `--raft-debug-log`. */
+
 import type { Log } from '../../base/env.js';
 import { type RaftLogger, SILENT_LOGGER } from '../../raft/core/index.js';
 

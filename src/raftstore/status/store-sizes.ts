@@ -1,12 +1,13 @@
 /**
- * Caches the approximate sizes of a store's regions and the free space of its disk. A call refreshes values older than a few
- * seconds.
+ * Caches the approximate sizes of a store's regions and the free space of its disk. A call refreshes values older than
+ * a few seconds.
  */
+
 import type { Env } from '../../base/env.js';
 import { ClosedError } from '../../base/errors.js';
+import type { RangeSizes } from '../../engine/read/range-sizes.js';
 import type { ClusterDb } from '../../engine/region/cluster-db.js';
 import { freeBytes } from '../../engine/write/free-bytes.js';
-import type { RangeSizes } from '../../engine/read/range-sizes.js';
 import type { RegionMeta } from '../region/metadata.js';
 
 const FRESH_MS = 5_000;
@@ -22,7 +23,9 @@ export class StoreSizes {
   #sizes: RangeSizes | undefined = undefined;
   /** The cached sizes, by region id. */
   #known = new Map<number, KnownSize>();
-  /** True if the cached sizes may be guesses. Other callers refresh `#sizes` too, so `#sizes.isGuessing` may be newer. */
+  /**
+   * True if the cached sizes may be guesses. Other callers refresh `#sizes` too, so `#sizes.isGuessing` may be newer.
+   */
   #isGuessing = false;
   #freeBytes = 0;
   #refreshedMs: number = Number.NEGATIVE_INFINITY;

@@ -1,8 +1,15 @@
 /** Builds the status of a store from memory, for clients, PD, `nokv regions --cluster`, metrics and health checks. */
+
 import { compareArrays } from '../../base/bytes/bytes.js';
 import { FIRST_KEY } from '../../base/key-range.js';
+import {
+  STATE_CANDIDATE,
+  STATE_FOLLOWER,
+  STATE_LEADER,
+  STATE_PRE_CANDIDATE,
+  type StateType,
+} from '../../raft/core/index.js';
 import type { NearKeys } from '../../rpc/messages/admin.js';
-import { regionsNear } from '../../rpc/nearby-regions.js';
 import {
   type Member,
   NO_REPLICA,
@@ -11,18 +18,12 @@ import {
   type RegionStatus,
   type SnapshotStatus,
 } from '../../rpc/messages/status.js';
-import {
-  STATE_CANDIDATE,
-  STATE_FOLLOWER,
-  STATE_LEADER,
-  STATE_PRE_CANDIDATE,
-  type StateType,
-} from '../../raft/core/index.js';
-import type { RegionMeta } from '../region/metadata.js';
+import { regionsNear } from '../../rpc/nearby-regions.js';
 import type { FollowerActivity } from '../admin/follower-activity.js';
-import type { Peer } from '../peer.js';
-import type { Regions } from '../regions.js';
 import type { AddressBook } from '../cluster/address-book.js';
+import type { Peer } from '../peer.js';
+import type { RegionMeta } from '../region/metadata.js';
+import type { Regions } from '../regions.js';
 import type { StoreSizes } from './store-sizes.js';
 
 const ROLES: Readonly<Record<StateType, RegionStatus['role']>> = {
@@ -48,8 +49,7 @@ export interface StatusHost {
   readonly snapshots: () => readonly SnapshotStatus[];
 }
 
-export const FROZEN_PROBLEM =
-  'frozen by a recovery; if "nokv recover apply" has stopped, run it again';
+export const FROZEN_PROBLEM = 'frozen by a recovery; if "nokv recover apply" has stopped, run it again';
 
 /** The initialized peers near some keys. */
 function peersNear(peers: readonly Peer[], near: NearKeys): Peer[] {
@@ -59,13 +59,15 @@ function peersNear(peers: readonly Peer[], near: NearKeys): Peer[] {
   return regionsNear(initialized, startOf, near);
 }
 
-/** With `near`, the status has only the replicas near those keys. With `regionId`, it has only the replica of that region. */
+/**
+ * With `near`, the status has only the replicas near those keys. With `regionId`, it has only the replica of that
+ * region.
+ */
 export function nodeStatus(from: StatusHost, near?: NearKeys, regionId?: number): NodeStatus {
   const { regions, book, sizes, host } = from;
   const { clusterId, storeId } = regions.store;
   const [trouble, nowMs] = [from.trouble(), from.nowMs()];
-  const isWanted = (one: { readonly regionId: number }): boolean =>
-    regionId === undefined || one.regionId === regionId;
+  const isWanted = (one: { readonly regionId: number }): boolean => regionId === undefined || one.regionId === regionId;
   const peers = [...regions.peers.values()].filter(isWanted);
   const stores = book.list(new Set(peers.flatMap((peer) => [...peer.region.stores.values()])));
   // This is read before the sizes, because a refresh in between may end the guessing.
@@ -76,15 +78,13 @@ export function nodeStatus(from: StatusHost, near?: NearKeys, regionId?: number)
     const traffic = peer.traffic.rates(nowMs);
     return { ...status, bytes, traffic, problem: status.problem || trouble };
   });
-  const waiting = [...regions.pending.values()]
-    .filter(isWanted)
-    .map(({ regionId: id, peerId, problem, role }) => ({
-      ...NO_REPLICA,
-      regionId: id,
-      peerId,
-      role,
-      problem: problem === '' ? 'waiting for the other stores to bootstrap' : problem,
-    }));
+  const waiting = [...regions.pending.values()].filter(isWanted).map(({ regionId: id, peerId, problem, role }) => ({
+    ...NO_REPLICA,
+    regionId: id,
+    peerId,
+    role,
+    problem: problem === '' ? 'waiting for the other stores to bootstrap' : problem,
+  }));
   const { freeBytes } = sizes;
   return {
     clusterId,
@@ -101,7 +101,10 @@ export function nodeStatus(from: StatusHost, near?: NearKeys, regionId?: number)
   };
 }
 
-/** True for the leader itself, and for a healthy follower that answers it. A broken connection shows sooner than silence does. */
+/**
+ * True for the leader itself, and for a healthy follower that answers it. A broken connection shows sooner than silence
+ * does.
+ */
 function isActive({ book, activity, regions }: StatusHost, leader: Peer, peerId: number): boolean {
   if (peerId === leader.region.peerId) return true;
   if (regions.fitness.isReplicaUnfit(leader.storeOf(peerId), leader.regionId)) return false;

@@ -1,21 +1,22 @@
 /**
- * Exchanges wall clocks and the time offset with the other nodes, keeps the offset on disk, and logs a wrong clock or a cluster time that
- * has leaped. It also carries out `nokv stores realign-time`. docs/operations/time.md
+ * Exchanges wall clocks and the time offset with the other nodes, keeps the offset on disk, and logs a wrong clock or a
+ * cluster time that has leaped. It also carries out `nokv stores realign-time`. docs/operations/time.md
  */
+
 import type { Env } from '../../base/env.js';
-import type { ClusterDb } from '../../engine/region/cluster-db.js';
 import { FAMILY_SYSTEM } from '../../engine/key.js';
+import type { ClusterDb } from '../../engine/region/cluster-db.js';
+import { VERSION_OF_CLOCKS } from '../../rpc/format.js';
 import { CLUSTER_VERSION_OF_PROTOCOL_4 } from '../../rpc/messages/cluster-record.js';
 import type { ClockMessage } from '../../rpc/messages/peer.js';
 import type { NodeClock } from '../../rpc/messages/status.js';
 import type { Transport } from '../../rpc/services.js';
-import { VERSION_OF_CLOCKS } from '../../rpc/format.js';
-import { decodeNumberRow, encodeNumberRow, TIME_OFFSET_KEY } from '../region/store-rows.js';
 import type { AddressBook } from '../cluster/address-book.js';
+import { decodeNumberRow, encodeNumberRow, TIME_OFFSET_KEY } from '../region/store-rows.js';
+import type { Regions } from '../regions.js';
 import { refused, refusedFor, type Reply } from '../responses.js';
 import { systemPut } from '../system-rows.js';
 import { LEAD_MS_MAX, type NodeClocks, SKEW_MS_MAX } from './node-clocks.js';
-import type { Regions } from '../regions.js';
 
 /** Interval between two readings for the same node. */
 const SEND_MS = 1_000;
@@ -77,9 +78,9 @@ export class ClockExchange {
 
   receive(fromStore: number, { wallMs, offsetMs }: ClockMessage): void {
     this.#clocks.record(fromStore, wallMs);
-    // Only a cluster of this version has an offset. A store that has no identity yet may be connected to another cluster.
-    if (this.#host.regions.cluster.allows(CLUSTER_VERSION_OF_PROTOCOL_4))
-      this.#clocks.raiseOffset(offsetMs);
+    // Only a cluster of this version has an offset. A store that has no identity yet may be connected to another
+    // cluster.
+    if (this.#host.regions.cluster.allows(CLUSTER_VERSION_OF_PROTOCOL_4)) this.#clocks.raiseOffset(offsetMs);
   }
 
   tick(): void {
@@ -90,8 +91,9 @@ export class ClockExchange {
     this.#baseMs = wallMs - nowMs;
     const payload = { wallMs: Math.max(0, Math.floor(wallMs)), offsetMs: this.#clocks.offsetMs };
     for (const storeId of book.others) {
-      if (!transport.isConnected(storeId)) this.#sentMs.delete(storeId);
-      else if (nowMs - (this.#sentMs.get(storeId) ?? -SEND_MS) >= SEND_MS) {
+      if (!transport.isConnected(storeId)) {
+        this.#sentMs.delete(storeId);
+      } else if (nowMs - (this.#sentMs.get(storeId) ?? -SEND_MS) >= SEND_MS) {
         this.#sentMs.set(storeId, nowMs);
         const isOlder = (transport.versionOf?.(storeId) ?? VERSION_OF_CLOCKS) < VERSION_OF_CLOCKS;
         if (isOlder) this.#clocks.record(storeId, undefined);
@@ -103,7 +105,10 @@ export class ClockExchange {
     if (nowMs - this.#checkedMs >= CHECK_MS) this.#check(nowMs);
   }
 
-  /** Adds the present lead of the cluster time to the offset. Resolves with `done()` when that is durable, or with a refusal. */
+  /**
+   * Adds the present lead of the cluster time to the offset. Resolves with `done()` when that is durable, or with a
+   * refusal.
+   */
   async realign(done: () => Reply): Promise<Reply> {
     // An older store would not convert the times of its clients.
     if (!this.#host.regions.cluster.allows(CLUSTER_VERSION_OF_PROTOCOL_4)) {
@@ -126,7 +131,10 @@ export class ClockExchange {
     }
   }
 
-  /** The time that this node, the nodes that it hears and the nodes that share its regions confirm; 0 if too few are heard. */
+  /**
+   * The time that this node, the nodes that it hears and the nodes that share its regions confirm; 0 if too few are
+   * heard.
+   */
   #confirmedMs(): number {
     const group = new Set(this.#clocks.knownStores);
     for (const peer of this.#host.regions.peers.values()) {

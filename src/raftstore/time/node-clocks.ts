@@ -1,16 +1,22 @@
 /**
- * The wall clocks of the other nodes as this node last heard them, and the time that they confirm. One wrong clock must not move the
- * cluster time, because that time can never go back. docs/internals/placement-driver.md
+ * The wall clocks of the other nodes as this node last heard them, and the time that they confirm. One wrong clock must
+ * not move the cluster time, because that time can never go back. docs/internals/placement-driver.md
  *
- * The confirmed time of a group is the latest time that more than half of its clocks have reached. A reading is advanced by the monotonic
- * clock of this node, so network delay can only make it earlier than the remote clock.
+ * The confirmed time of a group is the latest time that more than half of its clocks have reached. A reading is
+ * advanced by the monotonic clock of this node, so network delay can only make it earlier than the remote clock.
  */
+
 import { TIME_MS_MAX } from '../../base/time/timestamp.js';
 import type { TimeSource } from './region-clock.js';
 
-/** A node uses its own wall clock while that is this close to the confirmed time: its own clock has no network delay. */
+/**
+ * A node uses its own wall clock while that is this close to the confirmed time: its own clock has no network delay.
+ */
 export const SKEW_MS_MAX = 1_000;
-/** A lead of the cluster time above this is reported. A smaller one can result from normal operation, and decays within hours. */
+/**
+ * A lead of the cluster time above this is reported. A smaller one can result from normal operation, and decays within
+ * hours.
+ */
 export const LEAD_MS_MAX = 5_000;
 /** Older readings are ignored. Nodes send one every second, and stores with many regions report to PD every four. */
 const READING_MS_MAX = 10_000;
@@ -38,7 +44,9 @@ export class NodeClocks {
     this.#offsetMs = offsetMs;
   }
 
-  /** Cluster time minus wall time. It is 0 until an operator realigns the cluster after a leap, and it never decreases. */
+  /**
+   * Cluster time minus wall time. It is 0 until an operator realigns the cluster after a leap, and it never decreases.
+   */
   get offsetMs(): number {
     return this.#offsetMs;
   }
@@ -48,7 +56,10 @@ export class NodeClocks {
     if (offsetMs > this.#offsetMs) this.#offsetMs = offsetMs;
   }
 
-  /** Records the clock of another node. `wallMs` undefined: the node is too old to send one, and counts as agreeing with this node. */
+  /**
+   * Records the clock of another node. `wallMs` undefined: the node is too old to send one, and counts as agreeing with
+   * this node.
+   */
   record(storeId: number, wallMs: number | undefined): void {
     this.#readings.set(storeId, { wallMs, heardMs: this.#clock.monotonicMs() });
   }
@@ -63,8 +74,8 @@ export class NodeClocks {
   }
 
   /**
-   * Returns a source of the cluster time as a group of nodes confirms it. Its `nowMs` is 0 while too few of their clocks are known.
-   * `group` returns their store ids, without duplicates.
+   * Returns a source of the cluster time as a group of nodes confirms it. Its `nowMs` is 0 while too few of their
+   * clocks are known. `group` returns their store ids, without duplicates.
    */
   confirmedBy(group: () => readonly number[]): TimeSource {
     const clock = this.#clock;
@@ -93,8 +104,9 @@ export class NodeClocks {
     const times: number[] = [];
     for (const storeId of group) {
       const reading = this.#readings.get(storeId);
-      if (storeId === this.#storeId) times.push(ownMs);
-      else if (reading !== undefined && monotonicMs - reading.heardMs <= READING_MS_MAX) {
+      if (storeId === this.#storeId) {
+        times.push(ownMs);
+      } else if (reading !== undefined && monotonicMs - reading.heardMs <= READING_MS_MAX) {
         const { wallMs, heardMs } = reading;
         times.push(wallMs === undefined ? ownMs : wallMs + monotonicMs - heardMs);
       }

@@ -1,7 +1,9 @@
 /**
- * The cluster time as a region or the PD leader keeps it. It follows a time source that other nodes confirm (node-clocks.ts) and the times
- * in applied entries. It never goes back and never stands still, so TTLs keep counting while the source is behind or unknown.
+ * The cluster time as a region or the PD leader keeps it. It follows a time source that other nodes confirm
+ * (node-clocks.ts) and the times in applied entries. It never goes back and never stands still, so TTLs keep counting
+ * while the source is behind or unknown.
  */
+
 import type { Clock } from '../../base/env.js';
 
 /** The speed of this clock while it is ahead of its source, so that a small lead decays. */
@@ -26,7 +28,9 @@ export class RegionClock {
     this.#atMs = clock.monotonicMs();
   }
 
-  /** False until the source has given a time. Before that, this clock is behind by however long the process was down. */
+  /**
+   * False until the source has given a time. Before that, this clock is behind by however long the process was down.
+   */
   get isSet(): boolean {
     if (!this.#isSet) this.nowMs();
     return this.#isSet;

@@ -1,7 +1,8 @@
 /**
- * The time source of a replica. It is PD's time if the region uses PD's timestamps and PD has answered, or else the time that the
- * clocks of the voters confirm.
+ * The time source of a replica. It is PD's time if the region uses PD's timestamps and PD has answered, or else the
+ * time that the clocks of the voters confirm.
  */
+
 import { assignsOwnTimestamps, type RegionMeta, voterStores } from '../region/metadata.js';
 import type { NodeClocks } from './node-clocks.js';
 import type { TimeSource } from './region-clock.js';

@@ -1,11 +1,12 @@
 /**
- * Converts between the wall times of clients and the cluster time of a realigned cluster, which is ahead of them by a fixed offset. Stored
- * expiries and timestamps are always in cluster time, so nothing on disk changes and no expired row returns. Pure.
- * See docs/internals/placement-driver.md.
+ * Converts between the wall times of clients and the cluster time of a realigned cluster, which is ahead of them by a
+ * fixed offset. Stored expiries and timestamps are always in cluster time, so nothing on disk changes and no expired
+ * row returns. Pure. See docs/internals/placement-driver.md.
  *
- * A read snapshot with a version is not converted in either direction: it comes from a store or from a timestamp, and clients
- * only send it back. The caller of a digest converts its time itself (client/admin).
+ * A read snapshot with a version is not converted in either direction: it comes from a store or from a timestamp, and
+ * clients only send it back. The caller of a digest converts its time itself (client/admin).
  */
+
 import type { Call, Request, Result } from '../../rpc/messages/calls.js';
 import type { RowOperation } from '../../rpc/messages/kv.js';
 import type { Reply } from '../responses.js';
@@ -26,8 +27,7 @@ export function toWallTime(reply: Reply, offsetMs: number): Reply {
 }
 
 function shiftCall(call: Call, byMs: number): Call {
-  const shiftPut = (one: RowOperation): RowOperation =>
-    one.type === 'put' ? shiftExpiry(one, byMs) : one;
+  const shiftPut = (one: RowOperation): RowOperation => (one.type === 'put' ? shiftExpiry(one, byMs) : one);
   switch (call.kind) {
     case 'write':
     case 'prewrite': {

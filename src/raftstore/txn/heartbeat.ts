@@ -1,4 +1,7 @@
-/** The heartbeat that keeps other clients from rolling back a slow transaction. See prewrite.ts for the whole protocol. */
+/**
+ * The heartbeat that keeps other clients from rolling back a slow transaction. See prewrite.ts for the whole protocol.
+ */
+
 import type { ResolveCall } from '../../rpc/messages/txn.js';
 import { checkKeyInRegion } from '../region-checks.js';
 import { LOCK_TTL_MS, putLock } from './prewrite.js';
@@ -13,7 +16,8 @@ import {
 } from './resolve-lock.js';
 
 /**
- * Renews the TTL of the primary lock. A heartbeat may overtake the prewrite of the primary key, so it never decides a transaction.
+ * Renews the TTL of the primary lock. A heartbeat may overtake the prewrite of the primary key, so it never decides a
+ * transaction.
  * @throws NokvError NOKV_EPOCH if the primary key is in another region
  */
 export function heartbeat(context: TxnContext, { transaction }: ResolveCall): TxnStatus {

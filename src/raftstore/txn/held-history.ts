@@ -1,8 +1,9 @@
 /**
- * Keeps the safe point of a region that assigns its own versions below the snapshots that clients hold (client/history-hold.ts).
- * PD does the same for all other regions. Holds live in the leader's memory and expire unless their clients renew them. A new
- * leader therefore waits for one round of renewals before it moves the safe point.
+ * Keeps the safe point of a region that assigns its own versions below the snapshots that clients hold
+ * (client/history-hold.ts). PD does the same for all other regions. Holds live in the leader's memory and expire unless
+ * their clients renew them. A new leader therefore waits for one round of renewals before it moves the safe point.
  */
+
 import type { SimulationHooks } from '../../base/simulation.js';
 import { defaultHistoryMs, HISTORY_MS } from '../../rpc/messages/history-window.js';
 import type { GetCall, ReadSnapshot } from '../../rpc/messages/kv.js';
@@ -11,7 +12,9 @@ import { OldestReads } from './oldest-reads.js';
 /** A hold expires after this time without a renewal. */
 const HOLD_MS = 60_000;
 
-/** Returns the snapshot that a read holds, or undefined for an ordinary read. A read of no keys at a version is a hold. */
+/**
+ * Returns the snapshot that a read holds, or undefined for an ordinary read. A read of no keys at a version is a hold.
+ */
 export function heldBy({ keys, at }: GetCall): ReadSnapshot | undefined {
   return keys.length === 0 && at?.version !== 0 ? at : undefined;
 }

@@ -1,4 +1,5 @@
 /** The limits that keep a large transaction from holding up a region or exhausting the memory of its stores. */
+
 import type { Env } from '../../base/env.js';
 import { KIB, MIB } from '../../base/limits.js';
 import { AMPLE_MEMORY } from '../../base/memory-size.js';
@@ -17,7 +18,10 @@ export interface TxnLimits {
   step(): { readonly rows: number; readonly bytes: number };
 }
 
-/** Below cluster version 2, a step resolves all locks of its transaction. They fit into an entry, because one prewrite has set them. */
+/**
+ * Below cluster version 2, a step resolves all locks of its transaction. They fit into an entry, because one prewrite
+ * has set them.
+ */
 const UNLIMITED = { rows: Infinity, bytes: Infinity };
 
 export function txnLimitsOf(

@@ -1,6 +1,6 @@
 /**
- * Tracks the oldest read timestamp that clients have reported during the last minute. The safe point must stay below it, so that
- * running transactions keep the versions that they read.
+ * Tracks the oldest read timestamp that clients have reported during the last minute. The safe point must stay below
+ * it, so that running transactions keep the versions that they read.
  */
 
 const KEPT_MS = 60_000;
@@ -13,7 +13,10 @@ export class OldestReads {
   readonly #keptMs: number;
   readonly #waitMs: number;
 
-  /** `nowMs` is monotonic, here and in all methods. A report counts for `keptMs`, and `at` has no answer for the first `waitMs`. */
+  /**
+   * `nowMs` is monotonic, here and in all methods. A report counts for `keptMs`, and `at` has no answer for the first
+   * `waitMs`.
+   */
   constructor(nowMs: number, keptMs = KEPT_MS, waitMs = keptMs) {
     this.#waitMs = waitMs;
     this.#keptMs = keptMs;
@@ -33,8 +36,8 @@ export class OldestReads {
   }
 
   /**
-   * Returns the oldest read timestamp, or 0 if there is none. Returns undefined during the first minute of a term, because a read
-   * that was reported only to the previous leader may still be running.
+   * Returns the oldest read timestamp, or 0 if there is none. Returns undefined during the first minute of a term,
+   * because a read that was reported only to the previous leader may still be running.
    */
   at(nowMs: number): number | undefined {
     if (nowMs - this.#sinceMs <= this.#waitMs + STEP_MS) return undefined;

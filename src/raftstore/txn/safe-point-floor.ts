@@ -1,21 +1,28 @@
 /**
- * Lets the safe point pass hibernating regions without waking them. A region that is awake records PD's safe point in a Raft entry.
- * For the others, the store records it once, as the floor of all its replicas:
+ * Lets the safe point pass hibernating regions without waking them. A region that is awake records PD's safe point in a
+ * Raft entry. For the others, the store records it once, as the floor of all its replicas:
  *
  * 1. The store persists PD's safe point as its floor.
- * 2. A replica whose recorded safe point is below the floor serves nothing. If it leads, it first proposes the floor (peer-requests.ts).
- *    The engine may therefore collect the history below the floor, and no old transaction gets a lock through this store.
- * 3. A hibernating follower confirms its floor to the leader, together with its term and last index (lifecycle/hibernate.ts).
- * 4. When all followers have confirmed, the leader reports the lowest floor to PD as the region's safe point. Whichever replica
- *    leads next is bound by rule 2, and the confirmations prove that no replica has a lock that the leader does not know.
- * 5. If a confirmation is overdue, the leader wakes and proposes the safe point. A store that is down cannot be excused, because it may
- *    return with a lower floor, and lead. All its regions are then overdue together, so the leaders wake a few at a time.
- * 6. A Raft snapshot from a replica below the floor carries the floor. The receiver stores it before it installs the snapshot.
+ * 2. A replica whose recorded safe point is below the floor serves nothing. If it leads, it first proposes the floor
+ *    (peer-requests.ts). The engine may therefore collect the history below the floor, and no old transaction gets a
+ *    lock through this store.
+ * 3. A hibernating follower confirms its floor to the leader, together with its term and last index
+ *    (lifecycle/hibernate.ts).
+ * 4. When all followers have confirmed, the leader reports the lowest floor to PD as the region's safe point. Whichever
+ *    replica leads next is bound by rule 2, and the confirmations prove that no replica has a lock that the leader does
+ *    not know.
+ * 5. If a confirmation is overdue, the leader wakes and proposes the safe point. A store that is down cannot be
+ *    excused, because it may return with a lower floor, and lead. All its regions are then overdue together, so the
+ *    leaders wake a few at a time.
+ * 6. A Raft snapshot from a replica below the floor carries the floor. The receiver stores it before it installs the
+ *    snapshot.
  *
- * The end of a restore is a floor too, for all regions. So no replica shows a state from before it, not even one that lags.
+ * The end of a restore is a floor too, for all regions. So no replica shows a state from before it, not even one that
+ * lags.
  *
  * The floor is a new row, so it stays 0 below cluster version 2, and all regions then propose the safe point.
  */
+
 import type { Env } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { KIND_PUT } from '../../engine/entry.js';
@@ -28,7 +35,10 @@ import type { ClusterState } from '../cluster/cluster-state.js';
 import { assignsOwnTimestamps, type RegionMeta } from '../region/metadata.js';
 import { decodeNumberRow, encodeNumberRow, SAFE_POINT_KEY } from '../region/store-rows.js';
 
-/** The floor follows PD's safe point after this delay, in which the regions that are awake record it without delaying a request. */
+/**
+ * The floor follows PD's safe point after this delay, in which the regions that are awake record it without delaying a
+ * request.
+ */
 const DELAY_MS = 5_000;
 /** A confirmation is overdue after this time. It is long enough for a follower to repeat a lost confirmation once. */
 const OVERDUE_MS = 45_000;
@@ -70,7 +80,9 @@ export class SafePointFloor {
   #value: number;
   /** The safe point that becomes the floor after DELAY_MS. */
   #next: Dated | undefined;
-  /** A hibernating region must have passed `#required` by now, and must have passed `#requiredNext` after OVERDUE_MS. */
+  /**
+   * A hibernating region must have passed `#required` by now, and must have passed `#requiredNext` after OVERDUE_MS.
+   */
   #required = 0;
   #requiredNext: Dated = { safePoint: 0, sinceMs: 0 };
   /** The leaders that may still wake before the monotonic time `untilMs`. */
@@ -106,8 +118,7 @@ export class SafePointFloor {
   tick(safePoint: number): void {
     const { env, cluster } = this.#host;
     const nowMs = env.clock.monotonicMs();
-    if (nowMs >= this.#wakes.untilMs)
-      this.#wakes = { left: WAKES_PER_SECOND, untilMs: nowMs + 1000 };
+    if (nowMs >= this.#wakes.untilMs) this.#wakes = { left: WAKES_PER_SECOND, untilMs: nowMs + 1000 };
     if (!cluster.allows(CLUSTER_VERSION_OF_PROTOCOL_4)) {
       this.#required = safePoint;
       return;
@@ -122,7 +133,10 @@ export class SafePointFloor {
     void this.#startSaving(this.#next.safePoint);
   }
 
-  /** The floor up to which this replica may have collected its history, or 0 if the metadata tells how much history is gone. */
+  /**
+   * The floor up to which this replica may have collected its history, or 0 if the metadata tells how much history is
+   * gone.
+   */
   unrecordedBy(region: RegionMeta): number {
     // `of` can also be the end of a restore, which is not a safe point of PD.
     const floor = Math.min(this.#value, this.of(region));
@@ -133,8 +147,7 @@ export class SafePointFloor {
   async raiseTo(floor: number): Promise<void> {
     while (this.saving !== undefined) await this.saving;
     if (floor > this.#value) await this.#startSaving(floor);
-    if (floor > this.#value)
-      throw new NokvError('NOKV_BUSY', 'Cannot store the safe point', { retryable: true });
+    if (floor > this.#value) throw new NokvError('NOKV_BUSY', 'Cannot store the safe point', { retryable: true });
   }
 
   #startSaving(safePoint: number): Promise<void> {
@@ -165,7 +178,8 @@ export class SafePointFloor {
   /** The safe point of a region for the report to PD. */
   reportedFor(peer: Peer): number {
     const { region, term } = peer;
-    // The lost rows may include locks. A healthy replica needs their commit records to resolve them, so PD must release nothing.
+    // The lost rows may include locks. A healthy replica needs their commit records to resolve them, so PD must release
+    // nothing.
     if (this.#host.db.lost.errorIn(region) !== undefined) return 0;
     if (!peer.isLeader || peer.hibernateUntilMs === 0) return region.safePoint;
     let lowest = this.of(region);
@@ -178,7 +192,10 @@ export class SafePointFloor {
     return Math.max(region.safePoint, lowest);
   }
 
-  /** True if a leader hibernates, and need not wake now to record PD's safe point. A leader that is not spared uses up one of the wakes. */
+  /**
+   * True if a leader hibernates, and need not wake now to record PD's safe point. A leader that is not spared uses up
+   * one of the wakes.
+   */
   spares(leader: Peer): boolean {
     if (leader.hibernateUntilMs === 0) return false;
     // A replica with lost rows reports 0 whatever it has recorded.

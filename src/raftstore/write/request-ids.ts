@@ -1,11 +1,12 @@
 /**
- * The request ids of the writes that the replicas of one store have applied recently, with their results. A request id names one
- * write in the whole cluster, so all regions share this table, and a split or merge moves no ids.
+ * The request ids of the writes that the replicas of one store have applied recently, with their results. A request id
+ * names one write in the whole cluster, so all regions share this table, and a split or merge moves no ids.
  *
- * Ids are evicted oldest first, when they reach their lifetime or the table is full. The table is a ring of typed arrays, which costs
- * the garbage collector nothing. Each id has a sequence number, and links to the previous id of its hash bucket. A lookup stops at the
- * first evicted sequence number, so an eviction unlinks nothing.
+ * Ids are evicted oldest first, when they reach their lifetime or the table is full. The table is a ring of typed
+ * arrays, which costs the garbage collector nothing. Each id has a sequence number, and links to the previous id of its
+ * hash bucket. A lookup stops at the first evicted sequence number, so an eviction unlinks nothing.
  */
+
 import { ByteReader } from '../../base/bytes/byte-reader.js';
 import { ByteWriter } from '../../base/bytes/byte-writer.js';
 import type { Env } from '../../base/env.js';
@@ -23,7 +24,9 @@ const MEMORY_SHARE = 1 / 32;
 const CAPACITY_MIN = 64;
 /** The outputs of `execute` calls may take another share of the memory, up to this size. */
 const OUTPUT_BYTES_MAX = 64 * MIB;
-/** A result at or below this value stands for the output at the offset `FIRST_OUTPUT - result`. Any other is an `unmet`. */
+/**
+ * A result at or below this value stands for the output at the offset `FIRST_OUTPUT - result`. Any other is an `unmet`.
+ */
 const FIRST_OUTPUT = -2;
 
 const CHUNK_BYTES = 64 * KIB;
@@ -101,9 +104,7 @@ export class RequestIds {
     this.#idsMax = simulation?.knob('deduplicatedWritesMax', idsMax) ?? idsMax;
     this.#lifetimeMs = simulation?.knob('requestIdLifetimeMs', LIFETIME_MS) ?? LIFETIME_MS;
     const outputBytes = Math.min(OUTPUT_BYTES_MAX, shareBytes);
-    this.#outputs = new StoredOutputs(
-      simulation?.knob('outputBytesMax', outputBytes) ?? outputBytes,
-    );
+    this.#outputs = new StoredOutputs(simulation?.knob('outputBytesMax', outputBytes) ?? outputBytes);
   }
 
   get count(): number {
@@ -116,8 +117,8 @@ export class RequestIds {
   }
 
   /**
-   * Returns the result of a known request: the index of its failed condition, or -1 if it was written. For an `execute` call, it returns
-   * the output, or -1 if the output was not stored or has been dropped.
+   * Returns the result of a known request: the index of its failed condition, or -1 if it was written. For an `execute`
+   * call, it returns the output, or -1 if the output was not stored or has been dropped.
    */
   find(client: number, number: number): number | Uint8Array | undefined {
     const ring = this.#ring;
@@ -172,7 +173,8 @@ export class RequestIds {
 
 /**
  * The outputs of the `execute` calls in the table of request ids. They are copied into large chunks, which cost the
- * garbage collector little and pin no log entry. When the chunks exceed their budget, the oldest outputs are dropped before their ids.
+ * garbage collector little and pin no log entry. When the chunks exceed their budget, the oldest outputs are dropped
+ * before their ids.
  */
 export class StoredOutputs {
   /** The memory that the chunks take. */
@@ -185,7 +187,9 @@ export class StoredOutputs {
     this.#bytesMax = bytesMax;
   }
 
-  /** Stores the output of the id with a sequence number, and returns the offset for `find`. Sequence numbers must grow. */
+  /**
+   * Stores the output of the id with a sequence number, and returns the offset for `find`. Sequence numbers must grow.
+   */
   add(seq: number, output: Uint8Array): number {
     const needed = LENGTH_BYTES + output.length;
     let chunk = this.#chunks.at(-1);

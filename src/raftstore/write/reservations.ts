@@ -1,39 +1,39 @@
 /**
- * The queue of a leader that decides which call goes next on contended rows. docs/internals/waiting.md explains why no call starves.
+ * The queue of a leader that decides which call goes next on contended rows. docs/internals/waiting.md explains why no
+ * call starves.
  *
- * A call that has met a lock or a conflict reserves its rows and ranges. Until it has written, released them or outlasted its lease, the
- * other writes and reservations of those rows wait here.
+ * A call that has met a lock or a conflict reserves its rows and ranges. Until it has written, released them or
+ * outlasted its lease, the other writes and reservations of those rows wait here.
  *
- * - Waiting reservations are granted oldest first. A caller states its age, so it keeps its place across requests and leaders.
+ * - Waiting reservations are granted oldest first. A caller states its age, so it keeps its place across requests and
+ *   leaders.
  * - A waiting request keeps younger reservations off all its rows. It would otherwise starve between two busy rows.
- * - A waiting write counts as older than every reservation. It therefore waits for the current holders only, and not for a whole line.
- * - A holder waits here for a recent lock on its rows. An older lock may belong to a dead client, so the holder has to resolve it.
- * - A plain write that waits for a lock needs no turn of its own. It only *claims* its rows, which keeps new locks off them.
+ * - A waiting write counts as older than every reservation. It therefore waits for the current holders only, and not
+ *   for a whole line.
+ * - A holder waits here for a recent lock on its rows. An older lock may belong to a dead client, so the holder has to
+ *   resolve it.
+ * - A plain write that waits for a lock needs no turn of its own. It only *claims* its rows, which keeps new locks off
+ *   them.
  *
- * A reservation is only advice. It exists in the leader's memory, a leader change or a split loses it, and the commit of its holder is
- * validated like any other.
+ * A reservation is only advice. It exists in the leader's memory, a leader change or a split loses it, and the commit
+ * of its holder is validated like any other.
  */
+
 import { assert } from '../../base/assert.js';
 import { rowName } from '../../base/rows/row-name.js';
 import type { Unchanged } from '../../rpc/messages/kv.js';
 import { LEASE_MS_MAX, type ReserveCall } from '../../rpc/messages/txn.js';
-import {
-  addAll,
-  isSameSpan,
-  meets,
-  meetsSpan,
-  type RowSet,
-  rowSetOf,
-  type Span,
-  spanOf,
-} from './row-set.js';
+import { addAll, isSameSpan, meets, meetsSpan, type RowSet, rowSetOf, type Span, spanOf } from './row-set.js';
 
 interface Reservation {
   readonly holder: number;
   readonly rows: RowSet;
   /** The end of the lease on the monotonic clock. */
   untilMs: number;
-  /** False until the holder is told that its turn has come. Plain writes pass until then, also while the holder waits for locks. */
+  /**
+   * False until the holder is told that its turn has come. Plain writes pass until then, also while the holder waits
+   * for locks.
+   */
   isAnswered: boolean;
 }
 
@@ -59,15 +59,23 @@ interface Waiter<Request> extends Needs {
 const WRITE_SINCE_MS = Number.MIN_SAFE_INTEGER;
 /** A claim outlasts the time in which a client checks a lock and sends its write again. */
 const CLAIM_MS = 1_000;
-/** A lock is recent for this long after its prewrite or last heartbeat. A reservation waits this long for it, rounded up to a tick. */
+/**
+ * A lock is recent for this long after its prewrite or last heartbeat. A reservation waits this long for it, rounded up
+ * to a tick.
+ */
 export const LOCK_WAIT_MS = 100;
-/** Beyond these limits a region grants reservations and claims without recording them. Each write is compared with every range. */
+/**
+ * Beyond these limits a region grants reservations and claims without recording them. Each write is compared with every
+ * range.
+ */
 const ROWS_MAX = 100_000;
 const RANGES_MAX = 256;
 
 /** The holder ids of clients are positive. */
 export const holderOfIngest = (version: number): number => -version;
-/** The id of the holder that stands for a transaction's locks. If an ingest has the same id, a wait merely ends early. */
+/**
+ * The id of the holder that stands for a transaction's locks. If an ingest has the same id, a wait merely ends early.
+ */
 export const holderOfLocks = (startTs: number): number => -startTs;
 
 export class Reservations<Request> {
@@ -95,18 +103,24 @@ export class Reservations<Request> {
     return this.#blockerOf(needs, true) !== undefined;
   }
 
-  /** True if a prewrite has to be refused. Its locks would outlast a hand-over, so it does not pass between two holders. */
+  /**
+   * True if a prewrite has to be refused. Its locks would outlast a hand-over, so it does not pass between two holders.
+   */
   blocksPrewrite(needs: Needs): boolean {
     if (this.#blockerOf(needs, false) !== undefined) return true;
     // A holder has waited for its turn, and the writes that claim its rows pass after it.
     if (this.#byHolder.has(needs.holder)) return false;
     for (const name of needs.rows.names) if (this.#claimsByRow.has(name)) return true;
-    for (const { start, end } of needs.rows.spans)
+    for (const { start, end } of needs.rows.spans) {
       for (const name of this.#claimsByRow.keys()) if (start <= name && name < end) return true;
+    }
     return false;
   }
 
-  /** Keeps new locks off the keys of a write that has met a lock, until its client sends it again. Only a reservation covers ranges. */
+  /**
+   * Keeps new locks off the keys of a write that has met a lock, until its client sends it again. Only a reservation
+   * covers ranges.
+   */
   claim({ holder, rows: { names } }: Needs, nowMs: number): void {
     this.#endClaim(holder);
     if (this.#claimedRows + names.size > ROWS_MAX) return;
@@ -130,18 +144,22 @@ export class Reservations<Request> {
     }
   }
 
-  /** Makes the entry of an ingest the holder of a waiting write's rows, so that later ingests cannot pass that write. */
+  /**
+   * Makes the entry of an ingest the holder of a waiting write's rows, so that later ingests cannot pass that write.
+   */
   holdForIngest(version: number, rows: RowSet, nowMs: number): void {
     const holder = holderOfIngest(version);
     this.#grant({ holder, rows, leaseMs: LEASE_MS_MAX }, nowMs);
     this.answer(holder);
   }
 
-  /** Queues a request for which `reserve` has returned true, until `holderOfLocks(startTs)` is released or LOCK_WAIT_MS have passed. */
+  /**
+   * Queues a request for which `reserve` has returned true, until `holderOfLocks(startTs)` is released or LOCK_WAIT_MS
+   * have passed.
+   */
   waitForLock(request: Request, holder: number, startTs: number, nowMs: number): void {
     const [locks, rows] = [holderOfLocks(startTs), rowSetOf([])];
-    if (!this.#byHolder.has(locks))
-      this.#grant({ holder: locks, rows, leaseMs: LOCK_WAIT_MS }, nowMs);
+    if (!this.#byHolder.has(locks)) this.#grant({ holder: locks, rows, leaseMs: LOCK_WAIT_MS }, nowMs);
     const blocker = this.#byHolder.get(locks);
     this.#enqueue({ request, sinceMs: WRITE_SINCE_MS, leaseMs: undefined, blocker, holder, rows });
   }
@@ -172,8 +190,8 @@ export class Reservations<Request> {
   }
 
   /**
-   * Reserves all rows of the call and returns true, or queues its request and returns false. A repeated call renews the lease. `sinceMs`
-   * is the monotonic time at which the caller's call began.
+   * Reserves all rows of the call and returns true, or queues its request and returns false. A repeated call renews the
+   * lease. `sinceMs` is the monotonic time at which the caller's call began.
    */
   reserve(request: Request, call: ReserveCall, sinceMs: number, nowMs: number): boolean {
     const { holder, leaseMs } = call;
@@ -200,7 +218,10 @@ export class Reservations<Request> {
     this.#queue.splice(place, 0, waiter);
   }
 
-  /** True if a holder is in the way, or if the request is a new reservation and `isWanted` says that an older one needs its rows. */
+  /**
+   * True if a holder is in the way, or if the request is a new reservation and `isWanted` says that an older one needs
+   * its rows.
+   */
   #mustWait(waiter: Waiter<Request>, isWanted: () => boolean): boolean {
     const { blocker, holder } = waiter;
     if (blocker !== undefined && this.#byHolder.get(blocker.holder) === blocker) return true;
@@ -210,10 +231,7 @@ export class Reservations<Request> {
     return !isWrite && !this.#byHolder.has(holder) && isWanted();
   }
 
-  #grant(
-    { holder, rows, leaseMs = 0 }: Pick<Waiter<Request>, 'holder' | 'rows' | 'leaseMs'>,
-    nowMs: number,
-  ): void {
+  #grant({ holder, rows, leaseMs = 0 }: Pick<Waiter<Request>, 'holder' | 'rows' | 'leaseMs'>, nowMs: number): void {
     const owner = this.#byHolder.get(holder) ?? {
       holder,
       rows: rowSetOf([]),
@@ -236,7 +254,10 @@ export class Reservations<Request> {
     }
   }
 
-  /** Ends the reservation or the claim of a holder, if it has one. Returns the requests whose turn has come, in their order. */
+  /**
+   * Ends the reservation or the claim of a holder, if it has one. Returns the requests whose turn has come, in their
+   * order.
+   */
   release(holder: number, nowMs: number): Request[] {
     this.#endClaim(holder);
     const ended = this.#byHolder.get(holder);
@@ -245,7 +266,10 @@ export class Reservations<Request> {
     return this.#advance(nowMs);
   }
 
-  /** Like `release`, for all reservations whose lease has ended. It also lets the requests go on that `removeIf` has unblocked. */
+  /**
+   * Like `release`, for all reservations whose lease has ended. It also lets the requests go on that `removeIf` has
+   * unblocked.
+   */
   expire(nowMs: number): Request[] {
     for (const [holder, { untilMs }] of this.#claims) if (untilMs <= nowMs) this.#endClaim(holder);
     for (const one of this.#byHolder.values()) if (one.untilMs <= nowMs) this.#end(one);
@@ -255,11 +279,13 @@ export class Reservations<Request> {
   #end(ended: Reservation): void {
     this.#byHolder.delete(ended.holder);
     for (const name of ended.rows.names) this.#byRow.delete(name);
-    if (ended.rows.spans.length > 0)
-      this.#spans = this.#spans.filter(({ owner }) => owner !== ended);
+    if (ended.rows.spans.length > 0) this.#spans = this.#spans.filter(({ owner }) => owner !== ended);
   }
 
-  /** Hands the free rows over to the oldest waiters at once, so that no request that arrives before their evaluation can take them. */
+  /**
+   * Hands the free rows over to the oldest waiters at once, so that no request that arrives before their evaluation can
+   * take them.
+   */
   #advance(nowMs: number): Request[] {
     const [due, kept]: [Request[], Waiter<Request>[]] = [[], []];
     // The rows of the first `added` waiters that stay. The set is completed only when it is needed, which is rare.
@@ -289,16 +315,18 @@ export class Reservations<Request> {
     return over.map(({ request }) => request);
   }
 
-  /** Asserts that the oldest waiter is first, that a row has one holder, and that no row outlasts its reservation or its claim. */
+  /**
+   * Asserts that the oldest waiter is first, that a row has one holder, and that no row outlasts its reservation or its
+   * claim.
+   */
   checkInvariants(): void {
-    const isInOrder = this.#queue.every(
-      ({ sinceMs }, i) => sinceMs >= (this.#queue[i - 1]?.sinceMs ?? sinceMs),
-    );
+    const isInOrder = this.#queue.every(({ sinceMs }, i) => sinceMs >= (this.#queue[i - 1]?.sinceMs ?? sinceMs));
     assert(isInOrder, 'reservations: the oldest waiter is first');
     let [rows, spans, claimed] = [0, 0, 0];
     for (const owner of this.#byHolder.values()) {
-      for (const name of owner.rows.names)
+      for (const name of owner.rows.names) {
         assert(this.#byRow.get(name) === owner, 'reservations: a row has one holder');
+      }
       rows += owner.rows.names.size;
       spans += owner.rows.spans.length;
     }

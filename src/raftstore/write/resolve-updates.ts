@@ -1,13 +1,15 @@
 /**
- * Resolves the updates of a write or a prewrite (base/rows/row-update.ts) into plain puts, so that entries and locks hold only results. See
- * docs/internals/transactions.md.
+ * Resolves the updates of a write or a prewrite (base/rows/row-update.ts) into plain puts, so that entries and locks
+ * hold only results. See docs/internals/transactions.md.
  */
+
 import { rowName } from '../../base/rows/row-name.js';
 import { updatedValue } from '../../base/rows/row-update.js';
 import type { FoundValue, PutOperation, RowOperation } from '../../rpc/messages/kv.js';
 
 /**
- * An update sees the earlier operations of the write, and otherwise the row that `find` returns. `nowMs` is the time of the entry.
+ * An update sees the earlier operations of the write, and otherwise the row that `find` returns. `nowMs` is the time of
+ * the entry.
  * @throws the errors of `updatedValue` and of `find`
  */
 export function resolveUpdates(

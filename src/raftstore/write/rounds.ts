@@ -1,13 +1,16 @@
 /**
  * Collects writes while a store has a round of replication in flight.
  *
- * A round is a batch of writes with one timestamp request to PD, one log record and sync on each store, and one frame to each follower. Its
- * cost hardly depends on the number of its writes. Writes that arrive during a round may therefore wait, and the leaders of all regions
- * start the next round together as soon as one region has committed its part of the current one.
+ * A round is a batch of writes with one timestamp request to PD, one log record and sync on each store, and one frame
+ * to each follower. Its cost hardly depends on the number of its writes. Writes that arrive during a round may
+ * therefore wait, and the leaders of all regions start the next round together as soon as one region has committed its
+ * part of the current one.
  *
- * Waiting pays only while a round consists of computation and syncs, which are serial anyway. A region whose followers or PD are further
- * away takes no part. region-write-queue.ts exempts full batches, and the requests that `mayWaitForRound` rejects.
+ * Waiting pays only while a round consists of computation and syncs, which are serial anyway. A region whose followers
+ * or PD are further away takes no part. region-write-queue.ts exempts full batches, and the requests that
+ * `mayWaitForRound` rejects.
  */
+
 import type { Env } from '../../base/env.js';
 import type { Transport } from '../../rpc/services.js';
 import type { Peer } from '../peer.js';
@@ -33,7 +36,10 @@ export class Rounds {
   #isOpen = true;
   /** The leaders whose writes wait for the next round. */
   readonly #waiting = new Set<Peer>();
-  /** The leaders whose round has timed out, with their commit index at that time. They join no round until that index has advanced. */
+  /**
+   * The leaders whose round has timed out, with their commit index at that time. They join no round until that index
+   * has advanced.
+   */
   readonly #stalled = new WeakMap<Peer, number>();
   #hasTimer = false;
 
@@ -64,7 +70,10 @@ export class Rounds {
     this.#waiting.clear();
   }
 
-  /** Schedules an iteration if the round is over. A round whose writes have yielded no entry ends without any message from a follower. */
+  /**
+   * Schedules an iteration if the round is over. A round whose writes have yielded no entry ends without any message
+   * from a follower.
+   */
   endIteration(): void {
     if (this.#isOver) this.#wake();
   }

@@ -1,4 +1,8 @@
-/** A set of rows and key ranges, as the leader's queue compares them. Rows and bounds are `rowName` strings, which sort like their keys. */
+/**
+ * A set of rows and key ranges, as the leader's queue compares them. Rows and bounds are `rowName` strings, which sort
+ * like their keys.
+ */
+
 import { FIRST_KEY, type RowRange } from '../../base/key-range.js';
 import { rowName } from '../../base/rows/row-name.js';
 import type { RowKey } from '../../rpc/messages/txn.js';
@@ -28,8 +32,7 @@ export function rowSetOf(keys: readonly RowKey[], ranges: readonly RowRange[] = 
 
 export function addAll(set: RowSet, { names, spans }: RowSet): void {
   for (const name of names) set.names.add(name);
-  for (const span of spans)
-    if (!set.spans.some((one) => isSameSpan(one, span))) set.spans.push(span);
+  for (const span of spans) if (!set.spans.some((one) => isSameSpan(one, span))) set.spans.push(span);
 }
 
 export const isSameSpan = (a: Span, b: Span): boolean => a.start === b.start && a.end === b.end;

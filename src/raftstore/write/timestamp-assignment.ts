@@ -1,24 +1,27 @@
 /**
- * Timestamp assignment: how a leader chooses the MVCC version and the time of each entry. Versions and PD's timestamps are the
- * same kind of number (base/time/timestamp.ts), and a read at a timestamp sees the versions at or below it. The time is in wall
- * milliseconds, and decides which rows have expired.
+ * Timestamp assignment: how a leader chooses the MVCC version and the time of each entry. Versions and PD's timestamps
+ * are the same kind of number (base/time/timestamp.ts), and a read at a timestamp sees the versions at or below it. The
+ * time is in wall milliseconds, and decides which rows have expired.
  *
- * A region that has always covered all keys derives its versions from its own clock. In any other region, even one that covers
- * all keys again after merges, versions follow the timestamps of PD. The leader requests a timestamp after a write has arrived,
- * and gives the write a version just above the highest timestamp that it has observed. A transaction that gets its timestamp
- * later therefore sees the write, and one that has already read at a lower timestamp never will.
+ * A region that has always covered all keys derives its versions from its own clock. In any other region, even one that
+ * covers all keys again after merges, versions follow the timestamps of PD. The leader requests a timestamp after a
+ * write has arrived, and gives the write a version just above the highest timestamp that it has observed. A transaction
+ * that gets its timestamp later therefore sees the write, and one that has already read at a lower timestamp never
+ * will.
  *
- * While PD does not answer, the region continues in local order, with versions from its own clock. Such versions are not
- * comparable with the timestamps that PD may be issuing to others, so a snapshot at one of those could miss writes. The region
- * therefore refuses all timestamps from the first one that PD may have issued during the outage up to the first one that the
- * leader receives afterwards. This interval is replicated with the entries.
+ * While PD does not answer, the region continues in local order, with versions from its own clock. Such versions are
+ * not comparable with the timestamps that PD may be issuing to others, so a snapshot at one of those could miss writes.
+ * The region therefore refuses all timestamps from the first one that PD may have issued during the outage up to the
+ * first one that the leader receives afterwards. This interval is replicated with the entries.
  *
- * A timestamp below the interval stays valid, because two conditions hold for every write in local order. The write is proposed after PD
- * has issued that timestamp, so the snapshot need not contain it. And its version is at least the start of the interval, so the snapshot
- * never does contain it, no matter which leader has served reads there. docs/internals/transactions.md has the whole argument.
+ * A timestamp below the interval stays valid, because two conditions hold for every write in local order. The write is
+ * proposed after PD has issued that timestamp, so the snapshot need not contain it. And its version is at least the
+ * start of the interval, so the snapshot never does contain it, no matter which leader has served reads there.
+ * docs/internals/transactions.md has the whole argument.
  */
-import { NONE_REFUSED, type RefusedTimestamps, type RegionMeta } from '../region/metadata.js';
+
 import { timestampOf, wallMsOf } from '../../base/time/timestamp.js';
+import { NONE_REFUSED, type RefusedTimestamps, type RegionMeta } from '../region/metadata.js';
 import type { RegionClock } from '../time/region-clock.js';
 
 /** True if the timestamp lies in the refused interval. An interval whose `to` is 0 is still open. */
@@ -43,14 +46,15 @@ export class TimestampAssigner {
   }
 
   /**
-   * Resets the state at the start of a term and after a merge, because this leader does not know which timestamps other leaders
-   * observed.
+   * Resets the state at the start of a term and after a merge, because this leader does not know which timestamps other
+   * leaders observed.
    */
   reset({ refused }: RegionMeta): void {
     this.#observed = 0;
     this.isSyncedWithPd = false;
     this.refused = refused;
-    // Those leaders may have served reads at any timestamp below an open interval, even above the region's last version.
+    // Those leaders may have served reads at any timestamp below an open interval, even above the region's last
+    // version.
     if (this.isLocalOrder) this.observe(refused.from - 1);
   }
 
@@ -65,8 +69,8 @@ export class TimestampAssigner {
   }
 
   /**
-   * Takes a timestamp that PD has issued to this leader, which also ends a period of local order. Returns false if the region's
-   * versions have passed the timestamp in the meantime, so that the caller has to request another one.
+   * Takes a timestamp that PD has issued to this leader, which also ends a period of local order. Returns false if the
+   * region's versions have passed the timestamp in the meantime, so that the caller has to request another one.
    */
   acceptFromPd(timestamp: number, region: RegionMeta): boolean {
     const highest = this.lastVersion(region);
@@ -95,19 +99,19 @@ export class TimestampAssigner {
   }
 
   /**
-   * Switches to local order after PD has failed to answer, and opens the refused interval. `issued` is the highest timestamp that this
-   * store has received from PD, or 0. An idle region knows only much older ones, and would refuse snapshots from long before the outage.
+   * Switches to local order after PD has failed to answer, and opens the refused interval. `issued` is the highest
+   * timestamp that this store has received from PD, or 0. An idle region knows only much older ones, and would refuse
+   * snapshots from long before the outage.
    */
   switchToLocalOrder(region: RegionMeta, issued: number): void {
     if (this.isLocalOrder) return;
     const { from, to } = this.refused;
     this.observe(issued);
-    // A leader that is not synced does not know at which timestamps earlier leaders served reads. It can keep only those snapshots
-    // that its own writes are certain to stay above.
-    const first = this.isSyncedWithPd
-      ? this.#observed + 1
-      : Math.max(issued + 1, region.maxVersion);
-    // The region stores only one interval. The new one must cover the previous one, unless that lies below the safe point.
+    // A leader that is not synced does not know at which timestamps earlier leaders served reads. It can keep only
+    // those snapshots that its own writes are certain to stay above.
+    const first = this.isSyncedWithPd ? this.#observed + 1 : Math.max(issued + 1, region.maxVersion);
+    // The region stores only one interval. The new one must cover the previous one, unless that lies below the safe
+    // point.
     const isRecent = from > 0 && to > region.safePoint;
     this.refused = { from: isRecent ? Math.min(from, first) : first, to: 0 };
     this.isSyncedWithPd = false;
@@ -123,20 +127,16 @@ export class TimestampAssigner {
     return timestamp <= Math.max(this.#observed, maxVersion);
   }
 
-  /** Returns the version and the time of the next entry. `follows` is true if the region's versions follow the timestamps of PD. */
-  next(
-    region: RegionMeta,
-    follows: boolean,
-  ): { readonly version: number; readonly timeMs: number } {
+  /**
+   * Returns the version and the time of the next entry. `follows` is true if the region's versions follow the
+   * timestamps of PD.
+   */
+  next(region: RegionMeta, follows: boolean): { readonly version: number; readonly timeMs: number } {
     const timeMs = Math.max(this.#clock.nowMs(), region.nowMs, this.#lastMs);
-    // While PD orders the writes, the local clock must not raise the version: it could overtake the timestamps that PD issues next.
+    // While PD orders the writes, the local clock must not raise the version: it could overtake the timestamps that PD
+    // issues next.
     const least = follows && this.isSyncedWithPd ? 0 : timestampOf(timeMs);
-    const version = Math.max(
-      least,
-      region.maxVersion + 1,
-      this.#lastVersion + 1,
-      this.#observed + 1,
-    );
+    const version = Math.max(least, region.maxVersion + 1, this.#lastVersion + 1, this.#observed + 1);
     return { version, timeMs };
   }
 

@@ -1,7 +1,9 @@
 /**
- * The users of one gateway: it checks logins, gives each client its rights, and applies every change of the catalog to the open
- * connections. A client whose user may do everything has no guard, so its commands are not checked. See docs/internals/access-control.md.
+ * The users of one gateway: it checks logins, gives each client its rights, and applies every change of the catalog to
+ * the open connections. A client whose user may do everything has no guard, so its commands are not checked. See
+ * docs/internals/access-control.md.
  */
+
 import { type Actor, AuditLog } from '../../auth/audit-log.js';
 import { Authenticator, SECRET_HOLDER, UNKNOWN_USER } from '../../auth/authenticator.js';
 import { EMPTY_CATALOG } from '../../auth/catalog.js';
@@ -46,7 +48,10 @@ export class AccessControl implements Access {
   /** The accounts of the current catalog that have been needed so far. */
   readonly #accounts = new Map<string, Account>();
   #default: Account;
-  /** The credentials of a client's own user after its last ACL change. A client does not lose its login by changing them itself. */
+  /**
+   * The credentials of a client's own user after its last ACL change. A client does not lose its login by changing them
+   * itself.
+   */
   readonly #ownChanges = new WeakMap<Client, string | undefined>();
 
   constructor(host: Host, log: Log, users: UserOptions | undefined) {
@@ -55,11 +60,7 @@ export class AccessControl implements Access {
     this.#host = host;
     this.#store = users?.store;
     const audit = new AuditLog(users?.auditLog ?? log, clock);
-    this.#authenticator = new Authenticator(
-      this.env,
-      users?.store ?? { catalog: EMPTY_CATALOG },
-      audit,
-    );
+    this.#authenticator = new Authenticator(this.env, users?.store ?? { catalog: EMPTY_CATALOG }, audit);
     this.#hasAuditLog = users?.auditLog !== undefined;
     this.#default = this.accountOf(DEFAULT_USER) as Account;
     if (this.#store !== undefined) this.#store.onChange = () => this.#applyCatalog();
@@ -116,8 +117,7 @@ export class AccessControl implements Access {
     if (account?.rules.isOn === true && this.isPasswordless(account)) {
       return this.#finishLogin(client, user, 'none');
     }
-    if (this.#authenticator.hasUsers)
-      return this.#logInThrottled(client, user, Buffer.from(password));
+    if (this.#authenticator.hasUsers) return this.#logInThrottled(client, user, Buffer.from(password));
     const isRight = account !== undefined && isSameSecret(password, this.#host.config.password);
     if (!isRight && this.#hasAuditLog) {
       const actor = { user: account?.name ?? UNKNOWN_USER, address: client.remoteAddress };
@@ -151,8 +151,8 @@ export class AccessControl implements Access {
   }
 
   /**
-   * Resolves to true if a Redis client from this address could read every key with these credentials, or without any. A gateway without
-   * users accepts its password with any user name. @throws (rejects) NokvError NOKV_BUSY
+   * Resolves to true if a Redis client from this address could read every key with these credentials, or without any. A
+   * gateway without users accepts its password with any user name. @throws (rejects) NokvError NOKV_BUSY
    */
   async mayReadAllKeys(
     address: string,
@@ -169,8 +169,9 @@ export class AccessControl implements Access {
   }
 
   #finishLogin(client: Client, user: string, proof: Login['proof'] | undefined): boolean {
-    if (proof !== undefined) client.logIn({ user, proof });
-    else {
+    if (proof !== undefined) {
+      client.logIn({ user, proof });
+    } else {
       this.#host.counters.authFailures++;
       const context = client.transaction.isOpen ? 'multi' : 'toplevel';
       this.#addToLog(client, { reason: 'auth', context, object: 'AUTH', user });
@@ -200,11 +201,7 @@ export class AccessControl implements Access {
     const { user, command, reason, object } = denial;
     this.#host.counters.denials[reason]++;
     const needs = reason === 'command' ? 'this command' : `access to this ${reason}`;
-    this.#authenticator.audit.denied(
-      { user, address: client.remoteAddress },
-      `redis ${command}`,
-      needs,
-    );
+    this.#authenticator.audit.denied({ user, address: client.remoteAddress }, `redis ${command}`, needs);
     this.#addToLog(
       client,
       { reason, context, object, user },
@@ -214,25 +211,14 @@ export class AccessControl implements Access {
 
   #addToLog(client: Client, event: Omit<AclEvent, 'client'>, command?: string): void {
     const { clock, config } = this.#host;
-    this.log.add(
-      { client: describeClient(client, command), ...event },
-      clock.nowMs(),
-      config.aclLogLength,
-    );
+    this.log.add({ client: describeClient(client, command), ...event }, clock.nowMs(), config.aclLogLength);
   }
 
-  onAdminCommand(
-    { login, remoteAddress }: Client,
-    command: CommandSpec,
-    args: readonly Buffer[],
-  ): void {
+  onAdminCommand({ login, remoteAddress }: Client, command: CommandSpec, args: readonly Buffer[]): void {
     if (!this.#hasAuditLog && !this.hasUsers) return;
     const id = commandIdOf(command, args);
     if (!ADMIN_ACTIONS.has(id)) return;
-    this.#authenticator.audit.administered(
-      { user: login.user, address: remoteAddress },
-      `redis ${id}`,
-    );
+    this.#authenticator.audit.administered({ user: login.user, address: remoteAddress }, `redis ${id}`);
   }
 
   async change(client: Client, action: string, edit: UserEdit): Promise<void> {
@@ -255,10 +241,7 @@ export class AccessControl implements Access {
       // The role may have been revoked by a change that had not reached this gateway at the first check.
       check();
       const after = await edit(catalog);
-      this.#ownChanges.set(
-        client,
-        credentialsOf(after.users.find(({ name }) => name === login.user)),
-      );
+      this.#ownChanges.set(client, credentialsOf(after.users.find(({ name }) => name === login.user)));
       const fields = { revision: after.revision, change: after.change };
       if (after !== catalog) audit.administered(actor, `redis ${action}`, fields);
       return after;
@@ -272,10 +255,9 @@ export class AccessControl implements Access {
     this.#default = this.accountOf(DEFAULT_USER) as Account;
     for (const client of clients) {
       client.guard = this.guardOf(client);
-      // Protected mode admits remote clients while they have to log in. Once no login is needed, such a client must connect again.
-      const mustLeave = strangers.has(client)
-        ? this.isOpen
-        : this.#accountOfClient(client) === undefined;
+      // Protected mode admits remote clients while they have to log in. Once no login is needed, such a client must
+      // connect again.
+      const mustLeave = strangers.has(client) ? this.isOpen : this.#accountOfClient(client) === undefined;
       if (mustLeave) disconnect(client);
       else if (client.guard !== undefined) enforceRights(client, client.guard.rights);
     }
@@ -290,13 +272,12 @@ function* listeningCallsOf(client: Client): Generator<string[]> {
   for (const name of subscriptions?.shard ?? []) yield ['ssubscribe', name];
   if (server.monitors.has(client)) yield ['monitor'];
   if (tracker?.mode !== 'bcast') return;
-  for (const prefix of tracker.prefixes)
-    yield ['client', 'tracking', 'on', 'bcast', 'prefix', prefix];
+  for (const prefix of tracker.prefixes) yield ['client', 'tracking', 'on', 'bcast', 'prefix', prefix];
 }
 
 /**
- * Applies changed rights to what a client has started earlier. It disconnects a client that may no longer subscribe, monitor or track,
- * and answers a blocked command that the client may no longer run with the denial.
+ * Applies changed rights to what a client has started earlier. It disconnects a client that may no longer subscribe,
+ * monitor or track, and answers a blocked command that the client may no longer run with the denial.
  */
 function enforceRights(client: Client, rights: Rights): void {
   const { table, blocked, acl } = client.server;
@@ -316,8 +297,9 @@ function enforceRights(client: Client, rights: Rights): void {
 
 /** A client that may have caused its own revocation first gets the reply of that command. */
 function disconnect(client: Client): void {
-  if (client.lastCommand !== 'acl' && client.lastCommand !== 'exec') client.kill();
-  else {
+  if (client.lastCommand !== 'acl' && client.lastCommand !== 'exec') {
+    client.kill();
+  } else {
     client.closeAfterReplies();
     client.finish();
   }

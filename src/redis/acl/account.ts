@@ -1,11 +1,6 @@
 /** A user of the catalog as Redis sees it. */
-import {
-  ADMIN_ROLE,
-  type Catalog,
-  type Grant,
-  MONITOR_ROLE,
-  type User,
-} from '../../auth/catalog.js';
+
+import { ADMIN_ROLE, type Catalog, type Grant, MONITOR_ROLE, type User } from '../../auth/catalog.js';
 import { DEFAULT_USER } from './login.js';
 import { Rights } from './rights.js';
 import {
@@ -31,8 +26,7 @@ const WRITING_ALL =
 
 const ALL_KEYS: Grant = { prefix: new Uint8Array(0), isWritable: true };
 
-const signed = (sign: string, names: string): string[] =>
-  names.split(' ').map((name) => sign + name);
+const signed = (sign: string, names: string): string[] => names.split(' ').map((name) => sign + name);
 
 /** Returns the stored rules of a user. Rules that this release cannot read disable the user. */
 export function rulesOfUser({ redisRules, passwords }: User): UserRules {
@@ -76,7 +70,10 @@ export class Account {
   }
 }
 
-/** Translates the roles of a user into Redis permissions, and returns a copy of the user's root selector that includes them. */
+/**
+ * Translates the roles of a user into Redis permissions, and returns a copy of the user's root selector that includes
+ * them.
+ */
 function withRoles(own: Selector, catalog: Catalog, roles: readonly string[]): Selector {
   const grants = roles.includes(ADMIN_ROLE)
     ? [ALL_KEYS]
@@ -86,11 +83,7 @@ function withRoles(own: Selector, catalog: Catalog, roles: readonly string[]): S
   for (const [pattern, access] of own.keys) addKeyPattern(selector, pattern, access);
   for (const { prefix, isWritable } of grants) {
     const literal = Buffer.from(prefix).toString('latin1');
-    addKeyPattern(
-      selector,
-      `${literal.replace(/[*?[\\]/g, '\\$&')}*`,
-      isWritable ? READ_WRITE : READ,
-    );
+    addKeyPattern(selector, `${literal.replace(/[*?[\\]/g, '\\$&')}*`, isWritable ? READ_WRITE : READ);
   }
   for (const channel of writesAll(grants) ? ['*'] : own.channels) selector.channels.add(channel);
   return selector;
@@ -101,12 +94,9 @@ const writesAll = (grants: readonly Grant[]): boolean =>
 
 function commandsOf(roles: readonly string[], grants: readonly Grant[]): string[] {
   if (roles.includes(ADMIN_ROLE)) return ['+@all'];
-  const watching = roles.includes(MONITOR_ROLE)
-    ? signed('+', 'lastsave slowlog|len latency|histogram')
-    : [];
+  const watching = roles.includes(MONITOR_ROLE) ? signed('+', 'lastsave slowlog|len latency|histogram') : [];
   const common = ['-@dangerous', ...signed('+', 'info role acl|whoami'), ...watching];
-  if (grants.length === 0)
-    return watching.length === 0 ? ['-@all'] : ['-@all', '+@connection', ...common];
+  if (grants.length === 0) return watching.length === 0 ? ['-@all'] : ['-@all', '+@connection', ...common];
   const readsAll = grants.some(({ prefix }) => prefix.length === 0);
   return [
     '+@all',

@@ -1,4 +1,5 @@
 /** ACL LOG: the recent denials and failed logins of one gateway. Unlike the audit log, it names keys and channels. */
+
 import { Double, type Reply, ReplyMap } from '../protocol/reply.js';
 import type { DenialReason } from './denial.js';
 
@@ -29,9 +30,7 @@ export class AclLog {
   #nextId = 0;
 
   add(event: AclEvent, nowMs: number, lengthMax: number): void {
-    const at = this.#entries.findIndex(
-      (old) => nowMs - old.updatedMs <= GROUPING_MS && isSameEvent(old, event),
-    );
+    const at = this.#entries.findIndex((old) => nowMs - old.updatedMs <= GROUPING_MS && isSameEvent(old, event));
     const [earlier] = at < 0 ? [] : this.#entries.splice(at, 1);
     const { id, count, createdMs } = earlier ?? { id: this.#nextId++, count: 0, createdMs: nowMs };
     this.#entries.unshift({ ...event, id, count: count + 1, createdMs, updatedMs: nowMs });

@@ -1,7 +1,8 @@
 /**
  * The ACL categories of Redis 7.4, as its ACL CAT lists them. A command id is a command's name, or `name|subcommand`.
  *
- * CONFIG UNSET and SENTINEL are additions. Applications send the Sentinel queries to the gateway, so they count as connection commands.
+ * CONFIG UNSET and SENTINEL are additions. Applications send the Sentinel queries to the gateway, so they count as
+ * connection commands.
  */
 
 /** `config|get,set` stands for `config|get` and `config|set`. Every command is either fast or slow. */
@@ -87,8 +88,7 @@ const IDS_BY_CATEGORY: Readonly<Record<string, string>> = {
     'xrange xread xreadgroup xrevrange xtrim zdiff zdiffstore zinter zintercard zinterstore zmpop zrandmember zrange ' +
     'zrangebylex zrangebyscore zrangestore zremrangebylex zremrangebyrank zremrangebyscore zrevrange zrevrangebylex ' +
     'zrevrangebyscore zscan zunion zunionstore',
-  blocking:
-    'blmove blmpop blpop brpop brpoplpush bzmpop bzpopmax bzpopmin wait waitaof xread xreadgroup',
+  blocking: 'blmove blmpop blpop brpop brpoplpush bzmpop bzpopmax bzpopmin wait waitaof xread xreadgroup',
   dangerous:
     'acl|deluser,dryrun,getuser,list,load,log,save,setuser acl|users bgrewriteaof bgsave ' +
     'client|kill,list,no-evict,pause,unblock,unpause config|get,resetstat,rewrite,set,unset debug failover flushall flushdb info ' +
@@ -123,8 +123,7 @@ export const CONTAINERS: ReadonlySet<string> = new Set(
 );
 
 const CATEGORIES_BY_ID = new Map([...COMMAND_IDS].map((id) => [id, [] as string[]]));
-for (const [category, ids] of CATEGORIES)
-  for (const id of ids) CATEGORIES_BY_ID.get(id)?.push(category);
+for (const [category, ids] of CATEGORIES) for (const id of ids) CATEGORIES_BY_ID.get(id)?.push(category);
 
 /** Returns the categories of a command id. A command without any is denied to every restricted user. */
 export const categoriesOf = (id: string): readonly string[] => CATEGORIES_BY_ID.get(id) ?? [];

@@ -1,4 +1,5 @@
 /** The error for a command that a user may not run. */
+
 import { shown } from '../protocol/error-text.js';
 import { RedisError } from '../protocol/reply.js';
 

@@ -1,4 +1,7 @@
-/** What a command closure knows of a caller that may not do everything. Scripts check each of their commands against it. */
+/**
+ * What a command closure knows of a caller that may not do everything. Scripts check each of their commands against it.
+ */
+
 import type { NamedCommand } from '../keyspace/events.js';
 import type { Denial } from './denial.js';
 
@@ -10,6 +13,9 @@ export interface ScriptRights {
 
 export interface Guard<R extends ScriptRights = ScriptRights> {
   readonly rights: R;
-  /** Reports a command that a script was denied. It throws where the denial cannot be logged, so that the gateway runs the script. */
+  /**
+   * Reports a command that a script was denied. It throws where the denial cannot be logged, so that the gateway runs
+   * the script.
+   */
   onScriptDenied(denial: Denial): void;
 }

@@ -1,12 +1,8 @@
 /** Finds the keys of a call and the access that it needs to each. This runs for every command of a restricted user. */
+
 import type { CommandSpec } from '../command.js';
 import { isWord } from '../commands/data-arguments.js';
-import {
-  flagsOfMovableKeys,
-  type KeySpec,
-  keySpecsOf,
-  keysWithFlags,
-} from '../commands/key-access.js';
+import { flagsOfMovableKeys, type KeySpec, keySpecsOf, keysWithFlags } from '../commands/key-access.js';
 import { READ, READ_WRITE, WRITE } from './rules.js';
 
 export interface KeyRights {
@@ -29,11 +25,7 @@ interface Needs {
 export type SpecCache = Map<CommandSpec, Needs | null>;
 
 /** Returns the first key of a call that `rights` do not allow. */
-export function deniedKeyOf(
-  rights: KeyRights,
-  command: CommandSpec,
-  args: readonly Buffer[],
-): Buffer | undefined {
+export function deniedKeyOf(rights: KeyRights, command: CommandSpec, args: readonly Buffer[]): Buffer | undefined {
   if (command.name === 'set') {
     const key = args[1] as Buffer;
     let need = WRITE;
@@ -42,9 +34,7 @@ export function deniedKeyOf(
   }
   const needs = needsOf(rights.specs, command);
   if (needs === null) {
-    return keysWithFlags(command, args).find(
-      ([key, flags]) => !rights.hasKey(key, 0, key.length, needOf(flags)),
-    )?.[0];
+    return keysWithFlags(command, args).find(([key, flags]) => !rights.hasKey(key, 0, key.length, needOf(flags)))?.[0];
   }
   let fixedCount = 0;
   for (const { first, last, step, need } of needs.fixed) {

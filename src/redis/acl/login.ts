@@ -1,4 +1,5 @@
 /** The identity of a connection. */
+
 import type { Session } from '../../auth/authenticator.js';
 
 /** The user of a connection that has not logged in, and of AUTH without a name. */

@@ -1,4 +1,8 @@
-/** Decides whether a user may run a command. The decision depends only on the arguments, so it is made before the command starts. */
+/**
+ * Decides whether a user may run a command. The decision depends only on the arguments, so it is made before the
+ * command starts.
+ */
+
 import type { CommandSpec } from '../command.js';
 import { word } from '../commands/arguments.js';
 import { isWord } from '../commands/data-arguments.js';
@@ -12,9 +16,10 @@ import { allowedBy, READ, READ_WRITE, type Selector, WRITE } from './rules.js';
 const NO_PREFIX = Buffer.alloc(0);
 const WITH_CHANNELS = /^(s?publish|[ps]?subscribe)$/;
 
-/** The channels and patterns to which Sentinel clients subscribe. They carry only what the Sentinel queries also tell. */
-const SENTINEL_TOPIC =
-  /^(\+?switch-master|(\+|-|\[-\+\])[so]down|\+(slave|sentinel|(slave|replica)-reconf-done))$/;
+/**
+ * The channels and patterns to which Sentinel clients subscribe. They carry only what the Sentinel queries also tell.
+ */
+const SENTINEL_TOPIC = /^(\+?switch-master|(\+|-|\[-\+\])[so]down|\+(slave|sentinel|(slave|replica)-reconf-done))$/;
 /** Matches a pattern that consists of literal bytes and a final star. */
 const PREFIX_PATTERN = /^(?:[^*?[\\]|\\[^])*\*$/;
 /** The budget of one match. A command may name many keys, and an earlier match must not affect the result. */
@@ -43,11 +48,7 @@ export class Rights implements ScriptRights {
     this.user = user;
     this.#selectors = selectors.map((selector) => new CompiledSelector(selector));
     this.isUnrestricted = this.#selectors.some((selector) => selector.allowsEverything);
-    const lists = selectors.map((one): SelectorJson => [
-      one.commands,
-      [...one.keys],
-      [...one.channels],
-    ]);
+    const lists = selectors.map((one): SelectorJson => [one.commands, [...one.keys], [...one.channels]]);
     this.encoded = Buffer.from(JSON.stringify([user, lists]));
   }
 
@@ -71,8 +72,7 @@ export class Rights implements ScriptRights {
       const denial = this.#argumentDenialOf(selector, id, command, args);
       if (denial === undefined) return undefined;
       // If all selectors deny the call, the client gets the denial that names the latest argument. Redis does the same.
-      if (closest === undefined || positionOf(denial, args) > positionOf(closest, args))
-        closest = denial;
+      if (closest === undefined || positionOf(denial, args) > positionOf(closest, args)) closest = denial;
     }
     if (command.flags.includes('no_auth')) return undefined;
     return closest ?? new Denial(this.user, id, 'command');
@@ -126,30 +126,35 @@ export function commandIdOf({ name }: CommandSpec, args: readonly Buffer[]): str
   return COMMAND_IDS.has(id) ? id : name;
 }
 
-function hasFirstArgument(
-  selector: CompiledSelector,
-  id: string,
-  args: readonly Buffer[],
-): boolean {
+function hasFirstArgument(selector: CompiledSelector, id: string, args: readonly Buffer[]): boolean {
   const first = args[1];
   if (first === undefined || first.length > 1024 || CONTAINERS.has(id)) return false;
   return selector.commands.has(`${id}|${first.toString('latin1').toLowerCase()}`);
 }
 
-/** Returns the index of the first BY or GET whose pattern names other keys, or -1. Which keys it names depends on the data. */
+/**
+ * Returns the index of the first BY or GET whose pattern names other keys, or -1. Which keys it names depends on the
+ * data.
+ */
 function findSortLookup(args: readonly Buffer[]): number {
   for (let i = 2; i + 1 < args.length; i++) {
     const option = args[i] as Buffer;
     if (isWord(option, 'by') || isWord(option, 'get')) {
       if ((args[i + 1] as Buffer).includes('*')) return i;
       i++;
-    } else if (isWord(option, 'store')) i++;
-    else if (isWord(option, 'limit')) i += 2;
+    } else if (isWord(option, 'store')) {
+      i++;
+    } else if (isWord(option, 'limit')) {
+      i += 2;
+    }
   }
   return -1;
 }
 
-/** Returns the prefixes of a CLIENT TRACKING call with BCAST, whose invalidations name keys that the client has not read. */
+/**
+ * Returns the prefixes of a CLIENT TRACKING call with BCAST, whose invalidations name keys that the client has not
+ * read.
+ */
 function broadcastPrefixesOf(args: readonly Buffer[]): Buffer[] {
   const prefixes: Buffer[] = [];
   let isBroadcast = false;
@@ -185,9 +190,7 @@ export class CompiledSelector implements KeyRights {
     this.#keys = Array.from(keys, ([pattern, access]) => ({
       access,
       glob: bytesOf(pattern),
-      prefix: PREFIX_PATTERN.test(pattern)
-        ? bytesOf(pattern.slice(0, -1).replace(/\\([^])/g, '$1'))
-        : undefined,
+      prefix: PREFIX_PATTERN.test(pattern) ? bytesOf(pattern.slice(0, -1).replace(/\\([^])/g, '$1')) : undefined,
     }));
     this.#channels = Array.from(channels, bytesOf);
   }
@@ -197,7 +200,10 @@ export class CompiledSelector implements KeyRights {
     return [...COMMAND_IDS].every((id) => this.commands.has(id));
   }
 
-  /** True if a single key pattern matches the key and gives all of the needed access. Redis does not combine patterns either. */
+  /**
+   * True if a single key pattern matches the key and gives all of the needed access. Redis does not combine patterns
+   * either.
+   */
   hasKey(bytes: Uint8Array, start: number, length: number, need: number): boolean {
     for (const { access, glob, prefix } of this.#keys) {
       if ((access & need) !== need) continue;
@@ -214,13 +220,14 @@ export class CompiledSelector implements KeyRights {
   readsPrefix(wanted: Uint8Array): boolean {
     return this.#keys.some(
       ({ access, prefix }) =>
-        (access & READ) !== 0 &&
-        prefix !== undefined &&
-        startsWith(wanted, 0, wanted.length, prefix),
+        (access & READ) !== 0 && prefix !== undefined && startsWith(wanted, 0, wanted.length, prefix),
     );
   }
 
-  /** `command` is the name of a command that publishes or subscribes. The pattern of PSUBSCRIBE must equal an allowed pattern. */
+  /**
+   * `command` is the name of a command that publishes or subscribes. The pattern of PSUBSCRIBE must equal an allowed
+   * pattern.
+   */
   hasChannel(command: string, channel: Buffer): boolean {
     const isListed = this.#channels.some((pattern) =>
       command === 'psubscribe' ? pattern.equals(channel) : grants(pattern, channel),

@@ -1,9 +1,10 @@
 /**
  * The rule language of ACL SETUSER, except for passwords (set-user.ts). Strings hold one character per byte.
  *
- * `User.redisRules` stores the rules in a normal form, one per line. The empty text is a user that `nokv user add` has made: it is on, and
- * has only the rights of its roles (account.ts).
+ * `User.redisRules` stores the rules in a normal form, one per line. The empty text is a user that `nokv user add` has
+ * made: it is on, and has only the rights of its roles (account.ts).
  */
+
 import { CATEGORIES, COMMAND_IDS, CONTAINERS } from './categories.js';
 
 /** The bits of the access that a key pattern gives, or that a command needs. */
@@ -26,7 +27,10 @@ export class RuleError extends Error {}
 
 /** A set of permissions. A command is allowed if one selector allows its name, all its keys and all its channels. */
 export interface Selector {
-  /** Rules such as `+get` and `-@admin`, which apply in order. Unless the first is `+@all` or `-@all`, they follow those of the roles. */
+  /**
+   * Rules such as `+get` and `-@admin`, which apply in order. Unless the first is `+@all` or `-@all`, they follow those
+   * of the roles.
+   */
   commands: string[];
   /** The access that each glob pattern gives. */
   readonly keys: Map<string, number>;
@@ -49,8 +53,7 @@ export const newSelector = (...commands: string[]): Selector => ({
   channels: new Set(),
 });
 
-export const isAllRule = (rule: string | undefined): boolean =>
-  rule === '+@all' || rule === '-@all';
+export const isAllRule = (rule: string | undefined): boolean => rule === '+@all' || rule === '-@all';
 
 /** @throws RuleError */
 export function decodeRules(text: string): UserRules {
@@ -82,23 +85,30 @@ export function keyRulesOf({ keys }: Selector): string[] {
   );
 }
 
-export const channelRulesOf = ({ channels }: Selector): string[] =>
-  Array.from(channels, (pattern) => `&${pattern}`);
+export const channelRulesOf = ({ channels }: Selector): string[] => Array.from(channels, (pattern) => `&${pattern}`);
 
 /** @throws RuleError */
 export function applyRule(rules: UserRules, rule: string): void {
   const word = rule.toLowerCase();
-  if (word === 'on' || word === 'off') rules.isOn = word === 'on';
-  else if (word === 'nopass') rules.isNopass = true;
-  else if (word === 'sanitize-payload') rules.skipsSanitizing = false;
-  else if (word === 'skip-sanitize-payload') rules.skipsSanitizing = true;
-  else if (word === 'clearselectors') rules.selectors = [];
-  else if (word === 'reset') Object.assign(rules, decodeRules('off\n-@all'));
-  else if (rule.startsWith('(') && rule.endsWith(')')) {
+  if (word === 'on' || word === 'off') {
+    rules.isOn = word === 'on';
+  } else if (word === 'nopass') {
+    rules.isNopass = true;
+  } else if (word === 'sanitize-payload') {
+    rules.skipsSanitizing = false;
+  } else if (word === 'skip-sanitize-payload') {
+    rules.skipsSanitizing = true;
+  } else if (word === 'clearselectors') {
+    rules.selectors = [];
+  } else if (word === 'reset') {
+    Object.assign(rules, decodeRules('off\n-@all'));
+  } else if (rule.startsWith('(') && rule.endsWith(')')) {
     const selector = newSelector('-@all');
     for (const inner of rule.slice(1, -1).split(SPACE)) applyToSelector(selector, inner);
     rules.selectors.push(selector);
-  } else applyToSelector(rules.root, rule);
+  } else {
+    applyToSelector(rules.root, rule);
+  }
 }
 
 function applyToSelector(selector: Selector, given: string): void {
@@ -153,9 +163,7 @@ function applyCommandRule(selector: Selector, rule: string): void {
   const isKnown = name.startsWith('@') ? CATEGORIES.has(name.slice(1)) : COMMAND_IDS.has(name);
   if (!isKnown) checkFirstArgumentRule(rule);
   // The new rule overrides earlier rules for the same name and for its subcommands.
-  const kept = selector.commands.filter(
-    (old) => old.slice(1) !== name && !old.startsWith(`${name}|`, 1),
-  );
+  const kept = selector.commands.filter((old) => old.slice(1) !== name && !old.startsWith(`${name}|`, 1));
   selector.commands = [...kept, rule];
 }
 
@@ -177,8 +185,9 @@ export function allowedBy(commands: readonly string[]): Set<string> {
   const allowed = new Set<string>();
   for (const rule of commands) {
     const ids = idsOf(rule.slice(1));
-    if (rule.startsWith('+')) for (const id of ids) allowed.add(id);
-    else {
+    if (rule.startsWith('+')) {
+      for (const id of ids) allowed.add(id);
+    } else {
       const removed = new Set(ids);
       for (const id of allowed) {
         const name = COMMAND_IDS.has(id) ? id : id.slice(0, id.indexOf('|'));

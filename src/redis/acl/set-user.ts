@@ -1,12 +1,10 @@
-/** The catalog edits of ACL SETUSER and ACL DELUSER. They throw RedisError, and run again if the catalog has changed meanwhile. */
-import {
-  type Catalog,
-  isName,
-  PASSWORDS_MAX,
-  type User,
-  type Verifier,
-} from '../../auth/catalog.js';
+/**
+ * The catalog edits of ACL SETUSER and ACL DELUSER. They throw RedisError, and run again if the catalog has changed
+ * meanwhile.
+ */
+
 import { addUser, removeUser, withUser } from '../../auth/catalog-edits.js';
+import { type Catalog, isName, PASSWORDS_MAX, type User, type Verifier } from '../../auth/catalog.js';
 import { deriveKeys, hashesOf, isSameKey } from '../../auth/scram.js';
 import type { Env } from '../../base/env.js';
 import { KIB } from '../../base/limits.js';
@@ -45,21 +43,15 @@ export async function setUser(
   given: readonly string[],
 ): Promise<Catalog> {
   if (!isName(name)) throw BAD_NAME;
-  if (given.filter((rule) => PASSWORD_RULE.test(rule)).length > PASSWORD_RULES_MAX)
-    throw RULES_TOO_LARGE;
+  if (given.filter((rule) => PASSWORD_RULE.test(rule)).length > PASSWORD_RULES_MAX) throw RULES_TOO_LARGE;
   const isNew = findUser(catalog, name) === undefined;
-  const base = isNew
-    ? await addUser(env, catalog, { name, roles: [], password: undefined })
-    : catalog;
+  const base = isNew ? await addUser(env, catalog, { name, roles: [], password: undefined }) : catalog;
   const user = findUser(base, name) as User;
-  const rules = isNew
-    ? decodeRules(name === DEFAULT_USER ? DEFAULT_RULES : 'off\n-@all')
-    : rulesOfUser(user);
+  const rules = isNew ? decodeRules(name === DEFAULT_USER ? DEFAULT_RULES : 'off\n-@all') : rulesOfUser(user);
   let { passwords } = user;
   for (const rule of joinSelectors(given)) {
     try {
-      if (PASSWORD_RULE.test(rule))
-        passwords = await applyPasswordRule(env, { ...user, passwords }, rule);
+      if (PASSWORD_RULE.test(rule)) passwords = await applyPasswordRule(env, { ...user, passwords }, rule);
       else if (rule.toLowerCase() !== 'resetpass') applyRule(rules, rule);
     } catch (error) {
       if (!(error instanceof RuleError)) throw error;
@@ -70,8 +62,7 @@ export async function setUser(
     if (/^([>#]|resetpass$)/i.test(rule)) rules.isNopass = false;
   }
   const redisRules = encodeRules(rules);
-  if (passwords.length > PASSWORDS_MAX || redisRules.length > RULES_BYTES_MAX)
-    throw RULES_TOO_LARGE;
+  if (passwords.length > PASSWORDS_MAX || redisRules.length > RULES_BYTES_MAX) throw RULES_TOO_LARGE;
   const change = `${isNew ? 'add' : 'change'} user ${name} with ACL SETUSER`;
   return {
     ...withUser(base, change, { ...user, passwords, redisRules }),
@@ -87,17 +78,14 @@ export function deleteUsers(catalog: Catalog, names: ReadonlySet<string>): Catal
   return { ...after, revision: catalog.revision + 1, change: `remove user ${present.join(', ')}` };
 }
 
-const findUser = ({ users }: Catalog, name: string): User | undefined =>
-  users.find((user) => user.name === name);
+const findUser = ({ users }: Catalog, name: string): User | undefined => users.find((user) => user.name === name);
 
 /** A selector may be spread over several arguments. */
 function joinSelectors(given: readonly string[]): string[] {
   const rules: string[] = [];
   for (let i = 0; i < given.length; i++) {
     const first = given[i] as string;
-    const end = first.startsWith('(')
-      ? given.findIndex((one, at) => at >= i && one.endsWith(')'))
-      : i;
+    const end = first.startsWith('(') ? given.findIndex((one, at) => at >= i && one.endsWith(')')) : i;
     if (end < 0) {
       const start = shown(Buffer.from(first, 'latin1'), 256);
       throw new RedisError(`ERR Unmatched parenthesis in acl selector starting at '${start}'.`);

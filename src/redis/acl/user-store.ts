@@ -1,4 +1,5 @@
 /** The interface through which a gateway reads and changes the users of its workdir or cluster. */
+
 import type { CatalogSource } from '../../auth/authenticator.js';
 import type { Catalog } from '../../auth/catalog.js';
 import type { Env, Log } from '../../base/env.js';
@@ -6,12 +7,16 @@ import type { Env, Log } from '../../base/env.js';
 export type UserEdit = (catalog: Catalog) => Catalog | Promise<Catalog>;
 
 export interface UserStore extends CatalogSource {
-  /** True if the users are also valid outside this gateway, as those of a cluster are. Only an administrator may then change them. */
+  /**
+   * True if the users are also valid outside this gateway, as those of a cluster are. Only an administrator may then
+   * change them.
+   */
   readonly isShared: boolean;
   /** The store calls this directly after it has replaced `catalog`. */
   onChange: (() => void) | undefined;
   /**
-   * Resolves when the edited catalog is durable and has replaced `catalog`. While `edit` runs, `catalog` is at least as new as its input.
+   * Resolves when the edited catalog is durable and has replaced `catalog`. While `edit` runs, `catalog` is at least as
+   * new as its input.
    * @throws (rejects) what `edit` throws; NokvError
    */
   change(edit: UserEdit): Promise<unknown>;

@@ -1,7 +1,9 @@
 /**
- * Maps the rows of local collections between the gateway's row keys (keyspace/row-keys.ts) and the column families that store them. The
- * stored key lacks the section, and so begins with the Redis key. Every other row has the same key in the default family.
+ * Maps the rows of local collections between the gateway's row keys (keyspace/row-keys.ts) and the column families that
+ * store them. The stored key lacks the section, and so begins with the Redis key. Every other row has the same key in
+ * the default family.
  */
+
 import { FAMILY_DEFAULT, FAMILY_ELEMENTS, FAMILY_OWNERS } from '../../engine/key.js';
 import {
   isInSection,

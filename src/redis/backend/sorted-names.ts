@@ -1,8 +1,9 @@
 /**
- * An ordered set of key names (`watchName`). The backends index their uncommitted writes with it, so that a script can alternate
- * between SCAN and writes without sorting all of its writes at each step. A name has one character per byte, so string order equals
- * byte order.
+ * An ordered set of key names (`watchName`). The backends index their uncommitted writes with it, so that a script can
+ * alternate between SCAN and writes without sorting all of its writes at each step. A name has one character per byte,
+ * so string order equals byte order.
  */
+
 import { lowerBound } from '../../base/lower-bound.js';
 
 /** A page is split when it has this many names, which bounds the cost of an insertion. */
@@ -41,10 +42,7 @@ export class SortedNames {
 }
 
 /** Returns the least name after `name` in any of the sets. */
-export function nameAfter(
-  sets: readonly SortedNames[],
-  name: string | undefined,
-): string | undefined {
+export function nameAfter(sets: readonly SortedNames[], name: string | undefined): string | undefined {
   let least: string | undefined;
   for (const set of sets) {
     const next = set.after(name);

@@ -1,12 +1,6 @@
 /** The rules for expiry and for counting lookups, which the views of all backends must apply alike. */
-import {
-  COUNT_ALL,
-  COUNT_NONE,
-  type Counting,
-  type Lookups,
-  NO_EXPIRY,
-  type StoredValue,
-} from '../backend.js';
+
+import { COUNT_ALL, COUNT_NONE, type Counting, type Lookups, NO_EXPIRY, type StoredValue } from '../backend.js';
 
 /** The latest expiry time that the engine can store, in the year 287396. */
 export const EXPIRES_AT_MAX = Number.MAX_SAFE_INTEGER;
@@ -16,8 +10,8 @@ export function isLive(expiresAt: number, nowMs: number): boolean {
 }
 
 /**
- * Returns what `KeyspaceView.set` stores, or undefined if the value has already expired. It reads `view.nowMs` only for a value that
- * expires, because a view of a cluster may have to fetch the time.
+ * Returns what `KeyspaceView.set` stores, or undefined if the value has already expired. It reads `view.nowMs` only for
+ * a value that expires, because a view of a cluster may have to fetch the time.
  */
 export function valueToStore(
   view: { readonly nowMs: number },

@@ -1,14 +1,15 @@
 /**
- * Tracks the clients that wait in a blocking command, and begins and ends their waits. When a key changes, the commands in its
- * wait queue run again, each in a closure of its own (serve-at-once.ts, serve-in-passes.ts).
+ * Tracks the clients that wait in a blocking command, and begins and ends their waits. When a key changes, the commands
+ * in its wait queue run again, each in a closure of its own (serve-at-once.ts, serve-in-passes.ts).
  */
+
 import { runSoon } from '../../base/time/microtask.js';
 import { ALL_KEYS, type CommitSignal, type CommitWaiter } from '../backend.js';
 import { setLongTimer } from '../long-timer.js';
 import type { Reply } from '../protocol/reply.js';
-import type { WaitQueueServer, ServingHost } from './wait-queue-server.js';
 import { ServeAtOnce } from './serve-at-once.js';
 import { ServeInPasses } from './serve-in-passes.js';
+import type { WaitQueueServer, ServingHost } from './wait-queue-server.js';
 import type { WaitQueue } from './wait-queues.js';
 import type { Waiter, WaitingClient } from './waiter.js';
 
@@ -75,7 +76,9 @@ export class BlockedClients implements CommitWaiter {
     if (waiter !== undefined) this.#end(waiter, undefined);
   }
 
-  /** See WaitQueueServer.serve. It does nothing during CLIENT PAUSE, so `serveAll` must be called when the pause ends. */
+  /**
+   * See WaitQueueServer.serve. It does nothing during CLIENT PAUSE, so `serveAll` must be called when the pause ends.
+   */
   serve(lines: Iterable<WaitQueue>): Promise<void> | undefined {
     return this.#host.pause.mode === 'none' ? this.#server.serve(lines) : undefined;
   }
@@ -113,7 +116,8 @@ export class BlockedClients implements CommitWaiter {
   #finish(waiter: Waiter, reply: Reply | undefined, signal: CommitSignal | undefined): void {
     const { client } = waiter;
     const wait = this.#waits.get(client);
-    // The wait may be over already: a keyspace event of the closure that serves a client can get that client disconnected.
+    // The wait may be over already: a keyspace event of the closure that serves a client can get that client
+    // disconnected.
     if (wait?.waiter !== waiter) return;
     this.#waits.delete(client);
     this.#host.waitLines.remove(waiter, wait.lines);

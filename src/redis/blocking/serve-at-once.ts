@@ -1,4 +1,8 @@
-/** Serves blocked clients on the embedded backend, directly after the closure that changed their key and before any other command. */
+/**
+ * Serves blocked clients on the embedded backend, directly after the closure that changed their key and before any
+ * other command.
+ */
+
 import type { Reply } from '../protocol/reply.js';
 import type { FinishWait, WaitQueueServer, ServingHost } from './wait-queue-server.js';
 import type { WaitQueue } from './wait-queues.js';
@@ -23,8 +27,8 @@ export class ServeAtOnce implements WaitQueueServer {
     try {
       for (const line of this.#ready) {
         this.#serveLine(line);
-        // Remove the queue only now. If one of its waiters wrote to the key, the later waiters have seen that, so no second pass
-        // is needed.
+        // Remove the queue only now. If one of its waiters wrote to the key, the later waiters have seen that, so no
+        // second pass is needed.
         this.#ready.delete(line);
       }
     } finally {

@@ -1,8 +1,9 @@
 /**
- * Serves blocked clients on a cluster. A pass retries the waiters of one wait queue in order, in growing batches that share one
- * read and one write. Each queue has at most one running pass. Every change is followed by a pass that begins after it, so no
- * wake-up is lost.
+ * Serves blocked clients on a cluster. A pass retries the waiters of one wait queue in order, in growing batches that
+ * share one read and one write. Each queue has at most one running pass. Every change is followed by a pass that begins
+ * after it, so no wake-up is lost.
  */
+
 import { NO_EXPIRY } from '../backend.js';
 import type { Work } from '../closure-runner.js';
 import { keysOf } from '../key-positions.js';
@@ -15,9 +16,15 @@ import { NotServed, type Waiter } from './waiter.js';
 
 const PORTION_FIRST = 16;
 const PORTION_GROWTH = 4;
-/** The number of links in a chain of BLMOVEs that a writer waits for. Clients that keep blocking again can make the chain endless. */
+/**
+ * The number of links in a chain of BLMOVEs that a writer waits for. Clients that keep blocking again can make the
+ * chain endless.
+ */
 const CHAIN_LINKS_MAX = 4;
-/** The minimum delay between two checks of a key that should have expired. The cluster's clock may be behind the local one. */
+/**
+ * The minimum delay between two checks of a key that should have expired. The cluster's clock may be behind the local
+ * one.
+ */
 const EXPIRY_MS_MIN = 100;
 
 /** Resolves when the pass has finished, with the passes that its writes have triggered. */
@@ -109,19 +116,13 @@ export class ServeInPasses implements WaitQueueServer {
     return result;
   }
 
-  async #run(
-    waiter: Waiter,
-    work: Attempt,
-    line: WaitQueue,
-    caused: Pass[],
-  ): Promise<Reply | NotServed> {
+  async #run(waiter: Waiter, work: Attempt, line: WaitQueue, caused: Pass[]): Promise<Reply | NotServed> {
     const { backend, bodies } = this.#host;
     const { client, command, args } = waiter;
     return bodies.run<Reply | NotServed, Reply | NotServed>(
       client,
       work,
-      (body, remote) =>
-        backend.update(keysOf(command, args, client.db) as never, body, line, remote),
+      (body, remote) => backend.update(keysOf(command, args, client.db) as never, body, line, remote),
       (ready) => {
         for (const other of ready) if (other !== line) caused.push(this.#nextPass(other));
         return undefined;
@@ -131,18 +132,20 @@ export class ServeInPasses implements WaitQueueServer {
 }
 
 /**
- * Preserves FIFO order within one pass over a wait queue on a cluster. The attempts of a pass may read different snapshots, so an
- * element can arrive between two of them. A later waiter must then leave the element for the next pass, which that write
- * triggers.
+ * Preserves FIFO order within one pass over a wait queue on a cluster. The attempts of a pass may read different
+ * snapshots, so an element can arrive between two of them. A later waiter must then leave the element for the next
+ * pass, which that write triggers.
  */
 export class PassOrder {
-  /** For each class of competing waiters (Waiter.rivalry), the position of the first one whose latest run found nothing. */
+  /**
+   * For each class of competing waiters (Waiter.rivalry), the position of the first one whose latest run found nothing.
+   */
   readonly #firstUnserved = new Map<string | undefined, number>();
   #count = 0;
 
   /**
-   * Returns the attempt of the next waiter. The attempts must run, and rerun, in the order of these calls. Those that a leader runs in one
-   * call need not know of each other, because no element can arrive between them.
+   * Returns the attempt of the next waiter. The attempts must run, and rerun, in the order of these calls. Those that a
+   * leader runs in one call need not know of each other, because no element can arrive between them.
    */
   next(waiter: Waiter, key: Buffer): Attempt {
     const { rivalry } = waiter;

@@ -1,16 +1,17 @@
 /** The interfaces that the embedded and the cluster strategy for serving blocked clients share. */
+
 import type { Clock } from '../../base/env.js';
 import type { Backend, CommitSignal } from '../backend.js';
 import type { ClosureRunner } from '../closure-runner.js';
-import type { ClientPause } from '../session/client-pause.js';
 import type { RedisError, Reply } from '../protocol/reply.js';
+import type { ClientPause } from '../session/client-pause.js';
 import type { WaitQueue, WaitQueues } from './wait-queues.js';
 import type { Waiter } from './waiter.js';
 
 export interface WaitQueueServer {
   /**
-   * Retries the waiters in these queues, whose keys may have changed. The promise resolves once all possible waiters are served,
-   * and never rejects.
+   * Retries the waiters in these queues, whose keys may have changed. The promise resolves once all possible waiters
+   * are served, and never rejects.
    */
   serve(lines: Iterable<WaitQueue>): Promise<void> | undefined;
 }
@@ -25,8 +26,4 @@ export interface ServingHost {
 }
 
 /** Removes a waiter from all wait queues, and answers its client. */
-export type FinishWait = (
-  waiter: Waiter,
-  reply: Reply | undefined,
-  signal: CommitSignal | undefined,
-) => void;
+export type FinishWait = (waiter: Waiter, reply: Reply | undefined, signal: CommitSignal | undefined) => void;

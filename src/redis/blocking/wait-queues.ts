@@ -1,4 +1,5 @@
 /** The wait queues of blocked clients. Each awaited key has one queue, in order of arrival. */
+
 import type { Timer } from '../../base/env.js';
 import { watchName } from '../backend.js';
 import type { ValueType } from '../keyspace/head.js';
@@ -39,7 +40,10 @@ export class WaitQueues {
   /** The number of waiters, over all queues, that must be answered when their key is deleted. */
   needingKey = 0;
   readonly #byRow = new Map<string, WaitQueue>();
-  /** Counts the queues by a hash of their row key, so that a write to any other key need not build a string for the lookup. */
+  /**
+   * Counts the queues by a hash of their row key, so that a write to any other key need not build a string for the
+   * lookup.
+   */
   readonly #filter = new Uint32Array(FILTER_SLOTS);
   readonly #relay: Relay | undefined;
   readonly #onChange: (line: WaitQueue) => void;

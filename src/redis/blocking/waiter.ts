@@ -1,6 +1,7 @@
 /** A client whose blocking command has found nothing, and the logic to retry that command. */
-import { type CommitSignal, COUNT_NONE, NO_EXPIRY, watchName } from '../backend.js';
+
 import type { Timer } from '../../base/env.js';
+import { type CommitSignal, COUNT_NONE, NO_EXPIRY, watchName } from '../backend.js';
 import { type DataCommand, runData } from '../command.js';
 import type { Blocked } from '../keyspace/blocked.js';
 import type { ValueType } from '../keyspace/head.js';
@@ -30,23 +31,20 @@ export class Waiter {
   readonly args: readonly Buffer[];
   readonly blocked: Blocked;
   /**
-   * Identifies a class of waiters that compete for the same elements: if one finds nothing, so would the others. Undefined for a
-   * waiter that consumes nothing, such as XREAD.
+   * Identifies a class of waiters that compete for the same elements: if one finds nothing, so would the others.
+   * Undefined for a waiter that consumes nothing, such as XREAD.
    */
   readonly rivalry: string | undefined;
   timer: Timer | undefined = undefined;
-  /** The attempt that is in flight on a cluster. It may pop an element, so the wait cannot end before the attempt does. */
+  /**
+   * The attempt that is in flight on a cluster. It may pop an element, so the wait cannot end before the attempt does.
+   */
   trying: Promise<unknown> | undefined = undefined;
   /** How the wait has ended, or will end unless that try serves the client. */
   ending: { readonly reply: Reply | undefined } | undefined = undefined;
 
   /** Copies keys and arguments. */
-  constructor(
-    client: WaitingClient,
-    command: DataCommand,
-    args: readonly Buffer[],
-    blocked: Blocked,
-  ) {
+  constructor(client: WaitingClient, command: DataCommand, args: readonly Buffer[], blocked: Blocked) {
     this.client = client;
     this.command = command;
     this.args = ownArguments(blocked.args ?? args);

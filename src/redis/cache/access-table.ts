@@ -1,9 +1,11 @@
 /**
- * Remembers when and how often keys were used, so that a read writes nothing to disk. The table is set-associative and has a fixed
- * size. A full set forgets the key that the policy would evict first, and an unknown key ranks below all known ones.
+ * Remembers when and how often keys were used, so that a read writes nothing to disk. The table is set-associative and
+ * has a fixed size. A full set forgets the key that the policy would evict first, and an unknown key ranks below all
+ * known ones.
  *
  * The frequency is Redis' logarithmic counter: it starts at 5, grows ever more slowly up to 255, and decays with time.
  */
+
 import type { Random } from '../../base/env.js';
 import type { KeyAccess } from '../keyspace/settings.js';
 import { highBitsOf } from './key-id.js';
@@ -56,8 +58,9 @@ export class AccessTable {
   touch(id: number, nowMs: number, isCounted: boolean): void {
     let slot = this.#find(id);
     let counter = COUNTER_FIRST;
-    if (slot === NONE) slot = this.#worstSlotFor(id, nowMs);
-    else if (this.#settings.isLfu) {
+    if (slot === NONE) {
+      slot = this.#worstSlotFor(id, nowMs);
+    } else if (this.#settings.isLfu) {
       counter = this.#counterAt(slot, nowMs);
       if (isCounted && this.#isRaised(counter)) counter++;
     }
@@ -90,8 +93,7 @@ export class AccessTable {
     const first = this.#setOf(id);
     const tag = highBitsOf(id);
     for (let slot = first; slot < first + WAYS; slot++) {
-      if ((this.#tags[slot] as number) >>> COUNTER_BITS === tag && this.#times[slot] !== 0)
-        return slot;
+      if ((this.#tags[slot] as number) >>> COUNTER_BITS === tag && this.#times[slot] !== 0) return slot;
     }
     return NONE;
   }
@@ -118,8 +120,7 @@ export class AccessTable {
     const counter = (this.#tags[slot] as number) & COUNTER_MAX;
     const periodMs = 60_000 * this.#settings.decayMinutes;
     if (periodMs === 0) return counter;
-    const periods =
-      Math.floor(nowMs / periodMs) - Math.floor((this.#times[slot] as number) / periodMs);
+    const periods = Math.floor(nowMs / periodMs) - Math.floor((this.#times[slot] as number) / periodMs);
     return Math.max(0, counter - Math.max(0, periods));
   }
 

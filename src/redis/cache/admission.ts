@@ -1,13 +1,12 @@
 /** How the size limit (size-limit.ts) treats each command: whether it adds data, and which keys it uses. */
+
 import { keyArguments } from '../key-positions.js';
 import { rowKeyOf } from '../keyspace/row-keys.js';
 import { RedisError } from '../protocol/reply.js';
 import type { Client, Entry } from '../session/client.js';
 import type { SizeLimit } from './size-limit.js';
 
-export const OUT_OF_MEMORY = new RedisError(
-  "OOM command not allowed when used memory > 'maxmemory'.",
-);
+export const OUT_OF_MEMORY = new RedisError("OOM command not allowed when used memory > 'maxmemory'.");
 
 /** These commands do not count as an access for eviction, as in Redis. */
 const NO_TOUCH: ReadonlySet<string> = new Set([
@@ -21,11 +20,11 @@ const NO_TOUCH: ReadonlySet<string> = new Set([
   'memory',
 ]);
 
-/** True if the command is refused while the data exceeds the limit. Scripts are judged by the commands that they call. */
+/**
+ * True if the command is refused while the data exceeds the limit. Scripts are judged by the commands that they call.
+ */
 export function isDeniedWhenFull({ transaction }: Client, entry: Entry): boolean {
-  return entry.name === 'exec'
-    ? transaction.queued.some((one) => one.entry.addsData)
-    : entry.addsData;
+  return entry.name === 'exec' ? transaction.queued.some((one) => one.entry.addsData) : entry.addsData;
 }
 
 /** True if the command may add data now, so that it has to wait while eviction is behind. */
@@ -39,12 +38,7 @@ function isGrowing({ addsData, mayWrite, command }: Entry): boolean {
 }
 
 /** Records the use of a command's keys. */
-export function touchKeys(
-  limit: SizeLimit,
-  { name, command }: Entry,
-  args: readonly Buffer[],
-  db: number,
-): void {
+export function touchKeys(limit: SizeLimit, { name, command }: Entry, args: readonly Buffer[], db: number): void {
   if (command.kind !== 'keys' || NO_TOUCH.has(name)) return;
   for (const key of keyArguments(command, args)) {
     const row = rowKeyOf(db, key);

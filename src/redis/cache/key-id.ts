@@ -1,6 +1,6 @@
 /**
- * The id of a key is a 53-bit hash of its row key, so the tables of the cache need not store names. The hash has no random seed,
- * because all gateways of a cluster should sample the same keys and thus agree on the size.
+ * The id of a key is a 53-bit hash of its row key, so the tables of the cache need not store names. The hash has no
+ * random seed, because all gateways of a cluster should sample the same keys and thus agree on the size.
  */
 
 const WORD = 2 ** 32;

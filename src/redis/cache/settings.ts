@@ -1,4 +1,7 @@
-/** The settings of the size limit and of eviction, with the names and defaults of Redis. See docs/guides/redis-cache.md. */
+/**
+ * The settings of the size limit and of eviction, with the names and defaults of Redis. See docs/guides/redis-cache.md.
+ */
+
 import { number, type Setting } from '../setting.js';
 
 const INT_MAX = 2 ** 31 - 1;
@@ -30,8 +33,8 @@ export interface CacheOptions {
 
 export class CacheSettings {
   /**
-   * False unless the operator has asked for a cache. Applications often send CONFIG SET maxmemory and ignore the error, and they must
-   * not begin to delete the keys of a database that was upgraded from a release without eviction.
+   * False unless the operator has asked for a cache. Applications often send CONFIG SET maxmemory and ignore the error,
+   * and they must not begin to delete the keys of a database that was upgraded from a release without eviction.
    */
   readonly isEnabled: boolean;
   /** maxmemory: the limit on the size of the data, or 0 for none. */
@@ -68,8 +71,7 @@ export class CacheSettings {
 
   #setPolicy(text: string): string | undefined {
     const policy = parsePolicy(text);
-    if (policy === undefined)
-      return `argument(s) must be one of the following: ${EVICTION_POLICIES.join(', ')}`;
+    if (policy === undefined) return `argument(s) must be one of the following: ${EVICTION_POLICIES.join(', ')}`;
     this.policy = policy;
     return undefined;
   }

@@ -1,9 +1,10 @@
 /**
  * Enforces maxmemory. The object exists only while a limit is set. See docs/internals/redis.md.
  *
- * Eviction runs in the background while the data exceeds the limit. Commands that add data go on meanwhile, but they wait if eviction
- * falls behind. They are refused with OOM if the policy leaves nothing to evict.
+ * Eviction runs in the background while the data exceeds the limit. Commands that add data go on meanwhile, but they
+ * wait if eviction falls behind. They are refused with OOM if the policy leaves nothing to evict.
  */
+
 import type { Clock, Log, Random } from '../../base/env.js';
 import { type Backend, COUNT_NONE, NO_EXPIRY, type View } from '../backend.js';
 import type { ClosureRunner } from '../closure-runner.js';
@@ -28,7 +29,10 @@ const STEP_KEYS = 1024;
 const FIRST_WAIT_MS = 1000;
 /** The pause after a failed eviction. */
 const RETRY_MS = 1000;
-/** A gateway of a cluster starts to evict only within this many ticks after a write of its own clients, or while one waits. */
+/**
+ * A gateway of a cluster starts to evict only within this many ticks after a write of its own clients, or while one
+ * waits.
+ */
 const ACTIVE_TICKS = 50;
 /** After this many rounds without a victim, the size is measured again. */
 const EMPTY_ROUNDS_MAX = 3;
@@ -57,8 +61,8 @@ export class SizeLimit implements MeterListener {
   #bytesMax: number;
   #policy: EvictionPolicy;
   /**
-   * The excess that a lowered limit or the first measurement has revealed. Writers need not wait for all of it to be evicted: half of what
-   * eviction frees reduces the backlog, and the other half is theirs.
+   * The excess that a lowered limit or the first measurement has revealed. Writers need not wait for all of it to be
+   * evicted: half of what eviction frees reduces the backlog, and the other half is theirs.
    */
   #backlogBytes = Infinity;
   #waiters: (() => void)[] = [];
@@ -102,14 +106,15 @@ export class SizeLimit implements MeterListener {
     return this.#policy === 'noeviction' || (this.#meter.isComplete && !this.#hasEvictable);
   }
 
-  /** True if commands that add data must wait for `onRoom`. During a failure they go on, and meet the failure themselves. */
+  /**
+   * True if commands that add data must wait for `onRoom`. During a failure they go on, and meet the failure
+   * themselves.
+   */
   get isBehind(): boolean {
     if (this.#isStopped || this.#isFailing) return false;
     if (this.isMeasuring) return this.#isStarting;
     if (!this.#hasCurrentSettings) return false;
-    return (
-      this.#excessBytes > SLACK_SHARE * this.#bytesMax + this.#backlogBytes && this.#hasEvictable
-    );
+    return this.#excessBytes > SLACK_SHARE * this.#bytesMax + this.#backlogBytes && this.#hasEvictable;
   }
 
   /** Calls `resume` once, when `isBehind` has become false. */
@@ -127,8 +132,8 @@ export class SizeLimit implements MeterListener {
   }
 
   /**
-   * Records that a client of this gateway adds data or sets the limit. An idle gateway of a cluster sees no reads, so it would evict the
-   * keys that the clients of the other gateways need most.
+   * Records that a client of this gateway adds data or sets the limit. An idle gateway of a cluster sees no reads, so
+   * it would evict the keys that the clients of the other gateways need most.
    */
   activate(): void {
     const wasIdle = this.#activeTicks === 0;
@@ -156,8 +161,7 @@ export class SizeLimit implements MeterListener {
     if (nowMs - this.#failedMs >= RETRY_MS) this.#isFailing = false;
     if (this.#activeTicks > 0 && !this.isMeasuring && !this.#isEvicting) this.#activeTicks--;
     this.#meter.sample.expire(clock.nowMs());
-    if (this.#meter.isComplete && this.#meter.sample.isTooCoarseFor(this.#bytesMax))
-      this.#meter.restart();
+    if (this.#meter.isComplete && this.#meter.sample.isTooCoarseFor(this.#bytesMax)) this.#meter.restart();
     this.onChanged();
   }
 
@@ -173,14 +177,14 @@ export class SizeLimit implements MeterListener {
   }
 
   onChanged(): void {
-    if (this.isMeasuring) this.#backlogBytes = Infinity;
-    else {
+    if (this.isMeasuring) {
+      this.#backlogBytes = Infinity;
+    } else {
       this.#isStarting = false;
       this.#backlogBytes = Math.max(0, Math.min(this.#backlogBytes, this.#excessBytes));
     }
     if (!this.#isEvicting && this.#mustEvict) void this.#evict();
-    if (this.#waiters.length > 0 && !this.isBehind)
-      for (const resume of this.#waiters.splice(0)) resume();
+    if (this.#waiters.length > 0 && !this.isBehind) for (const resume of this.#waiters.splice(0)) resume();
   }
 
   onFailed(error: unknown): void {
@@ -202,14 +206,16 @@ export class SizeLimit implements MeterListener {
     return !this.#settings.isVolatile || this.#meter.sample.expiring > 0;
   }
 
-  /** False while this gateway cannot read the cluster's settings. CONFIG SET may have raised the limit that it knows, or ended eviction. */
+  /**
+   * False while this gateway cannot read the cluster's settings. CONFIG SET may have raised the limit that it knows, or
+   * ended eviction.
+   */
   get #hasCurrentSettings(): boolean {
     return this.#host.group?.settings.isCurrent ?? true;
   }
 
   get #mustEvict(): boolean {
-    if (this.#excessBytes <= 0 || this.isMeasuring || this.#isStopped || this.#isFailing)
-      return false;
+    if (this.#excessBytes <= 0 || this.isMeasuring || this.#isStopped || this.#isFailing) return false;
     const { backend, pause } = this.#host;
     // CLIENT PAUSE promises that the data does not change.
     return (
@@ -240,8 +246,8 @@ export class SizeLimit implements MeterListener {
 
   async #step(): Promise<void> {
     const { backend, clock, group } = this.#host;
-    // A gateway that was stalled or cut off may learn of writes before it learns of the raised limit that allowed them. So a step evicts
-    // only the excess that was measured before a new read of the settings.
+    // A gateway that was stalled or cut off may learn of writes before it learns of the raised limit that allowed them.
+    // So a step evicts only the excess that was measured before a new read of the settings.
     const measuredBytes = this.usedBytes;
     if (group !== undefined && !((await group.settings.confirm()) && this.#mustEvict)) return;
     if (measuredBytes <= this.#bytesMax) return;
@@ -262,9 +268,9 @@ export class SizeLimit implements MeterListener {
       // On a cluster each key goes to the queue of its region, instead of all of them into one transaction.
       const groups = backend.relay === undefined ? [victims] : victims.map((victim) => [victim]);
       await Promise.all(groups.map((group) => this.#evictKeys(group)));
-    } else if (this.#victims.emptyRounds <= EMPTY_ROUNDS_MAX)
+    } else if (this.#victims.emptyRounds <= EMPTY_ROUNDS_MAX) {
       await this.#victims.search(sample, nowMs);
-    else {
+    } else {
       this.#victims = this.#newVictims();
       this.#meter.restart();
     }
@@ -276,11 +282,8 @@ export class SizeLimit implements MeterListener {
     const rows = victims.map(({ row }) => row);
     const [settings, bytesMax] = [this.#settings, this.#bytesMax];
     const work = (keyspace: Keyspace): Victim[] =>
-      victims.filter(
-        ({ row }) => settings.bytesMax > bytesMax || !evictKey(keyspace, row, settings),
-      );
-    const update = (body: (view: View) => Victim[]): Victim[] | Promise<Victim[]> =>
-      backend.update(rows, body, {});
+      victims.filter(({ row }) => settings.bytesMax > bytesMax || !evictKey(keyspace, row, settings));
+    const update = (body: (view: View) => Victim[]): Victim[] | Promise<Victim[]> => backend.update(rows, body, {});
     let kept = victims;
     try {
       kept = await bodies.run({ db: 0, protocol: 2 }, { run: work }, update);
@@ -300,7 +303,10 @@ export class SizeLimit implements MeterListener {
   }
 }
 
-/** Returns false if the key is gone or may not be evicted. On a cluster, the key and the settings may have changed since it was chosen. */
+/**
+ * Returns false if the key is gone or may not be evicted. On a cluster, the key and the settings may have changed since
+ * it was chosen.
+ */
 function evictKey(keyspace: Keyspace, row: Uint8Array, settings: CacheSettings): boolean {
   if (settings.bytesMax === 0 || settings.policy === 'noeviction') return false;
   const key = keyOfRow(row);

@@ -1,9 +1,11 @@
 /**
- * Keeps a size sample (size-sample.ts) up to date. It reads all keys once, and follows the committed writes: those of the embedded
- * backend, or the change feed of a cluster, which also has the writes of other gateways and of native clients.
+ * Keeps a size sample (size-sample.ts) up to date. It reads all keys once, and follows the committed writes: those of
+ * the embedded backend, or the change feed of a cluster, which also has the writes of other gateways and of native
+ * clients.
  *
  * A write shows the size of a string or a packed collection. The size of a larger collection is read in the background.
  */
+
 import type { Clock } from '../../base/env.js';
 import { type Backend, COUNT_NONE, type StoredValue, type View } from '../backend.js';
 import { idOfValue, typeOfValue } from '../keyspace/head.js';
@@ -18,7 +20,10 @@ import { SizeSample } from './size-sample.js';
 
 /** The number of keys that are read together. */
 const STEP_KEYS = 256;
-/** After a step that has left little to do, the next one waits this many times as long, so that a busy collection is read rarely. */
+/**
+ * After a step that has left little to do, the next one waits this many times as long, so that a busy collection is
+ * read rarely.
+ */
 const PAUSE_FACTOR = 4;
 const PAUSE_MS_MAX = 1000;
 
@@ -46,7 +51,9 @@ export class SizeMeter {
   #scanFrom: Uint8Array | undefined = FIRST_PAGE;
   /** The row keys, by id, of the keys whose size has to be read. */
   readonly #unread = new Map<number, Uint8Array>();
-  /** The row keys of the read in flight. A write or flush removes its keys, because the result of the read may be older. */
+  /**
+   * The row keys of the read in flight. A write or flush removes its keys, because the result of the read may be older.
+   */
   readonly #reading = new Map<number, Uint8Array>();
   #isWorking = false;
   #isStopped = false;
@@ -55,8 +62,7 @@ export class SizeMeter {
     this.#backend = backend;
     this.#clock = clock;
     this.#listener = listener;
-    const onWrite = (row: Uint8Array, value: StoredValue | undefined): void =>
-      this.#onWrite(row, value);
+    const onWrite = (row: Uint8Array, value: StoredValue | undefined): void => this.#onWrite(row, value);
     this.#stopWatching =
       backend.watchCommits?.(onWrite, (databases) => this.#onCleared(databases)) ??
       backend.relay?.watchKeys(onWrite, () => this.restart());
@@ -99,9 +105,11 @@ export class SizeMeter {
 
   #onWrite(row: Uint8Array, value: StoredValue | undefined): void {
     const id = keyId(row);
-    if (value === undefined) this.forget(id);
-    else if (idOfValue(value.bytes) !== undefined) this.reread(id, new Uint8Array(row));
-    else {
+    if (value === undefined) {
+      this.forget(id);
+    } else if (idOfValue(value.bytes) !== undefined) {
+      this.reread(id, new Uint8Array(row));
+    } else {
       this.#supersede(id);
       this.sample.set(id, row, sizeOf(row, value.bytes.length), value.expiresAt);
     }
@@ -134,8 +142,7 @@ export class SizeMeter {
       try {
         await this.#step();
         const isBusy = !this.isComplete || this.#unread.size >= STEP_KEYS;
-        if (!isBusy)
-          pauseMs = Math.min(PAUSE_MS_MAX, PAUSE_FACTOR * (clock.monotonicMs() - startMs));
+        if (!isBusy) pauseMs = Math.min(PAUSE_MS_MAX, PAUSE_FACTOR * (clock.monotonicMs() - startMs));
       } catch (error) {
         if (!this.#isStopped) this.#listener.onFailed(error);
         pauseMs = PAUSE_MS_MAX;

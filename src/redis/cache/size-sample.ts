@@ -1,10 +1,13 @@
 /**
- * Estimates the total size of all keys in bounded memory, by threshold sampling. A key of at least `unit` bytes is always in the
- * sample. A smaller key is in it with the probability size / unit, decided by its id, and then stands for `unit` bytes.
+ * Estimates the total size of all keys in bounded memory, by threshold sampling. A key of at least `unit` bytes is
+ * always in the sample. A smaller key is in it with the probability size / unit, decided by its id, and then stands for
+ * `unit` bytes.
  *
- * An update therefore needs only the new size of a key, never the old one. The unit is one byte while all keys fit, so the sum is exact
- * up to ENTRIES_MAX keys. Beyond that it is unbiased, with a standard error of about 0.5 %, however unequal the sizes are.
+ * An update therefore needs only the new size of a key, never the old one. The unit is one byte while all keys fit, so
+ * the sum is exact up to ENTRIES_MAX keys. Beyond that it is unbiased, with a standard error of about 0.5 %, however
+ * unequal the sizes are.
  */
+
 import { NO_EXPIRY, watchName } from '../backend.js';
 import { databaseOf, hasDatabase } from '../keyspace/row-keys.js';
 import { fractionOf } from './key-id.js';
@@ -21,8 +24,8 @@ export interface SampledKey {
   bytes: number;
   expiresAt: number;
   /**
-   * The row key, as `watchName` gives it. It is set only for a key that stands for itself alone. Evicting any other key because it is
-   * in the sample would lower the estimate without lowering the size.
+   * The row key, as `watchName` gives it. It is set only for a key that stands for itself alone. Evicting any other key
+   * because it is in the sample would lower the estimate without lowering the size.
    */
   name: string | undefined;
 }
@@ -53,7 +56,9 @@ export class SizeSample {
     if (key === undefined) {
       key = { db: databaseOf(row), bytes, expiresAt, name: undefined };
       this.keys.set(id, key);
-    } else this.#count(key, -1);
+    } else {
+      this.#count(key, -1);
+    }
     key.bytes = bytes;
     key.expiresAt = expiresAt;
     const isNamed = bytes >= this.#unit && row.length <= NAME_BYTES_MAX;
@@ -86,7 +91,9 @@ export class SizeSample {
     this.#nextExpiryMs = nextMs;
   }
 
-  /** True if the data has shrunk so much that only a new sample can compare it with this limit. The unit never falls. */
+  /**
+   * True if the data has shrunk so much that only a new sample can compare it with this limit. The unit never falls.
+   */
   isTooCoarseFor(bytesMax: number): boolean {
     return this.#unit > 1 && this.#unit * UNITS_MIN > Math.max(bytesMax, this.bytes);
   }

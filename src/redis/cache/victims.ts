@@ -1,12 +1,13 @@
 /**
- * Chooses the keys to evict, in rounds. A round ranks the sampled keys (size-sample.ts) by the policy, and sets a cutoff rank below which
- * the worst of them lie. Its victims are the keys up to that rank:
+ * Chooses the keys to evict, in rounds. A round ranks the sampled keys (size-sample.ts) by the policy, and sets a
+ * cutoff rank below which the worst of them lie. Its victims are the keys up to that rank:
  *
  * 1. those that the sample knows by name, which are all of them in a small cache;
  * 2. if the sample shows that there are others, those that one pass over all key names finds.
  *
  * A key is ranked again just before its eviction, so a key that was used during the round stays.
  */
+
 import type { Random } from '../../base/env.js';
 import { type Backend, NO_EXPIRY } from '../backend.js';
 import type { AccessTable } from './access-table.js';
@@ -77,9 +78,7 @@ export class Victims {
     }
     const { keys, expiries, next } = await keyPageAt(this.#backend, this.#passFrom, PAGE_KEYS);
     this.#passFrom = next;
-    this.#offer(
-      keys.map((row, i) => this.#candidateOf(keyId(row), row, expiries[i] as number, nowMs)),
-    );
+    this.#offer(keys.map((row, i) => this.#candidateOf(keyId(row), row, expiries[i] as number, nowMs)));
   }
 
   #beginRound({ keys }: SizeSample, nowMs: number): void {
@@ -102,9 +101,7 @@ export class Victims {
   }
 
   #offer(candidates: readonly Candidate[]): void {
-    this.#candidates = candidates
-      .filter(({ rank }) => rank <= this.#cutoff)
-      .sort((a, b) => b.rank - a.rank);
+    this.#candidates = candidates.filter(({ rank }) => rank <= this.#cutoff).sort((a, b) => b.rank - a.rank);
   }
 
   #candidateOf(id: number, row: Uint8Array, expiresAt: number, nowMs: number): Candidate {

@@ -1,16 +1,11 @@
 /** ACL: manages and describes the users. The checks themselves are in src/redis/acl. */
+
 import { randomBytes } from '../../auth/scram.js';
 import type { Account } from '../acl/account.js';
 import { CATEGORIES } from '../acl/categories.js';
 import { DEFAULT_USER } from '../acl/login.js';
 import { channelRulesOf, flagsOf, keyRulesOf, rulesOf, type Selector } from '../acl/rules.js';
-import {
-  deleteUsers,
-  fingerprintOf,
-  RULES_BYTES_MAX,
-  RULES_TOO_LARGE,
-  setUser,
-} from '../acl/set-user.js';
+import { deleteUsers, fingerprintOf, RULES_BYTES_MAX, RULES_TOO_LARGE, setUser } from '../acl/set-user.js';
 import { shown, tooManyArguments, wrongArity } from '../protocol/error-text.js';
 import { OK, RedisError, type Reply, ReplyMap, ReplySet } from '../protocol/reply.js';
 import type { Client, Server, SessionCommand } from '../session/client.js';
@@ -27,20 +22,16 @@ const NO_FILE = new RedisError(
 );
 
 /** Returns a user name. The result is cut, but stays longer than any valid name. */
-export const userNameOf = (arg: Buffer | undefined): string =>
-  arg?.toString('latin1', 0, 128) ?? '';
+export const userNameOf = (arg: Buffer | undefined): string => arg?.toString('latin1', 0, 128) ?? '';
 
 const joined = (rules: readonly string[]): Buffer => Buffer.from(rules.join(' '), 'latin1');
 
 const setuser: Run = (client, args) => {
   const { acl } = client.server;
-  if (args.reduce((sum, { length }) => sum + length + 1, 0) > RULES_BYTES_MAX)
-    return RULES_TOO_LARGE;
+  if (args.reduce((sum, { length }) => sum + length + 1, 0) > RULES_BYTES_MAX) return RULES_TOO_LARGE;
   const name = userNameOf(args[2]);
   const rules = args.slice(3).map((rule) => rule.toString('latin1'));
-  return acl
-    .change(client, 'acl|setuser', (catalog) => setUser(acl.env, catalog, name, rules))
-    .then(() => OK);
+  return acl.change(client, 'acl|setuser', (catalog) => setUser(acl.env, catalog, name, rules)).then(() => OK);
 };
 
 const deluser: Run = (client, args) => {
@@ -100,10 +91,7 @@ const cat: Run = (_client, args) => {
 const log: Run = ({ server }, args) => {
   if (args.length > 3) return tooManyArguments('ACL', args);
   if (word(args[2]) !== 'RESET') {
-    return server.acl.log.newest(
-      args.length === 2 ? LOG_SHOWN : integer(args[2]),
-      server.clock.nowMs(),
-    );
+    return server.acl.log.newest(args.length === 2 ? LOG_SHOWN : integer(args[2]), server.clock.nowMs());
   }
   server.acl.log.reset();
   return OK;
@@ -167,8 +155,4 @@ const SUBCOMMANDS: Subcommands<Run> = {
   ]),
 };
 
-export const ACL_COMMAND: SessionCommand = containerCommand(
-  'acl',
-  ['admin', 'noscript'],
-  SUBCOMMANDS,
-);
+export const ACL_COMMAND: SessionCommand = containerCommand('acl', ['admin', 'noscript'], SUBCOMMANDS);

@@ -1,10 +1,11 @@
 /** The commands of the gateway in one table, and how they compare with those of Redis. */
-import type { DataCommand } from '../command.js';
-import type { Command } from '../session/client.js';
+
 import { CommandTable } from '../command-table.js';
+import type { DataCommand } from '../command.js';
 import { functionCommands } from '../scripting/functions/function-commands.js';
 import { scriptCommands } from '../scripting/script-commands.js';
 import type { Scripts } from '../scripting/scripts.js';
+import type { Command } from '../session/client.js';
 import { ACL_COMMAND } from './acl.js';
 import { CLIENT_COMMANDS } from './client.js';
 import { COMMAND_COMMANDS } from './command-info.js';
@@ -20,7 +21,9 @@ import { SERVER_COMMANDS } from './server.js';
 import { TRANSACTION_COMMANDS } from './transactions.js';
 import { WAIT_AOF_COMMAND } from './wait-aof.js';
 
-/** Builds the table from the built-in commands and `dataCommands`. The other parameters are needed only to run commands. */
+/**
+ * Builds the table from the built-in commands and `dataCommands`. The other parameters are needed only to run commands.
+ */
 export function commandTable(
   dataCommands: readonly DataCommand[],
   scripts?: Scripts,

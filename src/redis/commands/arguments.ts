@@ -1,4 +1,5 @@
 /** Argument parsing for session commands. */
+
 import { NOT_AN_INTEGER, unknownSubcommand, wrongArity } from '../protocol/error-text.js';
 import { type RedisError, type Reply, SimpleString } from '../protocol/reply.js';
 
@@ -16,10 +17,7 @@ export function integer(arg: Buffer | undefined, error: RedisError = NOT_AN_INTE
 }
 
 /** Defines the subcommand HELP. Each line has the form `usage -- explanation`. */
-export function helpSubcommand(
-  command: string,
-  lines: readonly string[],
-): [arity: number, run: () => Reply] {
+export function helpSubcommand(command: string, lines: readonly string[]): [arity: number, run: () => Reply] {
   const text = [
     `${command} <subcommand> [<arg> [value] [opt] ...]. Subcommands are:`,
     ...lines.flatMap((line) => {
@@ -32,15 +30,14 @@ export function helpSubcommand(
   return [2, () => text.map((line) => new SimpleString(line))];
 }
 
-/** Subcommands by upper-case name, each with its arity (counting both names; negative means at least) and its handler. */
+/**
+ * Subcommands by upper-case name, each with its arity (counting both names; negative means at least) and its handler.
+ */
 export type Subcommands<T> = Readonly<Record<string, readonly [arity: number, run: T]>>;
 
 type SubcommandFault = 'unknown' | 'arity';
 
-function findSubcommand<T>(
-  table: Subcommands<T>,
-  args: readonly Buffer[],
-): Subcommands<T>[string] | SubcommandFault {
+function findSubcommand<T>(table: Subcommands<T>, args: readonly Buffer[]): Subcommands<T>[string] | SubcommandFault {
   const name = word(args[1]);
   const found = Object.hasOwn(table, name) ? table[name] : undefined;
   if (found === undefined) return 'unknown';
@@ -58,11 +55,7 @@ export function subcommandFault(
   return typeof found === 'string' ? found : undefined;
 }
 
-export function subcommandError(
-  command: string,
-  fault: SubcommandFault,
-  args: readonly Buffer[],
-): RedisError {
+export function subcommandError(command: string, fault: SubcommandFault, args: readonly Buffer[]): RedisError {
   return fault === 'unknown'
     ? unknownSubcommand(command, args[1])
     : wrongArity(`${command}|${word(args[1]).toLowerCase()}`);

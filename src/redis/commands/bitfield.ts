@@ -1,4 +1,5 @@
 /** BITFIELD: integers of 1 to 64 bits anywhere in a value, highest bit first. */
+
 import { COUNT_VALUES } from '../backend.js';
 import type { KeyCommand } from '../command.js';
 import { EVENT_STRING } from '../keyspace/events.js';
@@ -7,9 +8,9 @@ import type { StringDraft, StringValue } from '../keyspace/string-value.js';
 import { SYNTAX_ERROR } from '../protocol/error-text.js';
 import { RedisError, type Reply } from '../protocol/reply.js';
 import { ELEMENT_STEPS, spend } from '../time-slice.js';
-import { arg, integerArg, isWord, narrow, parseInteger } from './data-arguments.js';
 import { bitOffset } from './bits.js';
 import { GROW, keyCommand, ONE_KEY, READ_FAST } from './command-specs.js';
+import { arg, integerArg, isWord, narrow, parseInteger } from './data-arguments.js';
 
 const INVALID_TYPE = new RedisError(
   'ERR Invalid bitfield type. Use something like i16 u8. Note that u64 is not supported but i64 is.',
@@ -51,7 +52,9 @@ function parse(args: readonly Buffer[]): Operation[] {
       const field = fieldOf(args, i);
       operations.push({ kind, ...field, operand: BigInt(integerArg(args, i + 3)), overflow });
       i += 4;
-    } else throw SYNTAX_ERROR;
+    } else {
+      throw SYNTAX_ERROR;
+    }
   }
   return operations;
 }
@@ -161,7 +164,5 @@ function bitfield(keyspace: Keyspace, args: readonly Buffer[], isReadOnly: boole
 
 export const BITFIELD_COMMANDS: readonly KeyCommand[] = [
   keyCommand('bitfield', -2, GROW, ONE_KEY, (keyspace, args) => bitfield(keyspace, args, false)),
-  keyCommand('bitfield_ro', -2, READ_FAST, ONE_KEY, (keyspace, args) =>
-    bitfield(keyspace, args, true),
-  ),
+  keyCommand('bitfield_ro', -2, READ_FAST, ONE_KEY, (keyspace, args) => bitfield(keyspace, args, true)),
 ];

@@ -1,28 +1,16 @@
 /** Commands that treat strings as bit arrays. Bit 0 is the most significant bit of the first byte. */
+
 import { NO_EXPIRY } from '../backend.js';
 import type { KeyCommand } from '../command.js';
 import { ChunkedString, GROUP_BYTES } from '../keyspace/chunked-string.js';
 import { EVENT_GENERIC, EVENT_STRING } from '../keyspace/events.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
-import {
-  type Piece,
-  PlainString,
-  type StringDraft,
-  type StringValue,
-} from '../keyspace/string-value.js';
+import { type Piece, PlainString, type StringDraft, type StringValue } from '../keyspace/string-value.js';
 import { SYNTAX_ERROR } from '../protocol/error-text.js';
 import { RedisError, type Reply } from '../protocol/reply.js';
 import { spend } from '../time-slice.js';
-import {
-  arg,
-  clamp,
-  integerArg,
-  isWord,
-  parseInteger,
-  positionArg,
-  STRING_BYTES_MAX,
-} from './data-arguments.js';
 import { GROW, keyCommand, ONE_KEY, READ, READ_FAST } from './command-specs.js';
+import { arg, clamp, integerArg, isWord, parseInteger, positionArg, STRING_BYTES_MAX } from './data-arguments.js';
 
 const BIT_NOT_AN_INTEGER = new RedisError('ERR bit is not an integer or out of range');
 const OFFSET_NOT_AN_INTEGER = new RedisError('ERR bit offset is not an integer or out of range');
@@ -97,8 +85,9 @@ function bitcount(keyspace: Keyspace, args: readonly Buffer[]): Reply {
   const [first, last] = bitRange(start, end, string.length, inBits);
   if (first > last) return 0;
   let count = 0;
-  for (const piece of string.pieces(Math.floor(first / 8), Math.floor(last / 8) + 1))
+  for (const piece of string.pieces(Math.floor(first / 8), Math.floor(last / 8) + 1)) {
     count += countBits(piece.bytes, ...bitsInPiece(piece, first, last));
+  }
   return count;
 }
 
@@ -178,30 +167,28 @@ function bitop(keyspace: Keyspace, args: readonly Buffer[]): Reply {
   const length = sources.reduce((max, source) => Math.max(max, source.length), 0);
   const target = arg(args, 2);
   // NOT turns the holes of its source into stored bytes, so it can write far more than it reads.
-  if (operation === 'not')
-    keyspace.view.expectBytes?.(length - (sources[0] as StringValue).storedBytes);
+  if (operation === 'not') keyspace.view.expectBytes?.(length - (sources[0] as StringValue).storedBytes);
   if (length > 0) {
-    if (sources.some((source) => source instanceof ChunkedString))
+    if (sources.some((source) => source instanceof ChunkedString)) {
       combineInSteps(operation, sources, keyspace.createString(target, length));
-    else keyspace.set(target, combine(operation, sources, 0, length), NO_EXPIRY);
+    } else {
+      keyspace.set(target, combine(operation, sources, 0, length), NO_EXPIRY);
+    }
     keyspace.notify(EVENT_STRING, 'set', target);
-  } else if (keyspace.delete(target)) keyspace.notify(EVENT_GENERIC, 'del', target);
+  } else if (keyspace.delete(target)) {
+    keyspace.notify(EVENT_GENERIC, 'del', target);
+  }
   return length;
 }
 
 /** Fills and saves `target`. It skips the parts where the holes of the sources show that the result is zero. */
-function combineInSteps(
-  operation: Operation,
-  sources: readonly StringValue[],
-  target: StringDraft,
-): void {
+function combineInSteps(operation: Operation, sources: readonly StringValue[], target: StringDraft): void {
   const steps: [start: number, end: number][] = [];
   for (let start = 0; start < target.length; start += GROUP_BYTES) {
     const end = Math.min(start + GROUP_BYTES, target.length);
     spend(sources.length);
     const isHole = (source: StringValue): boolean => source.isHole(start, end);
-    const isZero =
-      operation === 'and' ? sources.some(isHole) : operation !== 'not' && sources.every(isHole);
+    const isZero = operation === 'and' ? sources.some(isHole) : operation !== 'not' && sources.every(isHole);
     if (!isZero) steps.push([start, end]);
   }
   for (const step of steps) for (const source of sources) source.prefetch(...step);
@@ -210,12 +197,7 @@ function combineInSteps(
 }
 
 /** Computes the bytes [start, end) of the result. Shorter sources count as continued by zeros. */
-function combine(
-  operation: Operation,
-  strings: readonly StringValue[],
-  start: number,
-  end: number,
-): Uint8Array {
+function combine(operation: Operation, strings: readonly StringValue[], start: number, end: number): Uint8Array {
   const result = new Uint8Array(end - start);
   for (let at = start; at < end; at += GROUP_BYTES) {
     const stop = Math.min(end, at + GROUP_BYTES);
@@ -225,11 +207,7 @@ function combine(
   return result;
 }
 
-function combineInto(
-  result: Uint8Array,
-  operation: Operation,
-  sources: readonly Uint8Array[],
-): void {
+function combineInto(result: Uint8Array, operation: Operation, sources: readonly Uint8Array[]): void {
   const { length } = result;
   spend(length);
   result.set(sources[0] as Uint8Array);

@@ -1,9 +1,10 @@
 /** CLIENT TRACKING, CACHING and TRACKINGINFO. */
+
 import { KEY_BYTES_MAX } from '../../base/limits.js';
 import { watchName } from '../backend.js';
-import type { Client } from '../session/client.js';
 import { shown, SYNTAX_ERROR } from '../protocol/error-text.js';
 import { OK, RedisError, type Reply, ReplyMap, ReplySet } from '../protocol/reply.js';
+import type { Client } from '../session/client.js';
 import { Tracker, type TrackingMode } from '../tracking/tracker.js';
 import { integer, word } from './arguments.js';
 
@@ -54,11 +55,10 @@ function optionsOf({ server }: Client, args: readonly Buffer[]): Options {
     } else if (option === 'redirect') {
       refuseIf(options.redirect !== 0, 'A client can only redirect to a single other client');
       options.redirect = integer(value);
-      refuseIf(
-        !server.clients.has(options.redirect),
-        'The client ID you want redirect to does not exist',
-      );
-    } else throw SYNTAX_ERROR;
+      refuseIf(!server.clients.has(options.redirect), 'The client ID you want redirect to does not exist');
+    } else {
+      throw SYNTAX_ERROR;
+    }
   }
   return options;
 }
@@ -68,16 +68,12 @@ function modeOf({ flags, prefixes }: Options, before: TrackingMode | undefined):
   const [mode = 'default'] = asked;
   const isBroadcast = mode === 'bcast';
   const switched = before === undefined || before === mode ? [] : [before, mode];
-  const remedy =
-    'before disabling tracking for this client, and then re-enabling it with a different mode.';
+  const remedy = 'before disabling tracking for this client, and then re-enabling it with a different mode.';
   refuseIf(!isBroadcast && prefixes.length > 0, 'PREFIX option requires BCAST mode to be enabled');
   refuseIf(switched.includes('bcast'), `You can't switch BCAST mode on/off ${remedy}`);
   refuseIf(isBroadcast && asked.length > 1, 'OPTIN and OPTOUT are not compatible with BCAST');
   refuseIf(asked.length > 1, "You can't specify both OPTIN mode and OPTOUT mode");
-  refuseIf(
-    switched.includes('optin') && switched.includes('optout'),
-    `You can't switch OPTIN/OPTOUT mode ${remedy}`,
-  );
+  refuseIf(switched.includes('optin') && switched.includes('optout'), `You can't switch OPTIN/OPTOUT mode ${remedy}`);
   return mode;
 }
 
@@ -90,9 +86,7 @@ function withPrefixes(existing: readonly string[], added: readonly string[]): st
   if (at < 0) return all;
   const given = [...added, ...existing];
   const pair = all.slice(at, at + 2).sort((a, b) => given.indexOf(a) - given.indexOf(b));
-  const kind = pair.some((prefix) => existing.includes(prefix))
-    ? 'an existing'
-    : 'another provided';
+  const kind = pair.some((prefix) => existing.includes(prefix)) ? 'an existing' : 'another provided';
   const [first, second] = pair.map((prefix) => shown(Buffer.from(prefix, 'latin1'), 128));
   throw new RedisError(
     `ERR Prefix '${first}' overlaps with ${kind} prefix '${second}'. Prefixes for a single client must not overlap.`,
@@ -133,10 +127,7 @@ function flagsOf({ mode, hasCaching, isNoLoop, isRedirectBroken }: Tracker): str
 }
 
 /** In a transaction, CLIENT runs after the data commands, which is too late to track their reads. */
-export function refuseLateTracking(
-  _client: Client,
-  args: readonly Buffer[],
-): RedisError | undefined {
+export function refuseLateTracking(_client: Client, args: readonly Buffer[]): RedisError | undefined {
   const call = `${word(args[1])} ${word(args[2])}`;
   if (call !== 'TRACKING ON' && call !== 'CACHING YES') return undefined;
   return new RedisError(`ERR CLIENT ${call} must come before MULTI`);

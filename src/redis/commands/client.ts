@@ -1,7 +1,8 @@
 /** CLIENT: lists, names and controls the connected clients. */
-import type { Client, SessionCommand } from '../session/client.js';
+
 import { shown, SYNTAX_ERROR } from '../protocol/error-text.js';
 import { OK, RedisError, type Reply, VerbatimText } from '../protocol/reply.js';
+import type { Client, SessionCommand } from '../session/client.js';
 import { helpSubcommand, integer, type Subcommands, subcommand, word } from './arguments.js';
 import { caching, refuseLateTracking, tracking, trackingInfo } from './client-tracking.js';
 import { sessionCommand } from './session-command.js';
@@ -85,7 +86,9 @@ function list(client: Client, args: readonly Buffer[]): Reply {
     const error = new RedisError('ERR Invalid client ID');
     const ids = new Set(args.slice(3).map((arg) => integer(arg, error)));
     listed = listed.filter(({ id }) => ids.has(id));
-  } else if (args.length > 2) return SYNTAX_ERROR;
+  } else if (args.length > 2) {
+    return SYNTAX_ERROR;
+  }
   return new VerbatimText(listed.map((one) => `${describeClient(one)}\n`).join(''));
 }
 
@@ -118,11 +121,11 @@ function kill(client: Client, args: readonly Buffer[]): Reply {
       const answer = word(args[i + 1]);
       if (answer !== 'YES' && answer !== 'NO') return SYNTAX_ERROR;
       skipsMe = answer === 'YES';
-    } else filters.push(filterOf(client, word(args[i]), args[i + 1] as Buffer));
+    } else {
+      filters.push(filterOf(client, word(args[i]), args[i + 1] as Buffer));
+    }
   }
-  const found = all.filter(
-    (one) => !(skipsMe && one === client) && filters.every((filter) => filter(one)),
-  );
+  const found = all.filter((one) => !(skipsMe && one === client) && filters.every((filter) => filter(one)));
   for (const one of found) one.kill();
   return found.length;
 }
@@ -137,10 +140,7 @@ function filterOf({ server }: Client, name: string, value: Buffer): Filter {
       return (one) => one.id === id;
     }
     case 'MAXAGE': {
-      const seconds = integer(
-        value,
-        new RedisError('ERR maxage is not an integer or out of range'),
-      );
+      const seconds = integer(value, new RedisError('ERR maxage is not an integer or out of range'));
       if (seconds < 1) throw new RedisError('ERR maxage should be greater than 0');
       return (one) => one.server.clock.nowMs() - one.connectedMs >= 1000 * seconds;
     }
@@ -151,8 +151,7 @@ function filterOf({ server }: Client, name: string, value: Buffer): Filter {
     case 'TYPE':
       return typeFilter(value);
     case 'USER':
-      if (server.acl.accountOf(text) === undefined)
-        throw new RedisError(`ERR No such user '${text}'`);
+      if (server.acl.accountOf(text) === undefined) throw new RedisError(`ERR No such user '${text}'`);
       return (one) => one.login.user === text;
     default:
       throw SYNTAX_ERROR;

@@ -1,4 +1,8 @@
-/** The group, the Redis version and the summary of each command, as COMMAND DOCS reports them. Every command needs a row here. */
+/**
+ * The group, the Redis version and the summary of each command, as COMMAND DOCS reports them. Every command needs a row
+ * here.
+ */
+
 import { assert } from '../../base/assert.js';
 import type { CommandGroup, CommandSpec } from '../command.js';
 
@@ -9,10 +13,7 @@ const ROWS: Record<CommandGroup, Record<string, Row>> = {
   bitmap: {
     bitcount: ['2.6.0', 'Count set bits in a string'],
     bitfield: ['3.2.0', 'Perform arbitrary bitfield integer operations on strings'],
-    bitfield_ro: [
-      '6.0.0',
-      'Perform arbitrary bitfield integer operations on strings. Read-only variant of BITFIELD',
-    ],
+    bitfield_ro: ['6.0.0', 'Perform arbitrary bitfield integer operations on strings. Read-only variant of BITFIELD'],
     bitop: ['2.6.0', 'Perform bitwise operations between strings'],
     bitpos: ['2.8.7', 'Find first bit set or clear in a string'],
     getbit: ['2.2.0', 'Returns the bit value at offset in the string value stored at key'],
@@ -41,10 +42,7 @@ const ROWS: Record<CommandGroup, Record<string, Row>> = {
     object: ['2.2.3', 'How Redis would hold a value.'],
     persist: ['2.2.0', 'Remove the expiration from a key'],
     pexpire: ['2.6.0', "Set a key's time to live in milliseconds"],
-    pexpireat: [
-      '2.6.0',
-      'Set the expiration for a key as a UNIX timestamp specified in milliseconds',
-    ],
+    pexpireat: ['2.6.0', 'Set the expiration for a key as a UNIX timestamp specified in milliseconds'],
     pexpiretime: ['7.0.0', 'Get the expiration Unix timestamp for a key in milliseconds'],
     pttl: ['2.6.0', 'Get the time to live for a key in milliseconds'],
     randomkey: ['1.0.0', 'Return a random key from the keyspace'],

@@ -1,11 +1,12 @@
 /** COMMAND: the table of commands, as clients read it. */
+
 import { categoriesOf } from '../acl/categories.js';
-import type { CommandCaller, SessionCommand } from '../session/client.js';
-import type { CommandSpec } from '../command.js';
 import type { TableEntry } from '../command-table.js';
+import type { CommandSpec } from '../command.js';
 import { SYNTAX_ERROR } from '../protocol/error-text.js';
 import { MatchBudget, withinMatchTime } from '../protocol/glob-pattern.js';
 import { RedisError, type Reply, ReplyMap, ReplySet, SimpleString } from '../protocol/reply.js';
+import type { CommandCaller, SessionCommand } from '../session/client.js';
 import { helpSubcommand, type Subcommands, subcommand, word } from './arguments.js';
 import { keySpecsOf, keysWithFlags, type KeySpec } from './key-access.js';
 import { scriptableCommand } from './session-command.js';
@@ -116,10 +117,7 @@ function list(client: CommandCaller, args: readonly Buffer[]): Reply {
 }
 
 /** @throws RedisError unless the arguments are a call of a command with keys */
-function keysOfCall(
-  client: CommandCaller,
-  args: readonly Buffer[],
-): ReturnType<typeof keysWithFlags> {
+function keysOfCall(client: CommandCaller, args: readonly Buffer[]): ReturnType<typeof keysWithFlags> {
   const call = args.slice(2);
   const entry = client.server.table.find(call[0] as Buffer);
   if (entry === undefined) throw new RedisError('ERR Invalid command specified');

@@ -1,4 +1,5 @@
 /** Shorthands for defining commands. The group, version and summary of a command come from command-docs.ts. */
+
 import { COUNT_ALL, COUNT_NONE, COUNT_VALUES, type Counting } from '../backend.js';
 import type { CommandFlag, KeyCommand, KeyspaceCommand } from '../command.js';
 import { docsOf } from './command-docs.js';
@@ -20,7 +21,10 @@ export const AFTER_SUBCOMMAND: Keys = [2, 2, 1];
 export const EVERY_OTHER: Keys = [1, -1, 2];
 export const NO_KEYS: Keys = [0, 0, 0];
 
-/** Write commands whose lookups count as keyspace hits and misses. SET and BITFIELD may count too, and decide that per call. */
+/**
+ * Write commands whose lookups count as keyspace hits and misses. SET and BITFIELD may count too, and decide that per
+ * call.
+ */
 const TELLING = ['getset', 'getdel', 'getex', 'copy', 'bitop'];
 
 function countingOf(name: string, flags: readonly CommandFlag[]): Counting {

@@ -1,9 +1,10 @@
 /** CONFIG: the settings of config.ts. */
+
 import type { SettingChange } from '../config.js';
 import { wrongArity } from '../protocol/error-text.js';
-import type { Client, SessionCommand } from '../session/client.js';
 import { withinMatchTime } from '../protocol/glob-pattern.js';
 import { OK, RedisError, type Reply, ReplyMap } from '../protocol/reply.js';
+import type { Client, SessionCommand } from '../session/client.js';
 import { helpSubcommand, type Subcommands, subcommand } from './arguments.js';
 import { sessionCommand } from './session-command.js';
 

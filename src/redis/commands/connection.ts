@@ -1,21 +1,16 @@
 /** HELLO, AUTH, PING and what else concerns one connection; CLIENT is in client.ts. */
+
 import { DEFAULT_USER } from '../acl/login.js';
-import type { Client, CommandCaller, SessionCommand } from '../session/client.js';
-import {
-  GATEWAY_DOWN,
-  shown,
-  SYNTAX_ERROR,
-  wrongArity,
-  WRONGPASS,
-} from '../protocol/error-text.js';
 import { DATABASES } from '../keyspace/row-keys.js';
+import { GATEWAY_DOWN, shown, SYNTAX_ERROR, wrongArity, WRONGPASS } from '../protocol/error-text.js';
 import { OK, PONG, RedisError, type Reply, ReplyMap, SimpleString } from '../protocol/reply.js';
+import type { Client, CommandCaller, SessionCommand } from '../session/client.js';
 import { userNameOf } from './acl.js';
 import { integer, word } from './arguments.js';
+import { clientNameOf } from './client.js';
 import { int32Arg, isDatabase, NO_SUCH_DATABASE } from './database-argument.js';
 import { reportedMaster } from './sentinel.js';
 import { scriptableCommand, sessionCommand } from './session-command.js';
-import { clientNameOf } from './client.js';
 
 /** The Redis version that the server reports. Clients use it to decide which features they may use. */
 export const REDIS_VERSION = '7.4.7';
@@ -38,10 +33,7 @@ function auth(client: Client, args: readonly Buffer[]): Reply | Promise<Reply> {
 }
 
 /** Returns the reply of `onSuccess` if the login succeeds, and WRONGPASS otherwise. */
-function afterLogin(
-  login: boolean | Promise<boolean>,
-  onSuccess: () => Reply,
-): Reply | Promise<Reply> {
+function afterLogin(login: boolean | Promise<boolean>, onSuccess: () => Reply): Reply | Promise<Reply> {
   const reply = (isRight: boolean): Reply => (isRight ? onSuccess() : WRONGPASS);
   return login instanceof Promise ? login.then(reply) : reply(login);
 }
@@ -71,8 +63,7 @@ function hello(client: Client, args: readonly Buffer[]): Reply | Promise<Reply> 
   }
   // The client changes only after all options are known to be valid.
   const isLoggedIn =
-    logInAt === undefined ||
-    client.server.acl.logIn(client, userNameOf(args[logInAt]), args[logInAt + 1] as Buffer);
+    logInAt === undefined || client.server.acl.logIn(client, userNameOf(args[logInAt]), args[logInAt + 1] as Buffer);
   return afterLogin(isLoggedIn, () => greet(client, protocol, name));
 }
 
@@ -92,8 +83,8 @@ function greet(client: Client, protocol: Client['protocol'], name: string | unde
 }
 
 /**
- * A Redis server may be configured with more than 16 databases. An index beyond this bound is assumed to fail on any Redis server
- * too, so it only gets an error and does not mark the client as astray.
+ * A Redis server may be configured with more than 16 databases. An index beyond this bound is assumed to fail on any
+ * Redis server too, so it only gets an error and does not mark the client as astray.
  */
 const DATABASES_MAX = 65_536;
 
@@ -102,8 +93,9 @@ function isOtherDatabase(index: number): boolean {
 }
 
 /**
- * Some libraries ignore a failed SELECT, and their next command may be FLUSHDB. Closing the connection would not help, because
- * they reconnect and continue. So the client's data commands are refused until it selects a database that exists.
+ * Some libraries ignore a failed SELECT, and their next command may be FLUSHDB. Closing the connection would not help,
+ * because they reconnect and continue. So the client's data commands are refused until it selects a database that
+ * exists.
  */
 function select(client: Client, args: readonly Buffer[]): Reply {
   const index = int32Arg(args, 1);
@@ -148,8 +140,7 @@ export const CONNECTION_COMMANDS: readonly SessionCommand[] = [
   {
     ...scriptableCommand('ping', -1, ['fast'], ping),
     // Load balancers and probes judge a server by PING.
-    run: (client, args) =>
-      client.server.group?.isDown === true ? GATEWAY_DOWN : ping(client, args),
+    run: (client, args) => (client.server.group?.isDown === true ? GATEWAY_DOWN : ping(client, args)),
   },
   scriptableCommand('echo', 2, ['loading', 'stale', 'fast'], (_client, args) => args[1] as Buffer),
   { ...sessionCommand('select', 2, ['loading', 'stale', 'fast'], select), refuse: refuseSelect },

@@ -1,27 +1,14 @@
 /** Values as numbers: INCR and its relatives, in exact 64-bit integers, and INCRBYFLOAT. */
+
 import { NO_EXPIRY } from '../backend.js';
 import type { KeyCommand } from '../command.js';
 import { EVENT_STRING } from '../keyspace/events.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
 import { NOT_A_FLOAT, NOT_AN_INTEGER } from '../protocol/error-text.js';
 import { RedisError, type Reply } from '../protocol/reply.js';
-import {
-  arg,
-  INT64_MAX,
-  INT64_MIN,
-  integerArg,
-  integerBytes,
-  narrow,
-  parseInteger,
-} from './data-arguments.js';
 import { GROW_FAST, keyCommand, ONE_KEY } from './command-specs.js';
-import {
-  addLongDoubles,
-  formatLongDouble,
-  type LongDouble,
-  parseLongDouble,
-  ZERO,
-} from './long-double.js';
+import { arg, INT64_MAX, INT64_MIN, integerArg, integerBytes, narrow, parseInteger } from './data-arguments.js';
+import { addLongDoubles, formatLongDouble, type LongDouble, parseLongDouble, ZERO } from './long-double.js';
 
 const OVERFLOW = new RedisError('ERR increment or decrement would overflow');
 
@@ -74,9 +61,7 @@ function incrbyfloat(keyspace: Keyspace, args: readonly Buffer[]): Reply {
 export const COUNTER_COMMANDS: readonly KeyCommand[] = [
   keyCommand('incr', 2, GROW_FAST, ONE_KEY, (keyspace, args) => add(keyspace, arg(args, 1), 1)),
   keyCommand('decr', 2, GROW_FAST, ONE_KEY, (keyspace, args) => add(keyspace, arg(args, 1), -1)),
-  keyCommand('incrby', 3, GROW_FAST, ONE_KEY, (keyspace, args) =>
-    add(keyspace, arg(args, 1), integerArg(args, 2)),
-  ),
+  keyCommand('incrby', 3, GROW_FAST, ONE_KEY, (keyspace, args) => add(keyspace, arg(args, 1), integerArg(args, 2))),
   keyCommand('decrby', 3, GROW_FAST, ONE_KEY, decrby),
   keyCommand('incrbyfloat', 3, GROW_FAST, ONE_KEY, incrbyfloat),
 ];

@@ -1,7 +1,8 @@
 /**
- * Argument parsing for data commands: case-insensitive keywords, integers as Redis parses them, and the related errors. Valid
- * arguments are parsed without allocation. Integers are numbers where that is exact, and bigints otherwise.
+ * Argument parsing for data commands: case-insensitive keywords, integers as Redis parses them, and the related errors.
+ * Valid arguments are parsed without allocation. Integers are numbers where that is exact, and bigints otherwise.
  */
+
 import { asBuffer } from '../../base/bytes/bytes.js';
 import { pooledBytes } from '../../base/bytes/pooled-bytes.js';
 import { NOT_AN_INTEGER } from '../protocol/error-text.js';
@@ -39,8 +40,8 @@ export function isWord(bytes: Uint8Array, word: string): boolean {
 }
 
 /**
- * Parses a 64-bit integer in canonical form: no plus sign, no leading zero, no blanks. Returns a bigint beyond the safe integers,
- * and undefined for invalid input.
+ * Parses a 64-bit integer in canonical form: no plus sign, no leading zero, no blanks. Returns a bigint beyond the safe
+ * integers, and undefined for invalid input.
  */
 export function parseInteger(bytes: Uint8Array): number | bigint | undefined {
   const { length } = bytes;
@@ -73,11 +74,7 @@ export function narrow(value: bigint): number | bigint {
 }
 
 /** @throws RedisError "value is not an integer", or `error` */
-export function integerArg(
-  args: readonly Buffer[],
-  i: number,
-  error: RedisError = NOT_AN_INTEGER,
-): number | bigint {
+export function integerArg(args: readonly Buffer[], i: number, error: RedisError = NOT_AN_INTEGER): number | bigint {
   const value = parseInteger(arg(args, i));
   if (value === undefined) throw error;
   return value;
@@ -89,12 +86,7 @@ export function positionArg(args: readonly Buffer[], i: number): number {
 }
 
 /** Like `positionArg`, for an integer of at least `min`. @throws `error` for anything else */
-export function countArg(
-  args: readonly Buffer[],
-  i: number,
-  min: number,
-  error: RedisError,
-): number {
+export function countArg(args: readonly Buffer[], i: number, min: number, error: RedisError): number {
   const count = clamp(integerArg(args, i, error));
   if (count < min) throw error;
   return count;
@@ -104,9 +96,7 @@ export function countArg(
 export function negatableArg(args: readonly Buffer[], i: number): number {
   const value = integerArg(args, i);
   if (value !== INT64_MIN) return clamp(value);
-  throw new RedisError(
-    `ERR value is out of range, value must between ${-INT64_MAX} and ${INT64_MAX}`,
-  );
+  throw new RedisError(`ERR value is out of range, value must between ${-INT64_MAX} and ${INT64_MAX}`);
 }
 
 export function clamp(value: number | bigint): number {
@@ -129,10 +119,7 @@ export function parseDouble(bytes: Uint8Array): number | undefined {
   if (long === undefined) return undefined;
   if (long.infinite !== 0) return long.infinite * Infinity;
   const half = long.exponent >> 1;
-  return inRange(
-    Number(long.mantissa) * 2 ** half * 2 ** (long.exponent - half),
-    long.mantissa === 0n,
-  );
+  return inRange(Number(long.mantissa) * 2 ** half * 2 ** (long.exponent - half), long.mantissa === 0n);
 }
 
 function inRange(value: number, isZero: boolean): number | undefined {
@@ -140,8 +127,8 @@ function inRange(value: number, isZero: boolean): number | undefined {
 }
 
 /**
- * Parses digits with an optional minus sign and decimal point, without building a string. Both operands of the division are
- * safe integers, so the result is the nearest double. Returns undefined for any other input.
+ * Parses digits with an optional minus sign and decimal point, without building a string. Both operands of the division
+ * are safe integers, so the result is the nearest double. Returns undefined for any other input.
  */
 function parsePlainDecimal(bytes: Uint8Array): number | undefined {
   const first = bytes[0] === MINUS ? 1 : 0;
@@ -155,8 +142,11 @@ function parsePlainDecimal(bytes: Uint8Array): number | undefined {
     if (digit >= 0 && digit <= 9) {
       digits = digits * 10 + digit;
       divisor *= 10;
-    } else if (bytes[i] === POINT && divisor === 0 && i > first) divisor = 1;
-    else return undefined;
+    } else if (bytes[i] === POINT && divisor === 0 && i > first) {
+      divisor = 1;
+    } else {
+      return undefined;
+    }
   }
   if (digits > Number.MAX_SAFE_INTEGER) return undefined;
   return (first === 0 ? digits : -digits) / (divisor || 1);

@@ -1,4 +1,5 @@
 /** All commands on keys and values. */
+
 import type { DataCommand } from '../command.js';
 import { BITFIELD_COMMANDS } from './bitfield.js';
 import { BIT_COMMANDS } from './bits.js';

@@ -1,4 +1,5 @@
 /** The number of a database as an argument. */
+
 import { DATABASES } from '../keyspace/row-keys.js';
 import { RedisError } from '../protocol/reply.js';
 import { arg, integerArg, parseInteger } from './data-arguments.js';
@@ -6,9 +7,7 @@ import { arg, integerArg, parseInteger } from './data-arguments.js';
 export const NO_SUCH_DATABASE = new RedisError('ERR DB index is out of range');
 const INT32_MAX = 2 ** 31 - 1;
 const INT32_MIN = -INT32_MAX - 1;
-const BEYOND_INT32 = new RedisError(
-  `ERR value is out of range, value must between ${INT32_MIN} and ${INT32_MAX}`,
-);
+const BEYOND_INT32 = new RedisError(`ERR value is out of range, value must between ${INT32_MIN} and ${INT32_MAX}`);
 
 export function isDatabase(index: number | bigint | undefined): index is number {
   return typeof index === 'number' && index >= 0 && index < DATABASES;

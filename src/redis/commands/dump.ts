@@ -1,4 +1,5 @@
 /** DUMP and RESTORE, with the payloads of Redis. See docs/guides/redis-import.md. */
+
 import { MIB } from '../../base/limits.js';
 import { COUNT_VALUES, NO_EXPIRY } from '../backend.js';
 import type { KeyCommand } from '../command.js';
@@ -6,13 +7,13 @@ import { Collection } from '../keyspace/collection.js';
 import { EVENT_GENERIC } from '../keyspace/events.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
 import { SYNTAX_ERROR } from '../protocol/error-text.js';
+import { OK, RedisError, type Reply } from '../protocol/reply.js';
 import { check, RdbError } from '../rdb/format.js';
 import { isExpiringField, type Item, itemBytes } from '../rdb/items.js';
 import { itemsOf, type Payload, requirePayload, sealPayload } from '../rdb/payload.js';
 import { RdbOutput } from '../rdb/rdb-output.js';
 import { storeItems } from '../rdb/store-items.js';
 import { writeValue } from '../rdb/write-value.js';
-import { OK, RedisError, type Reply } from '../protocol/reply.js';
 import { NameSet } from '../types/table/member-ref.js';
 import { MemberTable, requireFieldExpiry } from '../types/table/member-table.js';
 import { GROW, keyCommand, ONE_KEY, READ } from './command-specs.js';
@@ -42,8 +43,7 @@ export class DumpOutput extends RdbOutput {
 export function valueToDump(keyspace: Keyspace, key: Buffer): Uint8Array | Collection | undefined {
   const value = wholeValueOf(keyspace, key);
   // RESTORE refuses a hash without fields.
-  if (value instanceof Collection && value.type === 'hash' && new MemberTable(value).size === 0)
-    return undefined;
+  if (value instanceof Collection && value.type === 'hash' && new MemberTable(value).size === 0) return undefined;
   return value;
 }
 
@@ -62,19 +62,22 @@ function restoreOptions(args: readonly Buffer[]): { replaces: boolean; isAbsolut
   for (let i = 4; i < args.length; i++) {
     const word = arg(args, i);
     const hasValue = i + 1 < args.length;
-    if (isWord(word, 'replace')) options.replaces = true;
-    else if (isWord(word, 'absttl')) options.isAbsolute = true;
-    else if (isWord(word, 'idletime') && hasValue && hint !== 'freq') {
+    if (isWord(word, 'replace')) {
+      options.replaces = true;
+    } else if (isWord(word, 'absttl')) {
+      options.isAbsolute = true;
+    } else if (isWord(word, 'idletime') && hasValue && hint !== 'freq') {
       hint = 'idletime';
-      if (positionArg(args, ++i) < 0)
-        throw new RedisError('ERR Invalid IDLETIME value, must be >= 0');
+      if (positionArg(args, ++i) < 0) throw new RedisError('ERR Invalid IDLETIME value, must be >= 0');
     } else if (isWord(word, 'freq') && hasValue && hint !== 'idletime') {
       hint = 'freq';
       const frequency = positionArg(args, ++i);
       if (frequency < 0 || frequency > FREQUENCY_MAX) {
         throw new RedisError('ERR Invalid FREQ value, must be >= 0 and <= 255');
       }
-    } else throw SYNTAX_ERROR;
+    } else {
+      throw SYNTAX_ERROR;
+    }
   }
   return options;
 }
@@ -82,8 +85,7 @@ function restoreOptions(args: readonly Buffer[]): { replaces: boolean; isAbsolut
 function restore(keyspace: Keyspace, args: readonly Buffer[]): Reply {
   const { replaces, isAbsolute } = restoreOptions(args);
   const key = arg(args, 1);
-  if (keyspace.has(key) && !replaces)
-    throw new RedisError('BUSYKEY Target key name already exists.');
+  if (keyspace.has(key) && !replaces) throw new RedisError('BUSYKEY Target key name already exists.');
   const ttl = positionArg(args, 2);
   if (ttl < 0) throw new RedisError('ERR Invalid TTL value, must be >= 0');
   const lastMs = isAbsolute ? ttl : keyspace.nowMs + ttl;
@@ -128,8 +130,7 @@ function checkItems(keyspace: Keyspace, payload: Payload): void {
     if (isExpiringField(item)) requireFieldExpiry(keyspace.view);
     bytes += itemBytes(item);
     if (++count > RESTORE_ELEMENTS_MAX || bytes > STRING_BYTES_MAX) throw TOO_LARGE;
-    if (item.type !== 'stream' && 'name' in item)
-      check(names.add(item.name), 'a member comes twice');
+    if (item.type !== 'stream' && 'name' in item) check(names.add(item.name), 'a member comes twice');
   }
   check(count > 0, 'the collection is empty');
 }

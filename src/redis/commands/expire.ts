@@ -1,11 +1,12 @@
 /** Commands that set and read the expiry of keys. */
+
 import { NO_EXPIRY } from '../backend.js';
 import type { KeyCommand } from '../command.js';
 import { EVENT_GENERIC } from '../keyspace/events.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
 import { RedisError, type Reply } from '../protocol/reply.js';
-import { arg, isWord } from './data-arguments.js';
 import { keyCommand, ONE_KEY, READ_FAST, WRITE_FAST } from './command-specs.js';
+import { arg, isWord } from './data-arguments.js';
 import { goneAfter, lastMsOf, timeArg } from './expiry-time.js';
 
 const NX = 1;
@@ -13,9 +14,7 @@ const XX = 2;
 const GT = 4;
 const LT = 8;
 
-const NX_AND_OTHERS = new RedisError(
-  'ERR NX and XX, GT or LT options at the same time are not compatible',
-);
+const NX_AND_OTHERS = new RedisError('ERR NX and XX, GT or LT options at the same time are not compatible');
 const GT_AND_LT = new RedisError('ERR GT and LT options at the same time are not compatible');
 
 /** Returns the bit of the option NX, XX, GT or LT, and 0 for any other word. */
@@ -43,7 +42,10 @@ function oneLine(word: Buffer): string {
   return word.toString().replaceAll(/[\r\n]/g, ' ');
 }
 
-/** True if the options (NX, XX, GT, LT) allow replacing the expiry `nowAt` with `at`. No expiry counts as infinitely late. */
+/**
+ * True if the options (NX, XX, GT, LT) allow replacing the expiry `nowAt` with `at`. No expiry counts as infinitely
+ * late.
+ */
 export function isAllowed(bits: number, at: number, nowAt: number): boolean {
   const isSet = nowAt !== NO_EXPIRY;
   if ((bits & NX) !== 0 && isSet) return false;

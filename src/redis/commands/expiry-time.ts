@@ -1,7 +1,9 @@
 /**
- * Converts the expiry arguments of commands, which are seconds or milliseconds, relative or absolute. For Redis the expiry is the
- * last millisecond in which the key exists, but the backend stores the first millisecond in which it is gone.
+ * Converts the expiry arguments of commands, which are seconds or milliseconds, relative or absolute. For Redis the
+ * expiry is the last millisecond in which the key exists, but the backend stores the first millisecond in which it is
+ * gone.
  */
+
 import { NO_EXPIRY } from '../backend.js';
 import { RedisError } from '../protocol/reply.js';
 import { clamp, INT64_MAX, INT64_MIN, integerArg, narrow } from './data-arguments.js';
@@ -24,7 +26,8 @@ export function invalidExpireTime(command: string): RedisError {
 }
 
 /**
- * Parses the argument at `i` as a time relative to `baseMs`, and returns Unix milliseconds, clamped to the safe integers.
+ * Parses the argument at `i` as a time relative to `baseMs`, and returns Unix milliseconds, clamped to the safe
+ * integers.
  * @throws RedisError when it is not an integer, or the milliseconds overflow 64 bits
  */
 export function timeArg(

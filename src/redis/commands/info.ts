@@ -1,9 +1,10 @@
 /** INFO: metrics in sections. Fields have their Redis names, and those that only NoKV has start with nokv_. */
+
 import type { KeyCounts } from '../backend.js';
-import type { CommandCaller, Client, Server, SessionCommand } from '../session/client.js';
 import { hostAndPort } from '../group/sentinel.js';
 import { keyCountsOf } from '../keyspace/key-counts.js';
 import { type Reply, VerbatimText } from '../protocol/reply.js';
+import type { CommandCaller, Client, Server, SessionCommand } from '../session/client.js';
 import { REDIS_VERSION } from './connection.js';
 import { reportedMaster } from './sentinel.js';
 import { sessionCommand } from './session-command.js';
@@ -215,10 +216,7 @@ const ONLY_WHEN_ASKED = ['Commandstats'];
 const KEYSPACE = 'Keyspace';
 
 /** The sections that need no store, and whether the keyspace is asked for, too. */
-function sectionsOf(
-  client: CommandCaller,
-  args: readonly Buffer[],
-): [text: string, hasKeyspace: boolean] {
+function sectionsOf(client: CommandCaller, args: readonly Buffer[]): [text: string, hasKeyspace: boolean] {
   const asked = new Set(args.slice(1).map((arg) => arg.toString('latin1', 0, 32).toLowerCase()));
   const isAll = asked.has('all') || asked.has('everything');
   const isDefault = asked.size === 0 || asked.has('default');

@@ -1,8 +1,9 @@
 /**
- * Describes what commands do with their keys, for COMMAND INFO and COMMAND GETKEYSANDFLAGS. The flags are those of Redis key
- * specs: RO reads, RW reads and writes, OW overwrites, and RM removes. `access` means that the command reveals the value;
- * `update`, `insert` and `delete` mean that it changes the key.
+ * Describes what commands do with their keys, for COMMAND INFO and COMMAND GETKEYSANDFLAGS. The flags are those of
+ * Redis key specs: RO reads, RW reads and writes, OW overwrites, and RM removes. `access` means that the command
+ * reveals the value; `update`, `insert` and `delete` mean that it changes the key.
  */
+
 import type { CommandSpec } from '../command.js';
 import { isWord } from './data-arguments.js';
 
@@ -22,24 +23,19 @@ const NAMES_BY_FLAGS: Readonly<Record<string, string>> = {
     'get mget getrange substr lcs ttl pttl expiretime pexpiretime getbit bitcount bitpos bitfield_ro xreadgroup',
   'OW update': 'mset setex psetex restore zunionstore zinterstore zdiffstore',
   'OW insert': 'msetnx setnx',
-  'RW access delete':
-    'getdel lpop rpop lmpop blpop brpop blmpop spop zpopmin zpopmax zmpop bzpopmin bzpopmax bzmpop',
+  'RW access delete': 'getdel lpop rpop lmpop blpop brpop blmpop spop zpopmin zpopmax zmpop bzpopmin bzpopmax bzmpop',
   'RW insert': 'append lpush rpush lpushx rpushx linsert hsetnx sadd pfadd',
   'RW update':
     'setrange expire pexpire expireat pexpireat persist lset hset hmset zadd geoadd xadd xack xclaim xsetid xgroup ' +
     'hexpire hpexpire hexpireat hpexpireat hpersist',
-  'RW access update':
-    'eval evalsha fcall getset getex incr decr incrby decrby incrbyfloat setbit move',
+  'RW access update': 'eval evalsha fcall getset getex incr decr incrby decrby incrbyfloat setbit move',
   'RW access update variable_flags': 'set bitfield sort georadius georadiusbymember',
-  'RW delete':
-    'lrem ltrim hdel srem zrem zremrangebyrank zremrangebyscore zremrangebylex xdel xtrim xautoclaim',
+  'RW delete': 'lrem ltrim hdel srem zrem zremrangebyrank zremrangebyscore zremrangebylex xdel xtrim xautoclaim',
   'RM delete': 'del unlink',
 };
 
 const FLAGS_BY_NAME: ReadonlyMap<string, string> = new Map(
-  Object.entries(NAMES_BY_FLAGS).flatMap(([flags, names]) =>
-    names.split(' ').map((name) => [name, flags] as const),
-  ),
+  Object.entries(NAMES_BY_FLAGS).flatMap(([flags, names]) => names.split(' ').map((name) => [name, flags] as const)),
 );
 
 const WITH_STORE_OPTION = ['sort', 'georadius', 'georadiusbymember'];
@@ -120,8 +116,7 @@ export function keysWithFlags(
     const own = flags.includes('variable_flags') ? flagsOfCall(command.name, args) : flags;
     const end = last < 0 ? args.length + last : last;
     const found: [Buffer, readonly string[]][] = [];
-    for (let i = first; i <= end && i < args.length; i += step)
-      found.push([args[i] as Buffer, own]);
+    for (let i = first; i <= end && i < args.length; i += step) found.push([args[i] as Buffer, own]);
     return found;
   });
   const movable = command.findKeys?.(args).slice(fixed.length) ?? [];
@@ -136,10 +131,12 @@ export function flagsOfMovableKeys(command: CommandSpec, hasFixedKey: boolean): 
   return (hasFixedKey ? behind : flagsOfCommand(command)).split(' ');
 }
 
-/** Returns the flags that depend on the arguments: SET reveals the old value only with GET, and BITFIELD may be read-only. */
+/**
+ * Returns the flags that depend on the arguments: SET reveals the old value only with GET, and BITFIELD may be
+ * read-only.
+ */
 function flagsOfCall(name: string, args: readonly Buffer[]): readonly string[] {
-  const has = (word: string, from: number): boolean =>
-    args.slice(from).some((arg) => isWord(arg, word));
+  const has = (word: string, from: number): boolean => args.slice(from).some((arg) => isWord(arg, word));
   if (WITH_STORE_OPTION.includes(name)) return ['RO', 'access'];
   if (name === 'set') return has('get', 3) ? ['RW', 'access', 'update'] : ['OW', 'update'];
   return has('set', 2) || has('incrby', 2) ? ['RW', 'access', 'update'] : ['RO', 'access'];

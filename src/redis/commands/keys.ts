@@ -1,4 +1,5 @@
 /** Commands on keys of any type: delete, test for existence, rename, move and copy. */
+
 import { NO_EXPIRY, type StoredValue } from '../backend.js';
 import type { KeyCommand } from '../command.js';
 import { ChunkedString } from '../keyspace/chunked-string.js';
@@ -8,17 +9,8 @@ import type { StringValue } from '../keyspace/string-value.js';
 import { NO_SUCH_KEY, SYNTAX_ERROR } from '../protocol/error-text.js';
 import { OK, RedisError, type Reply, SimpleString } from '../protocol/reply.js';
 import { kindOf } from '../types/kinds.js';
+import { ALL_ARGUMENTS, GROW, keyCommand, ONE_KEY, READ_FAST, TWO_KEYS, WRITE, WRITE_FAST } from './command-specs.js';
 import { arg, isWord } from './data-arguments.js';
-import {
-  ALL_ARGUMENTS,
-  GROW,
-  keyCommand,
-  ONE_KEY,
-  READ_FAST,
-  TWO_KEYS,
-  WRITE,
-  WRITE_FAST,
-} from './command-specs.js';
 import { databaseArg } from './database-argument.js';
 
 const SAME_OBJECTS = new RedisError('ERR source and destination objects are the same');
@@ -101,15 +93,10 @@ function copy(keyspace: Keyspace, args: readonly Buffer[]): Reply {
 }
 
 /** Opens a key that exists. The function that it returns may be called in another database. */
-function copierOf(
-  keyspace: Keyspace,
-  from: Buffer,
-  { type, expiresAt }: KeyFacts,
-): (to: Buffer) => void {
+function copierOf(keyspace: Keyspace, from: Buffer, { type, expiresAt }: KeyFacts): (to: Buffer) => void {
   if (type === 'string') {
     const string = keyspace.openString(from) as StringValue;
-    if (!(string instanceof ChunkedString))
-      return (to) => keyspace.set(to, string.read(0, Infinity), expiresAt);
+    if (!(string instanceof ChunkedString)) return (to) => keyspace.set(to, string.read(0, Infinity), expiresAt);
     return (to) => {
       const draft = keyspace.createString(to, string.length);
       for (const { at, bytes } of string.pieces(0, Infinity)) draft.write(at, bytes);
@@ -133,9 +120,7 @@ export const KEY_COMMANDS: readonly KeyCommand[] = [
   keyCommand('touch', -2, READ_FAST, ALL_ARGUMENTS, exists),
   keyCommand('type', 2, READ_FAST, ONE_KEY, type),
   keyCommand('rename', 3, WRITE, TWO_KEYS, rename),
-  keyCommand('renamenx', 3, WRITE_FAST, TWO_KEYS, (keyspace, args) =>
-    renameKey(keyspace, args, false) ? 1 : 0,
-  ),
+  keyCommand('renamenx', 3, WRITE_FAST, TWO_KEYS, (keyspace, args) => (renameKey(keyspace, args, false) ? 1 : 0)),
   keyCommand('move', 3, WRITE_FAST, ONE_KEY, move),
   keyCommand('copy', -3, GROW, TWO_KEYS, copy),
 ];

@@ -1,22 +1,15 @@
 /** Commands on all keys: KEYS, SCAN, RANDOMKEY, DBSIZE, FLUSHDB, FLUSHALL, SWAPDB. */
+
 import { MIB } from '../../base/limits.js';
 import { ALL_KEYS, type Backend, PassedKeys, type StoredValue } from '../backend.js';
 import type { DataCommand } from '../command.js';
-import { SYNTAX_ERROR } from '../protocol/error-text.js';
-import { MatchBudget, matchesGlob, SLOW_PATTERN } from '../protocol/glob-pattern.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
 import { DATABASES, databaseOf, keyOfRow } from '../keyspace/row-keys.js';
+import { SYNTAX_ERROR } from '../protocol/error-text.js';
+import { MatchBudget, matchesGlob, SLOW_PATTERN } from '../protocol/glob-pattern.js';
 import { OK, RedisError, type Reply } from '../protocol/reply.js';
+import { keyCommand, keyspaceCommand, NO_KEYS, READ, READ_FAST, WRITE, WRITE_FAST } from './command-specs.js';
 import { arg, isWord } from './data-arguments.js';
-import {
-  keyCommand,
-  keyspaceCommand,
-  NO_KEYS,
-  READ,
-  READ_FAST,
-  WRITE,
-  WRITE_FAST,
-} from './command-specs.js';
 import { int32Arg, isDatabase, NO_SUCH_DATABASE } from './database-argument.js';
 import { cursorNumber, patternOf, scanOptionsOf } from './scan-arguments.js';
 
@@ -60,8 +53,8 @@ function keysSlowly(
 }
 
 /**
- * The asynchronous RANDOMKEY. If there are only a few live keys, they may follow very many deleted ones, and finding them takes
- * long. With more live keys, the view finds one quickly.
+ * The asynchronous RANDOMKEY. If there are only a few live keys, they may follow very many deleted ones, and finding
+ * them takes long. With more live keys, the view finds one quickly.
  */
 function randomSlowly(
   backend: Backend,
@@ -90,8 +83,8 @@ function keyReply(row: Uint8Array | undefined): Reply {
 }
 
 /**
- * SCAN examines COUNT keys. The cursor stands for the last of them, so a key that exists throughout the scan is returned
- * regardless of other inserts and deletes. A backend without cursors returns all keys at once.
+ * SCAN examines COUNT keys. The cursor stands for the last of them, so a key that exists throughout the scan is
+ * returned regardless of other inserts and deletes. A backend without cursors returns all keys at once.
  */
 function scan(keyspace: Keyspace, args: readonly Buffer[]): Reply {
   const before = cursorNumber(arg(args, 1));
@@ -129,8 +122,7 @@ function scanStep(
 
 function checkFlushMode(args: readonly Buffer[]): void {
   const isKnown =
-    args.length === 1 ||
-    (args.length === 2 && (isWord(arg(args, 1), 'sync') || isWord(arg(args, 1), 'async')));
+    args.length === 1 || (args.length === 2 && (isWord(arg(args, 1), 'sync') || isWord(arg(args, 1), 'async')));
   if (!isKnown) throw SYNTAX_ERROR;
 }
 
@@ -179,9 +171,7 @@ export const KEYSPACE_COMMANDS: readonly DataCommand[] = [
   { ...keyspaceCommand('keys', 2, READ, keys), runSlowly: keysSlowly },
   keyspaceCommand('scan', -2, READ, scan),
   {
-    ...keyspaceCommand('randomkey', 1, READ, ({ view, db }) =>
-      keyReply(view.randomKey(db, () => view.random())),
-    ),
+    ...keyspaceCommand('randomkey', 1, READ, ({ view, db }) => keyReply(view.randomKey(db, () => view.random()))),
     runSlowly: randomSlowly,
   },
   keyspaceCommand('dbsize', 1, READ_FAST, ({ view, db }) => view.size(db)),

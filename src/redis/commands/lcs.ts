@@ -1,12 +1,13 @@
 /** LCS: the longest common subsequence of two values, its length, or where it lies in both. */
+
 import { EMPTY_BYTES } from '../../base/bytes/bytes.js';
 import type { KeyCommand } from '../command.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
 import { SYNTAX_ERROR } from '../protocol/error-text.js';
 import { RedisError, type Reply, ReplyMap } from '../protocol/reply.js';
 import { spend } from '../time-slice.js';
-import { arg, isWord, positionArg, STRING_BYTES_MAX } from './data-arguments.js';
 import { keyCommand, READ, TWO_KEYS } from './command-specs.js';
+import { arg, isWord, positionArg, STRING_BYTES_MAX } from './data-arguments.js';
 
 interface Options {
   readonly isLength: boolean;
@@ -19,12 +20,17 @@ function optionsOf(args: readonly Buffer[]): Options {
   const options = { isLength: false, isIndexes: false, isWithLength: false, matchMin: 0 };
   for (let i = 3; i < args.length; i++) {
     const word = arg(args, i);
-    if (isWord(word, 'idx')) options.isIndexes = true;
-    else if (isWord(word, 'len')) options.isLength = true;
-    else if (isWord(word, 'withmatchlen')) options.isWithLength = true;
-    else if (isWord(word, 'minmatchlen') && i + 1 < args.length) {
+    if (isWord(word, 'idx')) {
+      options.isIndexes = true;
+    } else if (isWord(word, 'len')) {
+      options.isLength = true;
+    } else if (isWord(word, 'withmatchlen')) {
+      options.isWithLength = true;
+    } else if (isWord(word, 'minmatchlen') && i + 1 < args.length) {
       options.matchMin = Math.max(0, positionArg(args, ++i));
-    } else throw SYNTAX_ERROR;
+    } else {
+      throw SYNTAX_ERROR;
+    }
   }
   if (options.isLength && options.isIndexes) {
     throw new RedisError('ERR If you want both the length and indexes, please just use IDX.');
@@ -37,9 +43,7 @@ function tableOf(a: Uint8Array, b: Uint8Array): Uint32Array {
   const width = b.length + 1;
   const cells = (a.length + 1) * width;
   if (cells * Uint32Array.BYTES_PER_ELEMENT > STRING_BYTES_MAX) {
-    throw new RedisError(
-      'ERR Insufficient memory, transient memory for LCS exceeds proto-max-bulk-len',
-    );
+    throw new RedisError('ERR Insufficient memory, transient memory for LCS exceeds proto-max-bulk-len');
   }
   const table = new Uint32Array(cells);
   for (let i = 1; i <= a.length; i++) {
@@ -88,7 +92,10 @@ class Walk {
     this.#emit();
   }
 
-  /** Extends the current match by the bytes at `i` and `j`. They directly precede it, because any other step ends a match. */
+  /**
+   * Extends the current match by the bytes at `i` and `j`. They directly precede it, because any other step ends a
+   * match.
+   */
   #extend(i: number, j: number): void {
     if (this.#length === 0) {
       this.#endA = i;

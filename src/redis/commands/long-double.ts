@@ -3,6 +3,7 @@
  * decimals. The same sums come out here bit for bit: a number is mantissa x 2^exponent, rounded to nearest, ties to
  * even, after reading and after adding; printing is exact and then rounded.
  */
+
 import { asBuffer } from '../../base/bytes/bytes.js';
 import { ELEMENT_STEPS, spend } from '../time-slice.js';
 
@@ -28,8 +29,8 @@ const DECIMALS = 17;
 const DECIMAL_EXPONENT_MAX = 20_000;
 
 /**
- * Parses the whole input as C does: a decimal or hexadecimal number, or infinity. Returns undefined if it is invalid or out of
- * range.
+ * Parses the whole input as C does: a decimal or hexadecimal number, or infinity. Returns undefined if it is invalid or
+ * out of range.
  */
 export function parseLongDouble(bytes: Uint8Array): LongDouble | undefined {
   if (bytes.length === 0 || bytes.length > CHARACTERS_MAX) return undefined;
@@ -53,9 +54,7 @@ function parseDecimal(parts: readonly (string | undefined)[]): LongDouble | unde
   spend(ELEMENT_STEPS * Math.abs(tens));
   const signed = sign === '-' ? -digits : digits;
   const rounded =
-    tens >= 0
-      ? roundQuotient(signed * 10n ** BigInt(tens), 1n, 0)
-      : roundQuotient(signed, 10n ** BigInt(-tens), 0);
+    tens >= 0 ? roundQuotient(signed * 10n ** BigInt(tens), 1n, 0) : roundQuotient(signed, 10n ** BigInt(-tens), 0);
   return inRange(rounded);
 }
 
@@ -83,8 +82,7 @@ export function addLongDoubles(a: LongDouble, b: LongDouble): LongDouble | undef
   if (a.mantissa === 0n) return b;
   if (b.mantissa === 0n) return a;
   const exponent = Math.min(a.exponent, b.exponent);
-  const sum =
-    (a.mantissa << BigInt(a.exponent - exponent)) + (b.mantissa << BigInt(b.exponent - exponent));
+  const sum = (a.mantissa << BigInt(a.exponent - exponent)) + (b.mantissa << BigInt(b.exponent - exponent));
   const rounded = roundQuotient(sum, 1n, exponent);
   return rounded.infinite === 0 ? rounded : undefined;
 }
@@ -132,8 +130,9 @@ export function formatLongDouble(value: LongDouble): string {
   const isNegative = value.mantissa < 0n;
   const mantissa = isNegative ? -value.mantissa : value.mantissa;
   let scaled = mantissa * 10n ** BigInt(DECIMALS);
-  if (value.exponent >= 0) scaled <<= BigInt(value.exponent);
-  else {
+  if (value.exponent >= 0) {
+    scaled <<= BigInt(value.exponent);
+  } else {
     const bits = BigInt(-value.exponent);
     const cut = scaled & ((1n << bits) - 1n);
     const half = 1n << (bits - 1n);

@@ -1,11 +1,12 @@
 /**
- * MEMORY STATS, with the fields of Redis 7.0. Keys live on disk, so all memory of the process is overhead. The allocator is
- * the heap of V8. What does not exist here, or is not measured, is 0.
+ * MEMORY STATS, with the fields of Redis 7.0. Keys live on disk, so all memory of the process is overhead. The
+ * allocator is the heap of V8. What does not exist here, or is not measured, is 0.
  */
-import type { ProcessMetrics } from '../session/client.js';
+
 import type { Keyspace } from '../keyspace/keyspace.js';
 import { DATABASES } from '../keyspace/row-keys.js';
 import { Double, type Reply, ReplyMap } from '../protocol/reply.js';
+import type { ProcessMetrics } from '../session/client.js';
 
 type Field = readonly [name: string, value: Reply];
 
@@ -15,10 +16,7 @@ const NO_TABLES = new ReplyMap(
   zeros('overhead.hashtable.main overhead.hashtable.expires overhead.hashtable.slot-to-keys'),
 );
 
-export function memoryStats(
-  { view }: Keyspace,
-  { rss, heapUsed, heapTotal }: MemoryMetrics,
-): Reply {
+export function memoryStats({ view }: Keyspace, { rss, heapUsed, heapTotal }: MemoryMetrics): Reply {
   const sizes = Array.from({ length: DATABASES }, (_, db) => view.size(db));
   const keys = sizes.reduce((sum, size) => sum + size);
   return new ReplyMap([

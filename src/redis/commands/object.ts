@@ -1,4 +1,5 @@
 /** OBJECT and MEMORY, which report metadata about a key. */
+
 import { COUNT_NONE, COUNT_VALUES } from '../backend.js';
 import type { KeyCommand } from '../command.js';
 import { Collection } from '../keyspace/collection.js';
@@ -31,9 +32,7 @@ function encodingOf(value: Value): string {
 }
 
 function bytesOf(value: Value): number {
-  return value instanceof Collection
-    ? Math.round(kindOf(value.type).bytes(value))
-    : value.storedBytes;
+  return value instanceof Collection ? Math.round(kindOf(value.type).bytes(value)) : value.storedBytes;
 }
 
 function stringEncoding(string: StringValue): string {
@@ -90,10 +89,7 @@ function usage(keyspace: Keyspace, args: readonly Buffer[]): Reply {
 
 const MEMORY: Subcommands<Run> = {
   USAGE: [-3, usage],
-  DOCTOR: [
-    2,
-    () => new VerbatimText('Keys live on disk: memory is bounded by the options of the database.'),
-  ],
+  DOCTOR: [2, () => new VerbatimText('Keys live on disk: memory is bounded by the options of the database.')],
   'MALLOC-STATS': [2, () => new VerbatimText('Stats not supported for the current allocator')],
   PURGE: [2, () => OK],
   HELP: helpSubcommand('MEMORY', [

@@ -1,4 +1,5 @@
 /** The arguments that pops of lists, sets and sorted sets share. */
+
 import { BAD_NUMKEYS, NOT_POSITIVE, SYNTAX_ERROR } from '../protocol/error-text.js';
 import { RedisError } from '../protocol/reply.js';
 import { arg, countArg, isWord } from './data-arguments.js';

@@ -1,9 +1,10 @@
 /** The SUBSCRIBE family, PUBSUB and MONITOR. PUBLISH is a data command, see publish.ts. */
-import type { CommandCaller, Client, SessionCommand } from '../session/client.js';
+
 import { shown, tooManyArguments } from '../protocol/error-text.js';
 import { MatchBudget, withinMatchTime } from '../protocol/glob-pattern.js';
-import type { TopicKind } from '../push/channels.js';
 import { OK, Pushes, type Reply } from '../protocol/reply.js';
+import type { TopicKind } from '../push/channels.js';
+import type { CommandCaller, Client, SessionCommand } from '../session/client.js';
 import { helpSubcommand, type Subcommands, subcommand } from './arguments.js';
 import { ALL_ARGUMENTS, NO_KEYS } from './command-specs.js';
 import { scriptableCommand, sessionCommand } from './session-command.js';
@@ -91,16 +92,15 @@ const SUBCOMMANDS: Subcommands<Query> = {
 const queryHere: Query = (asker, args) => subcommand('pubsub', SUBCOMMANDS, args)(asker, args);
 
 /**
- * Counts subscribers on all gateways, because programs use the count to wait for one answer per subscriber. A script cannot wait
- * for other gateways, so it gets the local count.
+ * Counts subscribers on all gateways, because programs use the count to wait for one answer per subscriber. A script
+ * cannot wait for other gateways, so it gets the local count.
  */
 function queryEverywhere(client: Client, args: readonly Buffer[]): Reply | Promise<Reply> {
   const word = shown(args[1], 16).toUpperCase();
   const isShard = word === 'SHARDNUMSUB';
   if (!isShard && word !== 'NUMSUB') return queryHere(client, args);
   const names = args.slice(2).map((name) => ({ channel: Buffer.from(name), isShard }));
-  const replyOf = (counts: number[]): Reply =>
-    names.flatMap(({ channel }, i) => [channel, counts[i] ?? 0]);
+  const replyOf = (counts: number[]): Reply => names.flatMap(({ channel }, i) => [channel, counts[i] ?? 0]);
   return client.server.broker.countEverywhere(names)?.then(replyOf) ?? queryHere(client, args);
 }
 

@@ -1,6 +1,6 @@
 /**
- * All commands of Redis 7.4 by group, and the reasons why some are unsupported. They are used for the error reply to such a
- * command, and by `nokv redis compat`.
+ * All commands of Redis 7.4 by group, and the reasons why some are unsupported. They are used for the error reply to
+ * such a command, and by `nokv redis compat`.
  */
 
 /** Names, lower case, with a space between them. */
@@ -34,14 +34,12 @@ const NAMES: Readonly<Record<string, string>> = {
     'zrank zrem zremrangebylex zremrangebyrank zremrangebyscore zrevrange zrevrangebylex zrevrangebyscore ' +
     'zrevrank zscan zscore zunion zunionstore',
   stream:
-    'xack xadd xautoclaim xclaim xdel xgroup xinfo xlen xpending xrange xread xreadgroup xrevrange xsetid ' +
-    'xtrim',
+    'xack xadd xautoclaim xclaim xdel xgroup xinfo xlen xpending xrange xread xreadgroup xrevrange xsetid ' + 'xtrim',
   geo:
     'geoadd geodist geohash geopos georadius georadius_ro georadiusbymember georadiusbymember_ro ' +
     'geosearch geosearchstore',
   hyperloglog: 'pfadd pfcount pfdebug pfmerge pfselftest',
-  pubsub:
-    'psubscribe publish pubsub punsubscribe spublish ssubscribe subscribe sunsubscribe unsubscribe',
+  pubsub: 'psubscribe publish pubsub punsubscribe spublish ssubscribe subscribe sunsubscribe unsubscribe',
   cluster: 'asking cluster readonly readwrite',
 };
 
@@ -73,9 +71,7 @@ export interface RedisCommand {
 
 /** Sorted by group, then by name. */
 export function redisCommands(): RedisCommand[] {
-  return Object.entries(NAMES).flatMap(([group, names]) =>
-    names.split(' ').map((name) => ({ name, group })),
-  );
+  return Object.entries(NAMES).flatMap(([group, names]) => names.split(' ').map((name) => ({ name, group })));
 }
 
 /** True for the commands of Redis Cluster. `name` is in lower case. */

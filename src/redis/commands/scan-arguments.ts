@@ -1,4 +1,5 @@
 /** The arguments of SCAN, HSCAN, SSCAN and ZSCAN. */
+
 import { SYNTAX_ERROR } from '../protocol/error-text.js';
 import { RedisError } from '../protocol/reply.js';
 import { arg, isWord, parseInteger, positionArg } from './data-arguments.js';
@@ -24,10 +25,7 @@ export interface ScanOptions {
 }
 
 /** Parses the options of a scan over `subject`. @throws RedisError */
-export function scanOptionsOf(
-  args: readonly Buffer[],
-  subject: 'keys' | 'hash' | 'set' | 'zset',
-): ScanOptions {
+export function scanOptionsOf(args: readonly Buffer[], subject: 'keys' | 'hash' | 'set' | 'zset'): ScanOptions {
   let hasValues = subject === 'hash';
   let pattern: Uint8Array | undefined;
   let count = COUNT_DEFAULT;
@@ -43,23 +41,26 @@ export function scanOptionsOf(
     if (isWord(word, 'count')) {
       count = positionArg(args, ++i);
       if (count < 1) throw SYNTAX_ERROR;
-    } else if (isWord(word, 'match')) pattern = patternOf(arg(args, ++i));
-    else if (isWord(word, 'type') && subject === 'keys') type = arg(args, ++i);
-    else throw SYNTAX_ERROR;
+    } else if (isWord(word, 'match')) {
+      pattern = patternOf(arg(args, ++i));
+    } else if (isWord(word, 'type') && subject === 'keys') {
+      type = arg(args, ++i);
+    } else {
+      throw SYNTAX_ERROR;
+    }
   }
   return { pattern, count, type, hasValues };
 }
 
 /**
- * Parses a cursor as Redis does: it refuses a negative 64-bit integer, and gives everything else to strtoull, which allows leading
- * blanks and a sign. Such a negative number matches no cursor that the server has issued.
+ * Parses a cursor as Redis does: it refuses a negative 64-bit integer, and gives everything else to strtoull, which
+ * allows leading blanks and a sign. Such a negative number matches no cursor that the server has issued.
  * @throws RedisError unless it is a 64-bit number
  */
 export function cursorNumber(cursor: Uint8Array): number {
   const text = Buffer.from(cursor.subarray(0, CURSOR_BYTES_MAX + 1)).toString('latin1');
   const [, sign, digits] = /^[ \t-\r]*([+-]?)(\d+)$/.exec(text) ?? [];
-  const isNumber =
-    digits !== undefined && cursor.length <= CURSOR_BYTES_MAX && BigInt(digits) <= CURSOR_MAX;
+  const isNumber = digits !== undefined && cursor.length <= CURSOR_BYTES_MAX && BigInt(digits) <= CURSOR_MAX;
   if (!isNumber || (parseInteger(cursor) ?? 0) < 0) throw new RedisError('ERR invalid cursor');
   return sign === '-' ? 0 : Number(digits);
 }

@@ -1,19 +1,13 @@
 /**
- * SENTINEL: the queries with which clients find a gateway. The primary appears as the master, every other gateway as its replica, and
- * all gateways as Sentinels. A gateway that takes no part in an election, such as one on a workdir, names itself. See
- * docs/guides/redis-sentinel.md.
+ * SENTINEL: the queries with which clients find a gateway. The primary appears as the master, every other gateway as
+ * its replica, and all gateways as Sentinels. A gateway that takes no part in an election, such as one on a workdir,
+ * names itself. See docs/guides/redis-sentinel.md.
  */
+
 import type { Member } from '../group/roster.js';
 import { hostAndPort } from '../group/sentinel.js';
 import { GATEWAY_DOWN } from '../protocol/error-text.js';
-import {
-  NIL_ARRAY,
-  OK,
-  RedisError,
-  type Reply,
-  ReplyMap,
-  SimpleString,
-} from '../protocol/reply.js';
+import { NIL_ARRAY, OK, RedisError, type Reply, ReplyMap, SimpleString } from '../protocol/reply.js';
 import type { Client, CommandCaller, SessionCommand } from '../session/client.js';
 import { helpSubcommand, type Subcommands } from './arguments.js';
 import { containerCommand } from './session-command.js';
@@ -37,12 +31,17 @@ const NO_ADDRESS = new RedisError(
 );
 const DOWN_AFTER_MS = 2000;
 
-/** Returns the address of the primary if this gateway reports itself to the caller as its replica, and otherwise undefined. */
+/**
+ * Returns the address of the primary if this gateway reports itself to the caller as its replica, and otherwise
+ * undefined.
+ */
 export function reportedMaster({ server, handshake }: CommandCaller): string | undefined {
   return handshake?.hasAskedForMasters === true ? undefined : server.group?.sentinel?.master;
 }
 
-/** Starts the election if necessary, and waits for its result. `isWhole` also waits for the complete list of gateways. */
+/**
+ * Starts the election if necessary, and waits for its result. `isWhole` also waits for the complete list of gateways.
+ */
 async function settledGatewaysOf(client: Client, isWhole: boolean): Promise<Gateways> {
   await client.server.group?.settleSentinel(isWhole);
   return gatewaysOf(client);
@@ -113,13 +112,14 @@ function master({ name, primary, epoch, members }: Gateways): Reply {
   ]);
 }
 
-/** Redis Sentinel has no CONFIG, so a client that has sent it is only probing a data server. That must not start an election. */
+/**
+ * Redis Sentinel has no CONFIG, so a client that has sent it is only probing a data server. That must not start an
+ * election.
+ */
 async function masters(client: Client): Promise<Reply> {
   const { handshake } = client;
   handshake.hasAskedForMasters = true;
-  return [
-    master(handshake.hasSentConfig ? gatewaysOf(client) : await settledGatewaysOf(client, false)),
-  ];
+  return [master(handshake.hasSentConfig ? gatewaysOf(client) : await settledGatewaysOf(client, false))];
 }
 
 function replicas({ primary, members }: Gateways): Reply {
@@ -152,7 +152,9 @@ function sentinels({ own, members }: Gateways): Reply {
     .map((member) => instance(member.runId, 'sentinel', member, more));
 }
 
-/** The gateway that gets the command becomes the primary. If it is the primary already, it hands over to another one. */
+/**
+ * The gateway that gets the command becomes the primary. If it is the primary already, it hands over to another one.
+ */
 async function failover({ own, primary, members }: Gateways, { server }: Client): Promise<Reply> {
   const other = members.find(({ address, isDown }) => address !== primary && !isDown);
   const next = own === primary ? other?.address : own;
@@ -163,9 +165,7 @@ async function failover({ own, primary, members }: Gateways, { server }: Client)
 
 function checkQuorum({ members }: Gateways): Reply {
   const usable = members.filter(({ isDown }) => !isDown).length;
-  return new SimpleString(
-    `OK ${usable} usable Sentinels. Quorum and failover authorization can be reached`,
-  );
+  return new SimpleString(`OK ${usable} usable Sentinels. Quorum and failover authorization can be reached`);
 }
 
 const SUBCOMMANDS: Subcommands<Run> = {

@@ -1,20 +1,17 @@
-/** Commands about the server as a whole: saving, the time, the slow log, and commands that Redis tooling and tests expect. */
+/**
+ * Commands about the server as a whole: saving, the time, the slow log, and commands that Redis tooling and tests
+ * expect.
+ */
+
 import { backoffMs } from '../../base/time/backoff.js';
 import { Poller } from '../../base/time/poll.js';
-import type { ReplicaCounts } from '../group/cluster-link.js';
-import type { Client, SessionCommand } from '../session/client.js';
 import type { CommandFlag } from '../command.js';
+import type { ReplicaCounts } from '../group/cluster-link.js';
 import { hostAndPort } from '../group/sentinel.js';
 import { shown, SYNTAX_ERROR } from '../protocol/error-text.js';
-import {
-  OK,
-  RedisError,
-  type Reply,
-  ReplyMap,
-  SimpleString,
-  VerbatimText,
-} from '../protocol/reply.js';
+import { OK, RedisError, type Reply, ReplyMap, SimpleString, VerbatimText } from '../protocol/reply.js';
 import { timeReply } from '../protocol/time-replies.js';
+import type { Client, SessionCommand } from '../session/client.js';
 import { helpSubcommand, integer, type Subcommands, subcommand, word } from './arguments.js';
 import { REDIS_VERSION } from './connection.js';
 import { reportedMaster } from './sentinel.js';
@@ -71,10 +68,7 @@ function role(client: Client): Reply {
 
 function wait(client: Client, args: readonly Buffer[]): Reply | Promise<Reply> {
   const wanted = integer(args[1]);
-  const timeoutMs = integer(
-    args[2],
-    new RedisError('ERR timeout is not an integer or out of range'),
-  );
+  const timeoutMs = integer(args[2], new RedisError('ERR timeout is not an integer or out of range'));
   if (timeoutMs < 0) return new RedisError('ERR timeout is negative');
   return waitForReplicas(client, wanted, timeoutMs);
 }
@@ -168,10 +162,7 @@ const LATENCY: Subcommands<Run> = {
     },
   ],
   RESET: [-2, () => 0],
-  DOCTOR: [
-    2,
-    () => new VerbatimText('Nothing is measured here: see SLOWLOG GET and INFO commandstats.'),
-  ],
+  DOCTOR: [2, () => new VerbatimText('Nothing is measured here: see SLOWLOG GET and INFO commandstats.')],
   HELP: helpSubcommand('LATENCY', [
     'HISTOGRAM [<command> ...] -- Return how long calls of commands took, cumulated by powers of two.',
     'LATEST -- Return nothing: no events are recorded; see SLOWLOG.',
@@ -185,27 +176,16 @@ export const SERVER_COMMANDS: readonly SessionCommand[] = [
     'lolwut',
     -1,
     ['readonly', 'fast'],
-    ({ server: { facts } }) =>
-      new VerbatimText(`NoKV ver. ${facts.nokvVersion}\nRedis ver. ${REDIS_VERSION}\n`),
+    ({ server: { facts } }) => new VerbatimText(`NoKV ver. ${facts.nokvVersion}\nRedis ver. ${REDIS_VERSION}\n`),
   ),
   sessionCommand('time', 1, ['loading', 'stale', 'fast'], time),
   sessionCommand('save', 1, [...ADMIN, 'no_multi'], save),
   sessionCommand('bgsave', -1, ADMIN, backgroundSave('Background saving started')),
-  sessionCommand(
-    'bgrewriteaof',
-    1,
-    ADMIN,
-    backgroundSave('Background append only file rewriting started'),
-  ),
+  sessionCommand('bgrewriteaof', 1, ADMIN, backgroundSave('Background append only file rewriting started')),
   scriptableCommand('lastsave', 1, ['loading', 'stale', 'fast'], (client) =>
     Math.floor(client.server.lastSaveMs / 1000),
   ),
-  sessionCommand(
-    'shutdown',
-    -1,
-    [...ADMIN, 'loading', 'stale', 'no_multi', 'allow_busy'],
-    shutdown,
-  ),
+  sessionCommand('shutdown', -1, [...ADMIN, 'loading', 'stale', 'no_multi', 'allow_busy'], shutdown),
   sessionCommand('wait', 3, [], wait),
   sessionCommand('role', 1, ['noscript', 'loading', 'stale', 'fast'], role),
   sessionCommand('debug', -2, [...ADMIN, 'loading', 'stale'], (client, args) =>
@@ -221,18 +201,15 @@ export const SERVER_COMMANDS: readonly SessionCommand[] = [
 ];
 
 /**
- * The wait of WAIT. A write on a cluster is acknowledged only when a majority has synced it, so most waits end at once. To report more
- * replicas than that, the gateway notes the commit index of each leader, and polls the statuses of all nodes until enough followers have
- * reached it (backend/relay/gateway-link.ts).
+ * The wait of WAIT. A write on a cluster is acknowledged only when a majority has synced it, so most waits end at once.
+ * To report more replicas than that, the gateway notes the commit index of each leader, and polls the statuses of all
+ * nodes until enough followers have reached it (backend/relay/gateway-link.ts).
  *
- * Returns the number of replicas that have synced the client's earlier writes, as soon as it reaches `wanted` or cannot grow, and at
- * the latest after `timeoutMs`, where 0 means no limit. Within EXEC it does not wait. On a workdir it is 0.
+ * Returns the number of replicas that have synced the client's earlier writes, as soon as it reaches `wanted` or cannot
+ * grow, and at the latest after `timeoutMs`, where 0 means no limit. Within EXEC it does not wait. On a workdir it
+ * is 0.
  */
-function waitForReplicas(
-  client: Client,
-  wanted: number,
-  timeoutMs: number,
-): number | Promise<number> {
+function waitForReplicas(client: Client, wanted: number, timeoutMs: number): number | Promise<number> {
   const counts = client.server.group?.replicas;
   if (counts === undefined) return 0;
   const isBlocking = client.lastCommand !== 'exec';
@@ -242,12 +219,7 @@ function waitForReplicas(
   return guaranteed instanceof Promise ? guaranteed.then(finish) : finish(guaranteed);
 }
 
-async function poll(
-  client: Client,
-  counts: ReplicaCounts,
-  wanted: number,
-  timeoutMs: number,
-): Promise<number> {
+async function poll(client: Client, counts: ReplicaCounts, wanted: number, timeoutMs: number): Promise<number> {
   const { backend, clock } = client.server;
   const poller = new Poller(clock, {
     timeoutMs: timeoutMs === 0 ? Infinity : timeoutMs,

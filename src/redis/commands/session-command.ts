@@ -1,6 +1,7 @@
 /** Helpers that define session commands. */
-import type { SessionCommand } from '../session/client.js';
+
 import type { CommandFlag } from '../command.js';
+import type { SessionCommand } from '../session/client.js';
 import { subcommand, type Subcommands } from './arguments.js';
 import { docsOf } from './command-docs.js';
 
@@ -30,7 +31,6 @@ export function containerCommand(
   flags: readonly CommandFlag[],
   subcommands: Subcommands<SessionCommand['run']>,
 ): SessionCommand {
-  const run: SessionCommand['run'] = (client, args) =>
-    subcommand(name, subcommands, args)(client, args);
+  const run: SessionCommand['run'] = (client, args) => subcommand(name, subcommands, args)(client, args);
   return { ...sessionCommand(name, -2, flags, run), subcommands };
 }

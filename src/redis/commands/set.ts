@@ -1,12 +1,13 @@
 /** SET and its relatives, and GETEX: values with options of time and condition. */
+
 import { COUNT_NONE, COUNT_VALUES, NO_EXPIRY } from '../backend.js';
 import type { KeyCommand } from '../command.js';
 import { EVENT_EXPIRED, EVENT_GENERIC, EVENT_STRING } from '../keyspace/events.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
 import { SYNTAX_ERROR } from '../protocol/error-text.js';
 import { OK, type Reply } from '../protocol/reply.js';
-import { arg, isWord } from './data-arguments.js';
 import { GROW, GROW_FAST, keyCommand, ONE_KEY, WRITE_FAST } from './command-specs.js';
+import { arg, isWord } from './data-arguments.js';
 import { futureArg, goneAfter, lastMsOf } from './expiry-time.js';
 
 /** The option bits. The expiry options are mutually exclusive. */
@@ -52,11 +53,7 @@ class Options {
   bits = 0;
   timeAt = 0;
 
-  constructor(
-    args: readonly Buffer[],
-    first: number,
-    optionOf: (word: Uint8Array, before: number) => number,
-  ) {
+  constructor(args: readonly Buffer[], first: number, optionOf: (word: Uint8Array, before: number) => number) {
     for (let i = first; i < args.length; i++) {
       const bit = optionOf(arg(args, i), this.bits);
       if (bit === 0) throw SYNTAX_ERROR;
@@ -81,12 +78,7 @@ class Options {
 }
 
 /** Writes a string, with its event. */
-export function setString(
-  keyspace: Keyspace,
-  key: Buffer,
-  value: Buffer,
-  expiresAt = NO_EXPIRY,
-): void {
+export function setString(keyspace: Keyspace, key: Buffer, value: Buffer, expiresAt = NO_EXPIRY): void {
   keyspace.set(key, value, expiresAt);
   keyspace.notify(EVENT_STRING, 'set', key);
 }
@@ -113,7 +105,8 @@ function set(keyspace: Keyspace, args: readonly Buffer[]): Reply {
   if (expiresAt !== NO_EXPIRY) {
     if (options.isRelative) keyspace.onRelativeExpiry(expiresAt);
     keyspace.notify(EVENT_GENERIC, 'expire', key);
-    // Redis stores a key with a past expiry and lets it expire. Here it is never stored, so active expiry cannot report it.
+    // Redis stores a key with a past expiry and lets it expire. Here it is never stored, so active expiry cannot report
+    // it.
     if (expiresAt <= keyspace.nowMs) keyspace.notify(EVENT_EXPIRED, 'expired', key);
   }
   return (bits & GET) === 0 ? OK : refused;

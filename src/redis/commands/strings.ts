@@ -1,4 +1,5 @@
 /** Commands on the bytes of values: whole, several at once, and parts of them. */
+
 import { EMPTY_BYTES } from '../../base/bytes/bytes.js';
 import { NO_EXPIRY } from '../backend.js';
 import type { KeyCommand } from '../command.js';
@@ -7,7 +8,6 @@ import type { Keyspace } from '../keyspace/keyspace.js';
 import type { StringValue } from '../keyspace/string-value.js';
 import { wrongArity } from '../protocol/error-text.js';
 import { OK, RedisError, type Reply } from '../protocol/reply.js';
-import { arg, checkStringLength, positionArg } from './data-arguments.js';
 import {
   ALL_ARGUMENTS,
   EVERY_OTHER,
@@ -19,6 +19,7 @@ import {
   READ_FAST,
   WRITE_FAST,
 } from './command-specs.js';
+import { arg, checkStringLength, positionArg } from './data-arguments.js';
 import { setString } from './set.js';
 
 function get(keyspace: Keyspace, args: readonly Buffer[]): Reply {

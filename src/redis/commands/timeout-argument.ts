@@ -1,4 +1,5 @@
 /** How long a blocking command may wait. */
+
 import { RedisError } from '../protocol/reply.js';
 import { arg, INT64_MAX, integerArg, parseDouble } from './data-arguments.js';
 

@@ -1,8 +1,9 @@
 /** MULTI, EXEC, DISCARD, WATCH and UNWATCH. The execution itself is in session/execute-transaction.ts. */
+
 import { type Stamp, watchName } from '../backend.js';
-import type { Client, SessionCommand } from '../session/client.js';
 import { rowKeyOf } from '../keyspace/row-keys.js';
 import { OK, RedisError, type Reply } from '../protocol/reply.js';
+import type { Client, SessionCommand } from '../session/client.js';
 import { sessionCommand } from './session-command.js';
 
 function multi({ transaction }: Client): Reply {
@@ -48,12 +49,10 @@ export const TRANSACTION_COMMANDS: readonly SessionCommand[] = [
   sessionCommand('multi', 1, FLAGS, multi),
   {
     ...sessionCommand('exec', 1, ['noscript', 'loading', 'stale', 'skip_slowlog'], exec),
-    // Later commands may run while the transaction waits for the disk, unless it contains a session command such as SELECT or
-    // SUBSCRIBE. Those take effect only when EXEC is answered, as SCRIPT does on other gateways.
+    // Later commands may run while the transaction waits for the disk, unless it contains a session command such as
+    // SELECT or SUBSCRIBE. Those take effect only when EXEC is answered, as SCRIPT does on other gateways.
     isPassable: ({ transaction }) =>
-      !transaction.queued.some(
-        ({ entry }) => entry.command.kind === 'session' || entry.name === 'script',
-      ),
+      !transaction.queued.some(({ entry }) => entry.command.kind === 'session' || entry.name === 'script'),
   },
   sessionCommand('discard', 1, FLAGS, discard),
   { ...sessionCommand('watch', -2, FLAGS, watch), keys: [1, -1, 1] },

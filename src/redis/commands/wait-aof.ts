@@ -1,4 +1,5 @@
 /** WAITAOF, which makes the earlier writes of a client survive a power loss, whatever `appendfsync` says. */
+
 import { ALL_KEYS } from '../backend.js';
 import { NOT_POSITIVE } from '../protocol/error-text.js';
 import { RedisError, type Reply } from '../protocol/reply.js';
@@ -21,7 +22,8 @@ function checkArguments(args: readonly Buffer[], nowMs: number): void {
 async function syncAndCount(client: Client, waitArgs: readonly Buffer[]): Promise<Reply> {
   const { server } = client;
   const { backend } = server;
-  // Writes may still be pending. An embedded key count waits for all of them, and a cluster runs a client's closures in order.
+  // Writes may still be pending. An embedded key count waits for all of them, and a cluster runs a client's closures in
+  // order.
   if (backend.updateAtOnce === undefined) await backend.update([], () => undefined, client);
   else await backend.update(ALL_KEYS, (view) => view.size(0), client);
   await server.save();

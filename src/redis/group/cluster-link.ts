@@ -1,4 +1,6 @@
-/** The services of a cluster that its gateways use to act as one server. backend/relay/gateway-link.ts implements them. */
+/**
+ * The services of a cluster that its gateways use to act as one server. backend/relay/gateway-link.ts implements them.
+ */
 
 export interface ListedRow {
   /** The rest of the name after the prefix. */
@@ -9,13 +11,16 @@ export interface ListedRow {
 }
 
 /**
- * Named rows that all gateways of a cluster can read and write. Redis clients cannot see them, and backups do not contain them.
- * Every method is linearizable, and rejects with a NokvError as a read or write of the cluster does.
+ * Named rows that all gateways of a cluster can read and write. Redis clients cannot see them, and backups do not
+ * contain them. Every method is linearizable, and rejects with a NokvError as a read or write of the cluster does.
  */
 export interface SharedRows {
   get(names: readonly string[]): Promise<(Uint8Array | undefined)[]>;
   put(name: string, value: Uint8Array, ttlMs: number): Promise<void>;
-  /** Writes a row without a TTL, if its value is `before`. An undefined `before` requires an absent row. Returns false otherwise. */
+  /**
+   * Writes a row without a TTL, if its value is `before`. An undefined `before` requires an absent row. Returns false
+   * otherwise.
+   */
   replace(name: string, before: Uint8Array | undefined, after: Uint8Array): Promise<boolean>;
   /** Returns the first 1,000 rows whose names begin with the prefix. */
   list(prefix: string): Promise<ListedRow[]>;
@@ -49,8 +54,8 @@ export interface ClusterLink {
   /** Resolves to true if any region answers a read. It never rejects. */
   canServe(): Promise<boolean>;
   /**
-   * Returns the address at which the clients of other gateways can reach a listener. Returns undefined if it is on loopback although
-   * the cluster has other machines, or if the machine's address is not known yet.
+   * Returns the address at which the clients of other gateways can reach a listener. Returns undefined if it is on
+   * loopback although the cluster has other machines, or if the machine's address is not known yet.
    */
   publicAddressOf(listener: string): string | undefined;
 }

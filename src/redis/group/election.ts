@@ -1,16 +1,18 @@
 /**
- * Chooses the primary: the gateway that all gateways of an access class (access-class.ts) name to Sentinel clients. Every gateway can
- * serve every command, so no guarantee depends on the choice. It only has to be alive, and should be stable, because clients reconnect
- * when it changes.
+ * Chooses the primary: the gateway that all gateways of an access class (access-class.ts) name to Sentinel clients.
+ * Every gateway can serve every command, so no guarantee depends on the choice. It only has to be alive, and should be
+ * stable, because clients reconnect when it changes.
  *
  *   primary/CLASS    JSON: {"address": "HOST:PORT", "epoch": N, "beat": N, "hasResigned": true or absent}
  *
- * The row is created at the first Sentinel query, so a cluster without Sentinel clients has no background writes. The primary raises
- * `beat` after each poll. Another gateway takes over with a compare-and-set when several of its own polls have found the same value.
- * Counting polls needs no clocks, and does not count an election in the row's region, during which the primary cannot write either.
+ * The row is created at the first Sentinel query, so a cluster without Sentinel clients has no background writes. The
+ * primary raises `beat` after each poll. Another gateway takes over with a compare-and-set when several of its own
+ * polls have found the same value. Counting polls needs no clocks, and does not count an election in the row's region,
+ * during which the primary cannot write either.
  *
  * A gateway that cannot read the row, or cannot replace a dead primary's row, names itself until the row changes.
  */
+
 import type { Clock } from '../../base/env.js';
 import type { SharedRows } from './cluster-link.js';
 import { decodeJson, encodeJson, type SharedState } from './shared-state.js';
@@ -42,7 +44,10 @@ export class Election {
   #hasRowChanged = false;
   #silentPolls = 0;
   #failedPolls = 0;
-  /** The start of the last read that found a new beat, on the monotonic clock. An election may have delayed the end of that read. */
+  /**
+   * The start of the last read that found a new beat, on the monotonic clock. An election may have delayed the end of
+   * that read.
+   */
   #beatMs = -Infinity;
 
   /** `own` is the address of this gateway. */
@@ -100,7 +105,10 @@ export class Election {
     this.primary ??= this.#own;
   }
 
-  /** Acts on a poll of the shared state, at a gateway that can serve. `hasRead` is false if the poll has failed. It never rejects. */
+  /**
+   * Acts on a poll of the shared state, at a gateway that can serve. `hasRead` is false if the poll has failed. It
+   * never rejects.
+   */
   async step(hasRead: boolean): Promise<void> {
     if (this.primary === undefined) return;
     this.#failedPolls = hasRead ? 0 : this.#failedPolls + 1;
@@ -122,11 +130,12 @@ export class Election {
     await this.#state.refresh();
   }
 
-  /** Replaces the row that was read last. Resolves to false if it has changed since, and to undefined if the write has failed. */
+  /**
+   * Replaces the row that was read last. Resolves to false if it has changed since, and to undefined if the write has
+   * failed.
+   */
   #write(row: PrimaryRow): Promise<boolean | undefined> {
-    return this.#rows
-      .replace(this.#rowName, this.#state.get(this.#rowName), encodeJson(row))
-      .catch(() => undefined);
+    return this.#rows.replace(this.#rowName, this.#state.get(this.#rowName), encodeJson(row)).catch(() => undefined);
   }
 
   /** Makes a gateway the primary. @throws NokvError (rejects) as a write does */
@@ -137,7 +146,10 @@ export class Election {
     });
   }
 
-  /** If this gateway is the primary, lets another one take over at its next poll. No step may run or follow. It never rejects. */
+  /**
+   * If this gateway is the primary, lets another one take over at its next poll. No step may run or follow. It never
+   * rejects.
+   */
   async resign(): Promise<void> {
     if (this.primary !== this.#own || !(await this.#state.refresh())) return;
     if (this.#row?.address === this.#own) await this.#write({ ...this.#row, hasResigned: true });

@@ -1,11 +1,13 @@
 /**
- * Makes the gateways of one cluster look like one server to a client whose connections reach several of them. It polls the shared
- * state, drives this gateway's health and its Sentinel by those polls, and fetches and stores what commands share. See
- * docs/internals/redis.md.
+ * Makes the gateways of one cluster look like one server to a client whose connections reach several of them. It polls
+ * the shared state, drives this gateway's health and its Sentinel by those polls, and fetches and stores what commands
+ * share. See docs/internals/redis.md.
  *
- * Scripts and cursors are caches, so a command never fails because they cannot be shared: SCAN and SCRIPT LOAD must work on a full disk.
- * Nor does a command wait for the shared rows once a poll has failed, because only their region may be down.
+ * Scripts and cursors are caches, so a command never fails because they cannot be shared: SCAN and SCRIPT LOAD must
+ * work on a full disk. Nor does a command wait for the shared rows once a poll has failed, because only their region
+ * may be down.
  */
+
 import type { Clock, Log, Timer } from '../../base/env.js';
 import { word } from '../commands/arguments.js';
 import type { GatewayConfig } from '../config.js';
@@ -80,8 +82,7 @@ export class GatewayGroup {
     this.replicas = link.replicas;
     this.state = new SharedState(link, host.clock);
     this.settings = new SharedSettings(this.state, host, log, () => this.#place());
-    this.#scripts =
-      host.scripts && new SharedScripts(link.rows, this.state, host.scripts, host.runId);
+    this.#scripts = host.scripts && new SharedScripts(link.rows, this.state, host.scripts, host.runId);
     this.#cursors = new SharedCursors(link.rows, cursors);
   }
 
@@ -94,13 +95,19 @@ export class GatewayGroup {
       });
   }
 
-  /** Returns the host name and the listening address. The announced address will not do, because it may be that of a load balancer. */
+  /**
+   * Returns the host name and the listening address. The announced address will not do, because it may be that of a
+   * load balancer.
+   */
   #place(): string | undefined {
     const listener = this.#options.listener();
     return listener && `${this.#link.hostName} ${this.#link.publicAddressOf(listener) ?? listener}`;
   }
 
-  /** Stops polling, records the exit, and resigns as the primary. The result never rejects, and takes a few seconds at most. */
+  /**
+   * Stops polling, records the exit, and resigns as the primary. The result never rejects, and takes a few seconds at
+   * most.
+   */
   async stop(): Promise<void> {
     this.#isStopped = true;
     this.#timer?.cancel();
@@ -110,8 +117,7 @@ export class GatewayGroup {
 
   async #resign(): Promise<void> {
     const { sentinel } = this;
-    if (sentinel === undefined || sentinel.election.primary !== sentinel.address || this.isDown)
-      return;
+    if (sentinel === undefined || sentinel.election.primary !== sentinel.address || this.isDown) return;
     await this.#polled;
     await sentinel.election.resign();
   }
@@ -123,7 +129,9 @@ export class GatewayGroup {
     if (hasRead) {
       this.settings.step();
       void this.#scripts?.retry();
-    } else for (const endWait of this.#waits) endWait();
+    } else {
+      for (const endWait of this.#waits) endWait();
+    }
     const isDown = !hasRead && !(await this.#link.canServe());
     if (isDown !== this.isDown) this.#setDown(isDown);
     if (!isDown) await this.sentinel?.step(hasRead);
@@ -142,9 +150,7 @@ export class GatewayGroup {
     this.sentinel?.election.leave();
     const parts = { rows: this.#link.urgentRows, state: this.state, clock, log: this.#log };
     this.sentinel =
-      accessClass === undefined
-        ? undefined
-        : new Sentinel(address, { ...parts, config, broker, runId, accessClass });
+      accessClass === undefined ? undefined : new Sentinel(address, { ...parts, config, broker, runId, accessClass });
   }
 
   #setDown(isDown: boolean): void {
@@ -156,8 +162,9 @@ export class GatewayGroup {
   }
 
   /**
-   * Resolves once the Sentinel can name a primary that is alive, or this gateway is down. A query thus waits during a failover,
-   * instead of sending its client to a dead address and into a longer backoff. `isWhole` also waits for the list of gateways.
+   * Resolves once the Sentinel can name a primary that is alive, or this gateway is down. A query thus waits during a
+   * failover, instead of sending its client to a dead address and into a longer backoff. `isWhole` also waits for the
+   * list of gateways.
    */
   async settleSentinel(isWhole: boolean): Promise<void> {
     const { sentinel } = this;
@@ -166,14 +173,15 @@ export class GatewayGroup {
     if (!sentinel.isUsed) await election.begin();
     const isSettled = (): boolean =>
       this.isDown || this.#isStopped || (election.isCertain && (!isWhole || roster.isComplete));
-    while (!isSettled() && this.sentinel === sentinel)
+    while (!isSettled() && this.sentinel === sentinel) {
       await new Promise<void>((resolve) => this.#queries.push(resolve));
+    }
     if (this.sentinel !== sentinel) await this.settleSentinel(isWhole);
   }
 
   /**
-   * Fetches what a command needs from other gateways. The command must wait for the result, which never rejects, and is undefined
-   * if nothing is needed. `args` have not been validated.
+   * Fetches what a command needs from other gateways. The command must wait for the result, which never rejects, and is
+   * undefined if nothing is needed. `args` have not been validated.
    */
   prepare(name: string, args: readonly Buffer[]): Promise<void> | undefined {
     const { rollCall } = this.settings;
@@ -202,9 +210,7 @@ export class GatewayGroup {
       case 'scan':
         return this.#cursors.fetch(Number(word(args[1])));
       case 'config':
-        return word(args[1]) === 'GET' || this.state.reads === 0
-          ? this.#fetchSettings()
-          : undefined;
+        return word(args[1]) === 'GET' || this.state.reads === 0 ? this.#fetchSettings() : undefined;
       default:
         return undefined;
     }
@@ -215,13 +221,14 @@ export class GatewayGroup {
     return name === 'scan' || name === 'script';
   }
 
-  /** Stores what a command has left for other gateways, and then returns its reply. It retains `args`, and never rejects. */
+  /**
+   * Stores what a command has left for other gateways, and then returns its reply. It retains `args`, and never
+   * rejects.
+   */
   share(name: string, args: readonly Buffer[], reply: Reply): Reply | Promise<Reply> {
     if (reply instanceof RedisError) return reply;
-    if (!this.state.hasFailed)
-      return this.#tolerate(this.#store(name, args, reply))?.then(() => reply) ?? reply;
-    if (name === 'script' && word(args[1]) === 'LOAD')
-      this.#scripts?.storeLater(reply as string, args[2] as Buffer);
+    if (!this.state.hasFailed) return this.#tolerate(this.#store(name, args, reply))?.then(() => reply) ?? reply;
+    if (name === 'script' && word(args[1]) === 'LOAD') this.#scripts?.storeLater(reply as string, args[2] as Buffer);
     return reply;
   }
 
@@ -252,8 +259,9 @@ export class GatewayGroup {
 }
 
 /**
- * Lets any gateway of a cluster continue a SCAN. A cursor is too short to contain its key (scan-cursors.ts), so the gateway that
- * sends a cursor to a client stores the key in a shared row. A gateway fetches that row when a client names a cursor that it lacks.
+ * Lets any gateway of a cluster continue a SCAN. A cursor is too short to contain its key (scan-cursors.ts), so the
+ * gateway that sends a cursor to a client stores the key in a shared row. A gateway fetches that row when a client
+ * names a cursor that it lacks.
  *
  *   cursors/NUMBER    the row key after which the scan resumes
  */

@@ -1,4 +1,5 @@
 /** Recognizes the addresses that only the clients of one machine can reach. */
+
 import { hostAndPort } from './sentinel.js';
 
 export function isLoopback(address: string): boolean {

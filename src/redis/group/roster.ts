@@ -1,9 +1,11 @@
 /**
- * The gateways of one access class, which Sentinel clients see as Sentinels and as replicas. Each gateway keeps rewriting one row. The
- * remaining TTL of a row shows its age by the cluster's clock, so a gateway that has died is listed as down until its row expires.
+ * The gateways of one access class, which Sentinel clients see as Sentinels and as replicas. Each gateway keeps
+ * rewriting one row. The remaining TTL of a row shows its age by the cluster's clock, so a gateway that has died is
+ * listed as down until its row expires.
  *
  *   gateways/CLASS/HOST:PORT    the run id of the gateway
  */
+
 import type { Clock } from '../../base/env.js';
 import { watchName } from '../backend.js';
 import type { SharedRows } from './cluster-link.js';
@@ -60,7 +62,10 @@ export class Roster {
     }
   }
 
-  /** Rewrites this gateway's row and reads the others, if that is due. It never rejects: the next round repairs a failure. */
+  /**
+   * Rewrites this gateway's row and reads the others, if that is due. It never rejects: the next round repairs a
+   * failure.
+   */
   async step(): Promise<void> {
     const startMs = this.#clock.monotonicMs();
     if (startMs < this.#dueMs) return;

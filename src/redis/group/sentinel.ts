@@ -1,7 +1,9 @@
 /**
- * One gateway in its role as a Sentinel: it knows the primary (election.ts) and the other gateways (roster.ts), and publishes their
- * changes to its own subscribers, with the channels and payloads of Redis Sentinel. commands/sentinel.ts answers the queries.
+ * One gateway in its role as a Sentinel: it knows the primary (election.ts) and the other gateways (roster.ts), and
+ * publishes their changes to its own subscribers, with the channels and payloads of Redis Sentinel.
+ * commands/sentinel.ts answers the queries.
  */
+
 import type { Clock, Log } from '../../base/env.js';
 import type { GatewayConfig } from '../config.js';
 import type { Broker } from '../push/broker.js';
@@ -42,9 +44,7 @@ export class Sentinel {
     this.accessClass = parts.accessClass;
     this.#parts = parts;
     this.election = new Election(address, parts, (from, to) => this.#onSwitch(from, to));
-    this.roster = new Roster({ address, runId: parts.runId }, parts, (member, isNew) =>
-      this.#onMember(member, isNew),
-    );
+    this.roster = new Roster({ address, runId: parts.runId }, parts, (member, isNew) => this.#onMember(member, isNew));
   }
 
   /** True once a Sentinel query has reached any gateway of this access class. */

@@ -1,11 +1,12 @@
 /**
- * Makes SCRIPT LOAD and SCRIPT FLUSH apply to all gateways of a cluster. SCRIPT LOAD stores the text in a shared row, and a gateway
- * fetches that row when a client names a script that it lacks. SCRIPT FLUSH deletes the rows, and then changes a shared value, which
- * makes the other gateways empty their caches.
+ * Makes SCRIPT LOAD and SCRIPT FLUSH apply to all gateways of a cluster. SCRIPT LOAD stores the text in a shared row,
+ * and a gateway fetches that row when a client names a script that it lacks. SCRIPT FLUSH deletes the rows, and then
+ * changes a shared value, which makes the other gateways empty their caches.
  *
  *   scripts/SHA      the text of a script
  *   script-flush     the run id of the gateway that flushed last, and its count of flushes
  */
+
 import { watchName } from '../backend.js';
 import type { SharedRows } from './cluster-link.js';
 import type { SharedState } from './shared-state.js';
@@ -52,7 +53,9 @@ export class SharedScripts {
     return `${this.#runId} ${this.#flushes}`;
   }
 
-  /** Adds the named scripts to this gateway's cache, as far as they are stored. Returns undefined if none is missing. */
+  /**
+   * Adds the named scripts to this gateway's cache, as far as they are stored. Returns undefined if none is missing.
+   */
   fetch(shas: readonly Buffer[]): Promise<void> | undefined {
     const missing = shas
       .filter((sha) => sha.length === SHA_DIGITS && this.#scripts.find(sha) === undefined)
@@ -81,7 +84,10 @@ export class SharedScripts {
     this.#unstored.set(sha, new Uint8Array(text));
   }
 
-  /** Stores the scripts that were loaded during an outage and have not been flushed since. It stops at a failure, and never rejects. */
+  /**
+   * Stores the scripts that were loaded during an outage and have not been flushed since. It stops at a failure, and
+   * never rejects.
+   */
   async retry(): Promise<void> {
     if (this.#isRetrying) return;
     this.#isRetrying = true;

@@ -1,19 +1,24 @@
 /**
- * Makes CONFIG SET apply to all gateways of a cluster. As on one Redis server, a change always succeeds, and lasts until the server
- * stops, which here means all of its gateways.
+ * Makes CONFIG SET apply to all gateways of a cluster. As on one Redis server, a change always succeeds, and lasts
+ * until the server stops, which here means all of its gateways.
  *
- * A gateway applies a change at once, and keeps trying to store it. It also keeps itself listed in the row (`SettingsRow`).
+ * A gateway applies a change at once, and keeps trying to store it. It also keeps itself listed in the row
+ * (`SettingsRow`).
  *
- * A reset can lower maxmemory and so delete keys. A starting gateway therefore resets the stored values only if all listed gateways have
- * recorded a clean exit. Otherwise it keeps them and warns. Before a reset it holds a roll call, by which a gateway that is not listed,
- * such as one of an older release, can still object. A running gateway whose values were reset all the same stores them again.
+ * A reset can lower maxmemory and so delete keys. A starting gateway therefore resets the stored values only if all
+ * listed gateways have recorded a clean exit. Otherwise it keeps them and warns. Before a reset it holds a roll call,
+ * by which a gateway that is not listed, such as one of an older release, can still object. A running gateway whose
+ * values were reset all the same stores them again.
  */
+
 import type { Clock, Log } from '../../base/env.js';
 import type { GatewayConfig, SettingChange } from '../config.js';
 import { decodeJson, encodeJson, type SharedState } from './shared-state.js';
 
 const NAME = 'settings';
-/** These settings protect one listener or describe one process. A password must not be stored in the cluster, either. */
+/**
+ * These settings protect one listener or describe one process. A password must not be stored in the cluster, either.
+ */
 const LOCAL: ReadonlySet<string> = new Set([
   'appendfsync',
   'maxclients',
@@ -28,21 +33,25 @@ const ROLL_CALL_PAUSE_MS = 100;
 const LEAVE_MS = 1000;
 
 /**
- * The shared row `settings`: the values of CONFIG SET, and the gateways that may still be using them. Both are in one row, so that one
- * compare-and-set can check that no gateway is listed and reset the values.
+ * The shared row `settings`: the values of CONFIG SET, and the gateways that may still be using them. Both are in one
+ * row, so that one compare-and-set can check that no gateway is listed and reset the values.
  *
- *   settings    JSON: {"revision": N, "pairs": [[name, value or null], ...], "gateways": {place: run id, ...}, and the optional flags}
+ *   settings    JSON: {"revision": N, "pairs": [[name, value or null], ...], "gateways": {place: run id, ...}, and the
+ *               optional flags}
  *
- * A gateway is listed from its start until its clean exit. Its entry never expires, because a silent gateway may only be stalled. After a
- * crash, the next gateway at the same place takes the entry over, and removes it at its own exit.
+ * A gateway is listed from its start until its clean exit. Its entry never expires, because a silent gateway may only
+ * be stalled. After a crash, the next gateway at the same place takes the entry over, and removes it at its own exit.
  *
- * Gateways of release 70023639 do not list themselves, and drop the list when they store a value. Their start sets `isInDoubt`, and they
- * reset the values unless a running gateway clears that flag within two seconds.
+ * Gateways of release 70023639 do not list themselves, and drop the list when they store a value. Their start sets
+ * `isInDoubt`, and they reset the values unless a running gateway clears that flag within two seconds.
  */
 export interface SettingsRow {
   /** Makes a setting that was changed and changed back differ from a gateway's copy. */
   readonly revision: number;
-  /** In the order in which they were last set, because some settings have two names. Null stands for a gateway's initial value. */
+  /**
+   * In the order in which they were last set, because some settings have two names. Null stands for a gateway's initial
+   * value.
+   */
   readonly pairs: readonly SettingChange[];
   /** The run ids by place, which is a host name and a listening address. */
   readonly gateways: Readonly<Record<string, string>>;
@@ -50,7 +59,10 @@ export interface SettingsRow {
   readonly hasUnlisted?: true;
   /** Asks the running gateways to rewrite the row. */
   readonly isInDoubt?: true;
-  /** Set together with `isInDoubt` by a gateway that has found the list empty. The gateways listed since have not applied the pairs. */
+  /**
+   * Set together with `isInDoubt` by a gateway that has found the list empty. The gateways listed since have not
+   * applied the pairs.
+   */
   readonly isLeftOver?: true;
 }
 
@@ -91,8 +103,11 @@ export class SharedSettings {
     state.follow(NAME, () => {
       if (state.reads > 1) {
         if (this.rollCall === undefined) this.#adopt();
-      } else if (isLeftOver(this.#row)) this.rollCall = this.#holdRollCall();
-      else this.#adoptAtStart();
+      } else if (isLeftOver(this.#row)) {
+        this.rollCall = this.#holdRollCall();
+      } else {
+        this.#adoptAtStart();
+      }
     });
   }
 
@@ -101,7 +116,9 @@ export class SharedSettings {
     return this.#state.reads > 0 && !this.#state.hasFailed && this.rollCall === undefined;
   }
 
-  /** Reads the settings again, which brings in every change that was stored before this call. Resolves to `isCurrent`. */
+  /**
+   * Reads the settings again, which brings in every change that was stored before this call. Resolves to `isCurrent`.
+   */
   async confirm(): Promise<boolean> {
     await this.#state.refresh();
     return this.isCurrent;
@@ -112,8 +129,8 @@ export class SharedSettings {
   }
 
   /**
-   * Like `GatewayConfig.setAll`, for all gateways. If the cluster is to store something, the result is a promise for the end of the
-   * first attempt, which never rejects.
+   * Like `GatewayConfig.setAll`, for all gateways. If the cluster is to store something, the result is a promise for
+   * the end of the first attempt, which never rejects.
    */
   setAll(pairs: readonly SettingChange[]): string | undefined | Promise<void> {
     const problem = this.#config.setAll(pairs);
@@ -125,7 +142,10 @@ export class SharedSettings {
     return this.isCurrent ? this.#store() : undefined;
   }
 
-  /** Lists this gateway, answers a roll call, and stores what earlier attempts could not. The group calls this after each poll. */
+  /**
+   * Lists this gateway, answers a roll call, and stores what earlier attempts could not. The group calls this after
+   * each poll.
+   */
   step(): void {
     const { gateways, isInDoubt = false } = this.#row;
     const isListed = this.#hasJoined && Object.hasOwn(gateways, this.#place ?? '');
@@ -164,7 +184,8 @@ export class SharedSettings {
         this.#hasJoined = true;
         this.#unstored = this.#unstored.filter((pair) => !sent.includes(pair));
         this.#hasStoreFailed = false;
-        // Another gateway may have changed the same setting since. After a failed read, the copy would lack even this write.
+        // Another gateway may have changed the same setting since. After a failed read, the copy would lack even this
+        // write.
         if (this.isCurrent) this.#adopt();
       } catch (error) {
         const message = String(error);
@@ -205,13 +226,12 @@ export class SharedSettings {
       pairs = row.isLeftOver ? row.pairs : [];
       return row.isLeftOver && encodeJson(nextRow(row, [], row.gateways));
     });
-    if (pairs.length > 0)
-      this.#log.write('warn', 'redis_settings_reset', { settings: namesOf(pairs) });
+    if (pairs.length > 0) this.#log.write('warn', 'redis_settings_reset', { settings: namesOf(pairs) });
   }
 
   /**
-   * Warns if stored values override the flags, because an operator who restarts a gateway expects its flags to apply. The list does not
-   * show whether its gateways run or have crashed, so a restart beside running gateways warns too.
+   * Warns if stored values override the flags, because an operator who restarts a gateway expects its flags to apply.
+   * The list does not show whether its gateways run or have crashed, so a restart beside running gateways warns too.
    */
   #adoptAtStart(): void {
     const { pairs, gateways, hasUnlisted = false } = this.#row;
@@ -237,8 +257,7 @@ export class SharedSettings {
       if (LOCAL.has(name) || before === wanted) continue;
       const problem = this.#config.setAll([[name, wanted]]);
       const value = wanted ?? this.#valueOf(name);
-      if (problem !== undefined)
-        this.#log.write('warn', 'redis_setting_ignored', { name, value, problem });
+      if (problem !== undefined) this.#log.write('warn', 'redis_setting_ignored', { name, value, problem });
       else if (value !== before) this.#log.write('info', 'redis_setting_applied', { name, value });
     }
   }
@@ -260,17 +279,11 @@ function namesOf(pairs: readonly SettingChange[]): string {
   return pairs.map(([name]) => name).join(', ');
 }
 
-function without(
-  pairs: readonly SettingChange[],
-  others: readonly SettingChange[],
-): SettingChange[] {
+function without(pairs: readonly SettingChange[], others: readonly SettingChange[]): SettingChange[] {
   return pairs.filter(([name]) => others.every(([other]) => other !== name));
 }
 
-function merge(
-  pairs: readonly SettingChange[],
-  changed: readonly SettingChange[],
-): SettingChange[] {
+function merge(pairs: readonly SettingChange[], changed: readonly SettingChange[]): SettingChange[] {
   return [...without(pairs, changed), ...changed];
 }
 
@@ -281,18 +294,16 @@ export function decodeRow(value: Uint8Array | undefined): SettingsRow {
   return { gateways: {}, ...row, ...(isFromOlderRelease && { hasUnlisted: true }) };
 }
 
-/** True if the row has values, and every gateway that has listed itself since they were set has also recorded its exit. */
+/**
+ * True if the row has values, and every gateway that has listed itself since they were set has also recorded its exit.
+ */
 function isLeftOver(row: SettingsRow): boolean {
   if (!hasValues(row.pairs) || row.hasUnlisted) return false;
   return row.isLeftOver ?? Object.keys(row.gateways).length === 0;
 }
 
 /** Returns the next revision of a row, which is not in doubt. */
-function nextRow(
-  row: SettingsRow,
-  pairs: readonly SettingChange[],
-  gateways: SettingsRow['gateways'],
-): SettingsRow {
+function nextRow(row: SettingsRow, pairs: readonly SettingChange[], gateways: SettingsRow['gateways']): SettingsRow {
   const entries = Object.entries(gateways);
   const hasUnlisted = entries.length > GATEWAYS_MAX || (row.hasUnlisted && hasValues(pairs));
   return {

@@ -1,10 +1,12 @@
 /**
- * Small values of which every gateway of a cluster keeps a copy. Each value is one shared row. A gateway reads all of them in one
- * call, twice a second and on demand. Its reads never overlap, so a copy never goes back to an earlier value.
+ * Small values of which every gateway of a cluster keeps a copy. Each value is one shared row. A gateway reads all of
+ * them in one call, twice a second and on demand. Its reads never overlap, so a copy never goes back to an earlier
+ * value.
  *
- * A listener may miss intermediate values, so a value must describe a whole state and not a change. Large state belongs in other
- * rows, with only its version here.
+ * A listener may miss intermediate values, so a value must describe a whole state and not a change. Large state belongs
+ * in other rows, with only its version here.
  */
+
 import type { Clock } from '../../base/env.js';
 import { SerialQueue } from '../../base/serial-queue.js';
 import type { ClusterLink } from './cluster-link.js';
@@ -30,7 +32,9 @@ export class SharedState {
     this.#link = link;
   }
 
-  /** Keeps a copy of a value. `onChange` gets the first value that this gateway reads, and each different one after it. */
+  /**
+   * Keeps a copy of a value. `onChange` gets the first value that this gateway reads, and each different one after it.
+   */
   follow(name: string, onChange: Listener): void {
     this.#values.delete(name);
     this.#listeners.set(name, onChange);
@@ -45,21 +49,20 @@ export class SharedState {
     return this.#values.get(name);
   }
 
-  /** Brings the copies up to date with all writes before this call. Resolves to false if the cluster does not answer. */
+  /**
+   * Brings the copies up to date with all writes before this call. Resolves to false if the cluster does not answer.
+   */
   refresh(): Promise<boolean> {
     this.#queued ??= this.#reads.run(() => this.#read());
     return this.#queued;
   }
 
   /**
-   * Replaces a value atomically, and then refreshes the copies. `change` runs again if another gateway has written meanwhile, and
-   * may return undefined to write nothing.
+   * Replaces a value atomically, and then refreshes the copies. `change` runs again if another gateway has written
+   * meanwhile, and may return undefined to write nothing.
    * @throws NokvError (rejects) as a write does
    */
-  async update(
-    name: string,
-    change: (value: Uint8Array | undefined) => Uint8Array | undefined,
-  ): Promise<void> {
+  async update(name: string, change: (value: Uint8Array | undefined) => Uint8Array | undefined): Promise<void> {
     const rows = this.#link.urgentRows;
     for (;;) {
       const [before] = await rows.get([name]);
@@ -79,8 +82,9 @@ export class SharedState {
     this.reads++;
     names.forEach((name, i) => {
       const [before, value] = [this.#values.get(name), values[i]];
-      if (value === undefined) this.#values.delete(name);
-      else if (before === undefined || Buffer.compare(before, value) !== 0) {
+      if (value === undefined) {
+        this.#values.delete(name);
+      } else if (before === undefined || Buffer.compare(before, value) !== 0) {
         this.#values.set(name, value);
         this.#listeners.get(name)?.(value, readMs);
       }

@@ -1,4 +1,5 @@
 /** Describes what a blocking command waits for when it cannot answer yet. */
+
 import type { Reply } from '../protocol/reply.js';
 import type { CollectionType } from './head.js';
 

@@ -1,24 +1,28 @@
 /**
- * A large string that is changed in place, stored as a collection of fixed-size chunks so that a command costs only the chunks that it
- * touches. See docs/internals/formats/redis-string.md.
+ * A large string that is changed in place, stored as a collection of fixed-size chunks so that a command costs only the
+ * chunks that it touches. See docs/internals/formats/redis-string.md.
  *
  *   body   CHUNKED_PREFIX (head.ts) | length u32 | stored bytes u32 | group bits
  *   row    'c', chunk number -> the bytes of the chunk without its trailing zeros
  *
- * A chunk of zeros has no row, and a string of zeros has no id. A clear group bit means that none of the group's chunks has a row, so
- * that a scan of a sparse bitmap does not look up every chunk.
+ * A chunk of zeros has no row, and a string of zeros has no id. A clear group bit means that none of the group's chunks
+ * has a row, so that a scan of a sparse bitmap does not look up every chunk.
  */
+
 import { EMPTY_BYTES } from '../../base/bytes/bytes.js';
 import { pooledBytes } from '../../base/bytes/pooled-bytes.js';
 import { KIB } from '../../base/limits.js';
-import { portionsOf } from '../types/portions.js';
 import { spend } from '../time-slice.js';
+import { portionsOf } from '../types/portions.js';
 import type { Collection } from './collection.js';
 import { CHUNKED_PREFIX, encodeHead } from './head.js';
 import { requireIntact } from './intact.js';
 import type { Piece, StringDraft } from './string-value.js';
 
-/** A change in place leaves a string of up to this length in its plain row, where programs other than the gateway can read it. */
+/**
+ * A change in place leaves a string of up to this length in its plain row, where programs other than the gateway can
+ * read it.
+ */
 export const PLAIN_BYTES_MAX = 64 * KIB;
 
 const CHUNK_BYTES = 4 * KIB; // on disk, frozen
@@ -99,9 +103,9 @@ export class ChunkedString implements StringDraft {
         yield { at, bytes: bytes.subarray(at - base, stop - base) };
       }
     }
-    // A row that another program has deleted looks like a chunk of zeros. Only a read of the whole string can tell them apart.
-    if (start === 0 && stop === this.#length && this.#changed.size === 0)
-      requireIntact(seenBytes === this.storedBytes);
+    // A row that another program has deleted looks like a chunk of zeros. Only a read of the whole string can tell them
+    // apart.
+    if (start === 0 && stop === this.#length && this.#changed.size === 0) requireIntact(seenBytes === this.storedBytes);
   }
 
   prefetch(start: number, end: number): void {
@@ -131,19 +135,21 @@ export class ChunkedString implements StringDraft {
   save(): void {
     const collection = this.#collection;
     let { storedBytes } = this;
-    for (const { replacedBytes, bytes } of this.#changed.values())
-      storedBytes += bytes.length - replacedBytes;
+    for (const { replacedBytes, bytes } of this.#changed.values()) storedBytes += bytes.length - replacedBytes;
     requireIntact(storedBytes >= 0 && storedBytes <= this.#length);
     const body = bodyOf(this.#length, storedBytes);
-    if (storedBytes === 0) collection.dropRows();
-    else {
+    if (storedBytes === 0) {
+      collection.dropRows();
+    } else {
       body.set(this.#groups, GROUPS_AT);
       for (const [chunk, { replacedBytes, bytes }] of this.#changed) {
         if (bytes.length > 0) {
           const at = GROUPS_AT + groupByteOf(chunk);
           body[at] = (body[at] as number) | groupMaskOf(chunk);
           collection.put(CHUNK_TAG, chunk, bytes);
-        } else if (replacedBytes > 0) collection.delete(CHUNK_TAG, chunk);
+        } else if (replacedBytes > 0) {
+          collection.delete(CHUNK_TAG, chunk);
+        }
       }
     }
     collection.save(body);
@@ -157,8 +163,7 @@ export class ChunkedString implements StringDraft {
 
   *#possibleRows(start: number, end: number): Generator<number, void> {
     const stop = chunksIn(Math.min(end, this.#length));
-    for (let chunk = chunkAt(start); chunk < stop; chunk++)
-      if (this.#mayHaveRow(chunk)) yield chunk;
+    for (let chunk = chunkAt(start); chunk < stop; chunk++) if (this.#mayHaveRow(chunk)) yield chunk;
   }
 
   #bytesOf(chunk: number): Uint8Array {

@@ -1,17 +1,18 @@
 /**
- * A handle to one hash, list, set, sorted set, stream or chunked string, valid for one command. A collection consists of a short body,
- * stored in the value of its key (the head, see head.ts), and any number of element rows. Each type (src/redis/types) defines their
- * contents.
+ * A handle to one hash, list, set, sorted set, stream or chunked string, valid for one command. A collection consists
+ * of a short body, stored in the value of its key (the head, see head.ts), and any number of element rows. Each type
+ * (src/redis/types) defines their contents.
  *
- * Rows are read by point lookups only, never by a scan. Tombstones of deleted elements therefore do not slow down later reads,
- * and a cluster fetches only what a command asks for.
+ * Rows are read by point lookups only, never by a scan. Tombstones of deleted elements therefore do not slow down later
+ * reads, and a cluster fetches only what a command asks for.
  *
  * Rules for the types:
- * - Call `save` or `remove` after every change, even when the body stays the same. WATCH and the conflict detection between
- *   gateways look only at the key.
+ * - Call `save` or `remove` after every change, even when the body stays the same. WATCH and the conflict detection
+ *   between gateways look only at the key.
  * - Use one object per key, because two objects do not see each other's changes to the body.
  * - Never modify bytes that were read, or that were passed to `put`.
  */
+
 import { assert } from '../../base/assert.js';
 import { EMPTY_BYTES } from '../../base/bytes/bytes.js';
 import { NO_EXPIRY, type StoredValue, type View } from '../backend.js';
@@ -57,18 +58,15 @@ export class Collection<Type extends ValueType = CollectionType> {
   /** The key held another value, so it is not a new key. */
   readonly #isReplacing: boolean;
   #head: Uint8Array | undefined;
-  /** The collection's id. It is null until it is decoded from the head, which is done lazily because many commands need no row. */
+  /**
+   * The collection's id. It is null until it is decoded from the head, which is done lazily because many commands need
+   * no row.
+   */
   #knownId: Uint8Array | undefined | null;
   #expiresAt: number;
 
   /** Called by Keyspace. If `stored` is undefined, the first `save` creates the key. */
-  constructor(
-    host: CollectionHost,
-    row: Uint8Array,
-    type: Type,
-    stored: StoredValue | undefined,
-    isReplacing = false,
-  ) {
+  constructor(host: CollectionHost, row: Uint8Array, type: Type, stored: StoredValue | undefined, isReplacing = false) {
     this.type = type;
     this.#host = host;
     this.#row = row;
@@ -117,7 +115,10 @@ export class Collection<Type extends ValueType = CollectionType> {
     return value;
   }
 
-  /** Reads a row that must exist. @throws RedisError if it is missing, because a program has deleted it without the gateway */
+  /**
+   * Reads a row that must exist. @throws RedisError if it is missing, because a program has deleted it without the
+   * gateway
+   */
   require(tag: number, name: RowName): Uint8Array {
     const value = this.get(tag, name);
     if (value === undefined) throw ROW_MISSING;
@@ -144,8 +145,8 @@ export class Collection<Type extends ValueType = CollectionType> {
   }
 
   /**
-   * Announces that these rows will be read next, so that a cluster fetches them in one request. Without the hint, each row costs
-   * a request and another run of the command. `names` is called only on a cluster.
+   * Announces that these rows will be read next, so that a cluster fetches them in one request. Without the hint, each
+   * row costs a request and another run of the command. `names` is called only on a cluster.
    */
   prefetch(tag: number, names: () => Iterable<RowName>): void {
     const id = this.#id();
@@ -158,12 +159,17 @@ export class Collection<Type extends ValueType = CollectionType> {
     );
   }
 
-  /** Charges the elements decoded from one row to the memory guard, as if each were a row. @throws as MemoryGuard.onRow */
+  /**
+   * Charges the elements decoded from one row to the memory guard, as if each were a row. @throws as MemoryGuard.onRow
+   */
   onUnpacked(elements: number): void {
     this.#host.onRow(elements * ROW_BYTES);
   }
 
-  /** Charges a value that is about to be assembled from rows and zeros. @throws as MemoryGuard.onRow and View.onAssembled */
+  /**
+   * Charges a value that is about to be assembled from rows and zeros. @throws as MemoryGuard.onRow and
+   * View.onAssembled
+   */
   onAssembled(bytes: number): void {
     this.#host.view.onAssembled?.(bytes);
     this.#host.onRow(bytes);
@@ -195,7 +201,10 @@ export class Collection<Type extends ValueType = CollectionType> {
     this.#host.view.deleteRow(elementKey(id, tag, name));
   }
 
-  /** Moves the field due row (ownership.ts) when the earliest expiry of a hash's fields changes. Either time may be NO_EXPIRY. */
+  /**
+   * Moves the field due row (ownership.ts) when the earliest expiry of a hash's fields changes. Either time may be
+   * NO_EXPIRY.
+   */
   moveFieldDue(before: number, after: number): void {
     const id = this.#id();
     if (id === undefined || before === after) return;
@@ -240,7 +249,10 @@ export class Collection<Type extends ValueType = CollectionType> {
     this.#expiresAt = NO_EXPIRY;
   }
 
-  /** Returns the id under which the rows are stored, if there is one. V8 calls a private method faster than a private getter. */
+  /**
+   * Returns the id under which the rows are stored, if there is one. V8 calls a private method faster than a private
+   * getter.
+   */
   #id(): Uint8Array | undefined {
     if (this.#knownId === null) this.#knownId = idOfHead(this.#head as Uint8Array);
     return this.#knownId;

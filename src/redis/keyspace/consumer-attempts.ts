@@ -1,7 +1,9 @@
 /**
- * The times at which stream consumers have last asked for entries and got none. They are kept in the memory of the process that has run
- * the command, so that polling writes nothing: a write would fail on a full disk, and abort the transactions that watch the stream.
+ * The times at which stream consumers have last asked for entries and got none. They are kept in the memory of the
+ * process that has run the command, so that polling writes nothing: a write would fail on a full disk, and abort the
+ * transactions that watch the stream.
  */
+
 import { keyId } from '../cache/key-id.js';
 
 /** At least this many of the most recent consumers are remembered. */
@@ -14,8 +16,7 @@ export class ConsumerAttempts {
 
   /** `consumer` is the number of the consumer within the stream at the row key `row`. */
   note(row: Uint8Array, consumer: number, nowMs: number): void {
-    if (this.#newer.size >= CONSUMERS_MAX)
-      [this.#older, this.#newer] = [this.#newer, new Map<string, number>()];
+    if (this.#newer.size >= CONSUMERS_MAX) [this.#older, this.#newer] = [this.#newer, new Map<string, number>()];
     this.#newer.set(nameOf(row, consumer), nowMs);
   }
 

@@ -5,10 +5,11 @@
  *   id of a far collection     serial
  *   id of a local collection   place, PLACE_END, serial
  *
- * The place is the row key under which the collection got its rows, or a prefix of it. It stays the same when the key is renamed.
+ * The place is the row key under which the collection got its rows, or a prefix of it. It stays the same when the key
+ * is renamed.
  *
- * Serials and numbers are written in digits of 7 bits with the top bit set, because the engine stores the bytes 0 and 1 of a
- * key as two bytes.
+ * Serials and numbers are written in digits of 7 bits with the top bit set, because the engine stores the bytes 0 and 1
+ * of a key as two bytes.
  */
 // eslint-disable-next-line no-restricted-imports -- a hash is a pure function
 import { createHash } from 'node:crypto';
@@ -30,11 +31,14 @@ const RANDOM_DIGITS = 8;
 export const SERIAL_BYTES = TIME_DIGITS + RANDOM_DIGITS;
 /** The length of the key prefix that all rows of one far collection share. */
 export const COLLECTION_PREFIX_BYTES = SECTION_BYTES + SERIAL_BYTES;
-/** Every row repeats the place, so a longer key is cut. Only a split key that shares these bytes can separate it from its rows. */
+/**
+ * Every row repeats the place, so a longer key is cut. Only a split key that shares these bytes can separate it from
+ * its rows.
+ */
 const PLACE_BYTES_MAX = 128;
 /**
- * The zeros sort the rows before every longer key, except those that continue with two zeros too. No place contains these bytes, so no
- * id is a prefix of another.
+ * The zeros sort the rows before every longer key, except those that continue with two zeros too. No place contains
+ * these bytes, so no id is a prefix of another.
  */
 const PLACE_END = Buffer.from('0000f86e', 'hex'); // on disk, frozen
 const AFTER_PLACE_BYTES = PLACE_END.length + SERIAL_BYTES;
@@ -54,14 +58,11 @@ function putDigits(bytes: Uint8Array, at: number, count: number, value: number):
 }
 
 /**
- * Returns the id of a local collection beside the row key `beside`, or without it the id of a far collection. A serial is the time in
- * seconds, so that new far collections are adjacent, plus 56 random bits, so that gateways need no shared counter.
+ * Returns the id of a local collection beside the row key `beside`, or without it the id of a far collection. A serial
+ * is the time in seconds, so that new far collections are adjacent, plus 56 random bits, so that gateways need no
+ * shared counter.
  */
-export function newCollectionId(
-  nowMs: number,
-  random: () => number,
-  beside?: Uint8Array,
-): Uint8Array {
+export function newCollectionId(nowMs: number, random: () => number, beside?: Uint8Array): Uint8Array {
   const serial = new Uint8Array(SERIAL_BYTES);
   putDigits(serial, 0, TIME_DIGITS, Math.floor(nowMs / 1000));
   for (let at = TIME_DIGITS; at < SERIAL_BYTES; at += 4) {
@@ -74,11 +75,7 @@ export function newCollectionId(
 
 /** Returns an id with the place and the time of `id`, whose random digits depend only on `id` and `salt`. */
 export function derivedCollectionId(id: Uint8Array, salt: number): Uint8Array {
-  const digits = createHash('sha256')
-    .update(id)
-    .update(String(salt))
-    .digest()
-    .subarray(0, RANDOM_DIGITS);
+  const digits = createHash('sha256').update(id).update(String(salt)).digest().subarray(0, RANDOM_DIGITS);
   return Buffer.concat([id.subarray(0, -RANDOM_DIGITS), digits.map((digit) => digit | BASE)]);
 }
 
@@ -102,8 +99,7 @@ export function isLocalId(id: Uint8Array): boolean {
 export function idOfElementRow(row: Uint8Array): Uint8Array | undefined {
   let end = Infinity;
   if (isInSection(ELEMENT_ROWS, row)) end = COLLECTION_PREFIX_BYTES;
-  else if (isInSection(LOCAL_ELEMENT_ROWS, row))
-    end = placeEndIn(row, SECTION_BYTES) + AFTER_PLACE_BYTES;
+  else if (isInSection(LOCAL_ELEMENT_ROWS, row)) end = placeEndIn(row, SECTION_BYTES) + AFTER_PLACE_BYTES;
   return end <= row.length ? row.subarray(SECTION_BYTES, end) : undefined;
 }
 
@@ -125,7 +121,10 @@ function beginKey(id: Uint8Array, tag: number, nameBytes: number): Uint8Array {
   return key;
 }
 
-/** Builds the key of a row. `tag` is an ASCII letter. `name` is any bytes, or a non-negative safe integer; those sort numerically. */
+/**
+ * Builds the key of a row. `tag` is an ASCII letter. `name` is any bytes, or a non-negative safe integer; those sort
+ * numerically.
+ */
 export function elementKey(id: Uint8Array, tag: number, name: Uint8Array | number): Uint8Array {
   if (typeof name === 'number') {
     let digits = 1;

@@ -1,4 +1,5 @@
 /** What commands tell the server about keys: keyspace events, and keys that blocked clients may wait for. */
+
 import type { ValueType } from './head.js';
 
 /** Classes of events, as in the setting notify-keyspace-events. Bits. */
@@ -20,14 +21,16 @@ export interface NamedCommand {
 }
 
 /**
- * Receives notifications while a command closure runs. The closure may still fail or run again, so a listener only collects them,
- * and acts once the closure is committed. Keys are passed as row keys (row-keys.ts).
+ * Receives notifications while a command closure runs. The closure may still fail or run again, so a listener only
+ * collects them, and acts once the closure is committed. Keys are passed as row keys (row-keys.ts).
  */
 export interface KeyspaceListener {
   /** The classes for which `onEvent` is called. */
   readonly eventClasses: number;
   onEvent(event: string, row: Uint8Array): void;
-  /** A collection was written, or moved here; or a stream is gone. `isNew`: the key did not hold this collection before. */
+  /**
+   * A collection was written, or moved here; or a stream is gone. `isNew`: the key did not hold this collection before.
+   */
   onCollectionChanged(row: Uint8Array, type: ValueType, isNew: boolean): void;
   /** A string was written, maybe over a collection. */
   onStringSet(row: Uint8Array): void;

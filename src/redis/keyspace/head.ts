@@ -4,9 +4,10 @@
  *   MARK (12 bytes) | type u8 | id length u8 | id | body
  *
  * The id names the rows of the collection; a collection without rows has none. The body belongs to the type. A string
- * that begins with MARK is stored as the body of a head, so no client can forge one. A chunked string (chunked-string.ts) has a head
- * of the same type. See docs/internals/redis.md.
+ * that begins with MARK is stored as the body of a head, so no client can forge one. A chunked string
+ * (chunked-string.ts) has a head of the same type. See docs/internals/redis.md.
  */
+
 import { copyBytes } from '../../base/bytes/bytes.js';
 import { pooledBytes, pooledPart } from '../../base/bytes/pooled-bytes.js';
 import { KIB } from '../../base/limits.js';
@@ -45,9 +46,7 @@ export function isHead(bytes: Uint8Array, start = 0, length = bytes.length): boo
 export function isHeadWith(value: Uint8Array, at: number, byte: number): boolean {
   if (isHead(value)) return true;
   if (at >= HEAD_BYTES_MIN) return false;
-  return isHead(
-    Uint8Array.from(value.subarray(0, HEAD_BYTES_MIN), (old, i) => (i === at ? byte : old)),
-  );
+  return isHead(Uint8Array.from(value.subarray(0, HEAD_BYTES_MIN), (old, i) => (i === at ? byte : old)));
 }
 
 export function typeOfValue(value: Uint8Array): ValueType {
@@ -84,23 +83,14 @@ export function bodyOfHead(head: Uint8Array): Uint8Array {
 }
 
 /** Copies body[0, length). */
-export function encodeHead(
-  type: ValueType,
-  id: Uint8Array | undefined,
-  body: Uint8Array,
-  length: number,
-): Uint8Array {
+export function encodeHead(type: ValueType, id: Uint8Array | undefined, body: Uint8Array, length: number): Uint8Array {
   const head = allocateHead(type, id, length);
   copyBytes(body, 0, head, head.length - length, length);
   return head;
 }
 
 /** The caller fills in the body: the last `length` bytes. */
-export function allocateHead(
-  type: ValueType,
-  id: Uint8Array | undefined,
-  length: number,
-): Uint8Array {
+export function allocateHead(type: ValueType, id: Uint8Array | undefined, length: number): Uint8Array {
   const idLength = id?.length ?? 0;
   const head = pooledBytes(HEAD_BYTES_MIN + idLength + length);
   copyBytes(MARK, 0, head, 0, MARK.length);

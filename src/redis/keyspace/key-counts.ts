@@ -1,11 +1,10 @@
 /** Key counts for reports to operators. On a large cluster they may be stale. */
+
 import { ALL_KEYS, type Backend, type KeyCounts, type KeyspaceView } from '../backend.js';
 import { DATABASES } from './row-keys.js';
 
 /** Returns the counts of each database. */
-export function keyCountsOf(
-  backend: Backend,
-): readonly KeyCounts[] | Promise<readonly KeyCounts[]> {
+export function keyCountsOf(backend: Backend): readonly KeyCounts[] | Promise<readonly KeyCounts[]> {
   return backend.aboutCounts?.() ?? backend.update(ALL_KEYS, countsIn);
 }
 

@@ -1,19 +1,14 @@
 /**
- * The interface of data commands: numbered databases of typed keys, on top of the rows of a backend (backend.ts). One object
- * serves one run of a command closure, which is a command, a transaction or a script.
+ * The interface of data commands: numbered databases of typed keys, on top of the rows of a backend (backend.ts). One
+ * object serves one run of a command closure, which is a command, a transaction or a script.
  *
- * On a cluster any read may throw, so that the backend can fetch the missing rows and run the closure again. Commands must
- * therefore catch nothing but RedisError, and have no side effects outside this object.
+ * On a cluster any read may throw, so that the backend can fetch the missing rows and run the closure again. Commands
+ * must therefore catch nothing but RedisError, and have no side effects outside this object.
  */
+
 import { EMPTY_BYTES } from '../../base/bytes/bytes.js';
 import type { Guard } from '../acl/guard.js';
-import {
-  COUNT_NONE,
-  type KeyspaceView,
-  NO_EXPIRY,
-  type StoredValue,
-  type View,
-} from '../backend.js';
+import { COUNT_NONE, type KeyspaceView, NO_EXPIRY, type StoredValue, type View } from '../backend.js';
 import type { Postponed } from '../postponed.js';
 import { BorrowedBytes, kept, RedisError } from '../protocol/reply.js';
 import type { Protocol } from '../protocol/resp-writer.js';
@@ -38,9 +33,7 @@ import { rowKeyOf } from './row-keys.js';
 import { DEFAULT_SETTINGS, type KeyspaceSettings } from './settings.js';
 import { PlainDraft, PlainString, type StringDraft, type StringValue } from './string-value.js';
 
-export const WRONG_TYPE = new RedisError(
-  'WRONGTYPE Operation against a key holding the wrong kind of value',
-);
+export const WRONG_TYPE = new RedisError('WRONGTYPE Operation against a key holding the wrong kind of value');
 
 /** Thrown by a read that exceeds `Keyspace.rowBytesMax`. */
 export const READ_TOO_LARGE = new Error('the read must continue in steps');
@@ -60,8 +53,8 @@ export class Keyspace implements CollectionHost {
   /** The number of writes that this closure has made. */
   writes = 0;
   /**
-   * Set by a blocking command that found nothing. The command still returns a reply, which is used in transactions and scripts,
-   * where commands do not block.
+   * Set by a blocking command that found nothing. The command still returns a reply, which is used in transactions and
+   * scripts, where commands do not block.
    */
   blocked: Blocked | undefined = undefined;
   /** Set when a blocked command runs again: the key that has changed. The command serves this key only. */
@@ -92,13 +85,7 @@ export class Keyspace implements CollectionHost {
   #lastDb: number;
   #lastRow: Uint8Array | undefined = undefined;
 
-  constructor(
-    view: View,
-    db: number,
-    protocol: Protocol,
-    listener?: KeyspaceListener,
-    settings = DEFAULT_SETTINGS,
-  ) {
+  constructor(view: View, db: number, protocol: Protocol, listener?: KeyspaceListener, settings = DEFAULT_SETTINGS) {
     this.view = view as KeyspaceView;
     this.db = db;
     this.protocol = protocol;
@@ -134,7 +121,9 @@ export class Keyspace implements CollectionHost {
     }
   }
 
-  /** Announces that these keys will be read next, for commands that find their keys in data. See Collection.prefetch. */
+  /**
+   * Announces that these keys will be read next, for commands that find their keys in data. See Collection.prefetch.
+   */
   prefetch(keys: () => Iterable<Uint8Array>): void {
     this.view.prefetch?.(Array.from(keys(), (key) => rowKeyOf(this.db, key)));
   }
@@ -157,7 +146,10 @@ export class Keyspace implements CollectionHost {
     return { type: typeOfValue(value.bytes), expiresAt: value.expiresAt };
   }
 
-  /** Like `facts`, for a command that reads nothing else of the key. It sends the event `keymiss`, as the read of a value does. */
+  /**
+   * Like `facts`, for a command that reads nothing else of the key. It sends the event `keymiss`, as the read of a
+   * value does.
+   */
   readFacts(key: Uint8Array): KeyFacts | undefined {
     const facts = this.facts(key);
     if (facts === undefined) this.notify(EVENT_KEY_MISS, 'keymiss', key);
@@ -240,19 +232,16 @@ export class Keyspace implements CollectionHost {
       this.notify(EVENT_KEY_MISS, 'keymiss', key);
       return undefined;
     }
-    const isPlain =
-      found instanceof BorrowedBytes
-        ? !isHead(found.bytes, found.start, found.length)
-        : !isHead(found);
+    const isPlain = found instanceof BorrowedBytes ? !isHead(found.bytes, found.start, found.length) : !isHead(found);
     if (isPlain) return found;
     // The expiry is not needed for a read.
-    return this.#stringIn(key, { bytes: kept(found) as Uint8Array, expiresAt: NO_EXPIRY }).read(
-      0,
-      Infinity,
-    );
+    return this.#stringIn(key, { bytes: kept(found) as Uint8Array, expiresAt: NO_EXPIRY }).read(0, Infinity);
   }
 
-  /** Opens a string without reading its chunks, for commands that need only its length or a part of it. @throws WRONG_TYPE */
+  /**
+   * Opens a string without reading its chunks, for commands that need only its length or a part of it. @throws
+   * WRONG_TYPE
+   */
   openString(key: Uint8Array): StringValue | undefined {
     const value = this.#read(key);
     return value === undefined ? undefined : this.#stringIn(key, value);
@@ -266,8 +255,8 @@ export class Keyspace implements CollectionHost {
   }
 
   /**
-   * Begins a change in place. `old` is the result of `openString`. The draft has its content, padded with zeros to `minLength`. A plain
-   * string becomes a chunked one here if it is large and the store's format allows it.
+   * Begins a change in place. `old` is the result of `openString`. The draft has its content, padded with zeros to
+   * `minLength`. A plain string becomes a chunked one here if it is large and the store's format allows it.
    */
   changeString(key: Uint8Array, old: StringValue | undefined, minLength: number): StringDraft {
     if (old instanceof ChunkedString) {
@@ -277,10 +266,9 @@ export class Keyspace implements CollectionHost {
     const bytes = old?.read(0, Infinity) ?? EMPTY_BYTES;
     const expiresAt = old?.expiresAt ?? NO_EXPIRY;
     const length = Math.max(bytes.length, minLength);
-    if (length <= PLAIN_BYTES_MAX || this.view.hasOldFormat === true)
-      return new PlainDraft(bytes, length, expiresAt, (value) =>
-        this.#setFresh(key, value, expiresAt),
-      );
+    if (length <= PLAIN_BYTES_MAX || this.view.hasOldFormat === true) {
+      return new PlainDraft(bytes, length, expiresAt, (value) => this.#setFresh(key, value, expiresAt));
+    }
     const draft = this.#chunksIn(key, { bytes: emptyChunkedHead(), expiresAt });
     draft.grow(length);
     draft.write(0, bytes);
@@ -288,19 +276,23 @@ export class Keyspace implements CollectionHost {
   }
 
   /**
-   * Begins a string of `length` zeros without an expiry, which replaces a value of any type. The caller must save it. A string that was
-   * opened on the key before remains readable.
+   * Begins a string of `length` zeros without an expiry, which replaces a value of any type. The caller must save it. A
+   * string that was opened on the key before remains readable.
    */
   createString(key: Uint8Array, length: number): StringDraft {
     const old = this.view.peek(this.#rowOf(key));
     const id = old && idOfValue(old.bytes);
     this.writes++;
-    // A repeated BITOP into the same key would otherwise leave each earlier result on the disk until the reaper's next sweep.
+    // A repeated BITOP into the same key would otherwise leave each earlier result on the disk until the reaper's next
+    // sweep.
     if (old !== undefined && id !== undefined) giveUpRows(this.view, id, old.expiresAt);
     return this.changeString(key, undefined, length);
   }
 
-  /** See View.set. It overwrites a value of any type without reading it; the reaper finds the orphaned rows of a collection. */
+  /**
+   * See View.set. It overwrites a value of any type without reading it; the reaper finds the orphaned rows of a
+   * collection.
+   */
   set(key: Uint8Array, value: Uint8Array, expiresAt: number): void {
     this.view.set(this.#rowToSet(key), storedString(value), expiresAt);
     this.writes++;
@@ -338,7 +330,10 @@ export class Keyspace implements CollectionHost {
     return this.open(key, type) ?? new Collection(this, this.#rowOf(key), type, undefined);
   }
 
-  /** Deletes the key's value and returns a new collection for it. A collection that was opened on the key before remains readable. */
+  /**
+   * Deletes the key's value and returns a new collection for it. A collection that was opened on the key before remains
+   * readable.
+   */
   replace(key: Uint8Array, type: CollectionType): Collection {
     const isReplacing = this.delete(key);
     return new Collection(this, this.#rowOf(key), type, undefined, isReplacing);
@@ -354,8 +349,7 @@ export class Keyspace implements CollectionHost {
     spendOnRow(valueBytes);
     this.rowBytes += ROW_BYTES + valueBytes;
     // A read that is deleting expired hash fields must not stop halfway, because its writes are kept.
-    if (this.rowBytesMax > 0 && this.rowBytes > this.rowBytesMax && this.writes === 0)
-      throw READ_TOO_LARGE;
+    if (this.rowBytesMax > 0 && this.rowBytes > this.rowBytesMax && this.writes === 0) throw READ_TOO_LARGE;
     this.#guard ??= new MemoryGuard(this.settings.usedMemoryShare);
     this.#guard.onRow(valueBytes);
   }
@@ -399,16 +393,11 @@ export class Keyspace implements CollectionHost {
     const { bytes, expiresAt } = value;
     if (!isHead(bytes)) return new PlainString(bytes, expiresAt);
     if (typeOfValue(bytes) !== 'string') throw WRONG_TYPE;
-    return isChunkedHead(bytes)
-      ? this.#chunksIn(key, value)
-      : new PlainString(bodyOfHead(bytes), expiresAt);
+    return isChunkedHead(bytes) ? this.#chunksIn(key, value) : new PlainString(bodyOfHead(bytes), expiresAt);
   }
 
   #chunksIn(key: Uint8Array, head: StoredValue): ChunkedString {
-    return new ChunkedString(
-      new Collection(this, this.#rowOf(key), 'string', head),
-      head.expiresAt,
-    );
+    return new ChunkedString(new Collection(this, this.#rowOf(key), 'string', head), head.expiresAt);
   }
 
   #isHeard(eventClass: number): boolean {

@@ -1,8 +1,9 @@
 /**
- * Aborts a command closure before it exhausts the memory of the process. A collection may be larger than memory, but a reply and
- * the writes of one commit must fit into it. The guard measures actual memory use instead of counting bytes, because many
- * commands read much and retain little.
+ * Aborts a command closure before it exhausts the memory of the process. A collection may be larger than memory, but a
+ * reply and the writes of one commit must fit into it. The guard measures actual memory use instead of counting bytes,
+ * because many commands read much and retain little.
  */
+
 import { MIB } from '../../base/limits.js';
 import { RedisError } from '../protocol/reply.js';
 

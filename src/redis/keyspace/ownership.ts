@@ -1,26 +1,21 @@
 /**
- * Records which key owns the rows of a collection. Deleting a key never touches these rows: the reaper (reaper.ts) deletes them
- * once their owner no longer refers to them. See docs/internals/redis.md.
+ * Records which key owns the rows of a collection. Deleting a key never touches these rows: the reaper (reaper.ts)
+ * deletes them once their owner no longer refers to them. See docs/internals/redis.md.
  *
  *   owner row       id -> 'k', row key of the owner; an empty value means that the rows were released
  *   due row         u64 time, id -> empty. It is only a hint that tells the reaper when to check the collection
  *   field due row   u64 time, id -> empty. It tells field-expirer.ts when the first field of a hash expires
  *
- * Due rows and field due rows are sorted by time, so they cannot lie in the region of a local collection. A cluster gateway writes them
- * after the command (see `setHint`), and may lose them. The reaper's round over all owner rows makes up for that.
+ * Due rows and field due rows are sorted by time, so they cannot lie in the region of a local collection. A cluster
+ * gateway writes them after the command (see `setHint`), and may lose them. The reaper's round over all owner rows
+ * makes up for that.
  */
+
 import { EMPTY_BYTES } from '../../base/bytes/bytes.js';
 import { pooledBytes } from '../../base/bytes/pooled-bytes.js';
 import { NO_EXPIRY, type View } from '../backend.js';
 import { isLocalId, SERIAL_BYTES } from './element-keys.js';
-import {
-  DUE_ROWS,
-  FIELD_DUE_ROWS,
-  isInSection,
-  LOCAL_OWNER_ROWS,
-  OWNER_ROWS,
-  SECTION_BYTES,
-} from './row-keys.js';
+import { DUE_ROWS, FIELD_DUE_ROWS, isInSection, LOCAL_OWNER_ROWS, OWNER_ROWS, SECTION_BYTES } from './row-keys.js';
 
 const OWNED = Uint8Array.of(0x6b);
 
@@ -76,10 +71,11 @@ export function setOwner(view: View, id: Uint8Array, row: Uint8Array): void {
   view.putRow(ownerKey(id), ownerValue(row));
 }
 
-/** Writes or deletes a due row or a field due row. For a local collection on a cluster, this happens after the commit. */
+/**
+ * Writes or deletes a due row or a field due row. For a local collection on a cluster, this happens after the commit.
+ */
 export function setHint(view: View, key: Uint8Array, isPresent: boolean): void {
-  if (view.hints !== undefined && isLocalId(idOfRow(key)))
-    view.hints.push([key, isPresent ? 1 : 0]);
+  if (view.hints !== undefined && isLocalId(idOfRow(key))) view.hints.push([key, isPresent ? 1 : 0]);
   else if (isPresent) view.putRow(key, EMPTY_BYTES);
   else view.deleteRow(key);
 }

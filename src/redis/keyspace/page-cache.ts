@@ -1,15 +1,17 @@
 /**
- * A cache of tree pages (types/tree/page.ts), for a backend through which all writes pass. A change of a large sorted set reads six or
- * more pages. A hit saves building the row key, searching the pending writes and the engine, and validating the page. The engine's row
- * cache does not help here, because every write of a page invalidates its entry.
+ * A cache of tree pages (types/tree/page.ts), for a backend through which all writes pass. A change of a large sorted
+ * set reads six or more pages. A hit saves building the row key, searching the pending writes and the engine, and
+ * validating the page. The engine's row cache does not help here, because every write of a page invalidates its entry.
  *
- * The cache is direct-mapped, and the pages of one collection have consecutive numbers, so they rarely share a slot. Pages are copied in,
- * because a pooled array would keep its piece of the pool alive, and copied out, because slots are overwritten.
+ * The cache is direct-mapped, and the pages of one collection have consecutive numbers, so they rarely share a slot.
+ * Pages are copied in, because a pooled array would keep its piece of the pool alive, and copied out, because slots are
+ * overwritten.
  *
- * A write updates a cached page before it is committed, so the backend must clear the cache when changes are undone. A reply still waits
- * for that commit, because every change of a page also writes the collection's head, which the reader has read. The reaper bypasses the
- * cache, which is safe because the id of a deleted collection is never used again.
+ * A write updates a cached page before it is committed, so the backend must clear the cache when changes are undone. A
+ * reply still waits for that commit, because every change of a page also writes the collection's head, which the reader
+ * has read. The reaper bypasses the cache, which is safe because the id of a deleted collection is never used again.
  */
+
 import { bufferOver, equalBytes } from '../../base/bytes/bytes.js';
 import { pooledShifted } from '../../base/bytes/pooled-bytes.js';
 import { type Page, PAGE_BYTES_MAX } from '../types/tree/page.js';
@@ -55,25 +57,18 @@ export class PageCache {
 
   #holds(slot: number, id: Uint8Array, row: number): boolean {
     if (this.#lengths[slot] === 0 || this.#rows[slot] !== row) return false;
-    return (
-      id.length === SERIAL_BYTES && equalBytes(this.#ids, slot * SERIAL_BYTES, id, 0, SERIAL_BYTES)
-    );
+    return id.length === SERIAL_BYTES && equalBytes(this.#ids, slot * SERIAL_BYTES, id, 0, SERIAL_BYTES);
   }
 
   #store(slot: number, page: Page | undefined): void {
     this.#lengths[slot] = 0;
     if (page === undefined || page.length > PAGE_BYTES_MAX) return;
-    (this.#slots[slot] ??= bufferOver(this.#memory, slot * PAGE_BYTES_MAX, PAGE_BYTES_MAX)).set(
-      page,
-    );
+    (this.#slots[slot] ??= bufferOver(this.#memory, slot * PAGE_BYTES_MAX, PAGE_BYTES_MAX)).set(page);
     this.#lengths[slot] = page.length;
   }
 }
 
 /** The last two digits of an id are random, and choose the slot of the collection's first page. */
 function slotOf(id: Uint8Array, row: number): number {
-  return (
-    (((id[SERIAL_BYTES - 2] as number) << 7) + (id[SERIAL_BYTES - 1] as number) + row) &
-    (PAGE_SLOTS - 1)
-  );
+  return (((id[SERIAL_BYTES - 2] as number) << 7) + (id[SERIAL_BYTES - 1] as number) + row) & (PAGE_SLOTS - 1);
 }

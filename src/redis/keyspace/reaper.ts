@@ -1,26 +1,20 @@
 /**
- * Garbage-collects the rows of deleted collections in the background. It holds no state that a crash could lose, and several
- * reapers may work on one cluster.
+ * Garbage-collects the rows of deleted collections in the background. It holds no state that a crash could lose, and
+ * several reapers may work on one cluster.
  *
- * Due rows (ownership.ts) name the collections that were deleted or have expired. A slow round over all owner rows finds the
- * others: those that SET has replaced, FLUSHDB has cleared, or another program has deleted. The round also makes up for the due rows
- * and field due rows that a cluster gateway has lost.
+ * Due rows (ownership.ts) name the collections that were deleted or have expired. A slow round over all owner rows
+ * finds the others: those that SET has replaced, FLUSHDB has cleared, or another program has deleted. The round also
+ * makes up for the due rows and field due rows that a cluster gateway has lost.
  */
+
 import { compareArrays } from '../../base/bytes/bytes.js';
 import type { Clock, Log } from '../../base/env.js';
 import { type Backend, COUNT_NONE, type StoredValue, type View, watchName } from '../backend.js';
+import { earliestExpiryOf, fieldDueKeyOf } from '../types/table/table-body.js';
 import { elementSpan, isLocalId } from './element-keys.js';
 import { idOfValue } from './head.js';
 import { dueKey, idOfRow, ownerIn, ownerKey, setHint } from './ownership.js';
-import {
-  DUE_ROWS,
-  IMPORTING_PREFIX,
-  isInSection,
-  keyOfRow,
-  LOCAL_OWNER_ROWS,
-  OWNER_ROWS,
-} from './row-keys.js';
-import { earliestExpiryOf, fieldDueKeyOf } from '../types/table/table-body.js';
+import { DUE_ROWS, IMPORTING_PREFIX, isInSection, keyOfRow, LOCAL_OWNER_ROWS, OWNER_ROWS } from './row-keys.js';
 
 /** The number of collections that one step checks. */
 const STEP_COLLECTIONS = 128;
@@ -29,8 +23,8 @@ const PAUSE_MS = 1000;
 /** The pause between two rounds over all owner rows. */
 const ROUND_PAUSE_MS = 60_000;
 /**
- * How far the scan of due rows stays behind the clock, because a due row commits some time after its timestamp and clocks differ.
- * A row that commits even later is found by the next round.
+ * How far the scan of due rows stays behind the clock, because a due row commits some time after its timestamp and
+ * clocks differ. A row that commits even later is found by the next round.
  */
 const LAG_MS = 1000;
 /** A hash whose first field has expired this long ago has lost its field due row. */
@@ -124,8 +118,8 @@ export class Reaper {
   }
 
   /**
-   * Deletes the dead collections among `rows`, which are due rows or owner rows, and returns their number. These rows are deleted
-   * last, so that the work is found again after a crash.
+   * Deletes the dead collections among `rows`, which are due rows or owner rows, and returns their number. These rows
+   * are deleted last, so that the work is found again after a crash.
    */
   async #reap(rows: readonly Uint8Array[]): Promise<number> {
     if (rows.length === 0 || this.#isStopped) return 0;
@@ -153,7 +147,8 @@ function findDead(view: View, rows: readonly Uint8Array[], canReappear: boolean)
   const owners = values.map((value) => value && ownerIn(value));
   view.prefetch?.(owners.filter((owner) => owner !== undefined));
   return rows.filter((row, i) => {
-    // A hint may be stale, and an ingest or an import writes the owner row after the elements. So a hint alone proves nothing.
+    // A hint may be stale, and an ingest or an import writes the owner row after the elements. So a hint alone proves
+    // nothing.
     if (values[i] === undefined && isLocalId(idOfRow(row))) {
       if (isInSection(DUE_ROWS, row)) setHint(view, row, false);
       return false;
@@ -163,7 +158,8 @@ function findDead(view: View, rows: readonly Uint8Array[], canReappear: boolean)
     const head = view.peek(owner);
     if (head === undefined) {
       // The key may only have expired. Delete it, so that it cannot reappear without its rows if the clock is set back.
-      // A cluster must not get this delete, because `nokv undo` would take it for a client's write and leave the key alone.
+      // A cluster must not get this delete, because `nokv undo` would take it for a client's write and leave the key
+      // alone.
       if (canReappear) view.deleteRow(owner);
       return true;
     }
@@ -174,7 +170,10 @@ function findDead(view: View, rows: readonly Uint8Array[], canReappear: boolean)
   });
 }
 
-/** Corrects the hints of a live local collection, which may have been lost or reordered. `row` is the row that has led to it. */
+/**
+ * Corrects the hints of a live local collection, which may have been lost or reordered. `row` is the row that has led
+ * to it.
+ */
 function repairHints(view: View, row: Uint8Array, owner: Uint8Array, head: StoredValue): void {
   if (isInSection(DUE_ROWS, row)) {
     if (compareArrays(row, dueKey(head.expiresAt, idOfRow(row))) !== 0) setHint(view, row, false);

@@ -13,9 +13,11 @@
  *   PREFIX 't', u64 time, id    when to check whether these rows are still needed
  *   PREFIX 0xff, rest           a key of database 0 that begins with PREFIX itself
  *
- * The sections 'm' and 'p' exist only in the gateway and in exports. A backend stores their rows without the section, in column families
- * of their own (backend/local-rows.ts). The id of a local collection begins with its key, so these rows lie in that key's region.
+ * The sections 'm' and 'p' exist only in the gateway and in exports. A backend stores their rows without the section,
+ * in column families of their own (backend/local-rows.ts). The id of a local collection begins with its key, so these
+ * rows lie in that key's region.
  */
+
 import { KEY_BYTES_MAX } from '../../base/limits.js';
 import { RedisError } from '../protocol/reply.js';
 
@@ -23,7 +25,10 @@ export const DATABASES = 16;
 /** Returned instead of a database number for a row that is not a Redis key. */
 export const NO_DATABASE = -1;
 
-/** The prefix sorts after nearly all keys, so that an import in key order writes a key before the owner row that refers to it. */
+/**
+ * The prefix sorts after nearly all keys, so that an import in key order writes a key before the owner row that refers
+ * to it.
+ */
 const PREFIX = Buffer.from('\xff\xff\xffredis', 'latin1'); // on disk, frozen
 const FIRST_DATABASE = 0x41;
 const ESCAPED = 0xff;
@@ -109,8 +114,8 @@ export function keyOfRow(row: Uint8Array): Uint8Array {
 }
 
 /**
- * Returns the spans that hold the keys of a database, in order. They exclude the empty key of database 0, which is stored
- * separately.
+ * Returns the spans that hold the keys of a database, in order. They exclude the empty key of database 0, which is
+ * stored separately.
  */
 export function spansOf(db: number): readonly RowSpan[] {
   if (db > 0) return [sectionOf(FIRST_DATABASE + db)];

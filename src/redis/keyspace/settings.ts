@@ -1,4 +1,5 @@
 /** The settings of the server that data commands obey. */
+
 import type { ConsumerAttempts } from './consumer-attempts.js';
 
 /** How a key has been used, as far as this gateway knows. */

@@ -1,7 +1,9 @@
 /**
- * A handle to one string, valid for one command. It hides whether the string is a plain row or is stored in chunks (chunked-string.ts).
- * All positions are byte offsets. A range is [start, end), and is cut off at the end of the string.
+ * A handle to one string, valid for one command. It hides whether the string is a plain row or is stored in chunks
+ * (chunked-string.ts). All positions are byte offsets. A range is [start, end), and is cut off at the end of the
+ * string.
  */
+
 import { pooledBytes } from '../../base/bytes/pooled-bytes.js';
 import { KIB } from '../../base/limits.js';
 import { spend } from '../time-slice.js';
@@ -24,8 +26,8 @@ export interface StringValue {
   /** Returns the bytes of a range. They are read-only, and may be replied. */
   read(start: number, end: number): Uint8Array;
   /**
-   * Yields the stored parts of a range in ascending order. All other bytes of the range are zero. With `mayStop`, a cluster fetches the
-   * parts in growing portions instead of all at once.
+   * Yields the stored parts of a range in ascending order. All other bytes of the range are zero. With `mayStop`, a
+   * cluster fetches the parts in growing portions instead of all at once.
    */
   pieces(start: number, end: number, mayStop?: boolean): Iterable<Piece>;
   /** Announces that a range will be read or written. See Collection.prefetch. */
@@ -82,12 +84,7 @@ export class PlainDraft extends PlainString implements StringDraft {
   readonly #store: (bytes: Uint8Array) => void;
 
   /** Copies `old`, and pads it with zeros to `length`. */
-  constructor(
-    old: Uint8Array,
-    length: number,
-    expiresAt: number,
-    store: (bytes: Uint8Array) => void,
-  ) {
+  constructor(old: Uint8Array, length: number, expiresAt: number, store: (bytes: Uint8Array) => void) {
     super(pooledBytes(length), expiresAt);
     this.bytes.set(old);
     this.bytes.fill(0, old.length);

@@ -2,14 +2,15 @@
  * A cluster takes a limited number of rows in one write. Commands that know their size check it here, before they read
  * the elements.
  */
+
 import type { View } from '../backend.js';
 import { AbortedError, RedisError } from '../protocol/reply.js';
 
-/** The error rolls back the whole transaction or script, so the outcome does not depend on when the excess is noticed. */
+/**
+ * The error rolls back the whole transaction or script, so the outcome does not depend on when the excess is noticed.
+ */
 export function tooLargeForCluster(what: string, remedy: string): AbortedError {
-  return new AbortedError(
-    new RedisError(`ERR too large for a cluster: ${what}. Nothing was changed: ${remedy}`),
-  );
+  return new AbortedError(new RedisError(`ERR too large for a cluster: ${what}. Nothing was changed: ${remedy}`));
 }
 
 export const TOO_MANY_ROWS = tooLargeForCluster(

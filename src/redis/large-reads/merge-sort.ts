@@ -1,12 +1,9 @@
 /** A stable bottom-up merge sort that runs in steps. */
+
 import type { Steps } from './steps.js';
 
 /** Returns the items in order. The array `items` is used as scratch space. `compare` must not read rows. */
-export async function sortInSteps<T>(
-  steps: Steps,
-  items: T[],
-  compare: (a: T, b: T) => number,
-): Promise<T[]> {
+export async function sortInSteps<T>(steps: Steps, items: T[], compare: (a: T, b: T) => number): Promise<T[]> {
   const { length } = items;
   const runLength = Math.ceil(steps.portionMax / 4);
   let source: T[] = [];
@@ -22,7 +19,10 @@ export async function sortInSteps<T>(
   return source;
 }
 
-/** Returns a function that merges neighbouring runs of `width` items. It must be called for consecutive ranges of `target`. */
+/**
+ * Returns a function that merges neighbouring runs of `width` items. It must be called for consecutive ranges of
+ * `target`.
+ */
 function mergePass<T>(
   source: readonly T[],
   target: T[],
@@ -37,8 +37,7 @@ function mergePass<T>(
         right = middle = Math.min(at + width, source.length);
         end = Math.min(middle + width, source.length);
       }
-      const isLeft =
-        right === end || (left < middle && compare(source[left] as T, source[right] as T) <= 0);
+      const isLeft = right === end || (left < middle && compare(source[left] as T, source[right] as T) <= 0);
       target[at] = source[isLeft ? left++ : right++] as T;
     }
   };

@@ -1,4 +1,5 @@
 /** Runs a command outside transactions and scripts, where a read that turns out to be large may continue in steps. */
+
 import { compareArrays } from '../../base/bytes/bytes.js';
 import { type DataCommand, runData } from '../command.js';
 import { type Keyspace, READ_TOO_LARGE } from '../keyspace/keyspace.js';
@@ -8,9 +9,9 @@ import type { Reply } from '../protocol/reply.js';
 import { LargeRead } from './large-read.js';
 
 /**
- * Like `runData`, but a command with a stepwise form gives up once it has read `stepBytes`, unless that is 0. The closure then succeeds
- * with a LargeRead, so its other effects stand: the keys that it has opened are counted and tracked, and the expired hash fields that it
- * has met are deleted.
+ * Like `runData`, but a command with a stepwise form gives up once it has read `stepBytes`, unless that is 0. The
+ * closure then succeeds with a LargeRead, so its other effects stand: the keys that it has opened are counted and
+ * tracked, and the expired hash fields that it has met are deleted.
  */
 export function runSingle(
   command: DataCommand,
@@ -32,14 +33,11 @@ export function runSingle(
 }
 
 /**
- * Returns the arguments that a command can get to before it gives up. Only their keys are worth fetching in advance. The least and the
- * greatest of the other keys follow, so that a cluster takes a snapshot for all regions that the later steps will read.
+ * Returns the arguments that a command can get to before it gives up. Only their keys are worth fetching in advance.
+ * The least and the greatest of the other keys follow, so that a cluster takes a snapshot for all regions that the
+ * later steps will read.
  */
-export function firstStepOf(
-  command: DataCommand,
-  args: readonly Buffer[],
-  stepBytes: number,
-): readonly Buffer[] {
+export function firstStepOf(command: DataCommand, args: readonly Buffer[], stepBytes: number): readonly Buffer[] {
   if (command.name !== 'mget' || stepBytes === 0) return args;
   const count = 2 + Math.floor(stepBytes / ROW_BYTES);
   if (args.length <= count + 2) return args;

@@ -1,22 +1,30 @@
 /**
  * The interface with which a large read works on its snapshot and sends its reply.
  *
- * A step is a short synchronous function. On a cluster it is aborted when it needs a row that has not been fetched, and runs again. So it
- * must read all its rows before it changes anything. Objects such as an opened collection stay valid across steps.
+ * A step is a short synchronous function. On a cluster it is aborted when it needs a row that has not been fetched, and
+ * runs again. So it must read all its rows before it changes anything. Objects such as an opened collection stay valid
+ * across steps.
  */
+
 import type { Clock } from '../../base/env.js';
 import type { Snapshot } from '../backend.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
 import { ROW_BYTES } from '../keyspace/memory-guard.js';
 import type { BulkArray, Reply, ReplyHeader, ReplyPart } from '../protocol/reply.js';
 
-/** The time that one step aims for. A command on a cluster takes several turns of the event loop, and may wait for a step in each. */
+/**
+ * The time that one step aims for. A command on a cluster takes several turns of the event loop, and may wait for a
+ * step in each.
+ */
 const STEP_MS = 2;
 /** Portions start small and grow gradually, because the size of the elements is not known in advance. */
 const PORTION_FIRST = 16;
 const PORTION_GROWTH = 4;
 
-/** Grants one step per turn of the event loop, so that other clients wait no longer beside many large reads than beside one. */
+/**
+ * Grants one step per turn of the event loop, so that other clients wait no longer beside many large reads than beside
+ * one.
+ */
 export class StepPacer {
   readonly #clock: Clock;
   #last = Promise.resolve();
@@ -94,8 +102,7 @@ export class Steps {
   /** Like `portions`, but joins the results in memory. */
   async collect<T>(count: number, step: (from: number, to: number) => readonly T[]): Promise<T[]> {
     const all: T[] = [];
-    for await (const portion of this.portions(count, step))
-      for (const one of portion) all.push(one);
+    for await (const portion of this.portions(count, step)) for (const one of portion) all.push(one);
     return all;
   }
 
@@ -105,8 +112,8 @@ export class Steps {
   }
 
   /**
-   * Sends an aggregate whose items are read by `portions`. The header goes with the first portion, so that an early failure can still
-   * be answered with an error.
+   * Sends an aggregate whose items are read by `portions`. The header goes with the first portion, so that an early
+   * failure can still be answered with an error.
    */
   async stream(
     header: ReplyHeader,
@@ -117,7 +124,8 @@ export class Steps {
     for await (const items of this.portions(count, step)) {
       await this.#host.send({ header: unsent, items });
       unsent = undefined;
-      // The read retains nothing of a portion, so the memory that other clients take meanwhile must not count against it.
+      // The read retains nothing of a portion, so the memory that other clients take meanwhile must not count against
+      // it.
       this.keyspace.resetMemoryGuard();
     }
     if (unsent !== undefined) await this.#host.send({ header, items: [] });

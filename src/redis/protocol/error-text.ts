@@ -1,19 +1,16 @@
 /** The error replies. Errors that Redis also has use its exact texts; backend errors include their code and hint. */
+
 import type { NokvError } from '../../base/errors.js';
 import { RedisError } from './reply.js';
 
 export const NOAUTH = new RedisError('NOAUTH Authentication required.');
-export const WRONGPASS = new RedisError(
-  'WRONGPASS invalid username-password pair or user is disabled.',
-);
+export const WRONGPASS = new RedisError('WRONGPASS invalid username-password pair or user is disabled.');
 export const ASTRAY = new RedisError(
   'ERR DB index is out of range: this connection has selected a database that is not there; SELECT one of 0 to 15 first',
 );
 /** Tools recognize this text, and then go on without the commands of Redis Cluster. */
 export const CLUSTER_DISABLED = new RedisError('ERR This instance has cluster support disabled');
-export const GATEWAY_DOWN = new RedisError(
-  'CLUSTERDOWN No region of the cluster answers this gateway',
-);
+export const GATEWAY_DOWN = new RedisError('CLUSTERDOWN No region of the cluster answers this gateway');
 export const SYNTAX_ERROR = new RedisError('ERR syntax error');
 export const NOT_AN_INTEGER = new RedisError('ERR value is not an integer or out of range');
 export const NOT_A_FLOAT = new RedisError('ERR value is not a valid float');
@@ -56,8 +53,8 @@ export function shown(bytes: Buffer | undefined, lengthMax: number): string {
 const DISK_FAILURES: ReadonlySet<string> = new Set(['NOKV_NO_SPACE', 'NOKV_READ_ONLY', 'NOKV_IO']);
 
 /**
- * Converts a backend failure to an error reply. Disk failures use the prefix MISCONF, which clients know from a Redis server that
- * can read but not write. The rest of the text gives the real error code and the remedy.
+ * Converts a backend failure to an error reply. Disk failures use the prefix MISCONF, which clients know from a Redis
+ * server that can read but not write. The rest of the text gives the real error code and the remedy.
  */
 export function storeError(error: NokvError): RedisError {
   const what = `${oneLine(error.message)} [${error.code}]; ${oneLine(error.hint)}`;

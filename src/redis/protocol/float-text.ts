@@ -20,8 +20,9 @@ export function formatG(value: number, precision: number): string {
 }
 
 /**
- * A double as Redis 7.2 and later print it: whole numbers up to 2^62 with all digits, and others with the fewest digits that read back
- * as the same double. The exponent form is used for many trailing zeros, and for a long fraction of a number far from 1.
+ * A double as Redis 7.2 and later print it: whole numbers up to 2^62 with all digits, and others with the fewest digits
+ * that read back as the same double. The exponent form is used for many trailing zeros, and for a long fraction of a
+ * number far from 1.
  */
 export function formatShortest(value: number): string {
   if (!Number.isFinite(value) || value === 0) return formatG(value, 1);
@@ -41,8 +42,7 @@ export function formatShortest(value: number): string {
 /** JavaScript rounds an exact half up, C rounds it to the even digit. */
 function exponential(value: number, precision: number): string {
   const longer = value.toExponential(precision);
-  const isHalf =
-    /[02468]\.?5e/.test(longer) && value.toExponential(100).replace(/0+e/, 'e') === longer;
+  const isHalf = /[02468]\.?5e/.test(longer) && value.toExponential(100).replace(/0+e/, 'e') === longer;
   return isHalf ? longer.replace('5e', 'e') : value.toExponential(precision - 1);
 }
 

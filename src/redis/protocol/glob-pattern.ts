@@ -1,11 +1,12 @@
 /**
- * Redis glob patterns over bytes: * ? [abc] [^a] [a-z], and a backslash to escape a byte. Matching takes at most pattern length x
- * text length steps, because it backtracks only to the last star. A pattern that needs more than STARS_MAX stars matches nothing,
- * as in Redis.
+ * Redis glob patterns over bytes: * ? [abc] [^a] [a-z], and a backslash to escape a byte. Matching takes at most
+ * pattern length x text length steps, because it backtracks only to the last star. A pattern that needs more than
+ * STARS_MAX stars matches nothing, as in Redis.
  *
- * That product can still mean hours. The steps are therefore charged to the time slice. Where a slow match cannot move to a worker thread,
- * a MatchBudget ends it instead.
+ * That product can still mean hours. The steps are therefore charged to the time slice. Where a slow match cannot move
+ * to a worker thread, a MatchBudget ends it instead.
  */
+
 import type { Clock } from '../../base/env.js';
 import { SLICE_MS, sliceLeftMs, spend, withinSlice } from '../time-slice.js';
 import { RedisError } from './reply.js';
@@ -25,7 +26,10 @@ const DASH = 0x2d;
 
 /** Steps are charged in portions of this size, so a shorter match never exceeds a budget. */
 const PORTION_STEPS = 4096;
-/** Each match adds this many steps to its budget for each byte of its text, which is more than an ordinary pattern needs. */
+/**
+ * Each match adds this many steps to its budget for each byte of its text, which is more than an ordinary pattern
+ * needs.
+ */
 const STEPS_PER_BYTE = 32;
 /** The default size of a budget. These steps take a few tenths of a second. */
 const BUDGET_STEPS = 2 ** 25;
@@ -50,7 +54,10 @@ export class MatchBudget {
     this.#stepsLeft = stepsMax;
   }
 
-  /** Announces `count` matches that cannot be interrupted. Even linear time would be too long if they are many and their texts long. */
+  /**
+   * Announces `count` matches that cannot be interrupted. Even linear time would be too long if they are many and their
+   * texts long.
+   */
   divideAmong(count: number): void {
     this.#refillMax = SERIES_STEPS / count;
   }
@@ -93,8 +100,8 @@ export function withMatchBudget<T>(given: MatchBudget | undefined, work: () => T
 }
 
 /**
- * Runs matches with the time limit of scripts, unless a time slice covers them already. Inside a store, a whole budget can take longer
- * than the election timeout. @throws SLOW_PATTERN
+ * Runs matches with the time limit of scripts, unless a time slice covers them already. Inside a store, a whole budget
+ * can take longer than the election timeout. @throws SLOW_PATTERN
  */
 export function withinMatchTime<T>(
   host: { readonly clock: Clock; readonly config: { readonly scriptMsMax: number } },
@@ -144,7 +151,9 @@ function match(pattern: Uint8Array, text: Uint8Array): boolean {
     } else if (starP >= 0) {
       p = starP;
       t = ++starT;
-    } else return false;
+    } else {
+      return false;
+    }
   }
 }
 
@@ -160,8 +169,8 @@ function matchOne(pattern: Uint8Array, at: number, byte: number): number {
 }
 
 /**
- * Like `matchOne`, for a class that starts at `from`, after the `[`. An unclosed class takes the rest of the pattern, as in
- * Redis.
+ * Like `matchOne`, for a class that starts at `from`, after the `[`. An unclosed class takes the rest of the pattern,
+ * as in Redis.
  */
 function matchClass(pattern: Uint8Array, from: number, byte: number): number {
   const isNegated = pattern[from] === CARET;

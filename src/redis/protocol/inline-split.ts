@@ -89,7 +89,9 @@ class Word {
       if (byte === BACKSLASH && line[this.at] === SINGLE) {
         this.bytes.push(SINGLE);
         this.at++;
-      } else this.bytes.push(byte);
+      } else {
+        this.bytes.push(byte);
+      }
     }
     return false;
   }

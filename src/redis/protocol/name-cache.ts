@@ -1,7 +1,7 @@
 /**
- * Interns command names as Buffers. Almost every command starts with a name that was seen before, and finding it here is cheaper
- * than creating a view of the input. All connections of a gateway share one cache. It is direct-mapped and the latest name wins
- * its slot, so a client that sends unusual names can only cause misses.
+ * Interns command names as Buffers. Almost every command starts with a name that was seen before, and finding it here
+ * is cheaper than creating a view of the input. All connections of a gateway share one cache. It is direct-mapped and
+ * the latest name wins its slot, so a client that sends unusual names can only cause misses.
  */
 
 /** Longer names are not kept. */

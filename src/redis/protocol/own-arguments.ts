@@ -1,4 +1,5 @@
 /** Copies the arguments of a command out of the connection's input buffer, into a single allocation. */
+
 import { bufferOver } from '../../base/bytes/bytes.js';
 
 export function ownArguments(args: readonly Buffer[]): Buffer[] {

@@ -20,6 +20,7 @@
  *
  * A reply belongs to the writer from the moment it is returned: bytes in it must not change any more.
  */
+
 import { detach, EMPTY_BYTES } from '../../base/bytes/bytes.js';
 import { formatShortest } from './float-text.js';
 
@@ -44,8 +45,9 @@ export type Reply =
   | typeof NIL_ARRAY;
 
 /**
- * A reference to bytes in the backend's memory. The backend reuses one such object, so it is valid only until the next call to
- * the backend. A caller that writes the reply later, or combines it with other replies, must copy it with `kept`.
+ * A reference to bytes in the backend's memory. The backend reuses one such object, so it is valid only until the next
+ * call to the backend. A caller that writes the reply later, or combines it with other replies, must copy it with
+ * `kept`.
  */
 export class BorrowedBytes {
   bytes = EMPTY_BYTES;
@@ -63,7 +65,9 @@ export interface BulkSink {
 }
 
 export class BulkArray {
-  /** `writeTo` gives exactly `length` strings. It may be called after the command, so it reads nothing from the store. */
+  /**
+   * `writeTo` gives exactly `length` strings. It may be called after the command, so it reads nothing from the store.
+   */
   constructor(
     readonly length: number,
     /** The approximate memory that the array holds. */
@@ -114,8 +118,8 @@ export class RedisError {
 }
 
 /**
- * Thrown when a command fails after it has written. It rolls back the whole closure, including an enclosing transaction or
- * script.
+ * Thrown when a command fails after it has written. It rolls back the whole closure, including an enclosing transaction
+ * or script.
  */
 export class AbortedError extends Error {
   constructor(readonly reply: RedisError) {

@@ -3,12 +3,14 @@
  *
  *   *<count>\r\n ($<length>\r\n<bytes>\r\n){count}     or     <words>\n
  *
- * Each connection has one reader. Arguments are views of the input, so a command that arrives within one chunk is not copied. A
- * command that spans chunks is gathered in a buffer that doubles as data arrives. Memory thus grows with the bytes that a client
- * has sent, not with the lengths that it announces. The parser keeps its state between chunks instead of starting over.
+ * Each connection has one reader. Arguments are views of the input, so a command that arrives within one chunk is not
+ * copied. A command that spans chunks is gathered in a buffer that doubles as data arrives. Memory thus grows with the
+ * bytes that a client has sent, not with the lengths that it announces. The parser keeps its state between chunks
+ * instead of starting over.
  *
  * Once `failure` is set, parsing stops: the start of the next command cannot be found, and the connection is closed.
  */
+
 import { bufferOver } from '../../base/bytes/bytes.js';
 import { GIB, KIB, MIB } from '../../base/limits.js';
 import { splitInline } from './inline-split.js';
@@ -28,7 +30,9 @@ const STRANGER_BULK_BYTES_MAX = 16 * KIB;
 
 /** The maximum number of digits in an argument length on the fast path. */
 const SHORT_DIGITS_MAX = 3;
-/** Bytes that fill less than 1/GATHERED_PARTS of their buffer are copied out, so that they do not pin the whole buffer. */
+/**
+ * Bytes that fill less than 1/GATHERED_PARTS of their buffer are copied out, so that they do not pin the whole buffer.
+ */
 const GATHERED_PARTS = 4;
 
 /** The #spans array is reused only while it has at most this many entries. */
@@ -75,10 +79,15 @@ export class RespReader {
   #missing = 0;
   /** Length of the argument whose `$` line was read, or -1. */
   #bulkLength = -1;
-  /** The start and end offsets, relative to #start, of the arguments parsed so far. The first #spanEnd entries are valid. */
+  /**
+   * The start and end offsets, relative to #start, of the arguments parsed so far. The first #spanEnd entries are
+   * valid.
+   */
   #spans: number[] = [];
   #spanEnd = 0;
-  /** The protocol error, worded as Redis does after "ERR ". It is sent to the client before the connection is closed. */
+  /**
+   * The protocol error, worded as Redis does after "ERR ". It is sent to the client before the connection is closed.
+   */
   failure: string | undefined = undefined;
   bulkBytesMax: number = BULK_BYTES_MAX;
   argumentsMax: number = ARGUMENTS_MAX;
@@ -151,8 +160,9 @@ export class RespReader {
   }
 
   /**
-   * Returns true if the next command is a complete GET with a short key. The key is then bytes[keyStart, keyStart + keyLength),
-   * and `skipFound` or `next` consumes the command. This check may miss such a GET, which `next` then parses.
+   * Returns true if the next command is a complete GET with a short key. The key is then bytes[keyStart, keyStart +
+   * keyLength), and `skipFound` or `next` consumes the command. This check may miss such a GET, which `next` then
+   * parses.
    */
   findGet(): boolean {
     return this.#findKey(2, LETTER_G);
@@ -202,21 +212,23 @@ export class RespReader {
     return this.#bytes;
   }
 
-  /** The next command; undefined when more input is needed, or after a failure. Empty lines and arrays are passed over. */
+  /**
+   * The next command; undefined when more input is needed, or after a failure. Empty lines and arrays are passed over.
+   */
   next(): Buffer[] | undefined {
     const args = this.#next();
     if (args === undefined) this.#ownRest();
     return args;
   }
 
-  /** Copies a small incomplete command out of its chunk. It may wait for a long time, and must not pin a large or shared buffer. */
+  /**
+   * Copies a small incomplete command out of its chunk. It may wait for a long time, and must not pin a large or shared
+   * buffer.
+   */
   #ownRest(): void {
     const pending = this.#end - this.#start;
     if (this.#isGathered || GATHERED_PARTS * pending >= this.#memory.byteLength) return;
-    this.#lieIn(
-      Buffer.from(new Uint8Array(this.#bytes.subarray(this.#start, this.#end)).buffer),
-      false,
-    );
+    this.#lieIn(Buffer.from(new Uint8Array(this.#bytes.subarray(this.#start, this.#end)).buffer), false);
     this.#at -= this.#start;
     this.#start = 0;
     this.#end = pending;
@@ -253,8 +265,9 @@ export class RespReader {
   }
 
   /**
-   * The fast path for a complete command of at most nine arguments, each shorter than 1000 bytes. It does not use #spans, and
-   * allocates an array of the exact size instead of growing one. For any other command it returns undefined and consumes nothing.
+   * The fast path for a complete command of at most nine arguments, each shorter than 1000 bytes. It does not use
+   * #spans, and allocates an array of the exact size instead of growing one. For any other command it returns undefined
+   * and consumes nothing.
    */
   #short(): Buffer[] | undefined {
     const bytes = this.#bytes;
@@ -285,7 +298,10 @@ export class RespReader {
     return this.#names.find(this.#bytes, start, end) ?? this.#view(start, end - start);
   }
 
-  /** Parses the `$` line at `from`, sets #shortLength and returns the argument's offset. Returns -1 if it is incomplete or long. */
+  /**
+   * Parses the `$` line at `from`, sets #shortLength and returns the argument's offset. Returns -1 if it is incomplete
+   * or long.
+   */
   #shortStart(from: number): number {
     const bytes = this.#bytes;
     if (bytes[from] !== DOLLAR) return -1;
@@ -386,7 +402,10 @@ export class RespReader {
     return length;
   }
 
-  /** Returns the offset of the CR that ends the current line, or -1 if the CRLF has not arrived yet or the line is too long. */
+  /**
+   * Returns the offset of the CR that ends the current line, or -1 if the CRLF has not arrived yet or the line is too
+   * long.
+   */
   #lineEnd(tooLong: string): number {
     const bytes = this.#bytes;
     // Length lines are short, so a loop finds their end faster than a call of indexOf.
@@ -409,14 +428,16 @@ export class RespReader {
     return found < 0 ? -1 : from + found;
   }
 
-  /** The fast path for an inline command of one short word, such as a health check's PING. Otherwise it consumes nothing. */
+  /**
+   * The fast path for an inline command of one short word, such as a health check's PING. Otherwise it consumes
+   * nothing.
+   */
   #loneWord(): Buffer[] | undefined {
     const bytes = this.#bytes;
     const near = Math.min(this.#end - 1, this.#at + 16);
     let end = this.#at;
     while (end < near && isLetter(bytes[end] as number)) end++;
-    if (end === this.#at || end >= near || bytes[end] !== CR || bytes[end + 1] !== LF)
-      return undefined;
+    if (end === this.#at || end >= near || bytes[end] !== CR || bytes[end + 1] !== LF) return undefined;
     const name = this.#nameAt(this.#at, end);
     this.#at = end + 2;
     this.#start = end + 2;

@@ -1,10 +1,11 @@
 /**
- * Encodes replies as RESP2 or RESP3. One writer serves all connections of a gateway in turn. A session must call `send` before
- * its turn ends, so no connection needs an encoding buffer of its own.
+ * Encodes replies as RESP2 or RESP3. One writer serves all connections of a gateway in turn. A session must call `send`
+ * before its turn ends, so no connection needs an encoding buffer of its own.
  *
- * Small pieces are copied into one growing buffer. Payloads of at least PASS_BYTES_MIN are not copied but passed on as separate
- * segments. The buffer is reused if the operating system accepted all of it at once, which is the usual case.
+ * Small pieces are copied into one growing buffer. Payloads of at least PASS_BYTES_MIN are not copied but passed on as
+ * separate segments. The buffer is reused if the operating system accepted all of it at once, which is the usual case.
  */
+
 import { bufferOver, copyBytes, copyThroughViews, detach } from '../../base/bytes/bytes.js';
 import { viewOf } from '../../base/bytes/codec.js';
 import { KIB, MIB } from '../../base/limits.js';
@@ -152,7 +153,10 @@ export class RespWriter {
     this.#start = this.#end;
   }
 
-  /** Ensures room for `bytes` more bytes. If the buffer grows, the bytes that are not yet in a segment move to the new one. */
+  /**
+   * Ensures room for `bytes` more bytes. If the buffer grows, the bytes that are not yet in a segment move to the new
+   * one.
+   */
   #reserve(bytes: number): void {
     if (this.#end + bytes <= this.#buffer.length) return;
     const pending = this.#end - this.#start;
@@ -166,8 +170,7 @@ export class RespWriter {
   write(reply: Reply): void {
     if (typeof reply === 'number') this.#number(COLON, reply);
     else if (reply === OK) this.#constant(OK_BYTES);
-    else if (reply instanceof BorrowedBytes)
-      this.writeBytes(reply.bytes, reply.start, reply.length);
+    else if (reply instanceof BorrowedBytes) this.writeBytes(reply.bytes, reply.start, reply.length);
     else if (reply instanceof Uint8Array) this.#bulk(reply);
     else if (reply === null) this.#null(NULL_BULK_BYTES);
     else if (typeof reply === 'string') this.#bulk(Buffer.from(reply));
@@ -176,9 +179,11 @@ export class RespWriter {
   }
 
   writePart({ header, items }: ReplyPart): void {
-    if (header?.type === 'map') this.#mapHeader(header.length);
-    else if (header !== undefined)
+    if (header?.type === 'map') {
+      this.#mapHeader(header.length);
+    } else if (header !== undefined) {
       this.#number(header.type === 'set' && this.protocol === 3 ? TILDE : STAR, header.length);
+    }
     if (items instanceof BulkArray) items.writeTo(this);
     else for (const item of items) this.write(item);
   }
@@ -282,8 +287,8 @@ export class RespWriter {
   }
 
   /**
-   * Writes bytes[start, start + length) as a bulk string, copying them now. `view` is a DataView over all of `bytes`, if one
-   * exists.
+   * Writes bytes[start, start + length) as a bulk string, copying them now. `view` is a DataView over all of `bytes`,
+   * if one exists.
    */
   writeBytes(bytes: Uint8Array, start: number, length: number, view?: DataView): void {
     if (length >= PASS_BYTES_MIN) {
@@ -309,7 +314,10 @@ export class RespWriter {
     this.#end = at;
   }
 
-  /** Writes a type byte, the text and CRLF. Line ends in the text become spaces, so the text cannot inject another reply. */
+  /**
+   * Writes a type byte, the text and CRLF. Line ends in the text become spaces, so the text cannot inject another
+   * reply.
+   */
   #line(type: number, text: string): void {
     this.#reserve(HEADER_BYTES_MAX + 3 * text.length);
     this.#buffer[this.#end++] = type;

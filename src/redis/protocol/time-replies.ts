@@ -1,7 +1,8 @@
 /**
- * The replies of TIME. The clock has milliseconds only, but queues and rate limiters use the microseconds as names and sort
- * by them. So the last three digits count the calls of one millisecond.
+ * The replies of TIME. The clock has milliseconds only, but queues and rate limiters use the microseconds as names and
+ * sort by them. So the last three digits count the calls of one millisecond.
  */
+
 import type { Random } from '../../base/env.js';
 import type { Reply } from './reply.js';
 
@@ -17,7 +18,9 @@ export class MicrosecondCounter {
     this.#random = random;
   }
 
-  /** Returns a number below 1000. Within one millisecond it increases for at least 500 calls, and repeats after 1,000. */
+  /**
+   * Returns a number below 1000. Within one millisecond it increases for at least 500 calls, and repeats after 1,000.
+   */
   next(nowMs: number): number {
     if (nowMs !== this.#nowMs) this.#count = this.#random.u32() % START_MAX;
     this.#nowMs = nowMs;

@@ -1,13 +1,14 @@
 /**
- * Routes pub/sub messages and keyspace events between the clients of this gateway and other gateways. It listens to the cluster
- * only while it has subscribers.
+ * Routes pub/sub messages and keyspace events between the clients of this gateway and other gateways. It listens to the
+ * cluster only while it has subscribers.
  */
-import type { ClientMemory } from '../client-memory.js';
+
 import type { CommitSignal } from '../backend.js';
+import type { ClientMemory } from '../client-memory.js';
 import { EVENT_EXPIRED } from '../keyspace/events.js';
 import { partlyDone } from '../partly-done.js';
-import type { ChannelName, Message, Relay, StopListening } from '../relay.js';
 import { RedisError } from '../protocol/reply.js';
+import type { ChannelName, Message, Relay, StopListening } from '../relay.js';
 import { Channels } from './channels.js';
 import { eventMessages, publishedClasses } from './event-flags.js';
 
@@ -52,8 +53,9 @@ export class Broker {
   }
 
   /**
-   * Delivers messages to local subscribers and to other gateways. For `signal`, see Receiver.push. On a cluster the result
-   * settles with Relay.send. A failure has the outcome `unknown`, because the local subscribers already have the messages.
+   * Delivers messages to local subscribers and to other gateways. For `signal`, see Receiver.push. On a cluster the
+   * result settles with Relay.send. A failure has the outcome `unknown`, because the local subscribers already have the
+   * messages.
    */
   publish(messages: readonly Message[], signal?: CommitSignal): Promise<void> | undefined {
     if (messages.length === 0) return undefined;
@@ -67,19 +69,18 @@ export class Broker {
     return this.channels.subscribersOf(channel, isShard)?.size ?? 0;
   }
 
-  /** Counts the subscribers of each channel on all gateways. Returns undefined without a cluster. It retains `names`. */
+  /**
+   * Counts the subscribers of each channel on all gateways. Returns undefined without a cluster. It retains `names`.
+   */
   countEverywhere(names: readonly ChannelName[]): Promise<number[]> | undefined {
     const here = names.map((name) => this.countHere(name));
-    return this.#relay
-      ?.countElsewhere(names)
-      .then((there) => here.map((count, i) => count + (there[i] ?? 0)));
+    return this.#relay?.countElsewhere(names).then((there) => here.map((count, i) => count + (there[i] ?? 0)));
   }
 
   /** Publishes the `expired` event locally. It is not relayed, because every gateway observes expiry by itself. */
   onExpired(row: Uint8Array): void {
     if ((this.eventClasses & EVENT_EXPIRED) === 0) return;
-    for (const message of this.messagesOf('expired', row))
-      this.channels.deliver(message, undefined);
+    for (const message of this.messagesOf('expired', row)) this.channels.deliver(message, undefined);
   }
 
   #steer(): void {

@@ -1,10 +1,14 @@
-/** The subscriptions on this gateway, and the delivery of messages to subscribers. Names are strings with one character per byte. */
+/**
+ * The subscriptions on this gateway, and the delivery of messages to subscribers. Names are strings with one character
+ * per byte.
+ */
+
 import { MIB } from '../../base/limits.js';
 import { type CommitSignal, watchName } from '../backend.js';
 import { type ClientMemory, MemoryAccount } from '../client-memory.js';
 import { MatchBudget } from '../protocol/glob-pattern.js';
-import type { Message } from '../relay.js';
 import { RedisError } from '../protocol/reply.js';
+import type { Message } from '../relay.js';
 import type { Receiver } from './receiver.js';
 
 const KINDS = ['channel', 'pattern', 'shard'] as const;
@@ -88,10 +92,12 @@ export class Channels {
       }
       bytes += length;
     }
-    if (own.bytes + bytes + names.length * SUBSCRIPTION_BYTES > CLIENT_BYTES_MAX)
+    if (own.bytes + bytes + names.length * SUBSCRIPTION_BYTES > CLIENT_BYTES_MAX) {
       throw new RedisError('ERR too many subscriptions for one client');
-    if (!own.account.hasRoom(bytes + names.length * SUBSCRIPTION_HEAP_BYTES, bytes))
+    }
+    if (!own.account.hasRoom(bytes + names.length * SUBSCRIPTION_HEAP_BYTES, bytes)) {
       throw new RedisError('ERR too many subscriptions for the memory of the server');
+    }
   }
 
   subscribe(subscriber: Subscriber, kind: TopicKind, bytes: Buffer): void {
@@ -162,7 +168,8 @@ export class Channels {
     this.#budget.divideAmong(this.#topics.pattern.size);
     for (const { name, subscribers } of this.#topics.pattern.values()) {
       const isMatch = this.#budget.tryMatch(name, channel);
-      // These subscribers may miss the message. As with a subscriber that reads too slowly, the closed connection tells them so.
+      // These subscribers may miss the message. As with a subscriber that reads too slowly, the closed connection tells
+      // them so.
       if (isMatch === undefined) for (const subscriber of subscribers) subscriber.kill();
       if (isMatch !== true) continue;
       const frame = [PMESSAGE, name, channel, payload];

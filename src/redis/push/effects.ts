@@ -1,10 +1,14 @@
-/** Collects the side effects of one run of a command closure. None of them happens until closure-runner.ts releases them. */
+/**
+ * Collects the side effects of one run of a command closure. None of them happens until closure-runner.ts releases
+ * them.
+ */
+
 import { GIB, MIB } from '../../base/limits.js';
 import type { WaitQueue, WaitQueues } from '../blocking/wait-queues.js';
 import type { KeyspaceListener, NamedCommand } from '../keyspace/events.js';
 import type { ValueType } from '../keyspace/head.js';
-import type { Message } from '../relay.js';
 import { RedisError } from '../protocol/reply.js';
+import type { Message } from '../relay.js';
 import type { Broker } from './broker.js';
 import { monitorLine, type Monitors } from './monitors.js';
 

@@ -1,4 +1,5 @@
 /** The setting notify-keyspace-events: its letters as bits, and the messages that an event becomes. */
+
 import {
   EVENT_EVICTED,
   EVENT_EXPIRED,

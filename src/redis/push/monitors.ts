@@ -1,4 +1,5 @@
 /** The clients that have called MONITOR, and the line that they get for each command. */
+
 import type { Clock } from '../../base/env.js';
 import { MIB } from '../../base/limits.js';
 import { word } from '../commands/arguments.js';
@@ -55,7 +56,10 @@ export class Monitors {
   }
 }
 
-/** Formats a MONITOR line without its time. `source` is the client's address or "lua". Returns undefined for admin commands. */
+/**
+ * Formats a MONITOR line without its time. `source` is the client's address or "lua". Returns undefined for admin
+ * commands.
+ */
 export function monitorLine(
   { name, flags }: NamedCommand,
   db: number,

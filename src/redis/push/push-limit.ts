@@ -1,4 +1,5 @@
 /** How much a subscriber or a monitor may leave unread: the class pubsub of the setting client-output-buffer-limit. */
+
 import { MIB } from '../../base/limits.js';
 
 /** A byte limit of 0 disables that limit. */
@@ -21,11 +22,7 @@ export class Backlog {
   /** The wall time in milliseconds since which the backlog has been above the soft limit. */
   #aboveSinceMs: number | undefined;
 
-  isTooMuch(
-    { hardBytes, softBytes, softSeconds }: PushLimit,
-    bytes: number,
-    nowMs: number,
-  ): boolean {
+  isTooMuch({ hardBytes, softBytes, softSeconds }: PushLimit, bytes: number, nowMs: number): boolean {
     if (hardBytes > 0 && bytes > hardBytes) return true;
     if (softBytes === 0 || bytes <= softBytes) {
       this.#aboveSinceMs = undefined;

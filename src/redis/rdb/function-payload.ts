@@ -3,6 +3,7 @@
  *
  *   for each library: OPCODE.functions | code string     then the trailer of payload.ts
  */
+
 import { MIB } from '../../base/limits.js';
 import { RedisError } from '../protocol/reply.js';
 import { OPCODE, RdbError } from './format.js';
@@ -45,8 +46,7 @@ function readLibraries(input: RdbInput): Buffer[] {
   let bytes = 0;
   while (!input.isAtEnd) {
     const code = input.u8();
-    if (code === PRE_RELEASE_FUNCTION)
-      throw new RedisError('ERR Pre-GA function format not supported');
+    if (code === PRE_RELEASE_FUNCTION) throw new RedisError('ERR Pre-GA function format not supported');
     if (code !== OPCODE.functions) throw new RedisError('ERR given type is not a function');
     const text = input.string();
     bytes += text.length + RECORD_BYTES;

@@ -1,6 +1,7 @@
 /**
  * A value as a sequence of small items, whatever its encoding was. So a value of any size can be stored in portions.
- * The items of a stream come in this order: entries, state, then each group with its consumers and their pending entries.
+ * The items of a stream come in this order: entries, state, then each group with its consumers and their pending
+ * entries.
  */
 
 /** Milliseconds and sequence number, both u64 big-endian. */
@@ -50,12 +51,7 @@ export interface StreamPendingItem {
   readonly deliveries: bigint;
 }
 
-export type StreamItem =
-  | StreamEntryItem
-  | StreamStateItem
-  | StreamGroupItem
-  | StreamConsumerItem
-  | StreamPendingItem;
+export type StreamItem = StreamEntryItem | StreamStateItem | StreamGroupItem | StreamConsumerItem | StreamPendingItem;
 
 export interface FieldItem {
   readonly type: 'hash';

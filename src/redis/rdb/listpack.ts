@@ -7,6 +7,7 @@
  *   110xxxxx   integer of 13 bits      1110xxxx   string, length of 12 bits
  *   f1 to f4   integer of 2 to 8 bytes   f0       string, length u32
  */
+
 import { integerBytes } from '../commands/data-arguments.js';
 import { check } from './format.js';
 import { RdbInput } from './rdb-input.js';

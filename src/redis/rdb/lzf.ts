@@ -5,6 +5,7 @@
  *   LLLddddd dddddddd             repeat L + 2 bytes from d + 1 bytes back
  *   111ddddd LLLLLLLL dddddddd    the same with L + 9 bytes
  */
+
 import { copyBytes } from '../../base/bytes/bytes.js';
 import { spend } from '../time-slice.js';
 import { check } from './format.js';

@@ -3,6 +3,7 @@
  *
  *   type u8 | value | RDB version u16 | checksum of all before it
  */
+
 import { RedisError } from '../protocol/reply.js';
 import { Crc64, CRC64_BYTES } from './crc64.js';
 import { check, FIELD_EXPIRY_VERSION, isKnownVersion, TYPE, VERSION_WRITTEN } from './format.js';
@@ -42,7 +43,10 @@ export function openPayload(bytes: Buffer): Payload | undefined {
   return { body: bytes.subarray(0, versionAt), version: bytes.readUInt16LE(versionAt) };
 }
 
-/** Like `openPayload`, for RESTORE and FUNCTION RESTORE. @throws RedisError if the checksum is wrong or the version is unknown */
+/**
+ * Like `openPayload`, for RESTORE and FUNCTION RESTORE. @throws RedisError if the checksum is wrong or the version is
+ * unknown
+ */
 export function requirePayload(bytes: Buffer): Payload {
   const payload = openPayload(bytes);
   if (payload !== undefined && isKnownVersion(payload.version)) return payload;

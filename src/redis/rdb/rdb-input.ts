@@ -2,6 +2,7 @@
  * Reads the fields of RDB from bytes that may come in pieces. Parsers are generators: they read through `whole`, which
  * yields MORE until a field has arrived. So one parser serves RESTORE, which has all bytes, and a file of any size.
  */
+
 import { bufferOver } from '../../base/bytes/bytes.js';
 import { integerBytes, narrow, STRING_BYTES_MAX } from '../commands/data-arguments.js';
 import { check, PREFIX, RdbError } from './format.js';

@@ -1,4 +1,5 @@
 /** Writes the fields of RDB into one growing buffer. Strings are not compressed. */
+
 import { ByteWriter } from '../../base/bytes/byte-writer.js';
 import { bufferOver } from '../../base/bytes/bytes.js';
 import { parseInteger } from '../commands/data-arguments.js';
@@ -49,11 +50,7 @@ export class RdbOutput extends ByteWriter {
       this.raw(bytes);
       return;
     }
-    const prefix = fitsBits(value, 8)
-      ? PREFIX.int8
-      : fitsBits(value, 16)
-        ? PREFIX.int16
-        : PREFIX.int32;
+    const prefix = fitsBits(value, 8) ? PREFIX.int8 : fitsBits(value, 16) ? PREFIX.int16 : PREFIX.int32;
     this.u8(prefix);
     this.fixed(value, 1 << (prefix - PREFIX.int8));
   }

@@ -1,4 +1,5 @@
 /** Passes over the data of a Redis module: its id, then fields that each begin with their kind. */
+
 import { check } from './format.js';
 import type { Parser, RdbInput } from './rdb-input.js';
 

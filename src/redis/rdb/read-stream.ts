@@ -6,6 +6,7 @@
  *   4  Redis 8.6  recent ids of idempotent producers; not kept here
  *   5  Redis 8.8  pending entries without a consumer
  */
+
 import { compareArrays, compareBytes } from '../../base/bytes/bytes.js';
 import { clamp } from '../commands/data-arguments.js';
 import { NEVER_ACTIVE } from '../types/stream/consumers.js';
@@ -77,15 +78,12 @@ function* readGroup(input: RdbInput, revision: number, groups: Ascending): Parse
   yield { type: 'stream', part: 'group', name: group, lastId, entriesRead };
   const pending = new PendingEntries();
   const readRawId = (): RawId => input.raw(STREAM_ID_BYTES);
-  yield* repeated(input, () =>
-    input.whole(() => pending.add(readRawId(), readTime(input), readCounter(input, 0n))),
-  );
+  yield* repeated(input, () => input.whole(() => pending.add(readRawId(), readTime(input), readCounter(input, 0n))));
   const names = new Ascending();
   yield* repeated<Found>(input, function* () {
     const name = names.add(yield* input.whole(() => input.string()));
     const seenAtMs = yield* input.whole(() => readTime(input));
-    const activeAtMs =
-      revision < 3 ? seenAtMs : yield* input.whole(() => readTime(input, NEVER_ACTIVE));
+    const activeAtMs = revision < 3 ? seenAtMs : yield* input.whole(() => readTime(input, NEVER_ACTIVE));
     const consumer: StreamConsumerItem = {
       type: 'stream',
       part: 'consumer',
@@ -126,10 +124,7 @@ class Ascending {
   constructor(public last?: Buffer) {}
 
   add(next: Buffer): Buffer {
-    check(
-      this.last === undefined || compareArrays(this.last, next) < 0,
-      'a stream is out of order',
-    );
+    check(this.last === undefined || compareArrays(this.last, next) < 0, 'a stream is out of order');
     return (this.last = next);
   }
 }
@@ -160,9 +155,11 @@ class PendingEntries {
       const middle = (low + high) >>> 1;
       const at = middle * RECORD_BYTES;
       const order = compareBytes(records, at, STREAM_ID_BYTES, id, 0, STREAM_ID_BYTES);
-      if (order < 0) low = middle + 1;
-      else if (order > 0) high = middle;
-      else {
+      if (order < 0) {
+        low = middle + 1;
+      } else if (order > 0) {
+        high = middle;
+      } else {
         const deliveredAtMs = records.readDoubleLE(at + TIME_AT);
         check(deliveredAtMs !== TAKEN, BAD_PENDING);
         records.writeDoubleLE(TAKEN, at + TIME_AT);

@@ -1,4 +1,5 @@
 /** Parses one value of RDB, of any type and encoding, into items (items.ts). Every parser throws RdbError. */
+
 import { parseInteger } from '../commands/data-arguments.js';
 import { FIELD_LAST_MS_MAX } from '../types/table/field-expiries.js';
 import { check, RdbError, TYPE, VALKEY_VERSION } from './format.js';
@@ -93,8 +94,7 @@ const REDIS_PARSERS: Readonly<Record<number, ValueParser>> = {
 };
 
 const VALKEY_PARSERS: Readonly<Record<number, ValueParser>> = {
-  [TYPE.valkeyHashWithExpiry]: (input) =>
-    counted(input, () => withExpiry(readField(input), input.signed(8), -1)),
+  [TYPE.valkeyHashWithExpiry]: (input) => counted(input, () => withExpiry(readField(input), input.signed(8), -1)),
 };
 
 /** The parser for the first byte of a value. An empty collection gives no item. Repeated members are not noticed. */
@@ -128,19 +128,13 @@ function readField(input: RdbInput): FieldItem {
   return hashItem(() => input.string());
 }
 
-/** `none` is the number with which the encoding marks a field that does not expire. Valkey allows later times than Redis. */
-function withExpiry(
-  field: FieldItem,
-  lastMs: number | bigint | undefined,
-  none?: number,
-): FieldItem {
-  check(
-    lastMs !== undefined && (lastMs >= 0 || lastMs === none),
-    'the expiry of a field is damaged',
-  );
-  return lastMs === none
-    ? field
-    : { ...field, lastMs: Math.min(Number(lastMs), FIELD_LAST_MS_MAX) };
+/**
+ * `none` is the number with which the encoding marks a field that does not expire. Valkey allows later times than
+ * Redis.
+ */
+function withExpiry(field: FieldItem, lastMs: number | bigint | undefined, none?: number): FieldItem {
+  check(lastMs !== undefined && (lastMs >= 0 || lastMs === none), 'the expiry of a field is damaged');
+  return lastMs === none ? field : { ...field, lastMs: Math.min(Number(lastMs), FIELD_LAST_MS_MAX) };
 }
 
 function scored(name: Uint8Array, score: number): Item {
@@ -163,14 +157,14 @@ function* readIntset(bytes: Buffer): Generator<Element> {
   const input = new RdbInput(bytes);
   const width = input.unsigned(4);
   const count = input.unsigned(4);
-  check(
-    [2, 4, 8].includes(width) && bytes.length === input.at + width * count,
-    'an intset is damaged',
-  );
+  check([2, 4, 8].includes(width) && bytes.length === input.at + width * count, 'an intset is damaged');
   while (!input.isAtEnd) yield input.signed(width);
 }
 
-/** Before Redis 7: total bytes u32 | offset of the last u32 | count u16 | for each: length of the one before, encoding, data | 0xff */
+/**
+ * Before Redis 7: total bytes u32 | offset of the last u32 | count u16 | for each: length of the one before, encoding,
+ * data | 0xff
+ */
 function* readZiplist(bytes: Buffer): Generator<Element> {
   const input = new RdbInput(bytes);
   check(input.unsigned(4) === bytes.length && input.unsigned(4) < bytes.length, ZIPLIST_DAMAGED);

@@ -1,4 +1,5 @@
 /** Stores the items of a value (items.ts) under a key: all at once, or in portions. */
+
 import { KIB, MIB } from '../../base/limits.js';
 import { NO_EXPIRY } from '../backend.js';
 import { goneAfter } from '../commands/expiry-time.js';
@@ -8,8 +9,8 @@ import { List } from '../types/list/list.js';
 import type { Consumer } from '../types/stream/consumers.js';
 import type { Group } from '../types/stream/group.js';
 import { addedUpTo } from '../types/stream/progress.js';
-import { Stream } from '../types/stream/stream.js';
 import { type StreamId, streamId } from '../types/stream/stream-id.js';
+import { Stream } from '../types/stream/stream.js';
 import { MemberTable, requireFieldExpiry } from '../types/table/member-table.js';
 import { NO_VALUE } from '../types/table/members.js';
 import { SortedSet } from '../types/zset/sorted-set.js';
@@ -25,24 +26,19 @@ import {
 } from './items.js';
 
 /**
- * The limit of one cluster write, minus room for the keys and index pages that are written with an element. A longer string is stored
- * in chunks.
+ * The limit of one cluster write, minus room for the keys and index pages that are written with an element. A longer
+ * string is stored in chunks.
  */
 export const CLUSTER_ITEM_BYTES_MAX = 16 * MIB - 512 * KIB;
 
 type ItemsOf<Type> = readonly Extract<Item, { type: Type }>[];
 
 /**
- * Requires one or more items. The key is absent, or holds the items before these. Fields that have expired are left out, so the key may
- * still be absent afterwards.
+ * Requires one or more items. The key is absent, or holds the items before these. Fields that have expired are left
+ * out, so the key may still be absent afterwards.
  * @throws FORMAT_TOO_OLD if a field expires, and the store's format does not allow that
  */
-export function storeItems(
-  keyspace: Keyspace,
-  key: Uint8Array,
-  items: readonly Item[],
-  expiresAt: number,
-): void {
+export function storeItems(keyspace: Keyspace, key: Uint8Array, items: readonly Item[], expiresAt: number): void {
   const first = items[0] as Item;
   if (first.type === 'string') {
     for (const item of items as ItemsOf<'string'>) storeString(keyspace, key, item, expiresAt);
@@ -57,12 +53,7 @@ export function storeItems(
   if (expiresAt !== NO_EXPIRY) keyspace.expire(key, expiresAt);
 }
 
-function storeString(
-  keyspace: Keyspace,
-  key: Uint8Array,
-  { value, at }: StringItem,
-  expiresAt: number,
-): void {
+function storeString(keyspace: Keyspace, key: Uint8Array, { value, at }: StringItem, expiresAt: number): void {
   const isOnCluster = keyspace.view.prefetch !== undefined;
   if (at === undefined && !(isOnCluster && value.length > CLUSTER_ITEM_BYTES_MAX)) {
     keyspace.set(key, value, expiresAt);
@@ -87,8 +78,7 @@ function storeTable(collection: Collection, items: ItemsOf<'hash' | 'set'>): voi
   const live = items.filter((item) => !isExpiringField(item) || item.lastMs >= collection.nowMs);
   table.prefetchChanges(() => live.map(({ name }) => name));
   for (const item of live) table.set(item.name, item.type === 'hash' ? item.value : NO_VALUE);
-  for (const item of live)
-    if (isExpiringField(item)) table.setExpiry(item.name, goneAfter(item.lastMs));
+  for (const item of live) if (isExpiringField(item)) table.setExpiry(item.name, goneAfter(item.lastMs));
   table.save();
 }
 
@@ -114,17 +104,9 @@ function storeStream(collection: Collection, items: readonly StreamItem[]): void
       stream.entriesAdded = item.entriesAdded;
     } else if (item.part === 'group') {
       const entriesRead = item.entriesRead ?? addedUpTo(stream, idOf(item.lastId));
-      stream.groups.create(
-        item.name,
-        idOf(item.lastId),
-        entriesRead === -1n ? undefined : entriesRead,
-      );
+      stream.groups.create(item.name, idOf(item.lastId), entriesRead === -1n ? undefined : entriesRead);
     } else if (item.part === 'consumer') {
-      (stream.groups.get(item.group) as Group).consumers.create(
-        item.name,
-        item.seenAtMs,
-        item.activeAtMs,
-      );
+      (stream.groups.get(item.group) as Group).consumers.create(item.name, item.seenAtMs, item.activeAtMs);
     } else {
       if (!pending.has(item.consumer)) pending.set(item.consumer, []);
       pending.get(item.consumer)?.push(item);
@@ -134,11 +116,7 @@ function storeStream(collection: Collection, items: readonly StreamItem[]): void
   stream.save();
 }
 
-function storePending(
-  stream: Stream,
-  owner: StreamConsumerItem,
-  items: readonly StreamPendingItem[],
-): void {
+function storePending(stream: Stream, owner: StreamConsumerItem, items: readonly StreamPendingItem[]): void {
   const group = stream.groups.get(owner.group) as Group;
   const consumer = group.consumers.get(owner.name) as Consumer;
   const ids = items.map(({ id }) => idOf(id));

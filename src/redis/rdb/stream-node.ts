@@ -2,8 +2,10 @@
  * A node of a stream in RDB: a base id, and a listpack with some entries.
  *
  *   live entries | deleted entries | count of common fields | common fields | 0
- *   for each entry: flags | ms and sequence, minus those of the base | values, or count and pairs | count of these elements
+ *   for each entry: flags | ms and sequence, minus those of the base | values, or count and pairs | count of these
+ *   elements
  */
+
 import { compareArrays } from '../../base/bytes/bytes.js';
 import { check, ENTRY_DELETED, ENTRY_SAME_FIELDS, STREAM_ID_BYTES } from './format.js';
 import { partsOfId, type RawId, rawId, type StreamEntryItem } from './items.js';
@@ -30,9 +32,7 @@ export function* readStreamNode(base: RawId, listpack: Buffer): Generator<Stream
     const flags = Number(elements.integer());
     const id = rawId(ms + BigInt(elements.integer()), sequence + BigInt(elements.integer()));
     const isCommon = (flags & ENTRY_SAME_FIELDS) !== 0;
-    const strings = isCommon
-      ? common.flatMap((field) => [field, elements.bytes()])
-      : readStrings(elements, 2);
+    const strings = isCommon ? common.flatMap((field) => [field, elements.bytes()]) : readStrings(elements, 2);
     const count = isCommon ? common.length : 1 + strings.length;
     check(elements.integer() === ENTRY_HEAD_ELEMENTS + count, DAMAGED);
     if (flags & ENTRY_DELETED) {
@@ -63,13 +63,9 @@ export function encodeStreamNode(entries: readonly NodeEntry[]): Buffer {
     const isCommon =
       strings.length === first.strings.length &&
       common.every((field, i) => compareArrays(field, strings[2 * i] as Uint8Array) === 0);
-    const rest = isCommon
-      ? strings.filter((_, i) => i % 2 === 1)
-      : [strings.length / 2, ...strings];
+    const rest = isCommon ? strings.filter((_, i) => i % 2 === 1) : [strings.length / 2, ...strings];
     const steps = [BigInt.asIntN(64, ms - baseMs), BigInt.asIntN(64, sequence - baseSequence)];
-    parts.push([isCommon ? ENTRY_SAME_FIELDS : 0], steps, rest, [
-      ENTRY_HEAD_ELEMENTS + rest.length,
-    ]);
+    parts.push([isCommon ? ENTRY_SAME_FIELDS : 0], steps, rest, [ENTRY_HEAD_ELEMENTS + rest.length]);
   }
   return encodeListpack(parts.flat());
 }

@@ -1,4 +1,8 @@
-/** Writes the type and the value of a key as RDB. It uses the plain encodings: Redis packs small values when it loads them. */
+/**
+ * Writes the type and the value of a key as RDB. It uses the plain encodings: Redis packs small values when it loads
+ * them.
+ */
+
 import { NO_EXPIRY } from '../backend.js';
 import { lastMsOf } from '../commands/expiry-time.js';
 import type { Collection } from '../keyspace/collection.js';
@@ -6,8 +10,8 @@ import type { CollectionType } from '../keyspace/head.js';
 import { List } from '../types/list/list.js';
 import { portionsOf } from '../types/portions.js';
 import type { GroupData } from '../types/stream/group.js';
-import { Stream } from '../types/stream/stream.js';
 import { msOf, seqOf, type StreamId } from '../types/stream/stream-id.js';
+import { Stream } from '../types/stream/stream.js';
 import { MemberTable } from '../types/table/member-table.js';
 import { earliestExpiryOf } from '../types/table/table-body.js';
 import { namesIn, slotCount } from '../types/table/table-slots.js';
@@ -23,7 +27,10 @@ const NODE_BYTES = 4096;
 
 const PORTION_FIRST = 1024;
 
-/** Writes the elements of a value whose beginning is written. Each function reads all its rows before it writes, so it can be a step. */
+/**
+ * Writes the elements of a value whose beginning is written. Each function reads all its rows before it writes, so it
+ * can be a step.
+ */
 export interface ElementWriter {
   readonly count: number;
   /** Must be called for consecutive ranges that cover [0, count). */
@@ -31,9 +38,7 @@ export interface ElementWriter {
   readonly end?: () => void;
 }
 
-const WRITERS: Readonly<
-  Record<CollectionType, (output: RdbOutput, collection: Collection) => ElementWriter>
-> = {
+const WRITERS: Readonly<Record<CollectionType, (output: RdbOutput, collection: Collection) => ElementWriter>> = {
   list: beginList,
   set: beginTable,
   hash: beginTable,

@@ -1,7 +1,9 @@
 /**
- * The trees of values that a gateway and a leader exchange, and the commands that may appear in them. A leader ignores further fields at
- * the end of a tuple, so a later release can add some. docs/internals/formats/rpc.md describes their encoding.
+ * The trees of values that a gateway and a leader exchange, and the commands that may appear in them. A leader ignores
+ * further fields at the end of a tuple, so a later release can add some. docs/internals/formats/rpc.md describes their
+ * encoding.
  */
+
 import { type CommandSpec, isEval, isScript } from '../command.js';
 import type { ValueType } from '../keyspace/head.js';
 import type { Reply } from '../protocol/reply.js';
@@ -76,13 +78,19 @@ export type StatisticsValue = readonly [
 /** These commands report on the gateway, or need more memory than a leader should lend. */
 const LOCAL_COMMANDS: ReadonlySet<string> = new Set(['object', 'memory', 'lcs']);
 
-/** True if a gateway's worker thread may run this data command. Those that report on the gateway or change its scripts stay with it. */
+/**
+ * True if a gateway's worker thread may run this data command. Those that report on the gateway or change its scripts
+ * stay with it.
+ */
 export function mayRunInWorker(command: CommandSpec): boolean {
   if (command.name === 'object' || command.name === 'memory') return false;
   return command.group !== 'scripting' || isScript(command);
 }
 
-/** True if a leader may run this data command. Commands over all keys and those that change a gateway's scripts stay with it. */
+/**
+ * True if a leader may run this data command. Commands over all keys and those that change a gateway's scripts stay
+ * with it.
+ */
 export function mayRunAtLeader(command: CommandSpec & { readonly kind: string }): boolean {
   if (command.kind !== 'keys' || LOCAL_COMMANDS.has(command.name)) return false;
   return command.group !== 'scripting' || isEval(command);

@@ -1,15 +1,17 @@
 /**
- * The leader's end of remote runs. It has the gateway's command table and a Lua interpreter, but no clients, subscribers or settings of
- * its own. Whatever a program needs beyond its rows and its context makes it throw ABANDONED.
+ * The leader's end of remote runs. It has the gateway's command table and a Lua interpreter, but no clients,
+ * subscribers or settings of its own. Whatever a program needs beyond its rows and its context makes it throw
+ * ABANDONED.
  */
+
 import type { Env } from '../../base/env.js';
 import { MIB } from '../../base/limits.js';
 import type { MemorySize } from '../../base/memory-size.js';
 import type { Guard } from '../acl/guard.js';
 import { Rights } from '../acl/rights.js';
 import type { KeyspaceView } from '../backend.js';
-import { isEval, isScript } from '../command.js';
 import type { CommandTable, TableEntry } from '../command-table.js';
+import { isEval, isScript } from '../command.js';
 import { commandTable } from '../commands/all-commands.js';
 import { DATA_COMMANDS } from '../commands/data-commands.js';
 import { GatewayConfig } from '../config.js';
@@ -17,9 +19,9 @@ import { Keyspace } from '../keyspace/keyspace.js';
 import { DATABASES } from '../keyspace/row-keys.js';
 import { DEFAULT_SETTINGS } from '../keyspace/settings.js';
 import { RedisError, type Reply } from '../protocol/reply.js';
-import type { Script } from '../scripting/script.js';
 import type { ScriptTools } from '../scripting/script-engine.js';
 import type { ScriptServer } from '../scripting/script-run.js';
+import type { Script } from '../scripting/script.js';
 import { Scripts } from '../scripting/scripts.js';
 import type { Command } from '../session/client.js';
 import { GatewayCounters } from '../stats/counters.js';
@@ -38,11 +40,17 @@ import { Discarded, runProgram, type Step } from './programs.js';
 import { RecordedEffects } from './recorded-effects.js';
 import { ABANDONED } from './remote-run.js';
 
-/** The memory from which the limits of scripts follow. A script that needs more runs in the gateway, not beside the store. */
+/**
+ * The memory from which the limits of scripts follow. A script that needs more runs in the gateway, not beside the
+ * store.
+ */
 const SCRIPT_MEMORY = { heapBytes: 128 * MIB, totalBytes: 128 * MIB };
 
 const GUARDS_MAX = 256;
-/** The time slices for loading the interpreter and compiling the scripts of a program. Lua compiles some texts in quadratic time. */
+/**
+ * The time slices for loading the interpreter and compiling the scripts of a program. Lua compiles some texts in
+ * quadratic time.
+ */
 const COMPILE_SLICES = 5;
 
 /** Thrown before a program has run, if it names a script that this leader does not have. */
@@ -89,11 +97,7 @@ export class ProgramRunner implements ScriptServer {
   readonly #guards = new Map<string, Guard>();
   #lastGuard: Guard | undefined;
 
-  constructor(
-    { clock, random, log }: Pick<Env, 'clock' | 'random' | 'log'>,
-    tools: ScriptTools,
-    site = AT_LEADER,
-  ) {
+  constructor({ clock, random, log }: Pick<Env, 'clock' | 'random' | 'log'>, tools: ScriptTools, site = AT_LEADER) {
     this.#site = site;
     this.config = new GatewayConfig({ memory: site.memory });
     this.spentMsMax = site.spentMsMax;
@@ -140,8 +144,7 @@ export class ProgramRunner implements ScriptServer {
     const isKnown = Number.isInteger(db) && db >= 0 && db < DATABASES;
     if (!isKnown) throw ABANDONED;
     const steps = commands.map((args) => this.#stepOf(args));
-    const recorded =
-      tracking === TRACKS_NOTHING ? undefined : new RecordingView(view, tracking === TRACKS_ALL);
+    const recorded = tracking === TRACKS_NOTHING ? undefined : new RecordingView(view, tracking === TRACKS_ALL);
     const effects = new RecordedEffects(context as ContextValue, this.#site.mayRun);
     const [, streamNodeEntries] = context as ContextValue;
     const settings = {
@@ -167,7 +170,10 @@ export class ProgramRunner implements ScriptServer {
     }
   }
 
-  /** A denial abandons the program, because only the gateway can log it. The script then runs there, with the same rights. */
+  /**
+   * A denial abandons the program, because only the gateway can log it. The script then runs there, with the same
+   * rights.
+   */
   #guardOf(rights: Buffer): Guard {
     if (this.#lastGuard?.rights.encoded.equals(rights) === true) return this.#lastGuard;
     const encoded = rights.toString();
@@ -188,16 +194,15 @@ export class ProgramRunner implements ScriptServer {
   #stepOf(args: readonly Buffer[]): Step {
     if (!args.every((arg) => Buffer.isBuffer(arg))) throw ABANDONED;
     const entry = this.table.find(args[0] as Buffer);
-    if (entry === undefined || args.length < entry.argsMin || args.length > entry.argsMax)
-      throw ABANDONED;
+    if (entry === undefined || args.length < entry.argsMin || args.length > entry.argsMax) throw ABANDONED;
     const { command } = entry;
     if (command.kind !== 'session' && !this.#site.mayRun(command)) throw ABANDONED;
     return { entry, args };
   }
 
   /**
-   * Compiles the scripts, and then starts their time slice. A script that exceeds its slice costs the interpreter, so on a busy machine
-   * the next one would never get past loading it if that counted too.
+   * Compiles the scripts, and then starts their time slice. A script that exceeds its slice costs the interpreter, so
+   * on a busy machine the next one would never get past loading it if that counted too.
    */
   #compile(keyspace: Keyspace, steps: readonly Step[], sliceMs: number): void {
     keyspace.scriptDeadlineMs = this.clock.monotonicMs() + COMPILE_SLICES * sliceMs;
@@ -214,10 +219,7 @@ export class ProgramRunner implements ScriptServer {
 
 function accessesOf(view: RecordingView | undefined): AccessesValue | null {
   if (view === undefined) return null;
-  return [
-    [...view.writes],
-    Array.from(view.reads, ([name, { seen, ttlMs }]) => [name, seen ?? null, ttlMs ?? null]),
-  ];
+  return [[...view.writes], Array.from(view.reads, ([name, { seen, ttlMs }]) => [name, seen ?? null, ttlMs ?? null])];
 }
 
 /** Collects what scripts count in the command table of a leader, so that their gateway can report it in INFO. */
@@ -237,7 +239,9 @@ class ScriptStatistics {
     this.#hasRunScript = true;
   }
 
-  /** Ends a run. The counts of an abandoned run are dropped, because the gateway counts its own run of the same script. */
+  /**
+   * Ends a run. The counts of an abandoned run are dropped, because the gateway counts its own run of the same script.
+   */
   endRun(isKept: boolean): void {
     if (!this.#hasRunScript) return;
     this.#hasRunScript = false;
@@ -250,18 +254,16 @@ class ScriptStatistics {
       }
       entry.calls = entry.failed = entry.rejected = 0;
     }
-    for (const [code, count] of isKept ? this.#counters.errorsByCode : [])
+    for (const [code, count] of isKept ? this.#counters.errorsByCode : []) {
       this.#errors.set(code, (this.#errors.get(code) ?? 0) + count);
+    }
     this.#counters.reset();
   }
 
   /** Returns the counts since the last call, or null if there are none. */
   take(): StatisticsValue | null {
     if (this.#commands.size + this.#errors.size === 0) return null;
-    const commands = Array.from(
-      this.#commands,
-      ([{ name }, counts]) => [Buffer.from(name), ...counts] as const,
-    );
+    const commands = Array.from(this.#commands, ([{ name }, counts]) => [Buffer.from(name), ...counts] as const);
     const errors = [...this.#errors];
     this.#commands.clear();
     this.#errors.clear();

@@ -1,7 +1,9 @@
 /**
- * The programs that a leader can run for a gateway. Each kind corresponds to one of the gateway's command closures, and calls the same
- * code. This file has both ends of each kind: how the gateway describes it and reads its value, and how the leader runs it.
+ * The programs that a leader can run for a gateway. Each kind corresponds to one of the gateway's command closures, and
+ * calls the same code. This file has both ends of each kind: how the gateway describes it and reads its value, and how
+ * the leader runs it.
  */
+
 import { NotServed, Waiter, type WaitingClient } from '../blocking/waiter.js';
 import { type ClosureCommand, type DataCommand, isScript, runData } from '../command.js';
 import type { Blocked } from '../keyspace/blocked.js';
@@ -54,9 +56,7 @@ type BlockingValue = readonly [reply: Reply, blocked: BlockedValue | null];
 type RetryDetails = readonly [key: Buffer, blocked: BlockedValue, isBehind: boolean];
 type RetryValue = readonly [reply: Reply] | readonly [type: ValueType | null, expiresAt: number];
 
-const stepOf = (command: DataCommand, args: readonly Buffer[]): Step[] => [
-  { entry: { command }, args },
-];
+const stepOf = (command: DataCommand, args: readonly Buffer[]): Step[] => [{ entry: { command }, args }];
 const noDetails = (): null => null;
 const asItIs = (value: Reply): Reply => value;
 
@@ -66,11 +66,7 @@ export function hasInnerCommands({ kind, steps }: Program<unknown>): boolean {
 }
 
 /** `stepBytes` is as for `runSingle`. */
-export function commandProgram(
-  command: DataCommand,
-  args: readonly Buffer[],
-  stepBytes = 0,
-): Program<Reply> {
+export function commandProgram(command: DataCommand, args: readonly Buffer[], stepBytes = 0): Program<Reply> {
   const details = command.inSteps === undefined ? noDetails : (): number => stepBytes;
   const isStepwise = command.inSteps !== undefined && stepBytes > 0;
   return { kind: COMMAND, steps: stepOf(command, args), isStepwise, details, resultOf: asItIs };
@@ -116,8 +112,7 @@ export function retryProgram(
     ],
     resultOf: (value) => {
       const fields = value as RetryValue;
-      const result =
-        fields.length === 1 ? fields[0] : new NotServed(fields[0] ?? undefined, fields[1]);
+      const result = fields.length === 1 ? fields[0] : new NotServed(fields[0] ?? undefined, fields[1]);
       onResult(result);
       return result;
     },
@@ -130,12 +125,7 @@ export class Discarded {
 }
 
 /** Runs a program at the leader. @throws Discarded; ABANDONED; whatever the commands throw */
-export function runProgram(
-  keyspace: Keyspace,
-  kind: number,
-  steps: readonly Step[],
-  details: Reply,
-): Reply {
+export function runProgram(keyspace: Keyspace, kind: number, steps: readonly Step[], details: Reply): Reply {
   if (kind === TRANSACTION) return runQueued(keyspace, steps, '');
   const [{ entry, args }] = steps as [Step];
   const { command } = entry;

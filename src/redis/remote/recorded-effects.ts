@@ -1,7 +1,8 @@
 /**
- * Records the messages, keyspace events and wake-ups of a run at the leader. They travel with its outcome, so the gateway gets them only
- * after the commit. It then passes them to its own listener, as if the closure had run there.
+ * Records the messages, keyspace events and wake-ups of a run at the leader. They travel with its outcome, so the
+ * gateway gets them only after the commit. It then passes them to its own listener, as if the closure had run there.
  */
+
 import { MIB } from '../../base/limits.js';
 import type { ClosureCommand } from '../command.js';
 import type { KeyspaceListener } from '../keyspace/events.js';
@@ -40,8 +41,7 @@ export class RecordedEffects implements KeyspaceListener {
 
   onCollectionChanged(row: Uint8Array, type: ValueType, isNew: boolean): void {
     const [, , hasWaiters] = this.#context;
-    if (hasWaiters && (isNew || type === 'stream'))
-      this.list.push([EFFECT_COLLECTION, row, type, isNew]);
+    if (hasWaiters && (isNew || type === 'stream')) this.list.push([EFFECT_COLLECTION, row, type, isNew]);
   }
 
   onStringSet(row: Uint8Array): void {
@@ -61,8 +61,7 @@ export class RecordedEffects implements KeyspaceListener {
     let receivers = 0;
     for (const [kind, name, subscribers] of topics) {
       if ((kind === 'shard') !== isShard) continue;
-      if (kind === 'pattern' ? matchesGlob(name, channel) : name.equals(channel))
-        receivers += subscribers;
+      if (kind === 'pattern' ? matchesGlob(name, channel) : name.equals(channel)) receivers += subscribers;
     }
     return receivers;
   }

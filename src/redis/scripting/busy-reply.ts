@@ -1,24 +1,22 @@
 /** The replies that other clients get while a slow script is paused (slow-scripts.ts). */
-import type { Client, Entry } from '../session/client.js';
+
 import { word } from '../commands/arguments.js';
 import { OK, RedisError, type Reply, ReplyMap } from '../protocol/reply.js';
+import type { Client, Entry } from '../session/client.js';
 import { statsReply } from './functions/function-subcommands.js';
 import type { SlowScripts } from './slow-scripts.js';
 
 const BUSY_SCRIPT = busyError('SCRIPT');
 const BUSY_FUNCTION = busyError('FUNCTION');
 
-/** Returns the reply for a command that arrives during a pause, or undefined if it may run normally. Requires `slow.isPaused`. */
-export function busyReply(
-  slow: SlowScripts,
-  client: Client,
-  entry: Entry,
-  args: readonly Buffer[],
-): Reply | undefined {
+/**
+ * Returns the reply for a command that arrives during a pause, or undefined if it may run normally. Requires
+ * `slow.isPaused`.
+ */
+export function busyReply(slow: SlowScripts, client: Client, entry: Entry, args: readonly Buffer[]): Reply | undefined {
   const { transaction } = client;
   if (slow.isPausedFor(client)) return undefined;
-  const control =
-    args.length === 2 && !transaction.isOpen ? controlReply(slow, entry, word(args[1])) : undefined;
+  const control = args.length === 2 && !transaction.isOpen ? controlReply(slow, entry, word(args[1])) : undefined;
   if (control !== undefined) return control;
   if (!slow.isBusy || entry.command.flags.includes('allow_busy')) return undefined;
   const busy = slow.pausedRuns[0]?.call === undefined ? BUSY_SCRIPT : BUSY_FUNCTION;
@@ -46,7 +44,5 @@ function controlReply(slow: SlowScripts, { name }: Entry, subcommand: string): R
 }
 
 function busyError(command: string): RedisError {
-  return new RedisError(
-    `BUSY Redis is busy running a script. You can only call ${command} KILL or SHUTDOWN NOSAVE.`,
-  );
+  return new RedisError(`BUSY Redis is busy running a script. You can only call ${command} KILL or SHUTDOWN NOSAVE.`);
 }

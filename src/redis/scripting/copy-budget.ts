@@ -1,4 +1,7 @@
-/** Bounds what is copied out of the interpreter. Lua can hold one long string in many places at no cost; copies cannot. */
+/**
+ * Bounds what is copied out of the interpreter. Lua can hold one long string in many places at no cost; copies cannot.
+ */
+
 import { OutOfMemory, type ScriptLimits } from './lua/machine.js';
 
 /** The approximate memory overhead of a value. */

@@ -2,14 +2,16 @@
  * A Lua state with the libraries of Redis, and the scripts or function libraries that it has compiled.
  *
  * A JavaScript exception unwinds through Lua without Lua's cleanup. The resulting state depends on where it was thrown:
- *   - In a command: only the script's Lua thread is broken, and the next script gets a new one. This is routine on a cluster.
- *     It leaks a few dozen bytes of the C heap, which HEAP_BYTES_KEPT bounds.
+ *   - In a command: only the script's Lua thread is broken, and the next script gets a new one. This is routine on a
+ *     cluster. It leaks a few dozen bytes of the C heap, which HEAP_BYTES_KEPT bounds.
  *   - Anywhere else (time, memory, native stack): any structure may be half updated, and `isReusable` is false.
  */
+
 import { KIB, MIB } from '../../base/limits.js';
 import { RedisError, type Reply } from '../protocol/reply.js';
 import { CompiledLibraries } from './functions/compiled-libraries.js';
 import type { FunctionCall, FunctionInfo, LibraryCode } from './functions/library.js';
+import { lineOf, popReply } from './lua-to-reply.js';
 import { openBit } from './lua/bit.js';
 import {
   DEBUG_BYTES,
@@ -30,7 +32,6 @@ import { openRandom } from './lua/random.js';
 import { protectGlobals, Proxies } from './lua/read-only.js';
 import { compileSource, openStandardLibrary } from './lua/standard-library.js';
 import { openStruct } from './lua/struct.js';
-import { lineOf, popReply } from './lua-to-reply.js';
 import { type LibraryHost, openRedis, type ScriptCalls } from './redis-library.js';
 import { pushReply } from './reply-to-lua.js';
 import type { Script } from './script.js';
@@ -40,7 +41,10 @@ const HEAP_BYTES_KEPT = 64 * MIB;
 /** Lua's default for the pause and the step of its collector. */
 const GC_PERCENT = 200;
 
-/** As in Redis, scripts and functions have separate interpreters, so SCRIPT FLUSH and FUNCTION FLUSH leave each other alone. */
+/**
+ * As in Redis, scripts and functions have separate interpreters, so SCRIPT FLUSH and FUNCTION FLUSH leave each other
+ * alone.
+ */
 export type InterpreterKind = 'scripts' | 'functions';
 
 export class Interpreter implements LibraryHost {
@@ -62,12 +66,7 @@ export class Interpreter implements LibraryHost {
   #errorPlace = '';
 
   /** `checkTime` is called every millisecond or so while Lua runs, and may throw. */
-  constructor(
-    code: LuaCode,
-    sha1: (bytes: Uint8Array) => string,
-    checkTime: () => void,
-    kind: InterpreterKind,
-  ) {
+  constructor(code: LuaCode, sha1: (bytes: Uint8Array) => string, checkTime: () => void, kind: InterpreterKind) {
     const lua = new Lua(code, checkTime);
     this.sha1 = sha1;
     this.#lua = lua;
@@ -78,11 +77,7 @@ export class Interpreter implements LibraryHost {
     openStruct(lua);
     openCmsgpack(lua);
     openRedis(lua, this);
-    this.#resets = [
-      openCjson(lua),
-      openRandom(lua, () => this.calls.random()),
-      watchCollector(lua),
-    ];
+    this.#resets = [openCjson(lua), openRandom(lua, () => this.calls.random()), watchCollector(lua)];
     lua.pushFunction(() => this.#onError());
     this.#errorHandler = lua.keep();
     lua.pushCopy(GLOBALS);
@@ -90,8 +85,7 @@ export class Interpreter implements LibraryHost {
     this.#toString = lua.keep();
     const proxies = new Proxies(lua);
     this.#globals = protectGlobals(lua, proxies);
-    this.#libraries =
-      kind === 'functions' ? new CompiledLibraries(lua, proxies, this.#globals) : undefined;
+    this.#libraries = kind === 'functions' ? new CompiledLibraries(lua, proxies, this.#globals) : undefined;
     this.#renewThread();
   }
 
@@ -129,8 +123,7 @@ export class Interpreter implements LibraryHost {
     const reference = compileSource(lua, '@user_script') ? lua.keep() : undefined;
     const message = reference === undefined ? lineOf(lua) : '';
     this.#isInLua = false;
-    if (reference === undefined)
-      throw new RedisError(`ERR Error compiling script (new function): ${message}`);
+    if (reference === undefined) throw new RedisError(`ERR Error compiling script (new function): ${message}`);
     this.#functions.set(script, reference);
     return reference;
   }
@@ -144,12 +137,7 @@ export class Interpreter implements LibraryHost {
   }
 
   /** The error of a script is returned. @throws what `calls` and `checkTime` throw; OutOfMemory; a crash (`isCrash`) */
-  run(
-    script: Script,
-    keys: readonly Buffer[],
-    values: readonly Buffer[],
-    calls: ScriptCalls,
-  ): Reply {
+  run(script: Script, keys: readonly Buffer[], values: readonly Buffer[], calls: ScriptCalls): Reply {
     const reference = this.compile(script);
     const lua = this.#begin(calls);
     lua.pushKept(this.#globals);
@@ -193,8 +181,7 @@ export class Interpreter implements LibraryHost {
     const { library, name } = call;
     const libraries = this.#libraries as CompiledLibraries;
     if (!libraries.has(library, call.sha)) this.compileLibrary(call.readCode());
-    if (isReset || libraries.callbackOf(library, name) === undefined)
-      this.registerFunctions(library, () => undefined);
+    if (isReset || libraries.callbackOf(library, name) === undefined) this.registerFunctions(library, () => undefined);
     const callback = libraries.callbackOf(library, name);
     if (callback === undefined) return new RedisError('ERR Function not found');
     const lua = this.#begin(calls);
@@ -222,7 +209,10 @@ export class Interpreter implements LibraryHost {
     return lua;
   }
 
-  /** Calls the function on the stack, which lies between the error handler and its arguments. `name` is for error messages. */
+  /**
+   * Calls the function on the stack, which lies between the error handler and its arguments. `name` is for error
+   * messages.
+   */
   #finish(argumentCount: number, name: string): Reply {
     const lua = this.#lua;
     const status = lua.c.lua_pcall(lua.state, argumentCount, 1, -2 - argumentCount);
@@ -298,7 +288,6 @@ function watchCollector(lua: Lua): () => void {
   return () => {
     if (!isTouched) return;
     isTouched = false;
-    for (const what of [GC_RESTART, GC_SET_PAUSE, GC_SET_STEP])
-      lua.c.lua_gc(lua.state, what, GC_PERCENT);
+    for (const what of [GC_RESTART, GC_SET_PAUSE, GC_SET_STEP]) lua.c.lua_gc(lua.state, what, GC_PERCENT);
   };
 }

@@ -1,4 +1,8 @@
-/** One call of a script or a function by a client. On a cluster it takes many runs: each ends at a row that is not fetched yet. */
+/**
+ * One call of a script or a function by a client. On a cluster it takes many runs: each ends at a row that is not
+ * fetched yet.
+ */
+
 import type { FunctionCall } from './functions/library.js';
 import type { Script } from './script.js';
 

@@ -1,4 +1,5 @@
 /** The result of a script as a reply. No Lua code runs meanwhile: metatables are ignored. */
+
 import {
   BigNumber,
   Double,

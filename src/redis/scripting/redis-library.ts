@@ -1,8 +1,9 @@
 /** The `redis` table of scripts, and `os`, which has only `clock`. */
+
 import type { LogLevel } from '../../base/env.js';
-import { formatShortest } from '../protocol/float-text.js';
 import { REDIS_VERSION } from '../commands/connection.js';
 import { integerBytes } from '../commands/data-arguments.js';
+import { formatShortest } from '../protocol/float-text.js';
 import { RedisError, type Reply } from '../protocol/reply.js';
 import type { Protocol } from '../protocol/resp-writer.js';
 import { CopyBudget } from './copy-budget.js';
@@ -48,12 +49,8 @@ const CONSTANTS = {
 const LOG_LEVELS: readonly LogLevel[] = ['debug', 'debug', 'info', 'warn'];
 const LOG_BYTES_MAX = 4096;
 
-const NO_COMMAND = new RedisError(
-  'ERR Please specify at least one argument for this redis lib call',
-);
-const BAD_ARGUMENT = new RedisError(
-  'ERR Lua redis lib command arguments must be strings or integers',
-);
+const NO_COMMAND = new RedisError('ERR Please specify at least one argument for this redis lib call');
+const BAD_ARGUMENT = new RedisError('ERR Lua redis lib command arguments must be strings or integers');
 
 export function openRedis(lua: Lua, host: LibraryHost): void {
   lua.define('redis', {

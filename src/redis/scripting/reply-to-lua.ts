@@ -1,4 +1,5 @@
 /** The reply of a command as a Lua value, as a client with that protocol would have read it. */
+
 import {
   BigNumber,
   BorrowedBytes,
@@ -19,18 +20,28 @@ import type { Lua } from './lua/lua.js';
 type Resp3Reply = boolean | Double | BigNumber | VerbatimText | ReplyMap | ReplySet;
 
 export function pushReply(lua: Lua, reply: Reply, protocol: Protocol): void {
-  if (typeof reply === 'number' || typeof reply === 'bigint') lua.pushNumber(Number(reply));
-  else if (reply instanceof Uint8Array) lua.pushBytes(reply);
-  else if (reply instanceof BorrowedBytes) lua.pushBytes(reply.bytes, reply.start, reply.length);
-  else if (reply instanceof BulkArray) pushArray(lua, reply.toArray(), protocol);
-  else if (reply === null || reply === NIL_ARRAY) {
+  if (typeof reply === 'number' || typeof reply === 'bigint') {
+    lua.pushNumber(Number(reply));
+  } else if (reply instanceof Uint8Array) {
+    lua.pushBytes(reply);
+  } else if (reply instanceof BorrowedBytes) {
+    lua.pushBytes(reply.bytes, reply.start, reply.length);
+  } else if (reply instanceof BulkArray) {
+    pushArray(lua, reply.toArray(), protocol);
+  } else if (reply === null || reply === NIL_ARRAY) {
     if (protocol === 3) lua.pushNil();
     else lua.pushBoolean(false);
-  } else if (typeof reply === 'string') lua.pushUtf8(reply);
-  else if (isArray(reply)) pushArray(lua, reply, protocol);
-  else if (reply === OK) pushTagged(lua, 'ok', OK.text);
-  else if (!lua.hasRoom(6)) lua.raise('stack overflow');
-  else pushOther(lua, reply, protocol);
+  } else if (typeof reply === 'string') {
+    lua.pushUtf8(reply);
+  } else if (isArray(reply)) {
+    pushArray(lua, reply, protocol);
+  } else if (reply === OK) {
+    pushTagged(lua, 'ok', OK.text);
+  } else if (!lua.hasRoom(6)) {
+    lua.raise('stack overflow');
+  } else {
+    pushOther(lua, reply, protocol);
+  }
 }
 
 /** Pushes `{[tag] = text}`. */
@@ -81,21 +92,24 @@ function flattened({ entries }: ReplyMap): Reply[] {
 }
 
 function pushResp3(lua: Lua, reply: Resp3Reply): void {
-  if (typeof reply === 'boolean') lua.pushBoolean(reply);
-  else if (reply instanceof BigNumber) pushTagged(lua, 'big_number', reply.digits);
-  else if (reply instanceof ReplyMap) pushPairs(lua, 'map', reply.entries);
-  else if (reply instanceof ReplySet)
+  if (typeof reply === 'boolean') {
+    lua.pushBoolean(reply);
+  } else if (reply instanceof BigNumber) {
+    pushTagged(lua, 'big_number', reply.digits);
+  } else if (reply instanceof ReplyMap) {
+    pushPairs(lua, 'map', reply.entries);
+  } else if (reply instanceof ReplySet) {
     pushPairs(
       lua,
       'set',
       reply.members.map((member) => [member, true]),
     );
-  else if (reply instanceof VerbatimText)
+  } else if (reply instanceof VerbatimText) {
     pushPairs(lua, 'verbatim_string', [
       ['string', reply.text],
       ['format', reply.format],
     ]);
-  else {
+  } else {
     lua.pushTable();
     lua.pushNumber(reply.value);
     lua.setField('double');

@@ -1,4 +1,8 @@
-/** EVAL in its four forms, and SCRIPT. SCRIPT is a data command, too, so that it keeps its place among the others in MULTI. */
+/**
+ * EVAL in its four forms, and SCRIPT. SCRIPT is a data command, too, so that it keeps its place among the others in
+ * MULTI.
+ */
+
 import type { CommandFlag, DataCommand, KeyCommand } from '../command.js';
 import { helpSubcommand, subcommand, type Subcommands, word } from '../commands/arguments.js';
 import { keyCommand, NO_KEYS } from '../commands/command-specs.js';
@@ -13,17 +17,9 @@ export type Run = (scripts: Scripts, keyspace: Keyspace, args: readonly Buffer[]
 
 const NO_SCRIPT = new RedisError('NOSCRIPT No matching script. Please use EVAL.');
 const NO_INTERPRETER = new RedisError('ERR this gateway was started without Lua');
-export const WRITING_SCRIPT = new RedisError(
-  'ERR Can not execute a script with write flag using *_ro command.',
-);
+export const WRITING_SCRIPT = new RedisError('ERR Can not execute a script with write flag using *_ro command.');
 export const FIRST_KEY = 3;
-const EVAL_FLAGS: readonly CommandFlag[] = [
-  'noscript',
-  'stale',
-  'skip_monitor',
-  'no_mandatory_keys',
-  'movablekeys',
-];
+const EVAL_FLAGS: readonly CommandFlag[] = ['noscript', 'stale', 'skip_monitor', 'no_mandatory_keys', 'movablekeys'];
 
 function evaluate(isBySha: boolean, isReadOnly: boolean): Run {
   return (scripts, keyspace, args) => {
@@ -38,20 +34,13 @@ function evaluate(isBySha: boolean, isReadOnly: boolean): Run {
     const hasNoWrites = invocation.script.flags?.includes('no-writes');
     if (isReadOnly && hasNoWrites === false) throw WRITING_SCRIPT;
     const keys = args.slice(FIRST_KEY, end);
-    return scripts.engine.run(
-      keyspace,
-      invocation,
-      keys,
-      args.slice(end),
-      hasNoWrites ?? isReadOnly,
-    );
+    return scripts.engine.run(keyspace, invocation, keys, args.slice(end), hasNoWrites ?? isReadOnly);
   };
 }
 
 export function endOfKeys(args: readonly Buffer[]): number {
   const end = FIRST_KEY + positionArg(args, 2);
-  if (end > args.length)
-    throw new RedisError("ERR Number of keys can't be greater than number of args");
+  if (end > args.length) throw new RedisError("ERR Number of keys can't be greater than number of args");
   if (end < FIRST_KEY) throw new RedisError("ERR Number of keys can't be negative");
   return end;
 }
@@ -67,18 +56,12 @@ function flush(scripts: Scripts, _keyspace: Keyspace, args: readonly Buffer[]): 
 function debug(mode: string): Reply {
   if (mode === 'NO') return OK;
   if (mode !== 'YES' && mode !== 'SYNC') return new RedisError('ERR Use SCRIPT DEBUG YES/SYNC/NO');
-  return new RedisError(
-    'ERR SCRIPT DEBUG is not supported by nokv: there is no debugger; use redis.log',
-  );
+  return new RedisError('ERR SCRIPT DEBUG is not supported by nokv: there is no debugger; use redis.log');
 }
 
 const SCRIPT: Subcommands<Run> = {
   LOAD: [3, (scripts, keyspace, args) => scripts.load(keyspace, arg(args, 2)).sha],
-  EXISTS: [
-    -3,
-    (scripts, _keyspace, args) =>
-      args.slice(2).map((sha) => Number(scripts.find(sha) !== undefined)),
-  ],
+  EXISTS: [-3, (scripts, _keyspace, args) => args.slice(2).map((sha) => Number(scripts.find(sha) !== undefined))],
   FLUSH: [-2, flush],
   // While there is a script to kill, busy-reply.ts answers.
   KILL: [2, () => new RedisError('NOTBUSY No scripts in execution right now.')],
@@ -110,8 +93,7 @@ export function scriptCommands(scripts: Scripts | undefined): DataCommand[] {
 
 /** Binds a command to the scripts of a gateway. Without them, the command returns an error. */
 export function bound(scripts: Scripts | undefined, run: Run): KeyCommand['run'] {
-  return (keyspace, args) =>
-    scripts === undefined ? NO_INTERPRETER : run(scripts, keyspace, args);
+  return (keyspace, args) => (scripts === undefined ? NO_INTERPRETER : run(scripts, keyspace, args));
 }
 
 /** Defines a form of EVAL or FCALL. */

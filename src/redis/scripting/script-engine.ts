@@ -1,9 +1,10 @@
 /**
  * Compiles and runs scripts within their limits of time and memory.
  *
- * Loading Lua takes long enough to use up a short TTL. Callers therefore call `load` before they fix the time of a script. If the
- * interpreter is missing nevertheless, the script loads it.
+ * Loading Lua takes long enough to use up a short TTL. Callers therefore call `load` before they fix the time of a
+ * script. If the interpreter is missing nevertheless, the script loads it.
  */
+
 import type { Log } from '../../base/env.js';
 import { MIB } from '../../base/limits.js';
 import { OUT_OF_MEMORY } from '../cache/admission.js';
@@ -16,28 +17,21 @@ import { sliceLeftMs } from '../time-slice.js';
 import type { FunctionCall, LibraryCode, LoadedLibrary } from './functions/library.js';
 import { Interpreter, type InterpreterKind } from './interpreter.js';
 import type { Invocation } from './invocation.js';
-import {
-  compileLua,
-  isCrash,
-  type LuaCode,
-  OutOfMemory,
-  type ScriptLimits,
-  scriptLimitsOf,
-} from './lua/machine.js';
-import type { Script } from './script.js';
+import { compileLua, isCrash, type LuaCode, OutOfMemory, type ScriptLimits, scriptLimitsOf } from './lua/machine.js';
 import type { ScriptCalls } from './redis-library.js';
 import { LOG_LINES_MAX, type RunHost, ScriptRun, type ScriptServer } from './script-run.js';
+import type { Script } from './script.js';
 import { SlowRun, SlowScripts } from './slow-scripts.js';
 
-/** Limits for one invocation on a cluster. Without them, a script that reads different keys in each run would never end. */
+/**
+ * Limits for one invocation on a cluster. Without them, a script that reads different keys in each run would never end.
+ */
 const RUNS_MAX = 10_000;
 const SPENT_MS_MAX = 30_000;
 const TIME_IS_UP = Symbol('time is up');
 /** The time for the top level of a library, as in Redis. */
 const LOAD_MS_MAX = 500;
-export const LOAD_TIMEOUT = new RedisError(
-  'ERR Error registering functions: ERR FUNCTION LOAD timeout',
-);
+export const LOAD_TIMEOUT = new RedisError('ERR Error registering functions: ERR FUNCTION LOAD timeout');
 
 /** What scripts need from outside the gateway. */
 export interface ScriptTools {
@@ -72,7 +66,10 @@ export class ScriptEngine implements RunHost {
     return this.#interpreters.get(kind)?.usedBytes ?? 0;
   }
 
-  /** Loads an interpreter. Returns true if it was missing. It ignores a failure, which the next script meets again and reports. */
+  /**
+   * Loads an interpreter. Returns true if it was missing. It ignores a failure, which the next script meets again and
+   * reports.
+   */
   load(kind: InterpreterKind): boolean {
     if (this.#interpreters.has(kind)) return false;
     try {
@@ -100,8 +97,7 @@ export class ScriptEngine implements RunHost {
   loadLibrary(keyspace: Keyspace, code: LibraryCode): LoadedLibrary {
     let lines = 0;
     const log: ScriptCalls['log'] = (level, message) => {
-      if (++lines <= LOG_LINES_MAX)
-        this.log.write(level, 'redis_script_log', { sha: code.sha, message });
+      if (++lines <= LOG_LINES_MAX) this.log.write(level, 'redis_script_log', { sha: code.sha, message });
     };
     return this.#withLimits(keyspace, 'functions', code, (interpreter) => {
       interpreter.compileLibrary(code);
@@ -133,19 +129,12 @@ export class ScriptEngine implements RunHost {
     values: readonly Buffer[],
     isReadOnly: boolean,
   ): Reply {
-    if (
-      invocation.runs > RUNS_MAX ||
-      invocation.spentMs > (this.server.spentMsMax ?? SPENT_MS_MAX)
-    ) {
+    if (invocation.runs > RUNS_MAX || invocation.spentMs > (this.server.spentMsMax ?? SPENT_MS_MAX)) {
       throw stopped('it needs too many rounds of reads for a cluster');
     }
     const { script } = invocation;
     const { clock, sizeLimit } = this.server;
-    if (
-      sizeLimit?.isFull === true &&
-      !isReadOnly &&
-      script.flags?.includes('allow-oom') === false
-    ) {
+    if (sizeLimit?.isFull === true && !isReadOnly && script.flags?.includes('allow-oom') === false) {
       return OUT_OF_MEMORY;
     }
     const { db, protocol } = keyspace;
@@ -160,9 +149,7 @@ export class ScriptEngine implements RunHost {
           ? this.#withLimits(keyspace, 'functions', script, (interpreter) =>
               interpreter.runFunction(script, keys, values, run, isSpeculative),
             )
-          : this.#withLimits(keyspace, 'scripts', script, (interpreter) =>
-              interpreter.run(script, keys, values, run),
-            );
+          : this.#withLimits(keyspace, 'scripts', script, (interpreter) => interpreter.run(script, keys, values, run));
       run.finish(reply);
       return reply;
     } catch (error) {
@@ -206,10 +193,11 @@ export class ScriptEngine implements RunHost {
     } catch (error) {
       if (error === TIME_IS_UP && resumed === undefined && sliceMs < firstBudgetMs) throw OVERSIZED;
       if (error === TIME_IS_UP) throw resumed ?? this.#slowRunOf(code, budgetMs);
-      if (error instanceof OutOfMemory)
+      if (error instanceof OutOfMemory) {
         throw stopped(
           `it needs more than ${Math.floor(Math.min(this.limits.bytes, this.limits.heapBytes) / MIB)} MiB of memory`,
         );
+      }
       throw interpreter.hasFailed && isCrash(error) ? stopped(error.message) : error;
     } finally {
       this.#deadlineMs = Infinity;
@@ -219,9 +207,7 @@ export class ScriptEngine implements RunHost {
 
   #slowRunOf(code: Script | LibraryCode | FunctionCall, budgetMs: number): SlowRun {
     const call =
-      'library' in code
-        ? { name: code.name, args: ownArguments(code.args), counts: code.readCounts() }
-        : undefined;
+      'library' in code ? { name: code.name, args: ownArguments(code.args), counts: code.readCounts() } : undefined;
     return new SlowRun(this.slow, code.sha, budgetMs, call);
   }
 

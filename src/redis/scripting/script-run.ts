@@ -1,9 +1,9 @@
 /** One run of a script, outside the interpreter: the commands that it calls, and their statistics. */
+
 import type { Log, LogLevel } from '../../base/env.js';
 import { Denial } from '../acl/denial.js';
 import { type Backend, COUNT_NONE } from '../backend.js';
 import { OUT_OF_MEMORY, touchKeys } from '../cache/admission.js';
-import type { Entry, Server, SessionCommand } from '../session/client.js';
 import { type CommandSpec, runData } from '../command.js';
 import { subcommandFault } from '../commands/arguments.js';
 import { databaseArg } from '../commands/database-argument.js';
@@ -11,9 +11,10 @@ import type { Keyspace } from '../keyspace/keyspace.js';
 import { OK, RedisError, type Reply } from '../protocol/reply.js';
 import type { Protocol } from '../protocol/resp-writer.js';
 import { timeReply } from '../protocol/time-replies.js';
+import type { Entry, Server, SessionCommand } from '../session/client.js';
 import { CopyBudget } from './copy-budget.js';
-import type { ScriptLimits } from './lua/machine.js';
 import type { Invocation } from './invocation.js';
+import type { ScriptLimits } from './lua/machine.js';
 import type { ScriptCalls } from './redis-library.js';
 
 const UNKNOWN = new RedisError('ERR Unknown Redis command called from script');
@@ -25,15 +26,15 @@ const WRITE_BYTES = 512;
 export const LOG_LINES_MAX = 1000;
 
 /** The gateway, or a leader that runs scripts for gateways. */
-export interface ScriptServer extends Pick<
-  Server,
-  'clock' | 'random' | 'table' | 'config' | 'counters' | 'sizeLimit'
-> {
+export interface ScriptServer extends Pick<Server, 'clock' | 'random' | 'table' | 'config' | 'counters' | 'sizeLimit'> {
   readonly backend: Pick<Backend, 'updateAtOnce'>;
   /** The time that all runs of one invocation may take, if it is not the usual one. */
   readonly spentMsMax?: number | undefined;
   runInScript(run: NonNullable<SessionCommand['runInScript']>, args: readonly Buffer[]): Reply;
-  /** Returns the error for a Redis command that is unsupported here, or undefined if Redis does not have the command either. */
+  /**
+   * Returns the error for a Redis command that is unsupported here, or undefined if Redis does not have the command
+   * either.
+   */
   unsupported(name: Buffer): RedisError | undefined;
 }
 
@@ -63,13 +64,7 @@ export class ScriptRun implements ScriptCalls {
   /** The last command error, which is not counted yet. If it becomes the script's reply, the session counts it. */
   #lastError: RedisError | undefined;
 
-  constructor(
-    host: RunHost,
-    keyspace: Keyspace,
-    invocation: Invocation,
-    keys: readonly Buffer[],
-    isReadOnly: boolean,
-  ) {
+  constructor(host: RunHost, keyspace: Keyspace, invocation: Invocation, keys: readonly Buffer[], isReadOnly: boolean) {
     this.#host = host;
     this.#written = new CopyBudget(host.limits);
     this.#keyspace = keyspace;
@@ -133,8 +128,7 @@ export class ScriptRun implements ScriptCalls {
     const denial = this.#keyspace.caller?.rights.denialOf(entry.command, args);
     if (denial !== undefined) return denial;
     if (this.#isReadOnly && entry.isPausedAsWrite) return READ_ONLY;
-    const isDenied =
-      this.#isLimited && entry.addsData && this.#host.server.sizeLimit?.isFull === true;
+    const isDenied = this.#isLimited && entry.addsData && this.#host.server.sizeLimit?.isFull === true;
     return isDenied ? OUT_OF_MEMORY : undefined;
   }
 
@@ -157,7 +151,9 @@ export class ScriptRun implements ScriptCalls {
     }
   }
 
-  /** As in Redis, the first read of a script counts as a read of all declared keys: clients cache its result under them. */
+  /**
+   * As in Redis, the first read of a script counts as a read of all declared keys: clients cache its result under them.
+   */
   #trackDeclaredKeys({ flags }: CommandSpec): void {
     const { view } = this.#keyspace;
     if (view.onCommand === undefined || !flags.includes('readonly')) return;
@@ -180,8 +176,8 @@ export class ScriptRun implements ScriptCalls {
   }
 
   /**
-   * Answers TIME with the closure's time. Scripts of one millisecond get different microseconds, because rate limiters use them
-   * as ids.
+   * Answers TIME with the closure's time. Scripts of one millisecond get different microseconds, because rate limiters
+   * use them as ids.
    */
   #time(): Reply {
     const { nowMs } = this.#keyspace;
@@ -189,7 +185,9 @@ export class ScriptRun implements ScriptCalls {
     return timeReply(nowMs, microseconds);
   }
 
-  /** True if no earlier run of this invocation got this far, so that the command or log line has not been reported yet. */
+  /**
+   * True if no earlier run of this invocation got this far, so that the command or log line has not been reported yet.
+   */
   #isUnreported(): boolean {
     if (++this.#reports <= this.#invocation.reported) return false;
     this.#invocation.reported = this.#reports;

@@ -1,14 +1,18 @@
-/** The scripts of a gateway. As in Redis they are a cache in memory: a client that is told NOSCRIPT sends the text again. */
+/**
+ * The scripts of a gateway. As in Redis they are a cache in memory: a client that is told NOSCRIPT sends the text
+ * again.
+ */
+
 import type { Log } from '../../base/env.js';
 import { MIB } from '../../base/limits.js';
 import { type CommandSpec, isEval, isScript } from '../command.js';
-import type { ScriptMetrics } from '../session/client.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
+import type { ScriptMetrics } from '../session/client.js';
 import type { LibraryLoader } from './functions/function-subcommands.js';
 import type { LibraryCode, LoadedLibrary } from './functions/library.js';
-import { parseScript, type Script } from './script.js';
 import { ScriptEngine, type ScriptTools } from './script-engine.js';
 import type { ScriptServer } from './script-run.js';
+import { parseScript, type Script } from './script.js';
 
 export const SHA_DIGITS = 40;
 
@@ -22,7 +26,10 @@ export class Scripts implements ScriptMetrics, LibraryLoader {
   /** Two caches, so that a flood of EVALs does not evict what SCRIPT LOAD has loaded. */
   readonly #loaded: ScriptCache;
   readonly #evaluated: ScriptCache;
-  /** The results of `once`, keyed by the argument array of the call. Undefined on a backend that runs each closure only once. */
+  /**
+   * The results of `once`, keyed by the argument array of the call. Undefined on a backend that runs each closure only
+   * once.
+   */
   readonly #outcomes: WeakMap<readonly Buffer[], unknown> | undefined;
 
   constructor(server: ScriptServer, log: Log, tools: ScriptTools) {
@@ -51,12 +58,18 @@ export class Scripts implements ScriptMetrics, LibraryLoader {
     return this.engine.usedBytes('functions');
   }
 
-  /** Loads the interpreter that a command needs, if any. Returns true if it was missing, so that the caller reads the time again. */
+  /**
+   * Loads the interpreter that a command needs, if any. Returns true if it was missing, so that the caller reads the
+   * time again.
+   */
   loadLuaFor(command: CommandSpec): boolean {
     return isScript(command) && this.engine.load(isEval(command) ? 'scripts' : 'functions');
   }
 
-  /** Runs `work` once per call. Changes to the cache are not rolled back with a closure, so a rerun gets the first result again. */
+  /**
+   * Runs `work` once per call. Changes to the cache are not rolled back with a closure, so a rerun gets the first
+   * result again.
+   */
   once<T>(args: readonly Buffer[], work: () => T): T {
     const outcomes = this.#outcomes;
     if (outcomes === undefined) return work();
@@ -109,11 +122,7 @@ export class Scripts implements ScriptMetrics, LibraryLoader {
     this.engine.forgetAll();
   }
 
-  loadLibraries(
-    keyspace: Keyspace,
-    args: readonly Buffer[],
-    libraries: readonly LibraryCode[],
-  ): LoadedLibrary[] {
+  loadLibraries(keyspace: Keyspace, args: readonly Buffer[], libraries: readonly LibraryCode[]): LoadedLibrary[] {
     return this.once(args, () => libraries.map((code) => this.engine.loadLibrary(keyspace, code)));
   }
 

@@ -1,8 +1,9 @@
 /**
- * Handles long-running scripts. A script cannot be suspended, but it can be rolled back. When its time slice is used up, it is
- * therefore aborted, the server briefly serves its sockets, and the script restarts with twice the time, up to a limit. During
- * these pauses clients get BUSY, and SCRIPT KILL, SHUTDOWN and signals are processed.
+ * Handles long-running scripts. A script cannot be suspended, but it can be rolled back. When its time slice is used
+ * up, it is therefore aborted, the server briefly serves its sockets, and the script restarts with twice the time, up
+ * to a limit. During these pauses clients get BUSY, and SCRIPT KILL, SHUTDOWN and signals are processed.
  */
+
 import type { Clock, Log } from '../../base/env.js';
 import type { GatewayConfig } from '../config.js';
 import { Postponed } from '../postponed.js';
@@ -17,16 +18,17 @@ const PAUSE_MS_MAX = 1000;
 const RUNS_MIN = 3;
 
 const KILLED = new RedisError('ERR Script killed by user with SCRIPT KILL...');
-const SHUTTING_DOWN = new RedisError(
-  'ERR Script stopped, nothing was written: the server shuts down',
-);
+const SHUTTING_DOWN = new RedisError('ERR Script stopped, nothing was written: the server shuts down');
 
 export interface SlowScriptsHost {
   readonly clock: Clock;
   readonly config: GatewayConfig;
 }
 
-/** What FUNCTION STATS reports while a function is paused. It cannot read the store, because the function may hold up later commands. */
+/**
+ * What FUNCTION STATS reports while a function is paused. It cannot read the store, because the function may hold up
+ * later commands.
+ */
 export interface SlowCall {
   readonly name: string;
   readonly args: readonly Buffer[];
@@ -41,7 +43,10 @@ export class SlowRun extends Postponed {
   verdict: RedisError | undefined;
   readonly #all: SlowScripts;
 
-  /** `budgetMs` is the time slice of the run that was stopped and, after `wait`, that of the next run. Only a function has a `call`. */
+  /**
+   * `budgetMs` is the time slice of the run that was stopped and, after `wait`, that of the next run. Only a function
+   * has a `call`.
+   */
   constructor(
     all: SlowScripts,
     readonly sha: string,
@@ -108,8 +113,7 @@ export class SlowScripts {
 
   #planNext(run: SlowRun): void {
     const { scriptMsMax } = this.#host.config;
-    if (run.runs++ === 0)
-      this.#log.write('warn', 'redis_slow_script', { sha: run.sha, ms: run.budgetMs });
+    if (run.runs++ === 0) this.#log.write('warn', 'redis_slow_script', { sha: run.sha, ms: run.budgetMs });
     run.spentMs += run.budgetMs;
     if (run.budgetMs >= scriptMsMax && run.runs >= RUNS_MIN) {
       run.verdict = new RedisError(

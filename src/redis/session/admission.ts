@@ -7,7 +7,9 @@ export const DENIED = Buffer.from(
     '--no-protected-mode; on its machine CONFIG SET protected-mode no does it while it runs.\r\n',
 );
 
-/** The error for a client of a gateway that does not know its users. Clients recognize the first word, and try again. */
+/**
+ * The error for a client of a gateway that does not know its users. Clients recognize the first word, and try again.
+ */
 export const USERS_UNKNOWN = Buffer.from(
   '-LOADING This gateway has not learned yet whether its cluster has users. Check that its node reaches the cluster.\r\n',
 );
@@ -27,8 +29,8 @@ export function isSameSecret(given: Uint8Array, secret: Uint8Array): boolean {
 }
 
 /**
- * True if a command name is the start of an HTTP line. Every browser request with a body has `POST` or a `Host:` header before
- * the body.
+ * True if a command name is the start of an HTTP line. Every browser request with a body has `POST` or a `Host:` header
+ * before the body.
  */
 export function isHttp(name: Buffer): boolean {
   if (name.length !== 4 && name.length !== 5) return false;

@@ -1,11 +1,12 @@
 /**
- * The output buffer of one client. Bytes that do not fit into the socket wait here until the client reads. A client can therefore
- * send all its commands before it reads the first reply, as many libraries do with a pipeline.
+ * The output buffer of one client. Bytes that do not fit into the socket wait here until the client reads. A client can
+ * therefore send all its commands before it reads the first reply, as many libraries do with a pipeline.
  *
- * All clients of a gateway share one memory budget (OutputBudget). When it is used up, clients that hold more than their free
- * allowance must read before they are served again; the others are unaffected. An unauthenticated client gets only the free
- * allowance.
+ * All clients of a gateway share one memory budget (OutputBudget). When it is used up, clients that hold more than
+ * their free allowance must read before they are served again; the others are unaffected. An unauthenticated client
+ * gets only the free allowance.
  */
+
 import { EMPTY_BYTES } from '../../base/bytes/bytes.js';
 import type { Connection } from '../../base/env.js';
 import { GIB, KIB, MIB } from '../../base/limits.js';
@@ -19,7 +20,9 @@ export const UNREAD_BYTES_MAX = 2 * GIB;
 export const UNREAD_MS_MAX = 60_000;
 /** The free allowance: a client may always have this many unread bytes. */
 const OUTPUT_BYTES_FREE = 64 * KIB;
-/** The number of bytes written to the socket at a time. Each drain event then shows that the client is making progress. */
+/**
+ * The number of bytes written to the socket at a time. Each drain event then shows that the client is making progress.
+ */
 const HANDED_BYTES = MIB;
 /** The approximate memory overhead of a buffered piece. */
 const PIECE_BYTES = 128;

@@ -1,10 +1,11 @@
 /**
- * CLIENT PAUSE: holds back all commands, or only the writes, of all clients for a while. A session calls `holds` before each
- * command, keeps the command if it must wait, and resumes when it is notified that the pause has ended.
+ * CLIENT PAUSE: holds back all commands, or only the writes, of all clients for a while. A session calls `holds` before
+ * each command, keeps the command if it must wait, and resumes when it is notified that the pause has ended.
  */
+
 import type { Clock, Timer } from '../../base/env.js';
-import type { CommandSpec } from '../command.js';
 import type { TableEntry } from '../command-table.js';
+import type { CommandSpec } from '../command.js';
 import { setLongTimer } from '../long-timer.js';
 import type { Transaction } from './transaction.js';
 
@@ -45,11 +46,7 @@ export class ClientPause {
   }
 
   /** True if this command must wait. CLIENT UNPAUSE never waits. */
-  holds(
-    entry: Entry | undefined,
-    args: readonly Buffer[],
-    transaction: Transaction<CommandSpec>,
-  ): boolean {
+  holds(entry: Entry | undefined, args: readonly Buffer[], transaction: Transaction<CommandSpec>): boolean {
     if (this.mode === 'none' || entry === undefined) return false;
     if (this.mode === 'all') return !isUnpause(entry, args);
     return entry.isPausedAsWrite || (entry.name === 'exec' && transaction.queued.some(isWriting));

@@ -1,9 +1,10 @@
 /** The per-connection settings that a client can change and that RESET restores. */
+
+import type { Protocol } from '../protocol/resp-writer.js';
+import type { Subscriptions } from '../push/channels.js';
+import type { Tracker } from '../tracking/tracker.js';
 import type { ReplyMode } from './client.js';
 import { Handshake } from './handshake.js';
-import type { Subscriptions } from '../push/channels.js';
-import type { Protocol } from '../protocol/resp-writer.js';
-import type { Tracker } from '../tracking/tracker.js';
 
 export class ClientState {
   db = 0;
@@ -15,8 +16,8 @@ export class ClientState {
   isNoEvict = false;
   isNoTouch = false;
   /**
-   * The client tried to SELECT a database that does not exist. Its data commands are refused, so that they cannot reach another
-   * database.
+   * The client tried to SELECT a database that does not exist. Its data commands are refused, so that they cannot reach
+   * another database.
    */
   isAstray = false;
   subscriptions: Subscriptions | undefined = undefined;

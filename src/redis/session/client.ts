@@ -1,7 +1,8 @@
 /**
- * The interfaces that session commands (HELLO, MULTI, CLIENT, INFO ...) use: the calling client and its server. Data commands
- * have access to neither (command.ts).
+ * The interfaces that session commands (HELLO, MULTI, CLIENT, INFO ...) use: the calling client and its server. Data
+ * commands have access to neither (command.ts).
  */
+
 import type { Clock, Env, Random } from '../../base/env.js';
 import type { Account } from '../acl/account.js';
 import type { AclLog, LogContext } from '../acl/acl-log.js';
@@ -14,22 +15,22 @@ import type { Backend } from '../backend.js';
 import type { BlockedClients } from '../blocking/blocked-clients.js';
 import type { WaitingClient } from '../blocking/waiter.js';
 import type { SizeLimit } from '../cache/size-limit.js';
-import type { Handshake } from './handshake.js';
-import type { ClientPause } from './client-pause.js';
-import type { CommandSpec, DataCommand } from '../command.js';
 import type { CommandTable, TableEntry } from '../command-table.js';
+import type { CommandSpec, DataCommand } from '../command.js';
 import type { GatewayConfig } from '../config.js';
 import type { GatewayGroup } from '../group/gateway-group.js';
-import type { GatewayCounters } from '../stats/counters.js';
+import type { RedisError, Reply } from '../protocol/reply.js';
+import type { Protocol } from '../protocol/resp-writer.js';
+import type { MicrosecondCounter } from '../protocol/time-replies.js';
 import type { Broker } from '../push/broker.js';
 import type { Subscriber } from '../push/channels.js';
 import type { Monitors } from '../push/monitors.js';
-import type { RedisError, Reply } from '../protocol/reply.js';
-import type { Protocol } from '../protocol/resp-writer.js';
+import type { GatewayCounters } from '../stats/counters.js';
 import type { Slowlog } from '../stats/slowlog.js';
-import type { MicrosecondCounter } from '../protocol/time-replies.js';
 import type { Tracker } from '../tracking/tracker.js';
 import type { Tracking } from '../tracking/tracking.js';
+import type { ClientPause } from './client-pause.js';
+import type { Handshake } from './handshake.js';
 import type { Transaction } from './transaction.js';
 
 export interface SessionCommand extends CommandSpec {
@@ -37,24 +38,29 @@ export interface SessionCommand extends CommandSpec {
   /** True if later commands of the same client need not wait for this command's promise. Called before `run`. */
   isPassable?(client: Client): boolean;
   /**
-   * The variant of `run` for scripts, which is synchronous and does not use the backend. If absent, scripts cannot call the
-   * command.
+   * The variant of `run` for scripts, which is synchronous and does not use the backend. If absent, scripts cannot call
+   * the command.
    */
   readonly runInScript?: (caller: CommandCaller, args: readonly Buffer[]) => Reply;
-  /** Returns an error if the command must not even be queued in MULTI, because the commands after it would do harm if it failed. */
+  /**
+   * Returns an error if the command must not even be queued in MULTI, because the commands after it would do harm if it
+   * failed.
+   */
   refuse?(client: Client, args: readonly Buffer[]): RedisError | undefined;
   /** Later commands of the same client wait for a promise, unless it is passable. Throws RedisError. */
   run(client: Client, args: readonly Buffer[]): Reply | Promise<Reply>;
 }
 
 /** What a client and a script have in common. */
-export type CommandCaller = Pick<Client, 'server' | 'isOnlyListening'> &
-  Partial<Pick<Client, 'handshake'>>;
+export type CommandCaller = Pick<Client, 'server' | 'isOnlyListening'> & Partial<Pick<Client, 'handshake'>>;
 
 export type Command = DataCommand | SessionCommand;
 export type Entry = TableEntry<Command>;
 
-/** The CLIENT REPLY mode. `skip` suppresses the reply of the current command, and `skip-next` that of the next command too. */
+/**
+ * The CLIENT REPLY mode. `skip` suppresses the reply of the current command, and `skip-next` that of the next command
+ * too.
+ */
 export type ReplyMode = 'on' | 'off' | 'skip' | 'skip-next';
 
 export interface Client extends Subscriber, WaitingClient {
@@ -132,7 +138,10 @@ export interface Access {
   onDenied(client: Client, denial: Denial, context: LogContext): void;
   /** Writes a permitted command to the audit log if it is an administrative action. Its arguments are left out. */
   onAdminCommand(client: Client, command: CommandSpec, args: readonly Buffer[]): void;
-  /** Changes the users on behalf of a client. `action` is a command id. @throws (rejects) RedisError; as `UserStore.change` */
+  /**
+   * Changes the users on behalf of a client. `action` is a command id. @throws (rejects) RedisError; as
+   * `UserStore.change`
+   */
   change(client: Client, action: string, edit: UserEdit): Promise<void>;
 }
 

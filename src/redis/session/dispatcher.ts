@@ -1,33 +1,34 @@
 /**
- * Runs the commands of one client: refuses them, queues them in a transaction, or runs them on the connection or the store,
- * and hands each reply to replies.ts.
+ * Runs the commands of one client: refuses them, queues them in a transaction, or runs them on the connection or the
+ * store, and hands each reply to replies.ts.
  */
+
 import { Denial } from '../acl/denial.js';
-import { isHttp } from './admission.js';
 import type { CommitSignal } from '../backend.js';
-import { touchKeys } from '../cache/admission.js';
 import { Waiter } from '../blocking/waiter.js';
-import type { Client, Entry, SessionCommand } from './client.js';
+import { touchKeys } from '../cache/admission.js';
 import type { Work } from '../closure-runner.js';
 import { type DataCommand, type KeyspaceCommand, runData } from '../command.js';
 import { hasBlockOption } from '../commands/stream/read-arguments.js';
-import { unknownCommand } from '../protocol/error-text.js';
-import { HOLD_BARRIER, HOLD_BLOCKED } from './holds.js';
 import { keyArguments, keysOf } from '../key-positions.js';
 import type { Blocked } from '../keyspace/blocked.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
 import { LargeRead } from '../large-reads/large-read.js';
 import { firstStepOf, runSingle } from '../large-reads/run-single.js';
-import { ownArguments } from '../protocol/own-arguments.js';
 import { Postponed } from '../postponed.js';
+import { unknownCommand } from '../protocol/error-text.js';
+import { ownArguments } from '../protocol/own-arguments.js';
+import { kept, QUEUED, RedisError, type Reply } from '../protocol/reply.js';
 import { monitorLine } from '../push/monitors.js';
 import { blockingProgram, commandProgram } from '../remote/programs.js';
+import { busyReply } from '../scripting/busy-reply.js';
+import { isHttp } from './admission.js';
+import type { Client, Entry, SessionCommand } from './client.js';
+import { HOLD_BARRIER, HOLD_BLOCKED } from './holds.js';
 import { ReadGroups } from './read-groups.js';
 import { refusalOf } from './refusal.js';
 import type { Replies } from './replies.js';
-import { kept, QUEUED, RedisError, type Reply } from '../protocol/reply.js';
 import { heldBytesOf } from './reply-queue.js';
-import { busyReply } from '../scripting/busy-reply.js';
 import type { SessionHost } from './session-host.js';
 
 const NO_ARGUMENTS: readonly Buffer[] = [];
@@ -153,10 +154,13 @@ export class Dispatcher {
       reply = server.errorReply(error);
     }
     server.onExecuted(client, entry, args);
-    if (!(reply instanceof Promise)) this.#replies.answer(reply, entry);
-    else if (isPassable && server.scripts?.engine.slow.isPausedFor(client) !== true) {
+    if (!(reply instanceof Promise)) {
+      this.#replies.answer(reply, entry);
+    } else if (isPassable && server.scripts?.engine.slow.isPausedFor(client) !== true) {
       this.#replies.promise(reply, entry);
-    } else this.#waitFor(reply, entry);
+    } else {
+      this.#waitFor(reply, entry);
+    }
     // A transaction reports its EXEC to monitors itself, after its commands.
     if (server.monitors.isUsed && entry.name !== 'exec') this.#show(entry, args);
   }
@@ -224,15 +228,21 @@ export class Dispatcher {
     // Drop the references, so that an idle client does not pin its input buffer.
     this.#args = NO_ARGUMENTS;
     this.#blocked = undefined;
-    if (reply instanceof LargeRead) this.#replies.answerBeforeNext(reply, entry);
-    else if (blocked !== undefined && entry.mayBlock) {
+    if (reply instanceof LargeRead) {
+      this.#replies.answerBeforeNext(reply, entry);
+    } else if (blocked !== undefined && entry.mayBlock) {
       this.#holdBlocked(command, args);
       this.#wait(new Waiter(this.#client, command, args, blocked), signal);
-    } else if (signal === undefined) this.#replies.answer(reply, entry);
-    else this.#replies.answerAfter(signal, reply, entry, this.#client.replyMode !== 'on');
+    } else if (signal === undefined) {
+      this.#replies.answer(reply, entry);
+    } else {
+      this.#replies.answerAfter(signal, reply, entry, this.#client.replyMode !== 'on');
+    }
   }
 
-  /** Returns 0 if the command must run in one step. The keys that MGET reads in its later steps could not be tracked. */
+  /**
+   * Returns 0 if the command must run in one step. The keys that MGET reads in its later steps could not be tracked.
+   */
   #stepBytesOf({ name }: DataCommand): number {
     const isTracked = this.#client.tracker?.tracksReads === true;
     return isTracked && name === 'mget' ? 0 : this.#server.config.stepBytes;
@@ -264,22 +274,20 @@ export class Dispatcher {
     }
     const { group } = this.#server;
     if (group?.isShared(entry.name) === true) {
-      const shared = Promise.resolve(reply).then((own) =>
-        group.share(entry.name, args, own as Reply),
-      );
+      const shared = Promise.resolve(reply).then((own) => group.share(entry.name, args, own as Reply));
       this.#waitFor(shared, entry);
-    } else if (!(reply instanceof Promise)) this.#replies.answer(reply as Reply, entry);
+    } else if (!(reply instanceof Promise)) {
+      this.#replies.answer(reply as Reply, entry);
+    }
     // A command over all keys runs beside later commands, and could be overtaken by them when it has to start again.
-    else if (command.kind === 'keyspace') this.#waitFor(reply, entry);
-    else this.#replies.promise(reply, entry, heldBytesOf(args));
+    else if (command.kind === 'keyspace') {
+      this.#waitFor(reply, entry);
+    } else {
+      this.#replies.promise(reply, entry, heldBytesOf(args));
+    }
   }
 
-  #update<T>(
-    command: DataCommand,
-    args: readonly Buffer[],
-    work: Work<T>,
-    resumed?: Postponed,
-  ): T | Promise<T> {
+  #update<T>(command: DataCommand, args: readonly Buffer[], work: Work<T>, resumed?: Postponed): T | Promise<T> {
     const client = this.#client;
     const { backend, bodies } = this.#server;
     const keys = keysOf(command, firstStepOf(command, args, this.#stepBytesOf(command)), client.db);
@@ -294,17 +302,19 @@ export class Dispatcher {
   // Blocking commands.
 
   /**
-   * Runs a blocking command on a cluster. Later commands are held from the start, because it is not yet known whether this one
-   * blocks.
+   * Runs a blocking command on a cluster. Later commands are held from the start, because it is not yet known whether
+   * this one blocks.
    */
   async #runBlocking(command: DataCommand, args: readonly Buffer[]): Promise<void> {
     const client = this.#client;
     this.#holdBlocked(command, args);
     try {
-      // A push that precedes this command in a pipeline is answered after it has served the clients that were blocked before.
+      // A push that precedes this command in a pipeline is answered after it has served the clients that were blocked
+      // before.
       const { queue } = this.#replies;
-      if (queue.length > 0 && this.#server.blocked.awaitsAny(keysOf(command, args, client.db)))
+      if (queue.length > 0 && this.#server.blocked.awaitsAny(keysOf(command, args, client.db))) {
         await queue.untilEmpty();
+      }
       const isWithdrawn = this.#isPopping ? (): boolean => client.isFinishing : undefined;
       const run = (keyspace: Keyspace): Reply | Waiter | undefined => {
         if (isWithdrawn?.() === true) return undefined;
@@ -335,7 +345,8 @@ export class Dispatcher {
   }
 
   #wait(waiter: Waiter, signal: CommitSignal | undefined): void {
-    // On a cluster, the rights may have been revoked during the first attempt, when the client was not yet among the blocked ones.
+    // On a cluster, the rights may have been revoked during the first attempt, when the client was not yet among the
+    // blocked ones.
     const denial = this.#client.guard?.rights.denialOf(waiter.command, waiter.args);
     if (denial !== undefined) this.#onDenied(denial);
     if (this.#client.isFinishing) this.onUnblocked(undefined, undefined);
@@ -344,14 +355,12 @@ export class Dispatcher {
   }
 
   /**
-   * Implements WaitingClient.onUnblocked. Without a reply, or if the client has left during a pop, the connection is closed, and the
-   * commands after the blocked one never run.
+   * Implements WaitingClient.onUnblocked. Without a reply, or if the client has left during a pop, the connection is
+   * closed, and the commands after the blocked one never run.
    */
   onUnblocked(reply: Reply | undefined, signal: CommitSignal | undefined): void {
-    if (reply !== undefined)
-      this.#replies.answerAfter(signal, reply, this.entry as Entry, this.#isBlockedSilently);
-    if (reply === undefined || (this.#isPopping && this.#client.isFinishing))
-      this.#client.closeAfterReplies();
+    if (reply !== undefined) this.#replies.answerAfter(signal, reply, this.entry as Entry, this.#isBlockedSilently);
+    if (reply === undefined || (this.#isPopping && this.#client.isFinishing)) this.#client.closeAfterReplies();
     const { tracker } = this.#client;
     if (tracker !== undefined) this.#server.tracking.onUnblocked(tracker);
     this.#client.releaseSoon(HOLD_BLOCKED);

@@ -1,18 +1,20 @@
 /**
- * EXEC: runs all queued data commands in one atomic update of the backend. Queued session commands (PING, INFO) access no keys.
- * They run after the update, provided that no watched key has changed, and their replies are inserted at their positions.
+ * EXEC: runs all queued data commands in one atomic update of the backend. Queued session commands (PING, INFO) access
+ * no keys. They run after the update, provided that no watched key has changed, and their replies are inserted at their
+ * positions.
  */
+
 import type { Denial } from '../acl/denial.js';
 import { ALL_KEYS, type Backend, CHANGED } from '../backend.js';
 import type { ClosureRunner } from '../closure-runner.js';
-import type { Client, Command, Entry, SessionCommand } from './client.js';
 import { selectedDatabase } from '../commands/database-argument.js';
 import { keysOf } from '../key-positions.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
-import { monitorLine } from '../push/monitors.js';
 import { NIL_ARRAY, RedisError, type Reply } from '../protocol/reply.js';
+import { monitorLine } from '../push/monitors.js';
 import { transactionProgram } from '../remote/programs.js';
 import type { Scripts } from '../scripting/scripts.js';
+import type { Client, Command, Entry, SessionCommand } from './client.js';
 import { runQueued } from './run-queued.js';
 import type { QueuedCommand } from './transaction.js';
 
@@ -36,11 +38,7 @@ export interface TransactionHost {
 }
 
 /** Runs and ends the client's transaction, which must be open. `args` are the arguments of EXEC. */
-export function runTransaction(
-  client: Client,
-  host: TransactionHost,
-  args: readonly Buffer[],
-): Reply | Promise<Reply> {
+export function runTransaction(client: Client, host: TransactionHost, args: readonly Buffer[]): Reply | Promise<Reply> {
   const { queued, watched, isBroken } = client.transaction;
   const stamps = new Map(watched);
   client.transaction.end();
@@ -54,8 +52,7 @@ export function runTransaction(
   // The rights may have changed since the commands were queued.
   for (const { entry, args: queuedArgs } of client.guard === undefined ? [] : queued) {
     const denial = denialOf(client, entry.command, queuedArgs);
-    if (denial !== undefined)
-      return discarded(new RedisError(`${RIGHTS_CHANGED} ${denial.explanation}`));
+    if (denial !== undefined) return discarded(new RedisError(`${RIGHTS_CHANGED} ${denial.explanation}`));
   }
   const finish = (replies: Reply[] | typeof CHANGED): Reply | Promise<Reply> =>
     replies === CHANGED ? discarded(NIL_ARRAY) : completeReplies(client, host, queued, replies);
@@ -113,8 +110,7 @@ function completeReplies(
   const { group } = client.server;
   const all = queued.map(({ entry, args }, i): Reply | Promise<Reply> => {
     const { command } = entry;
-    const reply =
-      command.kind === 'session' ? runSession(client, host, command, args) : (replies[i] as Reply);
+    const reply = command.kind === 'session' ? runSession(client, host, command, args) : (replies[i] as Reply);
     if (reply instanceof Promise) return reply;
     host.onQueuedExecuted(entry, reply);
     return group === undefined ? reply : group.share(entry.name, args, reply);

@@ -1,4 +1,8 @@
-/** An accepted connection whose real handler is created later. The connection is paused at its first input, which is kept until then. */
+/**
+ * An accepted connection whose real handler is created later. The connection is paused at its first input, which is
+ * kept until then.
+ */
+
 import type { Connection, ConnectionHandler } from '../../base/env.js';
 
 export class HeldConnection implements ConnectionHandler {

@@ -1,10 +1,14 @@
-/** Decides what the backend rehearses before a command, so that the command finds its rows in memory (`Backend.prefetch`). */
+/**
+ * Decides what the backend rehearses before a command, so that the command finds its rows in memory
+ * (`Backend.prefetch`).
+ */
+
 import type { View } from '../backend.js';
-import type { Client, Command } from './client.js';
 import { runData } from '../command.js';
 import { selectedDatabase } from '../commands/database-argument.js';
 import { keyArguments } from '../key-positions.js';
 import { Keyspace } from '../keyspace/keyspace.js';
+import type { Client, Command } from './client.js';
 import { refusalOf } from './refusal.js';
 
 type Closure = (view: View) => unknown;
@@ -12,7 +16,9 @@ type Closure = (view: View) => unknown;
 /** Only the first commands of a longer transaction are rehearsed. */
 const COMMANDS_MAX = 1024;
 
-/** Returns nothing for a command that is refused or only queued. For EXEC, it returns one closure per queued command. */
+/**
+ * Returns nothing for a command that is refused or only queued. For EXEC, it returns one closure per queued command.
+ */
 export function closuresToRehearse(client: Client, args: readonly Buffer[]): Closure[] {
   const { transaction, server } = client;
   const entry = server.table.find(args[0] as Buffer);
@@ -27,8 +33,8 @@ export function closuresToRehearse(client: Client, args: readonly Buffer[]): Clo
 }
 
 /**
- * The keyspace of a rehearsal has no listener, so a command on keys has no effect. Any other command, and a script, may have effects
- * outside the keyspace. It does not run, and only the keys that it names are read.
+ * The keyspace of a rehearsal has no listener, so a command on keys has no effect. Any other command, and a script, may
+ * have effects outside the keyspace. It does not run, and only the keys that it names are read.
  */
 function closureOf(client: Client, db: number, command: Command, args: readonly Buffer[]): Closure {
   return (view) => {

@@ -1,16 +1,18 @@
 /**
- * A fast path for the two most frequent commands: GET, and SET without options. It passes the bytes of the input straight to the backend,
- * without an argument array, the dispatcher or a command closure. It is used only while none of the features that those layers implement
- * can affect the command. Otherwise the command stays in the reader, and takes the normal path.
+ * A fast path for the two most frequent commands: GET, and SET without options. It passes the bytes of the input
+ * straight to the backend, without an argument array, the dispatcher or a command closure. It is used only while none
+ * of the features that those layers implement can affect the command. Otherwise the command stays in the reader, and
+ * takes the normal path.
  */
+
 import { type Backend, type CommitSignal, UNSETTLED } from '../backend.js';
-import { EVENT_KEY_MISS } from '../keyspace/events.js';
 import type { WaitQueues } from '../blocking/wait-queues.js';
-import type { Client, Entry, Server } from './client.js';
+import { EVENT_KEY_MISS } from '../keyspace/events.js';
 import { OK, type RedisError, type Reply } from '../protocol/reply.js';
 import type { RespReader } from '../protocol/resp-reader.js';
 import type { RespWriter } from '../protocol/resp-writer.js';
 import type { Scripts } from '../scripting/scripts.js';
+import type { Client, Entry, Server } from './client.js';
 
 /** The number of reply bytes after which the output is sent without waiting for the end of the turn. */
 export const TURN_BYTES_MAX = 256 * 1024;
@@ -25,7 +27,9 @@ export interface QuickPathHost extends Pick<
   readonly waitLines: WaitQueues;
   /** The current wall time in milliseconds. */
   readonly wallMs: number;
-  /** Records a finished command. Returns its duration in milliseconds if it belongs in the slow log, and -1 otherwise. */
+  /**
+   * Records a finished command. Returns its duration in milliseconds if it belongs in the slow log, and -1 otherwise.
+   */
   measure(entry: Entry): number;
   logSlow(client: Client, args: readonly Buffer[], ms: number): void;
   errorReply(error: unknown): RedisError;
@@ -50,8 +54,9 @@ export class QuickPath {
   }
 
   /**
-   * Runs the GETs or the SET at the front of the input, if they qualify. Returns the table entry of the command, or undefined if it has run
-   * none. It runs one SET at a time, because a full reply queue makes the session stop taking commands.
+   * Runs the GETs or the SET at the front of the input, if they qualify. Returns the table entry of the command, or
+   * undefined if it has run none. It runs one SET at a time, because a full reply queue makes the session stop taking
+   * commands.
    */
   run(reader: RespReader, client: Client, replies: Replies): Entry | undefined {
     if (reader.findGet()) {
@@ -63,7 +68,9 @@ export class QuickPath {
     return this.#runSet(reader, client, replies) ? this.#set : undefined;
   }
 
-  /** True if the dispatcher would run a data command of this client at once, in database 0, and would only reply to it. */
+  /**
+   * True if the dispatcher would run a data command of this client at once, in database 0, and would only reply to it.
+   */
   #isPlain(client: Client): boolean {
     const { pause, monitors, scripts } = this.#host;
     if (client.replyMode !== 'on' || client.transaction.isOpen || client.isAstray) return false;
@@ -78,7 +85,10 @@ export class QuickPath {
     return waitLines.needingKey > 0 || sizeLimit !== undefined;
   }
 
-  /** Answers consecutive GETs at once, so the client's reply queue must be empty. Returns false if the first must take the normal path. */
+  /**
+   * Answers consecutive GETs at once, so the client's reply queue must be empty. Returns false if the first must take
+   * the normal path.
+   */
   #runGets(reader: RespReader, client: Client): boolean {
     const { writer } = this.#host;
     writer.protocol = client.protocol;
@@ -93,8 +103,7 @@ export class QuickPath {
 
   /** Returns false if this GET must take the normal path. */
   #runGet({ bytes, keyStart, keyLength }: RespReader, client: Client): boolean {
-    if (client.guard?.rights.allowsQuickly(false, bytes, keyStart, keyLength) === false)
-      return false;
+    if (client.guard?.rights.allowsQuickly(false, bytes, keyStart, keyLength) === false) return false;
     const host = this.#host;
     const { backend, writer, sizeLimit } = host;
     try {

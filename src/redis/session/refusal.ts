@@ -1,9 +1,10 @@
 /** Decides whether a client may run or queue a command now. The checks are in the same order as in Redis. */
+
 import { isDeniedWhenFull, OUT_OF_MEMORY } from '../cache/admission.js';
-import type { Client, Entry } from './client.js';
 import { subcommandError, subcommandFault } from '../commands/arguments.js';
 import { ASTRAY, NOAUTH, shown, wrongArity } from '../protocol/error-text.js';
 import { RedisError } from '../protocol/reply.js';
+import type { Client, Entry } from './client.js';
 
 const FOR_SUBSCRIBERS = /^([ps]?(un)?subscribe|ping|quit|reset)$/;
 const WITH_SUBCOMMANDS =
@@ -11,11 +12,7 @@ const WITH_SUBCOMMANDS =
 /** To Redis a monitor is a kind of replica. */
 const MONITOR_ON_KEYS = new RedisError("ERR Replica can't interact with the keyspace");
 
-export function refusalOf(
-  client: Client,
-  entry: Entry,
-  args: readonly Buffer[],
-): RedisError | undefined {
+export function refusalOf(client: Client, entry: Entry, args: readonly Buffer[]): RedisError | undefined {
   const { command } = entry;
   const isQueued = client.transaction.isOpen;
   if (args.length < entry.argsMin || args.length > entry.argsMax) return wrongArity(entry.name);
@@ -28,10 +25,8 @@ export function refusalOf(
   if (entry.isForbiddenInMulti && isQueued && !entry.isAboutTransaction) {
     return new RedisError('ERR Command not allowed inside a transaction');
   }
-  if (client.server.sizeLimit?.isFull === true && isDeniedWhenFull(client, entry))
-    return OUT_OF_MEMORY;
-  if (client.isOnlyListening && !FOR_SUBSCRIBERS.test(entry.name))
-    return notForSubscribers(entry, args);
+  if (client.server.sizeLimit?.isFull === true && isDeniedWhenFull(client, entry)) return OUT_OF_MEMORY;
+  if (client.isOnlyListening && !FOR_SUBSCRIBERS.test(entry.name)) return notForSubscribers(entry, args);
   if (command.kind === 'session') return isQueued ? command.refuse?.(client, args) : undefined;
   return client.server.monitors.has(client) ? MONITOR_ON_KEYS : undefined;
 }

@@ -1,19 +1,20 @@
 /**
  * Writes the replies of one client in command order, interleaved with push messages.
  *
- * All clients share one RespWriter, which belongs to the client whose turn it is (see session.ts). Only `answer` therefore writes
- * immediately. Anything that arrives outside the client's turn takes a slot in the queue, and is written when the client is
- * drained.
+ * All clients share one RespWriter, which belongs to the client whose turn it is (see session.ts). Only `answer`
+ * therefore writes immediately. Anything that arrives outside the client's turn takes a slot in the queue, and is
+ * written when the client is drained.
  */
+
 import type { Clock } from '../../base/env.js';
 import type { CommitSignal } from '../backend.js';
 import type { GatewayConfig } from '../config.js';
 import { Keyspace } from '../keyspace/keyspace.js';
+import { LargeRead } from '../large-reads/large-read.js';
 import { Steps, type StepsHost, type StepPacer } from '../large-reads/steps.js';
+import { kept, OK, Pushes, RedisError, type Reply, type ReplyPart } from '../protocol/reply.js';
 import type { Client, Entry } from './client.js';
 import { HOLD_BARRIER, HOLD_QUEUE } from './holds.js';
-import { LargeRead } from '../large-reads/large-read.js';
-import { kept, OK, Pushes, RedisError, type Reply, type ReplyPart } from '../protocol/reply.js';
 import { heldBytesOf, type ReplyOwner, ReplyQueue, type ReplySlot } from './reply-queue.js';
 import type { SessionHost } from './session-host.js';
 
@@ -77,12 +78,7 @@ export class Replies implements ReplyOwner {
   }
 
   /** Queues a reply that is sent after the commit `signal`, if there is one. */
-  answerAfter(
-    signal: CommitSignal | undefined,
-    reply: Reply,
-    entry: Entry,
-    isSilent: boolean,
-  ): void {
+  answerAfter(signal: CommitSignal | undefined, reply: Reply, entry: Entry, isSilent: boolean): void {
     if (reply === OK && this.queue.repeatOk(signal, entry, this.#client.protocol, isSilent)) {
       this.#maybeHold();
       return;
@@ -158,7 +154,8 @@ export class Replies implements ReplyOwner {
   onSettled(slot: ReplySlot): void {
     if (slot.reply instanceof RedisError) this.#countError(slot.reply, slot.entry, slot.count);
     if (slot.entry?.mayWrite === true) this.#server.onWriteAnswered();
-    // A HELLO that has waited for its login is answered in the protocol that it has chosen. No later command has run meanwhile.
+    // A HELLO that has waited for its login is answered in the protocol that it has chosen. No later command has run
+    // meanwhile.
     else if (slot.entry?.name === 'hello') slot.protocol = this.#client.protocol;
     // The replies of one commit settle in one burst of microtasks. Deferring the drain sends them all in one write.
     if (slot === this.queue.head) this.#client.drainSoon();
@@ -177,7 +174,9 @@ export class Replies implements ReplyOwner {
         this.#barrier = undefined;
         this.#client.releaseSoon(HOLD_BARRIER);
       }
-    } else if (!slot.isSilent) for (let i = 0; i < slot.count; i++) writer.write(reply);
+    } else if (!slot.isSilent) {
+      for (let i = 0; i < slot.count; i++) writer.write(reply);
+    }
     slots.give(this.queue.shift());
     return true;
   }
@@ -213,8 +212,9 @@ export class Replies implements ReplyOwner {
 }
 
 /**
- * Runs a large read once it is the oldest unanswered command of its client, and hands its reply to `Replies` one part at a time. The read
- * pauses until a part has been taken, so a client that must read its output first also stops the read.
+ * Runs a large read once it is the oldest unanswered command of its client, and hands its reply to `Replies` one part
+ * at a time. The read pauses until a part has been taken, so a client that must read its output first also stops the
+ * read.
  */
 class ReplyStream implements StepsHost {
   readonly clock: Clock;

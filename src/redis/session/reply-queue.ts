@@ -1,22 +1,15 @@
 /**
- * The queue of a client's unwritten replies, in command order. The head is the oldest command that still waits for the backend.
- * Later replies wait behind it even if they are ready.
+ * The queue of a client's unwritten replies, in command order. The head is the oldest command that still waits for the
+ * backend. Later replies wait behind it even if they are ready.
  *
  * Slots come from a pool that all connections share (SlotPool), so a pipeline of writes allocates none.
  */
+
 import type { CommitSignal, CommitWaiter } from '../backend.js';
 import type { TableEntry } from '../command-table.js';
 import type { LargeRead } from '../large-reads/large-read.js';
 import type { RedisError } from '../protocol/reply.js';
-import {
-  BulkArray,
-  OK,
-  Pushes,
-  type Reply,
-  ReplyMap,
-  ReplySet,
-  VerbatimText,
-} from '../protocol/reply.js';
+import { BulkArray, OK, Pushes, type Reply, ReplyMap, ReplySet, VerbatimText } from '../protocol/reply.js';
 import type { Protocol } from '../protocol/resp-writer.js';
 
 /** The maximum number of free slots in the pool. */
@@ -121,12 +114,7 @@ export class ReplyQueue {
   }
 
   /** Adds an OK to the last slot if that slot holds an OK for the same command and commit. Returns true if it did. */
-  repeatOk(
-    signal: CommitSignal | undefined,
-    entry: TableEntry,
-    protocol: Protocol,
-    isSilent: boolean,
-  ): boolean {
+  repeatOk(signal: CommitSignal | undefined, entry: TableEntry, protocol: Protocol, isSilent: boolean): boolean {
     const tail = this.#tail;
     if (tail?.reply !== OK || tail.signal !== signal || tail.entry !== entry) return false;
     if (tail.isDone || tail.isSilent !== isSilent || tail.protocol !== protocol) return false;
@@ -135,13 +123,11 @@ export class ReplyQueue {
     return true;
   }
 
-  /** Adds a push message to the last slot if that slot holds pushes that wait for the same commit. Returns true if it did. */
-  joinPush(
-    frame: Reply,
-    bytes: number,
-    signal: CommitSignal | undefined,
-    protocol: Protocol,
-  ): boolean {
+  /**
+   * Adds a push message to the last slot if that slot holds pushes that wait for the same commit. Returns true if it
+   * did.
+   */
+  joinPush(frame: Reply, bytes: number, signal: CommitSignal | undefined, protocol: Protocol): boolean {
     const tail = this.#tail;
     if (!(tail?.reply instanceof Pushes) || tail.signal !== signal) return false;
     if (tail.protocol !== protocol || tail.bytes > JOINED_BYTES_MAX) return false;
@@ -151,7 +137,9 @@ export class ReplyQueue {
     return true;
   }
 
-  /** Resolves when the last reply has been removed. The queue must not be empty, and only one caller may wait at a time. */
+  /**
+   * Resolves when the last reply has been removed. The queue must not be empty, and only one caller may wait at a time.
+   */
   untilEmpty(): Promise<void> {
     return new Promise((resolve) => (this.#onEmpty = resolve));
   }

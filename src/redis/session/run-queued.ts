@@ -1,12 +1,13 @@
 /** The closure of a transaction. A gateway runs it, or the leader of a region on the gateway's behalf. */
+
 import { type ClosureCommand, runData } from '../command.js';
 import { selectedDatabase } from '../commands/database-argument.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
 import { kept, RedisError, type Reply } from '../protocol/reply.js';
 
 /**
- * Runs the data commands. Returns one reply per command, with null as a placeholder for each session command. `source` is the client's
- * address, for MONITOR.
+ * Runs the data commands. Returns one reply per command, with null as a placeholder for each session command. `source`
+ * is the client's address, for MONITOR.
  */
 export function runQueued(
   keyspace: Keyspace,

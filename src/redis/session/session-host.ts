@@ -1,15 +1,16 @@
 /** The services that a session needs from its gateway. */
+
 import type { ClientMemory } from '../client-memory.js';
-import type { Client, Entry, Server } from './client.js';
-import type { OutputBudget } from './client-output.js';
-import type { TransactionHost } from './execute-transaction.js';
 import type { StepPacer } from '../large-reads/steps.js';
 import type { NameCache } from '../protocol/name-cache.js';
-import type { QuickPath } from './quick-path.js';
 import type { RedisError } from '../protocol/reply.js';
-import type { SlotPool } from './reply-queue.js';
 import type { RespWriter } from '../protocol/resp-writer.js';
 import type { Scripts } from '../scripting/scripts.js';
+import type { OutputBudget } from './client-output.js';
+import type { Client, Entry, Server } from './client.js';
+import type { TransactionHost } from './execute-transaction.js';
+import type { QuickPath } from './quick-path.js';
+import type { SlotPool } from './reply-queue.js';
 
 /** A session that has replies to send. */
 export interface Drained {
@@ -27,13 +28,18 @@ export interface SessionHost extends Server, TransactionHost {
   readonly names: NameCache;
   readonly outputBudget: OutputBudget;
   readonly clientMemory: ClientMemory;
-  /** Returns the error for a Redis command that is unsupported here, or undefined if Redis does not have the command either. */
+  /**
+   * Returns the error for a Redis command that is unsupported here, or undefined if Redis does not have the command
+   * either.
+   */
   unsupported(name: Buffer): RedisError | undefined;
   /** The cached wall time in milliseconds. It is refreshed at the start of a turn and after a slow command. */
   readonly wallMs: number;
   /** The fast path for GET and SET, if the backend supports it. */
   readonly quickPath: QuickPath | undefined;
-  /** Restarts the command timer at the beginning of a turn, so that the time before it is not charged to any command. */
+  /**
+   * Restarts the command timer at the beginning of a turn, so that the time before it is not charged to any command.
+   */
   onTurn(): void;
   /** A command ran; its reply may still wait for the disk. */
   onExecuted(client: Client, entry: Entry, args: readonly Buffer[]): void;

@@ -1,14 +1,16 @@
 /**
- * One client connection. The session parses commands in order, runs them (dispatcher.ts) and sends the replies (replies.ts).
+ * One client connection. The session parses commands in order, runs them (dispatcher.ts) and sends the replies
+ * (replies.ts).
  *
  *   input -> RespReader -> execute -> reply known:    written immediately, unless an older reply is pending
  *                                     reply promised: takes a slot in the queue; later commands run meanwhile, so that
  *                                                     the writes of a pipeline share one commit
  *
- * A turn is the processing of one chunk of input, or of one burst of backend results. It ends with one write to the socket. While
- * a hold is set (holds.ts), the session takes no commands and soon stops reading from the socket, which bounds its memory. Replies
- * that the client has not read wait in its output buffer (client-output.ts).
+ * A turn is the processing of one chunk of input, or of one burst of backend results. It ends with one write to the
+ * socket. While a hold is set (holds.ts), the session takes no commands and soon stops reading from the socket, which
+ * bounds its memory. Replies that the client has not read wait in its output buffer (client-output.ts).
  */
+
 import type { Connection, ConnectionHandler } from '../../base/env.js';
 import type { Guard } from '../acl/guard.js';
 import { DEFAULT_LOGIN, type Login } from '../acl/login.js';
@@ -18,9 +20,13 @@ import { mayAddData } from '../cache/admission.js';
 import type { SizeLimit } from '../cache/size-limit.js';
 import { MemoryAccount } from '../client-memory.js';
 import { isScript } from '../command.js';
-import type { Command, Entry } from './client.js';
+import { ownArguments } from '../protocol/own-arguments.js';
+import { RedisError, type Reply } from '../protocol/reply.js';
+import { ARGUMENTS_MAX, RespReader } from '../protocol/resp-reader.js';
+import { Backlog } from '../push/push-limit.js';
 import { ClientOutput, UNREAD_BYTES_MAX, UNREAD_MS_MAX } from './client-output.js';
 import { ClientState } from './client-state.js';
+import type { Command, Entry } from './client.js';
 import { type DispatchedClient, Dispatcher } from './dispatcher.js';
 import { runTransaction } from './execute-transaction.js';
 import {
@@ -33,14 +39,10 @@ import {
   HOLD_QUEUE,
   HOLD_ROOM,
 } from './holds.js';
-import { ownArguments } from '../protocol/own-arguments.js';
 import { closuresToRehearse } from './prefetch.js';
-import { Backlog } from '../push/push-limit.js';
 import { TURN_BYTES_MAX } from './quick-path.js';
 import { type RepliedClient, Replies } from './replies.js';
-import { RedisError, type Reply } from '../protocol/reply.js';
 import type { ReplyQueue } from './reply-queue.js';
-import { ARGUMENTS_MAX, RespReader } from '../protocol/resp-reader.js';
 import type { SessionHost } from './session-host.js';
 import { Transaction } from './transaction.js';
 
@@ -53,13 +55,9 @@ const HEAP_BYTES_PER_ARGUMENT = 1024;
 /** How long a client may take to close its end after ours is closed. */
 export const LINGER_MS = 1000;
 
-const writesKeys = ({ isWrite, mayWrite, command }: Entry): boolean =>
-  isWrite || (mayWrite && isScript(command));
+const writesKeys = ({ isWrite, mayWrite, command }: Entry): boolean => isWrite || (mayWrite && isScript(command));
 
-export class Session
-  extends ClientState
-  implements DispatchedClient, RepliedClient, ConnectionHandler
-{
+export class Session extends ClientState implements DispatchedClient, RepliedClient, ConnectionHandler {
   readonly id: number;
   readonly server: SessionHost;
   readonly connectedMs: number;
@@ -92,7 +90,10 @@ export class Session
   #prepared: Buffer[] | undefined = undefined;
   /** The rows that were fetched for the postponed command. */
   #prefetched: Prefetch | undefined = undefined;
-  /** The approximate wall time in milliseconds at which all output was sent and the socket was half-closed, or 0 before that. */
+  /**
+   * The approximate wall time in milliseconds at which all output was sent and the socket was half-closed, or 0 before
+   * that.
+   */
   endedMs = 0;
 
   constructor(server: SessionHost, connection: Connection, id: number, nowMs: number) {
@@ -105,10 +106,7 @@ export class Session
     this.#connection = connection;
     this.#output = new ClientOutput(connection, server.outputBudget);
     this.#reader = new RespReader(server.names);
-    this.#reader.argumentsMax = Math.min(
-      ARGUMENTS_MAX,
-      server.config.memory.heapBytes / HEAP_BYTES_PER_ARGUMENT,
-    );
+    this.#reader.argumentsMax = Math.min(ARGUMENTS_MAX, server.config.memory.heapBytes / HEAP_BYTES_PER_ARGUMENT);
     this.#inputMemory = new MemoryAccount(server.clientMemory);
     this.#replies = new Replies(this, server);
     this.#queue = this.#replies.queue;
@@ -165,7 +163,8 @@ export class Session
     server.counters.bytesIn += bytes.length;
     server.onTurn();
     this.lastActiveMs = server.wallMs;
-    // Input after the end is read and dropped. Closing a socket with unread input resets it, which could lose the last reply.
+    // Input after the end is read and dropped. Closing a socket with unread input resets it, which could lose the last
+    // reply.
     if (this.#isEnded || (this.#holds & HOLD_END) !== 0) return;
     this.#reader.push(bytes);
     this.#turn();
@@ -232,8 +231,7 @@ export class Session
       if (stall !== undefined && this.#maybeAwaitStall(stall, args)) break;
       if (group !== undefined && this.#maybePrepare(args)) break;
       const prefetched = this.#prefetched;
-      if (prefetched === undefined && backend.isDiskSlow === true && this.#maybePrefetch(args))
-        break;
+      if (prefetched === undefined && backend.isDiskSlow === true && this.#maybePrefetch(args)) break;
       this.tracker?.beforeCommand(this.lastCommand, this.transaction.isOpen);
       if (prefetched === undefined) this.#execute(args);
       else this.#executeWith(prefetched, args);
@@ -262,10 +260,7 @@ export class Session
   /** Keeps the command for the end of the pause, if it has to wait for it. */
   #maybePostpone(args: Buffer[]): boolean {
     const { pause, table } = this.server;
-    if (
-      pause.mode !== 'none' &&
-      pause.holds(table.find(args[0] as Buffer), args, this.transaction)
-    ) {
+    if (pause.mode !== 'none' && pause.holds(table.find(args[0] as Buffer), args, this.transaction)) {
       this.#postponed ??= ownArguments(args);
       this.#holds |= HOLD_PAUSE;
       return true;
@@ -286,15 +281,15 @@ export class Session
     return true;
   }
 
-  /** Postpones a write until the end of the engine's stall. Otherwise several clients could be granted one lock during a long stall. */
+  /**
+   * Postpones a write until the end of the engine's stall. Otherwise several clients could be granted one lock during a
+   * long stall.
+   */
   #maybeAwaitStall(stall: Promise<void>, args: Buffer[]): boolean {
     const entry = this.server.table.find(args[0] as Buffer);
     if (entry === undefined || !this.isAuthenticated) return false;
     const { isOpen, queued } = this.transaction;
-    const isWrite =
-      entry.name === 'exec'
-        ? queued.some((one) => writesKeys(one.entry))
-        : !isOpen && writesKeys(entry);
+    const isWrite = entry.name === 'exec' ? queued.some((one) => writesKeys(one.entry)) : !isOpen && writesKeys(entry);
     if (!isWrite) return false;
     this.#postponed = ownArguments(args);
     this.#holds |= HOLD_ROOM;
@@ -303,8 +298,8 @@ export class Session
   }
 
   /**
-   * Postpones the command if it would have to wait for the disk. It then runs as if it had arrived later: once, atomically, and before the
-   * later commands of this client.
+   * Postpones the command if it would have to wait for the disk. It then runs as if it had arrived later: once,
+   * atomically, and before the later commands of this client.
    */
   #maybePrefetch(args: Buffer[]): boolean {
     let current = args;
@@ -380,12 +375,12 @@ export class Session
   }
 
   #steerReading(): void {
-    // Only by reading does the session notice that a client has gone, whose blocking pop may be running or still be held back.
+    // Only by reading does the session notice that a client has gone, whose blocking pop may be running or still be
+    // held back.
     const isInWait = (this.#holds & HOLD_BARRIER) !== 0 && this.lastCommand === 'wait';
     const isWaiting = isInWait || (this.#holds & HOLD_BLOCKED) !== 0;
     const bytesMax = isWaiting ? BLOCKED_INPUT_BYTES_MAX : this.mustRead ? 0 : HELD_INPUT_BYTES_MAX;
-    const shouldRead =
-      (this.#holds & ~HOLD_END) === 0 || this.inputBytes < bytesMax || this.#isEnded;
+    const shouldRead = (this.#holds & ~HOLD_END) === 0 || this.inputBytes < bytesMax || this.#isEnded;
     if (shouldRead === this.#isReading) return;
     this.#isReading = shouldRead;
     if (shouldRead) this.#connection.resume();
@@ -425,13 +420,16 @@ export class Session
       isListening ||
       this.#queue.length > 0 ||
       (this.#holds & (HOLD_BLOCKED | HOLD_PAUSE | HOLD_DISK | HOLD_ROOM)) !== 0;
-    if (isListening && this.#isBehind(nowMs)) this.#cutOff();
-    else if (isHeld && this.#output.bufferedBytes > 0) {
+    if (isListening && this.#isBehind(nowMs)) {
+      this.#cutOff();
+    } else if (isHeld && this.#output.bufferedBytes > 0) {
       if (idleMs > UNREAD_MS_MAX) this.#cutOff();
       else this.endedMs = this.#isEnded ? nowMs : 0;
     } else if (this.#isEnded) {
       if (nowMs - this.endedMs > LINGER_MS) this.destroy();
-    } else if (idleMsMax > 0 && idleMs > idleMsMax && !isWaiting) this.finish();
+    } else if (idleMsMax > 0 && idleMs > idleMsMax && !isWaiting) {
+      this.finish();
+    }
   }
 
   // Events from outside the session's turn.
@@ -466,8 +464,8 @@ export class Session
   push(frame: Reply, bytes: number, signal: CommitSignal | undefined): void {
     if ((this.#holds & HOLD_END) !== 0) return;
     this.#replies.push(frame, bytes, signal);
-    // Publishers do not wait for a subscriber, so holding a slow one would not free the shared memory. It is disconnected
-    // instead.
+    // Publishers do not wait for a subscriber, so holding a slow one would not free the shared memory. It is
+    // disconnected instead.
     if (this.#output.isTooMuch(false) || this.#isBehind(this.server.wallMs)) this.#cutOff();
   }
 
@@ -522,7 +520,10 @@ export class Session
     this.#connection.destroy();
   }
 
-  /** Detaches the client: it runs no more commands, is not served by blocking pops, and no longer counts as a subscriber. */
+  /**
+   * Detaches the client: it runs no more commands, is not served by blocking pops, and no longer counts as a
+   * subscriber.
+   */
   #leave(): void {
     this.isClosed = true;
     this.isFinishing = true;

@@ -1,9 +1,10 @@
 /** What one client has queued between MULTI and EXEC, and which keys it watches. */
+
 import { GIB, MIB } from '../../base/limits.js';
 import type { Stamp } from '../backend.js';
 import { type ClientMemory, MemoryAccount } from '../client-memory.js';
-import type { CommandSpec } from '../command.js';
 import type { TableEntry } from '../command-table.js';
+import type { CommandSpec } from '../command.js';
 import { RedisError } from '../protocol/reply.js';
 
 /** The size limit in bytes for the arguments of all queued commands. Exceeding it makes EXEC abort. */
@@ -55,16 +56,15 @@ export class Transaction<C extends CommandSpec> {
   }
 
   /**
-   * Queues a command with a copy of its arguments. If the size limit or the memory budget is exceeded, it marks the transaction
-   * as broken and returns false.
+   * Queues a command with a copy of its arguments. If the size limit or the memory budget is exceeded, it marks the
+   * transaction as broken and returns false.
    */
   add(entry: TableEntry<C>, args: readonly Buffer[]): boolean {
     let bytes = 0;
     for (const arg of args) bytes += arg.length;
     const heapBytes = COMMAND_HEAP_BYTES + args.length * ARGUMENT_HEAP_BYTES;
     this.#queuedBytes += bytes + args.length * ARGUMENT_OVERHEAD;
-    this.#isTooLarge ||=
-      this.#queuedBytes > QUEUED_BYTES_MAX || !this.#queuedMemory.hasRoom(heapBytes, bytes);
+    this.#isTooLarge ||= this.#queuedBytes > QUEUED_BYTES_MAX || !this.#queuedMemory.hasRoom(heapBytes, bytes);
     if (this.#isTooLarge) {
       this.isBroken = true;
       this.#queued = [];
@@ -98,9 +98,7 @@ export class Transaction<C extends CommandSpec> {
   /** Ends the transaction because EXEC itself was refused, and returns the reply. */
   abort({ text }: RedisError): RedisError {
     this.end();
-    return new RedisError(
-      `EXECABORT Transaction discarded because of: ${text.replace(/^ERR /, '')}`,
-    );
+    return new RedisError(`EXECABORT Transaction discarded because of: ${text.replace(/^ERR /, '')}`);
   }
 
   /** Ends the transaction and drops its watches. */

@@ -1,4 +1,5 @@
 /** What the gateway counts; INFO, the metrics server and `nokv stats --expvar` show it. */
+
 import type { DurationMetrics } from '../../base/time/duration-histogram.js';
 import type { CommandTable } from '../command-table.js';
 

@@ -1,7 +1,8 @@
 /**
- * Logs command failures, at most one line per error code and second. A full disk fails every write of every client, and logging
- * each failure would fill the remaining space.
+ * Logs command failures, at most one line per error code and second. A full disk fails every write of every client, and
+ * logging each failure would fill the remaining space.
  */
+
 import type { Clock, Log } from '../../base/env.js';
 
 const INTERVAL_MS = 1000;

@@ -1,7 +1,8 @@
 /**
- * SLOWLOG: the commands that blocked the event loop for a long time. Its memory is bounded, because arguments are truncated as in
- * Redis. Passwords are redacted.
+ * SLOWLOG: the commands that blocked the event loop for a long time. Its memory is bounded, because arguments are
+ * truncated as in Redis. Passwords are redacted.
  */
+
 import type { Reply } from '../protocol/reply.js';
 
 const ARGUMENTS_SHOWN = 32;
@@ -29,8 +30,7 @@ export class Slowlog {
   /** Copies the arguments. */
   add(entry: Omit<SlowEntry, 'id'>, lengthMax: number): void {
     const id = this.#nextId++;
-    if (lengthMax > 0)
-      this.#entries.push({ ...entry, id, args: shorten(withoutSecrets(entry.args)) });
+    if (lengthMax > 0) this.#entries.push({ ...entry, id, args: shorten(withoutSecrets(entry.args)) });
     this.trim(lengthMax);
   }
 
@@ -62,10 +62,10 @@ const SECRET_SETTING = /pass|auth/i;
 
 /** CONFIG SET and ACL SETUSER may give a password. AUTH and HELLO are not logged at all. */
 function withoutSecrets(args: readonly Buffer[]): readonly Buffer[] {
-  // Redis redacts all arguments of ACL SETUSER, including the user name. ACL DRYRUN and a mistyped subcommand may hold a password too.
+  // Redis redacts all arguments of ACL SETUSER, including the user name. ACL DRYRUN and a mistyped subcommand may hold
+  // a password too.
   if (isNamed(args[0] as Buffer, 'acl')) return args.map((arg, i) => (i < 2 ? arg : REDACTED));
-  const isSetting =
-    args.length > 3 && isNamed(args[0] as Buffer, 'config') && isNamed(args[1] as Buffer, 'set');
+  const isSetting = args.length > 3 && isNamed(args[0] as Buffer, 'config') && isNamed(args[1] as Buffer, 'set');
   if (!isSetting) return args;
   return args.map((arg, i) => {
     const isValue = i > 2 && i % 2 === 1;

@@ -1,7 +1,8 @@
 /**
- * On a cluster, the notification of a write can overtake the response to an earlier read. This table tells whether a row may have
- * changed while a read was in flight. Rows share slots, so it has false positives but no false negatives.
+ * On a cluster, the notification of a write can overtake the response to an earlier read. This table tells whether a
+ * row may have changed while a read was in flight. Rows share slots, so it has false positives but no false negatives.
  */
+
 import { crc32Of } from '../../base/bytes/crc32.js';
 import { type StoredValue, watchName } from '../backend.js';
 import { isHead } from '../keyspace/head.js';

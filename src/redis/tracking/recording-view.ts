@@ -1,4 +1,8 @@
-/** A view that records which keys one run of a command closure reads and writes. It is used only while some client tracks keys. */
+/**
+ * A view that records which keys one run of a command closure reads and writes. It is used only while some client
+ * tracks keys.
+ */
+
 import {
   COUNT_NONE,
   type Counting,
@@ -20,11 +24,12 @@ export interface Read {
   readonly ttlMs: number | undefined;
 }
 
-/** This type forces each new optional member of a view to be forwarded too. `borrow` is omitted, so commands fall back to `get`. */
+/**
+ * This type forces each new optional member of a view to be forwarded too. `borrow` is omitted, so commands fall back
+ * to `get`.
+ */
 type WholeView = KeyspaceView &
-  Required<
-    Omit<KeyspaceView, 'borrow' | 'valueBytes' | 'cursors' | 'prefetch' | 'sliceMs' | 'snapshot'>
-  >;
+  Required<Omit<KeyspaceView, 'borrow' | 'valueBytes' | 'cursors' | 'prefetch' | 'sliceMs' | 'snapshot'>>;
 
 export class RecordingView implements WholeView {
   /** The written rows by name. The value is true if the closure had read the row before it wrote it. */

@@ -1,6 +1,7 @@
 /** One client that has turned on CLIENT TRACKING: its options, and the form of its messages. */
-import type { Subscriber } from '../push/channels.js';
+
 import type { Protocol } from '../protocol/resp-writer.js';
+import type { Subscriber } from '../push/channels.js';
 
 const CHANNEL = '__redis__:invalidate';
 const FRAME_BYTES = 64;
@@ -46,12 +47,12 @@ export class Tracker {
     const target = this.redirect === 0 ? this.client : clients.get(this.redirect);
     if (target === undefined || target.isEnding) {
       this.isRedirectBroken = true;
-      if (this.client.protocol === 3)
+      if (this.client.protocol === 3) {
         this.client.push(['tracking-redir-broken', this.redirect], FRAME_BYTES, undefined);
+      }
       return;
     }
-    if (target.protocol === 2 && (this.redirect === 0 || target.subscriptions === undefined))
-      return;
+    if (target.protocol === 2 && (this.redirect === 0 || target.subscriptions === undefined)) return;
     const head = target.protocol === 3 ? ['invalidate'] : ['message', CHANNEL];
     if (names === null) target.push([...head, null], FRAME_BYTES, undefined);
     for (const group of this.#groups([...(names ?? [])])) {

@@ -1,20 +1,15 @@
 /**
  * Client-side caching: notifies clients when keys that they have read change. See docs/guides/redis-pubsub.md.
  *
- * Invariant: every reply that becomes stale is followed by an invalidation. A spurious invalidation does no harm, so the messages
- * do not wait for commits. On a cluster, the writes of other gateways arrive through the relay.
+ * Invariant: every reply that becomes stale is followed by an invalidation. A spurious invalidation does no harm, so
+ * the messages do not wait for commits. On a cluster, the writes of other gateways arrive through the relay.
  */
+
+import type { Clock, Timer } from '../../base/env.js';
 import { MIB } from '../../base/limits.js';
 import type { MemorySize } from '../../base/memory-size.js';
-import type { Clock, Timer } from '../../base/env.js';
 import { runSoon } from '../../base/time/microtask.js';
-import {
-  type Backend,
-  type KeyspaceView,
-  type StoredValue,
-  type View,
-  watchName,
-} from '../backend.js';
+import { type Backend, type KeyspaceView, type StoredValue, type View, watchName } from '../backend.js';
 import { keyOfRow } from '../keyspace/row-keys.js';
 import { setLongTimer } from '../long-timer.js';
 import type { StopListening } from '../relay.js';
@@ -148,7 +143,9 @@ export class Tracking {
     this.keys.trim(this.#host.config.trackedKeysMax);
   }
 
-  /** Notes the keys of a blocking read. It has no slot in the reply queue yet, so invalidations can overtake its reply. */
+  /**
+   * Notes the keys of a blocking read. It has no slot in the reply queue yet, so invalidations can overtake its reply.
+   */
   onBlocked(tracker: Tracker, keys: readonly Uint8Array[]): void {
     for (const key of keys) tracker.awaited.set(watchName(key), false);
   }
@@ -226,7 +223,9 @@ function keyName(rowName: string): string {
   return watchName(keyOfRow(Buffer.from(rowName, 'latin1')));
 }
 
-/** The rows that clients may have in their caches. A row leaves when it changes or expires, or when the table is full. */
+/**
+ * The rows that clients may have in their caches. A row leaves when it changes or expires, or when the table is full.
+ */
 class TrackedKeys {
   /** Pairs of row and reader. */
   items = 0;
@@ -237,11 +236,7 @@ class TrackedKeys {
   readonly #keys = new Map<string, Map<Tracker, Reading>>();
   #bytes = 0;
 
-  constructor(
-    clock: Clock,
-    heapBytes: number,
-    onInvalid: (tracker: Tracker, name: string) => void,
-  ) {
+  constructor(clock: Clock, heapBytes: number, onInvalid: (tracker: Tracker, name: string) => void) {
     this.#clock = clock;
     this.#bytesMax = Math.min(TABLE_BYTES_MAX, heapBytes / 8);
     this.#onInvalid = onInvalid;
@@ -259,10 +254,7 @@ class TrackedKeys {
       if (earlier.seen !== seen) earlier.seen = undefined;
       return;
     }
-    const expiry =
-      ttlMs === undefined
-        ? undefined
-        : setLongTimer(this.#clock, ttlMs, () => this.invalidate(name));
+    const expiry = ttlMs === undefined ? undefined : setLongTimer(this.#clock, ttlMs, () => this.invalidate(name));
     this.#keys.set(name, readers.set(tracker, { seen, expiry }));
     tracker.rows.add(name);
     this.items++;
@@ -296,8 +288,7 @@ class TrackedKeys {
   /** Invalidates the oldest rows if the table is full. With `keysMax` 0, only the byte limit applies. */
   trim(keysMax: number): void {
     const fits = (share: number): boolean =>
-      this.#bytes <= share * this.#bytesMax &&
-      (keysMax === 0 || this.size <= Math.ceil(share * keysMax));
+      this.#bytes <= share * this.#bytesMax && (keysMax === 0 || this.size <= Math.ceil(share * keysMax));
     if (fits(1)) return;
     for (const name of this.#keys.keys()) {
       this.invalidate(name);

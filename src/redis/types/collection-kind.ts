@@ -1,4 +1,5 @@
 /** What commands on keys of any type (COPY, OBJECT, MEMORY) ask of a type of collection. */
+
 import type { Collection } from '../keyspace/collection.js';
 
 export interface CollectionKind {

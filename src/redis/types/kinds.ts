@@ -1,4 +1,5 @@
 /** What the commands on keys of any type need of each type of collection. */
+
 import type { CollectionType } from '../keyspace/head.js';
 import type { CollectionKind } from './collection-kind.js';
 import { List } from './list/list.js';
@@ -15,8 +16,7 @@ export const KEY_OVERHEAD_BYTES = 64;
 const LISTPACK_BYTES_MAX = 8192;
 
 const LIST_KIND: CollectionKind = {
-  encoding: (collection) =>
-    new List(collection).estimateBytes() <= LISTPACK_BYTES_MAX ? 'listpack' : 'quicklist',
+  encoding: (collection) => (new List(collection).estimateBytes() <= LISTPACK_BYTES_MAX ? 'listpack' : 'quicklist'),
   bytes: (collection) => new List(collection).estimateBytes(),
   copy(from, to) {
     const source = new List(from);

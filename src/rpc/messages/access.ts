@@ -1,4 +1,7 @@
-/** The call with which an administrator reads and delivers the users and roles, and its result. admin-codec.ts encodes them. */
+/**
+ * The call with which an administrator reads and delivers the users and roles, and its result. admin-codec.ts encodes
+ * them.
+ */
 
 /** Asks one node for its copy of the access catalog (auth/catalog-codec.ts). */
 export interface AccessCall {

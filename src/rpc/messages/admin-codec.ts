@@ -1,4 +1,5 @@
 /** The wire format of admin calls and results (docs/internals/formats/rpc.md). */
+
 import {
   bool,
   bytes,

@@ -1,4 +1,5 @@
 /** Puts an alarm into words, for doctor, `/health` and the cluster page. */
+
 import { isPdStore, pdMemberOf } from '../pd-region.js';
 import { type Alarm, type AlarmKind, type AlarmRule, ruleOf } from './alarms.js';
 
@@ -12,8 +13,7 @@ export interface AlarmText extends Alarm, AlarmRule {
 }
 
 /** The commands that only read, and that doctor may therefore offer for pasting. */
-const READ_ONLY_COMMAND =
-  /nokv (?:regions explain \d+|regions verify|pd operators|(?:regions|stores)(?! [a-z])|top)/g;
+const READ_ONLY_COMMAND = /nokv (?:regions explain \d+|regions verify|pd operators|(?:regions|stores)(?! [a-z])|top)/g;
 
 const REBUILD_MEMBER =
   'Check the disk of this member. If the alarm stays and the other members are healthy, ' +
@@ -41,9 +41,7 @@ function alarmText(storeId: number, alarm: Alarm): AlarmText {
   const hasRegion = alarm.regionId !== 0 && !isPdStore(storeId);
   const help =
     (isPdStore(storeId) ? MEMBER_HELP.get(alarm.kind) : undefined) ??
-    rule.help
-      .replaceAll('REGION', hasRegion ? String(alarm.regionId) : '$&')
-      .replace(/\bSTORE\b/g, String(storeId));
+    rule.help.replaceAll('REGION', hasRegion ? String(alarm.regionId) : '$&').replace(/\bSTORE\b/g, String(storeId));
   const text = `${node} ${rule.meaning}${hasRegion ? ` (region ${alarm.regionId})` : ''}: ${alarm.detail}`;
   return { ...alarm, ...rule, node, text, help, commands: help.match(READ_ONLY_COMMAND) ?? [] };
 }
@@ -51,7 +49,5 @@ function alarmText(storeId: number, alarm: Alarm): AlarmText {
 /** Returns the texts of a node's alarms: failures first, and the oldest first among those of one severity. */
 export function alarmTexts(storeId: number, alarms: readonly Alarm[] = []): AlarmText[] {
   const rank = ({ severity }: AlarmText): number => Number(severity !== 'failure');
-  return alarms
-    .map((alarm) => alarmText(storeId, alarm))
-    .sort((a, b) => rank(a) - rank(b) || b.ageMs - a.ageMs);
+  return alarms.map((alarm) => alarmText(storeId, alarm)).sort((a, b) => rank(a) - rank(b) || b.ageMs - a.ageMs);
 }

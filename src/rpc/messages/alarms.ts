@@ -1,6 +1,6 @@
 /**
- * Alarms are the faults that a node has noticed about itself. A node sends them with its status. Doctor, `/health`, the cluster page and
- * the metric `nokv_alarm` all take their wording from the table in this file.
+ * Alarms are the faults that a node has noticed about itself. A node sends them with its status. Doctor, `/health`, the
+ * cluster page and the metric `nokv_alarm` all take their wording from the table in this file.
  */
 
 export interface AlarmRule {
@@ -8,7 +8,10 @@ export interface AlarmRule {
   readonly meaning: string;
   /** What an operator can do. alarm-text.ts replaces REGION and STORE by the ids, and doctor replaces ADDRESSES. */
   readonly help: string;
-  /** `failure`: the node cannot do part of its work, and `/health` answers 503. `warning`: the node works, but needs attention. */
+  /**
+   * `failure`: the node cannot do part of its work, and `/health` answers 503. `warning`: the node works, but needs
+   * attention.
+   */
   readonly severity: 'failure' | 'warning';
 }
 

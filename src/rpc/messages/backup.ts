@@ -1,4 +1,5 @@
 /** The call with which a backup reads a cluster, its result, and their wire format (docs/internals/formats/rpc.md). */
+
 import {
   bytes,
   checked,
@@ -20,8 +21,9 @@ import { CALL_BACKUP, RESULT_BACKUP } from './tags.js';
 export const BACKUP_BYTES_MAX = 16 * MIB;
 
 /**
- * Reads the first rows of a range as one external table. The call goes to the leader of the region that contains `start`, and follows
- * the rules of a scan at a snapshot. The range may reach beyond that region. The store keeps no state, so the call can be repeated.
+ * Reads the first rows of a range as one external table. The call goes to the leader of the region that contains
+ * `start`, and follows the rules of a scan at a snapshot. The range may reach beyond that region. The store keeps no
+ * state, so the call can be repeated.
  */
 export interface BackupCall extends RowRange {
   readonly kind: 'backup';

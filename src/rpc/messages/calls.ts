@@ -1,12 +1,13 @@
 /**
- * The envelopes of an RPC. A Request carries one Call, and its response carries a Result or a Failure. The calls are defined by subject in
- * kv.ts, execute.ts, ingest.ts, txn.ts, changes.ts, follow.ts, admin.ts and pd.ts.
+ * The envelopes of an RPC. A Request carries one Call, and its response carries a Result or a Failure. The calls are
+ * defined by subject in kv.ts, execute.ts, ingest.ts, txn.ts, changes.ts, follow.ts, admin.ts and pd.ts.
  *
- * A write carries a request id, so that a client can resend it safely. A region that finds the id in its deduplication table repeats the
- * original response. If the table no longer reaches back far enough, the outcome is `unknown`.
+ * A write carries a request id, so that a client can resend it safely. A region that finds the id in its deduplication
+ * table repeats the original response. If the table no longer reaches back far enough, the outcome is `unknown`.
  *
  * Decoded byte arrays are views of a network buffer. Code that keeps a small one for long should copy it.
  */
+
 import type { Details, NokvErrorCode } from '../../base/errors.js';
 import type { AdminCall, AdminResult } from './admin.js';
 import type { BackupCall, BackupResult } from './backup.js';
@@ -47,13 +48,13 @@ export interface RequestId {
   /** The sequence number of the write within that client. */
   readonly number: number;
   /**
-   * A lower bound for when the write was first sent, on the receiving store's monotonic clock (`clockMs` of its responses). May
-   * be negative.
+   * A lower bound for when the write was first sent, on the receiving store's monotonic clock (`clockMs` of its
+   * responses). May be negative.
    */
   readonly sentMs: number;
   /**
-   * True if an earlier attempt got no response and may still arrive. The region must then record its decision in the Raft log even if
-   * the write changes nothing, so that the delayed attempt finds the decision and is not applied.
+   * True if an earlier attempt got no response and may still arrive. The region must then record its decision in the
+   * Raft log even if the write changes nothing, so that the delayed attempt finds the decision and is not applied.
    */
   readonly isRepeated: boolean;
   /** The sequence numbers of this client's writes that the leader must have decided before it evaluates this one. */
@@ -79,7 +80,10 @@ export interface Request {
   readonly regionId: number;
   /** The epoch version of the region as the client knows it. 0 accepts any version. */
   readonly rangeVersion: number;
-  /** The term of the leader that the request is meant for. In another term the request is refused without effect. 0 accepts any term. */
+  /**
+   * The term of the leader that the request is meant for. In another term the request is refused without effect. 0
+   * accepts any term.
+   */
   readonly term: number;
   /** The request id, if the call is a write. */
   readonly requestId: RequestId | undefined;
@@ -108,13 +112,13 @@ export interface Failure {
 }
 
 /**
- * The response to a request. If the failure is retryable, the caller may try again: after `none` with a new request id, and after
- * `unknown` only with the same one. Only `done` says anything about earlier attempts with that id.
+ * The response to a request. If the failure is retryable, the caller may try again: after `none` with a new request id,
+ * and after `unknown` only with the same one. Only `done` says anything about earlier attempts with that id.
  */
 export interface RpcResponse {
   /**
-   * `done`: the call has a result, which for a write may be a condition that did not hold. `none`: this attempt had no effect and never
-   * will. `unknown`: the write may have been applied, or may still be.
+   * `done`: the call has a result, which for a write may be a condition that did not hold. `none`: this attempt had no
+   * effect and never will. `unknown`: the write may have been applied, or may still be.
    */
   readonly outcome: 'done' | 'none' | 'unknown';
   /** The monotonic clock of the responding process. Clients use it to compute the `sentMs` of request ids. */
@@ -137,5 +141,8 @@ const RELEASED_LABELS: Partial<Record<Call['kind'], string>> = {
   resolve: 'settle',
 };
 
-/** Returns the name of a kind of call in request metrics and in the audit log. Those names are released, so two differ from their kinds. */
+/**
+ * Returns the name of a kind of call in request metrics and in the audit log. Those names are released, so two differ
+ * from their kinds.
+ */
 export const labelOf = (kind: Call['kind']): string => RELEASED_LABELS[kind] ?? kind;

@@ -1,4 +1,5 @@
 /** The wire format of change feed calls and results (docs/internals/formats/rpc.md). */
+
 import {
   clock,
   type Codec,

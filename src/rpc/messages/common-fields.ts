@@ -1,10 +1,11 @@
 /** The fields that several groups of calls share (docs/internals/formats/rpc.md). */
+
 import { type Codec, int, optionalBytes, struct, text, u8 } from '../../base/bytes/schema.js';
+import { readSnapshot, writeSnapshot } from './kv-codec.js';
 import type { ReadSnapshot } from './kv.js';
 import type { StoreAddress } from './status.js';
-import type { TransactionId } from './txn.js';
-import { readSnapshot, writeSnapshot } from './kv-codec.js';
 import { readTransaction, writeTransaction } from './txn-codec.js';
+import type { TransactionId } from './txn.js';
 
 export const BOUNDS = { start: optionalBytes, end: optionalBytes };
 export const RANGE = { family: u8, ...BOUNDS };

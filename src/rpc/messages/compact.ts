@@ -1,9 +1,11 @@
 /**
  * The call with which `nokv compact --cluster` drives one store, and its result. admin-codec.ts encodes them.
  *
- * The caller starts a run, and then polls it without a pause. The store stops the run when the caller leaves, or stops polling. Both steps
- * are idempotent, because the caller chooses the id of the run. Only stores of VERSION_OF_COMPACTION understand the call.
+ * The caller starts a run, and then polls it without a pause. The store stops the run when the caller leaves, or stops
+ * polling. Both steps are idempotent, because the caller chooses the id of the run. Only stores of
+ * VERSION_OF_COMPACTION understand the call.
  */
+
 import type { UserRange } from '../../base/key-range.js';
 
 /** All replicas of the region have its Raft log up to `index`. */
@@ -15,7 +17,10 @@ export interface ReplicatedIndex {
 export interface StartCompaction extends UserRange {
   readonly step: 'start';
   readonly runId: number;
-  /** The store may truncate its Raft log through these entries. A wrong index costs a lagging replica a Raft snapshot, but no data. */
+  /**
+   * The store may truncate its Raft log through these entries. A wrong index costs a lagging replica a Raft snapshot,
+   * but no data.
+   */
   readonly replicated: readonly ReplicatedIndex[];
 }
 
@@ -29,14 +34,7 @@ export type CompactCall = { readonly kind: 'compact' } & CompactStep;
  *
  * The states from `raft log` to `value log` are the phases of a run. A run that has failed is answered with its error.
  */
-export const COMPACTION_STATES = [
-  'absent',
-  'busy',
-  'raft log',
-  'tables',
-  'value log',
-  'done',
-] as const;
+export const COMPACTION_STATES = ['absent', 'busy', 'raft log', 'tables', 'value log', 'done'] as const;
 export type CompactionState = (typeof COMPACTION_STATES)[number];
 
 /** The numbers are 0 in the states `absent` and `busy`. */
@@ -50,7 +48,10 @@ export interface CompactResult {
   readonly afterBytes: number;
   /** The size of the old versions in the range that the safe point keeps. */
   readonly historyBytes: number;
-  /** How far the store's safe point lies in the past. It is 0 if the store has none yet, and therefore keeps all versions. */
+  /**
+   * How far the store's safe point lies in the past. It is 0 if the store has none yet, and therefore keeps all
+   * versions.
+   */
   readonly historyMs: number;
   /** The additional disk space that the rest of the work needs, or 0 if the run is complete. */
   readonly lackingBytes: number;

@@ -1,7 +1,9 @@
 /**
- * The call that runs commands at a region's leader, its result, and their wire format (docs/internals/leader-execution.md). The RPC
- * layer and the store do not interpret the commands. An evaluator that the node has registered with its store does.
+ * The call that runs commands at a region's leader, its result, and their wire format
+ * (docs/internals/leader-execution.md). The RPC layer and the store do not interpret the commands. An evaluator that
+ * the node has registered with its store does.
  */
+
 import { KIB, MIB } from '../../base/limits.js';
 import type { FrameWriter } from '../net/frame-writer.js';
 import type { FieldReader } from './field-reader.js';
@@ -16,8 +18,9 @@ export const INPUT_BYTES_MAX = 4 * MIB;
 export const STORED_OUTPUT_BYTES_MAX = 256 * KIB;
 
 /**
- * Unless it is read-only, the call has a request id and takes effect at most once. Its request must name the region's epoch version,
- * because the evaluator may run only some of the commands: two attempts at the halves of a split region could otherwise both run.
+ * Unless it is read-only, the call has a request id and takes effect at most once. Its request must name the region's
+ * epoch version, because the evaluator may run only some of the commands: two attempts at the halves of a split region
+ * could otherwise both run.
  */
 export interface ExecuteCall {
   readonly kind: 'execute';

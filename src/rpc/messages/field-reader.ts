@@ -1,4 +1,8 @@
-/** Reads the fields of a message. It adds the wire protocol's limits on lists to ByteReader. A malformed field clears `ok`. */
+/**
+ * Reads the fields of a message. It adds the wire protocol's limits on lists to ByteReader. A malformed field clears
+ * `ok`.
+ */
+
 import { ByteReader } from '../../base/bytes/byte-reader.js';
 import { protocolViolation } from '../format.js';
 
@@ -18,7 +22,10 @@ export class FieldReader extends ByteReader {
     this.itemsMax = Number.POSITIVE_INFINITY;
   }
 
-  /** Checks that all fields were valid and no bytes are left. Call it before using the fields. @throws NokvError NOKV_REFUSED */
+  /**
+   * Checks that all fields were valid and no bytes are left. Call it before using the fields. @throws NokvError
+   * NOKV_REFUSED
+   */
   finish(): void {
     if (!this.isDone) throw protocolViolation('a message with malformed fields');
   }

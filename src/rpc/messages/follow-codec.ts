@@ -1,4 +1,5 @@
 /** The wire format of the backup follower's calls and results (docs/internals/formats/rpc.md). */
+
 import type { ByteReader } from '../../base/bytes/byte-reader.js';
 import type { ByteWriter } from '../../base/bytes/byte-writer.js';
 import {

@@ -1,7 +1,8 @@
 /**
- * The calls with which `nokv backup follow` reads the changes of a whole cluster. Each call addresses a store and covers many regions,
- * and neither writes a Raft entry or wakes a region. See docs/internals/backups.md.
+ * The calls with which `nokv backup follow` reads the changes of a whole cluster. Each call addresses a store and
+ * covers many regions, and neither writes a Raft entry or wakes a region. See docs/internals/backups.md.
  */
+
 import type { RowRange, UserRange } from '../../base/key-range.js';
 import type { ChangedRow, ChangePosition } from './changes.js';
 import type { StoreAddress } from './status.js';
@@ -11,19 +12,31 @@ import type { TransactionId } from './txn.js';
 export interface ResolveTsCall {
   /** The audit log shows this name, so it stays as it was released. */
   readonly kind: 'survey';
-  /** A timestamp that PD, or a region that assigns its own versions, gave out before this call was sent. 0 only finds the leaders. */
+  /**
+   * A timestamp that PD, or a region that assigns its own versions, gave out before this call was sent. 0 only finds
+   * the leaders.
+   */
   readonly timestamp: number;
-  /** The age of the newest state that the follower's target can restore. Absent if there is none, and before protocol version 8. */
+  /**
+   * The age of the newest state that the follower's target can restore. Absent if there is none, and before protocol
+   * version 8.
+   */
   readonly logLagMs?: number | undefined;
 }
 
-/** The timestamps in [from, to) at which a region had no common order with the others. `to` is 0 while that lasts; both are 0 for none. */
+/**
+ * The timestamps in [from, to) at which a region had no common order with the others. `to` is 0 while that lasts; both
+ * are 0 for none.
+ */
 export interface UnorderedInterval {
   readonly from: number;
   readonly to: number;
 }
 
-/** A leader that has applied all its writes up to the requested timestamp. The claim holds if a quorum is still in its term. */
+/**
+ * A leader that has applied all its writes up to the requested timestamp. The claim holds if a quorum is still in its
+ * term.
+ */
 export interface ResolvedRegion extends UserRange {
   readonly regionId: number;
   readonly rangeVersion: number;
@@ -97,12 +110,18 @@ export interface ResolveTsResult {
 /** The changes of one column family in a range of one region, after a position. */
 export interface HistoryPart extends RowRange {
   readonly regionId: number;
-  /** The term of the leader that has resolved the timestamp. A later leader may have come from a recovery, and lack committed writes. */
+  /**
+   * The term of the leader that has resolved the timestamp. A later leader may have come from a recovery, and lack
+   * committed writes.
+   */
   readonly term: number;
   readonly after: ChangePosition;
 }
 
-/** Reads changes from the leaders on a store. A `ResolveTsCall` must have shown that they have applied everything up to `upTo`. */
+/**
+ * Reads changes from the leaders on a store. A `ResolveTsCall` must have shown that they have applied everything up to
+ * `upTo`.
+ */
 export interface HistoryCall {
   readonly kind: 'history';
   readonly parts: readonly HistoryPart[];
@@ -116,7 +135,10 @@ export interface HistoryPage {
   readonly rows: readonly ChangedRow[];
   /** The position after `rows`, or undefined if the part has no more changes up to `upTo`. */
   readonly next: ChangePosition | undefined;
-  /** If set, `rows` and `next` concern only the keys before this one. The caller asks for the other keys as a part of their own. */
+  /**
+   * If set, `rows` and `next` concern only the keys before this one. The caller asks for the other keys as a part of
+   * their own.
+   */
   readonly cutAt: Uint8Array | undefined;
   /** The region's interval when the page was read. */
   readonly unordered: UnorderedInterval;

@@ -1,4 +1,5 @@
 /** The history window: how long a cluster keeps old versions readable. Operators set it with `nokv cluster history`. */
+
 import type { SimulationHooks } from '../../base/simulation.js';
 import type { ClusterRecord } from './cluster-record.js';
 
@@ -8,7 +9,10 @@ export const HISTORY_MS = 600_000;
 export const HISTORY_MS_MIN = 60_000;
 export const HISTORY_MS_MAX = 30 * 86_400_000;
 
-/** The default window, which the simulator may shorten. The pace of garbage collection follows it, whatever window is set. */
+/**
+ * The default window, which the simulator may shorten. The pace of garbage collection follows it, whatever window is
+ * set.
+ */
 export function defaultHistoryMs(simulation: SimulationHooks | undefined): number {
   return simulation?.knob('historyMs', HISTORY_MS) ?? HISTORY_MS;
 }

@@ -1,4 +1,5 @@
 /** The wire format of the calls that ingest tables and large values (docs/internals/formats/rpc.md). */
+
 import { bytes, int, list, u8, variant, type Variants } from '../../base/bytes/schema.js';
 import type { BulkCall, PieceResult } from './ingest.js';
 import { CALL_ASSEMBLE, CALL_INGEST, CALL_PIECE, RESULT_PIECE } from './tags.js';

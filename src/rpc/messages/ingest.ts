@@ -1,4 +1,8 @@
-/** The calls with which a client loads tables into a cluster (docs/internals/replication-safety.md). ingest-codec.ts encodes them. */
+/**
+ * The calls with which a client loads tables into a cluster (docs/internals/replication-safety.md). ingest-codec.ts
+ * encodes them.
+ */
+
 import type { RowRange } from '../../base/key-range.js';
 import { MIB } from '../../base/limits.js';
 
@@ -12,8 +16,8 @@ export const INGEST_ROWS_MAX = 200_000;
 export const PIECES_MAX = 1_024;
 
 /**
- * Writes the rows of a table atomically, at one commit timestamp. The table is a plain one (engine/external/plain-table.ts) that lies
- * within the region. The result is that of a write.
+ * Writes the rows of a table atomically, at one commit timestamp. The table is a plain one
+ * (engine/external/plain-table.ts) that lies within the region. The result is that of a write.
  */
 export interface IngestCall {
   readonly kind: 'ingest';
@@ -22,7 +26,10 @@ export interface IngestCall {
   readonly first: Uint8Array;
   readonly last: Uint8Array;
   readonly table: Uint8Array;
-  /** The store sets this to the offset of the cluster time from the wall times in the table. It is not part of the message. */
+  /**
+   * The store sets this to the offset of the cluster time from the wall times in the table. It is not part of the
+   * message.
+   */
   readonly expiryShiftMs?: number;
 }
 

@@ -1,12 +1,14 @@
 /**
- * The encryption rule of a cluster says which plain files need an explicit `none`. It is a setting of the cluster record.
+ * The encryption rule of a cluster says which plain files need an explicit `none`. It is a setting of the cluster
+ * record.
  *
  *   unset     No store has had a key.
  *   backups   A store has had a key, so a plain backup target is refused.
  *   all       Every store has had a key, so a new store without one is refused too.
  *   lifted    An administrator allows plain files.
  *
- * Stores advance the rule without changing its revision, so the later rule in this list wins. An administrator raises the revision.
+ * Stores advance the rule without changing its revision, so the later rule in this list wins. An administrator raises
+ * the revision.
  */
 
 /** The part of a cluster record that holds the rule. */
@@ -22,7 +24,9 @@ export function encryptionRuleOf({ encryption }: Ruled): EncryptionRule {
   return ENCRYPTION_RULES[encryption?.value ?? 0] as EncryptionRule;
 }
 
-/** Returns a copy of the record with the rule. A store passes the present revision, and an administrator the next one. */
+/**
+ * Returns a copy of the record with the rule. A store passes the present revision, and an administrator the next one.
+ */
 export function withEncryptionRule<R extends Ruled>(
   record: R,
   rule: EncryptionRule,

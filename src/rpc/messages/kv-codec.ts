@@ -1,4 +1,5 @@
 /** The wire format of key-value calls and results (docs/internals/formats/rpc.md). */
+
 import type { ByteReader } from '../../base/bytes/byte-reader.js';
 import type { ByteWriter } from '../../base/bytes/byte-writer.js';
 import type { RowRange } from '../../base/key-range.js';
@@ -227,8 +228,9 @@ function typeOf(operation: RowOperation): number {
 
 function writeNumberUpdate(writer: FrameWriter, update: NumberUpdate): void {
   writer.u8(NUMBER_FORMATS.indexOf(update.format));
-  for (const number of [update.delta, update.floor, update.ceiling])
+  for (const number of [update.delta, update.floor, update.ceiling]) {
     writer.text(Number.isFinite(number) ? String(number) : '');
+  }
 }
 
 function readNumberUpdate(reader: FieldReader): NumberUpdate {
@@ -256,8 +258,7 @@ export function readWrite(reader: FieldReader): WriteCall {
 
 function readCondition(reader: FieldReader): Condition {
   const family = reader.u8();
-  if (family !== CONDITION_VERSION)
-    return { family, key: reader.sized(), value: reader.optional() };
+  if (family !== CONDITION_VERSION) return { family, key: reader.sized(), value: reader.optional() };
   return { family: reader.u8(), key: reader.sized(), value: undefined, version: reader.read() };
 }
 
@@ -291,8 +292,9 @@ export function writeUnchanged(writer: FrameWriter, unchanged: readonly Unchange
     const type = 'key' in rows ? READ_KEY : listedAtMs === undefined ? READ_RANGE : READ_KEY_SET;
     writer.u8(family);
     writer.u8(type);
-    if ('key' in rows) writer.sized(rows.key);
-    else {
+    if ('key' in rows) {
+      writer.sized(rows.key);
+    } else {
       writer.optional(rows.start);
       writer.optional(rows.end);
     }
@@ -308,10 +310,7 @@ export function readUnchanged(reader: FieldReader): Unchanged {
   if (type > READ_KEY_SET) reader.ok = false;
   const read = {
     family,
-    rows:
-      type === READ_KEY
-        ? { key: reader.sized() }
-        : { start: reader.optional(), end: reader.optional() },
+    rows: type === READ_KEY ? { key: reader.sized() } : { start: reader.optional(), end: reader.optional() },
     since: reader.read(),
     expiresAt: reader.read(),
   };

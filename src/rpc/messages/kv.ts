@@ -1,4 +1,8 @@
-/** Key-value calls and their results: writes within one region, point reads, scans and size estimates. kv-codec.ts encodes them. */
+/**
+ * Key-value calls and their results: writes within one region, point reads, scans and size estimates. kv-codec.ts
+ * encodes them.
+ */
+
 import type { RowRange, UserRange } from '../../base/key-range.js';
 import { MIB } from '../../base/limits.js';
 import { isNumberUpdate, type RowUpdate } from '../../base/rows/row-update.js';
@@ -29,13 +33,15 @@ export interface PutOperation {
   readonly key: Uint8Array;
   readonly value: Uint8Array;
   /**
-   * The time to live in milliseconds. It counts from when the leader accepts the write, or from the startTs of a prewrite. 0 means
-   * that `expiresAt` applies.
+   * The time to live in milliseconds. It counts from when the leader accepts the write, or from the startTs of a
+   * prewrite. 0 means that `expiresAt` applies.
    */
   readonly ttlMs: number;
   /** The expiry time in milliseconds since 1970. If both fields are 0, the row does not expire. */
   readonly expiresAt: number;
-  /** Makes the put depend on the newest row. The other fields then apply if there is none. It needs cluster version 2. */
+  /**
+   * Makes the put depend on the newest row. The other fields then apply if there is none. It needs cluster version 2.
+   */
   readonly update?: RowUpdate | undefined;
 }
 
@@ -53,7 +59,9 @@ export const hasAtomicOperation = ({ operations }: Pick<WriteCall, 'operations'>
 export const isPlainWrite = ({ unchanged, clears }: WriteCall): boolean =>
   (unchanged?.length ?? 0) + (clears?.length ?? 0) === 0;
 
-/** True if a write has an update or a condition on a version, which a store before cluster version 2 does not support. */
+/**
+ * True if a write has an update or a condition on a version, which a store before cluster version 2 does not support.
+ */
 export const usesUpdates = ({ conditions, operations }: Omit<WriteCall, 'kind'>): boolean =>
   operations.some(hasUpdate) || conditions.some(({ version }) => version !== undefined);
 
@@ -76,24 +84,29 @@ export interface Condition {
 export type KeyOrRange = { readonly key: Uint8Array } | UserRange;
 
 /**
- * An entry of a transaction's read set. It holds if no row in it has been written since the read, and a row that was found has
- * not expired.
+ * An entry of a transaction's read set. It holds if no row in it has been written since the read, and a row that was
+ * found has not expired.
  */
 export interface Unchanged {
   readonly family: number;
   readonly rows: KeyOrRange;
   /** The version of the snapshot at which the rows were read. */
   readonly since: number;
-  /** The expiry time of the row that was found, in milliseconds since 1970. It is 0 if the row was absent or does not expire. */
+  /**
+   * The expiry time of the row that was found, in milliseconds since 1970. It is 0 if the row was absent or does not
+   * expire.
+   */
   readonly expiresAt: number;
   /**
-   * Set for a range of which only the keys were read. It is the time by which that listing has judged expiry. A put of a listed key then
-   * does not count as a write, unless that put has expired by the commit. It needs cluster version 3.
+   * Set for a range of which only the keys were read. It is the time by which that listing has judged expiry. A put of
+   * a listed key then does not count as a write, unless that put has expired by the commit. It needs cluster version 3.
    */
   readonly listedAtMs?: number | undefined;
 }
 
-/** An atomic write within one region. A transaction that touches only one region commits with this call, in one phase. */
+/**
+ * An atomic write within one region. A transaction that touches only one region commits with this call, in one phase.
+ */
 export interface WriteCall {
   readonly kind: 'write';
   readonly conditions: readonly Condition[];
@@ -105,19 +118,23 @@ export interface WriteCall {
   /** The startTs of the transaction, if it has read at a timestamp from PD. */
   readonly startTs?: number | undefined;
   /**
-   * The reservation that the client holds (`ReserveCall`). A successful write ends it, but a prewrite does not. If a write with a holder
-   * meets a lock, the leader keeps new locks off its rows for a while. A plain write names a random holder just for that.
+   * The reservation that the client holds (`ReserveCall`). A successful write ends it, but a prewrite does not. If a
+   * write with a holder meets a lock, the leader keeps new locks off its rows for a while. A plain write names a random
+   * holder just for that.
    */
   readonly holder?: number | undefined;
 }
 
 export interface WriteResult {
   readonly kind: 'write';
-  /** The index of the first condition that did not hold, or -1 if the write was applied. A refused write is never applied later. */
+  /**
+   * The index of the first condition that did not hold, or -1 if the write was applied. A refused write is never
+   * applied later.
+   */
   readonly unmet: number;
   /**
-   * The stored value, if the only operation of the write is atomic and was applied. It is missing in the response to a repeated request
-   * if the store has dropped it.
+   * The stored value, if the only operation of the write is atomic and was applied. It is missing in the response to a
+   * repeated request if the store has dropped it.
    */
   readonly value?: Uint8Array | undefined;
 }
@@ -128,8 +145,8 @@ export interface ReadSnapshot {
   readonly version: number;
   readonly timeMs: number;
   /**
-   * The only region in which the snapshot is valid: the region that named it, or that is asked to resolve `timeMs`. It is 0 for a
-   * timestamp from PD or a wall time, which are valid in all regions.
+   * The only region in which the snapshot is valid: the region that named it, or that is asked to resolve `timeMs`. It
+   * is 0 for a timestamp from PD or a wall time, which are valid in all regions.
    */
   readonly regionId: number;
 }
@@ -138,7 +155,10 @@ export interface GetCall {
   readonly kind: 'get';
   readonly family: number;
   readonly keys: readonly Uint8Array[];
-  /** The response ends after the value that exceeds this size. The client requests the remaining keys at the same snapshot. */
+  /**
+   * The response ends after the value that exceeds this size. The client requests the remaining keys at the same
+   * snapshot.
+   */
   readonly bytesMax: number;
   /** The snapshot to read. Undefined reads the latest state. */
   readonly at: ReadSnapshot | undefined;
@@ -165,7 +185,9 @@ export interface GetResult {
   readonly nowMs: number;
 }
 
-/** Reads one page of a scan. The response to the first page names a snapshot, and all later pages read that snapshot. */
+/**
+ * Reads one page of a scan. The response to the first page names a snapshot, and all later pages read that snapshot.
+ */
 export interface ScanCall extends RowRange {
   readonly kind: 'scan';
   readonly isReverse: boolean;

@@ -1,14 +1,6 @@
 /** The wire format of calls to PD and their results (docs/internals/formats/rpc.md). */
-import {
-  type Codec,
-  int,
-  list,
-  oneOf,
-  struct,
-  text,
-  variant,
-  type Variants,
-} from '../../base/bytes/schema.js';
+
+import { type Codec, int, list, oneOf, struct, text, variant, type Variants } from '../../base/bytes/schema.js';
 import type { PdCall, PdResult, ReportedOperator, ReportedStore } from './pd.js';
 import { REPORT_CALL } from './status-codec.js';
 import {

@@ -1,4 +1,8 @@
-/** Calls to PD, and their results. pd-codec.ts encodes them. A client sends them to any store, which forwards them to PD. */
+/**
+ * Calls to PD, and their results. pd-codec.ts encodes them. A client sends them to any store, which forwards them to
+ * PD.
+ */
+
 import type { NodeStatus, ReportedStatus, SnapshotStatus } from './status.js';
 
 /** The most timestamps that a client requests in one call. A user who may not write all keys cannot request more. */
@@ -10,7 +14,9 @@ export interface TimestampCall {
   readonly count: number;
   /** The timestamps must be greater than this version. */
   readonly above: number;
-  /** The oldest timestamp at which the caller still reads, or 0. PD keeps the safe point below it for another minute. */
+  /**
+   * The oldest timestamp at which the caller still reads, or 0. PD keeps the safe point below it for another minute.
+   */
   readonly oldest: number;
 }
 
@@ -36,9 +42,15 @@ export interface ReportCall {
 
 /** The limits of MVCC garbage collection, which PD returns for every report. */
 export interface SafePoints {
-  /** Transactions with a startTs at or below this timestamp can no longer write, and no new read may use such a timestamp. */
+  /**
+   * Transactions with a startTs at or below this timestamp can no longer write, and no new read may use such a
+   * timestamp.
+   */
   readonly safePoint: number;
-  /** No region holds a lock with a startTs at or below this timestamp, so compaction may drop the versions that it hides. */
+  /**
+   * No region holds a lock with a startTs at or below this timestamp, so compaction may drop the versions that it
+   * hides.
+   */
   readonly released: number;
 }
 
@@ -69,7 +81,9 @@ export interface StoresReport {
   readonly stores: readonly ReportedStore[];
   /** Running and planned operators come first, and then finished ones, newest first. */
   readonly operators: readonly ReportedOperator[];
-  /** The Raft snapshots in the recent reports of the stores. Absent if PD or the relaying store is of an older release. */
+  /**
+   * The Raft snapshots in the recent reports of the stores. Absent if PD or the relaying store is of an older release.
+   */
   readonly snapshots?: readonly SnapshotStatus[] | undefined;
 }
 
@@ -109,7 +123,9 @@ export interface ReportedOperator {
   readonly regionId: number;
   /** The number of regions that were refused for the same reason. It is 1 in the other states. */
   readonly regions: number;
-  /** The source and target store ids, or 0 where the kind has none. For `merge`, `to` is the id of the target region. */
+  /**
+   * The source and target store ids, or 0 where the kind has none. For `merge`, `to` is the id of the target region.
+   */
   readonly from: number;
   readonly to: number;
   readonly reason: string;
@@ -134,8 +150,8 @@ export interface Pd {
   /** The shortest round trip that the connection to the PD leader has had. Infinity if there is none. */
   readonly roundTripMs?: number;
   /**
-   * Allocates `count` timestamps and returns the first. All are greater than `above`, and than any timestamp allocated before
-   * this call.
+   * Allocates `count` timestamps and returns the first. All are greater than `above`, and than any timestamp allocated
+   * before this call.
    */
   timestamps(count: number, above: number): Promise<number>;
   /** Allocates `count` new ids and returns the first. */

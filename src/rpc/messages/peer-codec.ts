@@ -1,4 +1,8 @@
-/** The wire format of peer messages (docs/internals/formats/rpc.md). The data of decoded Raft entries is a view of the frame. */
+/**
+ * The wire format of peer messages (docs/internals/formats/rpc.md). The data of decoded Raft entries is a view of the
+ * frame.
+ */
+
 import {
   ConfState,
   Entry,
@@ -8,21 +12,6 @@ import {
   NO_DATA,
   Snapshot,
 } from '../../raft/core/index.js';
-import type {
-  BootstrapMessage,
-  FitnessMessage,
-  IdentityMessage,
-  MergeMessage,
-  MergeMessageState,
-  PeerMessage,
-  SnapshotChunk,
-  ChunkState,
-  SnapshotPull,
-  RaftEnvelope,
-  RemovalMessage,
-} from './peer.js';
-import { UNFIT_REGIONS_MAX } from './peer.js';
-import type { FieldReader } from './field-reader.js';
 import {
   KIND_CLOCK,
   KIND_FIRST_START,
@@ -37,6 +26,21 @@ import {
   KIND_HIBERNATE,
 } from '../format.js';
 import type { FrameWriter } from '../net/frame-writer.js';
+import type { FieldReader } from './field-reader.js';
+import type {
+  BootstrapMessage,
+  FitnessMessage,
+  IdentityMessage,
+  MergeMessage,
+  MergeMessageState,
+  PeerMessage,
+  SnapshotChunk,
+  ChunkState,
+  SnapshotPull,
+  RaftEnvelope,
+  RemovalMessage,
+} from './peer.js';
+import { UNFIT_REGIONS_MAX } from './peer.js';
 
 const FLAG_REJECT = 1;
 const FLAG_SNAPSHOT = 2;
@@ -133,8 +137,7 @@ export function readPeerMessage(kind: number, reader: FieldReader): PeerMessage 
 
 function writeIdentity(writer: FrameWriter, payload: IdentityMessage): void {
   writer.begin(KIND_IDENTITY);
-  for (const number of [payload.regionId, payload.from, payload.to, payload.identity])
-    writer.varint(number);
+  for (const number of [payload.regionId, payload.from, payload.to, payload.identity]) writer.varint(number);
   writer.bool(payload.isDecided);
   writer.end();
 }
@@ -178,19 +181,13 @@ function readRemoval(reader: FieldReader): PeerMessage {
 
 function writeMerge(writer: FrameWriter, payload: MergeMessage): void {
   writer.begin(KIND_MERGE);
-  for (const number of [payload.regionId, payload.into, payload.version, payload.index])
-    writer.varint(number);
+  for (const number of [payload.regionId, payload.into, payload.version, payload.index]) writer.varint(number);
   writer.u8(MERGE_STATES.indexOf(payload.state));
   writer.end();
 }
 
 function readMerge(reader: FieldReader): PeerMessage {
-  const [regionId, into, version, index] = [
-    reader.read(),
-    reader.read(),
-    reader.read(),
-    reader.read(),
-  ];
+  const [regionId, into, version, index] = [reader.read(), reader.read(), reader.read(), reader.read()];
   return {
     kind: 'merge',
     payload: { regionId, into, version, index, state: reader.oneOf(MERGE_STATES) },
@@ -345,8 +342,6 @@ function readSnapshot(reader: FieldReader): Snapshot {
 function readFirstStart(reader: FieldReader): PeerMessage {
   const [regionId, storeId, peerId] = [reader.read(), reader.read(), reader.read()];
   const isStarted = reader.bool();
-  const kept = reader.bool()
-    ? new Map(reader.list((from) => [from.read(), from.read()] as const))
-    : undefined;
+  const kept = reader.bool() ? new Map(reader.list((from) => [from.read(), from.read()] as const)) : undefined;
   return { kind: 'first-start', payload: { regionId, storeId, peerId, isStarted, kept } };
 }

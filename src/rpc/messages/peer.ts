@@ -1,10 +1,15 @@
 /**
- * The one-way messages between stores. peer-codec.ts encodes them. The two parts of a region's epoch are `epochVersion` (TiKV's
- * `version`, raised by splits and merges) and `confVersion` (TiKV's `conf_ver`, raised by configuration changes).
+ * The one-way messages between stores. peer-codec.ts encodes them. The two parts of a region's epoch are `epochVersion`
+ * (TiKV's `version`, raised by splits and merges) and `confVersion` (TiKV's `conf_ver`, raised by configuration
+ * changes).
  */
+
 import type { Message } from '../../raft/core/index.js';
 
-/** A Raft message with its region and the sender's epoch. The receiver drops a message that is addressed to another peer id. */
+/**
+ * A Raft message with its region and the sender's epoch. The receiver drops a message that is addressed to another peer
+ * id.
+ */
 export interface RaftEnvelope {
   readonly regionId: number;
   readonly epochVersion: number;
@@ -13,7 +18,10 @@ export interface RaftEnvelope {
   readonly message: Message;
 }
 
-/** Part of the bootstrap of a new region, in which its stores agree on each other's peer ids (raftstore/region/bootstrap-agreement.ts). */
+/**
+ * Part of the bootstrap of a new region, in which its stores agree on each other's peer ids
+ * (raftstore/region/bootstrap-agreement.ts).
+ */
 export interface BootstrapMessage {
   readonly regionId: number;
   readonly storeId: number;
@@ -25,8 +33,8 @@ export interface BootstrapMessage {
 }
 
 /**
- * A peer that hears from no leader asks the other stores whether it has been removed. A store replies if it has applied a later
- * configuration that lacks the peer. That reply is final, because peer ids are never reused.
+ * A peer that hears from no leader asks the other stores whether it has been removed. A store replies if it has applied
+ * a later configuration that lacks the peer. That reply is final, because peer ids are never reused.
  */
 export interface RemovalMessage {
   readonly regionId: number;
@@ -39,13 +47,14 @@ export interface RemovalMessage {
 }
 
 /**
- * Coordinates a prepared merge of the source `regionId` into the target `into` (raftstore/admin/merge.ts). Each store of the
- * source sends one of the first three states to the other stores at every tick. Any store that knows the result replies. The
- * states are:
+ * Coordinates a prepared merge of the source `regionId` into the target `into` (raftstore/admin/merge.ts). Each store
+ * of the source sends one of the first three states to the other stores at every tick. Any store that knows the result
+ * replies. The states are:
  *
  *   ready    the sender has all rows of the source, and has the target at the expected epoch version
  *   waiting  the sender's replica of the target lags or is missing
- *   over     the source's leader gives up, so the target should raise its epoch version, which makes the merge impossible
+ *   over     the source's leader gives up, so the target should raise its epoch version, which makes the merge
+ *            impossible
  *   taken    a reply: the merge was committed
  *   free     a reply: the merge can never be committed, so the source may roll it back
  *
@@ -101,13 +110,17 @@ export interface HibernateMessage {
   readonly term: number;
   /** The index of the leader's last log entry. */
   readonly index: number;
-  /** Present in a follower's reply, from cluster version 2 on: the floor of its store (raftstore/txn/safe-point-floor.ts). */
+  /**
+   * Present in a follower's reply, from cluster version 2 on: the floor of its store
+   * (raftstore/txn/safe-point-floor.ts).
+   */
   readonly floor?: number;
 }
 
 /**
  * A store that lacks the cluster identity requests it from another peer of a region, or gets the reply
- * (raftstore/cluster/identity-search.ts). The identity is the random number in the cluster record, not the `clusterId` string.
+ * (raftstore/cluster/identity-search.ts). The identity is the random number in the cluster record, not the `clusterId`
+ * string.
  */
 export interface IdentityMessage {
   readonly regionId: number;
@@ -119,10 +132,14 @@ export interface IdentityMessage {
   readonly isDecided: boolean;
 }
 
-/** The wall clock of the sender and the time offset of the cluster, in milliseconds (raftstore/time/clock-exchange.ts). */
+/**
+ * The wall clock of the sender and the time offset of the cluster, in milliseconds (raftstore/time/clock-exchange.ts).
+ */
 export interface ClockMessage {
   readonly wallMs: number;
-  /** The amount that every node adds to its wall clock to get the cluster time. `nokv stores realign-time` raises it. */
+  /**
+   * The amount that every node adds to its wall clock to get the cluster time. `nokv stores realign-time` raises it.
+   */
   readonly offsetMs: number;
 }
 
@@ -141,7 +158,10 @@ export interface FitnessMessage {
 /** A store with more unfit replicas than this reports all of its replicas as unfit. */
 export const UNFIT_REGIONS_MAX = 1_000;
 
-/** A replica that is corrupt or lacks disk space asks its leader for a Raft snapshot (raftstore/repair). Since protocol version 4. */
+/**
+ * A replica that is corrupt or lacks disk space asks its leader for a Raft snapshot (raftstore/repair). Since protocol
+ * version 4.
+ */
 export interface RepairMessage {
   readonly regionId: number;
   /** The sender's peer id. */

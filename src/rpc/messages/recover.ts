@@ -1,7 +1,8 @@
 /**
- * The calls with which `nokv recover` drives the surviving stores (docs/internals/repair.md), and their results. admin-codec.ts
- * encodes them. All steps except `survey` and `identify` need cluster version 2.
+ * The calls with which `nokv recover` drives the surviving stores (docs/internals/repair.md), and their results.
+ * admin-codec.ts encodes them. All steps except `survey` and `identify` need cluster version 2.
  */
+
 import type { UserRange } from '../../base/key-range.js';
 import type { TransactionId } from './txn.js';
 

@@ -1,4 +1,8 @@
-/** The wire format of a request's envelope (docs/internals/formats/rpc.md). The codec of each group of calls encodes the call itself. */
+/**
+ * The wire format of a request's envelope (docs/internals/formats/rpc.md). The codec of each group of calls encodes the
+ * call itself.
+ */
+
 import { union } from '../../base/bytes/schema.js';
 import { KIND_REQUEST, VERSION_MAX, VERSION_OF_PREDECESSORS } from '../format.js';
 import type { FrameWriter } from '../net/frame-writer.js';
@@ -6,8 +10,8 @@ import { ADMIN_CALLS } from './admin-codec.js';
 import { BACKUP_CALLS } from './backup.js';
 import { type Call, PREDECESSORS_MAX, type Request, type RequestId } from './calls.js';
 import { CHANGES_CALLS } from './changes-codec.js';
-import { type ExecuteCall, readExecuteCall, writeExecuteCall } from './execute.js';
 import { withRecordTrailer, writeRecordTrailer } from './cluster-record.js';
+import { type ExecuteCall, readExecuteCall, writeExecuteCall } from './execute.js';
 import type { FieldReader } from './field-reader.js';
 import { FOLLOW_CALLS, writeLagTrailer } from './follow-codec.js';
 import { BULK_CALLS } from './ingest-codec.js';
@@ -30,12 +34,7 @@ const CALLS = union<Exclude<Call, KvCall | TxnCall | ExecuteCall>, 'kind'>('kind
 });
 
 /** `protocol` is the protocol version of the connection. */
-export function writeRequest(
-  writer: FrameWriter,
-  id: number,
-  request: Request,
-  protocol = VERSION_MAX,
-): void {
+export function writeRequest(writer: FrameWriter, id: number, request: Request, protocol = VERSION_MAX): void {
   writer.begin(KIND_REQUEST);
   writer.varint(id);
   writer.varint(Math.max(0, Math.ceil(request.leftMs)));
@@ -63,8 +62,7 @@ export function writeRequest(
   writeCall(writer, call);
   if (call.kind === 'report') writeStatusTrailer(writer, call.status, protocol);
   else if (call.kind === 'survey') writeLagTrailer(writer, call, protocol);
-  else if (call.kind === 'record' && call.merge !== undefined)
-    writeRecordTrailer(writer, call.merge, protocol);
+  else if (call.kind === 'record' && call.merge !== undefined) writeRecordTrailer(writer, call.merge, protocol);
   writer.end();
 }
 
@@ -113,8 +111,9 @@ export function readRequest(reader: FieldReader): Request {
   }
   const restoreRun = tag === CALL_OF_RESTORE ? reader.read() : undefined;
   let call = readCall(reader, restoreRun === undefined ? tag : reader.u8());
-  if (call.kind === 'record' && call.merge !== undefined)
+  if (call.kind === 'record' && call.merge !== undefined) {
     call = { kind: 'record', merge: withRecordTrailer(call.merge, reader) };
+  }
   return { leftMs, regionId, rangeVersion, term, requestId, call, restoreRun };
 }
 

@@ -1,4 +1,8 @@
-/** The wire format of a response's envelope (docs/internals/formats/rpc.md). The codec of each group of calls encodes the result itself. */
+/**
+ * The wire format of a response's envelope (docs/internals/formats/rpc.md). The codec of each group of calls encodes
+ * the result itself.
+ */
+
 import { union } from '../../base/bytes/schema.js';
 import type { Details, NokvErrorCode } from '../../base/errors.js';
 import { KIND_RESPONSE, VERSION_MAX } from '../format.js';
@@ -7,8 +11,8 @@ import { ADMIN_RESULTS } from './admin-codec.js';
 import { BACKUP_RESULTS } from './backup.js';
 import type { Failure, Result, RpcResponse } from './calls.js';
 import { CHANGES_RESULTS } from './changes-codec.js';
-import { type ExecuteResult, writeExecuteResult } from './execute.js';
 import { withRecordTrailer, writeRecordTrailer } from './cluster-record.js';
+import { type ExecuteResult, writeExecuteResult } from './execute.js';
 import type { FieldReader } from './field-reader.js';
 import { FOLLOW_RESULTS, withRunsTrailer, writeRunsTrailer } from './follow-codec.js';
 import { BULK_RESULTS } from './ingest-codec.js';
@@ -42,12 +46,7 @@ const NO_FAILURE: Failure = {
 };
 
 /** `protocol` is the protocol version of the connection. */
-export function writeResponse(
-  writer: FrameWriter,
-  id: number,
-  response: RpcResponse,
-  protocol = VERSION_MAX,
-): void {
+export function writeResponse(writer: FrameWriter, id: number, response: RpcResponse, protocol = VERSION_MAX): void {
   writer.begin(KIND_RESPONSE);
   writer.varint(id);
   writer.u8(OUTCOMES.indexOf(response.outcome));
@@ -56,8 +55,7 @@ export function writeResponse(
   writer.varint(response.term);
   if (response.result === undefined) writeFailure(writer, response.failure ?? NO_FAILURE);
   else writeResult(writer, response.result, protocol);
-  if (response.result?.kind === 'status')
-    writeStatusTrailer(writer, response.result.status, protocol);
+  if (response.result?.kind === 'status') writeStatusTrailer(writer, response.result.status, protocol);
   writer.end();
 }
 
@@ -147,13 +145,10 @@ function readDetails(reader: FieldReader): Details {
 
 function readResult(reader: FieldReader, tag: number): Result {
   if (tag === RESULT_EXECUTE) return { kind: 'execute', output: reader.optional() };
-  const result =
-    readKvResult(reader, tag) ?? readTxnResult(reader, tag) ?? RESULTS.readBody(reader, tag);
+  const result = readKvResult(reader, tag) ?? readTxnResult(reader, tag) ?? RESULTS.readBody(reader, tag);
   if (result === undefined) reader.ok = false;
-  else if (result.kind === 'survey' || result.kind === 'history')
-    return withRunsTrailer(result, reader);
+  else if (result.kind === 'survey' || result.kind === 'history') return withRunsTrailer(result, reader);
   else if (result.kind === 'stores') return withSnapshots(result, reader);
-  else if (result.kind === 'record')
-    return { ...result, record: withRecordTrailer(result.record, reader) };
+  else if (result.kind === 'record') return { ...result, record: withRecordTrailer(result.record, reader) };
   return result ?? { kind: 'write', unmet: -1 };
 }

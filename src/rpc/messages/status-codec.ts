@@ -1,7 +1,9 @@
 /**
- * The wire format of a node's status (docs/internals/formats/rpc.md). A status can have 100,000 regions, and a `struct` would take
- * twice as long for them. So `writeRegion`, `readRegion` and `skipRegion` are hand-written, and must list the same fields.
+ * The wire format of a node's status (docs/internals/formats/rpc.md). A status can have 100,000 regions, and a `struct`
+ * would take twice as long for them. So `writeRegion`, `readRegion` and `skipRegion` are hand-written, and must list
+ * the same fields.
  */
+
 import { ByteReader } from '../../base/bytes/byte-reader.js';
 import type { ByteWriter } from '../../base/bytes/byte-writer.js';
 import { type Codec, int, list, oneOf, optional, struct, text } from '../../base/bytes/schema.js';
@@ -29,15 +31,7 @@ import type {
 
 /** In these lists, the index is the value on the wire. */
 const MEMBER_ROLES = ['voter', 'learner'] as const;
-const REPLICA_ROLES = [
-  'leader',
-  'follower',
-  'candidate',
-  'learner',
-  'failed',
-  'waiting',
-  'removed',
-] as const;
+const REPLICA_ROLES = ['leader', 'follower', 'candidate', 'learner', 'failed', 'waiting', 'removed'] as const;
 
 /** The fields of a status that precede its regions. */
 const NODE = struct<Omit<NodeStatus, 'regions'>>({
@@ -76,8 +70,7 @@ export function writeSnapshots(
   snapshots: readonly SnapshotStatus[] | undefined,
   protocol: number,
 ): void {
-  if (snapshots !== undefined && protocol >= VERSION_OF_SNAPSHOT_STATUS)
-    SNAPSHOTS.write(writer, snapshots);
+  if (snapshots !== undefined && protocol >= VERSION_OF_SNAPSHOT_STATUS) SNAPSHOTS.write(writer, snapshots);
 }
 
 /** Returns `fields` with the list of snapshots that ends the message, if there is one. */
@@ -85,7 +78,10 @@ export function withSnapshots<T extends object>(fields: T, reader: ByteReader): 
   return reader.isDone ? fields : { snapshots: SNAPSHOTS.read(reader), ...fields };
 }
 
-/** The decoder reads the trailer too, but the encoder leaves it to `writeStatusTrailer`, which knows the protocol version. */
+/**
+ * The decoder reads the trailer too, but the encoder leaves it to `writeStatusTrailer`, which knows the protocol
+ * version.
+ */
 export const STATUS_RESULT: Codec<Omit<StatusResult, 'kind'>> = {
   write: (writer, { status }) => writeStatus(writer, status),
   read(reader) {
@@ -94,7 +90,10 @@ export const STATUS_RESULT: Codec<Omit<StatusResult, 'kind'>> = {
   },
 };
 
-/** Validates all fields as STATUS_RESULT does, but leaves the regions encoded. The decoded call keeps the buffer of the message. */
+/**
+ * Validates all fields as STATUS_RESULT does, but leaves the regions encoded. The decoded call keeps the buffer of the
+ * message.
+ */
 export const REPORT_CALL: Codec<Omit<ReportCall, 'kind'>> = {
   write(writer, { status, oldest }) {
     writeStatus(writer, status);
@@ -114,7 +113,10 @@ function writeStatus(writer: ByteWriter, status: ReportedStatus): void {
   for (const region of regions.slice(0, regions.length)) writeRegion(writer, region);
 }
 
-/** Ends a message that carries a status. The fields that protocols 4, 7 and 8 added follow all others, if the receiver can read them. */
+/**
+ * Ends a message that carries a status. The fields that protocols 4, 7 and 8 added follow all others, if the receiver
+ * can read them.
+ */
 export function writeStatusTrailer(
   writer: ByteWriter,
   { clock, alarms, isEncrypted, snapshots, hasGuessedSizes, load }: ReportedStatus,
@@ -202,8 +204,7 @@ class EncodedRegions implements Sliceable<RegionStatus> {
   }
 
   slice(from: number, to: number): RegionStatus[] {
-    const offsetOf = (index: number): number =>
-      this.#offsets[Math.min(index, this.length)] as number;
+    const offsetOf = (index: number): number => this.#offsets[Math.min(index, this.length)] as number;
     const reader = new ByteReader(this.#bytes, offsetOf(from), offsetOf(to));
     const regions: RegionStatus[] = [];
     while (reader.at < reader.end && reader.ok) regions.push(readRegion(reader));
@@ -273,8 +274,9 @@ function skipNumbers(reader: ByteReader, count: number): void {
     const start = at;
     while (at < end && (bytes[at] as number) >= 128) at++;
     // Seven bytes hold 49 bits, so only a longer varint can be too large.
-    if (at < end && at - start < 7) at++;
-    else {
+    if (at < end && at - start < 7) {
+      at++;
+    } else {
       reader.at = start;
       reader.read();
       at = reader.at;

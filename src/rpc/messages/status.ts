@@ -1,4 +1,5 @@
 /** The status of a node and of its replicas. Clients route by it, admin tools show it, and stores report it to PD. */
+
 import type { Alarm } from './alarms.js';
 
 /** One peer of a region. */
@@ -12,17 +13,10 @@ export interface Member {
 }
 
 /**
- * The state of a replica. Besides the Raft roles, `waiting` is an uninitialized peer, `failed` is a replica that stopped after an error,
- * and `removed` is a peer that was removed from its region and may be added again.
+ * The state of a replica. Besides the Raft roles, `waiting` is an uninitialized peer, `failed` is a replica that
+ * stopped after an error, and `removed` is a peer that was removed from its region and may be added again.
  */
-export type ReplicaRole =
-  | 'leader'
-  | 'follower'
-  | 'candidate'
-  | 'learner'
-  | 'failed'
-  | 'waiting'
-  | 'removed';
+export type ReplicaRole = 'leader' | 'follower' | 'candidate' | 'learner' | 'failed' | 'waiting' | 'removed';
 
 /** A region as one store's replica sees it. */
 export interface RegionStatus {
@@ -60,7 +54,10 @@ export interface RegionStatus {
     readonly match: number;
     readonly isActive: boolean;
   }[];
-  /** True while the region keeps all versions from before a migration. An operator ends that with `nokv regions drop-history`. */
+  /**
+   * True while the region keeps all versions from before a migration. An operator ends that with
+   * `nokv regions drop-history`.
+   */
   readonly keepsHistory: boolean;
   /** The highest version of any row. */
   readonly maxVersion: number;
@@ -78,7 +75,9 @@ export interface RegionStatus {
   readonly problem: string;
 }
 
-/** The client traffic of a replica per second, averaged over the last ten seconds. The leader serves nearly all of it. */
+/**
+ * The client traffic of a replica per second, averaged over the last ten seconds. The leader serves nearly all of it.
+ */
 export interface Traffic {
   readonly reads: number;
   readonly writes: number;
@@ -160,15 +159,18 @@ export interface SnapshotStatus {
 }
 
 /**
- * The counters from which PD charts the load of a store. They count from the start of the process, so a lost or repeated report does
- * no harm.
+ * The counters from which PD charts the load of a store. They count from the start of the process, so a lost or
+ * repeated report does no harm.
  */
 export interface StoreLoad {
   /** The time that the counters cover, by the store's monotonic clock. */
   readonly uptimeMs: number;
   /** The size of the store's tables, value log and Raft log. */
   readonly diskBytes: number;
-  /** The number of requests in each bucket of a latency histogram (base/time/duration-histogram.ts), without the trailing zeros. */
+  /**
+   * The number of requests in each bucket of a latency histogram (base/time/duration-histogram.ts), without the
+   * trailing zeros.
+   */
   readonly reads: readonly number[];
   readonly writes: readonly number[];
 }
@@ -211,7 +213,8 @@ export interface NodeStatus {
    */
   readonly snapshots?: readonly SnapshotStatus[] | undefined;
   /**
-   * True while the store has tables whose size samples it lacks, so that a large region may seem small. Absent otherwise.
+   * True while the store has tables whose size samples it lacks, so that a large region may seem small. Absent
+   * otherwise.
    * @internal
    */
   readonly hasGuessedSizes?: boolean | undefined;

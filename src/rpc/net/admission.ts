@@ -1,15 +1,18 @@
 /**
- * Admission control of a node. It keeps the work in progress small, so that admitted requests finish quickly and Raft messages are
- * not stuck behind them. A refused request has no effect, and its client sends less (client/routing/congestion-window.ts).
+ * Admission control of a node. It keeps the work in progress small, so that admitted requests finish quickly and Raft
+ * messages are not stuck behind them. A refused request has no effect, and its client sends less
+ * (client/routing/congestion-window.ts).
  *
- * - Writes and reads each have a budget. When it is used up, a request is admitted only if its region has less than an equal share.
- *   A region that cannot make progress therefore does not block the others.
- * - A write that is resent after a lost response is exempt from the budget, because only its result ends the client's doubt.
- * - All requests count against limits on memory. The calls that keep something alive (`isKeepAlive`), and those that run the cluster,
- *   are exempt from the budgets, and may exceed these limits by as much again.
+ * - Writes and reads each have a budget. When it is used up, a request is admitted only if its region has less than an
+ *   equal share. A region that cannot make progress therefore does not block the others.
+ * - A write that is resent after a lost response is exempt from the budget, because only its result ends the client's
+ *   doubt.
+ * - All requests count against limits on memory. The calls that keep something alive (`isKeepAlive`), and those that
+ *   run the cluster, are exempt from the budgets, and may exceed these limits by as much again.
  *
  * Raft messages are not requests, and are never refused.
  */
+
 import type { Env } from '../../base/env.js';
 import { GIB, KIB, MIB } from '../../base/limits.js';
 import { AMPLE_MEMORY } from '../../base/memory-size.js';
@@ -93,16 +96,15 @@ export class Admission {
     this.inputBytesMax = Math.max(REQUEST_BYTES_MIN, totalBytes / 4);
     this.#connectionRequestsMax = options.requestsMax ?? 4096;
     this.#requestsMax = heapBytes / (8 * KIB);
-    this.#bytesMax =
-      options.requestBytesMax ?? Math.max(REQUEST_BYTES_MIN, Math.min(256 * MIB, spareBytes));
+    this.#bytesMax = options.requestBytesMax ?? Math.max(REQUEST_BYTES_MIN, Math.min(256 * MIB, spareBytes));
     this.#writes = new Budget(budgetBytes);
     this.#reads = new Budget(budgetBytes);
     this.#onOverload = options.onOverload;
   }
 
   /**
-   * Returns a permit that the caller must release, or undefined to refuse the request. `wireBytes` and `items` give its size,
-   * and `connectionRequests` counts the requests of its connection, including this one.
+   * Returns a permit that the caller must release, or undefined to refuse the request. `wireBytes` and `items` give its
+   * size, and `connectionRequests` counts the requests of its connection, including this one.
    */
   admit(
     { call, regionId, requestId }: Request,
@@ -137,8 +139,7 @@ export class Admission {
 
   #budgetOf(call: Call): Budget | undefined {
     if (!isNewWork(call)) return undefined;
-    const isRead =
-      call.kind === 'execute' ? call.isReadOnly : call.kind === 'get' || call.kind === 'scan';
+    const isRead = call.kind === 'execute' ? call.isReadOnly : call.kind === 'get' || call.kind === 'scan';
     return isRead ? this.#reads : this.#writes;
   }
 
@@ -151,7 +152,6 @@ export class Admission {
       return;
     }
     this.#overloadSeconds = Math.min(OVERLOAD_SECONDS, this.#overloadSeconds + 1);
-    if (this.#overloadSeconds === OVERLOAD_SECONDS)
-      this.#onOverload?.(`${refusals} requests a second are refused`);
+    if (this.#overloadSeconds === OVERLOAD_SECONDS) this.#onOverload?.(`${refusals} requests a second are refused`);
   }
 }

@@ -1,4 +1,5 @@
 /** Sends one request over a connection of its own. Stores use this for their rare admin requests to other stores. */
+
 import type { Env } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { addressOf } from '../address.js';
@@ -24,8 +25,7 @@ export async function callOnce(
     close(new NokvError('NOKV_TIMEOUT', `Cannot reach ${address}: it did not respond in time`));
   });
   try {
-    if (!connection.isOpen)
-      throw new NokvError('NOKV_IO', `Cannot reach ${address}: it closed the connection`);
+    if (!connection.isOpen) throw new NokvError('NOKV_IO', `Cannot reach ${address}: it closed the connection`);
     return await new Promise<RpcResponse>((onResponse, onConnectionLost) => {
       connection.send({ request: () => request, onResponse, onConnectionLost });
     });

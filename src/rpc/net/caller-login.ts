@@ -1,19 +1,15 @@
 /**
- * The caller's part of the handshake after the welcome (docs/internals/formats/rpc.md). The caller proves the cluster secret or a user's
- * password, and demands the same proof from the node. With a client certificate, TLS has already authenticated both sides.
+ * The caller's part of the handshake after the welcome (docs/internals/formats/rpc.md). The caller proves the cluster
+ * secret or a user's password, and demands the same proof from the node. With a client certificate, TLS has already
+ * authenticated both sides.
  */
+
 import { keysOf } from '../../auth/authenticator.js';
 import type { Login } from '../../auth/login.js';
 import { clientProof, hashesOf, isSameKey, serverProof } from '../../auth/scram.js';
 import type { ClientTls, Env, SharedSecret } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
-import {
-  KIND_ACCEPTED,
-  KIND_CHALLENGE,
-  KIND_PROOF,
-  protocolViolation,
-  VERSION_OF_USERS,
-} from '../format.js';
+import { KIND_ACCEPTED, KIND_CHALLENGE, KIND_PROOF, protocolViolation, VERSION_OF_USERS } from '../format.js';
 import type { FieldReader } from '../messages/field-reader.js';
 import type { Channel } from './channel.js';
 import {
@@ -52,19 +48,15 @@ export class CallerLogin {
     this.#greeting = greeting;
   }
 
-  /** Answers the welcome. Returns true if the node needs no login. @throws NokvError NOKV_REFUSED if the credentials do not fit the node */
-  begin(
-    { needsProof, version }: Welcome,
-    { tls, secret, login }: CallerCredentials,
-    isNode: boolean,
-  ): boolean {
+  /**
+   * Answers the welcome. Returns true if the node needs no login. @throws NokvError NOKV_REFUSED if the credentials do
+   * not fit the node
+   */
+  begin({ needsProof, version }: Welcome, { tls, secret, login }: CallerCredentials, isNode: boolean): boolean {
     const hasLogins = version >= VERSION_OF_USERS;
     if (login !== undefined) {
       if (!needsProof) {
-        throw refused(
-          'the node has no secret, and so no users',
-          'Check the address, or omit the user',
-        );
+        throw refused('the node has no secret, and so no users', 'Check the address, or omit the user');
       }
       if (!hasLogins) throw refused('the node is too old for users', 'Upgrade nokv on that node');
       this.#logIn(login);
@@ -75,14 +67,15 @@ export class CallerLogin {
     } else if (needsProof) {
       const hint = 'Give the secret of the cluster, or a user and its password';
       // A certificate can log in a client, but never a store or a PD member.
-      if (isNode || tls?.cert === undefined || !hasLogins)
-        throw refused('the node asks for a secret', hint);
+      if (isNode || tls?.cert === undefined || !hasLogins) throw refused('the node asks for a secret', hint);
       this.#logIn(undefined);
     }
     return !needsProof;
   }
 
-  /** Handles the node's next message, and returns true if the connection is then open. @throws NokvError NOKV_REFUSED */
+  /**
+   * Handles the node's next message, and returns true if the connection is then open. @throws NokvError NOKV_REFUSED
+   */
   receive(kind: number, fields: FieldReader): boolean {
     const step = this.#next;
     this.#next = unexpected;

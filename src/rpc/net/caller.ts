@@ -1,13 +1,11 @@
 /**
- * The client side of a connection to a node. It performs the handshake, and then carries the messages of its host. It pings a
- * silent node, closes the connection if the pings get no reply, and keeps an estimate of the node's monotonic clock.
+ * The client side of a connection to a node. It performs the handshake, and then carries the messages of its host. It
+ * pings a silent node, closes the connection if the pings get no reply, and keeps an estimate of the node's monotonic
+ * clock.
  */
+
 import type { Env, ListenAddress, Timer } from '../../base/env.js';
 import { IoError, NokvError } from '../../base/errors.js';
-import { type CallerCredentials, CallerLogin, refused } from './caller-login.js';
-import { Channel, type ChannelHost } from './channel.js';
-import type { ClusterRecord, RecordHolder } from '../messages/cluster-record.js';
-import type { FieldReader } from '../messages/field-reader.js';
 import {
   FRAME_BYTES_MAX_RESPONSE,
   KIND_CATALOG,
@@ -24,15 +22,12 @@ import {
   VERSION_MAX,
   VERSION_MIN,
 } from '../format.js';
+import type { ClusterRecord, RecordHolder } from '../messages/cluster-record.js';
+import type { FieldReader } from '../messages/field-reader.js';
+import { type CallerCredentials, CallerLogin, refused } from './caller-login.js';
+import { Channel, type ChannelHost } from './channel.js';
 import type { FrameWriter } from './frame-writer.js';
-import {
-  helloFrame,
-  messageIn,
-  messageOf,
-  readRefusal,
-  readWelcome,
-  type Welcome,
-} from './handshake.js';
+import { helloFrame, messageIn, messageOf, readRefusal, readWelcome, type Welcome } from './handshake.js';
 import { NO_HOLDER, RecordExchange } from './record-exchange.js';
 import type { TurnOutbox } from './turn-outbox.js';
 
@@ -63,12 +58,16 @@ export interface CallerHost {
 
 /** The relative drift between the clocks of two machines in normal operation, at most. */
 const USUAL_DRIFT = 0.001;
-/** The same while their clocks are being corrected. chrony slews a clock by up to 8.3 %, and the monotonic clock follows. */
+/**
+ * The same while their clocks are being corrected. chrony slews a clock by up to 8.3 %, and the monotonic clock
+ * follows.
+ */
 export const WORST_DRIFT = 0.25;
 
 /**
  * Connects to a node, and resolves when the handshake is complete.
- * @throws IoError; NokvError NOKV_REFUSED for the wrong cluster, store or secret; NOKV_DENIED for a failed login; NOKV_BUSY
+ * @throws IoError; NokvError NOKV_REFUSED for the wrong cluster, store or secret; NOKV_DENIED for a failed login;
+ * NOKV_BUSY
  */
 export async function openCaller(
   env: Env,
@@ -95,7 +94,10 @@ export async function openCaller(
 export class Caller implements ChannelHost {
   /** `openCaller` sets it before any other use. */
   channel!: Channel;
-  /** The shortest round trip that has been measured. It shows the distance of the node, whereas longer ones include queueing. */
+  /**
+   * The shortest round trip that has been measured. It shows the distance of the node, whereas longer ones include
+   * queueing.
+   */
   roundTripMs = Infinity;
   readonly #env: Env;
   readonly #identity: CallerIdentity;
@@ -107,8 +109,7 @@ export class Caller implements ChannelHost {
   #login: CallerLogin | undefined = undefined;
   /** Set when the connection opens. */
   #records: RecordExchange | undefined = undefined;
-  #opening: { readonly resolve: () => void; readonly reject: (reason: Error) => void } | undefined =
-    undefined;
+  #opening: { readonly resolve: () => void; readonly reject: (reason: Error) => void } | undefined = undefined;
   #isOpen = false;
   #timer: Timer | undefined = undefined;
   /** When the outstanding ping was sent, or 0 if there is none. */
@@ -137,7 +138,10 @@ export class Caller implements ChannelHost {
     return (this.#records as RecordExchange).remote.record;
   }
 
-  /** Converts a time of the local monotonic clock to the node's. The result is a lower bound if the clocks drift by at most `drift`. */
+  /**
+   * Converts a time of the local monotonic clock to the node's. The result is a lower bound if the clocks drift by at
+   * most `drift`.
+   */
   nodeClockAt(ms: number, drift = USUAL_DRIFT): number {
     const since = ms - this.#nodeClockHeardMs;
     return this.#nodeClockMs + since * (since > 0 ? 1 - drift : 1 + drift);
@@ -221,7 +225,9 @@ export class Caller implements ChannelHost {
       this.recordClock(welcome.clockMs);
       this.#login = new CallerLogin(this.#env, this.channel, greeting);
       if (!this.#login.begin(welcome, this.#identity, this.#identity.storeId !== 0)) return;
-    } else if (!this.#login.receive(kind, fields)) return;
+    } else if (!this.#login.receive(kind, fields)) {
+      return;
+    }
     this.#exchangeRecords();
     this.channel.allow(FRAME_BYTES_MAX_RESPONSE);
     this.#isOpen = true;
@@ -240,8 +246,8 @@ export class Caller implements ChannelHost {
   }
 
   /**
-   * A node that has only the old secret keeps this connection open after a rotation. It would go on receiving Raft entries and could send
-   * a catalog, so the calling node has to close the connection.
+   * A node that has only the old secret keeps this connection open after a rotation. It would go on receiving Raft
+   * entries and could send a catalog, so the calling node has to close the connection.
    */
   #recheckSecret(): void {
     if (this.#identity.storeId === 0 || this.#login?.isSecretRetired !== true) return;
@@ -261,8 +267,7 @@ export class Caller implements ChannelHost {
 
   #check({ version, clusterId, storeId }: Welcome): void {
     const { clusterId: wanted, wantedStoreId } = this.#identity;
-    if (version < VERSION_MIN || version > VERSION_MAX)
-      throw protocolViolation('an unknown version');
+    if (version < VERSION_MIN || version > VERSION_MAX) throw protocolViolation('an unknown version');
     if (wanted !== '' && clusterId !== wanted) {
       throw refused(`the node belongs to cluster ${clusterId}`, 'Check the address');
     }
@@ -287,8 +292,8 @@ export class Caller implements ChannelHost {
   }
 
   /**
-   * Pings a silent node, and closes the connection if the ping times out. While the send buffer drains, the ping may still be
-   * queued behind other data, so its timeout restarts.
+   * Pings a silent node, and closes the connection if the ping times out. While the send buffer drains, the ping may
+   * still be queued behind other data, so its timeout restarts.
    */
   #checkLiveness(): void {
     const nowMs = this.#env.clock.monotonicMs();
@@ -335,12 +340,11 @@ export class Caller implements ChannelHost {
 
   #lost(): Error {
     const { remoteAddress: path, certificateProblem } = this.channel.connection;
-    // A node that requires TLS or a valid client certificate just resets the connection, so the error names those causes.
+    // A node that requires TLS or a valid client certificate just resets the connection, so the error names those
+    // causes.
     const { tls } = this.#identity;
     const ofCertificate =
-      tls?.cert === undefined
-        ? 'asks for a certificate'
-        : 'rejects the certificate of this side; its log says why';
+      tls?.cert === undefined ? 'asks for a certificate' : 'rejects the certificate of this side; its log says why';
     const requirement = tls === undefined ? 'speaks TLS only' : ofCertificate;
     const hint = this.#isOpen
       ? 'The node has closed the connection'

@@ -1,24 +1,24 @@
 /**
- * One end of a framed connection (docs/internals/formats/rpc.md). It passes each incoming message to its host, and sends the
- * host's outgoing messages once per turn of the event loop. Malformed input closes the connection and has no other effect.
+ * One end of a framed connection (docs/internals/formats/rpc.md). It passes each incoming message to its host, and
+ * sends the host's outgoing messages once per turn of the event loop. Malformed input closes the connection and has no
+ * other effect.
  */
+
 import { EMPTY_BYTES } from '../../base/bytes/bytes.js';
+import { readU32 } from '../../base/bytes/codec.js';
 import type { Clock, Connection, ConnectionHandler, Timer } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
-import { readU32 } from '../../base/bytes/codec.js';
+import { FRAME_BYTES_MAX_OPENING, MESSAGE_HEADER_BYTES, protocolViolation, OPENING_MS_MAX } from '../format.js';
 import { FieldReader } from '../messages/field-reader.js';
-import {
-  FRAME_BYTES_MAX_OPENING,
-  MESSAGE_HEADER_BYTES,
-  protocolViolation,
-  OPENING_MS_MAX,
-} from '../format.js';
 import { FrameReader } from './frame-reader.js';
 import type { FrameWriter } from './frame-writer.js';
 import type { Sender, TurnOutbox } from './turn-outbox.js';
 
 export interface ChannelHost {
-  /** Handles one message. The host calls `fields.finish()` before it acts on the fields. @throws NokvError to close the connection */
+  /**
+   * Handles one message. The host calls `fields.finish()` before it acts on the fields. @throws NokvError to close the
+   * connection
+   */
   receive(kind: number, fields: FieldReader): void;
   /** Called after the last message of each chunk of input. */
   received(): void;
@@ -100,8 +100,7 @@ export class Channel implements ConnectionHandler, Sender {
     for (let at = start; at < end && !this.#isClosed;) {
       if (end - at < MESSAGE_HEADER_BYTES) throw protocolViolation('a truncated message header');
       const next = at + 4 + readU32(bytes, at);
-      if (next > end || next < at + MESSAGE_HEADER_BYTES)
-        throw protocolViolation('a message with an invalid length');
+      if (next > end || next < at + MESSAGE_HEADER_BYTES) throw protocolViolation('a message with an invalid length');
       this.#fields.reset(bytes, at + MESSAGE_HEADER_BYTES, next);
       this.#host.receive(bytes[at + 4] as number, this.#fields);
       at = next;

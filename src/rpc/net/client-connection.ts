@@ -1,11 +1,12 @@
 /** A client's connection to one node. It multiplexes requests by id, and responses may arrive in any order. */
+
 import type { Clock, Env, ListenAddress } from '../../base/env.js';
+import { KIND_RESPONSE, KIND_CANCEL, protocolViolation } from '../format.js';
 import type { Request, RpcResponse } from '../messages/calls.js';
 import type { FieldReader } from '../messages/field-reader.js';
 import { writeRequest } from '../messages/request-codec.js';
 import { readResponse } from '../messages/response-codec.js';
 import { type Caller, type CallerHost, type CallerIdentity, openCaller } from './caller.js';
-import { KIND_RESPONSE, KIND_CANCEL, protocolViolation } from '../format.js';
 import type { FrameWriter } from './frame-writer.js';
 import type { TurnOutbox } from './turn-outbox.js';
 
@@ -20,7 +21,9 @@ export interface PendingRequest {
 
 export class ClientConnection implements CallerHost {
   #caller: Caller | undefined = undefined;
-  /** The pending requests by id. A cancelled request keeps its id, with the value undefined, until its response arrives. */
+  /**
+   * The pending requests by id. A cancelled request keeps its id, with the value undefined, until its response arrives.
+   */
   readonly #pending = new Map<number, PendingRequest | undefined>();
   #unsent: number[] = [];
   #cancelled: number[] = [];
@@ -34,7 +37,10 @@ export class ClientConnection implements CallerHost {
     this.#onGone = onGone;
   }
 
-  /** Opens a connection. `onGone` is called once when it closes, after the pending requests have failed. @throws as openCaller */
+  /**
+   * Opens a connection. `onGone` is called once when it closes, after the pending requests have failed. @throws as
+   * openCaller
+   */
   static async open(
     env: Env,
     outbox: TurnOutbox,

@@ -1,10 +1,11 @@
 /**
- * Encodes messages into frames (docs/internals/formats/rpc.md). Small fields are copied into one reused buffer. Large values are
- * sent by reference, and must not change until they have been written.
+ * Encodes messages into frames (docs/internals/formats/rpc.md). Small fields are copied into one reused buffer. Large
+ * values are sent by reference, and must not change until they have been written.
  *
  *   writer.begin(KIND_PING); writer.varint(7); writer.end();   any number of messages
  *   const pieces = writer.take();                              frames; valid until the next begin()
  */
+
 import { ByteWriter } from '../../base/bytes/byte-writer.js';
 import { copyBytes } from '../../base/bytes/bytes.js';
 import { writeU32 } from '../../base/bytes/codec.js';
@@ -12,7 +13,10 @@ import { crc32, crc32Of, crc32OfSums } from '../../base/bytes/crc32.js';
 import { KIB } from '../../base/limits.js';
 import { FRAME_BYTES_FULL, FRAME_HEADER_BYTES } from '../format.js';
 
-/** Values of this size or more are sent by reference. Below it, a copy is cheaper than another buffer in the socket write. */
+/**
+ * Values of this size or more are sent by reference. Below it, a copy is cheaper than another buffer in the socket
+ * write.
+ */
 const REFERENCE_BYTES_MIN = 16 * KIB;
 /** A buffer that has grown beyond this size is released after use. */
 const KEPT_BYTES_MAX = 1024 * KIB;

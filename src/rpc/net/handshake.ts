@@ -1,30 +1,15 @@
 /**
- * The messages of the connection handshake (docs/internals/formats/rpc.md). The caller sends a hello and the node replies with a
- * welcome. If the cluster has a secret, both sides then prove that they know it, or the caller logs in as a user.
+ * The messages of the connection handshake (docs/internals/formats/rpc.md). The caller sends a hello and the node
+ * replies with a welcome. If the cluster has a secret, both sides then prove that they know it, or the caller logs in
+ * as a user.
  */
+
 import type { Salting } from '../../auth/catalog.js';
 import { isSalting, randomBytes } from '../../auth/scram.js';
 import { equalBytes } from '../../base/bytes/bytes.js';
-import {
-  bool,
-  bytes,
-  checked,
-  clock,
-  type Codec,
-  int,
-  struct,
-  text,
-} from '../../base/bytes/schema.js';
+import { bool, bytes, checked, clock, type Codec, int, struct, text } from '../../base/bytes/schema.js';
 import type { Random, SharedSecret } from '../../base/env.js';
 import { NokvError, type NokvErrorCode } from '../../base/errors.js';
-import {
-  CLUSTER_RECORD,
-  type ClusterRecord,
-  LEGACY_RECORD,
-  withRecordTrailer,
-  writeRecordTrailer,
-} from '../messages/cluster-record.js';
-import type { FieldReader } from '../messages/field-reader.js';
 import {
   FRAME_HEADER_BYTES,
   KIND_ACCEPTED,
@@ -43,6 +28,14 @@ import {
   VERSION_MIN,
   VERSION_OF_CLUSTER_RECORD,
 } from '../format.js';
+import {
+  CLUSTER_RECORD,
+  type ClusterRecord,
+  LEGACY_RECORD,
+  withRecordTrailer,
+  writeRecordTrailer,
+} from '../messages/cluster-record.js';
+import type { FieldReader } from '../messages/field-reader.js';
 import { FrameWriter } from './frame-writer.js';
 
 export interface Hello {
@@ -54,7 +47,10 @@ export interface Hello {
   readonly storeId: number;
   /** The store that the caller expects. 0 accepts any store. */
   readonly wantedStoreId: number;
-  /** The address that the caller advertises. It is empty for a client, and for a store that listens on a wildcard address. */
+  /**
+   * The address that the caller advertises. It is empty for a client, and for a store that listens on a wildcard
+   * address.
+   */
   readonly address: string;
 }
 
@@ -146,8 +142,7 @@ export function helloFrame(hello: Omit<Hello, 'versionMin' | 'versionMax'>, rand
 
 export function readHello(fields: FieldReader): Hello {
   const magic = fields.raw(MAGIC.length);
-  if (!fields.ok || !equalBytes(magic, 0, MAGIC, 0, MAGIC.length))
-    throw protocolViolation('no greeting');
+  if (!fields.ok || !equalBytes(magic, 0, MAGIC, 0, MAGIC.length)) throw protocolViolation('no greeting');
   const hello = HELLO.read(fields);
   fields.raw(NONCE_BYTES);
   fields.finish();
@@ -174,12 +169,11 @@ export function readWelcome(fields: FieldReader): Welcome {
   return { ...welcome, record };
 }
 
-/** Computes one side's proof of the secret. It covers both handshake messages, including their nonces, so it cannot be replayed. */
-export function proofOf(
-  secret: SharedSecret,
-  prover: Prover,
-  { hello, welcome }: Greeting,
-): Uint8Array {
+/**
+ * Computes one side's proof of the secret. It covers both handshake messages, including their nonces, so it cannot be
+ * replayed.
+ */
+export function proofOf(secret: SharedSecret, prover: Prover, { hello, welcome }: Greeting): Uint8Array {
   const transcript = new Uint8Array(1 + hello.length + welcome.length);
   transcript[0] = prover === 'caller' ? 1 : 2;
   transcript.set(hello, 1);

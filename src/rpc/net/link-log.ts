@@ -1,4 +1,5 @@
 /** Logs the state of a connection that a node keeps open to another node. */
+
 import type { Env, Log, LogFields } from '../../base/env.js';
 import { ThrottledLog } from '../../base/throttled-log.js';
 
@@ -25,8 +26,7 @@ export class LinkLog {
   failed(reason: string): void {
     if (reason === this.#logged) return;
     const event = `no connection to ${this.#target}`;
-    if (this.#failures.write(reason, 'warn', event, { ...this.#fields, reason }))
-      this.#logged = reason;
+    if (this.#failures.write(reason, 'warn', event, { ...this.#fields, reason })) this.#logged = reason;
   }
 
   connected(): void {

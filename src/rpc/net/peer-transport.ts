@@ -1,27 +1,25 @@
 /**
- * The transport of Raft and other peer messages. It keeps one connection to each other store, and reconnects when one breaks. The
- * messages of one turn are sent together. Sending never blocks: a message that cannot be sent now is dropped, and Raft
- * retransmits it.
+ * The transport of Raft and other peer messages. It keeps one connection to each other store, and reconnects when one
+ * breaks. The messages of one turn are sent together. Sending never blocks: a message that cannot be sent now is
+ * dropped, and Raft retransmits it.
  */
+
 import type { Env, ListenAddress } from '../../base/env.js';
 import { MIB } from '../../base/limits.js';
+import { addressOf, isWildcard } from '../address.js';
+import { protocolViolation } from '../format.js';
 import type { RecordHolder } from '../messages/cluster-record.js';
-import type { PeerMessage } from '../messages/peer.js';
 import { writePeerMessage } from '../messages/peer-codec.js';
+import type { PeerMessage } from '../messages/peer.js';
 import type { StoreAddress } from '../messages/status.js';
 import type { Transport } from '../services.js';
 import { type Caller, type CallerHost, type CallerIdentity, openCaller } from './caller.js';
-import { protocolViolation } from '../format.js';
 import type { FrameWriter } from './frame-writer.js';
 import { LinkLog } from './link-log.js';
-import { addressOf, isWildcard } from '../address.js';
 import { ReconnectingLink } from './reconnecting-link.js';
 import { TurnOutbox } from './turn-outbox.js';
 
-export interface PeerTransportOptions extends Omit<
-  CallerIdentity,
-  'wantedStoreId' | 'address' | 'records'
-> {
+export interface PeerTransportOptions extends Omit<CallerIdentity, 'wantedStoreId' | 'address' | 'records'> {
   /** Connections wait for it, so that a node never calls another one before it has read its own cluster record. */
   readonly records?: Promise<RecordHolder>;
   /** The addresses of the other stores, and the address that this store advertises. */
@@ -92,14 +90,7 @@ export class PeerTransport implements Transport {
       tls,
       secret,
     });
-    return new PeerLink(
-      this.#env,
-      this.#outbox,
-      address,
-      identity,
-      this.#options.records,
-      this.#counters,
-    );
+    return new PeerLink(this.#env, this.#outbox, address, identity, this.#options.records, this.#counters);
   }
 
   send(toStore: number, message: PeerMessage): void {
@@ -199,7 +190,9 @@ class PeerLink implements CallerHost {
     return this.#link.connection?.channel.connection.bufferedBytes ?? 0;
   }
 
-  /** Uses a new address from the next connection on. An open connection stays, because the new address may be a mistake. */
+  /**
+   * Uses a new address from the next connection on. An open connection stays, because the new address may be a mistake.
+   */
   moveTo(address: ListenAddress): void {
     const text = JSON.stringify(address);
     if (this.#addresses.some((known) => JSON.stringify(known) === text)) return;

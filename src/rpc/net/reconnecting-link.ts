@@ -1,4 +1,8 @@
-/** A connection that a node keeps open to another node. It reconnects with exponential backoff and jitter, and logs its state. */
+/**
+ * A connection that a node keeps open to another node. It reconnects with exponential backoff and jitter, and logs its
+ * state.
+ */
+
 import type { Env, Random, Timer } from '../../base/env.js';
 import { Backoff } from '../../base/time/backoff.js';
 import type { RecordHolder } from '../messages/cluster-record.js';
@@ -15,7 +19,10 @@ export interface LinkOptions<Connection> {
   readonly log: LinkLog;
   /** The link waits for it, so that a node never calls another one before it has read its own cluster record. */
   readonly records: Promise<RecordHolder> | undefined;
-  /** Opens a connection, which must call `onLost` of the link when it closes. The first call may come from the link's constructor. */
+  /**
+   * Opens a connection, which must call `onLost` of the link when it closes. The first call may come from the link's
+   * constructor.
+   */
   dial(records: RecordHolder | undefined): Promise<Connection>;
   callerOf(connection: Connection): Caller;
   onOpen(connection: Connection): void;
@@ -81,7 +88,10 @@ export class ReconnectingLink<Connection> {
     if (pauseMs >= LONG_PAUSE_MS) this.#longPause = timer;
   }
 
-  /** Ends a long pause, because the other node is back. It does so once per outage, so two nodes that refuse each other still back off. */
+  /**
+   * Ends a long pause, because the other node is back. It does so once per outage, so two nodes that refuse each other
+   * still back off.
+   */
   hurry(): void {
     if (this.#longPause === undefined || this.#hasHurried) return;
     this.#longPause.cancel();

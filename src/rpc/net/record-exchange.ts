@@ -1,10 +1,10 @@
-/** The exchange of cluster records and access catalogs on one open connection, at either of its ends (docs/internals/formats/rpc.md). */
-import {
-  type EncodedCatalog,
-  NO_CATALOG,
-  NO_USERS,
-  peekCatalog,
-} from '../../auth/catalog-codec.js';
+/**
+ * The exchange of cluster records and access catalogs on one open connection, at either of its ends
+ * (docs/internals/formats/rpc.md).
+ */
+
+import { type EncodedCatalog, NO_CATALOG, NO_USERS, peekCatalog } from '../../auth/catalog-codec.js';
+import { KIND_CATALOG, KIND_RECORD, protocolViolation, VERSION_OF_CLUSTER_RECORD } from '../format.js';
 import {
   BLANK_RECORD,
   CLUSTER_RECORD,
@@ -15,12 +15,6 @@ import {
   writeRecordTrailer,
 } from '../messages/cluster-record.js';
 import type { FieldReader } from '../messages/field-reader.js';
-import {
-  KIND_CATALOG,
-  KIND_RECORD,
-  protocolViolation,
-  VERSION_OF_CLUSTER_RECORD,
-} from '../format.js';
 import type { FrameWriter } from './frame-writer.js';
 
 /** The holder of an end that keeps no record and accepts every cluster. */
@@ -84,8 +78,9 @@ export class RecordExchange {
   }
 
   /**
-   * Call this for each message that is neither a record nor a catalog. A node sends its catalog, or the notice that it does not know the
-   * catalog, before any such message. Only a node without a secret, or a node of an earlier release that has no users, sends neither.
+   * Call this for each message that is neither a record nor a catalog. A node sends its catalog, or the notice that it
+   * does not know the catalog, before any such message. Only a node without a secret, or a node of an earlier release
+   * that has no users, sends neither.
    * @throws as `receive`
    */
   receiveOther(): void {
@@ -105,7 +100,9 @@ export class RecordExchange {
     this.check();
   }
 
-  /** Shows the other end to the holder, whose own record may have changed. Clients are not checked. @throws as `receive` */
+  /**
+   * Shows the other end to the holder, whose own record may have changed. Clients are not checked. @throws as `receive`
+   */
   check(): void {
     if (this.remote.storeId !== 0) this.#holder.observe(this.remote);
   }

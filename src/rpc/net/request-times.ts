@@ -1,4 +1,5 @@
 /** The request metrics of a node: latency by kind of call, and failures by error code. */
+
 import { type DurationMetrics, DurationHistogram } from '../../base/time/duration-histogram.js';
 import { type Call, labelOf, type RpcResponse } from '../messages/calls.js';
 
@@ -16,9 +17,7 @@ export class RequestTimes {
   }
 
   latency(): Readonly<Record<string, DurationMetrics>> {
-    return Object.fromEntries(
-      [...this.#byKind].map(([kind, times]) => [labelOf(kind), times.figures()]),
-    );
+    return Object.fromEntries([...this.#byKind].map(([kind, times]) => [labelOf(kind), times.figures()]));
   }
 
   /** Returns the number of these calls in each bucket of the latency histogram. */

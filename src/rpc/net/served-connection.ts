@@ -1,33 +1,18 @@
 /**
- * The server side of a connection. It authenticates the caller, passes requests and peer messages to the StoreService, and sends
- * the responses. Its states are hello, login (only with a secret), open and closed.
+ * The server side of a connection. It authenticates the caller, passes requests and peer messages to the StoreService,
+ * and sends the responses. Its states are hello, login (only with a secret), open and closed.
  *
- * A caller with store id 0 is a client; any other caller is a node. A node whose protocol has cluster records (the identity and
- * version of its cluster, see ../messages/cluster-record.ts) must send its record first once the connection is open.
+ * A caller with store id 0 is a client; any other caller is a node. A node whose protocol has cluster records (the
+ * identity and version of its cluster, see ../messages/cluster-record.ts) must send its record first once the
+ * connection is open.
  */
+
 import type { Session } from '../../auth/authenticator.js';
 import type { Connection, Env, SharedSecret } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { MIB } from '../../base/limits.js';
-import type { Call, Failure, Request, ResponseRoom, RpcResponse } from '../messages/calls.js';
 import type { ThrottledLog } from '../../base/throttled-log.js';
 import { TransientMap } from '../../base/transient-map.js';
-import {
-  BLANK_RECORD,
-  checkRemote,
-  type ClusterRecord,
-  LEGACY_RECORD,
-  type Remote,
-} from '../messages/cluster-record.js';
-import type { FieldReader } from '../messages/field-reader.js';
-import type { PeerMessage } from '../messages/peer.js';
-import { readPeerMessage } from '../messages/peer-codec.js';
-import { readRequest } from '../messages/request-codec.js';
-import { writeResponse } from '../messages/response-codec.js';
-import { BUSY, RESPONSES_UNREAD } from '../request-cost.js';
-import type { AccessControl, StoreService } from '../services.js';
-import type { Admission, Permit } from './admission.js';
-import { Channel, type ChannelHost } from './channel.js';
 import {
   CALLER_SILENCE_MS_MAX,
   FRAME_BYTES_MAX_CALL,
@@ -44,15 +29,25 @@ import {
   VERSION_MIN,
   VERSION_OF_CLUSTER_RECORD,
 } from '../format.js';
-import type { FrameWriter } from './frame-writer.js';
+import type { Call, Failure, Request, ResponseRoom, RpcResponse } from '../messages/calls.js';
 import {
-  type Hello,
-  messageIn,
-  messageOf,
-  readHello,
-  refusalFrame,
-  welcomeFrame,
-} from './handshake.js';
+  BLANK_RECORD,
+  checkRemote,
+  type ClusterRecord,
+  LEGACY_RECORD,
+  type Remote,
+} from '../messages/cluster-record.js';
+import type { FieldReader } from '../messages/field-reader.js';
+import { readPeerMessage } from '../messages/peer-codec.js';
+import type { PeerMessage } from '../messages/peer.js';
+import { readRequest } from '../messages/request-codec.js';
+import { writeResponse } from '../messages/response-codec.js';
+import { BUSY, RESPONSES_UNREAD } from '../request-cost.js';
+import type { AccessControl, StoreService } from '../services.js';
+import type { Admission, Permit } from './admission.js';
+import { Channel, type ChannelHost } from './channel.js';
+import type { FrameWriter } from './frame-writer.js';
+import { type Hello, messageIn, messageOf, readHello, refusalFrame, welcomeFrame } from './handshake.js';
 import { NO_HOLDER, RecordExchange } from './record-exchange.js';
 import type { RequestTimes } from './request-times.js';
 import { ServedLogin } from './served-login.js';
@@ -81,8 +76,8 @@ export interface ServerState {
 }
 
 /**
- * The server stops reading from a connection that has no room for responses, and closes it if its unsent bytes do not shrink
- * for this long.
+ * The server stops reading from a connection that has no room for responses, and closes it if its unsent bytes do not
+ * shrink for this long.
  */
 const UNREAD_MS_MAX = 30_000;
 const PAUSE_BYTES_MIN = MIB;
@@ -130,7 +125,10 @@ export class ServedConnection implements ChannelHost {
   #pings: number[] = [];
   /** The peer messages of the current chunk of input. `received` delivers them as one batch at the end of the chunk. */
   #notes: PeerMessage[] = [];
-  /** When backpressure began or the caller last made progress (0 without backpressure), and the unsent bytes at that time. */
+  /**
+   * When backpressure began or the caller last made progress (0 without backpressure), and the unsent bytes at that
+   * time.
+   */
   #unreadMs = 0;
   #unreadBytes = 0;
 
@@ -200,10 +198,7 @@ export class ServedConnection implements ChannelHost {
     this.#inputBytes += growth;
     state.inputBytes += growth;
     if (growth <= 0 || state.inputBytes <= state.admission.inputBytesMax) return;
-    throw new NokvError(
-      'NOKV_REFUSED',
-      'Cannot receive the request: too many large requests are arriving at once',
-    );
+    throw new NokvError('NOKV_REFUSED', 'Cannot receive the request: too many large requests are arriving at once');
   }
 
   #open(kind: number, fields: FieldReader): void {
@@ -248,8 +243,8 @@ export class ServedConnection implements ChannelHost {
   }
 
   /**
-   * Closes the connection if its user, password or secret is gone, and returns true in that case. A caller that has a newer credential
-   * then reconnects and sends its requests again, which a denial would prevent.
+   * Closes the connection if its user, password or secret is gone, and returns true in that case. A caller that has a
+   * newer credential then reconnects and sends its requests again, which a denial would prevent.
    */
   #closeIfRevoked(): boolean {
     if (this.#session === undefined || this.#session.permissions !== undefined) return false;
@@ -317,8 +312,7 @@ export class ServedConnection implements ChannelHost {
 
   #admit({ storeId, address }: Hello): void {
     this.#isAdmitted = true;
-    if (storeId !== 0)
-      this.#state.service.onStoreConnected(storeId, address, this.#records?.remote);
+    if (storeId !== 0) this.#state.service.onStoreConnected(storeId, address, this.#records?.remote);
   }
 
   /** The local record may have changed. Checks the caller against it again, and sends it to the caller. */
@@ -337,8 +331,7 @@ export class ServedConnection implements ChannelHost {
     const { admission } = state;
     const wireBytes = fields.end - fields.at;
     const request = new Served(fields.read(), state.env.clock.monotonicMs());
-    if (this.#requests.has(request.id))
-      throw protocolViolation('a request with an id that is already in use');
+    if (this.#requests.has(request.id)) throw protocolViolation('a request with an id that is already in use');
     if (this.#caller?.storeId === 0) fields.itemsMax = admission.itemsMax;
     const decoded = readRequest(fields);
     request.kind = decoded.call.kind;
@@ -392,7 +385,10 @@ export class ServedConnection implements ChannelHost {
     this.channel.scheduleFlush();
   }
 
-  /** The caller has stopped waiting. The request is released now, because a stuck store may not answer it for a long time. */
+  /**
+   * The caller has stopped waiting. The request is released now, because a stuck store may not answer it for a long
+   * time.
+   */
   #abandon(request: Served): void {
     request.isGone = true;
     this.#release(request);
@@ -484,20 +480,14 @@ function remoteOf({ storeId, versionMax }: Hello): Remote {
 }
 
 /**
- * Gives a read the room for its response, and caps its page size, so that one response cannot exhaust the memory. The client fetches
- * the rest with further requests.
+ * Gives a read the room for its response, and caps its page size, so that one response cannot exhaust the memory. The
+ * client fetches the rest with further requests.
  */
 function withinLimits(request: Request, room: ResponseRoom): Request {
   const { call } = request;
   // The store caps the size of a backup's table itself, and an evaluator the size of its output.
   if (call.kind === 'backup' || call.kind === 'execute') request.room = room;
-  if (
-    call.kind !== 'get' &&
-    call.kind !== 'scan' &&
-    call.kind !== 'changes' &&
-    call.kind !== 'history'
-  )
-    return request;
+  if (call.kind !== 'get' && call.kind !== 'scan' && call.kind !== 'changes' && call.kind !== 'history') return request;
   request.room = room;
   if (call.bytesMax <= RESULT_BYTES_MAX) return request;
   return { ...request, call: { ...call, bytesMax: RESULT_BYTES_MAX } };

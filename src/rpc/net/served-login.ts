@@ -1,7 +1,9 @@
 /**
- * The part of the handshake after the welcome, at a node that has a secret (docs/internals/formats/rpc.md). The caller either proves the
- * secret, or logs in as a user with a password or a client certificate. Only the secret lets a caller be a store or a PD member.
+ * The part of the handshake after the welcome, at a node that has a secret (docs/internals/formats/rpc.md). The caller
+ * either proves the secret, or logs in as a user with a password or a client certificate. Only the secret lets a caller
+ * be a store or a PD member.
  */
+
 import { type Authenticator, SECRET_HOLDER, type Session } from '../../auth/authenticator.js';
 import { sourceOf } from '../../auth/login-throttle.js';
 import { isSameKey } from '../../auth/scram.js';
@@ -83,7 +85,8 @@ export class ServedLogin {
   #checkSecret(proof: Uint8Array): void {
     const { authenticator, secret, greeting, hello } = this.#host;
     const address = this.#address;
-    // The failures of nodes are counted separately, so that an application with a retired secret does not delay the store on its machine.
+    // The failures of nodes are counted separately, so that an application with a retired secret does not delay the
+    // store on its machine.
     const source = sourceOf(address, hello.storeId === 0 ? SECRET_HOLDER : '(node)');
     this.#afterThrottle(source, () => {
       const login = authenticator.loginBySecret(secret, { address, source }, (key) =>
@@ -121,10 +124,7 @@ export class ServedLogin {
       claimed === ''
         ? 'the node asks for a secret or a user, and the client certificate names no user'
         : 'the user has given neither a password nor a client certificate with its name';
-    this.#refuseUser(
-      reason,
-      'Give a user and its password, or add the user that the certificate names',
-    );
+    this.#refuseUser(reason, 'Give a user and its password, or add the user that the certificate names');
   }
 
   /** Runs `check` as soon as the throttle allows it. The time limit of the handshake bounds the wait. */
@@ -149,7 +149,10 @@ export class ServedLogin {
     this.#host.onAccepted(session);
   }
 
-  /** A node without users may be new, and may not have received them yet. Its refusal therefore says nothing final about the user. */
+  /**
+   * A node without users may be new, and may not have received them yet. Its refusal therefore says nothing final about
+   * the user.
+   */
   #refuseUser(reason: string, hint: string): void {
     if (this.#host.authenticator.hasUsers) {
       this.#refuse(new NokvError('NOKV_DENIED', `Cannot log in: ${reason}`, { hint }));

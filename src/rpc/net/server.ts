@@ -1,7 +1,9 @@
 /**
- * The RPC server of a node. It accepts connections from clients and other stores, and passes their requests to a StoreService.
- * Connections and requests in progress are limited (admission.ts). A request beyond the limits fails with NOKV_BUSY and has no effect.
+ * The RPC server of a node. It accepts connections from clients and other stores, and passes their requests to a
+ * StoreService. Connections and requests in progress are limited (admission.ts). A request beyond the limits fails with
+ * NOKV_BUSY and has no effect.
  */
+
 import { AuditLog } from '../../auth/audit-log.js';
 import { Authenticator } from '../../auth/authenticator.js';
 import { EMPTY_CATALOG } from '../../auth/catalog.js';
@@ -18,8 +20,8 @@ import { NokvError } from '../../base/errors.js';
 import { ThrottledLog } from '../../base/throttled-log.js';
 import type { AccessControl, StoreService } from '../services.js';
 import { Admission, type AdmissionOptions } from './admission.js';
-import { ServedConnection, type ServerState } from './served-connection.js';
 import { RequestTimes } from './request-times.js';
+import { ServedConnection, type ServerState } from './served-connection.js';
 import { TurnOutbox } from './turn-outbox.js';
 
 export interface RpcServerOptions extends AdmissionOptions {
@@ -30,8 +32,8 @@ export interface RpcServerOptions extends AdmissionOptions {
   /** Lets users log in, if there is a secret. Default: only the secret opens a connection. */
   readonly access?: AccessControl | undefined;
   /**
-   * Allows a non-loopback address without TLS or a secret. Anyone who reaches the port can then read, change and delete all data,
-   * and impersonate a store.
+   * Allows a non-loopback address without TLS or a secret. Anyone who reaches the port can then read, change and delete
+   * all data, and impersonate a store.
    */
   readonly allowEverybody?: boolean;
   /** The limit on client connections. Connections from stores are always accepted. Default: 4096. */
@@ -47,7 +49,9 @@ export interface RpcServer {
   /** The number of open connections from clients and from stores. */
   readonly connections: { readonly clients: number; readonly stores: number };
   readonly times: RequestTimes;
-  /** Stops listening and closes all connections. Requests in progress still complete, but their responses are dropped. */
+  /**
+   * Stops listening and closes all connections. Requests in progress still complete, but their responses are dropped.
+   */
   close(): Promise<void>;
 }
 
@@ -75,13 +79,14 @@ export async function serveRpc(
   if (net === undefined) throw new NokvError('NOKV_INVALID', 'Cannot listen: there is no network');
   checkReach(address, options);
   const server = new Server(env, options, service);
-  server.listener = await net.listen(address, options.tls, (connection) =>
-    server.accept(connection),
-  );
+  server.listener = await net.listen(address, options.tls, (connection) => server.accept(connection));
   return server;
 }
 
-/** Checks that a node may listen on an address. @throws NokvError NOKV_INVALID for a non-loopback address without TLS or a secret */
+/**
+ * Checks that a node may listen on an address. @throws NokvError NOKV_INVALID for a non-loopback address without TLS or
+ * a secret
+ */
 export function checkReach(
   address: ListenAddress,
   options: Pick<RpcServerOptions, 'tls' | 'secret' | 'allowEverybody'>,
@@ -90,14 +95,10 @@ export function checkReach(
   const isNear = 'path' in address || isLoopback(address.host);
   if (!isNear && !isClosed && options.allowEverybody !== true) {
     const { host } = address;
-    throw new NokvError(
-      'NOKV_INVALID',
-      `Cannot listen at ${host}: everybody could read and write`,
-      {
-        hint: 'Give a shared secret, or certificates that clients must have; or listen at 127.0.0.1',
-        details: { host },
-      },
-    );
+    throw new NokvError('NOKV_INVALID', `Cannot listen at ${host}: everybody could read and write`, {
+      hint: 'Give a shared secret, or certificates that clients must have; or listen at 127.0.0.1',
+      details: { host },
+    });
   }
 }
 

@@ -1,13 +1,17 @@
 /**
- * Counts the responses that a connection has not sent yet. A small request can have a large response, so the store asks for room
- * before it reads rows. Otherwise a client that reads slowly, or not at all, would fill the memory of the node.
+ * Counts the responses that a connection has not sent yet. A small request can have a large response, so the store asks
+ * for room before it reads rows. Otherwise a client that reads slowly, or not at all, would fill the memory of the
+ * node.
  */
+
 import type { Connection } from '../../base/env.js';
 import { KIB, MIB } from '../../base/limits.js';
 import type { ResponseRoom, Result } from '../messages/calls.js';
 
 const CONNECTION_BYTES_MAX = 64 * MIB;
-/** A connection with at most this many unsent bytes is served even when the others have used up the budget of the node. */
+/**
+ * A connection with at most this many unsent bytes is served even when the others have used up the budget of the node.
+ */
 const FREE_BYTES = 64 * KIB;
 /** The heap that the objects of a row take until the response is encoded. */
 const ROW_BYTES = 256;
@@ -36,9 +40,7 @@ export class UnsentResponses implements ResponseRoom {
 
   get isFull(): boolean {
     const bytes = this.recount();
-    return (
-      bytes > FREE_BYTES && (bytes > this.#bytesMax || this.#budget.bytes > this.#budget.bytesMax)
-    );
+    return bytes > FREE_BYTES && (bytes > this.#bytesMax || this.#budget.bytes > this.#budget.bytesMax);
   }
 
   add(result: Result): void {
@@ -70,11 +72,9 @@ function sizeOf(result: Result): number {
   if (result.kind === 'execute') return result.output?.length ?? 0;
   let bytes = 0;
   if (result.kind === 'get') {
-    for (const found of result.values)
-      if (found !== undefined) bytes += ROW_BYTES + found.value.length;
+    for (const found of result.values) if (found !== undefined) bytes += ROW_BYTES + found.value.length;
   } else if (result.kind === 'scan' || result.kind === 'changes') {
-    for (const { key, value } of result.rows)
-      bytes += ROW_BYTES + key.length + (value?.length ?? 0);
+    for (const { key, value } of result.rows) bytes += ROW_BYTES + key.length + (value?.length ?? 0);
   }
   return bytes;
 }

@@ -1,12 +1,13 @@
 /** The plan of a seed that drives the public API instead of registers and the bank. */
+
 import type { Prng } from '../../base/prng.js';
-import { API_CUTS, COUNTER_CUT } from '../workloads/keys.js';
 import { pick, pickSome } from '../pick.js';
 import type { Plan } from '../plan.js';
+import { API_CUTS, COUNTER_CUT } from '../workloads/keys.js';
 
 /**
- * Fits the cluster to the API workloads, if the plan has them. The seed keeps few of its random faults, because commits must succeed
- * often enough for the aimed faults to meet them.
+ * Fits the cluster to the API workloads, if the plan has them. The seed keeps few of its random faults, because commits
+ * must succeed often enough for the aimed faults to meet them.
  */
 export function fitToApi(plan: Plan, random: Prng, hasPdFaults: boolean): Plan {
   if (plan.api === undefined) return plan;
@@ -14,8 +15,7 @@ export function fitToApi(plan: Plan, random: Prng, hasPdFaults: boolean): Plan {
   const hasPd = random.chance(7, 8);
   const startsWhole = !hasPd || random.chance(1, 3);
   const faults = plan.faults.filter(
-    (kind) =>
-      kind !== 'pd' && kind !== 'lose' && (kind === 'clock' ? !hasTrueClocks : random.chance(1, 3)),
+    (kind) => kind !== 'pd' && kind !== 'lose' && (kind === 'clock' ? !hasTrueClocks : random.chance(1, 3)),
   );
   const cuts = new Set([COUNTER_CUT, ...pickSome(random, API_CUTS, 1 + random.below(3))]);
   const isSpread = hasPd && !startsWhole && random.chance(1, 8);

@@ -1,4 +1,5 @@
 /** What the API workloads of one seed share: the history of the rows, and the pace. */
+
 import { type ClusterClient, connectWithEnv } from '../../client/index.js';
 import { RowHistory } from '../check/row-history.js';
 import type { Outcome } from '../counts.js';
@@ -80,7 +81,10 @@ export class ApiRun {
     }
   }
 
-  /** Waits like `pause`, but a rush ends the wait after up to `staggerMs`, so that a fault meets commits in all of their steps. */
+  /**
+   * Waits like `pause`, but a rush ends the wait after up to `staggerMs`, so that a fault meets commits in all of their
+   * steps.
+   */
   async pauseUnlessRushed(actor: Actor, meanMs: number, staggerMs: number): Promise<void> {
     if (this.run.world.nowUs < this.#rushEndUs) return;
     await new Promise<void>((resolve) => {

@@ -1,7 +1,8 @@
 /**
- * Pairs of counters in two regions. Each worker increments its own pair with `db.transaction()`, so a transaction that commits twice, in
- * part, or against its reported outcome shows in the next read.
+ * Pairs of counters in two regions. Each worker increments its own pair with `db.transaction()`, so a transaction that
+ * commits twice, in part, or against its reported outcome shows in the next read.
  */
+
 import { NokvError } from '../../base/errors.js';
 import type { ClusterClient, ClusterTransaction } from '../../client/index.js';
 import { Counter } from '../check/counter.js';
@@ -14,7 +15,10 @@ import { PATIENT_MS, type ApiRun } from './api-run.js';
 
 const PAUSE_MS = 2000;
 
-/** Half of the workers have the timeout of the seed, and give up during faults. The others retry until the fault is over. */
+/**
+ * Half of the workers have the timeout of the seed, and give up during faults. The others retry until the fault is
+ * over.
+ */
 export function startCounters(api: ApiRun): void {
   for (const [i, timeoutMs] of [api.run.plan.timeoutMs, PATIENT_MS].entries()) {
     const primaries = COUNTER_PRIMARIES.filter((_, worker) => worker % 2 === i);

@@ -1,4 +1,8 @@
-/** Calls with extreme arguments. Each may be refused with a clear error, but no store may stop, and an accepted row must be readable. */
+/**
+ * Calls with extreme arguments. Each may be refused with a clear error, but no store may stop, and an accepted row must
+ * be readable.
+ */
+
 import { hasCode } from '../../base/errors.js';
 import { KEY_BYTES_MAX } from '../../base/limits.js';
 import type { Prng } from '../../base/prng.js';
@@ -72,11 +76,7 @@ async function mustExist(db: ClusterClient, key: string): Promise<void> {
 /** Rethrows every error that is not the refusal of an argument. The product words its refusals as "Cannot ...". */
 function unlessRefused(error: unknown): void {
   const isOfArgument = error instanceof TypeError || error instanceof RangeError;
-  if (
-    isOfArgument &&
-    error.message.startsWith('Cannot ') &&
-    !error.message.includes('properties')
-  ) {
+  if (isOfArgument && error.message.startsWith('Cannot ') && !error.message.includes('properties')) {
     return;
   }
   if (!hasCode(error, 'NOKV_INVALID') && !hasCode(error, 'NOKV_TXN_EXPIRED')) throw error;

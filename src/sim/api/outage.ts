@@ -1,4 +1,8 @@
-/** A commit across regions loses PD before it has a commitTs. Calls on single rows must go on, also on the rows that it locked. */
+/**
+ * A commit across regions loses PD before it has a commitTs. Calls on single rows must go on, also on the rows that it
+ * locked.
+ */
+
 import type { Outcome } from '../counts.js';
 import type { Actor, SimRun } from '../run.js';
 import { Violation } from '../violation.js';
@@ -17,14 +21,10 @@ export function startOutage(api: ApiRun): void {
 }
 
 /**
- * A seed may let its stores forget request ids so early that one lost packet makes a put `unknown`. Such a put is repeated, but must
- * succeed within the time of the first one.
+ * A seed may let its stores forget request ids so early that one lost packet makes a put `unknown`. Such a put is
+ * repeated, but must succeed within the time of the first one.
  */
-async function putRow(
-  { world, plan }: SimRun,
-  writer: WorkloadRowWriter,
-  key: string,
-): Promise<Outcome> {
+async function putRow({ world, plan }: SimRun, writer: WorkloadRowWriter, key: string): Promise<Outcome> {
   const { requestIdLifetimeMs, deduplicatedWritesMax } = plan.knobs;
   const mayForget = (requestIdLifetimeMs ?? deduplicatedWritesMax) !== undefined;
   const endUs = world.nowUs + SINGLE_ROW_MS * 1000;

@@ -1,4 +1,8 @@
-/** A Redis gateway on the simulated cluster, and clients that count with INCR, MULTI and WATCH, and flush a database within MULTI. */
+/**
+ * A Redis gateway on the simulated cluster, and clients that count with INCR, MULTI and WATCH, and flush a database
+ * within MULTI.
+ */
+
 import { reachCluster } from '../../client/reach-cluster.js';
 import { DATABASES } from '../../redis/keyspace/row-keys.js';
 import type { RespReply, RedisConnection } from '../../transfer/redis-import/redis-connection.js';
@@ -27,9 +31,7 @@ export function startRedis(api: ApiRun): void {
     const cluster = await insist(env, () => reachCluster(env, addresses, { timeoutMs }));
     const gateway = await serveRedis(env, cluster);
     const pairs = [1, 2, 3].map((i) => `${REDIS_PREFIX}${i}`).map((key) => [key, secondaryOf(key)]);
-    const counting = [...pairs, [`${REDIS_PREFIX}4`]].map((keys) =>
-      count(api, actor, new Counter(keys)),
-    );
+    const counting = [...pairs, [`${REDIS_PREFIX}4`]].map((keys) => count(api, actor, new Counter(keys)));
     await Promise.all([...counting, flush(api, actor)]);
     await gateway.close();
   });
@@ -86,15 +88,12 @@ class Session {
 }
 
 const numbersOf = (answer: RespReply): number[] =>
-  (Array.isArray(answer) ? answer : [answer]).map((one) =>
-    Number(Buffer.isBuffer(one) ? one.toString() : one),
-  );
+  (Array.isArray(answer) ? answer : [answer]).map((one) => Number(Buffer.isBuffer(one) ? one.toString() : one));
 
 async function count(api: ApiRun, actor: Actor, counter: Counter): Promise<void> {
   const session = await Session.open(api, actor);
   const { keys } = counter;
-  const read = async (): Promise<number> =>
-    counter.check(numbersOf(await session.call(`MGET ${keys.join(' ')}`)));
+  const read = async (): Promise<number> => counter.check(numbersOf(await session.call(`MGET ${keys.join(' ')}`)));
   const increment = async (): Promise<void> => {
     const commands = keys.map((key) => `INCR ${key}`);
     const [only = ''] = commands;

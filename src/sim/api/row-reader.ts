@@ -1,4 +1,5 @@
 /** Every kind of read that the client has, on the shared rows. Each result is checked against their history. */
+
 import { hasCode } from '../../base/errors.js';
 import type {
   ClusterClient,
@@ -56,7 +57,10 @@ export class RowReader {
     await this.#api.attempt(() => this.read(kind, key));
   }
 
-  /** Scans a short range that ends with `key`, so that the row is on a later page of a scan within one region. @throws Violation */
+  /**
+   * Scans a short range that ends with `key`, so that the row is on a later page of a scan within one region. @throws
+   * Violation
+   */
   async onLastPage(key: string): Promise<void> {
     const { random, name } = this.#actor;
     const history = this.#api.rows;
@@ -171,7 +175,10 @@ export class RowReader {
     return this.#observed(reverse ? keys.toReversed() : keys, rows, limit, keysOnly);
   }
 
-  /** What a scan says about `keys`, which are in its order. It says nothing about the keys beyond its limit. @throws Violation */
+  /**
+   * What a scan says about `keys`, which are in its order. It says nothing about the keys beyond its limit. @throws
+   * Violation
+   */
   #observed(keys: readonly string[], rows: readonly Row[], limit: number, isKeysOnly: boolean) {
     const found = rows.map(({ key }) => new TextDecoder().decode(key));
     const seen: Seen = new Map();
@@ -207,7 +214,9 @@ export class RowReader {
     }
   }
 
-  /** Takes a snapshot, and reads it while other clients write. Each read must show an instant of the call that took it. */
+  /**
+   * Takes a snapshot, and reads it while other clients write. Each read must show an instant of the call that took it.
+   */
   async #readSnapshot(): Promise<void> {
     const { env, random } = this.#actor;
     const from = this.#api.rows.now();

@@ -1,4 +1,8 @@
-/** Every kind of write that the client has, on the shared rows. Each is recorded in their history, and often read back at once. */
+/**
+ * Every kind of write that the client has, on the shared rows. Each is recorded in their history, and often read back
+ * at once.
+ */
+
 import { ConflictError, NokvError } from '../../base/errors.js';
 import type { ClusterBatchInput, ClusterClient, ClusterTransaction } from '../../client/index.js';
 import { isTooMuchToClear } from '../../client/range-deletes.js';
@@ -216,7 +220,8 @@ export class WorkloadRowWriter {
     if (attempt === undefined) return;
     const { write, seen } = attempt;
     if (outcome === 'done') {
-      // The commit has validated these rows. Expiry is no conflict, so the check leaves out the rows that can have expired.
+      // The commit has validated these rows. Expiry is no conflict, so the check leaves out the rows that can have
+      // expired.
       const isValidated = ([key, value]: readonly [string, unknown]): boolean =>
         (isolation === 'serializable' || write.rows.has(key)) &&
         typeof value === 'string' &&
@@ -228,10 +233,7 @@ export class WorkloadRowWriter {
     history.end(write, outcome);
   }
 
-  async #run(
-    body: (txn: ClusterTransaction) => Promise<void>,
-    isolation: 'snapshot' | 'serializable',
-  ): Promise<void> {
+  async #run(body: (txn: ClusterTransaction) => Promise<void>, isolation: 'snapshot' | 'serializable'): Promise<void> {
     const form = pick(this.#actor.random, 'transaction', 'update', 'begin');
     if (form !== 'begin') return this.#db[form](body, { isolation });
     const txn = this.#db.begin({ isolation });

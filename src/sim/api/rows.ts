@@ -1,4 +1,5 @@
 /** The clients of the shared rows: busy ones, and ones that stay connected and idle while the regions change. */
+
 import { pick } from '../pick.js';
 import type { Actor } from '../run.js';
 import { Violation } from '../violation.js';

@@ -1,4 +1,8 @@
-/** A client that watches a range of the shared rows. It must get every write once and in order, also when it resumes from a token. */
+/**
+ * A client that watches a range of the shared rows. It must get every write once and in order, also when it resumes
+ * from a token.
+ */
+
 import { hasCode } from '../../base/errors.js';
 import type { ClusterWatch, DeleteChange, PutChange } from '../../client/index.js';
 import type { RowWrite } from '../check/row-history.js';
@@ -27,8 +31,7 @@ async function watch(api: ApiRun, actor: Actor): Promise<void> {
     for (;;) {
       try {
         for await (const change of changes) {
-          if (change.type === 'deleteRange')
-            throw new Violation('watch', 'a cluster sent a range delete');
+          if (change.type === 'deleteRange') throw new Violation('watch', 'a cluster sent a range delete');
           if (new TextDecoder().decode(change.key) === END_KEY) return;
           feed.add(change);
           if (random.chance(1, 30)) break;

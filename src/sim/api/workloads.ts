@@ -1,4 +1,5 @@
 /** The API workloads of one seed. They use the product's own client, and check each result as it arrives. */
+
 import type { ApiWorkload } from '../plan.js';
 import type { SimRun } from '../run.js';
 import { ApiRun } from './api-run.js';
@@ -16,7 +17,10 @@ const DURING_FAULTS: Readonly<Partial<Record<ApiWorkload, (api: ApiRun) => void>
   extremes: startExtremes,
 };
 
-/** Starts the workloads that run during the faults. The workload `outage` needs a healthy cluster, so the scenario starts it later. */
+/**
+ * Starts the workloads that run during the faults. The workload `outage` needs a healthy cluster, so the scenario
+ * starts it later.
+ */
 export function startApi(run: SimRun, workloads: readonly ApiWorkload[]): ApiRun {
   const api = new ApiRun(run);
   startRows(api);

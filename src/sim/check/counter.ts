@@ -1,9 +1,10 @@
 /**
  * The model of a counter that one client increments, one call at a time. The counter may be stored in several rows.
  *
- * Its value lies between the acknowledged increments and those plus the ones of unknown outcome. Each increment is conditional on the
- * value that it read, so an acknowledged one also ends the doubt about all earlier ones.
+ * Its value lies between the acknowledged increments and those plus the ones of unknown outcome. Each increment is
+ * conditional on the value that it read, so an acknowledged one also ends the doubt about all earlier ones.
  */
+
 import type { Outcome } from '../counts.js';
 import { Violation } from '../violation.js';
 
@@ -16,7 +17,10 @@ export class Counter {
     this.keys = keys;
   }
 
-  /** Records what the client was told about an increment. Before `done`, the value that the increment read must have been checked. */
+  /**
+   * Records what the client was told about an increment. Before `done`, the value that the increment read must have
+   * been checked.
+   */
   end(outcome: Outcome): void {
     if (outcome === 'unknown') this.#most++;
     if (outcome === 'done') this.#most = ++this.#least;

@@ -1,4 +1,5 @@
 /** Records the calls of a run's clients and their results, by key, for the linearizability check. */
+
 import { Violation } from '../violation.js';
 import { checkLinearizable, type Operation } from './linearizable.js';
 import { REGISTER, type RegisterCall, withoutIdle } from './register.js';

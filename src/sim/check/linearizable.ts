@@ -1,12 +1,14 @@
 /**
- * Checks whether a history is linearizable: whether one order of the calls, in which each takes effect between its start and its
- * end, explains all results. This is the backtracking search of Wing and Gong with Lowe's memoization: calls are linearized
- * ("taken") one by one, and a pair of call set and state that was seen before is not explored again.
+ * Checks whether a history is linearizable: whether one order of the calls, in which each takes effect between its
+ * start and its end, explains all results. This is the backtracking search of Wing and Gong with Lowe's memoization:
+ * calls are linearized ("taken") one by one, and a pair of call set and state that was seen before is not explored
+ * again.
  *
- * A call of unknown outcome may take effect at any time after its start, or never. Such calls are tried last, and only where the
- * next call needs their effect. If several share one call object, the first stands for all. The search is bounded in steps and
- * not in time, so that the verdict does not depend on the machine.
+ * A call of unknown outcome may take effect at any time after its start, or never. Such calls are tried last, and only
+ * where the next call needs their effect. If several share one call object, the first stands for all. The search is
+ * bounded in steps and not in time, so that the verdict does not depend on the machine.
  */
+
 import { Prng } from '../../base/prng.js';
 
 export interface Operation<Call> {
@@ -67,8 +69,8 @@ class Search<Call> {
   #high = 0;
   readonly #seen = new Set<string>();
   /**
-   * The state before the last call, if that call had an unknown outcome. A next call that behaves the same in both states did not
-   * need it.
+   * The state before the last call, if that call had an unknown outcome. A next call that behaves the same in both
+   * states did not need it.
    */
   #unneeded: string | undefined = undefined;
 
@@ -121,11 +123,7 @@ class Search<Call> {
   }
 
   /** Takes the next eligible call: one that began before `limit`, the earliest end among the remaining calls. */
-  #choose(
-    state: string,
-    limit: number,
-    after: Taken | undefined,
-  ): { taken: Taken; state: string } | undefined {
+  #choose(state: string, limit: number, after: Taken | undefined): { taken: Taken; state: string } | undefined {
     if (after?.isOptional !== true) {
       let index = this.#next[after?.index ?? this.#head] as number;
       for (; index !== this.#head; index = this.#next[index] as number) {
@@ -156,13 +154,11 @@ class Search<Call> {
     return undefined;
   }
 
-  /** Returns the state after the call, unless the call is impossible now or the same set of calls has reached that state before. */
-  #try(
-    { call }: Operation<Call>,
-    state: string,
-    mark: number,
-    unneeded?: string,
-  ): string | undefined {
+  /**
+   * Returns the state after the call, unless the call is impossible now or the same set of calls has reached that state
+   * before.
+   */
+  #try({ call }: Operation<Call>, state: string, mark: number, unneeded?: string): string | undefined {
     const next = this.#model.step(state, call);
     if (next === undefined) return undefined;
     if (this.#unneeded !== undefined && this.#model.step(this.#unneeded, call) === next) {
@@ -191,8 +187,8 @@ class Search<Call> {
   }
 
   /**
-   * Undoes a step. Steps must be undone in reverse order, so that the call's neighbours in the list are the same as when it was
-   * taken.
+   * Undoes a step. Steps must be undone in reverse order, so that the call's neighbours in the list are the same as
+   * when it was taken.
    */
   #untake(taken: Taken): void {
     this.#toggle(taken);

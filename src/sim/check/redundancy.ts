@@ -1,9 +1,6 @@
 /** Judges from the statuses of the running stores whether the cluster has all its replicas. */
-import {
-  type ClusterStatus,
-  observedRegions,
-  type ObservedReplica,
-} from '../../client/admin/cluster-status.js';
+
+import { type ClusterStatus, observedRegions, type ObservedReplica } from '../../client/admin/cluster-status.js';
 import { coverAllKeys } from '../../client/admin/survival.js';
 
 /** A replica of the region, as its leader knows it. */
@@ -19,7 +16,9 @@ export interface RegionHealth {
   /** Changes with the term, the range and the members. */
   readonly epoch: string;
   readonly lastIndex: number;
-  /** A healthy member runs without a problem in the leader's term, and has acknowledged the leader's log up to `match`. */
+  /**
+   * A healthy member runs without a problem in the leader's term, and has acknowledged the leader's log up to `match`.
+   */
   readonly members: readonly (SimMember & {
     readonly isHealthy: boolean;
     readonly match: number;
@@ -46,9 +45,7 @@ export function healthOf(cluster: ClusterStatus): ClusterHealth | undefined {
   const strays = regions
     .flatMap(({ replicas }) => replicas)
     .filter(({ status }) => status.rangeVersion > 0 && !peerIds.has(status.peerId))
-    .map(
-      ({ storeId, status }) => `store ${storeId} keeps an old replica of region ${status.regionId}`,
-    );
+    .map(({ storeId, status }) => `store ${storeId} keeps an old replica of region ${status.regionId}`);
   const stores = [...cluster.nodes.values()].filter((status) => status !== undefined).length;
   return { stores, groups, strays };
 }
@@ -67,15 +64,16 @@ function groupOf(cluster: ClusterStatus, { status }: ObservedReplica): RegionHea
   return { regionId, epoch, lastIndex: status.lastIndex, members };
 }
 
-/** Returns what keeps the cluster from having `wanted` healthy voters in every region and no other replicas, or '' if nothing does. */
+/**
+ * Returns what keeps the cluster from having `wanted` healthy voters in every region and no other replicas, or '' if
+ * nothing does.
+ */
 export function shortfallOf(health: ClusterHealth | undefined, wanted: number): string {
   if (health === undefined) return 'some keys have no leader';
   for (const { regionId, members } of health.groups) {
     const unfit = members.find(({ isVoter, isHealthy }) => !isVoter || !isHealthy);
-    if (unfit !== undefined)
-      return `region ${regionId} has no healthy voter on store ${unfit.storeId}`;
-    if (members.length < wanted)
-      return `region ${regionId} has ${members.length} of ${wanted} replicas`;
+    if (unfit !== undefined) return `region ${regionId} has no healthy voter on store ${unfit.storeId}`;
+    if (members.length < wanted) return `region ${regionId} has ${members.length} of ${wanted} replicas`;
   }
   return health.strays.join(', ');
 }

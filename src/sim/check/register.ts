@@ -1,4 +1,5 @@
 /** The sequential model of a single row: a register with get, set and compare-and-swap. */
+
 import type { Model, Operation } from './linearizable.js';
 
 /** `undefined`: there is no row. */
@@ -33,15 +34,12 @@ export const REGISTER: Model<RegisterCall> = {
 const UNSEEN: RegisterCall = { kind: 'set', value: '?' };
 
 /**
- * Drops the calls of unknown outcome that cannot affect the verdict: reads, and writes whose value no client observed. An order
- * without them is equally valid. A failed swap may have seen any value, so if the history has one, all such writes stay and share
- * one call object.
+ * Drops the calls of unknown outcome that cannot affect the verdict: reads, and writes whose value no client observed.
+ * An order without them is equally valid. A failed swap may have seen any value, so if the history has one, all such
+ * writes stay and share one call object.
  */
-export function withoutIdle(
-  operations: readonly Operation<RegisterCall>[],
-): Operation<RegisterCall>[] {
-  const isRefusal = ({ call }: Operation<RegisterCall>): boolean =>
-    call.kind === 'swap' && call.isDone === false;
+export function withoutIdle(operations: readonly Operation<RegisterCall>[]): Operation<RegisterCall>[] {
+  const isRefusal = ({ call }: Operation<RegisterCall>): boolean => call.kind === 'swap' && call.isDone === false;
   const hasRefusal = operations.some(isRefusal);
   const seen = new Set<string>();
   const left = new Set<Operation<RegisterCall>>();

@@ -1,4 +1,5 @@
 /** Checks that the replicas of a region have the same content whenever they have the same applied index. */
+
 import type { KeptRow, Replica } from '../nodes/workdir.js';
 import { Violation } from '../violation.js';
 
@@ -11,7 +12,8 @@ export class ReplicaComparison {
     const state = `index ${replica.applied} of region ${replica.regionId}`;
     const others = this.#seen.get(state) ?? [];
     for (const other of others) {
-      // The safe point floor of a store can pass the time of a replica that lags, and lets compaction drop rows that have expired since.
+      // The safe point floor of a store can pass the time of a replica that lags, and lets compaction drop rows that
+      // have expired since.
       const collectedMs = Math.max(replica.collectedMs, other.replica.collectedMs);
       const [expected, actual] = [textOf(other.replica, collectedMs), textOf(replica, collectedMs)];
       if (expected === actual) continue;
@@ -28,12 +30,7 @@ function textOf({ content, kept }: Replica, collectedMs: number): string {
 }
 
 /** Checks that all unexpired rows of a migrated database exist, and no others. @throws Violation */
-export function mustBeKept(
-  before: readonly KeptRow[],
-  found: readonly KeptRow[],
-  nowMs: number,
-  where: string,
-): void {
+export function mustBeKept(before: readonly KeptRow[], found: readonly KeptRow[], nowMs: number, where: string): void {
   const lines = (rows: readonly KeptRow[]): string[] =>
     rows
       .filter(({ expiresAt }) => expiresAt === 0 || expiresAt > nowMs)

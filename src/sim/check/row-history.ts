@@ -1,10 +1,13 @@
 /**
- * One history of all reads and writes on a set of rows, checked as it grows against a model with real-time order and expiry.
+ * One history of all reads and writes on a set of rows, checked as it grows against a model with real-time order and
+ * expiry.
  *
- * Each written value is unique, so a read names the write that it saw. From the times of the calls, the model derives for each version a
- * window in which it can have been the current one. A read is valid if one instant of the call lies in a window of every row that it
- * returned, and if it shows no write in part. These conditions are necessary for strict serializability, and they need no search.
+ * Each written value is unique, so a read names the write that it saw. From the times of the calls, the model derives
+ * for each version a window in which it can have been the current one. A read is valid if one instant of the call lies
+ * in a window of every row that it returned, and if it shows no write in part. These conditions are necessary for
+ * strict serializability, and they need no search.
  */
+
 import type { Outcome } from '../counts.js';
 import { Violation } from '../violation.js';
 import type { Value } from './register.js';
@@ -58,7 +61,10 @@ export class RowHistory {
   readonly #successors = new Map<string, RowWrite>();
   #last = 0;
 
-  /** `clockErrorUs` returns how far the cluster's time may be from the world's. With Infinity, rows may expire at any time. */
+  /**
+   * `clockErrorUs` returns how far the cluster's time may be from the world's. With Infinity, rows may expire at any
+   * time.
+   */
   constructor(nowUs: () => number, clockErrorUs: () => number) {
     this.#nowUs = nowUs;
     this.#clockErrorUs = clockErrorUs;
@@ -207,14 +213,11 @@ function instantsOf(span: Span, windows: readonly (readonly Span[])[]): readonly
 function isTorn(key: string, write: RowWrite, seen: ReadonlyMap<string, RowWrite>): boolean {
   return [...seen].some(
     ([otherKey, other]) =>
-      other !== write &&
-      other.rows.has(key) &&
-      (write.visibleBy < other.begin || write.rows.has(otherKey)),
+      other !== write && other.rows.has(key) && (write.visibleBy < other.begin || write.rows.has(otherKey)),
   );
 }
 
-const textOf = (value: Value | typeof PRESENT): string =>
-  value === PRESENT ? 'present' : (value ?? 'absent');
+const textOf = (value: Value | typeof PRESENT): string => (value === PRESENT ? 'present' : (value ?? 'absent'));
 
 const seconds = (us: number): string => (Number.isFinite(us) ? (us / 1e6).toFixed(6) : '?');
 

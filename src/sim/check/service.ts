@@ -1,7 +1,9 @@
 /**
- * The progress check: while a majority of each region is healthy, clients are served again within 10 seconds of any fault of one node.
- * The fault stays on during the check. The clients connect before it strikes, because a connected client can cling to a bad leader.
+ * The progress check: while a majority of each region is healthy, clients are served again within 10 seconds of any
+ * fault of one node. The fault stays on during the check. The clients connect before it strikes, because a connected
+ * client can cling to a bad leader.
  */
+
 import { type ClusterClient, connectWithEnv } from '../../client/index.js';
 import type { SimRun } from '../run.js';
 import { Violation } from '../violation.js';
@@ -19,11 +21,7 @@ const CALL_MS_MAX = 2 * PATIENT_MS;
 const START_MS_MAX = 60_000;
 
 /** Makes calls for one key of each region. `value` has not been written before. */
-export type Round = (
-  client: ClusterClient,
-  keys: readonly string[],
-  value: string,
-) => Promise<void>;
+export type Round = (client: ClusterClient, keys: readonly string[], value: string) => Promise<void>;
 
 /** Writes and reads each key, and then all keys in one transaction. */
 const writeAndRead: Round = async (client, keys, value) => {
@@ -32,8 +30,7 @@ const writeAndRead: Round = async (client, keys, value) => {
     await client.get(key);
     await writeValue(client, key, value);
     // A write of an earlier round may have been in doubt, so the row may have any value.
-    if ((await client.get(key)) === undefined)
-      throw new Violation('linearizable', `the row ${key} is missing`);
+    if ((await client.get(key)) === undefined) throw new Violation('linearizable', `the row ${key} is missing`);
   }
   if (keys.length > 1) await writeRows(client, new Map(keys.map((key) => [key, value])));
 };
@@ -50,8 +47,8 @@ export class ServiceCheck {
   }
 
   /**
-   * Waits until the cluster serves, calls `strike`, and checks the service from then on. A fault that rightly prevents some calls gives its
-   * own `round`. @throws Violation
+   * Waits until the cluster serves, calls `strike`, and checks the service from then on. A fault that rightly prevents
+   * some calls gives its own `round`. @throws Violation
    */
   async run(strike: () => string, round?: Round): Promise<void> {
     const [{ world }, keys] = [this.#run, this.#keys];
@@ -60,12 +57,9 @@ export class ServiceCheck {
     world.note(`from now on, ${fault}`);
     const endUs = world.nowUs + RECOVERY_MS * 1000;
     let waiting = round === undefined ? keys.length : 0;
-    const onError = (error: unknown): void =>
-      world.note(`the patient client gets ${String(error)}`);
-    for (const key of keys.slice(0, waiting))
-      writeValue(patient, `${key}.patient`, 'x').then(() => waiting--, onError);
-    while (world.nowUs < endUs)
-      await this.#attempt(client, round, () => waiting > 0 && world.nowUs >= endUs);
+    const onError = (error: unknown): void => world.note(`the patient client gets ${String(error)}`);
+    for (const key of keys.slice(0, waiting)) writeValue(patient, `${key}.patient`, 'x').then(() => waiting--, onError);
+    while (world.nowUs < endUs) await this.#attempt(client, round, () => waiting > 0 && world.nowUs >= endUs);
     const late = (what: string): Violation =>
       new Violation('progress', `${fault}, and ${RECOVERY_MS / 1000} s later ${what}`);
     if (waiting > 0) throw late('a write that began with the fault has not succeeded');
@@ -93,11 +87,7 @@ export class ServiceCheck {
   }
 
   /** Runs one round and a pause. Returns what went wrong, or ''. @throws Violation */
-  async #attempt(
-    client: ClusterClient,
-    round = writeAndRead,
-    isOver?: () => boolean,
-  ): Promise<string> {
+  async #attempt(client: ClusterClient, round = writeAndRead, isOver?: () => boolean): Promise<string> {
     const run = this.#run;
     const beganUs = run.world.nowUs;
     const calls = round(client, this.#keys, `round ${++this.#rounds}`);

@@ -1,7 +1,9 @@
 /**
- * A client that only watches, and must receive each acknowledged write within a deadline. A client that also reads or writes would wake a
- * hibernating leader and refresh its own routes, and would thereby hide a watch that has gone silent.
+ * A client that only watches, and must receive each acknowledged write within a deadline. A client that also reads or
+ * writes would wake a hibernating leader and refresh its own routes, and would thereby hide a watch that has gone
+ * silent.
  */
+
 import { connectWithEnv } from '../../client/index.js';
 import type { SimRun } from '../run.js';
 import { Violation } from '../violation.js';
@@ -11,7 +13,10 @@ export class Subscriber {
   readonly #run: SimRun;
   readonly #received = new Set<string | undefined>();
 
-  /** Starts to watch the keys with this prefix. The cluster must serve already, and no two writes may have the same value. */
+  /**
+   * Starts to watch the keys with this prefix. The cluster must serve already, and no two writes may have the same
+   * value.
+   */
   constructor(run: SimRun, prefix: string) {
     this.#run = run;
     run.start(run.newMachine('subscriber'), async (env) => {
@@ -26,7 +31,9 @@ export class Subscriber {
     return this.#received.has(value);
   }
 
-  /** Waits for the delivery of a write that has just been acknowledged. @throws Violation if that takes longer than `ms` */
+  /**
+   * Waits for the delivery of a write that has just been acknowledged. @throws Violation if that takes longer than `ms`
+   */
   async mustReceive(value: string, ms: number, circumstances: string): Promise<void> {
     await this.#run.pass(ms, () => this.hasReceived(value));
     if (this.hasReceived(value)) return;

@@ -1,7 +1,8 @@
 /**
- * Records the transactions of a run and their results. The history is checked together with all row versions on the disks, which
- * reveal the commit order and the outcome of each commit whose response was lost.
+ * Records the transactions of a run and their results. The history is checked together with all row versions on the
+ * disks, which reveal the commit order and the outcome of each commit whose response was lost.
  */
+
 import { lowerBound } from '../../base/lower-bound.js';
 import type { WrittenRow } from '../nodes/workdir.js';
 import { Violation } from '../violation.js';
@@ -111,7 +112,10 @@ export class TransactionHistory {
     throw new Violation('transactions', `${wrong}\n${shown.join('\n')}`);
   }
 
-  /** Converts a transaction for the checker. @throws Violation if the disks contradict the outcome that the client received */
+  /**
+   * Converts a transaction for the checker. @throws Violation if the disks contradict the outcome that the client
+   * received
+   */
   #judged(one: KnownTransaction, versions: Versions): Txn {
     const { id, ops, began, ended, end } = one;
     const writes = new Map(ops.flatMap((op) => (op.type === 'write' ? [[op.key, op.write]] : [])));
@@ -148,8 +152,8 @@ export class TransactionHistory {
   }
 
   /**
-   * True if each row of the transaction had a concurrent writer. Both writes may have shared one Raft entry, which stores only
-   * the last.
+   * True if each row of the transaction had a concurrent writer. Both writes may have shared one Raft entry, which
+   * stores only the last.
    */
   #mayBeHidden({ id, began, ended = Infinity, ops }: KnownTransaction, versions: Versions) {
     return ops.every((op) => {

@@ -1,6 +1,6 @@
 /**
- * Checks a history of transactions for snapshot isolation and for serializability. The version order of each key is known from
- * the commit numbers, so no search is needed.
+ * Checks a history of transactions for snapshot isolation and for serializability. The version order of each key is
+ * known from the commit numbers, so no search is needed.
  *
  * The dependencies between committed transactions follow Adya (2000):
  *   wr  T2 read what T1 wrote
@@ -8,16 +8,20 @@
  *   rw  T1 read the version that precedes T2's, in a point read or a scan; absence counts as a version
  *   rt  T1 was acknowledged before T2 began
  *
- * A history is serializable if the graph has no cycle. It satisfies snapshot isolation if every cycle has two consecutive rw
- * edges (Cerone and Gotsman, 2018). Both levels also forbid dirty reads and reads of intermediate values, and require that a
- * transaction reads its own writes.
+ * A history is serializable if the graph has no cycle. It satisfies snapshot isolation if every cycle has two
+ * consecutive rw edges (Cerone and Gotsman, 2018). Both levels also forbid dirty reads and reads of intermediate
+ * values, and require that a transaction reads its own writes.
  *
- * To avoid a quadratic number of rt edges, each acknowledgement gets a time node. Each time node has an edge to the next one, and
- * each transaction has an edge from the last time node before its start.
+ * To avoid a quadratic number of rt edges, each acknowledgement gets a time node. Each time node has an edge to the
+ * next one, and each transaction has an edge from the last time node before its start.
  */
+
 import { lowerBound } from '../../base/lower-bound.js';
 
-/** Identifies the write that a read saw: the transaction, and which of its writes. A read of an absent row has undefined instead. */
+/**
+ * Identifies the write that a read saw: the transaction, and which of its writes. A read of an absent row has undefined
+ * instead.
+ */
 export interface Found {
   readonly writer: number;
   readonly write: number;
@@ -130,14 +134,16 @@ class Judge {
     const snapshot = [...this.#wrong];
     const serializable = [...this.#wrong];
     const unstable = cycleIn(this.#firm, this.#anti, true);
-    if (unstable !== undefined)
-      snapshot.push(`cycle without two anti-dependencies in a row: ${unstable}`);
+    if (unstable !== undefined) snapshot.push(`cycle without two anti-dependencies in a row: ${unstable}`);
     const cycle = cycleIn(this.#firm, this.#anti, false);
     if (cycle !== undefined) serializable.push(`cycle: ${cycle}`);
     return { snapshot, serializable };
   }
 
-  /** Checks the reads of a transaction. Aborted transactions are checked too, because they must not see invalid data either. */
+  /**
+   * Checks the reads of a transaction. Aborted transactions are checked too, because they must not see invalid data
+   * either.
+   */
   #checkReads(txn: Txn): void {
     const own = new Map<string, Op & { type: 'write' }>();
     for (const op of txn.ops) {
@@ -147,11 +153,7 @@ class Judge {
     }
   }
 
-  #checkRange(
-    txn: Txn,
-    op: Op & { type: 'range' },
-    own: ReadonlyMap<string, Op & { type: 'write' }>,
-  ): void {
+  #checkRange(txn: Txn, op: Op & { type: 'range' }, own: ReadonlyMap<string, Op & { type: 'write' }>): void {
     const keys = new Set([...op.rows.keys(), ...own.keys()]);
     const first = lowerBound(this.#keys, (key) => key < op.lower);
     for (let i = first; i < this.#keys.length && (this.#keys[i] as string) < op.upper; i++) {
@@ -163,22 +165,13 @@ class Judge {
     }
   }
 
-  #checkRead(
-    txn: Txn,
-    key: string,
-    found: Found | undefined,
-    own: (Op & { type: 'write' }) | undefined,
-  ): void {
+  #checkRead(txn: Txn, key: string, found: Found | undefined, own: (Op & { type: 'write' }) | undefined): void {
     if (own !== undefined) {
-      const isOwn =
-        own.isDelete === true
-          ? found === undefined
-          : found?.writer === txn.id && found.write === own.write;
+      const isOwn = own.isDelete === true ? found === undefined : found?.writer === txn.id && found.write === own.write;
       if (!isOwn) this.#wrong.push(`${txn.id} does not read its own write of ${key}`);
       return;
     }
-    const version =
-      found === undefined ? this.#absentVersion(txn, key) : this.#foundVersion(txn, key, found);
+    const version = found === undefined ? this.#absentVersion(txn, key) : this.#foundVersion(txn, key, found);
     if (version === undefined || txn.commit === undefined) return;
     this.#edge(this.#firm, version.writer, txn.id);
     const next = this.#versionsOf(key).all[version.place + 1];
@@ -193,9 +186,7 @@ class Judge {
       return undefined;
     }
     if (lastWrite(writer, key)?.write !== found.write) {
-      this.#wrong.push(
-        `intermediate: ${txn.id} reads ${key} of ${found.writer}, which replaced it`,
-      );
+      this.#wrong.push(`intermediate: ${txn.id} reads ${key} of ${found.writer}, which replaced it`);
     }
     return version;
   }
@@ -209,8 +200,7 @@ class Judge {
     if (absent.length === 1) return NOTHING;
     let horizon = this.#horizons.get(txn);
     if (horizon === undefined) this.#horizons.set(txn, (horizon = this.#horizonOf(txn)));
-    const commitOf = (i: number): number =>
-      this.#byId.get((absent[i] as Version).writer)?.commit as number;
+    const commitOf = (i: number): number => this.#byId.get((absent[i] as Version).writer)?.commit as number;
     const later = lowerBound(absent, (_, i) => !(i > 0 && commitOf(i) > horizon));
     return absent[later - 1] as Version;
   }
@@ -220,14 +210,13 @@ class Judge {
   }
 
   /**
-   * Returns the highest commit that is known to precede the transaction, from its declared snapshot or from evidence in the
-   * history.
+   * Returns the highest commit that is known to precede the transaction, from its declared snapshot or from evidence in
+   * the history.
    */
   #horizonOf(txn: Txn): number {
     let horizon = txn.snapshot ?? 0;
     for (const op of txn.ops) {
-      const found =
-        op.type === 'read' ? [op.found] : op.type === 'range' ? [...op.rows.values()] : [];
+      const found = op.type === 'read' ? [op.found] : op.type === 'range' ? [...op.rows.values()] : [];
       for (const one of found) {
         if (one === undefined || one.writer === txn.id) continue;
         horizon = Math.max(horizon, this.#byId.get(one.writer)?.commit ?? 0);
@@ -271,9 +260,7 @@ function endedOf(committed: readonly Txn[]): { txn: Txn; highest: number }[] {
 }
 
 function lastWrite(txn: Txn, key: string): (Op & { type: 'write' }) | undefined {
-  return txn.ops.findLast(
-    (op): op is Op & { type: 'write' } => op.type === 'write' && op.key === key,
-  );
+  return txn.ops.findLast((op): op is Op & { type: 'write' } => op.type === 'write' && op.key === key);
 }
 
 function versionsOf(committed: readonly Txn[]): Map<string, Versions> {
@@ -304,8 +291,8 @@ interface Step {
 }
 
 /**
- * Returns the transactions of a cycle, or undefined if there is none. With `isApart`, only cycles without two consecutive
- * anti-dependencies count. The depth-first search uses an explicit stack, because a history may be long.
+ * Returns the transactions of a cycle, or undefined if there is none. With `isApart`, only cycles without two
+ * consecutive anti-dependencies count. The depth-first search uses an explicit stack, because a history may be long.
  */
 function cycleIn(firm: Graph, anti: Graph, isApart: boolean): string | undefined {
   const nowhere: ReadonlySet<number> = new Set();

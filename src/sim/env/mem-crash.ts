@@ -2,6 +2,7 @@
  * Crash policies, which decide for each piece of unsynced data whether it reached the disk before a power loss, and an
  * enumeration of all possible crash states.
  */
+
 import { Prng } from '../../base/prng.js';
 import { SECTOR_BYTES } from './mem-file-node.js';
 import type { DirectoryChange, TreeCrashChooser } from './mem-tree.js';
@@ -35,7 +36,10 @@ export interface SeededCrash {
 
 /** A policy in which the caller makes each choice. */
 export interface ChosenCrash {
-  /** Returns the index of the surviving state, below `piece.count`. The order of calls depends only on the earlier choices. */
+  /**
+   * Returns the index of the surviving state, below `piece.count`. The order of calls depends only on the earlier
+   * choices.
+   */
   readonly choose: (piece: CrashPiece) => number;
   /** Returns how many bytes of a kept sector are new; the rest are old. Default: SECTOR_BYTES. */
   readonly tear?: (path: string, sector: number) => number;
@@ -135,11 +139,11 @@ class SeededChooser implements TreeCrashChooser {
 }
 
 /**
- * Calls `crash` with one policy for each combination of choices, up to `limit` times. Returns the number of calls and whether
- * they covered all combinations.
+ * Calls `crash` with one policy for each combination of choices, up to `limit` times. Returns the number of calls and
+ * whether they covered all combinations.
  *
- * A later choice may depend on an earlier one (the sectors depend on the size), so the enumeration is depth first: each round
- * repeats the choices up to the last one that can still be incremented.
+ * A later choice may depend on an earlier one (the sectors depend on the size), so the enumeration is depth first: each
+ * round repeats the choices up to the last one that can still be incremented.
  */
 export function forEachCrash(
   crash: (policy: ChosenCrash, round: number) => void,

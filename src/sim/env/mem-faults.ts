@@ -2,6 +2,7 @@
  * Faults of the simulated disk: rules that make chosen calls fail. A rule counts the calls it
  * matches, so "the third write to a .wal file fails with EIO" is one rule.
  */
+
 import { Prng } from '../../base/prng.js';
 import { changesDisk } from './mem-operation.js';
 import type { MemOperationName } from './mem-operation.js';
@@ -92,9 +93,6 @@ function matches(rule: FaultRule, op: MemOperationName, path: string): boolean {
   return typeof rule.path === 'string' ? path.includes(rule.path) : rule.path(path);
 }
 
-function includesOp(
-  ops: MemOperationName | readonly MemOperationName[],
-  op: MemOperationName,
-): boolean {
+function includesOp(ops: MemOperationName | readonly MemOperationName[], op: MemOperationName): boolean {
   return typeof ops === 'string' ? ops === op : ops.includes(op);
 }

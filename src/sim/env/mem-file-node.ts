@@ -44,8 +44,8 @@ export interface Space {
 }
 
 /**
- * Makes the choices that a power loss leaves open. It is called once per piece, in a fixed order. `stamps` identify the mutation
- * that produced each state; the durable state has stamp 0.
+ * Makes the choices that a power loss leaves open. It is called once per piece, in a fixed order. `stamps` identify the
+ * mutation that produced each state; the durable state has stamp 0.
  */
 export interface CrashChooser {
   /** The size: 0 is the durable one, sizes.length - 1 the present one. */
@@ -54,7 +54,9 @@ export interface CrashChooser {
   sector(path: string, sector: number, stamps: readonly number[]): number;
   /** Bytes of a sector that are of the chosen state, the others of the state before it; SECTOR_BYTES: not torn. */
   tear(path: string, sector: number): number;
-  /** A sector inside the file whose write was dropped and that had no content before: leaves it zero or puts garbage in. */
+  /**
+   * A sector inside the file whose write was dropped and that had no content before: leaves it zero or puts garbage in.
+   */
   fill(path: string, sector: number, content: Uint8Array): void;
 }
 
@@ -161,15 +163,16 @@ export class MemFileNode {
   }
 
   /**
-   * Simulates a failed sync. Each dirty sector reaches the disk in the state that `choose` picks (0 is the durable one, count - 1
-   * the present one), and is marked clean.
+   * Simulates a failed sync. Each dirty sector reaches the disk in the state that `choose` picks (0 is the durable one,
+   * count - 1 the present one), and is marked clean.
    */
   failSync(upTo: number, choose: (count: number) => number): void {
     for (const [sector, history] of this.#sectors) {
       if (history.lost || history.stamp > upTo) continue;
       const choice = choose(history.contents.length + 1);
-      if (choice === history.contents.length) this.#sectors.delete(sector);
-      else {
+      if (choice === history.contents.length) {
+        this.#sectors.delete(sector);
+      } else {
         history.contents = [history.contents[choice] as SectorContent];
         history.stamps = [0];
         history.lost = true;
@@ -279,14 +282,13 @@ export class MemFileNode {
   }
 
   /**
-   * Chooses what a sector holds after a crash. A sector beyond the present size is in the state "truncated". That state is valid
-   * only together with the present size, so it is excluded if an earlier, larger size was chosen.
+   * Chooses what a sector holds after a crash. A sector beyond the present size is in the state "truncated". That state
+   * is valid only together with the present size, so it is excluded if an earlier, larger size was chosen.
    */
   #crashSector(copy: MemFileNode, path: string, sector: number, chooser: CrashChooser): void {
     const history = this.#sectors.get(sector) as SectorHistory;
     const start = sector * SECTOR_BYTES;
-    const present =
-      this.#stored[sector] === 1 ? this.#data.slice(start, start + SECTOR_BYTES) : null;
+    const present = this.#stored[sector] === 1 ? this.#data.slice(start, start + SECTOR_BYTES) : null;
     const states = [...history.contents];
     const stamps = [0, ...history.stamps.slice(1)];
     if (!history.lost && start < this.size) {
@@ -335,8 +337,9 @@ export class MemFileNode {
 
   #syncSize(upTo: number): void {
     if (this.#sizes.length === 0) return;
-    if (this.#sizeStamp > upTo) forgetUpTo(this.#sizes, this.#sizeStamps, upTo);
-    else {
+    if (this.#sizeStamp > upTo) {
+      forgetUpTo(this.#sizes, this.#sizeStamps, upTo);
+    } else {
       this.#sizes.length = 0;
       this.#sizeStamps.length = 0;
     }

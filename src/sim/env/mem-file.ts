@@ -1,10 +1,11 @@
 /** An open file of the simulated disk. Writes, truncations and syncs are operations of MemFs. */
-import { IoError } from '../../base/errors.js';
+
 import type { FsFile } from '../../base/env.js';
-import type { MemFileNode } from './mem-file-node.js';
-import type { FaultRule } from './mem-faults.js';
-import type { MemOperation, MemOperationName, PendingSync, SyncMode } from './mem-operation.js';
+import { IoError } from '../../base/errors.js';
 import { toError } from '../../env/system-error.js';
+import type { FaultRule } from './mem-faults.js';
+import type { MemFileNode } from './mem-file-node.js';
+import type { MemOperation, MemOperationName, PendingSync, SyncMode } from './mem-operation.js';
 
 /** What a file needs of the disk it is on. */
 export interface MemDisk {
@@ -21,23 +22,13 @@ export interface MemDisk {
   readonly isWindows: boolean;
   /** Called before each operation that changes nothing. @throws IoError when a fault strikes or the process is dead. */
   enter(op: MemOperationName, path: string): void;
-  /** Runs a mutation between the `before` and `after` hooks. A fault either prevents the mutation, or fails the call after it. */
-  mutate(
-    op: MemOperationName,
-    path: string,
-    to: string,
-    offset: number,
-    bytes: number,
-    change: () => void,
-  ): void;
+  /**
+   * Runs a mutation between the `before` and `after` hooks. A fault either prevents the mutation, or fails the call
+   * after it.
+   */
+  mutate(op: MemOperationName, path: string, to: string, offset: number, bytes: number, change: () => void): void;
   /** Counts and reports an operation that is about to happen. */
-  begin(
-    op: MemOperationName,
-    path: string,
-    to: string,
-    offset: number,
-    bytes: number,
-  ): MemOperation;
+  begin(op: MemOperationName, path: string, to: string, offset: number, bytes: number): MemOperation;
   /** Reports that it happened. */
   end(operation: MemOperation): void;
   /** The rule that makes this call fail, if any. */
@@ -46,7 +37,10 @@ export interface MemDisk {
   nextStamp(): number;
   /** The stamp of the last change. */
   currentStamp(): number;
-  /** Called when the sync of a file begins. If that sync also covers directories, the returned function makes them durable. */
+  /**
+   * Called when the sync of a file begins. If that sync also covers directories, the returned function makes them
+   * durable.
+   */
   prepareJournalCommit(): (() => void) | undefined;
   /** A file was opened, or closed (-1). */
   countOpen(change: 1 | -1): void;
@@ -82,12 +76,7 @@ export class MemFile implements FsFile {
   }
 
   /** Like a real file, this one keeps its descriptor until the read has ended, even if it is closed meanwhile. */
-  async readAsync(
-    target: Uint8Array,
-    start: number,
-    length: number,
-    position: number,
-  ): Promise<number> {
+  async readAsync(target: Uint8Array, start: number, length: number, position: number): Promise<number> {
     this.#mustBeOpen('read');
     this.#asyncReads++;
     try {
@@ -230,7 +219,9 @@ export class MemFile implements FsFile {
     this.#node.maybeFree();
   }
 
-  /** Only Windows refuses to sync a read-only handle. Every simulated disk does, so that each test finds that mistake. */
+  /**
+   * Only Windows refuses to sync a read-only handle. Every simulated disk does, so that each test finds that mistake.
+   */
   #mustBeSyncable(): void {
     this.#mustBeOpen('sync');
     if (!this.#writable) throw this.#error('sync', 'EPERM');
@@ -254,7 +245,5 @@ function wantedBytes(rule: FaultRule, length: number): number {
 function checkRange(bytes: Uint8Array, start: number, length: number, position: number): void {
   const inside = start >= 0 && length >= 0 && start + length <= bytes.length;
   if (inside && Number.isSafeInteger(position) && position >= 0) return;
-  throw new RangeError(
-    `Range out of bounds: [${start}, +${length}) of ${bytes.length} at ${position}`,
-  );
+  throw new RangeError(`Range out of bounds: [${start}, +${length}) of ${bytes.length} at ${position}`);
 }

@@ -13,31 +13,26 @@
  *
  * One instance is one machine and one process at a time: copies are without locks and handles.
  */
+
 import { posix } from 'node:path';
 import type { DirectoryLock, FileStat, Fs, FsFile, OpenMode } from '../../base/env.js';
 import { IoError, LockedError } from '../../base/errors.js';
+import { isDeletedName } from '../../base/files/stray-names.js';
 import { Prng } from '../../base/prng.js';
+import { sortNames } from '../../env/names.js';
+import { RenamingDeleter } from '../../env/platform/deletion.js';
 import { createChooser } from './mem-crash.js';
 import type { CrashPolicy } from './mem-crash.js';
 import { MemFaults } from './mem-faults.js';
 import type { Fault, FaultRule } from './mem-faults.js';
-import { MemFile } from './mem-file.js';
-import type { MemDisk } from './mem-file.js';
 import { MemFileNode, SECTOR_BYTES } from './mem-file-node.js';
 import type { Space } from './mem-file-node.js';
+import { MemFile } from './mem-file.js';
+import type { MemDisk } from './mem-file.js';
 import { changesDisk } from './mem-operation.js';
-import type {
-  MemOperation,
-  MemOperationName,
-  OperationHook,
-  PendingSync,
-  SyncMode,
-} from './mem-operation.js';
+import type { MemOperation, MemOperationName, OperationHook, PendingSync, SyncMode } from './mem-operation.js';
 import { MemDirectoryNode, MemTree } from './mem-tree.js';
 import type { Location, MemNode } from './mem-tree.js';
-import { sortNames } from '../../env/names.js';
-import { isDeletedName } from '../../base/files/stray-names.js';
-import { RenamingDeleter } from '../../env/platform/deletion.js';
 import { WindowsNames } from './mem-windows.js';
 import { isOnWorkerThread, onWorkerThread } from './worker-thread.js';
 
@@ -46,8 +41,8 @@ export type SimPlatform = Pick<MemFsOptions, 'isWindows' | 'hasHardLinks' | 'has
 
 export interface MemFsOptions {
   /**
-   * Follows the rules of Windows (mem-windows.ts). `syncDirectory` then does nothing. Instead, the sync of any file commits the journal,
-   * and with it the earlier changes of all directories. Default false.
+   * Follows the rules of Windows (mem-windows.ts). `syncDirectory` then does nothing. Instead, the sync of any file
+   * commits the journal, and with it the earlier changes of all directories. Default false.
    */
   readonly isWindows?: boolean;
   /** If false, every link fails, as on exFAT. Default true. */
@@ -88,9 +83,15 @@ export class MemFs implements Fs, MemDisk {
   readonly pendingSyncs: PendingSync[] = [];
   /** Called when a sync becomes pending. A simulated machine uses it to complete the sync after a delay. */
   onPendingSync: ((pending: PendingSync) => void) | undefined = undefined;
-  /** Called when an asynchronous sync of a directory starts, which then lasts until `complete` is called. By default it ends at once. */
+  /**
+   * Called when an asynchronous sync of a directory starts, which then lasts until `complete` is called. By default it
+   * ends at once.
+   */
   onDirectorySync: ((complete: () => void, directory: string) => void) | undefined = undefined;
-  /** Called when an asynchronous read starts, which then lasts until `complete` is called. By default it ends in a microtask. */
+  /**
+   * Called when an asynchronous read starts, which then lasts until `complete` is called. By default it ends in a
+   * microtask.
+   */
   onAsyncRead: ((complete: () => void, bytes: number) => void) | undefined = undefined;
   /** The time that a blocking read counts as, in milliseconds. It does not move the clock. */
   simulatedReadMs = 0;
@@ -240,8 +241,7 @@ export class MemFs implements Fs, MemDisk {
     const node = source.parent.entries.get(source.name);
     if (node === undefined) throw ioError('rename', from, 'ENOENT');
     const replaced = target.parent.entries.get(target.name);
-    if (this.#windows?.refusesRename(node, replaced) === true)
-      throw ioError('rename', from, 'EPERM');
+    if (this.#windows?.refusesRename(node, replaced) === true) throw ioError('rename', from, 'EPERM');
     const errno = renameError(from, to, node, replaced);
     if (errno !== '') throw ioError('rename', from, errno);
     this.mutate('rename', from, to, 0, 0, () => {
@@ -256,8 +256,7 @@ export class MemFs implements Fs, MemDisk {
     if (node.kind === 'directory') throw ioError('link', from, 'EPERM');
     const { parent, name } = this.#locate('link', to);
     if (parent.entries.has(name)) throw ioError('link', from, 'EEXIST');
-    if (this.#options.hasHardLinks === false)
-      throw ioError('link', from, this.isWindows ? 'EISDIR' : 'EPERM');
+    if (this.#options.hasHardLinks === false) throw ioError('link', from, this.isWindows ? 'EISDIR' : 'EPERM');
     this.mutate('link', from, to, 0, 0, () => this.#tree.add('link', to, parent, name, node));
   }
 
@@ -295,9 +294,7 @@ export class MemFs implements Fs, MemDisk {
     if (node.kind !== 'directory') throw ioError('remove', directory, 'ENOTDIR');
     this.#deleter?.sweep(directory);
     if (this.#namesIn(node).length > 0) throw ioError('remove', directory, 'ENOTEMPTY');
-    this.mutate('rmdir', directory, '', 0, 0, () =>
-      this.#tree.drop('rmdir', directory, parent, name),
-    );
+    this.mutate('rmdir', directory, '', 0, 0, () => this.#tree.drop('rmdir', directory, parent, name));
   }
 
   simulateThread<T>(work: () => T): T {
@@ -322,8 +319,7 @@ export class MemFs implements Fs, MemDisk {
     if (this.isWindows) return;
     const commit = this.#tree.prepareSync(node);
     const { onDirectorySync } = this;
-    if (onDirectorySync !== undefined)
-      await new Promise<void>((resolve) => onDirectorySync(resolve, directory));
+    if (onDirectorySync !== undefined) await new Promise<void>((resolve) => onDirectorySync(resolve, directory));
     this.mutate('syncdir', directory, '', 0, 0, commit);
   }
 
@@ -375,8 +371,8 @@ export class MemFs implements Fs, MemDisk {
   }
 
   /**
-   * The disk as another process finds it when it was set back, or went away and came back, while the machine stayed up: as after
-   * a power loss, but in the same boot. Blocks that were never written are zeros, and none is torn.
+   * The disk as another process finds it when it was set back, or went away and came back, while the machine stayed up:
+   * as after a power loss, but in the same boot. Blocks that were never written are zeros, and none is torn.
    */
   imageClone(policy: CrashPolicy): MemFs {
     const chooser = createChooser({ ...policy, fill: 'zeros' });
@@ -521,15 +517,11 @@ export class MemFs implements Fs, MemDisk {
     if (errno !== undefined) throw ioError(op, path, errno);
   }
 
-  /** Runs a mutation between the `before` and `after` hooks. A fault either prevents the mutation, or fails the call after it. */
-  mutate(
-    op: MemOperationName,
-    path: string,
-    to: string,
-    offset: number,
-    bytes: number,
-    change: () => void,
-  ): void {
+  /**
+   * Runs a mutation between the `before` and `after` hooks. A fault either prevents the mutation, or fails the call
+   * after it.
+   */
+  mutate(op: MemOperationName, path: string, to: string, offset: number, bytes: number, change: () => void): void {
     const operation = this.begin(op, path, to, offset, bytes);
     const rule = this.#faults.strike(op, path);
     if (rule?.errno === undefined || rule.applied === true) change();
@@ -537,13 +529,7 @@ export class MemFs implements Fs, MemDisk {
     if (rule?.errno !== undefined) throw ioError(op, path, rule.errno);
   }
 
-  begin(
-    op: MemOperationName,
-    path: string,
-    to: string,
-    offset: number,
-    bytes: number,
-  ): MemOperation {
+  begin(op: MemOperationName, path: string, to: string, offset: number, bytes: number): MemOperation {
     if (this.#halted || !changesDisk(op)) throw ioError(op, path, 'EIO');
     const operation = { index: ++this.#operationCount, op, path, to, offset, bytes };
     this.#operations.push(operation);
@@ -637,19 +623,12 @@ export class MemFs implements Fs, MemDisk {
 }
 
 /** Returns the errno with which rename(2) fails on Linux, or '' if the rename is allowed. */
-function renameError(
-  from: string,
-  to: string,
-  node: MemNode,
-  replaced: MemNode | undefined,
-): string {
+function renameError(from: string, to: string, node: MemNode, replaced: MemNode | undefined): string {
   if (isInside(to, from) && node.kind === 'directory') return 'EINVAL';
   if (isInside(from, to)) return 'ENOTEMPTY';
   if (node.kind === 'file') return replaced?.kind === 'directory' ? 'EISDIR' : '';
   if (replaced?.kind === 'file') return 'ENOTDIR';
-  return replaced !== undefined && replaced !== node && replaced.entries.size > 0
-    ? 'ENOTEMPTY'
-    : '';
+  return replaced !== undefined && replaced !== node && replaced.entries.size > 0 ? 'ENOTEMPTY' : '';
 }
 
 function isInside(path: string, directory: string): boolean {

@@ -4,10 +4,12 @@
  * as a whole, independently of the others, until its directory is synced. A rename between two
  * directories is one operation until one of the two is synced.
  *
- * A tree with the rules of Windows ignores the case of names. Like the journal of NTFS, it also makes its changes durable in their order.
+ * A tree with the rules of Windows ignores the case of names. Like the journal of NTFS, it also makes its changes
+ * durable in their order.
  *
  * Paths are POSIX; a relative path starts at the root.
  */
+
 import { posix } from 'node:path';
 import type { CrashChooser, MemFileNode, Space } from './mem-file-node.js';
 
@@ -91,13 +93,7 @@ export class MemTree {
   }
 
   /** Adds an entry: of a new node, or (link) of a file that has one. Requires: the name is free. */
-  add(
-    change: 'create' | 'link' | 'mkdir',
-    path: string,
-    parent: MemDirectoryNode,
-    name: string,
-    node: MemNode,
-  ): void {
+  add(change: 'create' | 'link' | 'mkdir', path: string, parent: MemDirectoryNode, name: string, node: MemNode): void {
     this.#apply({ change, path, to: '', effects: [{ directory: parent, name, node }] });
   }
 
@@ -107,11 +103,7 @@ export class MemTree {
   }
 
   /** Moves an entry over another or a free name. Requires: `node` is the entry `fromName`. */
-  move(
-    from: Location & { readonly path: string },
-    to: Location & { readonly path: string },
-    node: MemNode,
-  ): void {
+  move(from: Location & { readonly path: string }, to: Location & { readonly path: string }, node: MemNode): void {
     const effects: Effect[] = [
       { directory: from.parent, name: from.name, node: null },
       { directory: to.parent, name: to.name, node },
@@ -122,8 +114,9 @@ export class MemTree {
   #apply(change: UnsyncedChange): void {
     for (const { directory, name, node } of change.effects) {
       const before = directory.entries.get(name);
-      if (node === null) directory.entries.delete(name);
-      else {
+      if (node === null) {
+        directory.entries.delete(name);
+      } else {
         directory.entries.set(name, node);
         if (node.kind === 'file') node.links++;
       }
@@ -162,10 +155,7 @@ export class MemTree {
   prepareCommit(): () => void {
     const last = this.#unsynced.at(-1);
     return () => {
-      const committed = this.#unsynced.splice(
-        0,
-        last === undefined ? 0 : this.#unsynced.indexOf(last) + 1,
-      );
+      const committed = this.#unsynced.splice(0, last === undefined ? 0 : this.#unsynced.indexOf(last) + 1);
       for (const { directory, name, node } of committed.flatMap(({ effects }) => effects)) {
         if (node === null) directory.durable.delete(name);
         else directory.durable.set(name, node);
@@ -181,9 +171,7 @@ export class MemTree {
 
   /** Every change of a directory that a power loss may undo, as "change path[ to]". */
   unsyncedChanges(): string[] {
-    return this.#unsynced.map(
-      ({ change, path, to }) => `${change} ${path}${to === '' ? '' : ` ${to}`}`,
-    );
+    return this.#unsynced.map(({ change, path, to }) => `${change} ${path}${to === '' ? '' : ` ${to}`}`);
   }
 
   /** Calls `visit` with every file a process can reach, in the order of names. */
@@ -284,10 +272,8 @@ function cloneNode(node: MemNode, space: Space, copies: Map<MemNode, MemNode>): 
   }
   const directory = new MemDirectoryNode();
   copies.set(node, directory);
-  for (const [name, child] of node.entries)
-    directory.entries.set(name, cloneNode(child, space, copies));
-  for (const [name, child] of node.durable)
-    directory.durable.set(name, cloneNode(child, space, copies));
+  for (const [name, child] of node.entries) directory.entries.set(name, cloneNode(child, space, copies));
+  for (const [name, child] of node.durable) directory.durable.set(name, cloneNode(child, space, copies));
   return directory;
 }
 

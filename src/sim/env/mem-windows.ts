@@ -1,12 +1,16 @@
 /**
- * The rules that Windows adds to the names of a simulated disk. env/platform/files.ts has their sources. Where versions differ, this is
- * the strictest one: a deleted file stays listed, and blocks its name, until its last handle is closed. A handle counts for all hard
- * links of its file, except that deleting one of several links takes effect at once.
+ * The rules that Windows adds to the names of a simulated disk. env/platform/files.ts has their sources. Where versions
+ * differ, this is the strictest one: a deleted file stays listed, and blocks its name, until its last handle is closed.
+ * A handle counts for all hard links of its file, except that deleting one of several links takes effect at once.
  */
+
 import type { MemFileNode } from './mem-file-node.js';
 import type { Location, MemDirectoryNode, MemNode } from './mem-tree.js';
 
-/** Matches reserved characters, a final dot or space, and the names of devices (Win32, "Naming Files, Paths, and Namespaces"). */
+/**
+ * Matches reserved characters, a final dot or space, and the names of devices (Win32, "Naming Files, Paths, and
+ * Namespaces").
+ */
 const FORBIDDEN_NAME = /[<>:"\\|?*\p{Cc}]|[. ]$|^(con|prn|aux|nul|com\d|lpt\d)(\.|$)/iu;
 
 export class WindowsNames {
@@ -37,9 +41,6 @@ export class WindowsNames {
 
   #isOpen(node: MemNode): boolean {
     if (node.kind === 'file') return node.handles > 0;
-    return (
-      this.pendingIn(node).length > 0 ||
-      [...node.entries.values()].some((child) => this.#isOpen(child))
-    );
+    return this.pendingIn(node).length > 0 || [...node.entries.values()].some((child) => this.#isOpen(child));
   }
 }

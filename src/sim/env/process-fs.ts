@@ -1,7 +1,9 @@
 /**
- * One thread's view of a simulated disk that several processes share. The thread's death closes its files and releases its locks, and
- * leaves the disk to the others. Its asynchronous calls end in events of the thread, so a freeze delays them and its death drops them.
+ * One thread's view of a simulated disk that several processes share. The thread's death closes its files and releases
+ * its locks, and leaves the disk to the others. Its asynchronous calls end in events of the thread, so a freeze delays
+ * them and its death drops them.
  */
+
 import type { DirectoryLock, FileStat, Fs, FsFile, OpenMode } from '../../base/env.js';
 import { IoError, LockedError } from '../../base/errors.js';
 import { EVENT_KINDS } from '../world/event-kind.js';
@@ -64,9 +66,7 @@ export class ProcessFs implements Fs {
 
   /** Settles like `work`, but in an event of the thread. */
   later<T>(work: Promise<T>, delayUs = 0): Promise<T> {
-    return work.finally(
-      () => new Promise<void>((resolve) => this.process.post(delayUs, EVENT_KINDS.disk, resolve)),
-    );
+    return work.finally(() => new Promise<void>((resolve) => this.process.post(delayUs, EVENT_KINDS.disk, resolve)));
   }
 
   open(path: string, mode: OpenMode): FsFile {
@@ -168,12 +168,7 @@ class ProcessFile implements FsFile {
     return this.#file.read(target, start, length, position);
   }
 
-  async readAsync(
-    target: Uint8Array,
-    start: number,
-    length: number,
-    position: number,
-  ): Promise<number> {
+  async readAsync(target: Uint8Array, start: number, length: number, position: number): Promise<number> {
     return this.#fs.later(Promise.resolve(this.read(target, start, length, position)), READ_US);
   }
 

@@ -1,4 +1,5 @@
 /** Time that stands still until a test moves it. */
+
 import type { Clock, Timer } from '../../base/env.js';
 
 /** 2024-01-01T00:00:00Z: where simulated wall time starts. */

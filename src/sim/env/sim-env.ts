@@ -1,13 +1,14 @@
 /** The simulated environment: the whole database in one thread, from one seed. */
+
 import { unreachable } from '../../base/assert.js';
 import type { Clock, Env, Host, Log, LogFields, LogLevel, Memory } from '../../base/env.js';
 import { Prng } from '../../base/prng.js';
-import { SimExecutor, RUN_AT_ONCE } from './sim-executor.js';
-import type { StepPolicy } from './sim-executor.js';
 import { NodeAsyncContext } from '../../env/node-async-context.js';
 import type { StartJob } from '../../env/workers/job-channel.js';
 import { MemFs } from './mem-fs.js';
 import { SimClock } from './sim-clock.js';
+import { SimExecutor, RUN_AT_ONCE } from './sim-executor.js';
+import type { StepPolicy } from './sim-executor.js';
 
 export interface LogLine {
   /** Simulated wall time, milliseconds. */
@@ -36,7 +37,9 @@ export class RecordingLog implements Log {
   }
 }
 
-/** Prepares memory after a delay and fills it with garbage, so that code which uses the memory too early loses its data. */
+/**
+ * Prepares memory after a delay and fills it with garbage, so that code which uses the memory too early loses its data.
+ */
 class SimMemory implements Memory {
   prepared = 0;
   readonly #clock: Pick<Clock, 'nextTurn'>;
@@ -93,7 +96,10 @@ export function createSimEnv(seed: number, fs?: MemFs, options: SimEnvOptions = 
   return { clock, random, fs: disk, executor, log, host, memory, asyncContext, simulatedSecrets };
 }
 
-/** Secrets have a generator of their own, so that a key changes no other random choice. Each process on a disk gets other ones. */
+/**
+ * Secrets have a generator of their own, so that a key changes no other random choice. Each process on a disk gets
+ * other ones.
+ */
 function secretsOf(seed: number, disk: MemFs): (count: number) => Uint8Array {
   const prng = new Prng(new Prng(seed).u32() + disk.processCount * 2 ** 32);
   return (count) => {

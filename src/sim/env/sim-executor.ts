@@ -1,4 +1,8 @@
-/** The executor of simulations and tests, with step policies under which writes interleave with jobs in the same way in every run. */
+/**
+ * The executor of simulations and tests, with step policies under which writes interleave with jobs in the same way in
+ * every run.
+ */
+
 import type { JobEnv } from '../../base/env.js';
 import { Prng } from '../../base/prng.js';
 import { InlineExecutor, type StepPolicy } from '../../env/workers/inline-executor.js';

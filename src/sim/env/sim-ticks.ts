@@ -1,6 +1,6 @@
 /**
- * The main loop of a simulation: it runs one step, then all microtasks that the step queued, then the next step. It uses
- * `process.nextTick` and not turns of the event loop, whose timing depends on the machine.
+ * The main loop of a simulation: it runs one step, then all microtasks that the step queued, then the next step. It
+ * uses `process.nextTick` and not turns of the event loop, whose timing depends on the machine.
  */
 
 /** Steps between two turns of the event loop, in which signals and timers of the real process get their chance. */
@@ -23,7 +23,8 @@ export function runTicks(step: () => boolean): Promise<void> {
       try {
         if (rejection !== undefined) throw rejection.reason;
         if (step()) {
-          // A tick requested from a microtask runs after all other microtasks. One requested here would run before them.
+          // A tick requested from a microtask runs after all other microtasks. One requested here would run before
+          // them.
           queueMicrotask(later);
           return;
         }
@@ -32,9 +33,7 @@ export function runTicks(step: () => boolean): Promise<void> {
         return;
       }
       // Node reports unhandled rejections only when the tick queue is empty.
-      setImmediate(() =>
-        end(() => (rejection === undefined ? resolve() : reject(rejection.reason))),
-      );
+      setImmediate(() => end(() => (rejection === undefined ? resolve() : reject(rejection.reason))));
     };
     const later = (): void => {
       if (--left > 0) {

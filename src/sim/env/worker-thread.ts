@@ -1,4 +1,7 @@
-/** A simulation has one real thread. This module tells the simulated disk which calls belong to a worker thread in production. */
+/**
+ * A simulation has one real thread. This module tells the simulated disk which calls belong to a worker thread in
+ * production.
+ */
 let depth = 0;
 
 /** Runs `work`, which must be synchronous, as the work of a thread other than the application's. */

@@ -1,4 +1,5 @@
 /** The steps from which several kinds of faults are built. */
+
 import type { Prng } from '../../base/prng.js';
 import type { Link } from '../net/link.js';
 import type { SimNet } from '../net/sim-net.js';

@@ -1,7 +1,8 @@
 /**
- * Faults that are aimed at commits in flight, one after the other. Each leaves clients without the answer to a commit that may have been
- * applied, and then changes the cluster before they can ask again.
+ * Faults that are aimed at commits in flight, one after the other. Each leaves clients without the answer to a commit
+ * that may have been applied, and then changes the cluster before they can ask again.
  */
+
 import { NokvError } from '../../base/errors.js';
 import type { SimAdmin } from '../admin.js';
 import type { ApiRun } from '../api/api-run.js';
@@ -22,11 +23,7 @@ const HASTE_MS = 400;
 const HASTE_PERCENT = 35;
 
 /** Starts the faults if the plan has them. The clients of `api` commit without a pause before each fault. */
-export function startCommitStorm(
-  run: SimRun,
-  api: ApiRun | undefined,
-  isOver: () => boolean,
-): Task[] {
+export function startCommitStorm(run: SimRun, api: ApiRun | undefined, isOver: () => boolean): Task[] {
   if (run.plan.commitFaults.length === 0) return [];
   const work: AdminWork = (actor, admin) => new CommitStorm(run, actor, admin, api).run(isOver);
   return [run.startOperator('commit-storm', work, '10.0.2.20')];
@@ -58,7 +55,10 @@ class CommitStorm {
     }
   }
 
-  /** Resolves with a primary key when its commit is sent. With one region there is no such commit, and any moment will do. */
+  /**
+   * Resolves with a primary key when its commit is sent. With one region there is no such commit, and any moment will
+   * do.
+   */
   async #awaitCommit(): Promise<string | undefined> {
     const { plan } = this.#run;
     const { random, sleep } = this.#actor;
@@ -101,11 +101,15 @@ class CommitStorm {
     kill(cluster.stores, storesMs);
     kill(cluster.pdMembers, pdMs);
     restore();
-    // The clients retry many times until the stores are back. Injected deadlines would end nearly all of their calls before that.
+    // The clients retry many times until the stores are back. Injected deadlines would end nearly all of their calls
+    // before that.
     await this.#buggifyFor(pdMs + 500, 0, isOver);
   }
 
-  /** Holds back everything that stores send to the users. Returns a function that drops what was held back, and ends the fault. */
+  /**
+   * Holds back everything that stores send to the users. Returns a function that drops what was held back, and ends the
+   * fault.
+   */
   #cutReplies(): () => void {
     const { net, stores, users } = this.#run.cluster;
     const addresses = users.map(({ address }) => address);
@@ -145,7 +149,10 @@ class CommitStorm {
     if (!isOver()) this.#run.hooks.buggifyPercent = plan.buggifyPercent;
   }
 
-  /** Splits just below the key. Each split is closer to it than the earlier ones, so the key moves to a new region every time. */
+  /**
+   * Splits just below the key. Each split is closer to it than the earlier ones, so the key moves to a new region every
+   * time.
+   */
   async #splitBelow(primary: string): Promise<void> {
     const { counts, plan, world } = this.#run;
     const { random, sleep } = this.#actor;

@@ -1,7 +1,9 @@
 /**
- * The fault `compact`: operators run `nokv compact --cluster` during the storm, on all stores or one, on all keys or a range, and sometimes
- * interrupt it. The command may fail. The checks of the scenario show whether it has cost a row, an old version or a Raft entry.
+ * The fault `compact`: operators run `nokv compact --cluster` during the storm, on all stores or one, on all keys or a
+ * range, and sometimes interrupt it. The command may fail. The checks of the scenario show whether it has cost a row,
+ * an old version or a Raft entry.
  */
+
 import { NokvError } from '../../base/errors.js';
 import { pick } from '../pick.js';
 import type { AdminWork, SimRun, Task } from '../run.js';
@@ -17,11 +19,7 @@ export function startCompactions(run: SimRun, isOver: () => boolean): Task[] {
   const work: AdminWork = async ({ name, env, random, sleep }, admin) => {
     const bound = (): Uint8Array | undefined =>
       random.chance(1, 4) ? Uint8Array.of(0x61 + random.below(26)) : undefined;
-    for (
-      await sleep(random.below(PAUSE_MS_MAX));
-      !isOver();
-      await sleep(random.below(PAUSE_MS_MAX))
-    ) {
+    for (await sleep(random.below(PAUSE_MS_MAX)); !isOver(); await sleep(random.below(PAUSE_MS_MAX))) {
       const storeId = random.chance(1, 3) ? pick(random, ...cluster.stores).id : undefined;
       const range = { start: bound(), end: bound() };
       const interruption = new AbortController();

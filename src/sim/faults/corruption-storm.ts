@@ -1,7 +1,9 @@
 /**
- * The fault `corrupt`: stored bytes flip in the tables and value-log segments of one store while it runs. Clients must never see that,
- * and the store must repair itself. The same store is hit throughout a seed, so that every region keeps a healthy majority.
+ * The fault `corrupt`: stored bytes flip in the tables and value-log segments of one store while it runs. Clients must
+ * never see that, and the store must repair itself. The same store is hit throughout a seed, so that every region keeps
+ * a healthy majority.
  */
+
 import { WORKDIR } from '../nodes/workdir.js';
 import { pick } from '../pick.js';
 import type { SimRun } from '../run.js';

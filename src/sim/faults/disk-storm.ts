@@ -1,11 +1,13 @@
 /**
- * The fault `image`: a store comes back from an older image of its disk, or with an empty disk. Sometimes PD dies or loses its disks at the
- * same time. No operator helps, and the next disk is hit only when the cluster has repaired itself.
+ * The fault `image`: a store comes back from an older image of its disk, or with an empty disk. Sometimes PD dies or
+ * loses its disks at the same time. No operator helps, and the next disk is hit only when the cluster has repaired
+ * itself.
  *
- * Until its loss is detected, a restored replica can vote as if it had never acknowledged its later entries. No protocol can survive that
- * together with a second fault (docs/internals/repair.md). An image is therefore restored only after all other replicas have
- * everything that the store has acknowledged.
+ * Until its loss is detected, a restored replica can vote as if it had never acknowledged its later entries. No
+ * protocol can survive that together with a second fault (docs/internals/repair.md). An image is therefore restored
+ * only after all other replicas have everything that the store has acknowledged.
  */
+
 import { NokvError } from '../../base/errors.js';
 import type { SimAdmin } from '../admin.js';
 import { type ClusterHealth, type RegionHealth, shortfallOf } from '../check/redundancy.js';
@@ -59,17 +61,15 @@ class DiskStorm {
     }
   }
 
-  /** A restored replica looks healthy until its leader notices the loss, so each replica must also have what it had acknowledged. */
+  /**
+   * A restored replica looks healthy until its leader notices the loss, so each replica must also have what it had
+   * acknowledged.
+   */
   async #isRepaired(): Promise<boolean> {
     const reports = [await this.#health(), await this.#health()];
-    if (reports.some((health) => shortfallOf(health, replicasOf(this.#run.plan)) !== ''))
-      return false;
-    const [before = [], now = []] = reports.map((health) =>
-      health?.groups.flatMap(({ members }) => members),
-    );
-    return before.every(({ peerId, match }) =>
-      now.some((one) => one.peerId === peerId && one.lastIndex >= match),
-    );
+    if (reports.some((health) => shortfallOf(health, replicasOf(this.#run.plan)) !== '')) return false;
+    const [before = [], now = []] = reports.map((health) => health?.groups.flatMap(({ members }) => members));
+    return before.every(({ peerId, match }) => now.some((one) => one.peerId === peerId && one.lastIndex >= match));
   }
 
   #maybeStrikePd(): void {
@@ -88,7 +88,10 @@ class DiskStorm {
     }
   }
 
-  /** Waits until the stopped store has no entry, vote or configuration that another replica lacks. Returns false if that takes too long. */
+  /**
+   * Waits until the stopped store has no entry, vote or configuration that another replica lacks. Returns false if that
+   * takes too long.
+   */
   async #othersCatchUp({ id }: Store): Promise<boolean> {
     const { cluster } = this.#run;
     const { sleep } = this.#actor;

@@ -1,4 +1,5 @@
 /** The record of the corruption that corruption-storm.ts has injected. */
+
 import type { MemFs } from '../env/mem-fs.js';
 
 interface Flip {

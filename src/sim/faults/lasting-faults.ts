@@ -1,7 +1,9 @@
 /**
- * Faults of one node that never end. A storm's faults overlap, so it cannot say when clients must be served. One lasting fault therefore
- * strikes after the storm, on a healthy cluster of its own, and check/service.ts judges the outcome. To add a fault, add it to the table.
+ * Faults of one node that never end. A storm's faults overlap, so it cannot say when clients must be served. One
+ * lasting fault therefore strikes after the storm, on a healthy cluster of its own, and check/service.ts judges the
+ * outcome. To add a fault, add it to the table.
  */
+
 import { NokvError } from '../../base/errors.js';
 import { KIB } from '../../base/limits.js';
 import type { Prng } from '../../base/prng.js';
@@ -23,7 +25,10 @@ export interface Scene {
   readonly cluster: Cluster;
   /** The node that the fault strikes. Usually it leads a region, or PD. */
   readonly victim: Store;
-  /** The other nodes of the victim's sort, and the nodes of the other sort: PD's members for a store, and the stores for a member. */
+  /**
+   * The other nodes of the victim's sort, and the nodes of the other sort: PD's members for a store, and the stores for
+   * a member.
+   */
   readonly peers: readonly Store[];
   readonly counterparts: readonly Store[];
   readonly random: Prng;
@@ -63,8 +68,9 @@ function keepCorrupting(scene: Scene): void {
   const flips = (victim.flips ??= new Flips());
   for (const path of disk.paths().filter((one) => /\.(?:sst|vlog)$/.test(one) && isInTree(one))) {
     const bytes = disk.peek(path)?.length ?? 0;
-    for (let offset = random.below(FLIP_GAP); offset < bytes; offset += FLIP_GAP)
+    for (let offset = random.below(FLIP_GAP); offset < bytes; offset += FLIP_GAP) {
       flips.add(disk, path, offset, 1 + random.below(255));
+    }
   }
   later(world, 1000, () => keepCorrupting(scene));
 }
@@ -86,9 +92,7 @@ const readAndDelete: Round = async (client, keys, value) => {
     await client.del(key);
     const error = await writeValue(client, key, value).catch((failure: unknown) => failure);
     if (error instanceof NokvError && error.code === 'NOKV_NO_SPACE') continue;
-    throw error instanceof Error
-      ? error
-      : new NokvError('NOKV_INVALID', 'a put on full disks was accepted');
+    throw error instanceof Error ? error : new NokvError('NOKV_INVALID', 'a put on full disks was accepted');
   }
 };
 
@@ -153,8 +157,9 @@ const LASTING_FAULTS: readonly LastingFault[] = [
     kind: 'corrupt',
     isForStores: true,
     strike: ({ victim }) => {
-      for (const path of ['.sst', '.vlog'])
+      for (const path of ['.sst', '.vlog']) {
         victim.machine.disk.injectFault({ op: 'read', path, errno: 'EIO', times: Infinity });
+      }
     },
   },
   {
@@ -183,11 +188,7 @@ const LASTING_FAULTS: readonly LastingFault[] = [
 const SEEDS_PER_ROUND = 6;
 
 /** Runs the lasting fault of this seed, if it has one. `storm` is the finished world of the seed. @throws Violation */
-export async function maybeRunLastingFault(
-  storm: World,
-  kinds: readonly FaultKind[],
-  counts: Counts,
-): Promise<void> {
+export async function maybeRunLastingFault(storm: World, kinds: readonly FaultKind[], counts: Counts): Promise<void> {
   if (!kinds.includes('lasting')) return;
   if (kinds.length > 1 && storm.seed % SEEDS_PER_ROUND < SEEDS_PER_ROUND - 2) return;
   const world = storm.again();

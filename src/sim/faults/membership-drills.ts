@@ -1,8 +1,9 @@
 /**
- * Scenarios that tempt PD or an operator into an unsafe membership change; membership-watch.ts judges the outcome. They need faults that
- * outlast PD's patience, which a storm does not have. A drill therefore runs after the storm, on an idle cluster of its own, where
- * simulated time is cheap. The seed chooses the drill and its details.
+ * Scenarios that tempt PD or an operator into an unsafe membership change; membership-watch.ts judges the outcome. They
+ * need faults that outlast PD's patience, which a storm does not have. A drill therefore runs after the storm, on an
+ * idle cluster of its own, where simulated time is cheap. The seed chooses the drill and its details.
  */
+
 import type { Prng } from '../../base/prng.js';
 import { SimAdmin } from '../admin.js';
 import type { ClusterOptions, Store } from '../cluster.js';
@@ -34,11 +35,11 @@ const CALL_MS_MAX = 60_000;
 const ATTEMPTS_MAX = 20;
 const RETRY_MS = 500;
 
-/** Runs the drill of this seed, if it has one and the faults allow it. `storm` is the finished world of the seed. @throws Violation */
-export async function runMembershipDrill(
-  storm: World,
-  faults: readonly FaultKind[],
-): Promise<void> {
+/**
+ * Runs the drill of this seed, if it has one and the faults allow it. `storm` is the finished world of the
+ * seed. @throws Violation
+ */
+export async function runMembershipDrill(storm: World, faults: readonly FaultKind[]): Promise<void> {
   const drill = DRILLS[storm.seed % SEEDS_PER_ROUND];
   if (drill === undefined || !faults.includes('members') || !faults.includes('pd')) return;
   storm.note('a membership drill begins on a new cluster');
@@ -103,7 +104,10 @@ const splitWithoutPd: Drill = async (random, start) => {
   await run.pass(OUTAGE_MS);
 };
 
-/** Stores run again with empty disks, and the operator removes a healthy replica by mistake before following the documented steps. */
+/**
+ * Stores run again with empty disks, and the operator removes a healthy replica by mistake before following the
+ * documented steps.
+ */
 const removalBesideEmptyDisks: Drill = async (random, start) => {
   const hosts = random.chance(2, 3) ? ['a', 'b', 'c'] : ['a', 'b', 'c', 'd', 'e'];
   const schedule = { isBalancing: false, deadMs: NEVER_MS };

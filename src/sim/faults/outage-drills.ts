@@ -1,7 +1,8 @@
 /**
- * Long outages that strike an idle cluster. A storm misses them: its faults are short, and its clients keep the leaders awake. These drills
- * therefore run after the storm, each on a cluster of its own, where simulated time is cheap.
+ * Long outages that strike an idle cluster. A storm misses them: its faults are short, and its clients keep the leaders
+ * awake. These drills therefore run after the storm, each on a cluster of its own, where simulated time is cheap.
  */
+
 import type { Prng } from '../../base/prng.js';
 import { type ClusterClient, connectWithEnv } from '../../client/index.js';
 import { SimAdmin } from '../admin.js';
@@ -30,9 +31,15 @@ export interface OutageDrill {
 const SEEDS_PER_ROUND = 6;
 const OWN_SEED = 3;
 
-/** Calls must work again this long after a majority has returned, and a watch must deliver a write this long after it was acknowledged. */
+/**
+ * Calls must work again this long after a majority has returned, and a watch must deliver a write this long after it
+ * was acknowledged.
+ */
 const RECOVERY_MS = 10_000;
-/** A leader that was deposed during a short gap in its links notices that only at its periodic check (lifecycle/hibernate.ts). */
+/**
+ * A leader that was deposed during a short gap in its links notices that only at its periodic check
+ * (lifecycle/hibernate.ts).
+ */
 const UNNOTICED_MS = 30_000;
 const START_MS_MAX = 60_000;
 const TIMEOUT_MS = 2_000;
@@ -47,17 +54,11 @@ const FREEZE_MS = 2_500;
 const KEY = 'flag';
 
 /** Repeats a call until it succeeds. @throws Violation with the text `otherwise` if that takes longer than `ms` */
-async function insist(
-  run: SimRun,
-  otherwise: string,
-  ms: number,
-  call: () => Promise<unknown>,
-): Promise<void> {
+async function insist(run: SimRun, otherwise: string, ms: number, call: () => Promise<unknown>): Promise<void> {
   for (const endUs = run.world.nowUs + ms * 1000; ; await run.pass(RETRY_MS)) {
     const problem = await run.problemOf(call(), ms);
     if (problem === '') return;
-    if (run.world.nowUs >= endUs)
-      throw new Violation('progress', `${otherwise} for ${ms / 1000} s: ${problem}`);
+    if (run.world.nowUs >= endUs) throw new Violation('progress', `${otherwise} for ${ms / 1000} s: ${problem}`);
   }
 }
 
@@ -78,13 +79,15 @@ function takeAway({ world, cluster }: SimRun, random: Prng, member: Store, ms: n
   const how = pick(random, 'is killed', 'has no power', 'stands still', 'is cut off');
   world.note(`${member.machine.name} ${how} for ${ms} ms`);
   if (how === 'is killed') cluster.kill(member, { kind: 'kill' }, ms);
-  else if (how === 'has no power')
-    cluster.kill(member, { kind: 'power', policy: LOSE_UNSYNCED }, ms);
+  else if (how === 'has no power') cluster.kill(member, { kind: 'power', policy: LOSE_UNSYNCED }, ms);
   else if (how === 'stands still') member.machine.process?.stall(ms * 1000);
   else cutFor(world, linksAcross(cluster.net, [member], cluster.pdMembers, 'both ways'), ms);
 }
 
-/** After some splits, PD loses its majority again and again. Only a bare majority returns, so PD serves only if both kept their state. */
+/**
+ * After some splits, PD loses its majority again and again. Only a bare majority returns, so PD serves only if both
+ * kept their state.
+ */
 export const PD_OUTAGE: OutageDrill = {
   kind: 'pd',
   drawShape: (random) => ({ stores: pick(random, 1, 3), pdMembers: 3 }),
@@ -92,8 +95,9 @@ export const PD_OUTAGE: OutageDrill = {
     const { cluster } = run;
     const db = await connect(run, run.newMachine('client'));
     const admin = new SimAdmin(run.newMachine('operator').start().env, cluster.addresses);
-    for (const key of sample(random, ['c', 'm', 't'], 1 + random.below(3)))
+    for (const key of sample(random, ['c', 'm', 't'], 1 + random.below(3))) {
       await insist(run, 'a region does not split', START_MS_MAX, () => admin.split(key));
+    }
     const commit = (): Promise<void> =>
       db.transaction(async (txn) => {
         for (const key of ['a', 'z']) txn.put(key, (await txn.get(key)) ?? '');
@@ -111,7 +115,9 @@ export const PD_OUTAGE: OutageDrill = {
   },
 };
 
-/** The leader of a watched region hibernates, and is then deposed without being told. The subscriber can still reach it. */
+/**
+ * The leader of a watched region hibernates, and is then deposed without being told. The subscriber can still reach it.
+ */
 export const SILENT_LEADER: OutageDrill = {
   kind: 'cut',
   drawShape: (random) => ({ pdMembers: random.below(2) }),
@@ -141,8 +147,7 @@ export const SILENT_LEADER: OutageDrill = {
       // A request of the writer would wake the deposed leader.
       for (const link of linksAcross(net, [deposed], [machine], 'both ways')) link.cut();
       const value = await write();
-      if (isBrief)
-        await subscriber.mustReceive(value, UNNOTICED_MS, `${fault}, then only from its successor`);
+      if (isBrief) await subscriber.mustReceive(value, UNNOTICED_MS, `${fault}, then only from its successor`);
       else await subscriber.mustReceive(value, RECOVERY_MS, fault);
       net.healAll();
     }
@@ -150,8 +155,9 @@ export const SILENT_LEADER: OutageDrill = {
 };
 
 /**
- * A leader confirms a read, freezes, and is replaced. When it wakes, it still believes that it leads, it still gets timestamps from PD,
- * and it is the only store that the reader can reach. It must not use its old confirmation for a new snapshot.
+ * A leader confirms a read, freezes, and is replaced. When it wakes, it still believes that it leads, it still gets
+ * timestamps from PD, and it is the only store that the reader can reach. It must not use its old confirmation for a
+ * new snapshot.
  */
 export const FROZEN_LEADER: OutageDrill = {
   kind: 'freeze',
@@ -202,16 +208,15 @@ function linksToFollowers({ cluster }: SimRun, deposed: Store): Link[] {
   return linksAcross(cluster.net, [deposed], followers, 'both ways');
 }
 
-/** Runs the drills of this seed, if it has any and the faults allow them. `storm` is the finished world of the seed. @throws Violation */
-export async function maybeRunOutageDrills(
-  storm: World,
-  kinds: readonly FaultKind[],
-): Promise<void> {
+/**
+ * Runs the drills of this seed, if it has any and the faults allow them. `storm` is the finished world of the
+ * seed. @throws Violation
+ */
+export async function maybeRunOutageDrills(storm: World, kinds: readonly FaultKind[]): Promise<void> {
   if (!kinds.includes('lasting') || storm.seed % SEEDS_PER_ROUND !== OWN_SEED) return;
   for (const drill of [PD_OUTAGE, SILENT_LEADER, FROZEN_LEADER]) {
     // With no other kind named, all faults are allowed.
-    if (kinds.length === 1 || kinds.includes(drill.kind))
-      await runOutageDrill(storm.again(), drill);
+    if (kinds.length === 1 || kinds.includes(drill.kind)) await runOutageDrill(storm.again(), drill);
   }
 }
 

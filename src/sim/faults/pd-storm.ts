@@ -1,4 +1,8 @@
-/** Injects faults into PD: its members die, freeze, are partitioned from stores or from each other, and their clocks jump. */
+/**
+ * Injects faults into PD: its members die, freeze, are partitioned from stores or from each other, and their clocks
+ * jump.
+ */
+
 import type { Prng } from '../../base/prng.js';
 import type { Store } from '../cluster.js';
 import { pick, sample } from '../pick.js';
@@ -7,17 +11,13 @@ import type { Death } from '../world/machine.js';
 import { cutFor, DIRECTIONS, jumpClock, linksAcross } from './actions.js';
 
 /**
- * Upper bounds for the length of an outage: shorter than a store's wait for a timestamp, about as long, longer than an election,
- * and long.
+ * Upper bounds for the length of an outage: shorter than a store's wait for a timestamp, about as long, longer than an
+ * election, and long.
  */
 const AWAY_MS = [50, 200, 1000, 1000, 5000, 12_000];
 
 /** Injects one random fault. With `hasTrueClocks`, no clock jumps. */
-export function strikePd(
-  { world, cluster, counts }: SimRun,
-  random: Prng,
-  hasTrueClocks: boolean,
-): void {
+export function strikePd({ world, cluster, counts }: SimRun, random: Prng, hasTrueClocks: boolean): void {
   const { pdMembers, stores, net } = cluster;
   if (pdMembers.length === 0) return;
   counts.pdFaults++;
@@ -64,5 +64,4 @@ export function strikePd(
   }
 }
 
-const namesOf = (nodes: readonly Store[]): string =>
-  nodes.map(({ machine }) => machine.name).join(' ');
+const namesOf = (nodes: readonly Store[]): string => nodes.map(({ machine }) => machine.name).join(' ');

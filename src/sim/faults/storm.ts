@@ -1,4 +1,5 @@
 /** The fault injector ("storm") of a run. The seed determines each fault's kind, target and duration. */
+
 import type { Prng } from '../../base/prng.js';
 import type { Cluster, Store } from '../cluster.js';
 import type { Counts } from '../counts.js';
@@ -27,7 +28,9 @@ export class Storm {
   readonly #plan: Plan;
   readonly #counts: Counts;
   readonly #random: Prng;
-  /** Chooses the variants of some faults. It has its own stream, so that a new variant does not change the other draws. */
+  /**
+   * Chooses the variants of some faults. It has its own stream, so that a new variant does not change the other draws.
+   */
   readonly #variants: Prng;
   readonly #strikePd: () => void;
   readonly #endTimeStorm: () => void;
@@ -51,8 +54,9 @@ export class Storm {
   }
 
   /**
-   * Stops injecting faults, heals the network, cancels crashes at disk calls, restores the disks' speed and capacity, and resumes
-   * frozen processes. It does not restart stores: they return after their downtime, or when the run calls `Cluster.startAll`.
+   * Stops injecting faults, heals the network, cancels crashes at disk calls, restores the disks' speed and capacity,
+   * and resumes frozen processes. It does not restart stores: they return after their downtime, or when the run calls
+   * `Cluster.startAll`.
    */
   end(): void {
     this.#isOver = true;
@@ -68,8 +72,8 @@ export class Storm {
   }
 
   /**
-   * May stage a "coup": right after an election, the leader is partitioned from the other stores, which lose power and restart at
-   * once. A voter that has not synced its vote can then elect a second leader in the same term.
+   * May stage a "coup": right after an election, the leader is partitioned from the other stores, which lose power and
+   * restart at once. A voter that has not synced its vote can then elect a second leader in the same term.
    */
   #maybeCoup(leader: Store): void {
     const { faults } = this.#plan;
@@ -89,7 +93,10 @@ export class Storm {
     });
   }
 
-  /** May inject a fault in the middle of a membership change. It is called for each store on which the change takes effect. */
+  /**
+   * May inject a fault in the middle of a membership change. It is called for each store on which the change takes
+   * effect.
+   */
   #maybeDisturb(): void {
     if (this.#plan.faults.length === 0 || !this.#random.chance(1, 4)) return;
     this.#later(this.#random.below(50), () => {
@@ -136,8 +143,8 @@ export class Storm {
   }
 
   /**
-   * Picks the target of a fault. At least half of the faults hit the store that won the latest election in any region, because
-   * most bugs involve a leader.
+   * Picks the target of a fault. At least half of the faults hit the store that won the latest election in any region,
+   * because most bugs involve a leader.
    */
   #pickStore(): Store {
     const { leader } = this.#cluster;
@@ -258,16 +265,13 @@ export class Storm {
       // Connections across the partition are reset. Without a reset they would just stall.
       const nearBy = new Set(near.map(({ address }) => address));
       const farOff = new Set(far.map(({ address }) => address));
-      net.breakConnections(
-        (a, b) => (nearBy.has(a) && farOff.has(b)) || (nearBy.has(b) && farOff.has(a)),
-      );
+      net.breakConnections((a, b) => (nearBy.has(a) && farOff.has(b)) || (nearBy.has(b) && farOff.has(a)));
     }
   }
 
   #reset({ machine }: Store): void {
     const count = this.#cluster.net.breakConnections(
-      (from, to) =>
-        (from === machine.address || to === machine.address) && this.#random.chance(2, 3),
+      (from, to) => (from === machine.address || to === machine.address) && this.#random.chance(2, 3),
     );
     this.#counts.resets += count;
     this.#world.note(`${count} connections of ${machine.name} break`);
@@ -280,8 +284,9 @@ export class Storm {
     if (this.#random.chance(1, 2)) {
       const delayMs = 20 << this.#random.below(6);
       this.#slowDisk(store, delayMs, slowMs);
-      if (this.#variants.chance(1, 3) && pdMembers.length > 0)
+      if (this.#variants.chance(1, 3) && pdMembers.length > 0) {
         this.#slowDisk(pick(this.#variants, ...pdMembers), delayMs, slowMs);
+      }
       // This is the most revealing time for a power cut, because much is written and little is synced.
       if (this.#plan.faults.includes('power') && this.#random.chance(1, 2)) {
         this.#later(this.#random.below(slowMs + 1), () => {
@@ -319,8 +324,8 @@ export class Storm {
   }
 
   /**
-   * Fails a sync. The machine is then rebooted, which exposes the pages that the kernel dropped. While `store.excuses` is above
-   * 0, a store that exits with a disk error is restarted instead of failing the run.
+   * Fails a sync. The machine is then rebooted, which exposes the pages that the kernel dropped. While `store.excuses`
+   * is above 0, a store that exits with a disk error is restarted instead of failing the run.
    */
   #failSync(store: Store): void {
     const { machine } = store;
@@ -365,9 +370,7 @@ export class Storm {
     this.#counts.fullDisks++;
     store.excuses++;
     // The larger room is near the reserve, where the store refuses puts but still writes.
-    const room =
-      this.#random.below(20_000) +
-      (this.#variants.chance(1, 3) ? this.#variants.below(700_000) : 0);
+    const room = this.#random.below(20_000) + (this.#variants.chance(1, 3) ? this.#variants.below(700_000) : 0);
     this.#world.note(`the disk of ${machine.name} has room for ${room} bytes`);
     machine.disk.setCapacity(machine.disk.usedBytes + room);
     this.#later(200 + this.#random.below(5000), () => {
@@ -378,8 +381,8 @@ export class Storm {
 
   /**
    * Wipes a disk, but only one at a time and only if enough replicas remain. The simulated operator, which changes the
-   * membership, sets `mayLoseDisk` again once it has replaced the lost replicas. A run without an operator loses at most one
-   * disk.
+   * membership, sets `mayLoseDisk` again once it has replaced the lost replicas. A run without an operator loses at
+   * most one disk.
    */
   #loseDisk(store: Store): void {
     if (!this.#cluster.mayLoseDisk || store.isLost || this.#random.chance(2, 3)) return;
@@ -400,7 +403,6 @@ export class Storm {
  */
 function loseDirectory(isLogLost: boolean): CrashPolicy {
   return {
-    choose: ({ kind, path, count }) =>
-      kind === 'directory' || path.includes('/raft/') !== isLogLost ? count - 1 : 0,
+    choose: ({ kind, path, count }) => (kind === 'directory' || path.includes('/raft/') !== isLogLost ? count - 1 : 0),
   };
 }

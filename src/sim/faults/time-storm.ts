@@ -1,14 +1,18 @@
 /**
- * Faults that attack the cluster's time and ids: one clock leaps ahead by days, and PD loses all its disks. The cluster must hide both, so
- * the checks of TTLs, past reads and transactions stay as strict as without them.
+ * Faults that attack the cluster's time and ids: one clock leaps ahead by days, and PD loses all its disks. The cluster
+ * must hide both, so the checks of TTLs, past reads and transactions stay as strict as without them.
  */
+
 import { pick } from '../pick.js';
 import { mayRebuildPd, type Plan } from '../plan.js';
 import type { SimRun } from '../run.js';
 import { later } from './actions.js';
 
 const DAY_MS = 86_400_000;
-/** PD stays away at least this long. Its timestamps can be ahead of the clocks, and a restarted store forgets those that it has served. */
+/**
+ * PD stays away at least this long. Its timestamps can be ahead of the clocks, and a restarted store forgets those that
+ * it has served.
+ */
 export const REBUILD_MS_MIN = 3_000;
 
 /** Starts the faults of the plan. Returns the function that ends them and corrects the clock. */

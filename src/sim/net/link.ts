@@ -1,7 +1,8 @@
 /**
- * A one-way network link between two machines. It models latency, loss and partitions. TCP retransmits lost packets, so a program
- * sees loss as delay. On a cut link, data waits until the link heals.
+ * A one-way network link between two machines. It models latency, loss and partitions. TCP retransmits lost packets, so
+ * a program sees loss as delay. On a cut link, data waits until the link heals.
  */
+
 import type { Prng } from '../../base/prng.js';
 
 export interface LinkOptions {
@@ -59,8 +60,7 @@ export class Link {
   travelUs(bytes: number): number {
     const { delayUs, jitterUs, bytesPerUs, lossPerMille, isSteady = false } = this.options;
     let us = delayUs + this.#random.below(jitterUs + 1) + Math.floor(bytes / bytesPerUs);
-    if (!isSteady && this.#random.below(SLOW_ONE_IN) === 0)
-      us *= 1 + this.#random.below(SLOW_FACTOR);
+    if (!isSteady && this.#random.below(SLOW_ONE_IN) === 0) us *= 1 + this.#random.below(SLOW_FACTOR);
     if (lossPerMille > 0 && this.#random.below(1000) < lossPerMille) {
       us += RETRANSMIT_US << this.#random.below(3);
     }

@@ -1,10 +1,12 @@
 /**
- * One direction of a simulated TCP connection. Bytes arrive in order and exactly once until the connection breaks, which drops
- * the data in flight. Chunk boundaries may change in transit. A writer that outpaces the reader gets backpressure.
+ * One direction of a simulated TCP connection. Bytes arrive in order and exactly once until the connection breaks,
+ * which drops the data in flight. Chunk boundaries may change in transit. A writer that outpaces the reader gets
+ * backpressure.
  *
  *   write -> waiting (in the program's memory) -> in flight -> arrived -> read
  *            `bufferedBytes`                      at most `windowBytes` in these two
  */
+
 import { crc32Of } from '../../base/bytes/crc32.js';
 import type { Prng } from '../../base/prng.js';
 import { EVENT_KINDS } from '../world/event-kind.js';
@@ -88,8 +90,8 @@ export class Pipe {
   }
 
   /**
-   * Returns false if the writer should wait for `onRoom`. The bytes are copied only when the simulated kernel takes them, after
-   * this event at the earliest.
+   * Returns false if the writer should wait for `onRoom`. The bytes are copied only when the simulated kernel takes
+   * them, after this event at the earliest.
    */
   write(bytes: Uint8Array): boolean {
     if (this.#isBroken || this.#isEnding || bytes.length === 0) return true;
@@ -107,7 +109,10 @@ export class Pipe {
     this.#flushSoon();
   }
 
-  /** Drops the bytes still in the program's memory. The reader gets what the kernel has taken, and then the end of the stream. */
+  /**
+   * Drops the bytes still in the program's memory. The reader gets what the kernel has taken, and then the end of the
+   * stream.
+   */
   abandon(): void {
     this.#waiting = [];
     this.#waitingBytes = 0;
@@ -224,7 +229,9 @@ export class Pipe {
     });
   }
 
-  /** Retransmits a chunk to an unresponsive machine with exponential backoff, until the machine answers with a reset. */
+  /**
+   * Retransmits a chunk to an unresponsive machine with exponential backoff, until the machine answers with a reset.
+   */
   #repeat(piece: Buffer | undefined): void {
     if (this.#repeatUs > 0) return;
     this.#repeatUs = REPEAT_US;

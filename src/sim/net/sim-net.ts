@@ -1,7 +1,8 @@
 /**
- * The network between simulated machines. Each direction of a link can delay packets, lose them or be cut. Connections can break,
- * but a live connection delivers its bytes intact and in order.
+ * The network between simulated machines. Each direction of a link can delay packets, lose them or be cut. Connections
+ * can break, but a live connection delivers its bytes intact and in order.
  */
+
 import type {
   DialTls,
   Connection,
@@ -79,8 +80,7 @@ export class SimNet {
   netOf(process: SimProcess, host: NetHost): Net {
     return {
       listen: (address, tls, accept) => this.#listen(process, host, address, tls, accept),
-      dial: (address, tls, timeoutMs, open) =>
-        this.#dial(process, host, address, tls, timeoutMs, open),
+      dial: (address, tls, timeoutMs, open) => this.#dial(process, host, address, tls, timeoutMs, open),
     };
   }
 
@@ -113,8 +113,7 @@ export class SimNet {
       count++;
       for (const pipe of pair.pipes) pipe.break();
       for (const socket of pair.sockets) {
-        const atUs =
-          this.#world.nowUs + this.link(pair.hosts[0].address, pair.hosts[1].address).travelUs(0);
+        const atUs = this.#world.nowUs + this.link(pair.hosts[0].address, pair.hosts[1].address).travelUs(0);
         this.#world.at(atUs, undefined, EVENT_KINDS.network, () => socket.reset());
       }
     }
@@ -137,10 +136,7 @@ export class SimNet {
     accept: (connection: Connection) => ConnectionHandler,
   ): Promise<Listener> {
     const isOurs =
-      'path' in address ||
-      address.host === host.address ||
-      LOOPBACK.has(address.host) ||
-      ANY.has(address.host);
+      'path' in address || address.host === host.address || LOOPBACK.has(address.host) || ANY.has(address.host);
     const port = 'path' in address ? 0 : address.port === 0 ? this.#freePort() : address.port;
     const shown = 'path' in address ? address.path : `${address.host}:${port}`;
     const name = 'path' in address ? `${host.address} ${address.path}` : `${host.address}:${port}`;
@@ -184,8 +180,7 @@ export class SimNet {
     if (to === undefined) {
       return Promise.reject(new IoError({ op: 'connect', path: shown, errno: 'ENOTFOUND' }));
     }
-    const name =
-      'path' in address ? `${to.address} ${address.path}` : `${to.address}:${address.port}`;
+    const name = 'path' in address ? `${to.address} ${address.path}` : `${to.address}:${address.port}`;
     return new Promise((resolve, reject) => {
       const fail = (errno: string): void => {
         call.isOver = true;
@@ -234,11 +229,7 @@ export class SimNet {
       }
       const found = this.#listening.get(call.name);
       const isThere = found !== undefined && (!found.isLoopback || from === to);
-      const errno = !isThere
-        ? 'ECONNREFUSED'
-        : found.isTls === call.isTls
-          ? undefined
-          : 'ECONNRESET';
+      const errno = !isThere ? 'ECONNREFUSED' : found.isTls === call.isTls ? undefined : 'ECONNRESET';
       const socket = errno === undefined && isThere ? this.#connect(call, found) : undefined;
       const atUs = this.#world.nowUs + back.travelUs(0);
       this.#world.at(atUs, undefined, EVENT_KINDS.network, () => call.answer(errno, socket));
@@ -250,13 +241,7 @@ export class SimNet {
     this.connections++;
     const callerAddress = `${call.from.address}:${this.#freePort()}`;
     const forget = (socket: SimSocket): void => void this.#pairs.delete(socket);
-    const caller = new SimSocket(
-      call.process,
-      callerAddress,
-      call.shown,
-      () => call.from.isUp,
-      forget,
-    );
+    const caller = new SimSocket(call.process, callerAddress, call.shown, () => call.from.isUp, forget);
     const called = new SimSocket(process, call.shown, callerAddress, () => host.isUp, forget);
     const there = this.link(call.from.address, host.address);
     const back = this.link(host.address, call.from.address);

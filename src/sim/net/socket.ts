@@ -1,4 +1,5 @@
 /** One end of a simulated connection. It may learn late, or never, that the other end is gone. */
+
 import type { Connection, ConnectionHandler } from '../../base/env.js';
 import { IoError } from '../../base/errors.js';
 import { EVENT_KINDS } from '../world/event-kind.js';

@@ -1,7 +1,9 @@
 /**
- * The evaluators of a simulated store. Computing takes no simulated time, so an evaluator could never exceed its time slice. Here each
- * reading of its clock stands for some work instead, and a call that holds the store's thread for too long ends the store.
+ * The evaluators of a simulated store. Computing takes no simulated time, so an evaluator could never exceed its time
+ * slice. Here each reading of its clock stands for some work instead, and a call that holds the store's thread for too
+ * long ends the store.
  */
+
 import type { Clock, Env } from '../../base/env.js';
 import { evaluatorsOf } from '../../node/store/node.js';
 import type { Evaluator, Evaluators } from '../../raftstore/execute/evaluator.js';

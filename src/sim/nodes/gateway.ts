@@ -1,4 +1,5 @@
 /** A Redis gateway on a simulated machine, and connections to it from the same machine. */
+
 import { assert } from '../../base/assert.js';
 import type { Env } from '../../base/env.js';
 import type { ReachedCluster } from '../../client/reach-cluster.js';
@@ -44,11 +45,7 @@ const FACTS: ServerFacts = {
 };
 
 /** Returns one worker that runs in the gateway's own thread. */
-export function inlineWorkers(
-  env: Env,
-  cluster: ReachedCluster,
-  usedMemoryShare = (): number => 0,
-): Workers {
+export function inlineWorkers(env: Env, cluster: ReachedCluster, usedMemoryShare = (): number => 0): Workers {
   const worker = new CommandWorker(env, cluster, SCRIPT_TOOLS, usedMemoryShare);
   let last: Promise<unknown> = Promise.resolve();
   return {
@@ -61,7 +58,10 @@ export function inlineWorkers(
 }
 
 export interface ServedRedis {
-  /** True if the gateway's last poll of the shared state has failed. Until one succeeds, it shares no script and no cursor. */
+  /**
+   * True if the gateway's last poll of the shared state has failed. Until one succeeds, it shares no script and no
+   * cursor.
+   */
   hasFailedPoll(): boolean;
   /** Closes the gateway, together with its connections to the cluster. */
   close(): Promise<void>;

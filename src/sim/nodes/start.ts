@@ -1,4 +1,8 @@
-/** Starts stores and PD members as `nokv serve` and `nokv pd` do, with short timeouts and small limits, and detects their fatal errors. */
+/**
+ * Starts stores and PD members as `nokv serve` and `nokv pd` do, with short timeouts and small limits, and detects
+ * their fatal errors.
+ */
+
 import { AssertionError } from '../../base/assert.js';
 import type { Env, LogFields } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
@@ -68,7 +72,8 @@ function watchFailures(env: Env, onFailure: (error: Error) => void): Env {
     } else if (event === 'store stopped') {
       onFailure(new NokvError('NOKV_READ_ONLY', message));
     } else if (event === 'replica digests differ') {
-      // No fault changes a row without breaking a checksum, so even a difference that a second look would not confirm is a bug.
+      // No fault changes a row without breaking a checksum, so even a difference that a second look would not confirm
+      // is a bug.
       onFailure(new Error(`${event} in region ${String(fields['region'])}: ${message}`));
     } else if (event === 'replica failed') {
       onFailure(new Error(`${event}: ${message}`));

@@ -1,4 +1,5 @@
 /** The workdir of a simulated node: its engine options, and readers that inspect it on a copy of the disk. */
+
 import type { Env } from '../../base/env.js';
 import { CorruptionError } from '../../base/errors.js';
 import { containsKey } from '../../base/key-range.js';
@@ -73,8 +74,9 @@ export interface KeptRow {
 }
 
 /**
- * Reads the replicas on a disk. `disk` is a private copy, which this function may change. An ingested table is durable before the applied
- * index is, so with `hasIngests` the versions above a replica's applied one are ignored, as every read ignores them.
+ * Reads the replicas on a disk. `disk` is a private copy, which this function may change. An ingested table is durable
+ * before the applied index is, so with `hasIngests` the versions above a replica's applied one are ignored, as every
+ * read ignores them.
  */
 export async function readReplicas(disk: MemFs, hasIngests = false): Promise<readonly Replica[]> {
   if (disk.stat(`${WORKDIR}/CURRENT`) === undefined) return [];
@@ -82,9 +84,7 @@ export async function readReplicas(disk: MemFs, hasIngests = false): Promise<rea
   const opened = await openClusterDb(env, WORKDIR, { ...ENGINE, readOnly: true });
   // A replica that is being repaired is known to be incomplete.
   opened.lost.load();
-  const whole = liveRegions(opened, WORKDIR).filter(
-    (row) => opened.lost.errorIn(row) === undefined,
-  );
+  const whole = liveRegions(opened, WORKDIR).filter((row) => opened.lost.errorIn(row) === undefined);
   const replicas = replicasOf(opened, whole, hasIngests);
   env.executor.abandon();
   return replicas;
@@ -146,15 +146,9 @@ export function liveRegions({ reader }: ClusterDb, workdir: string): readonly Re
   });
 }
 
-function replicasOf(
-  opened: ClusterDb,
-  live: readonly RegionMeta[],
-  hasIngests = false,
-): readonly Replica[] {
+function replicasOf(opened: ClusterDb, live: readonly RegionMeta[], hasIngests = false): readonly Replica[] {
   const entries = live.length === 0 ? [] : [...opened.db.storedEntries()];
-  return live.map((row) =>
-    replicaOf(opened, row, entries, hasIngests ? Math.max(1, row.maxVersion) : undefined),
-  );
+  return live.map((row) => replicaOf(opened, row, entries, hasIngests ? Math.max(1, row.maxVersion) : undefined));
 }
 
 /** Extracts one replica from `entries`, which are all entries on the disk. It ignores the versions above `newest`. */
@@ -180,13 +174,9 @@ function replicaOf(
   }
   const rows: string[] = [];
   const snapshot = opened.snapshotAt(row.nowMs);
-  const kept = rowsOf(
-    opened.db,
-    { snapshot, start: row.start, end: row.end, version: newest },
-    (key, value) => {
-      rows.push(`${key}@${versions.get(key)}=${decodeValue(value) ?? ''}`);
-    },
-  );
+  const kept = rowsOf(opened.db, { snapshot, start: row.start, end: row.end, version: newest }, (key, value) => {
+    rows.push(`${key}@${versions.get(key)}=${decodeValue(value) ?? ''}`);
+  });
   snapshot.close();
   const { voters, learners } = row.members;
   const members = `members ${voters.join()} learners ${learners.join()}`;

@@ -1,10 +1,12 @@
 /**
- * The scenario `access`. The nodes have a secret. Under faults, an administrator turns users on, adds one user after another, and revokes
- * each of them again, while the secret is rotated. A further user moves money across regions, and is killed during its commits.
+ * The scenario `access`. The nodes have a secret. Under faults, an administrator turns users on, adds one user after
+ * another, and revokes each of them again, while the secret is rotated. A further user moves money across regions, and
+ * is killed during its commits.
  */
-import type { Catalog } from '../../auth/catalog.js';
+
 import { decodeCatalog } from '../../auth/catalog-codec.js';
 import * as edits from '../../auth/catalog-edits.js';
+import type { Catalog } from '../../auth/catalog.js';
 import { ITERATIONS_MIN } from '../../auth/scram.js';
 import type { Env } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
@@ -26,7 +28,10 @@ import { moveMoney } from '../workloads/bank.js';
 const PHASE_MS = 120_000;
 /** The valid secrets at the start, and after each step of the rotation. */
 const SECRETS = [['old'], ['old', 'new'], ['new', 'old'], ['new']] as const;
-/** The regions meet at "m". The guests may read only the second account, whose locks name the first one as their primary key. */
+/**
+ * The regions meet at "m". The guests may read only the second account, whose locks name the first one as their primary
+ * key.
+ */
 const ACCOUNTS = ['a/bank', 'x/bank'] as const;
 const READ_CATALOG = { kind: 'access', offer: undefined } as const;
 
@@ -92,9 +97,7 @@ class AccessRun {
     const operator = run.newMachine('administrator');
     cluster.startAll();
     await run.call(operator, PHASE_MS, (env) =>
-      insist(env, async () =>
-        (await connectWithEnv(env, cluster.addresses, { secret: SECRETS[0][0] })).count(),
-      ),
+      insist(env, async () => (await connectWithEnv(env, cluster.addresses, { secret: SECRETS[0][0] })).count()),
     );
     cluster.endBootstrap();
     const storm = new Storm(run);
@@ -122,12 +125,16 @@ class AccessRun {
     await run.call(run.newMachine('gateway'), PHASE_MS, async (env) => {
       const admin = this.#adminOf(env);
       const { catalog } = await insist(env, () => admin.call('access', address, READ_CATALOG));
-      if (catalog.length === 0)
+      if (catalog.length === 0) {
         throw new Violation('access', 'a store with a new disk reports that there are no users');
+      }
     });
   }
 
-  /** Rotates the secret, one process at a time. Between the steps, the teller is killed at some of its commits, and restarted. */
+  /**
+   * Rotates the secret, one process at a time. Between the steps, the teller is killed at some of its commits, and
+   * restarted.
+   */
   async #passStorm(): Promise<void> {
     const [run, random] = [this.#run, this.#random];
     const teller = run.newMachine('teller');
@@ -149,19 +156,16 @@ class AccessRun {
     }
   }
 
-  /** Repeats an edit until it succeeds. An attempt with an unknown outcome may have applied it, which `isDone` recognizes. */
-  async #change(
-    env: Env,
-    isDone: (catalog: Catalog) => boolean,
-    edit: CatalogEdit,
-  ): Promise<CatalogChange> {
+  /**
+   * Repeats an edit until it succeeds. An attempt with an unknown outcome may have applied it, which `isDone`
+   * recognizes.
+   */
+  async #change(env: Env, isDone: (catalog: Catalog) => boolean, edit: CatalogEdit): Promise<CatalogChange> {
     const change = await insist(env, () =>
       this.#adminOf(env).changeCatalog((catalog) => {
-        if (catalog.revision < (this.#acknowledged?.revision ?? 0))
-          throw new Violation(
-            'access',
-            `a change starts from the old revision ${catalog.revision}`,
-          );
+        if (catalog.revision < (this.#acknowledged?.revision ?? 0)) {
+          throw new Violation('access', `a change starts from the old revision ${catalog.revision}`);
+        }
         return isDone(catalog) ? catalog : edit(catalog, env);
       }),
     );
@@ -210,7 +214,10 @@ class AccessRun {
     } while (!this.#isOver);
   }
 
-  /** Reads one of the accounts again and again, with current and stale reads, until shortly after the revocation. @throws Violation */
+  /**
+   * Reads one of the accounts again and again, with current and stale reads, until shortly after the
+   * revocation. @throws Violation
+   */
   async #visit(env: Env, guest: Guest): Promise<void> {
     let client: ClusterClient | undefined;
     for (let refusals = 0; !this.#isOver && refusals < 8;) {
@@ -222,9 +229,7 @@ class AccessRun {
         return true;
       });
       if (isServed === true && (isRevoked || key !== ACCOUNTS[1])) {
-        const when = isRevoked
-          ? 'after all nodes have confirmed its revocation'
-          : 'without a grant';
+        const when = isRevoked ? 'after all nodes have confirmed its revocation' : 'without a grant';
         throw new Violation('access', `${guest.name} has read ${key} ${when}`);
       }
       if (isServed === true) this.#run.counts.operations++;
@@ -242,21 +247,26 @@ class AccessRun {
     }
   }
 
-  /** Without a further change, all stores must arrive at the last catalog, and the teller must get past the locks that it has left. */
+  /**
+   * Without a further change, all stores must arrive at the last catalog, and the teller must get past the locks that
+   * it has left.
+   */
   async #check(env: Env): Promise<void> {
     const admin = this.#adminOf(env);
     for (const address of this.#run.cluster.addresses) {
       await insist(env, async () => {
         const { catalog } = await admin.call('access', address, READ_CATALOG);
-        if (decodeCatalog(catalog).revision !== this.#acknowledged?.revision)
+        if (decodeCatalog(catalog).revision !== this.#acknowledged?.revision) {
           throw new NokvError('NOKV_BUSY', `${address} lacks the last change of the users`);
+        }
       });
     }
     const client = await insist(env, () => this.#connect(env, 'teller'));
     await insist(env, () => transfer(client));
     const retired = { secret: SECRETS[0][0] };
-    if (await attempt(env, () => connectWithEnv(env, this.#run.cluster.addresses, retired)))
+    if (await attempt(env, () => connectWithEnv(env, this.#run.cluster.addresses, retired))) {
       throw new Violation('access', 'a node accepts the retired secret');
+    }
   }
 }
 

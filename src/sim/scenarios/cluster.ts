@@ -1,7 +1,9 @@
 /**
- * The default scenario, `cluster`. A cluster starts, and clients use it while faults strike. After the faults end, the cluster must
- * recover. Then the histories and the disks are checked. Some seeds end with drills or a lasting fault on further clusters.
+ * The default scenario, `cluster`. A cluster starts, and clients use it while faults strike. After the faults end, the
+ * cluster must recover. Then the histories and the disks are checked. Some seeds end with drills or a lasting fault on
+ * further clusters.
  */
+
 import { findLocks } from '../admin.js';
 import { fitToApi } from '../api/api-plan.js';
 import type { ApiRun } from '../api/api-run.js';
@@ -27,7 +29,10 @@ import { startMembershipChanges } from '../workloads/operator.js';
 import { startReshaping } from '../workloads/splitter.js';
 import { READY_MS_MAX, Users } from '../workloads/users.js';
 
-/** The membership must be repaired within this time. On lossy links leaders change often, and most changes take several attempts. */
+/**
+ * The membership must be repaired within this time. On lossy links leaders change often, and most changes take several
+ * attempts.
+ */
 const MEMBERSHIP_MS_MAX = 1_200_000;
 /** Without faults, the cluster must restore its redundancy within this time. */
 const REPAIR_MS_MAX = 120_000;
@@ -59,8 +64,7 @@ export const CLUSTER: Scenario = {
     const api = await runStorm(run, users);
     await users.mustBeServed('the cluster without faults');
     await mustEndCalls(run);
-    if (api !== undefined && plan.api?.workloads.includes('outage') && plan.pdMembers > 0)
-      startOutage(api);
+    if (api !== undefined && plan.api?.workloads.includes('outage') && plan.pdMembers > 0) startOutage(api);
     await mustEndCalls(run);
     if (plan.pdMembers > 0) await mustEndTransactions(run, users);
     for (const store of cluster.stores) if (store.flips !== undefined) await mustRepair(run, store);
@@ -74,7 +78,10 @@ export const CLUSTER: Scenario = {
   },
 };
 
-/** Runs the clients and the operators under faults. Returns when the faults are over and the operators have ended. @throws Violation */
+/**
+ * Runs the clients and the operators under faults. Returns when the faults are over and the operators have
+ * ended. @throws Violation
+ */
 async function runStorm(run: SimRun, users: Users): Promise<ApiRun | undefined> {
   const { plan, cluster, hooks } = run;
   let hasEnded = false;
@@ -108,8 +115,7 @@ async function runStorm(run: SimRun, users: Users): Promise<ApiRun | undefined> 
 /** @throws Violation */
 async function mustEndCalls(run: SimRun): Promise<void> {
   await run.pass(READY_MS_MAX, () => run.runningUsers === 0);
-  if (run.runningUsers > 0)
-    throw new Violation('progress', `${run.runningUsers} calls of clients never ended`);
+  if (run.runningUsers > 0) throw new Violation('progress', `${run.runningUsers} calls of clients never ended`);
 }
 
 /** Checks that the bank's total is intact and that no lock remains, even from clients that died. @throws Violation */
@@ -131,13 +137,15 @@ async function mustRepair(run: SimRun, { machine }: Store): Promise<void> {
   for (let ms = 0; ; ms += 1000) {
     const found = await findCorruption(machine.disk);
     if (found === '') return;
-    if (ms >= READY_MS_MAX)
-      throw new Violation('progress', `${machine.name} is not repaired: ${found}`);
+    if (ms >= READY_MS_MAX) throw new Violation('progress', `${machine.name} is not repaired: ${found}`);
     await run.pass(1000);
   }
 }
 
-/** Checks that every region gets all its replicas back without an operator, and that no other replica stays. @throws Violation */
+/**
+ * Checks that every region gets all its replicas back without an operator, and that no other replica stays. @throws
+ * Violation
+ */
 async function mustBeRedundant(run: SimRun): Promise<void> {
   if (!run.plan.hasOperator) run.cluster.rejoinLost();
   const wanted = replicasOf(run.plan);

@@ -1,9 +1,11 @@
 /**
- * The scenario `order`. Clients start bursts of writes on a few keys without awaiting them, and the results must be those of running the
- * writes one after another. The bursts meet clients without routes, overload, the locks of transactions, and the faults of the
- * scenario `redis`. One more client has a timeout that the faults outlast. Each of its puts must end within twice that time, which
- * counts from the last success of a write. Half of the seeds set `strictTimeout`, with which only the success of a batch counts.
+ * The scenario `order`. Clients start bursts of writes on a few keys without awaiting them, and the results must be
+ * those of running the writes one after another. The bursts meet clients without routes, overload, the locks of
+ * transactions, and the faults of the scenario `redis`. One more client has a timeout that the faults outlast. Each of
+ * its puts must end within twice that time, which counts from the last success of a write. Half of the seeds set
+ * `strictTimeout`, with which only the success of a batch counts.
  */
+
 import type { Env } from '../../base/env.js';
 import { hasCode } from '../../base/errors.js';
 import type { Prng } from '../../base/prng.js';
@@ -51,7 +53,10 @@ function drawOrderPlan(random: Prng, options: SeedOptions): Plan {
   return { ...drawSitePlan(random, options), pdMembers: 1, cuts: CUTS, knobs };
 }
 
-/** Each writer has a column family of its own, and runs on the machine of a gateway, because the faults lose the replies to those. */
+/**
+ * Each writer has a column family of its own, and runs on the machine of a gateway, because the faults lose the replies
+ * to those.
+ */
 async function script(site: Site): Promise<void> {
   const { run, env, client, gateways, random } = site;
   await insist(env, () => client.count());
@@ -96,9 +101,7 @@ async function writeBursts(
   do {
     if (db === undefined || random.chance(1, 3)) {
       await db?.close();
-      db = await insist(env, () =>
-        connectWithEnv(env, cluster.addresses, { timeoutMs: TIMEOUT_MS }),
-      );
+      db = await insist(env, () => connectWithEnv(env, cluster.addresses, { timeoutMs: TIMEOUT_MS }));
     }
     const writes = drawBurst(random, columnFamily, new Map(model));
     const gapMs = pick(random, 0, 3, 100);
@@ -125,11 +128,7 @@ async function writeBursts(
  * Starts bursts of puts, between which batches across regions keep the later puts waiting.
  * @throws Violation
  */
-async function timePuts(
-  { cluster, world }: SimRun,
-  env: Env,
-  storm: { readonly isOver: boolean },
-): Promise<void> {
+async function timePuts({ cluster, world }: SimRun, env: Env, storm: { readonly isOver: boolean }): Promise<void> {
   const { clock } = env;
   const random = world.random('order deadlines');
   const options = { timeoutMs: SHORT_TIMEOUT_MS, strictTimeout: world.seed % 2 === 0 };
@@ -161,7 +160,10 @@ async function timePuts(
   await db.close();
 }
 
-/** Replays a burst on the model, without the writes that were refused. `values` were read after the burst. @throws Violation */
+/**
+ * Replays a burst on the model, without the writes that were refused. `values` were read after the burst. @throws
+ * Violation
+ */
 function check(
   model: Model,
   writes: readonly Write[],
@@ -180,8 +182,9 @@ function check(
     else if (!(result instanceof Error)) mustEqual(name, result, apply(model));
     else if (!isExpected(result)) throw result;
   }
-  for (const [i, key] of KEYS.entries())
+  for (const [i, key] of KEYS.entries()) {
     mustEqual(`get ${key}`, values[i] && Number(Buffer.from(values[i]).toString()), model.get(key));
+  }
 }
 
 /** Each condition holds if the earlier writes of the burst have taken effect. `predicted` is changed. */
@@ -202,23 +205,10 @@ function drawWrite(
 ): Write {
   const [key, n] = [pick(random, ...keys), 1 + random.below(1000)];
   const put = (model: Model): void => void model.set(key, n);
-  const kind = pick(
-    random,
-    'put',
-    'put',
-    'if',
-    'del',
-    'add',
-    'add',
-    'min',
-    'max',
-    'batch',
-    'range',
-  );
+  const kind = pick(random, 'put', 'put', 'if', 'del', 'add', 'add', 'min', 'max', 'batch', 'range');
   const name = `${kind} ${key} ${n}`;
   if (kind === 'put') return { name, send: (db) => db.put(key, String(n), family), apply: put };
-  if (kind === 'del')
-    return { name, send: (db) => db.del(key, family), apply: (model) => void model.delete(key) };
+  if (kind === 'del') return { name, send: (db) => db.del(key, family), apply: (model) => void model.delete(key) };
   if (kind === 'if') {
     const old = predicted.get(key);
     return {
@@ -231,8 +221,7 @@ function drawWrite(
     const some = pickSome(random, keys, 3);
     return {
       name: `batch ${some.join()} ${n}`,
-      send: (db) =>
-        db.batch(some.map((one) => ({ type: 'put', key: one, value: String(n), ...family }))),
+      send: (db) => db.batch(some.map((one) => ({ type: 'put', key: one, value: String(n), ...family }))),
       apply: (model) => some.forEach((one) => model.set(one, n)),
     };
   }
@@ -240,10 +229,8 @@ function drawWrite(
     const [isClear, lt] = [random.chance(1, 2), pick(random, `${key}0`, 'zz')];
     return {
       name: `${isClear ? 'clear' : 'deleteRange'} ${key} ${lt}`,
-      send: (db) =>
-        isClear ? db.clear({ gte: key, lt, ...family }) : db.deleteRange(key, lt, family),
-      apply: (model) =>
-        KEYS.filter((one) => one >= key && one < lt).forEach((one) => model.delete(one)),
+      send: (db) => (isClear ? db.clear({ gte: key, lt, ...family }) : db.deleteRange(key, lt, family)),
+      apply: (model) => KEYS.filter((one) => one >= key && one < lt).forEach((one) => model.delete(one)),
     };
   }
   const combine = (old: number): number => (kind === 'add' ? old + n : Math[kind](old, n));

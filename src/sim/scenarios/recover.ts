@@ -1,7 +1,9 @@
 /**
- * The scenario `recover`. A bank runs under splits, merges and replica moves until most stores are lost at once, usually while a survivor
- * lags. An operator then recovers the cluster, and both the command and the survivors crash meanwhile. recover-checks.ts has the checks.
+ * The scenario `recover`. A bank runs under splits, merges and replica moves until most stores are lost at once,
+ * usually while a survivor lags. An operator then recovers the cluster, and both the command and the survivors crash
+ * meanwhile. recover-checks.ts has the checks.
  */
+
 import type { Env } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import type { Prng } from '../../base/prng.js';
@@ -87,9 +89,7 @@ class RecoveryRun {
     await run.pass(pick(random, 0, 0, 1500));
     const ids = this.#lost.map(({ id }) => id);
     const makePlan = (env: Env) =>
-      insist(env, () =>
-        planRecovery(env, ids, { addresses: this.#addresses, allowUnknownStores: true }),
-      );
+      insist(env, () => planRecovery(env, ids, { addresses: this.#addresses, allowUnknownStores: true }));
     // A replica that lags behind a healthy region may still give up its rows. They count only from the second plan on.
     await run.call(this.#operator, PHASE_MS, makePlan);
     await run.pass(500);
@@ -171,10 +171,7 @@ class RecoveryRun {
     const { plan, counts, cluster } = this.#run;
     const random = this.#random;
     const region = pick(random, 1, ...(await operator.regions()));
-    const kind =
-      plan.pdMembers === 0
-        ? 'move'
-        : pick(random, 'split', 'split', 'merge', 'merge', 'move', 'lead');
+    const kind = plan.pdMembers === 0 ? 'move' : pick(random, 'split', 'split', 'merge', 'merge', 'move', 'lead');
     if (kind === 'split') {
       await operator.split(pick(random, ...ACCOUNTS));
       counts.splits++;
@@ -186,12 +183,7 @@ class RecoveryRun {
       counts.moves++;
     } else {
       const [store, leaving] = [pick(random, ...cluster.stores), pick(random, ...cluster.stores)];
-      await operator.add(
-        region,
-        store.id,
-        cluster.addressOf(store),
-        random.chance(2, 3) ? leaving.id : undefined,
-      );
+      await operator.add(region, store.id, cluster.addressOf(store), random.chance(2, 3) ? leaving.id : undefined);
       counts.additions++;
     }
   }
@@ -199,9 +191,7 @@ class RecoveryRun {
   async #loseMajority(): Promise<void> {
     const [run, random] = [this.#run, this.#random];
     const { cluster, plan, world, counts } = run;
-    const order = cluster.stores
-      .slice(0, plan.stores)
-      .map((store) => ({ store, rank: random.u32() }));
+    const order = cluster.stores.slice(0, plan.stores).map((store) => ({ store, rank: random.u32() }));
     const stores = order.sort((a, b) => a.rank - b.rank).map(({ store }) => store);
     const lost = stores.slice(0, plan.stores === 3 ? 2 : pick(random, 2, 3, 3, 3, 4));
     const lag = random.below(8);
@@ -239,8 +229,8 @@ class RecoveryRun {
   }
 
   /**
-   * Cuts the survivors off during a series of plain writes, so that they often hold an entry without knowing that it is committed. Unlike
-   * the write of a transaction, such a write has no lock from which a recovery could complete it.
+   * Cuts the survivors off during a series of plain writes, so that they often hold an entry without knowing that it is
+   * committed. Unlike the write of a transaction, such a write has no lock from which a recovery could complete it.
    */
   async #missCommit(survivors: readonly Store[], lost: readonly Store[]): Promise<void> {
     const [run, random] = [this.#run, this.#random];
@@ -264,26 +254,23 @@ class RecoveryRun {
   }
 
   /** Runs `apply` until it succeeds. The first runs are killed, or meet a survivor that crashes at some write. */
-  async #recover(
-    first: RecoveryPlan,
-    makePlan: (env: Env) => Promise<RecoveryPlan>,
-  ): Promise<void> {
+  async #recover(first: RecoveryPlan, makePlan: (env: Env) => Promise<RecoveryPlan>): Promise<void> {
     const [run, random] = [this.#run, this.#random];
     const { counts } = run;
     let plan = first;
     const apply = async (env: Env): Promise<RecoveryReport> => {
       const options = { addresses: this.#addresses, allowEmptyRanges: true };
       const report = await applyRecovery(env, plan, options).catch(async (error: unknown) => {
-        if (error instanceof NokvError && error.message.includes('out of date'))
+        if (error instanceof NokvError && error.message.includes('out of date')) {
           plan = await makePlan(env);
-        else if (error instanceof NokvError && error.code === 'NOKV_TIMEOUT')
+        } else if (error instanceof NokvError && error.code === 'NOKV_TIMEOUT') {
           throw new Violation('progress', error.message);
+        }
         throw error;
       });
       counts.recoveredRegions += report.regions.length;
       counts.emptyRegions += report.regions.filter(({ isEmpty }) => isEmpty).length;
-      for (const { commitTs } of report.transactions)
-        counts[commitTs > 0 ? 'rolledForward' : 'rolledBack']++;
+      for (const { commitTs } of report.transactions) counts[commitTs > 0 ? 'rolledForward' : 'rolledBack']++;
       return report;
     };
     for (let left = random.below(4); left > 0; left--) {
@@ -299,9 +286,7 @@ class RecoveryRun {
 
   #crashSoon(store: Store): void {
     const [{ cluster, counts }, random] = [this.#run, this.#random];
-    const death: Death = random.chance(1, 2)
-      ? KILL
-      : { kind: 'power', policy: { seed: random.u32() } };
+    const death: Death = random.chance(1, 2) ? KILL : { kind: 'power', policy: { seed: random.u32() } };
     store.machine.dieAtCall(1 + random.below(14), death, () => {
       counts[death.kind === 'kill' ? 'kills' : 'powerCuts']++;
       cluster.release(store, random.below(500));
@@ -323,8 +308,7 @@ class RecoveryRun {
     for (const machine of this.#users) machine.die(KILL);
     const rows = await run.call(this.#operator, PHASE_MS, async (env) => {
       const client = await this.#connect(env);
-      for (const account of ACCOUNTS)
-        await insist(env, () => client.put(`${account}!`, encodeValue('1')));
+      for (const account of ACCOUNTS) await insist(env, () => client.put(`${account}!`, encodeValue('1')));
       const found = await insist(env, () => scanRows(client.scan({})));
       const difference = await insist(env, () => new SimAdmin(env, this.#addresses).compare());
       if (difference !== '') throw new Violation('replicas-equal', difference);
@@ -335,16 +319,18 @@ class RecoveryRun {
     expected.checkRows(after, keys);
     expected.checkTransactions(this.#receipts, keys);
     const total = ACCOUNTS.reduce((sum, account) => sum + Number(rows.get(account) ?? 0), 0);
-    if (expected.isComplete && total !== ACCOUNTS.length * AMOUNT)
+    if (expected.isComplete && total !== ACCOUNTS.length * AMOUNT) {
       throw new Violation('transactions', `nothing was lost, but the accounts have ${total}`);
+    }
     const early = after
       .flatMap(({ applied }) => applied)
       .find(({ key, version }) => key.endsWith('!') && version <= expected.maxVersion);
-    if (early)
+    if (early) {
       throw new Violation(
         'recovered',
         `${early.key} got the version ${early.version}, which is not above all earlier ones`,
       );
+    }
     await run.cluster.compareReplicas();
   }
 }

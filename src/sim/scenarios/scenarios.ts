@@ -1,4 +1,5 @@
 /** The scenarios of `nokv sim --scenario`. */
+
 import type { Scenario } from '../run.js';
 import { ACCESS } from './access.js';
 import { ATOMIC } from './atomic/atomic.js';

@@ -1,8 +1,9 @@
 /**
- * The scenario `storage`: the reads of tables and value-log segments fail or return a wrong bit on all stores, as on shared storage, and
- * later work again. No stored byte is wrong, so every acknowledged row must come back and every store must become whole, without an
- * operator.
+ * The scenario `storage`: the reads of tables and value-log segments fail or return a wrong bit on all stores, as on
+ * shared storage, and later work again. No stored byte is wrong, so every acknowledged row must come back and every
+ * store must become whole, without an operator.
  */
+
 import type { Env } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import type { Prng } from '../../base/prng.js';
@@ -18,9 +19,14 @@ import { Violation } from '../violation.js';
 /** These rows fill several memtables before the fault. */
 const FIRST_ROWS = 400;
 const ROWS_PER_BATCH = 20;
-/** The fault reaches the stores at most this far apart, so that one may have begun its repair when the next is struck. */
+/**
+ * The fault reaches the stores at most this far apart, so that one may have begun its repair when the next is struck.
+ */
 const ONSET_MS_MAX = 15_000;
-/** All stores fail together for at least this long, which lets each find its files and exhaust its first attempts to read them. */
+/**
+ * All stores fail together for at least this long, which lets each find its files and exhaust its first attempts to
+ * read them.
+ */
 const OUTAGE_MS = 25_000;
 /** The time in which the rows must be back. It covers the longest pause between two salvages. */
 const RECOVERY_MS = 90_000;
@@ -71,9 +77,7 @@ async function script(run: SimRun, env: Env): Promise<void> {
   const onsetMs = pick(random, 1, ONSET_MS_MAX);
   const isFlipped = run.world.random('storage fault').below(2) === 1;
   const outage = { isOver: false };
-  const strikes = cluster.stores.map((store) =>
-    strike(run, env, store, { random, suffix, onsetMs, isFlipped }),
-  );
+  const strikes = cluster.stores.map((store) => strike(run, env, store, { random, suffix, onsetMs, isFlipped }));
   const ended = Promise.all(strikes).then(() => (outage.isOver = true));
   while (!outage.isOver) {
     // Larger writes fill all memtables, so that the stores have to wait for flushes whose tables come back wrong.
@@ -88,8 +92,7 @@ async function script(run: SimRun, env: Env): Promise<void> {
   for (;;) {
     const fault = await faultOf(run, db, acknowledged);
     if (fault === '') return;
-    if (env.clock.monotonicMs() > deadlineMs)
-      throw new Violation('progress', `the disks work again, but ${fault}`);
+    if (env.clock.monotonicMs() > deadlineMs) throw new Violation('progress', `the disks work again, but ${fault}`);
     await env.clock.sleep(5_000);
   }
 }
@@ -102,7 +105,10 @@ interface Outage {
   readonly isFlipped: boolean;
 }
 
-/** Fails the reads of one store from a random onset until the common end. The store must keep running, but some are killed then. */
+/**
+ * Fails the reads of one store from a random onset until the common end. The store must keep running, but some are
+ * killed then.
+ */
 async function strike(
   { cluster, counts, world }: SimRun,
   { clock }: Env,
@@ -129,16 +135,13 @@ async function strike(
 async function check(db: ClusterClient, rows: readonly number[]): Promise<void> {
   const values = await db.getMany(rows.map(keyOf));
   const wrong = rows.find((row, i) => Buffer.from(values[i] ?? []).toString() !== valueOf(row));
-  if (wrong !== undefined)
+  if (wrong !== undefined) {
     throw new Violation('fresh-reads', `the acknowledged row ${keyOf(wrong)} is missing or wrong`);
+  }
 }
 
 /** Says which rows or which store have not come back, or returns ''. */
-async function faultOf(
-  { cluster }: SimRun,
-  db: ClusterClient,
-  rows: readonly number[],
-): Promise<string> {
+async function faultOf({ cluster }: SimRun, db: ClusterClient, rows: readonly number[]): Promise<string> {
   try {
     await check(db, rows);
   } catch (error) {

@@ -1,4 +1,8 @@
-/** The bank workload: clients transfer money between accounts, and every snapshot of all accounts must show the same total. */
+/**
+ * The bank workload: clients transfer money between accounts, and every snapshot of all accounts must show the same
+ * total.
+ */
+
 import type { Prng } from '../../base/prng.js';
 import type { ClusterClient, ClusterTransaction } from '../../client/index.js';
 import type { Counts } from '../counts.js';
@@ -37,7 +41,10 @@ export class Bank {
     this.#accounts = accounts;
   }
 
-  /** Funds the accounts unless they are funded already, and retries until that succeeds. Returns false if the workload ends first. */
+  /**
+   * Funds the accounts unless they are funded already, and retries until that succeeds. Returns false if the workload
+   * ends first.
+   */
   open(pace: Pace): Promise<boolean> {
     const fund = async (txn: ClusterTransaction): Promise<void> => {
       for (const account of this.#accounts) if (await txn.has(account)) return;
@@ -85,11 +92,9 @@ export class Bank {
   async #amounts(read: Read | undefined): Promise<readonly number[]> {
     const [db, accounts] = [this.#db, this.#accounts];
     const range = { gte: accounts[0] ?? '', lte: accounts.at(-1) ?? '' };
-    const amountsIn = (rows: FoundRows): number[] =>
-      accounts.map((account) => Number(rows.get(account) ?? 0));
+    const amountsIn = (rows: FoundRows): number[] => accounts.map((account) => Number(rows.get(account) ?? 0));
     if (read === 'together') return (await db.getMany(accounts)).map(this.#amountIn);
-    if (read === 'of the past')
-      return (await db.getMany(accounts, { staleMs: PAST_MS })).map(this.#amountIn);
+    if (read === 'of the past') return (await db.getMany(accounts, { staleMs: PAST_MS })).map(this.#amountIn);
     if (read === 'scan') return amountsIn(await scanRows(db.scan(range)));
     return db.view(async (txn) => {
       if (read === 'view of a scan') return amountsIn(await scanRows(txn.scan(range)));
@@ -118,7 +123,10 @@ export function pickAccounts(random: Prng, accounts = ACCOUNTS): Pair {
   return [accounts[from] as string, accounts[to] as string];
 }
 
-/** The transfer of the scenarios that audit their own rows. It allows overdrafts and deletes no row. Returns the earlier balances. */
+/**
+ * The transfer of the scenarios that audit their own rows. It allows overdrafts and deletes no row. Returns the earlier
+ * balances.
+ */
 export async function moveMoney(
   txn: ClusterTransaction,
   [from, to]: Pair,

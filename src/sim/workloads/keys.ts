@@ -1,4 +1,5 @@
 /** The rows that the clients of a run use, and where they are cut into regions. */
+
 import type { Prng } from '../../base/prng.js';
 import { pick } from '../pick.js';
 

@@ -1,8 +1,9 @@
 /**
- * Starts a run from an embedded database. A program fills a directory on the first machine, which is then migrated in place with the code
- * of `nokv migrate`, and crashes repeatedly meanwhile. In some seeds the store serves briefly, is rolled back, is used as a database again,
- * and is migrated a second time.
+ * Starts a run from an embedded database. A program fills a directory on the first machine, which is then migrated in
+ * place with the code of `nokv migrate`, and crashes repeatedly meanwhile. In some seeds the store serves briefly, is
+ * rolled back, is used as a database again, and is migrated a second time.
  */
+
 import { drawPeerId } from '../../base/cluster-ids.js';
 import { type Env, SILENT_LOG } from '../../base/env.js';
 import type { Prng } from '../../base/prng.js';
@@ -66,9 +67,7 @@ export async function migrate(run: SimRun, users: Users): Promise<readonly KeptR
   await migrateWorkdir(run, machine, random);
   if (random.chance(1, 2)) return kept;
   // The store serves briefly as a cluster of one. Acknowledged writes must be on the disk afterwards.
-  run.start(machine, (env) =>
-    mustNotFail('the first replica', () => cluster.runStore(store, env, false)),
-  );
+  run.start(machine, (env) => mustNotFail('the first replica', () => cluster.runStore(store, env, false)));
   await users.mustBeServed('a migrated database');
   await users.mustNotServeTime(embeddedMs - EARLIER_MS);
   machine.die(drawDeath(random));
@@ -107,13 +106,7 @@ function useDatabase(
 }
 
 /** Runs `step`, kills it at random points, and reruns it until it completes. */
-async function crashUntilDone(
-  run: SimRun,
-  machine: Machine,
-  random: Prng,
-  what: string,
-  step: Step,
-): Promise<void> {
+async function crashUntilDone(run: SimRun, machine: Machine, random: Prng, what: string, step: Step): Promise<void> {
   for (let deaths = random.below(DEATHS_MAX + 1); ; deaths--) {
     const task = run.start(machine, (_, newEnv) => {
       run.world.note(`${machine.process?.name}: ${what}`);
@@ -155,16 +148,15 @@ async function fill(db: Db, random: Prng, keys: number): Promise<void> {
       const key = `k${random.below(keys)}`;
       await (isDeleted ? db.del(key) : db.put(key, value));
     } else if (hasVersions && random.chance(1, 4)) {
-      // Writes with explicit versions use separate keys, because a program must not mix both kinds of writes on one key.
+      // Writes with explicit versions use separate keys, because a program must not mix both kinds of writes on one
+      // key.
       const key = `v${random.below(OTHER_KEYS)}`;
       const options = { columnFamily, version: 1 + random.below(1000) };
       await (isDeleted ? db.del(key, options) : db.put(key, value, options));
     } else {
       const key = `m${random.below(OTHER_KEYS)}`;
       const expiry = random.chance(1, 5) ? { ttlMs: 1 + random.below(TTL_MS_MAX) } : {};
-      await (isDeleted
-        ? db.del(key, { columnFamily })
-        : db.put(key, value, { columnFamily, ...expiry }));
+      await (isDeleted ? db.del(key, { columnFamily }) : db.put(key, value, { columnFamily, ...expiry }));
     }
     const [start, end] = random.chance(1, 2) ? ['m1', 'm3'] : ['k1', 'k3'];
     if (random.chance(1, 60)) await db.deleteRange(start, end, { columnFamily });

@@ -1,7 +1,8 @@
 /**
- * The simulated operator. During the storm it transfers leaders, removes and adds replicas, and replaces the replicas of a lost
- * disk. Like a careful person, it makes one change at a time.
+ * The simulated operator. During the storm it transfers leaders, removes and adds replicas, and replaces the replicas
+ * of a lost disk. Like a careful person, it makes one change at a time.
  */
+
 import { NokvError } from '../../base/errors.js';
 import type { SimAdmin } from '../admin.js';
 import type { SimMember } from '../check/redundancy.js';
@@ -118,9 +119,7 @@ class Operator {
     const { cluster, plan } = this.#run;
     const members = await this.#members(regionId);
     const isHealthy = ({ storeId, peerId, isVoter }: SimMember): boolean =>
-      isVoter &&
-      !this.#lost.has(peerId) &&
-      cluster.stores.some(({ id, isLost }) => id === storeId && !isLost);
+      isVoter && !this.#lost.has(peerId) && cluster.stores.some(({ id, isLost }) => id === storeId && !isLost);
     return members.length >= plan.stores && members.every(isHealthy);
   }
 
@@ -129,9 +128,11 @@ class Operator {
     const { random } = this.#actor;
     const regionIds = await this.#regionIds();
     const [only = 0] = regionIds;
-    if (regionIds.length === 1) await this.#actIn(only, isOver);
-    else if (!isOver) await this.#actIn(pick(random, ...regionIds), isOver);
-    else {
+    if (regionIds.length === 1) {
+      await this.#actIn(only, isOver);
+    } else if (!isOver) {
+      await this.#actIn(pick(random, ...regionIds), isOver);
+    } else {
       for (const regionId of regionIds) {
         if (!(await this.#isRegionHealthy(regionId))) await this.#actIn(regionId, isOver);
       }
@@ -148,20 +149,24 @@ class Operator {
       cluster.stores.filter(({ id }) => members.some(({ storeId }) => storeId === id) === isInside),
     ) as [Store[], Store[]];
     const oneOf = (stores: readonly Store[]): Store => pick(random, ...stores);
-    const isGone = ({ storeId, peerId }: SimMember, { id }: Store): boolean =>
-      storeId === id && this.#lost.has(peerId);
-    const lost = inside.find(
-      (store) => store.isLost || members.some((member) => isGone(member, store)),
-    );
+    const isGone = ({ storeId, peerId }: SimMember, { id }: Store): boolean => storeId === id && this.#lost.has(peerId);
+    const lost = inside.find((store) => store.isLost || members.some((member) => isGone(member, store)));
     const isReplaced = outside.length > 0 && members.length >= voters && random.chance(1, 2);
     if (isReplaced && (lost !== undefined || !isOver)) {
       await this.#add(regionId, oneOf(outside), lost ?? oneOf(inside));
-    } else if (lost !== undefined) await this.#remove(regionId, lost);
-    else if (members.length < voters) await this.#add(regionId, oneOf(outside));
-    else if (isOver) return;
-    else if (random.chance(1, 3)) await this.#lead(regionId, oneOf(inside));
-    else if (outside.length > 0 && random.chance(1, 3)) await this.#add(regionId, oneOf(outside));
-    else await this.#remove(regionId, oneOf(inside.filter((store) => store !== cluster.leader)));
+    } else if (lost !== undefined) {
+      await this.#remove(regionId, lost);
+    } else if (members.length < voters) {
+      await this.#add(regionId, oneOf(outside));
+    } else if (isOver) {
+      return;
+    } else if (random.chance(1, 3)) {
+      await this.#lead(regionId, oneOf(inside));
+    } else if (outside.length > 0 && random.chance(1, 3)) {
+      await this.#add(regionId, oneOf(outside));
+    } else {
+      await this.#remove(regionId, oneOf(inside.filter((store) => store !== cluster.leader)));
+    }
   }
 
   async #lead(regionId: number, { id }: Store): Promise<void> {
@@ -189,8 +194,7 @@ class Operator {
     cluster.startToJoin(store);
     const before = new Set(this.#voted);
     const address = cluster.addressOf(store);
-    const adding = (): Promise<readonly SimMember[]> =>
-      this.#admin.add(regionId, store.id, address, leaving?.id);
+    const adding = (): Promise<readonly SimMember[]> => this.#admin.add(regionId, store.id, address, leaving?.id);
     const done = await this.#try(adding);
     this.#isUnsure = done === undefined;
     if (done === undefined) return;

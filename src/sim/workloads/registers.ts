@@ -1,7 +1,8 @@
 /**
- * The register workload. Each client makes one call at a time on a few keys and records the results. Every written value is
- * unique, so a read identifies the write that it saw.
+ * The register workload. Each client makes one call at a time on a few keys and records the results. Every written
+ * value is unique, so a read identifies the write that it saw.
  */
+
 import { hasCode } from '../../base/errors.js';
 import type { Prng } from '../../base/prng.js';
 import type { ClusterClient } from '../../client/index.js';
@@ -47,7 +48,9 @@ export class Registers {
     }
   }
 
-  /** Checks availability: writes and reads each key until both succeed. Returns false if `isOver` ends the check first. */
+  /**
+   * Checks availability: writes and reads each key until both succeed. Returns false if `isOver` ends the check first.
+   */
   async check(): Promise<boolean> {
     for (let key = 0; key < this.#host.keys; key++) {
       for (const choice of [READ, WRITE, READ]) {

@@ -1,4 +1,5 @@
 /** The workloads that split and merge regions during the storm. Splits fall on the clients' keys or between them. */
+
 import { NokvError } from '../../base/errors.js';
 import { readableKey } from '../../base/text/escaped-text.js';
 import type { SimAdmin } from '../admin.js';
@@ -6,7 +7,10 @@ import { pick } from '../pick.js';
 import type { Actor, SimRun, Task } from '../run.js';
 import { ACCOUNTS, API_CUTS, COUNTER_CUT, QUIET_END, RECORDED, registerName } from './keys.js';
 
-/** Starts both workloads if the plan has splits. `suffix` ends the names of their machines, and `cuts` replaces the usual keys. */
+/**
+ * Starts both workloads if the plan has splits. `suffix` ends the names of their machines, and `cuts` replaces the
+ * usual keys.
+ */
 export function startReshaping(
   run: SimRun,
   isOver: () => boolean,
@@ -16,11 +20,7 @@ export function startReshaping(
 ): Task[] {
   if (run.plan.splitEveryMs === 0) return [];
   return Object.entries({ splitter: splitRegions, merger: mergeRegions }).map(([name, work], i) =>
-    run.startOperator(
-      name + suffix,
-      (actor, admin) => work(run, actor, admin, isOver, cuts),
-      addresses[i],
-    ),
+    run.startOperator(name + suffix, (actor, admin) => work(run, actor, admin, isOver, cuts), addresses[i]),
   );
 }
 
@@ -33,10 +33,9 @@ async function splitRegions(
 ): Promise<void> {
   const registers = Array.from({ length: plan.keys }, (_, i) => registerName(i));
   const keys = plan.api === undefined ? [...registers, ...ACCOUNTS, ...RECORDED] : API_CUTS;
-  // The first split of the only region leaves a quiet region behind, whose snapshots lag behind the writes of the new one.
-  // The second one separates the two rows of each counter.
-  const firstCuts =
-    plan.api !== undefined && plan.cuts.length === 0 ? [QUIET_END, COUNTER_CUT] : [];
+  // The first split of the only region leaves a quiet region behind, whose snapshots lag behind the writes of the new
+  // one. The second one separates the two rows of each counter.
+  const firstCuts = plan.api !== undefined && plan.cuts.length === 0 ? [QUIET_END, COUNTER_CUT] : [];
   for (;;) {
     await sleep(random.below(2 * plan.splitEveryMs));
     if (isOver()) return;

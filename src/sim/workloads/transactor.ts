@@ -1,7 +1,8 @@
 /**
- * A client whose transactions are recorded: it reads, scans and writes rows that lie in several regions, also rows that were never there,
- * and does so without transactions, too. Every value is written once.
+ * A client whose transactions are recorded: it reads, scans and writes rows that lie in several regions, also rows that
+ * were never there, and does so without transactions, too. Every value is written once.
  */
+
 import { NokvError } from '../../base/errors.js';
 import type { Prng } from '../../base/prng.js';
 import type { ClusterClient, ClusterTransaction } from '../../client/index.js';
@@ -11,14 +12,7 @@ import type { Counts } from '../counts.js';
 import { pick } from '../pick.js';
 import type { Pace } from '../retry.js';
 import { RECORDED, RECORDED_END, RECORDED_FIRST } from './keys.js';
-import {
-  decodeValue,
-  encodeValue,
-  type FoundRows,
-  readValues,
-  scanRows,
-  writeRows,
-} from './values.js';
+import { decodeValue, encodeValue, type FoundRows, readValues, scanRows, writeRows } from './values.js';
 
 export interface TransactorHost extends Pace {
   readonly client: string;
@@ -72,11 +66,13 @@ export class Transactor {
   }
 
   async #next(choice: number): Promise<void> {
-    if (choice < 5) await this.#record((txn) => this.#update(txn));
-    else if (choice < 8) await this.#record((txn) => this.#view(txn));
-    else if (choice < 9)
+    if (choice < 5) {
+      await this.#record((txn) => this.#update(txn));
+    } else if (choice < 8) {
+      await this.#record((txn) => this.#view(txn));
+    } else if (choice < 9) {
       await this.#record((txn) => this.#write(txn, 2 + this.#host.random.below(3)));
-    else if (choice < 10) {
+    } else if (choice < 10) {
       const isPast = this.#host.random.chance(1, 3);
       const staleMs = isPast ? 100 + this.#host.random.below(4000) : 0;
       await this.#record((txn) => this.#read(txn, staleMs), isPast);
@@ -89,10 +85,7 @@ export class Transactor {
   }
 
   /** Runs and records a transaction. Returns false if it was rejected or its outcome is unknown. @throws Violation */
-  async #record(
-    work: (txn: RecordedTransaction) => Promise<void>,
-    isPast = false,
-  ): Promise<boolean> {
+  async #record(work: (txn: RecordedTransaction) => Promise<void>, isPast = false): Promise<boolean> {
     const { transactions, client, counts, onEnd } = this.#host;
     const txn = transactions.begin(client, isPast);
     try {
@@ -186,6 +179,5 @@ async function read(txn: ClusterTransaction, keys: readonly string[]): Promise<r
   return (await txn.getMany(keys)).map(decodeValue);
 }
 
-const scan = async (txn: ClusterTransaction, range: ScanRange): Promise<FoundRows> =>
-  scanRows(txn.scan(range));
+const scan = async (txn: ClusterTransaction, range: ScanRange): Promise<FoundRows> => scanRows(txn.scan(range));
 type ScanRange = Parameters<ClusterTransaction['scan']>[0];

@@ -1,4 +1,8 @@
-/** The clients of the scenario `cluster` that use registers, the bank and recorded transactions, and the histories that they share. */
+/**
+ * The clients of the scenario `cluster` that use registers, the bank and recorded transactions, and the histories that
+ * they share.
+ */
+
 import { isHistoryGone } from '../../client/history-hold.js';
 import { type ClusterClient, connectWithEnv } from '../../client/index.js';
 import { History } from '../check/history.js';
@@ -18,7 +22,10 @@ import { Transactor } from './transactor.js';
 export const READY_MS_MAX = 60_000;
 /** If client crashes are enabled, a client dies during one in this many commits. */
 const DEATH_ONE_IN = 60;
-/** Delays from the start of a commit to the crash, which hit the time before the first step, between steps, and during cleanup. */
+/**
+ * Delays from the start of a commit to the crash, which hit the time before the first step, between steps, and during
+ * cleanup.
+ */
 const DEATH_MS = [1, 5, 20, 100];
 
 /** What the three workloads of one client need. */
@@ -65,7 +72,10 @@ export class Users {
     return this.#mustSucceed(what, (db, host) => new Registers(db, host).check());
   }
 
-  /** Checks that the bank's total is intact, and that every row of the recorded transactions can be read. @throws Violation */
+  /**
+   * Checks that the bank's total is intact, and that every row of the recorded transactions can be read. @throws
+   * Violation
+   */
   mustServeTransactions(): Promise<void> {
     return this.#mustSucceed('transactions without faults', async (db, host) => {
       const [bank, transactor] = [new Bank(db, true), this.#transactor(db, host)];
@@ -112,8 +122,7 @@ export class Users {
     const endUs = world.nowUs + READY_MS_MAX * 1000;
     const task = this.#start(() => world.nowUs > endUs, USUAL_TIMEOUT_MS, check);
     await this.#run.pass(2 * READY_MS_MAX, () => task.isDone);
-    if (task.result !== true)
-      throw new Violation('progress', `${what} takes no calls for ${READY_MS_MAX / 1000} s`);
+    if (task.result !== true) throw new Violation('progress', `${what} takes no calls for ${READY_MS_MAX / 1000} s`);
     world.note(`${what} works`);
   }
 
@@ -131,7 +140,10 @@ export class Users {
     return this.#run.startUser(`c${number}`, main, `10.0.1.${number}`);
   }
 
-  /** Returns the function to call when a commit begins. The client may die during the commit, and `replace` then starts another one. */
+  /**
+   * Returns the function to call when a commit begins. The client may die during the commit, and `replace` then starts
+   * another one.
+   */
   #killer(machine: Machine, isOver: () => boolean, replace: () => void): () => void {
     const { plan, world, counts } = this.#run;
     if (this.transactions === undefined || !plan.faults.includes('kill')) return () => undefined;

@@ -1,4 +1,5 @@
 /** The values that simulated clients write, and the calls that write and read them. */
+
 import { Prng } from '../../base/prng.js';
 import type { ClusterClient, ClusterReadOptions, Row } from '../../client/index.js';
 import type { Db } from '../../engine/db.js';
@@ -41,9 +42,7 @@ export function writeValue(db: ClusterClient | Db, key: string, value: Value): P
 
 /** Writes the rows atomically and unconditionally. */
 export function writeRows(db: ClusterClient, rows: FoundRows): Promise<void> {
-  return db.batch(
-    [...rows].map(([key, value]) => ({ type: 'put', key, value: encodeValue(value) })),
-  );
+  return db.batch([...rows].map(([key, value]) => ({ type: 'put', key, value: encodeValue(value) })));
 }
 
 /** Returns the options of a write that requires the row to have `value`. */
@@ -51,9 +50,7 @@ export const conditionOn = (value: Value): { ifAbsent: true } | { ifValue: strin
   value === undefined ? { ifAbsent: true } : { ifValue: encodeValue(value) };
 
 /** Collects the rows of a scan. */
-export async function scanRows(
-  scan: AsyncIterable<Pick<Row, 'key' | 'value'>>,
-): Promise<FoundRows> {
+export async function scanRows(scan: AsyncIterable<Pick<Row, 'key' | 'value'>>): Promise<FoundRows> {
   const rows = new Map<string, string>();
   for await (const { key, value } of scan) {
     rows.set(new TextDecoder().decode(key), decodeValue(value) as NonNullable<Value>);

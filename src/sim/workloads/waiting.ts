@@ -1,7 +1,9 @@
 /**
- * Checks how long managed transactions wait (docs/internals/waiting.md#how-long-a-transaction-waits). The programs share a healthy database
- * of any form. They pause at random times, as in a garbage collection, and they create and drop indexes while their transactions run.
+ * Checks how long managed transactions wait (docs/internals/waiting.md#how-long-a-transaction-waits). The programs
+ * share a healthy database of any form. They pause at random times, as in a garbage collection, and they create and
+ * drop indexes while their transactions run.
  */
+
 import type { DefinedCollection } from '../../api/database.js';
 import type { Clock } from '../../base/env.js';
 import type { Prng } from '../../base/prng.js';
@@ -9,7 +11,10 @@ import { pick } from '../pick.js';
 import { Violation } from '../violation.js';
 
 const ENCODINGS = { keyEncoding: 'utf8', valueEncoding: 'json' } as const;
-/** The bound on a wait counts this many more rivals, for the commits that pass during the transaction's own attempts and backoffs. */
+/**
+ * The bound on a wait counts this many more rivals, for the commits that pass during the transaction's own attempts and
+ * backoffs.
+ */
 const EXTRA_RIVALS = 5;
 const COMMITS_PER_LOOP = 2;
 const UNRELATED = 12;
@@ -38,11 +43,7 @@ interface Player extends WaitingProgram {
 }
 
 /** Plays one random history. @throws (rejects) Violation */
-export async function checkWaits(
-  programs: readonly WaitingProgram[],
-  observer: Observer,
-  random: Prng,
-): Promise<void> {
+export async function checkWaits(programs: readonly WaitingProgram[], observer: Observer, random: Prng): Promise<void> {
   const players: Player[] = [];
   for (const program of programs) {
     const rows = (await program.db.define('waiting', ENCODINGS)) as Player['rows'];
@@ -70,7 +71,10 @@ class History {
     this.#random = random;
   }
 
-  /** Loops increment one row until each has had its commits. No call may be overtaken by more than two rounds of its rivals. */
+  /**
+   * Loops increment one row until each has had its commits. No call may be overtaken by more than two rounds of its
+   * rivals.
+   */
   async shareHotRow(): Promise<void> {
     const [players, random] = [this.#players, this.#random];
     const loops = players.map((player) => ({ player, count: pick(random, 2, 12, 20) }));
@@ -97,19 +101,22 @@ class History {
       txn.put('hot', { n: n + 1 });
     });
     const overtaken = player.commitsSeen - before;
-    if (overtaken > bound)
+    if (overtaken > bound) {
       throw new Violation('progress', `a transaction waits for ${overtaken} commits, not ${bound}`);
+    }
     const nowMs = this.#observer.nowMs();
     for (const other of this.#players) if (other.pausedUntilMs <= nowMs) other.commitsSeen++;
   }
 
-  /** Slow transactions each write a row of their own. A change of the indexes makes them retry, but they must not wait for each other. */
+  /**
+   * Slow transactions each write a row of their own. A change of the indexes makes them retry, but they must not wait
+   * for each other.
+   */
   async writeUnrelatedRows(): Promise<void> {
     const random = this.#random;
     const player = pick(random, ...this.#players);
     const changeIndexes = async (): Promise<void> => {
-      for (let left = 1 + random.below(2); left > 0; left--)
-        await this.#changeIndex(random.below(UNRELATED_MS));
+      for (let left = 1 + random.below(2); left > 0; left--) await this.#changeIndex(random.below(UNRELATED_MS));
     };
     await Promise.all([
       times(UNRELATED, (i) => this.#writeOwnRow(player, `own ${i}`)),
@@ -122,8 +129,9 @@ class History {
     let ended: { atMs: number; pausedMs: number } | undefined;
     await rows.transaction(async (txn) => {
       const waitedMs = ended ? this.#observer.nowMs() - ended.atMs : 0;
-      if (ended && waitedMs > RETRY_WAIT_MS_MAX + this.#pausedMs - ended.pausedMs)
+      if (ended && waitedMs > RETRY_WAIT_MS_MAX + this.#pausedMs - ended.pausedMs) {
         throw new Violation('progress', `a retry waits ${waitedMs} ms for unrelated transactions`);
+      }
       txn.put(key, { n: ((await txn.get(key))?.n ?? 0) + 1 });
       await clock.sleep(UNRELATED_MS);
       ended = { atMs: this.#observer.nowMs(), pausedMs: this.#pausedMs - this.#pauseLeftMs() };

@@ -1,8 +1,12 @@
-/** The key of all workdirs in an encrypted simulation, and the search of their disks for anything that was stored unencrypted. */
+/**
+ * The key of all workdirs in an encrypted simulation, and the search of their disks for anything that was stored
+ * unencrypted.
+ */
+
 import { importKey } from '../../base/crypto/secret-key.js';
+import type { UserKeys } from '../../base/encryption-keys/key-types.js';
 import type { Env } from '../../base/env.js';
 import { KEY_NAME } from '../../base/files/marker-names.js';
-import type { UserKeys } from '../../base/encryption-keys/key-types.js';
 import type { Prng } from '../../base/prng.js';
 import type { MemFs } from '../env/mem-fs.js';
 
@@ -10,10 +14,15 @@ export const SIM_KEY = Uint8Array.from({ length: 32 }, (_, i) => 255 - i);
 
 const simKeys = (): UserKeys => ({ encryptionKey: [importKey(SIM_KEY)] });
 
-/** The padding of simulated values, and the magic numbers of all files but the manifest, whose magic is also that of the label. */
+/**
+ * The padding of simulated values, and the magic numbers of all files but the manifest, whose magic is also that of the
+ * label.
+ */
 const MARKERS = ['.'.repeat(12), 'NoKV-WAL', 'NoKV-RFT', 'NoKV-SST', 'NOKVVLG1'];
 
-/** Begins the directories in which a simulated application builds tables to ingest. External tables are never encrypted. */
+/**
+ * Begins the directories in which a simulated application builds tables to ingest. External tables are never encrypted.
+ */
 export const EXTERNAL_TABLES = '/tables';
 
 export type EncryptionParts = Pick<Env, 'keys' | 'simulatedSecrets'>;
@@ -28,17 +37,17 @@ export function encryptionParts(random: Prng): EncryptionParts {
   return { keys: simKeys(), simulatedSecrets };
 }
 
-/** Returns the environment of a process that reads a copy of a disk. It has the key if that disk has an encrypted workdir. */
+/**
+ * Returns the environment of a process that reads a copy of a disk. It has the key if that disk has an encrypted
+ * workdir.
+ */
 export function withKeyOfDisk<E extends Env & { readonly fs: MemFs }>(env: E): E {
   const isEncrypted = env.fs.paths().some((path) => path.endsWith(`/${KEY_NAME}`));
   return isEncrypted ? { ...env, keys: simKeys() } : env;
 }
 
 /** Describes the first file that holds a marker or one of `more`. Returns undefined if there is none. */
-export function findPlainFile(
-  disk: Pick<MemFs, 'paths' | 'peek'>,
-  more: readonly string[] = [],
-): string | undefined {
+export function findPlainFile(disk: Pick<MemFs, 'paths' | 'peek'>, more: readonly string[] = []): string | undefined {
   for (const path of disk.paths()) {
     if (path.startsWith(EXTERNAL_TABLES)) continue;
     const bytes = disk.peek(path) ?? new Uint8Array(0);

@@ -1,7 +1,8 @@
 /**
- * The queue of future events, a binary heap ordered by time. Events due in the same microsecond run in scheduling order. A
- * cancelled event stays in the heap until it is due, or until cancelled events make up most of the heap.
+ * The queue of future events, a binary heap ordered by time. Events due in the same microsecond run in scheduling
+ * order. A cancelled event stays in the heap until it is due, or until cancelled events make up most of the heap.
  */
+
 import type { Timer } from '../../base/env.js';
 import type { SimProcess } from './process.js';
 

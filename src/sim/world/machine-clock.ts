@@ -1,7 +1,8 @@
 /**
- * The clock of a simulated process. It drifts, and its wall time has an offset and may jump. Monotonic time starts with the
- * process. Timers may fire late, but never early.
+ * The clock of a simulated process. It drifts, and its wall time has an offset and may jump. Monotonic time starts with
+ * the process. Timers may fire late, but never early.
  */
+
 import type { Clock, Timer } from '../../base/env.js';
 import type { Prng } from '../../base/prng.js';
 import { EVENT_KINDS } from './event-kind.js';

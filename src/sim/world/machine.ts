@@ -3,17 +3,18 @@
  * calls, jobs, timers and connections end at once. The disk keeps what the kind of death leaves, and the next process
  * finds it.
  */
+
 import { unreachable } from '../../base/assert.js';
 import type { Env, Log, LogFields, LogLevel } from '../../base/env.js';
 import type { Prng } from '../../base/prng.js';
-import { SimExecutor, randomSteps } from '../env/sim-executor.js';
 import { INLINE_HASHES } from '../../env/node-hashes.js';
 import type { StartJob } from '../../env/workers/job-channel.js';
 import { type CrashPolicy, KEEP_UNSYNCED } from '../env/mem-crash.js';
 import { MemFs, type SimPlatform } from '../env/mem-fs.js';
+import { SimExecutor, randomSteps } from '../env/sim-executor.js';
+import type { NetHost, SimNet } from '../net/sim-net.js';
 import { EVENT_KINDS } from './event-kind.js';
 import { MachineClock, type TimeOfMachine } from './machine-clock.js';
-import type { NetHost, SimNet } from '../net/sim-net.js';
 import type { SimProcess } from './process.js';
 import { type World, WORLD_START_MS } from './world.js';
 
@@ -22,7 +23,10 @@ export interface MachineOptions {
   readonly wallOffsetMs?: number;
   /** The clock drift in parts per million. */
   readonly driftPpm?: number;
-  /** The sync of a file or a directory takes `syncUs` microseconds plus up to `syncSpreadUs`. The defaults are 500 and 1500. */
+  /**
+   * The sync of a file or a directory takes `syncUs` microseconds plus up to `syncSpreadUs`. The defaults are 500
+   * and 1500.
+   */
   readonly syncUs?: number;
   readonly syncSpreadUs?: number;
   /** Starts background jobs. Absent if the machine's programs have none. */
@@ -34,9 +38,7 @@ export interface MachineOptions {
 }
 
 /** How a process dies: by a kill, or by a power loss, in which `policy` decides what unsynced data is lost. */
-export type Death =
-  | { readonly kind: 'kill' }
-  | { readonly kind: 'power'; readonly policy: CrashPolicy };
+export type Death = { readonly kind: 'kill' } | { readonly kind: 'power'; readonly policy: CrashPolicy };
 
 interface Running {
   readonly process: SimProcess;
@@ -71,16 +73,13 @@ export class Machine implements NetHost {
   #death: { readonly death: Death; readonly onDeath: () => void } | undefined;
   /** The extra latency of a sync, in microseconds. */
   #syncDelayUs: number;
-  /** A sync failed: the system may have dropped pages that programs still see. The machine boots before the next process. */
+  /**
+   * A sync failed: the system may have dropped pages that programs still see. The machine boots before the next
+   * process.
+   */
   #hasLostPages: boolean;
 
-  constructor(
-    world: World,
-    net: SimNet,
-    name: string,
-    address: string,
-    options: MachineOptions = {},
-  ) {
+  constructor(world: World, net: SimNet, name: string, address: string, options: MachineOptions = {}) {
     this.name = name;
     this.address = address;
     this.#world = world;
@@ -122,8 +121,8 @@ export class Machine implements NetHost {
   }
 
   /**
-   * Starts a process; none may be running. `newEnv` creates a further Env for it, because closing a database closes its Env's
-   * executor.
+   * Starts a process; none may be running. `newEnv` creates a further Env for it, because closing a database closes its
+   * Env's executor.
    */
   start(): { env: Env; process: SimProcess; newEnv: () => Env } {
     this.#isUp = true;
@@ -170,8 +169,8 @@ export class Machine implements NetHost {
     this.#callsLeft = 0;
     const disk = this.#disk;
     const isPower = death.kind === 'power';
-    // After a failed sync, programs would still read the dropped pages from the cache until a power cut removed them. No program
-    // can defend against that, so the machine reboots.
+    // After a failed sync, programs would still read the dropped pages from the cache until a power cut removed them.
+    // No program can defend against that, so the machine reboots.
     const isBooted = isPower || this.#hasLostPages;
     const policy = isPower ? death.policy : KEEP_UNSYNCED;
     this.#disk = isBooted ? disk.crashClone(policy) : disk.killClone();
@@ -198,8 +197,8 @@ export class Machine implements NetHost {
   }
 
   /**
-   * From now on syncs take up to `ms` longer, and reads are slow too. A blocking read takes no simulated time, but the engine counts it
-   * as slow and turns to asynchronous reads, which do take time.
+   * From now on syncs take up to `ms` longer, and reads are slow too. A blocking read takes no simulated time, but the
+   * engine counts it as slow and turns to asynchronous reads, which do take time.
    */
   delaySyncs(ms: number): void {
     this.#syncDelayUs = ms * 1000;
@@ -243,8 +242,7 @@ export class Machine implements NetHost {
     disk.onDirectorySync = (complete) => this.#endLater(complete);
     disk.simulatedReadMs = this.#readDelayMs;
     disk.onAsyncRead = (complete) => {
-      const us =
-        READ_US + this.#readRandom.below(READ_SPREAD_US + Math.ceil(1000 * this.#readDelayMs));
+      const us = READ_US + this.#readRandom.below(READ_SPREAD_US + Math.ceil(1000 * this.#readDelayMs));
       process.post(us, EVENT_KINDS.disk, complete);
     };
     disk.onOperation = (operation, when) => {
@@ -253,9 +251,7 @@ export class Machine implements NetHost {
       this.#world.trace.mix(operation.bytes + process.id * 65_536);
       if (this.#callsLeft > 0 && --this.#callsLeft === 0 && this.#death !== undefined) {
         const { death, onDeath } = this.#death;
-        this.#world.note(
-          `${process.name} dies before ${operation.op} ${operation.path}: ${death.kind}`,
-        );
+        this.#world.note(`${process.name} dies before ${operation.op} ${operation.path}: ${death.kind}`);
         this.die(death);
         onDeath();
       }

@@ -1,4 +1,8 @@
-/** Connects simulated members to their owner, either through a Unix socket, or through a named pipe with the real handshake. */
+/**
+ * Connects simulated members to their owner, either through a Unix socket, or through a named pipe with the real
+ * handshake.
+ */
+
 import type { Env, Net } from '../../base/env.js';
 import { IoError } from '../../base/errors.js';
 import { OWNER_SOCKET_NAME } from '../../base/member-site.js';

@@ -1,7 +1,8 @@
 /**
- * A simulated process. The events of a dead process are dropped. Those of a busy process (frozen, or in a blocking call) are
- * delayed.
+ * A simulated process. The events of a dead process are dropped. Those of a busy process (frozen, or in a blocking
+ * call) are delayed.
  */
+
 import type { Timer } from '../../base/env.js';
 
 /** What a process needs of its world. */

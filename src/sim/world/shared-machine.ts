@@ -1,31 +1,29 @@
 /**
- * A simulated machine on which several processes share one disk, for the members of a database (src/members). The thread in which a member
- * runs the owner has its own events. It dies with its process, but it keeps running while the member's own thread is blocked.
+ * A simulated machine on which several processes share one disk, for the members of a database (src/members). The
+ * thread in which a member runs the owner has its own events. It dies with its process, but it keeps running while the
+ * member's own thread is blocked.
  *
- * A *step* of an owner is a change of the disk, or a message that it sends. `onStep` is called before each, and may kill the owner there.
+ * A *step* of an owner is a change of the disk, or a message that it sends. `onStep` is called before each, and may
+ * kill the owner there.
  */
+
 import type { Connection, Env, MemberSite, Net, OwnerSite } from '../../base/env.js';
 import { errorToPlain, NokvError } from '../../base/errors.js';
-import {
-  HEAD_NAME,
-  type OwnerNotice,
-  type OwnerStart,
-  type OwnerThread,
-} from '../../base/member-site.js';
+import { HEAD_NAME, type OwnerNotice, type OwnerStart, type OwnerThread } from '../../base/member-site.js';
 import type { Prng } from '../../base/prng.js';
-import { blockingSync, type Violation } from '../violation.js';
 import { startJob } from '../../engine/jobs.js';
 import { NodeAsyncContext } from '../../env/node-async-context.js';
 import { runOwner } from '../../members/owner/owner.js';
 import { VERSION_MAX, VERSION_MIN } from '../../members/protocol.js';
-import { SimExecutor, randomSteps } from '../env/sim-executor.js';
 import type { CrashPolicy } from '../env/mem-crash.js';
 import { MemFs, type SimPlatform } from '../env/mem-fs.js';
 import { ProcessFs, type SyncStalls } from '../env/process-fs.js';
+import { SimExecutor, randomSteps } from '../env/sim-executor.js';
 import type { NetHost, SimNet } from '../net/sim-net.js';
+import { blockingSync, type Violation } from '../violation.js';
 import { EVENT_KINDS } from './event-kind.js';
-import { StoryLog } from './machine.js';
 import { MachineClock } from './machine-clock.js';
+import { StoryLog } from './machine.js';
 import { simTransport } from './member-transport.js';
 import type { SimProcess } from './process.js';
 import { type World, WORLD_START_MS } from './world.js';
@@ -81,9 +79,7 @@ export class SharedMachine implements NetHost {
     this.#random = world.random('shared machine');
     this.syncUsMax = syncUsMax;
     const nowMs = (): number => this.nowMs;
-    this.disk = this.#mount(
-      new MemFs({ seed: this.#random.u32(), nowMs, syncMode: 'manual', ...platform }),
-    );
+    this.disk = this.#mount(new MemFs({ seed: this.#random.u32(), nowMs, syncMode: 'manual', ...platform }));
     net.addHost(this);
     world.machines.push(this);
   }
@@ -95,16 +91,13 @@ export class SharedMachine implements NetHost {
 
   /** The process whose thread holds the workdir's lock. */
   get host(): Program | undefined {
-    return [...this.programs].find(
-      ({ owner }) => owner !== undefined && owner.env.fs.locks.size > 0,
-    );
+    return [...this.programs].find(({ owner }) => owner !== undefined && owner.env.fs.locks.size > 0);
   }
 
   /** Starts a process whose Env can open a workdir with `multiProcess`. */
   start(name: string): Program {
     const { process, env } = this.#newThread(name);
-    const memberSite = (workdir: string): Promise<MemberSite> =>
-      Promise.resolve(this.#memberSite(program, workdir));
+    const memberSite = (workdir: string): Promise<MemberSite> => Promise.resolve(this.#memberSite(program, workdir));
     const asyncContext = new NodeAsyncContext();
     const program: Program = {
       process,
@@ -136,8 +129,7 @@ export class SharedMachine implements NetHost {
   #mount(disk: MemFs): MemFs {
     const world = this.#world;
     const endLater = (complete: () => void): void => {
-      const atUs =
-        world.nowUs + 1 + this.#random.below(this.syncUsMax) + (this.stalls?.nextUs() ?? 0);
+      const atUs = world.nowUs + 1 + this.#random.below(this.syncUsMax) + (this.stalls?.nextUs() ?? 0);
       world.at(atUs, undefined, EVENT_KINDS.sync, complete);
     };
     disk.onPendingSync = (pending) => endLater(() => pending.complete());
@@ -184,8 +176,7 @@ export class SharedMachine implements NetHost {
       openHead: () => (fs.stat(head) === undefined ? undefined : fs.open(head, 'read')),
       announce: () => {
         this.#announced.add(program.process);
-        const close = (): Promise<void> =>
-          Promise.resolve(void this.#announced.delete(program.process));
+        const close = (): Promise<void> => Promise.resolve(void this.#announced.delete(program.process));
         return Promise.resolve({ close });
       },
       livingMembers: () => Promise.resolve([...this.#announced].map(({ name }) => name)),
@@ -197,16 +188,11 @@ export class SharedMachine implements NetHost {
     };
   }
 
-  #startOwner(
-    program: Program,
-    start: OwnerStart,
-    onNotice: (notice: OwnerNotice) => void,
-  ): OwnerThread {
+  #startOwner(program: Program, start: OwnerStart, onNotice: (notice: OwnerNotice) => void): OwnerThread {
     const thread = this.#newThread(`${program.process.name}/owner`);
     const { process, env } = thread;
     const notify = (notice: OwnerNotice): void => {
-      if (!process.isDead)
-        program.process.post(NOTICE_US, EVENT_KINDS.data, () => onNotice(notice));
+      if (!process.isDead) program.process.post(NOTICE_US, EVENT_KINDS.data, () => onNotice(notice));
     };
     const end = (error: unknown): void => {
       notify({ type: 'ended', error: error === undefined ? undefined : errorToPlain(error) });

@@ -1,6 +1,6 @@
 /**
- * The trace of a run. A 64-bit hash of every event, disk call and network byte shows whether two runs are identical. The most
- * recent log lines are kept for debugging.
+ * The trace of a run. A 64-bit hash of every event, disk call and network byte shows whether two runs are identical.
+ * The most recent log lines are kept for debugging.
  */
 
 /** Lines that are kept. */
@@ -39,10 +39,7 @@ export class Trace {
   /** The last lines, oldest first. */
   lines(count = LINES_MAX): string[] {
     const kept = Math.min(count, this.#lineCount, LINES_MAX);
-    return Array.from(
-      { length: kept },
-      (_, i) => this.#lines[(this.#lineCount - kept + i) % LINES_MAX] as string,
-    );
+    return Array.from({ length: kept }, (_, i) => this.#lines[(this.#lineCount - kept + i) % LINES_MAX] as string);
   }
 }
 

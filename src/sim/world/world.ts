@@ -1,16 +1,17 @@
 /**
- * The discrete-event scheduler ("world") that all simulated machines share. It runs one event and all its microtasks, then
- * advances the time to the next event. The same seed gives the same trace.
+ * The discrete-event scheduler ("world") that all simulated machines share. It runs one event and all its microtasks,
+ * then advances the time to the next event. The same seed gives the same trace.
  */
+
 import type { Prng } from '../../base/prng.js';
 import type { SimulationHooks } from '../../base/simulation.js';
+import type { MemFs } from '../env/mem-fs.js';
 import { runTicks } from '../env/sim-ticks.js';
+import { randomOf } from '../seeds.js';
+import { type EncryptionParts, encryptionParts } from './encryption.js';
 import { EventQueue, type SimEvent } from './event-queue.js';
 import { type Schedule, SimProcess } from './process.js';
-import { randomOf } from '../seeds.js';
 import { Trace } from './trace.js';
-import { type EncryptionParts, encryptionParts } from './encryption.js';
-import type { MemFs } from '../env/mem-fs.js';
 
 /** 2024-01-01T00:00:00Z: where the wall time of the world starts. Machines may think otherwise. */
 export const WORLD_START_MS = 1_704_067_200_000;
@@ -50,7 +51,10 @@ export class World implements Schedule {
     return randomOf(this.seed, part);
   }
 
-  /** Returns the keys and the secrets of a process. They have a generator of their own, so a key changes no other random choice. */
+  /**
+   * Returns the keys and the secrets of a process. They have a generator of their own, so a key changes no other random
+   * choice.
+   */
   encryptionOf(process: string): EncryptionParts {
     return this.isEncrypted ? encryptionParts(this.random(`secrets of ${process}`)) : {};
   }
@@ -64,7 +68,10 @@ export class World implements Schedule {
     return new SimProcess(this, name, ++this.#processes);
   }
 
-  /** Schedules `callback` at `atUs` in `process`. Without a process, the callback runs regardless of crashes and freezes. */
+  /**
+   * Schedules `callback` at `atUs` in `process`. Without a process, the callback runs regardless of crashes and
+   * freezes.
+   */
   at(atUs: number, process: SimProcess | undefined, kind: number, callback: () => void): SimEvent {
     return this.#queue.add(Math.max(atUs, this.#nowUs), process, kind, callback);
   }

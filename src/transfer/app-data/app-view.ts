@@ -1,19 +1,22 @@
 /**
- * Lets the data commands see the rows as an application does: within a collection and through its encodings (encoded-view.ts), or as the
- * typed keys of a Redis database (redis-view.ts). A view still exchanges bytes with the commands. Under the encodings json, msgpack and
- * ordered, those bytes are JSON text (tagged-json.ts).
+ * Lets the data commands see the rows as an application does: within a collection and through its encodings
+ * (encoded-view.ts), or as the typed keys of a Redis database (redis-view.ts). A view still exchanges bytes with the
+ * commands. Under the encodings json, msgpack and ordered, those bytes are JSON text (tagged-json.ts).
  */
-import type { RowRange, RowSnapshot, RowStore, StoredRow } from '../rows/row-store.js';
+
 import type { EncodingName } from '../../encoding/encoding.js';
 import type { FamilyName } from '../../engine/options.js';
 import type { JsonParts, PrintedRow } from '../lines/row-line.js';
+import type { RowRange, RowSnapshot, RowStore, StoredRow } from '../rows/row-store.js';
 
 export interface EncodingFlags {
   /** The names of a collection and its ancestors, outermost first. */
   readonly collection?: readonly string[] | undefined;
   readonly 'key-encoding'?: EncodingName | undefined;
   readonly 'value-encoding'?: EncodingName | undefined;
-  /** True if the collection is defined. It is not a flag: `withDefinition` sets it, together with the stored encodings. */
+  /**
+   * True if the collection is defined. It is not a flag: `withDefinition` sets it, together with the stored encodings.
+   */
   readonly isDefined?: boolean;
 }
 
@@ -39,10 +42,7 @@ export interface DecodedRow {
 export type RowSource = Pick<RowSnapshot, 'get' | 'scan' | 'notes'> & Pick<RowStore, 'atSnapshot'>;
 
 /** A range of keys as a view shows them. */
-export interface ShownRange extends Pick<
-  RowRange,
-  'columnFamily' | 'limit' | 'reverse' | 'keysOnly'
-> {
+export interface ShownRange extends Pick<RowRange, 'columnFamily' | 'limit' | 'reverse' | 'keysOnly'> {
   readonly prefix?: Uint8Array;
   readonly gte?: Uint8Array;
   readonly lt?: Uint8Array;
@@ -53,7 +53,10 @@ export interface AppView extends JsonParts {
   readonly isPlain: boolean;
   /** True if the view interprets keys or values, so that --json prints them as an export does instead of as base64. */
   readonly isDecoding: boolean;
-  /** @throws (rejects) NokvError NOKV_INVALID for a key that cannot be encoded; NOKV_ENCODING for a row that cannot be decoded */
+  /**
+   * @throws (rejects) NokvError NOKV_INVALID for a key that cannot be encoded; NOKV_ENCODING for a row that cannot be
+   * decoded
+   */
   get(source: RowSource, key: Uint8Array, columnFamily: FamilyName): Promise<ShownRow | undefined>;
   /** Yields non-empty pages. @throws like `get`, after the rows that precede the error */
   scan(source: RowSource, range: ShownRange): ShownPages;

@@ -1,4 +1,5 @@
 /** Converts between the name of a collection and the two key prefixes that a role's grant of it consists of. */
+
 import type { Grant } from '../../auth/catalog.js';
 import { compareArrays } from '../../base/bytes/bytes.js';
 import { NokvError } from '../../base/errors.js';
@@ -6,14 +7,20 @@ import { splitCollectionKey } from '../../base/rows/collection-key.js';
 import { innerPrefix } from '../../encoding/collection-prefix.js';
 import { type CollectionPath, formatPath, prefixOfPath } from './collections.js';
 
-/** The keys as `role grant` or `role revoke` names them: a collection, or a prefix with the text that the user has typed. */
+/**
+ * The keys as `role grant` or `role revoke` names them: a collection, or a prefix with the text that the user has
+ * typed.
+ */
 export type NamedKeys =
   | { readonly collection: CollectionPath }
   | { readonly prefix: Uint8Array; readonly text: string };
 
 export interface GrantedKeys {
   readonly prefix: Uint8Array;
-  /** For a collection, the prefix of its nested collections. No single prefix covers both without also covering longer names. */
+  /**
+   * For a collection, the prefix of its nested collections. No single prefix covers both without also covering longer
+   * names.
+   */
   readonly more: readonly Uint8Array[];
   /** Describes the keys in a message. */
   readonly text: string;
@@ -39,7 +46,10 @@ export function grantedKeysOf(named: NamedKeys): GrantedKeys {
   }
 }
 
-/** Names the grants of collections. The grant of the nested collections is merged into that of the rows if both give the same access. */
+/**
+ * Names the grants of collections. The grant of the nested collections is merged into that of the rows if both give the
+ * same access.
+ */
 export function namedGrants(grants: readonly Grant[]): NamedGrant[] {
   const merged = new Set<Grant>();
   const named = grants.map((grant): NamedGrant => {
@@ -47,8 +57,7 @@ export function namedGrants(grants: readonly Grant[]): NamedGrant[] {
     if (split?.key.length !== 0) return grant;
     const inner = innerPrefix(grant.prefix);
     const nested = grants.find(
-      ({ prefix, isWritable }) =>
-        isWritable === grant.isWritable && compareArrays(prefix, inner) === 0,
+      ({ prefix, isWritable }) => isWritable === grant.isWritable && compareArrays(prefix, inner) === 0,
     );
     if (nested !== undefined) merged.add(nested);
     const limit = nested === undefined ? ', without nested collections' : '';

@@ -1,4 +1,8 @@
-/** Chooses how an import with `--collection` writes: in plain batches, or in transactions for indexes, a merge or a dry run. */
+/**
+ * Chooses how an import with `--collection` writes: in plain batches, or in transactions for indexes, a merge or a dry
+ * run.
+ */
+
 import { hasCode, NokvError } from '../../base/errors.js';
 import { KIB } from '../../base/limits.js';
 import type { ImportOptions } from '../import.js';
@@ -27,19 +31,18 @@ export interface CollectionImport {
 }
 
 /**
- * Like `withDefinition`, but it opens the target by itself and read-only. An import needs the encodings to check its input, and does that
- * before it creates or locks a database.
+ * Like `withDefinition`, but it opens the target by itself and read-only. An import needs the encodings to check its
+ * input, and does that before it creates or locks a database.
  */
-export async function flagsOfImport<F extends RowPlace & CollectionImportFlags>(
-  given: F,
-): Promise<F> {
+export async function flagsOfImport<F extends RowPlace & CollectionImportFlags>(given: F): Promise<F> {
   checkFlags(given);
   const flags = given['update-only'] === true ? { ...given, merge: true } : given;
   if (flags.collection === undefined) return flags;
   // This refuses a bad name.
   await openRowCodec(flags);
   const store = await openRowsToRead(flags).catch((error: unknown) => {
-    // The open for writing creates the workdir or explains what is wrong with it. `openCollectionImport` then looks again.
+    // The open for writing creates the workdir or explains what is wrong with it. `openCollectionImport` then looks
+    // again.
     if (flags.cluster === undefined && error instanceof NokvError) return undefined;
     throw error;
   });
@@ -51,25 +54,28 @@ export async function flagsOfImport<F extends RowPlace & CollectionImportFlags>(
 }
 
 function checkFlags(flags: CollectionImportFlags): void {
-  if (flags.deep === true && flags.merge !== true && flags['update-only'] !== true)
+  if (flags.deep === true && flags.merge !== true && flags['update-only'] !== true) {
     throw new NokvError('NOKV_INVALID', 'Cannot use --deep: it applies only to a merge', {
       hint: 'Give --merge or --update-only too',
     });
+  }
   const flag = (['merge', 'update-only', 'dry-run'] as const).find((name) => flags[name] === true);
   if (flag === undefined) return;
-  if (flags.collection === undefined)
+  if (flags.collection === undefined) {
     throw new NokvError('NOKV_INVALID', `Cannot use --${flag}: it applies only to a collection`, {
       hint: 'Give --collection NAME',
     });
-  if ((flags['column-family'] ?? 'default') !== 'default')
-    throw new NokvError(
-      'NOKV_INVALID',
-      `Cannot use --${flag}: it applies only to the default column family`,
-      { hint: 'Omit --column-family' },
-    );
+  }
+  if ((flags['column-family'] ?? 'default') !== 'default') {
+    throw new NokvError('NOKV_INVALID', `Cannot use --${flag}: it applies only to the default column family`, {
+      hint: 'Omit --column-family',
+    });
+  }
 }
 
-/** Opens the target of a dry run read-only. An empty database in memory stands in for one that the import would create. */
+/**
+ * Opens the target of a dry run read-only. An empty database in memory stands in for one that the import would create.
+ */
 export async function openRowsToPreview(
   place: RowPlace & { readonly 'among-files': boolean },
   onWarning: (text: string) => void,
@@ -84,7 +90,9 @@ export async function openRowsToPreview(
   }
 }
 
-/** `flags` come from `flagsOfImport`. @throws (rejects) NokvError NOKV_CHANGED if the collection has been defined since */
+/**
+ * `flags` come from `flagsOfImport`. @throws (rejects) NokvError NOKV_CHANGED if the collection has been defined since
+ */
 export async function openCollectionImport(
   store: RowStore,
   flags: CollectionImportFlags,
@@ -107,14 +115,9 @@ export async function openCollectionImport(
   ]);
   const keys = defined?.keys ?? keysAt(await placeOf(store), flags.collection ?? []);
   const fields = new RowFields(flags['value-encoding']);
-  const preview =
-    flags['dry-run'] === true
-      ? await ImportPreview.open(keys, isDefined, fields, onWarning)
-      : undefined;
+  const preview = flags['dry-run'] === true ? await ImportPreview.open(keys, isDefined, fields, onWarning) : undefined;
   const merge =
-    flags.merge === true
-      ? await (await import('./import-merge.js')).openImportMerge(store, flags, input)
-      : undefined;
+    flags.merge === true ? await (await import('./import-merge.js')).openImportMerge(store, flags, input) : undefined;
   const writer = new ImportWriter(preview?.keys ?? keys, {
     isDefined,
     merger: merge?.merger,

@@ -1,7 +1,9 @@
 /**
- * Tells the user of a data command about the rows that its flags hide: the collections that an encoding leaves out, and a collection
- * whose name may be misspelt. A search that fails, for example for lack of permission, never fails the command.
+ * Tells the user of a data command about the rows that its flags hide: the collections that an encoding leaves out, and
+ * a collection whose name may be misspelt. A search that fails, for example for lack of permission, never fails the
+ * command.
  */
+
 import { NokvError } from '../../base/errors.js';
 import { COLLECTIONS_MARK } from '../../base/rows/collection-key.js';
 import type { FamilyName } from '../../engine/options.js';
@@ -40,7 +42,10 @@ export interface Omissions {
   readonly fields: { readonly omitted_collections?: readonly CollectionPath[] };
 }
 
-/** Returns the notes for a command that reads `range`. `hasRows` is true if the command has seen a row of its collection. */
+/**
+ * Returns the notes for a command that reads `range`. `hasRows` is true if the command has seen a row of its
+ * collection.
+ */
 export async function collectionNotes(
   source: ScanSource,
   flags: ViewFlags,
@@ -50,10 +55,9 @@ export async function collectionNotes(
   const { collection = [] } = flags;
   const { columnFamily = 'default' } = range;
   try {
-    if (collection.length > 0)
-      return hasRows || flags.isDefined === true
-        ? []
-        : await ifEmpty(source, collection, columnFamily);
+    if (collection.length > 0) {
+      return hasRows || flags.isDefined === true ? [] : await ifEmpty(source, collection, columnFamily);
+    }
     if (isPlain(flags) || !isOpenEnded(range)) return [];
     const omitted = described(await find(source, [], columnFamily));
     if (omitted === '') return [];
@@ -71,8 +75,9 @@ export interface HiddenCollections {
 }
 
 /**
- * Keeps the stored keys of collections, which include index entries, out of a scan or count on a terminal. Returns undefined if `range`
- * does not run into any collection, or asks for their keys. `advice` says how to select a collection.
+ * Keeps the stored keys of collections, which include index entries, out of a scan or count on a terminal. Returns
+ * undefined if `range` does not run into any collection, or asks for their keys. `advice` says how to select a
+ * collection.
  */
 export async function hideCollections(
   source: ScanSource,
@@ -81,10 +86,7 @@ export async function hideCollections(
   advice = 'Give --collection NAME to read a collection, or pipe the output to include all stored keys',
 ): Promise<HiddenCollections | undefined> {
   if (!isPlain(flags) || isRedisView(flags) || !isOpenEnded(range)) return undefined;
-  const found = await sampleOr<Found | undefined>(
-    undefined,
-    find(source, [], range.columnFamily ?? 'default'),
-  );
+  const found = await sampleOr<Found | undefined>(undefined, find(source, [], range.columnFamily ?? 'default'));
   if (found === undefined || found.paths.length === 0) return undefined;
   return {
     bound: { lt: COLLECTIONS_MARK },
@@ -93,11 +95,7 @@ export async function hideCollections(
 }
 
 /** Finds the collections that a user could expect in the export of `range`, but that its flags leave out. */
-export async function exportOmissions(
-  source: ScanSource,
-  flags: ViewFlags,
-  range: ShownRange,
-): Promise<Omissions> {
+export async function exportOmissions(source: ScanSource, flags: ViewFlags, range: ShownRange): Promise<Omissions> {
   if (isPlain(flags) || !isOpenEnded(range)) return { warnings: [], fields: {} };
   try {
     const found = await find(source, flags.collection ?? [], range.columnFamily ?? 'default');
@@ -113,30 +111,19 @@ export async function exportOmissions(
   }
 }
 
-async function ifEmpty(
-  source: ScanSource,
-  path: CollectionPath,
-  columnFamily: FamilyName,
-): Promise<string[]> {
+async function ifEmpty(source: ScanSource, path: CollectionPath, columnFamily: FamilyName): Promise<string[]> {
   const rows = await firstRows(source, { prefix: prefixOfPath(path), columnFamily, limit: 1 });
   if (rows.length > 0) return [];
-  return [
-    `the collection ${formatPath(path)} has no rows; "nokv collections" lists those that have`,
-  ];
+  return [`the collection ${formatPath(path)} has no rows; "nokv collections" lists those that have`];
 }
 
-async function find(
-  source: ScanSource,
-  parent: CollectionPath,
-  columnFamily: FamilyName,
-): Promise<Found> {
+async function find(source: ScanSource, parent: CollectionPath, columnFamily: FamilyName): Promise<Found> {
   const paths: CollectionPath[] = [];
   let [hasMore, hasStrays] = [false, false];
   for await (const stored of collectionsIn(source, parent, columnFamily)) {
     hasStrays ||= stored === undefined;
     const path = stored && ownerOf(stored);
-    if (path === undefined || [parent, ...paths].some((seen) => comparePaths(seen, path) === 0))
-      continue;
+    if (path === undefined || [parent, ...paths].some((seen) => comparePaths(seen, path) === 0)) continue;
     hasMore = paths.length === NAMED_MAX;
     if (hasMore) break;
     paths.push(path);

@@ -1,17 +1,15 @@
-/** Finds the collections of a database or a cluster. A collection is only a key prefix, so it exists while it has rows. */
-import type { RowRange, StoredRow } from '../rows/row-store.js';
+/**
+ * Finds the collections of a database or a cluster. A collection is only a key prefix, so it exists while it has rows.
+ */
+
+import { COLLECTION_NAME_BYTES_MAX } from '../../base/limits.js';
 import { OWN, splitCollectionKey } from '../../base/rows/collection-key.js';
 import { readableKey } from '../../base/text/escaped-text.js';
-import { COLLECTION_NAME_BYTES_MAX } from '../../base/limits.js';
-import {
-  behindName,
-  collectionPrefix,
-  innerPrefix,
-  isCollectionKey,
-} from '../../encoding/collection-prefix.js';
+import { behindName, collectionPrefix, innerPrefix, isCollectionKey } from '../../encoding/collection-prefix.js';
 import type { FamilyName } from '../../engine/options.js';
 import { createNodeEnv } from '../../env/node-env.js';
 import { isInternalName, META_NAME, ROWS_NAME } from '../../indexes/format/layout.js';
+import type { RowRange, StoredRow } from '../rows/row-store.js';
 import type { EncodingFlags, RowSource, ShownRange } from './app-view.js';
 
 /** The names of a collection and its ancestors, outermost first. The empty path is the database itself. */
@@ -31,7 +29,10 @@ export function prefixOfRows({ collection = [], isDefined }: EncodingFlags): Uin
   return prefixOfPath(isDefined === true ? [...collection, ROWS_NAME] : collection);
 }
 
-/** A defined collection is stored as nested collections. For the path of such a part, this returns that of the defined collection. */
+/**
+ * A defined collection is stored as nested collections. For the path of such a part, this returns that of the defined
+ * collection.
+ */
 export function ownerOf(path: CollectionPath): CollectionPath {
   return path.length > 1 && isInternalName(path.at(-1) as string) ? path.slice(0, -1) : path;
 }
@@ -40,23 +41,23 @@ export function formatPath(path: CollectionPath): string {
   return path.map((name) => readableKey(Buffer.from(name))).join(' > ');
 }
 
-/** True if a range at the top level runs on into the collections, which are at the end of the key space, without asking for them. */
+/**
+ * True if a range at the top level runs on into the collections, which are at the end of the key space, without asking
+ * for them.
+ */
 export function isOpenEnded({ prefix, gte, lt }: ShownRange): boolean {
   return (prefix?.length ?? 0) === 0 && lt === undefined && !isCollectionKey(gte ?? '');
 }
 
 /** Reads the first rows of a range, without their values. */
-export async function firstRows(
-  source: ScanSource,
-  range: RowRange,
-): Promise<readonly StoredRow[]> {
+export async function firstRows(source: ScanSource, range: RowRange): Promise<readonly StoredRow[]> {
   for await (const page of source.scan({ ...range, keysOnly: true })) return page;
   return [];
 }
 
 /**
- * Yields the collections that lie within `parent` at any depth and have rows of their own, in key order. It reads one row of each.
- * It yields undefined for other keys in their range, which a program that uses byte keys may have written.
+ * Yields the collections that lie within `parent` at any depth and have rows of their own, in key order. It reads one
+ * row of each. It yields undefined for other keys in their range, which a program that uses byte keys may have written.
  */
 export async function* collectionsIn(
   source: ScanSource,
@@ -73,9 +74,11 @@ export async function* collectionsIn(
       yield path;
       // No name begins with this byte, so no collection follows. The elements of Redis lie there, and may be many.
       if (key[prefix.length] === OWN) return;
-      if (path === undefined) next = { gt: key, limit: STRAY_PAGE_ROWS };
-      else {
-        // This skips no other collection, because nested collections and longer names sort before a collection's own rows.
+      if (path === undefined) {
+        next = { gt: key, limit: STRAY_PAGE_ROWS };
+      } else {
+        // This skips no other collection, because nested collections and longer names sort before a collection's own
+        // rows.
         const name = path.at(-1) as string;
         next = { gte: behindName(innerPrefix(prefixOfPath(path.slice(0, -1))), name), limit: 1 };
         break;
@@ -96,7 +99,10 @@ export interface ListedCollection {
   readonly isDefined: boolean;
 }
 
-/** Returns all collections that are defined or have rows of their own, sorted by their names, and each before those nested in it. */
+/**
+ * Returns all collections that are defined or have rows of their own, sorted by their names, and each before those
+ * nested in it.
+ */
 export async function listCollections(
   source: ScanSource,
   columnFamily: FamilyName,

@@ -1,14 +1,15 @@
 /**
- * Writes the rows of a defined collection through the index layer. It takes the stored keys and values that a view has encoded, so a JSON
- * value keeps all digits of its numbers, as in a plain collection.
+ * Writes the rows of a defined collection through the index layer. It takes the stored keys and values that a view has
+ * encoded, so a JSON value keeps all digits of its numbers, as in a plain collection.
  */
+
 import { assert } from '../../base/assert.js';
-import { clearRows } from '../../indexes/maintenance/clear.js';
 import type { CollectionKeys } from '../../indexes/collection-keys.js';
-import { writesOf } from '../../indexes/write/collection-writes.js';
 import type { ByteTransaction } from '../../indexes/host.js';
-import { IndexedRowWriter } from '../../indexes/write/row-writer.js';
+import { clearRows } from '../../indexes/maintenance/clear.js';
 import { openDefined } from '../../indexes/tools/tools.js';
+import { writesOf } from '../../indexes/write/collection-writes.js';
+import { IndexedRowWriter } from '../../indexes/write/row-writer.js';
 import { fixedExpiry, plainWrite, type Write } from '../../indexes/write/writes.js';
 import { fieldBytes } from '../lines/row-line.js';
 import { placeOf, type RowStore, type RowWrite } from '../rows/row-store.js';
@@ -28,8 +29,9 @@ export class DefinedWriter {
       rows === undefined ||
       rows.keyEncoding !== flags['key-encoding'] ||
       rows.valueEncoding !== flags['value-encoding']
-    )
+    ) {
       return undefined;
+    }
     return new DefinedWriter(rows.keys);
   }
 
@@ -46,8 +48,8 @@ export class DefinedWriter {
   }
 
   /**
-   * Returns a function that buffers writes in a serializable transaction. It resolves to the error of a refused call, which buffers
-   * nothing. Await each call before the next one. After a rejection, the transaction must not commit.
+   * Returns a function that buffers writes in a serializable transaction. It resolves to the error of a refused call,
+   * which buffers nothing. Await each call before the next one. After a rejection, the transaction must not commit.
    */
   writerIn(transaction: object): (operations: readonly RowWrite[]) => Promise<Error | undefined> {
     const writer = new IndexedRowWriter(this.keys, transaction as ByteTransaction);

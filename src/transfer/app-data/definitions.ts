@@ -1,7 +1,8 @@
 /**
- * Finds out whether the `--collection` of a command is a defined collection (docs/internals/indexes.md). That costs one point read. The
- * index layer loads only after a definition has been found.
+ * Finds out whether the `--collection` of a command is a defined collection (docs/internals/indexes.md). That costs one
+ * point read. The index layer loads only after a definition has been found.
  */
+
 import { hasCode, NokvError } from '../../base/errors.js';
 import { unfinishedAdoption } from '../../indexes/collection-keys.js';
 import { decodeDefinition, type Encodings } from '../../indexes/format/definition.js';
@@ -21,9 +22,11 @@ interface FormatFlags extends ViewFlags {
 }
 
 /**
- * Returns the flags with `isDefined` and the stored encodings if they name a defined collection, and with `isDefinitionDenied` if the user
- * may not find out. It does not repeat a denied read, because each one goes to the audit log. The name of the collection must be valid.
- * @throws (rejects) NokvError NOKV_INVALID for flags that contradict the definition, and during an adoption; as `decodeDefinition`
+ * Returns the flags with `isDefined` and the stored encodings if they name a defined collection, and with
+ * `isDefinitionDenied` if the user may not find out. It does not repeat a denied read, because each one goes to the
+ * audit log. The name of the collection must be valid.
+ * @throws (rejects) NokvError NOKV_INVALID for flags that contradict the definition, and during an adoption; as
+ * `decodeDefinition`
  */
 export async function withDefinition<F extends FormatFlags>(
   source: DefinitionSource,
@@ -47,7 +50,10 @@ export async function withDefinition<F extends FormatFlags>(
   };
 }
 
-/** A role may have a grant of only the rows of a plain collection. It cannot read a definition, so every collection is plain for it. */
+/**
+ * A role may have a grant of only the rows of a plain collection. It cannot read a definition, so every collection is
+ * plain for it.
+ */
 export async function readDefinition(
   source: DefinitionSource,
   key: Uint8Array,
@@ -61,14 +67,14 @@ export async function readDefinition(
 }
 
 /**
- * Returns a check for the commands that write to a plain collection long after `withDefinition`. A program may have defined the collection
- * meanwhile, and a plain row would then make its next `define` fail. The check reads nothing more after a denial, because each one goes to
- * the audit log. `flags` come from `withDefinition`. The check rejects with NokvError NOKV_CHANGED.
+ * Returns a check for the commands that write to a plain collection long after `withDefinition`. A program may have
+ * defined the collection meanwhile, and a plain row would then make its next `define` fail. The check reads nothing
+ * more after a denial, because each one goes to the audit log. `flags` come from `withDefinition`. The check rejects
+ * with NokvError NOKV_CHANGED.
  */
 export function plainCheckOf(source: DefinitionSource, flags: ViewFlags): () => Promise<void> {
   const { collection = [] } = flags;
-  let isNeeded =
-    collection.length > 0 && flags.isDefined !== true && flags.isDefinitionDenied !== true;
+  let isNeeded = collection.length > 0 && flags.isDefined !== true && flags.isDefinitionDenied !== true;
   return async () => {
     if (!isNeeded) return;
     const found = await readDefinition(source, definitionKeyOf(prefixOfPath(collection)));
@@ -78,8 +84,8 @@ export function plainCheckOf(source: DefinitionSource, flags: ViewFlags): () => 
 }
 
 /**
- * Warns the user of a writing command who may not read the definition. The command cannot refuse, because such a role may write to a plain
- * collection. `flags` come from `withDefinition`.
+ * Warns the user of a writing command who may not read the definition. The command cannot refuse, because such a role
+ * may write to a plain collection. `flags` come from `withDefinition`.
  */
 export function warnIfDenied(flags: ViewFlags, onWarning: (text: string) => void): void {
   if (flags.isDefinitionDenied !== true) return;
@@ -108,10 +114,7 @@ export function mustKnowDefinition(flags: ViewFlags, action: string, alternative
 }
 
 /** Returns the writer that maintains the indexes, or undefined for plain rows. `flags` come from `withDefinition`. */
-export async function definedWriterOf(
-  store: RowStore,
-  flags: ViewFlags,
-): Promise<DefinedWriter | undefined> {
+export async function definedWriterOf(store: RowStore, flags: ViewFlags): Promise<DefinedWriter | undefined> {
   if (flags.isDefined !== true) return undefined;
   const { DefinedWriter } = await import('./defined-writer.js');
   const writer = await DefinedWriter.open(store, flags);
@@ -119,14 +122,16 @@ export async function definedWriterOf(
   return writer;
 }
 
-/** Returns the error for a collection that a program has defined, or defined again, since the command has read its flags. */
+/**
+ * Returns the error for a collection that a program has defined, or defined again, since the command has read its
+ * flags.
+ */
 export function definitionChanged({ collection = [] }: ViewFlags): NokvError {
   const name = formatPath(collection);
-  return new NokvError(
-    'NOKV_CHANGED',
-    `Cannot write to the collection ${name}: its definition has just changed`,
-    { hint: 'This write was not applied. Run the command again', details: { collection: name } },
-  );
+  return new NokvError('NOKV_CHANGED', `Cannot write to the collection ${name}: its definition has just changed`, {
+    hint: 'This write was not applied. Run the command again',
+    details: { collection: name },
+  });
 }
 
 function checkFlags(collection: string, flags: FormatFlags, stored: Encodings): void {
@@ -144,14 +149,16 @@ function checkFlags(collection: string, flags: FormatFlags, stored: Encodings): 
       },
     );
   };
-  if ((flags['column-family'] ?? 'default') !== 'default')
+  if ((flags['column-family'] ?? 'default') !== 'default') {
     refuse('column-family', ', so all its rows are in the default family');
+  }
   for (const part of ['key', 'value'] as const) {
     const encoding = stored[`${part}Encoding`];
     const reason = ` with ${encoding} ${part}s`;
     if ((flags[`${part}-encoding`] ?? encoding) !== encoding) refuse(`${part}-encoding`, reason);
     const isJson = encoding !== 'bytes' && encoding !== 'utf8';
-    if (isJson && (flags[`${part}-format`] ?? 'auto') !== 'auto')
+    if (isJson && (flags[`${part}-format`] ?? 'auto') !== 'auto') {
       refuse(`${part}-format`, `${reason}, which are written as JSON`);
+    }
   }
 }

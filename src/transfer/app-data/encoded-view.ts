@@ -1,15 +1,19 @@
-/** The view of a collection with a key encoding and a value encoding. It uses the library's RowFormat, so both store the same bytes. */
-import { fieldBytes } from '../lines/row-line.js';
-import type { StoredRow } from '../rows/row-store.js';
+/**
+ * The view of a collection with a key encoding and a value encoding. It uses the library's RowFormat, so both store the
+ * same bytes.
+ */
+
 import { NokvError } from '../../base/errors.js';
-import { readableKey } from '../../base/text/escaped-text.js';
 import { KEY_BYTES_MAX } from '../../base/limits.js';
+import { readableKey } from '../../base/text/escaped-text.js';
 import { COLLECTIONS_MARK } from '../../encoding/collection-prefix.js';
 import { BYTES, type EncodingName } from '../../encoding/encoding.js';
 import { RowFormat } from '../../encoding/row-format.js';
 import { decodeUtf8 } from '../../encoding/utf8.js';
 import type { FamilyName } from '../../engine/options.js';
 import { compactJson, withLargeIntegers } from '../lines/json-text.js';
+import { fieldBytes } from '../lines/row-line.js';
+import type { StoredRow } from '../rows/row-store.js';
 import {
   type DecodedRow,
   type EncodingFlags,
@@ -37,13 +41,15 @@ export class EncodedView implements RowCodec {
   readonly #keyEncoding: EncodingName;
   readonly #valueEncoding: EncodingName;
   readonly #format: RowFormat;
-  /** A search decodes each key from this copy. V8 keeps a small array in its heap, and the first `subarray` of it is slow. */
+  /**
+   * A search decodes each key from this copy. V8 keeps a small array in its heap, and the first `subarray` of it is
+   * slow.
+   */
   #keyCopy = new Uint8Array(0);
 
   /** @throws NokvError NOKV_INVALID for a bad collection name */
   constructor(flags: EncodingFlags) {
-    const { 'key-encoding': keyEncoding = 'bytes', 'value-encoding': valueEncoding = 'bytes' } =
-      flags;
+    const { 'key-encoding': keyEncoding = 'bytes', 'value-encoding': valueEncoding = 'bytes' } = flags;
     const prefix = orInvalid(() => prefixOfRows(flags));
     this.#format = new RowFormat(prefix, BYTES, BYTES).with({ keyEncoding, valueEncoding });
     this.#keyEncoding = keyEncoding;
@@ -53,11 +59,7 @@ export class EncodedView implements RowCodec {
     this.isValueJson = isShownAsJson(valueEncoding);
   }
 
-  async get(
-    source: RowSource,
-    key: Uint8Array,
-    columnFamily: FamilyName,
-  ): Promise<ShownRow | undefined> {
+  async get(source: RowSource, key: Uint8Array, columnFamily: FamilyName): Promise<ShownRow | undefined> {
     const row = await source.get(this.storedKey(key), { columnFamily });
     return row && this.shownRow(row, false);
   }
@@ -79,10 +81,7 @@ export class EncodedView implements RowCodec {
       // The text is stored instead of its value, so that every number keeps its digits.
       return compactJson(json);
     };
-    const given = orInvalid(
-      parse,
-      () => `Cannot use the value of key ${this.#named(key)} as ${encoding}`,
-    );
+    const given = orInvalid(parse, () => `Cannot use the value of key ${this.#named(key)} as ${encoding}`);
     if (encoding === 'json') return Buffer.from(given as string);
     return fieldBytes(orInvalid(() => this.#format.valueOf(given, this.#parseKey(key))));
   }
@@ -96,7 +95,8 @@ export class EncodedView implements RowCodec {
     for (const name of ['prefix', 'gte', 'lt'] as const) {
       if (bounds[name] !== undefined) stored[name] = checkedKey(bounds[name]);
     }
-    // Unlike the library, the view also ends before the collections if its keys are bytes, because collections have their own encodings.
+    // Unlike the library, the view also ends before the collections if its keys are bytes, because collections have
+    // their own encodings.
     if (this.#format.prefix.length === 0 && isOpenEnded(range)) stored['lt'] = COLLECTIONS_MARK;
     return { ...range, ...stored };
   }
@@ -107,9 +107,7 @@ export class EncodedView implements RowCodec {
     try {
       const decodedKey = format.keyFrom(key);
       const shownKey = shown(key.subarray(format.prefix.length), decodedKey, this.#keyEncoding);
-      const shownValue = isKeyOnly
-        ? value
-        : shown(value, format.valueFrom(value, decodedKey), this.#valueEncoding);
+      const shownValue = isKeyOnly ? value : shown(value, format.valueFrom(value, decodedKey), this.#valueEncoding);
       return { key: shownKey, value: shownValue, expiresAt, isKeyJson, isValueJson };
     } catch (cause) {
       throw undecodable(key, cause);
@@ -157,15 +155,17 @@ function parsed(bytes: Uint8Array, encoding: EncodingName): unknown {
 /** Returns the shown bytes for stored bytes that have been decoded. */
 function shown(stored: Uint8Array, decoded: unknown, encoding: EncodingName): Uint8Array {
   if (!isShownAsJson(encoding)) return stored;
-  return Buffer.from(
-    encoding === 'json' ? compactJson(decodeUtf8(stored)) : formatTaggedJson(decoded),
-  );
+  return Buffer.from(encoding === 'json' ? compactJson(decodeUtf8(stored)) : formatTaggedJson(decoded));
 }
 
-/** Returns the decoded JSON with its large integers as bigints, so that a filter finds the digits that the commands show. */
+/**
+ * Returns the decoded JSON with its large integers as bigints, so that a filter finds the digits that the commands
+ * show.
+ */
 function withAllDigits(stored: Uint8Array, decoded: unknown): unknown {
   if (!mayHaveLargeInteger(stored)) return decoded;
-  // Node 20 gives a reviver no source text, so each such integer is wrapped in an object whose only name is a lone surrogate.
+  // Node 20 gives a reviver no source text, so each such integer is wrapped in an object whose only name is a lone
+  // surrogate.
   const json = withLargeIntegers(decodeUtf8(stored), (text) => `{"\ud800":"${text}"}`);
   return JSON.parse(json, (_, value: unknown) => {
     const text = (value as Record<string, unknown> | null)?.['\ud800'];
@@ -198,16 +198,15 @@ function undecodable(key: Uint8Array, cause: unknown): NokvError {
 function checkedKey(encoded: Uint8Array | string): Uint8Array {
   const key = fieldBytes(encoded);
   if (key.length <= KEY_BYTES_MAX) return key;
-  throw new NokvError(
-    'NOKV_INVALID',
-    `Cannot use key: it has ${key.length} bytes when it is stored`,
-    {
-      hint: `An encoded key and the name of its collection have at most ${KEY_BYTES_MAX} bytes together`,
-    },
-  );
+  throw new NokvError('NOKV_INVALID', `Cannot use key: it has ${key.length} bytes when it is stored`, {
+    hint: `An encoded key and the name of its collection have at most ${KEY_BYTES_MAX} bytes together`,
+  });
 }
 
-/** Reports the TypeError or RangeError of an encoding as wrong usage. `what` begins the message, if the error is only a clause. */
+/**
+ * Reports the TypeError or RangeError of an encoding as wrong usage. `what` begins the message, if the error is only a
+ * clause.
+ */
 function orInvalid<T>(work: () => T, what?: () => string): T {
   try {
     return work();

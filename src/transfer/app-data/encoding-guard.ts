@@ -1,10 +1,12 @@
 /**
- * Keeps a command that lacks an encoding flag from writing text into a collection of `ordered` keys or `msgpack` values. One such row
- * makes the application's scans fail. Keys and values are judged separately, and a flag or its variable is always trusted.
+ * Keeps a command that lacks an encoding flag from writing text into a collection of `ordered` keys or `msgpack`
+ * values. One such row makes the application's scans fail. Keys and values are judged separately, and a flag or its
+ * variable is always trusted.
  *
- * The guard never fails a command on its own account. If the sample cannot be read, for example because the role has a grant of only
- * some of the keys or a region is unavailable, the command goes on unchecked.
+ * The guard never fails a command on its own account. If the sample cannot be read, for example because the role has a
+ * grant of only some of the keys or a region is unavailable, the command goes on unchecked.
  */
+
 import { NokvError } from '../../base/errors.js';
 import { isCollectionKey } from '../../encoding/collection-prefix.js';
 import { fieldBytes } from '../lines/row-line.js';
@@ -45,8 +47,9 @@ export class EncodingGuard {
   }
 
   /**
-   * Judges `writes` by the first of them. Bytes that already have the collection's encoding pass, so an export without encodings can be
-   * imported again. Resolves to false if no write belongs to the collection. `verb` names the command in the error.
+   * Judges `writes` by the first of them. Bytes that already have the collection's encoding pass, so an export without
+   * encodings can be imported again. Resolves to false if no write belongs to the collection. `verb` names the command
+   * in the error.
    * @throws (rejects) NokvError NOKV_INVALID, which names the missing flags
    */
   async check(verb: string, writes: readonly GuardedWrite[]): Promise<boolean> {
@@ -94,8 +97,7 @@ export class EncodingGuard {
 
   #finding(parts: readonly Part[]): string {
     const { collection = [] } = this.#flags;
-    const place =
-      collection.length === 0 ? 'the database' : `the collection ${formatPath(collection)}`;
+    const place = collection.length === 0 ? 'the database' : `the collection ${formatPath(collection)}`;
     const found = parts.map((part) => `${ENCODING_OF[part]} ${part}s`).join(' and ');
     return `${place} seems to have ${found}`;
   }

@@ -1,9 +1,12 @@
 /**
- * Recognizes `ordered` keys and `msgpack` values in a sample of rows, because a plain collection does not store its encodings.
+ * Recognizes `ordered` keys and `msgpack` values in a sample of rows, because a plain collection does not store its
+ * encodings.
  *
- * A wrong guess makes a command refuse a correct write, so decoding alone is not enough: many short byte strings are valid in both
- * encodings by chance. Every sampled row must decode, and the sample must also contain something that text and binary data rarely do.
+ * A wrong guess makes a command refuse a correct write, so decoding alone is not enough: many short byte strings are
+ * valid in both encodings by chance. Every sampled row must decode, and the sample must also contain something that
+ * text and binary data rarely do.
  */
+
 import { isUtf8 } from 'node:buffer';
 import { NokvError } from '../../base/errors.js';
 import { printableText } from '../../base/text/escaped-text.js';
@@ -40,17 +43,14 @@ export interface SampleScope {
 }
 
 /**
- * Samples both ends of a collection, so that one whose key prefixes hold different kinds of data is not judged by its first prefix.
+ * Samples both ends of a collection, so that one whose key prefixes hold different kinds of data is not judged by its
+ * first prefix.
  * @throws (rejects) the errors of the reads
  */
-export async function sampleEncodings(
-  source: SampleSource,
-  scope: SampleScope,
-): Promise<SampledEncodings> {
+export async function sampleEncodings(source: SampleSource, scope: SampleScope): Promise<SampledEncodings> {
   const { prefix, columnFamily } = scope;
   const keys = await sampleKeys(source, scope, SAMPLE_ROWS);
-  const hasMsgpackValues =
-    scope.hasMsgpackValues ?? (await holdMsgpackObjects(source, keys, columnFamily));
+  const hasMsgpackValues = scope.hasMsgpackValues ?? (await holdMsgpackObjects(source, keys, columnFamily));
   const ownKeys = keys.map((key) => key.subarray(prefix.length));
   return { hasOrderedKeys: areOrderedKeys(ownKeys, hasMsgpackValues), hasMsgpackValues };
 }
@@ -69,7 +69,10 @@ export async function sampleKeys(
   return [...first, ...last].map(({ key }) => key);
 }
 
-/** Resolves to `fallback` if the sample fails with a NokvError or takes too long, because a sample must never stop a command. */
+/**
+ * Resolves to `fallback` if the sample fails with a NokvError or takes too long, because a sample must never stop a
+ * command.
+ */
 export function sampleOr<T>(fallback: NoInfer<T>, sample: Promise<T>): Promise<T> {
   return new Promise<T>((resolve, reject) => {
     const timer = new NodeClock().setTimer(SAMPLE_MS, () => resolve(fallback));
@@ -97,9 +100,7 @@ export function decodedUnlessText(
 /** Beside `msgpack` values, which show that the application uses encodings, a single key that decodes is enough. */
 function areOrderedKeys(keys: readonly Uint8Array[], hasMsgpackValues: boolean): boolean {
   // Almost any bytes decode as a byte string if they begin with its head, as the addresses 192.x.x.x do.
-  const decoded = (decodedUnlessText(keys, 'ordered') ?? []).filter(
-    (key) => !(key instanceof Uint8Array),
-  );
+  const decoded = (decodedUnlessText(keys, 'ordered') ?? []).filter((key) => !(key instanceof Uint8Array));
   if (hasMsgpackValues) return decoded.length > 0;
   // A run of 16-bit counters can decode as strings of one character.
   const alike = decoded.filter(
@@ -133,7 +134,9 @@ async function holdMsgpackObjects(
   return hasNamedField;
 }
 
-/** Returns the size of the MessagePack header of a fixmap, map 16 or map 32, or undefined if the value begins with none. */
+/**
+ * Returns the size of the MessagePack header of a fixmap, map 16 or map 32, or undefined if the value begins with none.
+ */
 function mapHeaderBytes([head = 0]: Uint8Array): number | undefined {
   if (head >= 0x80 && head <= 0x8f) return 1;
   return head === 0xde ? 3 : head === 0xdf ? 5 : undefined;

@@ -1,4 +1,5 @@
 /** Counts for each field the rows in which an import affects it, and lists those counts in a warning. */
+
 import { formatCountOf } from '../../base/text/units.js';
 import { listedNames } from '../csv/column-names.js';
 import { shown } from '../lines/row-line.js';

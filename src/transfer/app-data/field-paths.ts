@@ -1,7 +1,8 @@
 /**
- * Reads a name with dots, such as address.zip, as the path of a nested field. A field that has dots in its own name takes precedence, at
- * every level. Only own properties count, so __proto__ is a name like any other.
+ * Reads a name with dots, such as address.zip, as the path of a nested field. A field that has dots in its own name
+ * takes precedence, at every level. Only own properties count, so __proto__ is a name like any other.
  */
+
 import { type Fields, isPlainObject } from './row-fields.js';
 
 /** A deep merge descends at most this many levels. */
@@ -12,11 +13,11 @@ export function isPath(name: string): boolean {
   return name.includes('.') && !/(^|[\s.])\.|\.(\s|$)/.test(name);
 }
 
-/** Splits a name into the field of an object at which it begins, and the rest. `has` tells whether the object has a field. */
-export function firstStep(
-  name: string,
-  has: (name: string) => boolean,
-): [field: string, rest?: string] {
+/**
+ * Splits a name into the field of an object at which it begins, and the rest. `has` tells whether the object has a
+ * field.
+ */
+export function firstStep(name: string, has: (name: string) => boolean): [field: string, rest?: string] {
   if (has(name) || !isPath(name)) return [name];
   const parts = name.split('.', MERGE_DEPTH_MAX);
   while (parts.length > 1 && !has(parts.join('.'))) parts.pop();
@@ -24,12 +25,11 @@ export function firstStep(
   return [field, name.slice(field.length + 1)];
 }
 
-/** Returns the field of a row that a column names, or undefined if the row lacks it. Unless `isDeep`, a column is never a path. */
-export function fieldAt(
-  row: unknown,
-  column: string,
-  isDeep: boolean,
-): { readonly value: unknown } | undefined {
+/**
+ * Returns the field of a row that a column names, or undefined if the row lacks it. Unless `isDeep`, a column is never
+ * a path.
+ */
+export function fieldAt(row: unknown, column: string, isDeep: boolean): { readonly value: unknown } | undefined {
   let [value, rest]: [unknown, string | undefined] = [row, column];
   while (rest !== undefined) {
     if (!isPlainObject(value)) return undefined;

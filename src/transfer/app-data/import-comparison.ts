@@ -1,7 +1,9 @@
 /**
- * Compares the first rows of an import with a sample of its collection, and returns warnings. This file reads and decodes the rows, and
- * row-differences.ts judges them. Rows that cannot be read or decoded are left out, so the comparison never fails an import.
+ * Compares the first rows of an import with a sample of its collection, and returns warnings. This file reads and
+ * decodes the rows, and row-differences.ts judges them. Rows that cannot be read or decoded are left out, so the
+ * comparison never fails an import.
  */
+
 import { MIB } from '../../base/limits.js';
 import { decodeUtf8 } from '../../encoding/utf8.js';
 import type { IndexInfo } from '../../indexes/types.js';
@@ -29,8 +31,8 @@ const CASES = {
 };
 
 /**
- * Resolves to the warnings, and to the decoded values of the sampled rows. `flags` come from `withDefinition`, and name a collection.
- * `writes` is the first batch of the import.
+ * Resolves to the warnings, and to the decoded values of the sampled rows. `flags` come from `withDefinition`, and name
+ * a collection. `writes` is the first batch of the import.
  */
 export async function compareImport(
   store: RowStore,
@@ -42,9 +44,7 @@ export async function compareImport(
   const given = writes
     .slice(0, FILE_ROWS)
     .flatMap((write) =>
-      write.type === 'put'
-        ? [{ key: fieldBytes(write.key), value: fieldBytes(write.value), expiresAt: 0 }]
-        : [],
+      write.type === 'put' ? [{ key: fieldBytes(write.key), value: fieldBytes(write.value), expiresAt: 0 }] : [],
     );
   const file = await sampler.decode(given);
   const { indexes, lastRows } = await indexesOf(store, flags);
@@ -66,9 +66,7 @@ export async function compareImport(
         }
       : undefined;
   const warnings = [
-    ...(stored.length === 0 || isUpdateOnly
-      ? []
-      : await sampleOr([], sampler.keyCaseWarnings(file, stored))),
+    ...(stored.length === 0 || isUpdateOnly ? [] : await sampleOr([], sampler.keyCaseWarnings(file, stored))),
     ...rowDifferences({ file, stored, replaced, indexes, csv, columns, flags, merge }),
   ];
   const more = warnings.splice(WARNINGS_MAX).length;
@@ -126,10 +124,7 @@ class Sampler {
   async *rowsAt(keys: Uint8Array[]): AsyncGenerator<StoredRow, void, void> {
     for (let count = 1; keys.length > 0; count = Math.min(2 * count, PROBE_KEYS)) {
       const some = keys.splice(0, count);
-      const values = await this.#store.notes?.valuesOf(
-        some,
-        this.#flags['column-family'] ?? 'default',
-      );
+      const values = await this.#store.notes?.valuesOf(some, this.#flags['column-family'] ?? 'default');
       for (const [i, key] of some.entries()) {
         const value = values?.[i];
         if (value === undefined) this.hasAbsentKeys = true;
@@ -147,8 +142,7 @@ class Sampler {
       try {
         const { key, value } = this.#codec.shownRow(row, isKeyOnly);
         decoded.push({
-          key:
-            this.#codec.isKeyJson === true ? jsonIn(key, keepsTypes(keyEncoding)) : decodeUtf8(key),
+          key: this.#codec.isKeyJson === true ? jsonIn(key, keepsTypes(keyEncoding)) : decodeUtf8(key),
           value: isKeyOnly ? undefined : jsonIn(value, keepsTypes(valueEncoding)),
         });
       } catch {
@@ -159,16 +153,13 @@ class Sampler {
     return decoded;
   }
 
-  /** Warns if a key of the file is stored only in another case, or if the two sides have their keys in opposite cases. */
-  async keyCaseWarnings(
-    file: readonly DecodedRow[],
-    stored: readonly DecodedRow[],
-  ): Promise<string[]> {
+  /**
+   * Warns if a key of the file is stored only in another case, or if the two sides have their keys in opposite cases.
+   */
+  async keyCaseWarnings(file: readonly DecodedRow[], stored: readonly DecodedRow[]): Promise<string[]> {
     const pair = await this.#storedInOtherCase(file, stored);
     if (pair !== undefined) {
-      const [given, found] = pair.map((key) =>
-        typeof key === 'string' ? shown(key) : formatTaggedJson(key),
-      );
+      const [given, found] = pair.map((key) => (typeof key === 'string' ? shown(key) : formatTaggedJson(key)));
       return [
         `the key ${given} differs only in case from the stored key ${found}, so it becomes a second row. ` +
           `Spell the keys of the file like the stored ones. ${WRONG_KEYS}`,
@@ -182,11 +173,11 @@ class Sampler {
     ];
   }
 
-  /** Looks up each key in lower case, in upper case, and as the sample spells it. Returns the first key and spelling that differ. */
-  async #storedInOtherCase(
-    file: readonly DecodedRow[],
-    stored: readonly DecodedRow[],
-  ): Promise<unknown[] | undefined> {
+  /**
+   * Looks up each key in lower case, in upper case, and as the sample spells it. Returns the first key and spelling
+   * that differ.
+   */
+  async #storedInOtherCase(file: readonly DecodedRow[], stored: readonly DecodedRow[]): Promise<unknown[] | undefined> {
     const foldedOf = (key: unknown): string => formatTaggedJson(inCase(key, CASES.lower));
     const sampled = new Map(stored.map(({ key }) => [foldedOf(key), key]));
     // A file that has both spellings means them to be two rows.
@@ -210,14 +201,9 @@ class Sampler {
   async #firstStored(keys: readonly unknown[]): Promise<number> {
     const codec = this.#codec;
     const stored = keys.map((key) =>
-      codec.storedKey(
-        Buffer.from(codec.isKeyJson === true ? formatTaggedJson(key) : (key as string)),
-      ),
+      codec.storedKey(Buffer.from(codec.isKeyJson === true ? formatTaggedJson(key) : (key as string))),
     );
-    const values = await this.#store.notes?.valuesOf(
-      stored,
-      this.#flags['column-family'] ?? 'default',
-    );
+    const values = await this.#store.notes?.valuesOf(stored, this.#flags['column-family'] ?? 'default');
     return values?.findIndex((value) => value !== undefined) ?? -1;
   }
 }

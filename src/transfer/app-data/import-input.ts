@@ -1,9 +1,10 @@
 /** The reading side of an import: it turns a JSON Lines or CSV source into the stored rows of a collection. */
+
 import { crc32Of } from '../../base/bytes/crc32.js';
 import { hasCode } from '../../base/errors.js';
 import type { CsvOptions, FileFields, ObjectFields } from '../import-format.js';
-import { objectParser } from '../lines/object-line.js';
 import type { ImportOptions } from '../import.js';
+import { objectParser } from '../lines/object-line.js';
 import { type ParsedLine, parseLine } from '../lines/parse-line.js';
 import { fieldBytes } from '../lines/row-line.js';
 import { type EncodingFlags, keepsTypes, type RowCodec } from './app-view.js';
@@ -51,10 +52,7 @@ export async function openImportInput(
   if (format === undefined || isObjects) {
     const parse = format && objectParser(format, codec);
     const options = optionsOf((reader) => parseLine(reader, codec, parse));
-    const fields =
-      format && format.valueField === undefined
-        ? { header: [], keyFields: format.keyFields }
-        : undefined;
+    const fields = format && format.valueField === undefined ? { header: [], keyFields: format.keyFields } : undefined;
     return { lines: chunks, options, format, fields, close: () => Promise.resolve() };
   }
   const { openCsvLines, parseCsvLine } = await import('../csv/csv-lines.js');
@@ -95,8 +93,7 @@ export async function openImportInput(
 
 function storedRow(row: ParsedLine, codec: RowCodec): ParsedLine {
   if (codec.isPlain || typeof row !== 'object' || 'problem' in row) return row;
-  if (row.isRedis === true)
-    return { problem: 'it is a Redis key, which has no collection or encoding' };
+  if (row.isRedis === true) return { problem: 'it is a Redis key, which has no collection or encoding' };
   try {
     const key = fieldBytes(row.key);
     return {

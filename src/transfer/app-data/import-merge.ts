@@ -1,4 +1,8 @@
-/** Builds the parts of `import --merge` from its flags: the merger, the report of its effects, and the check of --update-only. */
+/**
+ * Builds the parts of `import --merge` from its flags: the merger, the report of its effects, and the check of
+ * --update-only.
+ */
+
 import { readableKey } from '../../base/text/escaped-text.js';
 import { decodeUtf8 } from '../../encoding/utf8.js';
 import type { RowStore } from '../rows/row-store.js';

@@ -1,4 +1,8 @@
-/** The dry run of an import. It takes the same steps as the import, in transactions that write nothing, and counts what they would do. */
+/**
+ * The dry run of an import. It takes the same steps as the import, in transactions that write nothing, and counts what
+ * they would do.
+ */
+
 import { formatCountOf } from '../../base/text/units.js';
 import type { CollectionKeys } from '../../indexes/collection-keys.js';
 import { DryRun } from '../../indexes/tools/dry-run.js';
@@ -28,8 +32,7 @@ export class ImportPreview {
     fields: RowFields,
     onWarning: (text: string) => void,
   ): Promise<ImportPreview> {
-    const { indexes = [] } =
-      (isDefined ? await keys.readableDefinition(keys.host.store) : undefined) ?? {};
+    const { indexes = [] } = (isDefined ? await keys.readableDefinition(keys.host.store) : undefined) ?? {};
     const dry = new DryRun(keys, { indexes }, isDefined ? keys.format.prefix : keys.plainPrefix);
     return new ImportPreview(dry, fields, onWarning);
   }

@@ -1,7 +1,9 @@
 /**
- * Writes the rows of an import in serializable transactions. A defined collection needs them for its indexes. A merge needs them because it
- * reads each row that it writes: if another writer changes the row in between, the step conflicts and merges again.
+ * Writes the rows of an import in serializable transactions. A defined collection needs them for its indexes. A merge
+ * needs them because it reads each row that it writes: if another writer changes the row in between, the step conflicts
+ * and merges again.
  */
+
 import { NokvError } from '../../base/errors.js';
 import type { CollectionKeys } from '../../indexes/collection-keys.js';
 import type { ByteTransaction, ReadRow } from '../../indexes/host.js';
@@ -51,9 +53,9 @@ export class ImportWriter {
   }
 
   /**
-   * Writes imported rows in order, and returns the errors of the refused ones by position. It ends at the first of them for which
-   * `stopsImport` holds. Each transaction also writes its checkpoint, so that a resumed import repeats no row.
-   * A repeated row would fail as a duplicate if a later row had taken over its unique value.
+   * Writes imported rows in order, and returns the errors of the refused ones by position. It ends at the first of them
+   * for which `stopsImport` holds. Each transaction also writes its checkpoint, so that a resumed import repeats no
+   * row. A repeated row would fail as a duplicate if a later row had taken over its unique value.
    */
   async writeRows(
     rows: readonly RowWrite[],
@@ -111,9 +113,7 @@ export class ImportWriter {
     checkpointOf: (refused: number) => RowWrite | undefined,
   ): Promise<Refusals> {
     const { stored, planned, errors } = await this.#keys.transaction(async (transaction) => {
-      const stored = this.#readsRows
-        ? await transaction.getEntries(given.map(({ key }) => key))
-        : [];
+      const stored = this.#readsRows ? await transaction.getEntries(given.map(({ key }) => key)) : [];
       const planned = given.map((write, i) => this.#merged(write, stored[i]));
       const errors = await this.#buffer(transaction, planned, isSkipping);
       const checkpoint = checkpointOf(errors.filter(Boolean).length);
@@ -133,8 +133,7 @@ export class ImportWriter {
 
   #merged(write: LineWrite, stored: ReadRow | undefined): PlannedWrite | NokvError {
     const { merger, isUpdateOnly } = this.#options;
-    if (isUpdateOnly && stored === undefined)
-      return new NokvError('NOKV_NOT_FOUND', 'there is no row with its key');
+    if (isUpdateOnly && stored === undefined) return new NokvError('NOKV_NOT_FOUND', 'there is no row with its key');
     const merged = merger?.merge(stored?.value, valueOf(write));
     if (merged === undefined || merged instanceof NokvError) return merged ?? write;
     const { value } = merged;
@@ -156,10 +155,7 @@ export class ImportWriter {
       return unmerged;
     }
     const calls = isSkipping ? writes.map((write) => [write]) : [writes];
-    const refused = (await new IndexedRowWriter(this.#keys, transaction).apply(
-      calls,
-      planned.length > 1,
-    )) as Refusals;
+    const refused = (await new IndexedRowWriter(this.#keys, transaction).apply(calls, planned.length > 1)) as Refusals;
     mustAccept(refused, isSkipping);
     let next = 0;
     return unmerged.map((error) => error ?? refused[next++]);
@@ -170,8 +166,7 @@ export class ImportWriter {
 const valueOf = ({ value }: Write): Uint8Array => value as Uint8Array;
 
 function mustAccept(refusals: Refusals, isSkipping: boolean): void {
-  for (const refusal of refusals)
-    if (refusal !== undefined && stopsImport(refusal, isSkipping)) throw refusal;
+  for (const refusal of refusals) if (refusal !== undefined && stopsImport(refusal, isSkipping)) throw refusal;
 }
 
 /** An error that names the collection but no index is about the definition, and so would refuse every row. */

@@ -1,4 +1,5 @@
 /** Opens the defined collections of the `nokv index` commands, and reads rows in the order of an index. */
+
 import { assert } from '../../base/assert.js';
 import { NokvError } from '../../base/errors.js';
 import type { DefinedRows } from '../../indexes/defined-rows.js';
@@ -18,7 +19,10 @@ export interface OpenedCollection {
   readonly rows: DefinedRows;
 }
 
-/** The rows to read. Each value and bound is JSON text. A bound is an array with the values of the first fields, or the first value. */
+/**
+ * The rows to read. Each value and bound is JSON text. A bound is an array with the values of the first fields, or the
+ * first value.
+ */
 export interface IndexQuery {
   readonly index: string;
   readonly values: readonly string[];
@@ -32,7 +36,10 @@ export interface IndexQuery {
   readonly reverse: boolean;
 }
 
-/** @throws (rejects) NokvError NOKV_INVALID for a bad name; NOKV_NOT_FOUND if the collection is not defined; as `openDefined` */
+/**
+ * @throws (rejects) NokvError NOKV_INVALID for a bad name; NOKV_NOT_FOUND if the collection is not defined; as
+ * `openDefined`
+ */
 export async function openCollection(store: RowStore, path: CollectionPath): Promise<DefinedRows> {
   const { text } = grantedKeysOf({ collection: path });
   const rows = await openDefined(await placeOf(store), path);
@@ -43,15 +50,14 @@ export async function openCollection(store: RowStore, path: CollectionPath): Pro
   });
 }
 
-/** Opens the named collection, or without a name all defined collections, sorted by their names. @throws as `openCollection` */
-export async function openCollections(
-  store: RowStore,
-  named: CollectionPath | undefined,
-): Promise<OpenedCollection[]> {
+/**
+ * Opens the named collection, or without a name all defined collections, sorted by their names. @throws as
+ * `openCollection`
+ */
+export async function openCollections(store: RowStore, named: CollectionPath | undefined): Promise<OpenedCollection[]> {
   const paths = named ? [named] : await definedPaths(await placeOf(store));
   const opened: OpenedCollection[] = [];
-  for (const path of paths.sort(comparePaths))
-    opened.push({ path, rows: await openCollection(store, path) });
+  for (const path of paths.sort(comparePaths)) opened.push({ path, rows: await openCollection(store, path) });
   return opened;
 }
 
@@ -61,8 +67,8 @@ export interface IndexedRow extends StoredRow {
 }
 
 /**
- * Returns the fields of the index, and the stored rows that match the query in non-empty pages. Each page has its own snapshot, unless
- * the query reads `within` a transaction.
+ * Returns the fields of the index, and the stored rows that match the query in non-empty pages. Each page has its own
+ * snapshot, unless the query reads `within` a transaction.
  * @throws (rejects) NokvError NOKV_INVALID for a value that no row can have; the errors of `Index.page`
  */
 export async function queryIndex(
@@ -101,7 +107,9 @@ export async function queryIndex(
   return { fields, pages: pages() };
 }
 
-/** Returns the number of entries that match the query. Outside a transaction, it reads no rows. @throws as `queryIndex` */
+/**
+ * Returns the number of entries that match the query. Outside a transaction, it reads no rows. @throws as `queryIndex`
+ */
 export async function countIndex(
   rows: DefinedRows,
   query: IndexQuery,
@@ -146,8 +154,7 @@ function rangeOf({ index, values, from, to }: IndexQuery, fields: readonly strin
     json === undefined ? undefined : [parsed(json)].flat();
   const prefix = values.length === 0 ? undefined : values.map(parsed);
   const bounds = Object.entries({ prefix, gte: boundOf(from), lt: boundOf(to) });
-  if (bounds.some(([, tuple = []]) => tuple.length > fields.length))
-    throw invalid('there are more values than fields');
+  if (bounds.some(([, tuple = []]) => tuple.length > fields.length)) throw invalid('there are more values than fields');
   return Object.fromEntries(bounds.filter(([, tuple]) => tuple !== undefined));
 }
 

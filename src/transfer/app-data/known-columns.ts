@@ -1,7 +1,9 @@
 /**
- * Refuses a column that no stored row has, for `import --update-only`. A sample could miss a rare field, so a refusal follows a search of
- * the whole collection. The search ends as soon as it has found every column, which is usually at the first row.
+ * Refuses a column that no stored row has, for `import --update-only`. A sample could miss a rare field, so a refusal
+ * follows a search of the whole collection. The search ends as soon as it has found every column, which is usually at
+ * the first row.
  */
+
 import { NokvError } from '../../base/errors.js';
 import { closestName } from '../../base/text/closest-name.js';
 import { NodeClock } from '../../env/node-clock.js';
@@ -66,10 +68,7 @@ export class KnownColumns {
   }
 
   /** Yields the rows of the batch first, because they are the most likely to have its columns. */
-  async *#storedValues(
-    writes: readonly RowWrite[],
-    signal: AbortSignal,
-  ): AsyncGenerator<Uint8Array, void, void> {
+  async *#storedValues(writes: readonly RowWrite[], signal: AbortSignal): AsyncGenerator<Uint8Array, void, void> {
     const { prefix } = this.#options;
     const keys = writes.map(({ key }) => fieldBytes(key));
     // Values may be large, so the first reads are small.
@@ -88,10 +87,8 @@ export class KnownColumns {
   #refusalOf(columns: readonly string[], names: readonly string[]): NokvError {
     const [first = ''] = columns;
     const closest = closestName(first, names);
-    const isNested =
-      !this.#options.isDeep && isPath(first) && closest !== undefined && isPath(closest);
-    const guess =
-      closest === undefined || closest === first ? '' : `Did you mean ${shown(closest)}? `;
+    const isNested = !this.#options.isDeep && isPath(first) && closest !== undefined && isPath(closest);
+    const guess = closest === undefined || closest === first ? '' : `Did you mean ${shown(closest)}? `;
     const fix = isNested
       ? `${guess}Give --deep to change a nested field`
       : `${guess}Correct or delete the column. To add a new field, give --merge instead of --update-only`;
@@ -99,10 +96,7 @@ export class KnownColumns {
       'NOKV_INVALID',
       `Cannot update: no stored row has the field${columns.length > 1 ? 's' : ''} ${listedNames(columns)}`,
       {
-        hint:
-          names.length === 0
-            ? 'The collection has no rows with fields. Check --collection and the encodings'
-            : fix,
+        hint: names.length === 0 ? 'The collection has no rows with fields. Check --collection and the encodings' : fix,
         details: { column: first },
       },
     );

@@ -1,10 +1,11 @@
 /**
- * Counts the effects of `import --merge` that its user may not intend, over all rows, and words a warning for each of them. A warning
- * names its fix, and never quotes a value, because a value may be a secret.
+ * Counts the effects of `import --merge` that its user may not intend, over all rows, and words a warning for each of
+ * them. A warning names its fix, and never quotes a value, because a value may be a secret.
  */
+
 import { formatCountOf } from '../../base/text/units.js';
-import { droppedPaths, fieldAt, isPath } from './field-paths.js';
 import { FieldCounts } from './field-counts.js';
+import { droppedPaths, fieldAt, isPath } from './field-paths.js';
 import type { FieldChange, MergedRow } from './row-merger.js';
 
 /** A warning names at most this many keys. */
@@ -29,7 +30,10 @@ export class MergeReport {
   /** Decoded rows that the collection had before the import wrote any. */
   sample: readonly unknown[] = [];
   readonly #options: MergeReportOptions;
-  /** Tells whether the collection has a column. The first row decides, because a later line may meet a row that this import has written. */
+  /**
+   * Tells whether the collection has a column. The first row decides, because a later line may meet a row that this
+   * import has written.
+   */
   readonly #isKnown = new Map<string, boolean>();
   readonly #strayFields = new FieldCounts();
   readonly #strayPaths = new FieldCounts();
@@ -59,26 +63,21 @@ export class MergeReport {
     const isKnown = this.#knows(column, isNew);
     if (!isNew) return;
     if (keyFields.includes(column)) this.#addedKeys.add(column);
-    else if (!isKnown)
-      (isPath(column) && !isDeep ? this.#strayPaths : this.#strayFields).add(column);
+    else if (!isKnown) (isPath(column) && !isDeep ? this.#strayPaths : this.#strayFields).add(column);
   }
 
   #knows(column: string, isNew: boolean): boolean {
     const { areColumnsKnown, isDeep } = this.#options;
     let isKnown = this.#isKnown.get(column);
     if (isKnown !== undefined) return isKnown;
-    isKnown =
-      areColumnsKnown ||
-      !isNew ||
-      this.sample.some((row) => fieldAt(row, column, isDeep) !== undefined);
+    isKnown = areColumnsKnown || !isNew || this.sample.some((row) => fieldAt(row, column, isDeep) !== undefined);
     if (this.#isKnown.size < COLUMNS_MAX) this.#isKnown.set(column, isKnown);
     return isKnown;
   }
 
   warnings(): string[] {
     const { isDryRun } = this.#options;
-    const does = (verb: string, participle: string): string =>
-      isDryRun ? `would ${verb}` : `has ${participle}`;
+    const does = (verb: string, participle: string): string => (isDryRun ? `would ${verb}` : `has ${participle}`);
     const adds = `the merge ${does('add', 'added')}`;
     const stays = 'An added field stays until you put its row without it';
     const texts: [FieldCounts, (list: string) => string][] = [
@@ -95,8 +94,7 @@ export class MergeReport {
       ],
       [
         this.#addedKeys,
-        (list) =>
-          `${adds} the key column as a field: ${list}. ${stays}. Give --update-only to leave it out`,
+        (list) => `${adds} the key column as a field: ${list}. ${stays}. Give --update-only to leave it out`,
       ],
       [
         this.#blanked,
@@ -105,13 +103,10 @@ export class MergeReport {
       ],
       [
         this.#dropped,
-        (list) =>
-          `the merge ${does('drop', 'dropped')} nested fields: ${list}. Give --deep to keep such fields`,
+        (list) => `the merge ${does('drop', 'dropped')} nested fields: ${list}. Give --deep to keep such fields`,
       ],
     ];
-    const warnings = texts
-      .filter(([counts]) => !counts.isEmpty)
-      .map(([counts, textOf]) => textOf(counts.listed()));
+    const warnings = texts.filter(([counts]) => !counts.isEmpty).map(([counts, textOf]) => textOf(counts.listed()));
     // All rows of the first import into a collection are new.
     if (this.#newRows === 0 || (this.sample.length === 0 && !this.#hasStoredRows)) return warnings;
     const keys = this.#newKeys.join(', ') + (this.#newRows > NAMED_KEYS_MAX ? ', ...' : '');
@@ -124,7 +119,5 @@ export class MergeReport {
 }
 
 function isEmpty(value: unknown): boolean {
-  return (
-    value === undefined || value === null || (typeof value === 'string' && value.trim() === '')
-  );
+  return value === undefined || value === null || (typeof value === 'string' && value.trim() === '');
 }

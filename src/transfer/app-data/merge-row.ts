@@ -1,4 +1,5 @@
 /** Changes some fields of one stored row, for `put --merge`. */
+
 import { NokvError } from '../../base/errors.js';
 import { hostOf } from '../../indexes/tools/tools.js';
 import { fixedExpiry } from '../../indexes/write/writes.js';
@@ -24,9 +25,11 @@ export interface RowChange {
 }
 
 /**
- * Reads and writes the row in one serializable transaction, which runs again if another writer changes the row in between. Resolves to the
- * new value, and to notes on the nested fields that the row has lost. `flags` come from `withDefinition`.
- * @throws (rejects) NokvError NOKV_NOT_FOUND for an absent row; NOKV_INVALID unless both values are objects; as `DefinedCollection.put`
+ * Reads and writes the row in one serializable transaction, which runs again if another writer changes the row in
+ * between. Resolves to the new value, and to notes on the nested fields that the row has lost. `flags` come from
+ * `withDefinition`.
+ * @throws (rejects) NokvError NOKV_NOT_FOUND for an absent row; NOKV_INVALID unless both values are objects; as
+ * `DefinedCollection.put`
  */
 export async function mergeRow(
   store: RowStore,
@@ -53,8 +56,9 @@ export async function mergeRow(
     const { value, changes } = merged;
     // The write names the time that was read, so a row that has expired since then stays expired.
     const expiry = ttlMs === undefined ? fixedExpiry(stored.expiresAt) : { ttlMs };
-    if (defined === undefined) transaction.put(key, value, expiry);
-    else {
+    if (defined === undefined) {
+      transaction.put(key, value, expiry);
+    } else {
       const refusal = await defined.writerIn(transaction)([{ type: 'put', key, value, ...expiry }]);
       if (refusal !== undefined) throw refusal;
     }

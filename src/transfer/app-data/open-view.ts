@@ -1,4 +1,8 @@
-/** Chooses the view for a command's flags. The views are loaded lazily, so that a command without these flags starts quickly. */
+/**
+ * Chooses the view for a command's flags. The views are loaded lazily, so that a command without these flags starts
+ * quickly.
+ */
+
 import { NokvError } from '../../base/errors.js';
 import type { AppView, EncodingFlags, RowCodec, ViewFlags } from './app-view.js';
 
@@ -26,11 +30,7 @@ export function isRedisView(flags: ViewFlags): boolean {
 
 /** True if the flags name no collection and no encoding. */
 export function isPlain(flags: EncodingFlags): boolean {
-  const {
-    collection = [],
-    'key-encoding': key = 'bytes',
-    'value-encoding': value = 'bytes',
-  } = flags;
+  const { collection = [], 'key-encoding': key = 'bytes', 'value-encoding': value = 'bytes' } = flags;
   return collection.length === 0 && key === 'bytes' && value === 'bytes';
 }
 
@@ -61,7 +61,10 @@ export function checkRedisView(flags: ViewFlags): void {
   );
 }
 
-/** Like `openRowCodec`, for a command that needs no values. It also maps the keys of a Redis database. @throws as `openAppView` */
+/**
+ * Like `openRowCodec`, for a command that needs no values. It also maps the keys of a Redis database. @throws as
+ * `openAppView`
+ */
 export async function openKeyCodec(flags: ViewFlags): Promise<KeyCodec> {
   if (flags['redis-db'] === undefined || flags['redis-db'] === 0) return openRowCodec(flags);
   checkRedisView(flags);

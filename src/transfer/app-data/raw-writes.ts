@@ -1,4 +1,8 @@
-/** Keeps `put`, `del` and the shell from changing a defined collection through its stored keys, which would bypass its indexes. */
+/**
+ * Keeps `put`, `del` and the shell from changing a defined collection through its stored keys, which would bypass its
+ * indexes.
+ */
+
 import { NokvError } from '../../base/errors.js';
 import { splitCollectionKey } from '../../base/rows/collection-key.js';
 import { definitionKeyOf, internalPrefixOf } from '../../indexes/format/layout.js';
@@ -6,7 +10,10 @@ import type { ViewFlags } from './app-view.js';
 import { type CollectionPath, formatPath, ownerOf } from './collections.js';
 import { type DefinitionSource, readDefinition } from './definitions.js';
 
-/** The collection of a stored key. The key is internal if it can be a row, an index entry or the definition of a defined collection. */
+/**
+ * The collection of a stored key. The key is internal if it can be a row, an index entry or the definition of a defined
+ * collection.
+ */
 export interface KeyOwner {
   readonly path: CollectionPath;
   readonly isInternal: boolean;
@@ -15,10 +22,12 @@ export interface KeyOwner {
   readonly internalBytes: number;
 }
 
-/** Returns undefined for a key outside all collections, and if the flags do not address the stored keys of the default family. */
+/**
+ * Returns undefined for a key outside all collections, and if the flags do not address the stored keys of the default
+ * family.
+ */
 export function ownerOfRawKey(flags: ViewFlags, key: Uint8Array): KeyOwner | undefined {
-  if (flags.collection !== undefined || (flags['column-family'] ?? 'default') !== 'default')
-    return undefined;
+  if (flags.collection !== undefined || (flags['column-family'] ?? 'default') !== 'default') return undefined;
   const split = splitCollectionKey(key);
   if (split === undefined) return undefined;
   const path = ownerOf(split.names);
@@ -31,8 +40,8 @@ export function ownerOfRawKey(flags: ViewFlags, key: Uint8Array): KeyOwner | und
 }
 
 /**
- * Refuses the stored keys of a defined collection. It also refuses a put under the plain prefix of such a collection, which would make the
- * next `define` fail. A delete under that prefix passes, because it removes a stray row.
+ * Refuses the stored keys of a defined collection. It also refuses a put under the plain prefix of such a collection,
+ * which would make the next `define` fail. A delete under that prefix passes, because it removes a stray row.
  * @throws (rejects) NokvError NOKV_INVALID
  */
 export async function refuseRawWrites(

@@ -6,11 +6,12 @@
  *   zset        [{"member":"a","score":1.5}]
  *   stream      [{"id":"1-0","fields":["name","Ada"]}]
  *
- * Bytes that are not UTF-8 are {"$bytes":"BASE64"} as in tagged-json.ts, and "$bytes:BASE64" as the name of a hash field.
+ * Bytes that are not UTF-8 are {"$bytes":"BASE64"} as in tagged-json.ts, and "$bytes:BASE64" as the name of a hash
+ * field.
  */
+
 import { isUtf8 } from 'node:buffer';
 import { asBuffer } from '../../base/bytes/bytes.js';
-import type { StoredRow } from '../rows/row-store.js';
 import { MIB } from '../../base/limits.js';
 import type { View } from '../../redis/backend.js';
 import { ChunkedString } from '../../redis/keyspace/chunked-string.js';
@@ -22,6 +23,7 @@ import { Stream } from '../../redis/types/stream/stream.js';
 import { MemberTable } from '../../redis/types/table/member-table.js';
 import { namesIn, slotCount } from '../../redis/types/table/table-slots.js';
 import { SortedSet } from '../../redis/types/zset/sorted-set.js';
+import type { StoredRow } from '../rows/row-store.js';
 
 const JSON_BYTES_MAX = 128 * MIB;
 const PORTION_ELEMENTS = 1024;
@@ -54,9 +56,7 @@ export function contentOf(
   }
   const parts = joinedParts(elementsOf(new Collection(host, key, type, head)));
   if (type !== 'hash') return Buffer.concat([Buffer.from('['), ...parts, Buffer.from(']')]);
-  return parts.length === 0
-    ? undefined
-    : Buffer.concat([Buffer.from('{'), ...parts, Buffer.from('}')]);
+  return parts.length === 0 ? undefined : Buffer.concat([Buffer.from('{'), ...parts, Buffer.from('}')]);
 }
 
 /** Returns the elements with commas between them, in parts. */
@@ -67,8 +67,7 @@ function joinedParts({ count, slice }: Elements): Buffer[] {
     if (json === '') continue;
     const part = Buffer.from(parts.length === 0 ? json : `,${json}`);
     parts.push(part);
-    if ((bytes += part.length) > JSON_BYTES_MAX)
-      throw new RangeError(`its JSON exceeds ${JSON_BYTES_MAX / MIB} MiB`);
+    if ((bytes += part.length) > JSON_BYTES_MAX) throw new RangeError(`its JSON exceeds ${JSON_BYTES_MAX / MIB} MiB`);
   }
   return parts;
 }
@@ -88,18 +87,14 @@ export function elementsOf(collection: Collection): Elements {
       const hash = new MemberTable(collection);
       const slice = (from: number, to: number): string[] => {
         const names = namesIn(hash, from, to);
-        return [...hash.entriesOf(() => names)].map(
-          ([name, value]) => `${nameOf(name)}:${jsonOf(value)}`,
-        );
+        return [...hash.entriesOf(() => names)].map(([name, value]) => `${nameOf(name)}:${jsonOf(value)}`);
       };
       return { count: slotCount(hash), slice };
     }
     case 'zset': {
       const set = new SortedSet(collection);
       const slice = (from: number, to: number): string[] =>
-        set
-          .slice(from, to)
-          .map(({ member, score }) => `{"member":${jsonOf(member)},"score":${scoreOf(score)}}`);
+        set.slice(from, to).map(({ member, score }) => `{"member":${jsonOf(member)},"score":${scoreOf(score)}}`);
       return { count: set.size, slice };
     }
     case 'stream': {
@@ -107,9 +102,7 @@ export function elementsOf(collection: Collection): Elements {
       const slice = (from: number, to: number): string[] =>
         stream
           .slice(from, to)
-          .map(
-            ({ id, fields }) => `{"id":"${idText(id)}","fields":[${fields.map(jsonOf).join(',')}]}`,
-          );
+          .map(({ id, fields }) => `{"id":"${idText(id)}","fields":[${fields.map(jsonOf).join(',')}]}`);
       return { count: stream.length, slice };
     }
   }
@@ -117,9 +110,7 @@ export function elementsOf(collection: Collection): Elements {
 
 function jsonOf(bytes: Uint8Array): string {
   const buffer = asBuffer(bytes);
-  return isUtf8(buffer)
-    ? JSON.stringify(buffer.toString())
-    : `{"$bytes":"${buffer.toString('base64')}"}`;
+  return isUtf8(buffer) ? JSON.stringify(buffer.toString()) : `{"$bytes":"${buffer.toString('base64')}"}`;
 }
 
 function nameOf(bytes: Uint8Array): string {

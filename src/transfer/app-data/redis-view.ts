@@ -1,11 +1,13 @@
-/** The view of one Redis database: its keys with their types and contents, and none of the gateway's internal rows. It only reads. */
+/**
+ * The view of one Redis database: its keys with their types and contents, and none of the gateway's internal rows. It
+ * only reads.
+ */
+
 import { EMPTY_BYTES } from '../../base/bytes/bytes.js';
-import { containsKey, intersectRanges, isEmptyRange } from '../../base/key-range.js';
-import { readRedisRow } from '../redis-empty-key.js';
-import type { StoredRow } from '../rows/row-store.js';
 import { NokvError } from '../../base/errors.js';
-import { readableKey } from '../../base/text/escaped-text.js';
+import { containsKey, intersectRanges, isEmptyRange } from '../../base/key-range.js';
 import { KEY_BYTES_MAX } from '../../base/limits.js';
+import { readableKey } from '../../base/text/escaped-text.js';
 import { formatBytes } from '../../base/text/units.js';
 import { boundsOf, keyRangeOf } from '../../engine/key-range.js';
 import { NodeClock } from '../../env/node-clock.js';
@@ -16,6 +18,8 @@ import { ROW_BYTES } from '../../redis/keyspace/memory-guard.js';
 import { keyOfRow, rowKeyOf, spansOf } from '../../redis/keyspace/row-keys.js';
 import { RedisError } from '../../redis/protocol/reply.js';
 import { scanRows } from '../export-rows.js';
+import { readRedisRow } from '../redis-empty-key.js';
+import type { StoredRow } from '../rows/row-store.js';
 import type { AppView, RowSource, ShownPages, ShownRange, ShownRow } from './app-view.js';
 import { contentOf } from './redis-content.js';
 
@@ -32,8 +36,8 @@ export class RedisView implements AppView {
   readonly #elementBytesMax: number | undefined;
 
   /**
-   * `asOf` is the wall time at which the source is read, if that is not the present. It decides which hash fields have expired.
-   * `elementBytesMax` limits the element rows of one key, instead of a share of the heap.
+   * `asOf` is the wall time at which the source is read, if that is not the present. It decides which hash fields have
+   * expired. `elementBytesMax` limits the element rows of one key, instead of a share of the heap.
    */
   constructor(db: number, asOf: number | undefined, elementBytesMax?: number) {
     this.#elementBytesMax = elementBytesMax;
@@ -46,10 +50,7 @@ export class RedisView implements AppView {
     return row && this.shown(source, row);
   }
 
-  async *scan(
-    source: RowSource,
-    range: ShownRange,
-  ): AsyncGenerator<readonly ShownRow[], void, void> {
+  async *scan(source: RowSource, range: ShownRange): AsyncGenerator<readonly ShownRow[], void, void> {
     let left = range.limit ?? Infinity;
     if (left === 0) return;
     for await (const page of this.heads(source, range)) {
@@ -76,36 +77,28 @@ export class RedisView implements AppView {
   }
 
   /** Like `head`, for a range. */
-  async *heads(
-    source: RowSource,
-    range: ShownRange,
-  ): AsyncGenerator<readonly StoredRow[], void, void> {
+  async *heads(source: RowSource, range: ShownRange): AsyncGenerator<readonly StoredRow[], void, void> {
     const { reverse = false, keysOnly = false } = range;
     const keys = keyRangeOf(range);
-    const [start, end] = [keys.start, keys.end].map(
-      (key) => key && rowKeyOf(this.#db, key).subarray(0, KEY_BYTES_MAX),
-    );
+    const [start, end] = [keys.start, keys.end].map((key) => key && rowKeyOf(this.#db, key).subarray(0, KEY_BYTES_MAX));
     const parts = spansOf(this.#db)
       .map((span) => intersectRanges(span, { start, end }))
       .filter((span) => !isEmptyRange(span))
       .map((span) => (): ShownPages => source.scan({ ...boundsOf(span), reverse, keysOnly }));
     // The empty key of database 0 lies in a hidden column family.
-    const empty =
-      this.#db === 0 && containsKey(keys, EMPTY_BYTES)
-        ? await this.head(source, EMPTY_BYTES)
-        : undefined;
+    const empty = this.#db === 0 && containsKey(keys, EMPTY_BYTES) ? await this.head(source, EMPTY_BYTES) : undefined;
     if (empty !== undefined) parts.unshift(() => [[empty]]);
     for (const part of reverse ? parts.reverse() : parts) {
-      for await (const page of part())
-        yield page.map((row) => ({ ...row, key: keyOfRow(row.key) }));
+      for await (const page of part()) yield page.map((row) => ({ ...row, key: keyOfRow(row.key) }));
     }
   }
 
   /** Resolves to undefined if the key has been deleted meanwhile, or is a hash whose fields have all expired. */
   async shown(source: RowSource, row: StoredRow): Promise<ShownRow | undefined> {
     if (!isHead(row.value)) return { ...row, type: 'string' };
-    if (source.atSnapshot === undefined || collectionIdOf(row.value) === undefined)
+    if (source.atSnapshot === undefined || collectionIdOf(row.value) === undefined) {
       return this.#withContent(source, row);
+    }
     // A client may have changed the collection since its head was read, so the head is read again with the elements.
     return source.atSnapshot(async (snapshot) => {
       const head = await this.head(snapshot, row.key);
@@ -126,7 +119,10 @@ export class RedisView implements AppView {
     }
   }
 
-  /** Reads all element rows in one scan, because the types read synchronously and a cluster would need a request for each row. */
+  /**
+   * Reads all element rows in one scan, because the types read synchronously and a cluster would need a request for
+   * each row.
+   */
   async #elements(source: RowSource, row: StoredRow): Promise<Map<string, Uint8Array>> {
     const elements = new Map<string, Uint8Array>();
     const id = collectionIdOf(row.value);
@@ -151,12 +147,8 @@ const textOf = (bytes: Uint8Array): string => Buffer.from(bytes).toString('latin
 
 function unreadable({ key, value }: StoredRow, reason: string): NokvError {
   const name = readableKey(key.subarray(0, SHOWN_BYTES));
-  return new NokvError(
-    'NOKV_ENCODING',
-    `Cannot show the Redis ${typeOfValue(value)} ${name}: ${reason}`,
-    {
-      hint: 'Read the key with a Redis client, or leave it out with --prefix, --from and --to',
-      details: { key: name },
-    },
-  );
+  return new NokvError('NOKV_ENCODING', `Cannot show the Redis ${typeOfValue(value)} ${name}: ${reason}`, {
+    hint: 'Read the key with a Redis client, or leave it out with --prefix, --from and --to',
+    details: { key: name },
+  });
 }

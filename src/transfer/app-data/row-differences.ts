@@ -1,12 +1,13 @@
 /**
- * Describes how the names and types in the rows of a file differ from the stored rows and the indexes of a collection. Each warning names
- * its fix. No warning quotes a value, because a value may be a secret.
+ * Describes how the names and types in the rows of a file differ from the stored rows and the indexes of a collection.
+ * Each warning names its fix. No warning quotes a value, because a value may be a secret.
  */
+
 import { isDate, isMap, isSet } from 'node:util/types';
 import { shellWord } from '../../base/text/shell-word.js';
 import type { IndexInfo } from '../../indexes/types.js';
-import { type ColumnType, type CsvOptions, DEFAULT_KEY_COLUMN } from '../import-format.js';
 import { isSameName, listedNames } from '../csv/column-names.js';
+import { type ColumnType, type CsvOptions, DEFAULT_KEY_COLUMN } from '../import-format.js';
 import { shown } from '../lines/row-line.js';
 import { type EncodingFlags, isShownAsJson, keepsTypes } from './app-view.js';
 import { fieldAt, isPath } from './field-paths.js';
@@ -77,18 +78,17 @@ export function rowDifferences(comparison: Comparison): string[] {
   ];
 }
 
-/** For a deep merge, it copies each nested field that a column names to the top level of the stored rows, where it is compared. */
+/**
+ * For a deep merge, it copies each nested field that a column names to the top level of the stored rows, where it is
+ * compared.
+ */
 function withPathsAsFields(comparison: Comparison): Comparison {
   const { file, stored, replaced, columns, merge } = comparison;
   if (merge?.isDeep !== true) return comparison;
-  const paths = [...new Set([...columns, ...fieldsOf(file).keys()])]
-    .filter(isPath)
-    .slice(0, COMPARED_PATHS_MAX);
+  const paths = [...new Set([...columns, ...fieldsOf(file).keys()])].filter(isPath).slice(0, COMPARED_PATHS_MAX);
   const widened = (row: DecodedRow): DecodedRow => {
     const found = paths.map((path) => [path, fieldAt(row.value, path, true)?.value] as const);
-    return hasFields(row)
-      ? { key: row.key, value: { ...(row.value as object), ...Object.fromEntries(found) } }
-      : row;
+    return hasFields(row) ? { key: row.key, value: { ...(row.value as object), ...Object.fromEntries(found) } } : row;
   };
   return { ...comparison, stored: stored.map(widened), replaced: replaced.map(widened) };
 }
@@ -103,14 +103,10 @@ function keyWarnings({ file, stored, csv, flags, merge }: Comparison): string[] 
   const whole = mismatchOf(given, found, hasDates);
   if (whole !== undefined) {
     const isTuple = csv !== undefined && (whole[1] === 'arrays' || columns.length > 1);
-    const fix = isTuple
-      ? 'Give one --key-column for each part of a stored key'
-      : fixOf(whole[1], columns[0]);
+    const fix = isTuple ? 'Give one --key-column for each part of a stored key' : fixOf(whole[1], columns[0]);
     // Without the inner quotes, the command would delete the application's own row.
     const quoting =
-      createsRows && whole[0] === 'text' && whole[1] === 'numbers'
-        ? `, where a text key is written like '"7"'`
-        : '';
+      createsRows && whole[0] === 'text' && whole[1] === 'numbers' ? `, where a text key is written like '"7"'` : '';
     return [warning('as keys,', whole, fix) + quoting];
   }
   const partsAt = (keys: readonly unknown[], i: number): unknown[] =>
@@ -118,9 +114,7 @@ function keyWarnings({ file, stored, csv, flags, merge }: Comparison): string[] 
   return (Array.isArray(given[0]) ? given[0] : []).flatMap((_, i) => {
     const part = mismatchOf(partsAt(given, i), partsAt(found, i), hasDates);
     const column = columns.length > 1 ? columns[i] : undefined;
-    return part === undefined
-      ? []
-      : [warning(`in part ${i + 1} of the keys,`, part, fixOf(part[1], column))];
+    return part === undefined ? [] : [warning(`in part ${i + 1} of the keys,`, part, fixOf(part[1], column))];
   });
 }
 
@@ -156,11 +150,9 @@ class FieldComparison {
     this.#stored = fieldsOf(stored);
     this.#replaced = fieldsOf(replaced);
     const names = [...this.#given.keys()];
-    this.#hasColumns =
-      comparison.csv?.valueColumn === undefined && names.some((name) => this.#isKeyColumn(name));
+    this.#hasColumns = comparison.csv?.valueColumn === undefined && names.some((name) => this.#isKeyColumn(name));
     this.#noun = this.#hasColumns ? 'column' : 'field';
-    if (this.#hasColumns)
-      names.push(...columns.filter((name) => name !== '' && !this.#given.has(name)));
+    if (this.#hasColumns) names.push(...columns.filter((name) => name !== '' && !this.#given.has(name)));
     const indexed = indexes.flatMap(({ fields }) => fields.map(topOf));
     const [ofIndexes, ofRows] = [spellerOf(indexed), spellerOf([...this.#stored.keys()])];
     for (const name of names) {
@@ -175,19 +167,10 @@ class FieldComparison {
     if (this.#given.size === 0) return [];
     const cells = [...this.#targets].flatMap(([name, target]) => {
       const [type, omitted] = [this.#wrongType(name, target), this.#omittedCells(name, target)];
-      const found =
-        type === undefined && omitted === undefined
-          ? [this.#emptyCells(name, target)]
-          : [type, omitted];
+      const found = type === undefined && omitted === undefined ? [this.#emptyCells(name, target)] : [type, omitted];
       return found.filter((text) => text !== undefined);
     });
-    return [
-      ...this.#misspelt(),
-      ...this.#flattened(),
-      ...this.#missing(),
-      ...this.#erased(),
-      ...cells,
-    ];
+    return [...this.#misspelt(), ...this.#flattened(), ...this.#missing(), ...this.#erased(), ...cells];
   }
 
   #misspelt(): string[] {
@@ -218,7 +201,9 @@ class FieldComparison {
     );
   }
 
-  /** Finds the fields that the file lacks. A merge keeps them in the stored rows, so only its new rows can lack them. */
+  /**
+   * Finds the fields that the file lacks. A merge keeps them in the stored rows, so only its new rows can lack them.
+   */
   #missing(): string[] {
     const { merge } = this.#comparison;
     const [indexed, stored] = [this.#missingIndexed(), this.#missingStored()];
@@ -227,12 +212,13 @@ class FieldComparison {
     const [lacks, harm] = [`the file lacks ${this.#named(names)}`, this.#harm(indexed)];
     const add = `Add or rename ${this.#noun}s`;
     const these = names.length > 1 ? 'these fields' : 'that field';
-    if (merge !== undefined)
+    if (merge !== undefined) {
       return [
         `${lacks}. The merge keeps ${these} in the stored rows, ` +
           `but the rows with new keys will not have ${names.length > 1 ? 'them' : 'it'}. ` +
           `${harm}If the new rows need ${these}, add or rename ${this.#noun}s`,
       ];
+    }
     if (stored.length === 0) return [`${lacks}. ${harm}${add}, and import it again`];
     return [
       `${lacks}, so the rows that it replaces lose ${these}. ${harm}` +
@@ -252,8 +238,7 @@ class FieldComparison {
       if (row === undefined) continue;
       const given = Object.keys(row.value as object);
       const kept = new Set([...given, ...given.map((name) => this.#targets.get(name))]);
-      for (const name of fieldsOf([old]).keys())
-        if (known.has(name) && !kept.has(name)) names.add(name);
+      for (const name of fieldsOf([old]).keys()) if (known.has(name) && !kept.has(name)) names.add(name);
     }
     if (names.size === 0) return [];
     return [
@@ -266,19 +251,15 @@ class FieldComparison {
   #missingIndexed(): string[] {
     const { indexes, stored } = this.#comparison;
     const given = new Set([...this.#targets.values()].map(topOf));
-    const indexed = new Set(
-      indexes.flatMap(({ fields, sparse }) => (sparse === true ? [] : fields.map(topOf))),
-    );
+    const indexed = new Set(indexes.flatMap(({ fields, sparse }) => (sparse === true ? [] : fields.map(topOf))));
     return [...indexed].filter(
-      (name) =>
-        !given.has(name) &&
-        (this.#stored.get(name) ?? []).filter(isPresent).length === stored.length,
+      (name) => !given.has(name) && (this.#stored.get(name) ?? []).filter(isPresent).length === stored.length,
     );
   }
 
   /**
-   * A header has all fields of its file. In JSON, an optional field may first appear after the sample, so it counts as missing only if a
-   * replaced row has it.
+   * A header has all fields of its file. In JSON, an optional field may first appear after the sample, so it counts as
+   * missing only if a replaced row has it.
    */
   #missingStored(): string[] {
     const { stored, replaced, merge } = this.#comparison;
@@ -301,16 +282,12 @@ class FieldComparison {
     const { csv, flags, stored } = this.#comparison;
     const [given, hasDates] = [this.#given.get(name) ?? [], keepsTypes(flags['value-encoding'])];
     const all = (this.#stored.get(target) ?? []).filter(isPresent);
-    // Text beside another type probably stems from an earlier import, so it does not justify a column that is text only by default.
+    // Text beside another type probably stems from an earlier import, so it does not justify a column that is text only
+    // by default.
     const typed = all.filter((value) => typeof value !== 'string');
-    const isDefault =
-      this.#hasColumns && csv?.types?.some(([one]) => isSameName(one, name)) !== true;
+    const isDefault = this.#hasColumns && csv?.types?.some(([one]) => isSameName(one, name)) !== true;
     const found = isDefault && typed.length > 0 ? typed : all;
-    const mismatch = mismatchOf(
-      given,
-      found.length > 0 ? found : this.#containersAt(target),
-      hasDates,
-    );
+    const mismatch = mismatchOf(given, found.length > 0 ? found : this.#containersAt(target), hasDates);
     if (mismatch === undefined) return undefined;
     const [type, wanted] = mismatch;
     // The flag names the column as the corrected header will.
@@ -321,8 +298,9 @@ class FieldComparison {
         stored.flatMap(({ key }) => key),
         keepsTypes(flags['key-encoding']),
       );
-      if (types.length > 0 && !types.some((one) => TYPES[one][0] === TYPES[wanted][0]))
+      if (types.length > 0 && !types.some((one) => TYPES[one][0] === TYPES[wanted][0])) {
         fix = `The keys have another type, so copy the column, and name the copy with --key-column. ${fix}`;
+      }
     }
     const other = found.length > 0 ? 'the stored rows have' : 'an index expects';
     return `${this.#named([name])} has ${type}, but ${other} ${wanted}. ${fix}`;
@@ -333,8 +311,7 @@ class FieldComparison {
     const { stored, replaced } = this.#comparison;
     const found = [...(this.#stored.get(target) ?? []), ...(this.#replaced.get(target) ?? [])];
     const empty = this.#given.get(name)?.find((value) => value === null || value === '');
-    if (!this.#hasColumns || empty === undefined || found.includes(empty) || found.includes(null))
-      return undefined;
+    if (!this.#hasColumns || empty === undefined || found.includes(empty) || found.includes(null)) return undefined;
     if (found.length === [...stored, ...replaced].filter(hasFields).length) return undefined;
     return (
       `the empty cells of ${this.#named([name])} become ${empty === null ? 'null' : 'empty text'}, ` +
@@ -344,14 +321,11 @@ class FieldComparison {
 
   #emptyCells(name: string, target: string): string | undefined {
     const found = this.#stored.get(target) ?? [];
-    if (!this.#hasColumns || this.#given.get(name)?.includes('') !== true || found.includes(''))
-      return undefined;
+    if (!this.#hasColumns || this.#given.get(name)?.includes('') !== true || found.includes('')) return undefined;
     const index = this.#indexesOn([target]).find(({ unique, sparse }) => unique || sparse === true);
     if (index === undefined && !found.includes(null)) return undefined;
     const reason =
-      index === undefined
-        ? 'but the stored rows have null'
-        : `which the index "${index.name}" takes for a value`;
+      index === undefined ? 'but the stored rows have null' : `which the index "${index.name}" takes for a value`;
     return `the empty cells of ${this.#named([name])} become empty text, ${reason}. Give --empty-as-null`;
   }
 
@@ -376,17 +350,12 @@ class FieldComparison {
   }
 
   #indexesOn(names: readonly string[]): IndexInfo[] {
-    return this.#comparison.indexes.filter(({ fields }) =>
-      fields.some((field) => names.includes(topOf(field))),
-    );
+    return this.#comparison.indexes.filter(({ fields }) => fields.some((field) => names.includes(topOf(field))));
   }
 
   #isKeyColumn(name: string): boolean {
     const { csv } = this.#comparison;
-    return (
-      csv !== undefined &&
-      (csv.keyColumns ?? [DEFAULT_KEY_COLUMN]).some((one) => isSameName(one, name))
-    );
+    return csv !== undefined && (csv.keyColumns ?? [DEFAULT_KEY_COLUMN]).some((one) => isSameName(one, name));
   }
 
   #named(names: readonly string[]): string {
@@ -395,13 +364,13 @@ class FieldComparison {
 }
 
 const isPresent = (value: unknown): boolean => value !== undefined && value !== null;
-const hasFields = ({ value }: DecodedRow): boolean =>
-  isPresent(value) && typeOf(value, true) === 'objects';
+const hasFields = ({ value }: DecodedRow): boolean => isPresent(value) && typeOf(value, true) === 'objects';
 const topOf = (path: string): string => path.split('.')[0] ?? '';
-const typeFlag = (column: string, type: ColumnType): string =>
-  `--column-type ${shellWord(`${column}=${type}`)}`;
+const typeFlag = (column: string, type: ColumnType): string => `--column-type ${shellWord(`${column}=${type}`)}`;
 
-/** Returns a function that finds a name among `known`, regardless of case and separators: "Created At" finds createdAt. */
+/**
+ * Returns a function that finds a name among `known`, regardless of case and separators: "Created At" finds createdAt.
+ */
 function spellerOf(known: readonly string[]): (name: string) => string | undefined {
   const folded = (name: string): string =>
     name
@@ -424,12 +393,11 @@ function fieldsOf(rows: readonly DecodedRow[]): Fields {
   return fields;
 }
 
-/** Returns a type that only the file has, and the first stored type. `hasDates` is false if the encoding stores dates as text. */
-function mismatchOf(
-  given: readonly unknown[],
-  stored: readonly unknown[],
-  hasDates: boolean,
-): Mismatch | undefined {
+/**
+ * Returns a type that only the file has, and the first stored type. `hasDates` is false if the encoding stores dates as
+ * text.
+ */
+function mismatchOf(given: readonly unknown[], stored: readonly unknown[], hasDates: boolean): Mismatch | undefined {
   const known = typesOf(stored, hasDates);
   if (known.includes('text')) known.push('ISO times');
   const type = typesOf(given, hasDates).find((one) => !known.includes(one));

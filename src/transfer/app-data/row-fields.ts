@@ -1,7 +1,9 @@
 /**
- * Splits encoded objects into their fields, and joins them again. The fields stay bytes, because decoding and encoding them again could
- * round a number or change a type. Values are MessagePack under that encoding, and JSON under any other.
+ * Splits encoded objects into their fields, and joins them again. The fields stay bytes, because decoding and encoding
+ * them again could round a number or change a type. Values are MessagePack under that encoding, and JSON under any
+ * other.
  */
+
 import { coderOf, type EncodingName } from '../../encoding/encoding.js';
 import { encodeMsgpack, joinMsgpackFields, splitMsgpackFields } from '../../encoding/msgpack.js';
 import { decodeUtf8 } from '../../encoding/utf8.js';
@@ -26,9 +28,7 @@ export class RowFields {
   /** Returns the names of the fields that a row loses if `given` replaces `stored`. */
   erased(stored: Uint8Array, given: Uint8Array): string[] {
     const [before = {}, after = {}] = [this.decode(stored), this.decode(given)];
-    return Object.keys(before).filter(
-      (name) => before[name] !== undefined && !Object.hasOwn(after, name),
-    );
+    return Object.keys(before).filter((name) => before[name] !== undefined && !Object.hasOwn(after, name));
   }
 
   /** Returns undefined unless the bytes are an object. */
@@ -42,13 +42,14 @@ export class RowFields {
     }
   }
 
-  /** `bytes` must be an object within a value that decodes. Returns undefined for MessagePack that cannot be read apart from its row. */
+  /**
+   * `bytes` must be an object within a value that decodes. Returns undefined for MessagePack that cannot be read apart
+   * from its row.
+   */
   split(bytes: Uint8Array): ReadonlyMap<string, FieldBytes> | undefined {
     if (this.encoding === 'json') {
       const members = membersOf(decodeUtf8(bytes));
-      return new Map(
-        members.map(([name, json]) => [name, [this.encodeName(name), Buffer.from(json)]]),
-      );
+      return new Map(members.map(([name, json]) => [name, [this.encodeName(name), Buffer.from(json)]]));
     }
     try {
       return splitMsgpackFields(bytes);
@@ -59,9 +60,7 @@ export class RowFields {
 
   join(fields: readonly FieldBytes[]): Uint8Array {
     const members = fields.map((field) => Buffer.concat(field));
-    return this.encoding === 'msgpack'
-      ? joinMsgpackFields(members)
-      : Buffer.from(`{${members.join(',')}}`);
+    return this.encoding === 'msgpack' ? joinMsgpackFields(members) : Buffer.from(`{${members.join(',')}}`);
   }
 
   /** @throws TypeError for a name that MessagePack could not read back */

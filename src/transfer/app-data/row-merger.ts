@@ -1,7 +1,8 @@
 /**
- * Merges an encoded object into a stored row, for `put --merge` and `import --merge`. The row becomes a tree that is split only along the
- * changed fields, so all other fields keep their bytes.
+ * Merges an encoded object into a stored row, for `put --merge` and `import --merge`. The row becomes a tree that is
+ * split only along the changed fields, so all other fields keep their bytes.
  */
+
 import { isDeepStrictEqual } from 'node:util';
 import { compareArrays } from '../../base/bytes/bytes.js';
 import { NokvError } from '../../base/errors.js';
@@ -59,14 +60,15 @@ export class RowMerger {
     this.#rules = rules;
   }
 
-  /** Returns `stored` with the fields of `given`, or an error with the code NOKV_INVALID. An absent row has no `stored`. */
+  /**
+   * Returns `stored` with the fields of `given`, or an error with the code NOKV_INVALID. An absent row has no `stored`.
+   */
   merge(stored: Uint8Array | undefined, given: Uint8Array): MergedRow | NokvError {
     const { isDeep = false, ignored = [], givenName = 'the value in the file' } = this.#rules;
     try {
       const columns = this.#fieldsOf(this.#rootOf(given, givenName));
       if (stored === undefined && !isDeep) return { value: given, stored, changes: [] };
-      const row =
-        stored === undefined ? emptyObject(NO_BYTES) : this.#rootOf(stored, 'the stored value');
+      const row = stored === undefined ? emptyObject(NO_BYTES) : this.#rootOf(stored, 'the stored value');
       const changes: FieldChange[] = [];
       for (const [column, node] of columns) {
         if (ignored.includes(column)) continue;
@@ -87,18 +89,14 @@ export class RowMerger {
     const merged = this.merge(stored, given);
     if (merged instanceof NokvError) return false;
     // A deep merge can write one field twice, as a member of an object and by its path. Only the result counts then.
-    return (
-      merged.changes.every(({ isSame }) => isSame) || compareArrays(merged.value, stored) === 0
-    );
+    return merged.changes.every(({ isSame }) => isSame) || compareArrays(merged.value, stored) === 0;
   }
 
   #rootOf(bytes: Uint8Array, what: string): Node {
     const node: Node = { name: NO_BYTES, bytes, value: this.#format.decode(bytes) };
     node.fields = node.value === undefined ? undefined : this.#split(node);
     if (node.fields !== undefined) return node;
-    throw refusal(
-      `${what} is not a ${this.#format.encoding === 'json' ? 'JSON' : 'MessagePack'} object`,
-    );
+    throw refusal(`${what} is not a ${this.#format.encoding === 'json' ? 'JSON' : 'MessagePack'} object`);
   }
 
   #fieldsOf(object: Node): Map<string, Node> {
@@ -111,16 +109,19 @@ export class RowMerger {
     const [parts, values] = [this.#format.split(object.bytes), object.value as Fields];
     if (parts === undefined) return undefined;
     const fields = new Map<string, Node>();
-    for (const [field, [name, bytes]] of parts)
+    for (const [field, [name, bytes]] of parts) {
       fields.set(field, {
         name,
         bytes,
         value: Object.hasOwn(values, field) ? values[field] : undefined,
       });
+    }
     return fields;
   }
 
-  /** Creates the parents that are absent or null. It refuses other parents that are not objects, which would be lost. */
+  /**
+   * Creates the parents that are absent or null. It refuses other parents that are not objects, which would be lost.
+   */
   #writeAtPath(row: Node, column: string, given: Node, changes: FieldChange[]): void {
     const path: string[] = [];
     for (let [parent, name] = [row, column]; ;) {
@@ -132,38 +133,34 @@ export class RowMerger {
         return this.#write(parent, path, node, column, changes);
       }
       let child = fields.get(field);
-      if (child?.value === undefined || child.value === null)
+      if (child?.value === undefined || child.value === null) {
         fields.set(field, (child = emptyObject(this.#encodeName(field))));
-      if (!isPlainObject(child.value))
+      }
+      if (!isPlainObject(child.value)) {
         throw refusal(
           `${shown(column)} leads into ${shown(path.join('.'))}, which is not an object`,
           'Give the whole field',
         );
+      }
       [parent, name] = [child, rest];
     }
   }
 
   /** Writes `given` into the field of `parent` that `path` ends with. */
-  #write(
-    parent: Node,
-    path: readonly string[],
-    given: Node,
-    column: string | undefined,
-    changes: FieldChange[],
-  ): void {
+  #write(parent: Node, path: readonly string[], given: Node, column: string | undefined, changes: FieldChange[]): void {
     const [fields, field] = [this.#fieldsOf(parent), path.at(-1) as string];
     const old = fields.get(field);
     const isDescending = this.#rules.isDeep === true && isPlainObject(given.value);
     // A filter reads a map like an object, so the user expects its other entries to stay.
-    if (isDescending && old?.value instanceof Map)
+    if (isDescending && old?.value instanceof Map) {
       throw refusal(
         `${shown(path.join('.'))} is a map, and an object would replace all its entries`,
         'Give the whole map, as in {"$map":[["a",1]]}',
       );
+    }
     if (isDescending && old !== undefined && isPlainObject(old.value)) {
       if (path.length >= MERGE_DEPTH_MAX) throw refusal(TOO_DEEP);
-      for (const [name, node] of this.#fieldsOf(given))
-        this.#write(old, [...path, name], node, undefined, changes);
+      for (const [name, node] of this.#fieldsOf(given)) this.#write(old, [...path, name], node, undefined, changes);
       return;
     }
     fields.set(field, { isWritten: true, ...given });
@@ -191,11 +188,13 @@ export class RowMerger {
     return this.#format.join([...fields.values()].map((node) => [node.name, this.#encode(node)]));
   }
 
-  /** MessagePack of another writer may have references between its fields, such as the records of msgpackr, which a merge can break. */
+  /**
+   * MessagePack of another writer may have references between its fields, such as the records of msgpackr, which a
+   * merge can break.
+   */
   #verify(row: Node, value: Uint8Array): void {
     if (this.#rules.isVerified !== true || this.#format.encoding === 'json') return;
-    if (!isDeepStrictEqual(this.#format.decode(value), expectedValue(row)))
-      throw refusal(OTHERS_CHANGE);
+    if (!isDeepStrictEqual(this.#format.decode(value), expectedValue(row))) throw refusal(OTHERS_CHANGE);
   }
 }
 
@@ -208,9 +207,7 @@ function emptyObject(name: Uint8Array): Node {
 
 function expectedValue({ value, fields }: Node): unknown {
   if (fields === undefined) return value;
-  const changed = [...fields].filter(
-    ([, node]) => node.isWritten === true || node.fields !== undefined,
-  );
+  const changed = [...fields].filter(([, node]) => node.isWritten === true || node.fields !== undefined);
   return {
     ...(value as Fields),
     ...Object.fromEntries(changed.map(([name, node]) => [name, expectedValue(node)])),

@@ -1,7 +1,8 @@
 /**
- * Reads the rows that pass a filter. The filter sees each row as the application does, and only the matches are converted for display,
- * which costs more than the filter itself.
+ * Reads the rows that pass a filter. The filter sees each row as the application does, and only the matches are
+ * converted for display, which costs more than the filter itself.
  */
+
 import type { RowFilter } from '../filter/row-filter.js';
 import {
   type AppView,
@@ -17,7 +18,9 @@ import { parseTaggedJson } from './tagged-json.js';
 
 export interface RowSearch {
   readonly matches: RowFilter;
-  /** Called with the size of each page that was read, after its matches have been consumed. A rejection ends the search. */
+  /**
+   * Called with the size of each page that was read, after its matches have been consumed. A rejection ends the search.
+   */
   readonly onPage: (rows: number) => Promise<void>;
 }
 
@@ -30,12 +33,16 @@ export function searchView(
 ): ShownPages {
   if (search === undefined) return view.scan(source, range);
   const { limit = Infinity, keysOnly = false, ...bounds } = range;
-  if ('storedRange' in view)
+  if ('storedRange' in view) {
     return searchStored(view, source.scan(view.storedRange(bounds)), { limit, keysOnly }, search);
+  }
   return matchingPages(view.scan(source, bounds), decodedRedisKey, limit, search);
 }
 
-/** Converts stored rows for display. With `search`, it yields only the first `limit` matches, and `pages` must have no limit. */
+/**
+ * Converts stored rows for display. With `search`, it yields only the first `limit` matches, and `pages` must have no
+ * limit.
+ */
 export function searchStored(
   codec: RowCodec,
   pages: ShownPages,

@@ -1,12 +1,14 @@
 /**
- * The text form of `msgpack` and `ordered` data on the command line. It is JSON, in which an object with one of these names as its only
- * member stands for a value that JSON lacks, as in MongoDB's Extended JSON:
+ * The text form of `msgpack` and `ordered` data on the command line. It is JSON, in which an object with one of these
+ * names as its only member stands for a value that JSON lacks, as in MongoDB's Extended JSON:
  *
- *   {"$date":"2026-01-31T12:00:00.000Z"}   {"$bigint":"12"}   {"$bytes":"AP8="}   {"$number":"NaN"}   {"$undefined":true}
+ *   {"$date":"2026-01-31T12:00:00.000Z"}   {"$bigint":"12"}   {"$bytes":"AP8="}
+ *   {"$number":"NaN"}   {"$undefined":true}
  *   {"$map":[[KEY,VALUE]]}   {"$set":[ITEM]}
  *   {"$msgpack":"BASE64"}    any other built-in object, such as a typed array or a RegExp
  *   {"$object":{"$date":1}}  an ordinary object that would be mistaken for one of these
  */
+
 import { asBuffer } from '../../base/bytes/bytes.js';
 import { jsonErrorReason } from '../../base/text/secrets.js';
 import { parseIsoTime } from '../../base/text/time-text.js';
@@ -33,8 +35,7 @@ const TAGS: Readonly<Record<string, Tag>> = {
   $date: { form: 'a time such as "2026-01-31T12:00:00Z"', read: readDate },
   $bigint: {
     form: 'an integer in quotes',
-    read: (given) =>
-      typeof given === 'string' && /^-?\d+$/.test(given) ? [BigInt(given)] : undefined,
+    read: (given) => (typeof given === 'string' && /^-?\d+$/.test(given) ? [BigInt(given)] : undefined),
   },
   $bytes: { form: 'padded base64', read: readBytes },
   $number: {
@@ -96,7 +97,10 @@ export function parseExactJson(json: string): unknown {
   return value;
 }
 
-/** True if the nearest double prints with the digits of `text`, either in its shortest form or at the precision of `text`. */
+/**
+ * True if the nearest double prints with the digits of `text`, either in its shortest form or at the precision of
+ * `text`.
+ */
 function fitsDouble(text: string): boolean {
   const number = Number(text);
   if (!Number.isFinite(number)) return false;
@@ -147,9 +151,7 @@ function tagNameOf(fields: Fields): string | undefined {
 }
 
 function isRecord(value: unknown): value is Fields {
-  return (
-    typeof value === 'object' && value !== null && Object.getPrototypeOf(value) === Object.prototype
-  );
+  return typeof value === 'object' && value !== null && Object.getPrototypeOf(value) === Object.prototype;
 }
 
 function mapFields(fields: Fields, convert: (value: unknown) => unknown): Fields {

@@ -1,10 +1,11 @@
 /**
  * Prepares the bytes of a CSV file for the parser, and decodes the cells that the parser returns.
  *
- * UTF-16 and a charset that the user names are converted to UTF-8 before they are parsed. Any other file is either UTF-8 or, as Excel's
- * "CSV" is in western countries, Windows-1252. Both agree on ASCII, so the file is parsed as it is, and the first record with other bytes
- * decides. Line ends stay unchanged, because a quoted cell may contain them.
+ * UTF-16 and a charset that the user names are converted to UTF-8 before they are parsed. Any other file is either
+ * UTF-8 or, as Excel's "CSV" is in western countries, Windows-1252. Both agree on ASCII, so the file is parsed as it
+ * is, and the first record with other bytes decides. Line ends stay unchanged, because a quoted cell may contain them.
  */
+
 import { isUtf8 } from 'node:buffer';
 import { NokvError } from '../../base/errors.js';
 import { encodingOf } from '../../base/text/text.js';
@@ -38,39 +39,29 @@ export async function readAhead(chunks: Chunks, bytes: number): Promise<Buffer> 
 }
 
 /** Yields `head`, and then the remaining chunks. */
-export async function* resumed(
-  head: Uint8Array,
-  chunks: Chunks,
-): AsyncGenerator<Uint8Array, void, void> {
+export async function* resumed(head: Uint8Array, chunks: Chunks): AsyncGenerator<Uint8Array, void, void> {
   yield head;
-  for (let next = await chunks.next(); next.done !== true; next = await chunks.next())
-    yield next.value;
+  for (let next = await chunks.next(); next.done !== true; next = await chunks.next()) yield next.value;
 }
 
-/** A byte order mark overrides `charset`. @throws (rejects) NokvError NOKV_INVALID for a workbook, an archive or an unknown charset */
-export async function openCsvBytes(
-  source: Chunks,
-  name: string,
-  charset: string | undefined,
-): Promise<CsvBytes> {
+/**
+ * A byte order mark overrides `charset`. @throws (rejects) NokvError NOKV_INVALID for a workbook, an archive or an
+ * unknown charset
+ */
+export async function openCsvBytes(source: Chunks, name: string, charset: string | undefined): Promise<CsvBytes> {
   const named = charset === undefined ? undefined : canonicalCharset(charset);
   const head = await readAhead(source, MAGIC_BYTES);
   const startsWith = (magic: Buffer): boolean => magic.equals(head.subarray(0, magic.length));
   if (WORKBOOKS.some(startsWith)) {
-    throw new NokvError(
-      'NOKV_INVALID',
-      `Cannot read ${name}: it is a workbook or a zip archive, not CSV`,
-      {
-        hint: 'Save the sheet as "CSV UTF-8", or unpack the archive',
-        details: { path: name },
-      },
-    );
+    throw new NokvError('NOKV_INVALID', `Cannot read ${name}: it is a workbook or a zip archive, not CSV`, {
+      hint: 'Save the sheet as "CSV UTF-8", or unpack the archive',
+      details: { path: name },
+    });
   }
   const detected = encodingOf(head, name);
   const encoding = detected !== 'utf-8' || startsWith(UTF8_BOM) ? detected : named;
   const chunks = resumed(head, source);
-  if (encoding === undefined || encoding === 'utf-8')
-    return { chunks, isUtf8: encoding !== undefined };
+  if (encoding === undefined || encoding === 'utf-8') return { chunks, isUtf8: encoding !== undefined };
   return { chunks: converted(chunks, encoding, name), isUtf8: true };
 }
 
@@ -100,15 +91,11 @@ async function* converted(
       for (let at = text.indexOf('\n'); at >= 0; at = text.indexOf('\n', at + 1)) line++;
       return text;
     } catch (cause) {
-      throw new NokvError(
-        'NOKV_INVALID',
-        `Cannot import line ${line} of ${name}: it is not valid ${encoding}`,
-        {
-          hint: 'Save the file as UTF-8, or give its --charset',
-          details: { source: name, line },
-          cause,
-        },
-      );
+      throw new NokvError('NOKV_INVALID', `Cannot import line ${line} of ${name}: it is not valid ${encoding}`, {
+        hint: 'Save the file as UTF-8, or give its --charset',
+        details: { source: name, line },
+        cause,
+      });
     }
   };
   for await (const chunk of chunks) {
@@ -153,9 +140,8 @@ export class CellDecoder {
       const [own, other] = isValid ? ['UTF-8', 'is not'] : ['not UTF-8', 'is'];
       return `it is ${own}, but line ${this.#decidingLine} ${other}; give --charset if the file has one charset`;
     }
-    // Without `stream`, some releases of Node decode this charset as Latin-1, which lacks the euro sign and the typographic quotes.
-    return bytes.map((cell) =>
-      isValid ? cell.toString() : this.#windows.decode(cell, { stream: true }),
-    );
+    // Without `stream`, some releases of Node decode this charset as Latin-1, which lacks the euro sign and the
+    // typographic quotes.
+    return bytes.map((cell) => (isValid ? cell.toString() : this.#windows.decode(cell, { stream: true })));
   }
 }

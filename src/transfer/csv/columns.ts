@@ -1,29 +1,31 @@
 /**
- * Converts the cells of a CSV record to a line of JSON Lines (row-line.ts). A cell is text unless the user gives its column a type, so
- * that a code such as 007 is never taken for a number.
+ * Converts the cells of a CSV record to a line of JSON Lines (row-line.ts). A cell is text unless the user gives its
+ * column a type, so that a code such as 007 is never taken for a number.
  */
+
+import { NokvError } from '../../base/errors.js';
 import { parseBoolean } from '../../base/text/boolean-text.js';
 import { closestName } from '../../base/text/closest-name.js';
-import { NokvError } from '../../base/errors.js';
 import { timeText } from '../../base/text/time-text.js';
-import {
-  type ColumnType,
-  type CsvOptions,
-  DEFAULT_KEY_COLUMN,
-  type FileFields,
-} from '../import-format.js';
-import { isSameName, listedNames } from './column-names.js';
+import { type ColumnType, type CsvOptions, DEFAULT_KEY_COLUMN, type FileFields } from '../import-format.js';
 import { compactJson, problemOfSize } from '../lines/json-text.js';
 import { type JsonParts, shown } from '../lines/row-line.js';
+import { isSameName, listedNames } from './column-names.js';
 import { DateReader } from './dates.js';
 
 /** The limit of Excel and LibreOffice. */
 const COLUMNS_MAX = 16_384;
 const NUMBER = /^-?(0|[1-9]\d*)(\.\d+)?(e[+-]?\d+)?$/i;
-/** Matches a number such as 1.234. Its point separates thousands in the countries whose spreadsheets put semicolons between cells. */
+/**
+ * Matches a number such as 1.234. Its point separates thousands in the countries whose spreadsheets put semicolons
+ * between cells.
+ */
 const MAYBE_THOUSANDS = /^-?[1-9]\d{0,2}\.\d{3}$/;
 
-/** How the encodings take keys and values. An encoding without dates gets the ISO text of a date, as from JSON.stringify. */
+/**
+ * How the encodings take keys and values. An encoding without dates gets the ISO text of a date, as from
+ * JSON.stringify.
+ */
 export interface CsvParts extends JsonParts {
   readonly hasKeyDates: boolean;
   readonly hasValueDates: boolean;
@@ -32,7 +34,10 @@ export interface CsvParts extends JsonParts {
 /** A clause that says why a record is not a row. */
 export class BadRecord extends Error {}
 
-/** pandas and R write the index of a table into leading columns without a name. This function names them column1, column2 and so on. */
+/**
+ * pandas and R write the index of a table into leading columns without a name. This function names them column1,
+ * column2 and so on.
+ */
 export function withIndexNames(header: readonly string[]): string[] {
   const names = header.map((name) => name.trim());
   const firstNamed = names.findIndex((name) => name !== '');
@@ -75,40 +80,36 @@ export class Columns {
     this.#isEmptyNull = options.isEmptyNull === true;
     this.#omitsEmpty = options.omitsEmpty === true;
     this.#decimal = options.decimal ?? (options.delimiter === ';' ? 'unknown' : 'point');
-    if (names.length > COLUMNS_MAX)
-      throw this.#refusal(
-        `it has more than ${COLUMNS_MAX} columns`,
-        'Check the line ends of the file',
-      );
+    if (names.length > COLUMNS_MAX) {
+      throw this.#refusal(`it has more than ${COLUMNS_MAX} columns`, 'Check the line ends of the file');
+    }
     this.#members = names.map((name) => (name === '' ? undefined : `${JSON.stringify(name)}:`));
     this.#cellsMin = names.findLastIndex((name) => name !== '') + 1;
     this.#keys = (options.keyColumns ?? [DEFAULT_KEY_COLUMN]).map((name) => this.#indexOf(name));
-    if (this.#keys.length > 1 && parts.isKeyJson !== true)
-      throw this.#refusal(
-        'several key columns make a tuple, which is not text',
-        'Give --key-encoding ordered',
-      );
+    if (this.#keys.length > 1 && parts.isKeyJson !== true) {
+      throw this.#refusal('several key columns make a tuple, which is not text', 'Give --key-encoding ordered');
+    }
     this.#types = names.map(() => 'text');
     for (const [name, type] of options.types ?? []) this.#types[this.#indexOf(name)] = type;
     const has = (wanted: string): boolean => names.some((name) => isSameName(name, wanted));
     const isRowFile =
       has('key') &&
       has('value') &&
-      header.every((name) =>
-        ['', 'key', 'value', 'expires_at'].some((one) => isSameName(name, one)),
-      );
+      header.every((name) => ['', 'key', 'value', 'expires_at'].some((one) => isSameName(name, one)));
     const valueColumn = options.valueColumn ?? (isRowFile ? 'value' : undefined);
     this.#value = valueColumn === undefined ? undefined : this.#indexOf(valueColumn);
     this.#expiry = isRowFile && has('expires_at') ? this.#indexOf('expires_at') : undefined;
-    if (this.#value === undefined) this.#checkDistinct();
-    else if (this.#omitsEmpty)
-      throw this.#refusal(
-        'its values are single cells, which have no fields to leave out',
-        'Omit --omit-empty',
-      );
+    if (this.#value === undefined) {
+      this.#checkDistinct();
+    } else if (this.#omitsEmpty) {
+      throw this.#refusal('its values are single cells, which have no fields to leave out', 'Omit --omit-empty');
+    }
   }
 
-  /** The columns that become fields. It is undefined if a value is a single cell, and omits the columns without a name in the file. */
+  /**
+   * The columns that become fields. It is undefined if a value is a single cell, and omits the columns without a name
+   * in the file.
+   */
   get fields(): FileFields | undefined {
     if (this.#value !== undefined) return undefined;
     return {
@@ -121,18 +122,20 @@ export class Columns {
   lineOf(cells: readonly string[]): string {
     const names = this.#names;
     if (cells.length < this.#cellsMin || cells.length > names.length) {
-      const advice =
-        cells.length > names.length ? '; quote a cell that contains the delimiter' : '';
+      const advice = cells.length > names.length ? '; quote a cell that contains the delimiter' : '';
       throw new BadRecord(
         `it has ${cells.length} ${cells.length === 1 ? 'cell' : 'cells'}, but there are ${names.length} columns${advice}`,
       );
     }
-    if (names.length > 1 && cells.every((cell, i) => cell.trim() === this.#header[i]))
+    if (names.length > 1 && cells.every((cell, i) => cell.trim() === this.#header[i])) {
       throw new BadRecord('it repeats the header');
-    // Text after the last named column is usually the rest of a cell that lacks its quotes. An object would lose any unnamed cell.
+    }
+    // Text after the last named column is usually the rest of a cell that lacks its quotes. An object would lose any
+    // unnamed cell.
     for (let i = this.#value === undefined ? 0 : this.#cellsMin; i < cells.length; i++) {
-      if (names[i] === '' && cells[i]?.trim() !== '')
+      if (names[i] === '' && cells[i]?.trim() !== '') {
         throw new BadRecord(`it has text in column ${i + 1}, which has no name in the header`);
+      }
     }
     const value =
       this.#value === undefined
@@ -143,8 +146,7 @@ export class Columns {
 
   #keyOf(cells: readonly string[]): string {
     const parts = this.#keys.map((i) => {
-      if (cells[i]?.trim() === '')
-        throw new BadRecord(`its key column ${shown(this.#names[i])} is empty`);
+      if (cells[i]?.trim() === '') throw new BadRecord(`its key column ${shown(this.#names[i])} is empty`);
       return this.#fieldOf(cells, i, this.#parts.isKeyJson, this.#parts.hasKeyDates);
     });
     return parts.length === 1 ? parts.join('') : `[${parts.join(',')}]`;
@@ -156,8 +158,7 @@ export class Columns {
       const member = this.#members[i];
       // A table that does not begin in the first column of its sheet has empty cells where others have an index.
       if ((this.#omitsEmpty || this.#header[i] === '') && cell.trim() === '') continue;
-      if (member !== undefined)
-        members.push(member + this.#jsonOf(cell, i, this.#parts.hasValueDates));
+      if (member !== undefined) members.push(member + this.#jsonOf(cell, i, this.#parts.hasValueDates));
     }
     return `{${members.join(',')}}`;
   }
@@ -168,13 +169,11 @@ export class Columns {
     return text === '' ? '' : `,"expires_at":${/^\d+$/.test(text) ? Number(text) : '""'}`;
   }
 
-  /** Returns a cell as a whole key or value. Without an encoding that takes JSON, any cell but text or a date is stored as its JSON. */
-  #fieldOf(
-    cells: readonly string[],
-    i: number,
-    isJson: boolean | undefined,
-    hasDates: boolean,
-  ): string {
+  /**
+   * Returns a cell as a whole key or value. Without an encoding that takes JSON, any cell but text or a date is stored
+   * as its JSON.
+   */
+  #fieldOf(cells: readonly string[], i: number, isJson: boolean | undefined, hasDates: boolean): string {
     const json = this.#jsonOf(cells[i] ?? '', i, hasDates);
     const isText = this.#types[i] !== 'json' && json.startsWith('"');
     return isJson === true || isText ? json : JSON.stringify(json);
@@ -182,12 +181,10 @@ export class Columns {
 
   #jsonOf(cell: string, i: number, hasDates: boolean): string {
     const type = this.#types[i] ?? 'text';
-    if (type === 'text')
-      return this.#isEmptyNull && cell.trim() === '' ? 'null' : JSON.stringify(cell);
+    if (type === 'text') return this.#isEmptyNull && cell.trim() === '' ? 'null' : JSON.stringify(cell);
     const text = cell.trim();
     if (text === '') return 'null';
-    const bad = (what: string): BadRecord =>
-      new BadRecord(`${shown(text)} in column ${shown(this.#names[i])} ${what}`);
+    const bad = (what: string): BadRecord => new BadRecord(`${shown(text)} in column ${shown(this.#names[i])} ${what}`);
     if (type === 'number') return this.#numberOf(text, bad);
     if (type === 'date') {
       const ms = this.#dates.read(text);
@@ -209,18 +206,21 @@ export class Columns {
     return compactJson(text);
   }
 
-  /** Keeps the digits. A number with thousands separators or leading zeros is refused, because the text may mean something else. */
+  /**
+   * Keeps the digits. A number with thousands separators or leading zeros is refused, because the text may mean
+   * something else.
+   */
   #numberOf(text: string, bad: (what: string) => BadRecord): string {
     const isComma = this.#decimal === 'comma';
     const unsigned = text.replace(/^\+(?=\d)/, '');
     const number = isComma ? unsigned.replace(',', '.') : unsigned;
-    if (this.#decimal === 'unknown' && MAYBE_THOUSANDS.test(number))
+    if (this.#decimal === 'unknown' && MAYBE_THOUSANDS.test(number)) {
       throw bad('may have a thousands separator; give --decimal point if it is a fraction');
+    }
     if (NUMBER.test(number) && !(isComma && text.includes('.'))) return number;
     if (/^-?0\d/.test(number)) throw bad('would lose its leading zero as a number');
     if (/\d[.,'\s]\d{3}[.,'\s]\d/.test(text)) throw bad('has a thousands separator');
-    const advice =
-      !isComma && text.includes(',') ? '; give --decimal comma if the comma is a decimal mark' : '';
+    const advice = !isComma && text.includes(',') ? '; give --decimal comma if the comma is a decimal mark' : '';
     throw bad(`is not a number such as ${isComma ? '-1234,5' : '-1234.5'}${advice}`);
   }
 
@@ -234,10 +234,7 @@ export class Columns {
     if (second !== undefined) throw this.#twice(wanted);
     if (first !== undefined) return first;
     const closest = closestName(wanted, names);
-    const hint =
-      closest === undefined
-        ? `The columns are ${listedNames(names)}`
-        : `Did you mean ${shown(closest)}?`;
+    const hint = closest === undefined ? `The columns are ${listedNames(names)}` : `Did you mean ${shown(closest)}?`;
     throw this.#refusal(`it has no column ${shown(wanted)}`, hint);
   }
 

@@ -1,18 +1,19 @@
 /**
- * Converts a CSV file to JSON Lines as a stream, so that the import has one way to batch, resume and report bad lines. See
- * docs/guides/import-export.md.
+ * Converts a CSV file to JSON Lines as a stream, so that the import has one way to batch, resume and report bad lines.
+ * See docs/guides/import-export.md.
  *
- * Line n of the result belongs to line n of the file: the header, blank lines and the further lines of a record become empty lines. A
- * record that is not a row becomes "!" and its problem as a JSON string. A resumed import compares the checksum of the converted lines,
- * and so also notices options that would give other rows.
+ * Line n of the result belongs to line n of the file: the header, blank lines and the further lines of a record become
+ * empty lines. A record that is not a row becomes "!" and its problem as a JSON string. A resumed import compares the
+ * checksum of the converted lines, and so also notices options that would give other rows.
  */
+
 import { NokvError } from '../../base/errors.js';
 import { MIB } from '../../base/limits.js';
+import type { CsvOptions, FileFields } from '../import-format.js';
 import type { LineReader } from '../lines/line-reader.js';
 import { type ParsedLine, parseLine } from '../lines/parse-line.js';
 import type { JsonParts } from '../lines/row-line.js';
 import { CellDecoder, openCsvBytes, readAhead, resumed, UTF8_BOM } from './charset.js';
-import type { CsvOptions, FileFields } from '../import-format.js';
 import { BadRecord, Columns, type CsvParts, withIndexNames } from './columns.js';
 import { findLayout, HEAD_BYTES } from './layout.js';
 import { type CsvRecord, readRecords } from './records.js';
@@ -33,7 +34,8 @@ export interface CsvInput {
 }
 
 /**
- * Reads and checks the header, and returns the converted lines. `parts` tells whether keys and values are imported as JSON.
+ * Reads and checks the header, and returns the converted lines. `parts` tells whether keys and values are imported as
+ * JSON.
  * @throws (rejects) NokvError NOKV_INVALID if the file is not CSV, or its header does not fit the options
  */
 export async function openCsvLines(
@@ -47,14 +49,13 @@ export async function openCsvLines(
   if (layout === undefined) return resumed(new Uint8Array(0), bytes.chunks);
   const { delimiter, start, line } = layout;
   if (layout.hasTitle) onWarning(`the header is in line ${line}; the lines above it are skipped`);
-  if (layout.rivalLine !== undefined)
+  if (layout.rivalLine !== undefined) {
     onWarning(
       `line ${layout.rivalLine} names the key column too, and is imported as a row; if line ${line} is a title, delete it from the file`,
     );
+  }
   const decoder = new CellDecoder(bytes.isUtf8, (first) =>
-    onWarning(
-      `line ${first} is not UTF-8, so the file is read as Windows-1252; --charset names another charset`,
-    ),
+    onWarning(`line ${first} is not UTF-8, so the file is read as Windows-1252; --charset names another charset`),
   );
   const batches = readRecords(resumed(head.subarray(start), bytes.chunks), layout, line, name);
   const first = [...((await batches.next()).value ?? [])];
@@ -64,10 +65,11 @@ export async function openCsvLines(
     const header = first.shift() as CsvRecord;
     where = `the header in line ${line} of ${name}`;
     const cells = cellsOf(header, decoder);
-    if (typeof cells === 'string')
+    if (typeof cells === 'string') {
       throw new NokvError('NOKV_INVALID', `Cannot use ${where}: ${cells}`, {
         hint: 'Correct the header',
       });
+    }
     names = cells;
     skipped += header.lines;
   }
@@ -90,11 +92,7 @@ async function* linesOf(
   convert: (record: CsvRecord) => string,
 ): AsyncGenerator<Uint8Array, void, void> {
   let text = '\n'.repeat(skipped);
-  for (
-    let records: readonly CsvRecord[] | void = first;
-    records !== undefined;
-    records = (await rest.next()).value
-  ) {
+  for (let records: readonly CsvRecord[] | void = first; records !== undefined; records = (await rest.next()).value) {
     for (const record of records) {
       text += convert(record) + '\n'.repeat(record.lines);
       // Every line repeats the names of the columns, so a batch of short records may become long.
@@ -111,23 +109,16 @@ function lineOf(record: CsvRecord, decoder: CellDecoder, columns: Columns): stri
   const cells = cellsOf(record, decoder);
   try {
     if (typeof cells === 'string') throw new BadRecord(cells);
-    return cells.every((cell) => cell.trim() === '' || cell === END_OF_FILE)
-      ? ''
-      : columns.lineOf(cells);
+    return cells.every((cell) => cell.trim() === '' || cell === END_OF_FILE) ? '' : columns.lineOf(cells);
   } catch (error) {
     if (!(error instanceof BadRecord)) throw error;
-    const extent =
-      record.lines === 1 ? '' : ` (the record ends in line ${record.line + record.lines - 1})`;
+    const extent = record.lines === 1 ? '' : ` (the record ends in line ${record.line + record.lines - 1})`;
     return PROBLEM_MARK + JSON.stringify(error.message + extent);
   }
 }
 
 /** Returns the text of the cells, or a clause that says what is wrong with them. */
-function cellsOf(
-  { cells, line, hasBrokenQuotes }: CsvRecord,
-  decoder: CellDecoder,
-): readonly string[] | string {
-  if (hasBrokenQuotes)
-    return 'a quoted cell has text outside its quotes, or a quote that is not doubled';
+function cellsOf({ cells, line, hasBrokenQuotes }: CsvRecord, decoder: CellDecoder): readonly string[] | string {
+  if (hasBrokenQuotes) return 'a quoted cell has text outside its quotes, or a quote that is not doubled';
   return decoder.decode(cells, line);
 }

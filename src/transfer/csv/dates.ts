@@ -1,7 +1,9 @@
 /**
- * Reads the dates and times of CSV cells, as spreadsheets and databases write them. The result never depends on the zone or the locale of
- * the machine. A cell that can mean two instants is refused, unless an option decides between them.
+ * Reads the dates and times of CSV cells, as spreadsheets and databases write them. The result never depends on the
+ * zone or the locale of the machine. A cell that can mean two instants is refused, unless an option decides between
+ * them.
  */
+
 import { assert } from '../../base/assert.js';
 import { NokvError } from '../../base/errors.js';
 import { parseIsoTime } from '../../base/text/time-text.js';
@@ -11,10 +13,7 @@ import { shown } from '../lines/row-line.js';
 const DAY_MS = 86_400_000;
 /** No date is longer, so the patterns never search a large cell. */
 const LENGTH_MAX = 160;
-const MONTHS =
-  'january february march april may june july august september october november december'.split(
-    ' ',
-  );
+const MONTHS = 'january february march april may june july august september october november december'.split(' ');
 const WEEKDAYS = 'sunday monday tuesday wednesday thursday friday saturday'.split(' ');
 /** 1 January 1970 was a Thursday. */
 const FIRST_WEEKDAY = 4;
@@ -30,10 +29,8 @@ const DAY_FORMS = [
   /^(?<day>\d\d?)[- ](?<name>[a-z]{3,9})[- ](?<year>\d{4}|\d\d)/i,
   /^(?<name>[a-z]{3,9})\.? (?<day>\d\d?),? (?<year>\d{4}|\d\d)/i,
 ];
-const TIME =
-  /^(?:T| at |,?\s+)(\d\d?):(\d\d)(?::(\d\d)(?:[.,](\d{1,9}))?)?(?:\s?([ap])m)?\s?(.*)$/i;
-const OFFSET =
-  /^(?:Z|UTC|GMT|(?:UTC|GMT)?([+-])([01]\d|\d(?!\d))(?::?([0-5]\d)(?::([0-5]\d))?)?)$/i;
+const TIME = /^(?:T| at |,?\s+)(\d\d?):(\d\d)(?::(\d\d)(?:[.,](\d{1,9}))?)?(?:\s?([ap])m)?\s?(.*)$/i;
+const OFFSET = /^(?:Z|UTC|GMT|(?:UTC|GMT)?([+-])([01]\d|\d(?!\d))(?::?([0-5]\d)(?::([0-5]\d))?)?)$/i;
 /** After a time without seconds, this is more likely the end of a period, as in 9:00-5:00. */
 const PERIOD_END = /^-\d(?!\d)/;
 const NO_DATE = 'is not a date such as 2026-01-31 or 2026-01-31T12:00:00Z';
@@ -67,8 +64,9 @@ export class DateReader {
     if (rest !== '' && time === null) return NO_DATE;
     const dayMs = this.#midnightOf(found.groups);
     if (typeof dayMs === 'string') return dayMs;
-    if (weekday !== undefined && (dayMs / DAY_MS + FIRST_WEEKDAY - weekday) % 7 !== 0)
+    if (weekday !== undefined && (dayMs / DAY_MS + FIRST_WEEKDAY - weekday) % 7 !== 0) {
       return `has a weekday that does not fit its date${'first' in found.groups ? '; check --date-order' : ''}`;
+    }
     if (time !== null) return this.#timeOf(dayMs, time);
     if (this.#zone === undefined) return dayMs;
     // Where the clocks skip midnight, the day begins at the moment of that change.
@@ -84,9 +82,11 @@ export class DateReader {
       month = String(MONTHS.findIndex((one) => one.startsWith(name.toLowerCase())) + 1);
       if (month === '0') return `has no English name of a month; ${REFORMAT}`;
     } else if (first !== undefined) {
-      // Even 31/01/2026 needs the option. Otherwise --skip-bad would import some days of each month, and leave out the others.
-      if (this.#order === undefined)
+      // Even 31/01/2026 needs the option. Otherwise --skip-bad would import some days of each month, and leave out the
+      // others.
+      if (this.#order === undefined) {
         return 'needs --date-order dmy if the day comes first, or --date-order mdy if the month does';
+      }
       [day, month] = this.#order === 'dmy' ? [first, second] : [second, first];
     }
     const ms = parseIsoTime(`${year}-${month.padStart(2, '0')}-${day.padStart(2, '0')}`);
@@ -97,18 +97,16 @@ export class DateReader {
   #timeOf(dayMs: number, time: RegExpExecArray): Reading {
     const [, hour, minute, second = '0', fraction = '', half, offset = ''] = time;
     let hours = Number(hour);
-    if (hours > (half === undefined ? 23 : 12) || Number(minute) > 59 || Number(second) > 59)
+    if (hours > (half === undefined ? 23 : 12) || Number(minute) > 59 || Number(second) > 59) {
       return 'has an invalid time of day';
+    }
     if (half !== undefined) hours = (hours % 12) + (half.toLowerCase() === 'p' ? 12 : 0);
-    const clockMs =
-      dayMs + msOf(hours, minute, second) + Number(fraction.padEnd(3, '0').slice(0, 3));
+    const clockMs = dayMs + msOf(hours, minute, second) + Number(fraction.padEnd(3, '0').slice(0, 3));
     if (offset !== '') {
-      const offsetMs =
-        time[3] === undefined && PERIOD_END.test(offset) ? undefined : offsetOf(offset);
+      const offsetMs = time[3] === undefined && PERIOD_END.test(offset) ? undefined : offsetOf(offset);
       return offsetMs === undefined ? NO_DATE : clockMs - offsetMs;
     }
-    if (this.#zone === undefined)
-      return 'has no time zone; give --time-zone UTC, or a zone such as Europe/Berlin';
+    if (this.#zone === undefined) return 'has no time zone; give --time-zone UTC, or a zone such as Europe/Berlin';
     const [instant, other] = instantsOf(clockMs, this.#zone);
     if (instant !== undefined && other === undefined) return instant;
     const fate = instant === undefined ? 'skipped' : 'repeated';
@@ -119,9 +117,7 @@ export class DateReader {
 /** Returns the English weekday with which a cell begins, where 0 is Sunday, and the rest of the cell. */
 function splitWeekday(cell: string): [weekday: number | undefined, rest: string] {
   const [start = '', word] = LEADING_WORD.exec(cell) ?? [];
-  const weekday = WEEKDAYS.findIndex(
-    (one) => word !== undefined && one.startsWith(word.toLowerCase()),
-  );
+  const weekday = WEEKDAYS.findIndex((one) => word !== undefined && one.startsWith(word.toLowerCase()));
   return weekday < 0 ? [undefined, cell] : [weekday, cell.slice(start.length)];
 }
 
@@ -135,7 +131,10 @@ function offsetOf(text: string): number | undefined {
   return (sign === '-' ? -1 : 1) * msOf(Number(hours), minutes, seconds);
 }
 
-/** Returns the instants at which the clocks of a zone show `clockMs`, earliest first. Around a change, there may be none or two. */
+/**
+ * Returns the instants at which the clocks of a zone show `clockMs`, earliest first. Around a change, there may be none
+ * or two.
+ */
 function instantsOf(clockMs: number, zone: Zone): number[] {
   const [before, after] = [zone(clockMs - DAY_MS), zone(clockMs + DAY_MS)];
   if (before === after) return [clockMs - before];

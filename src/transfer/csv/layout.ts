@@ -1,14 +1,16 @@
 /**
- * Finds the delimiter of a CSV file and the line at which its table begins. The header is the first line that has the key columns under
- * one of the usual delimiters. This also skips the title that a spreadsheet may have above its table. A title may itself contain the name
- * of the key column, so a later line replaces the first one if the table below agrees with it.
+ * Finds the delimiter of a CSV file and the line at which its table begins. The header is the first line that has the
+ * key columns under one of the usual delimiters. This also skips the title that a spreadsheet may have above its table.
+ * A title may itself contain the name of the key column, so a later line replaces the first one if the table below
+ * agrees with it.
  */
+
 import { parse } from 'csv-parse/sync';
 import { NokvError } from '../../base/errors.js';
-import { type CsvOptions, DEFAULT_KEY_COLUMN } from '../import-format.js';
-import { isSameName, listedNames } from './column-names.js';
 import { MIB } from '../../base/limits.js';
+import { type CsvOptions, DEFAULT_KEY_COLUMN } from '../import-format.js';
 import { CellDecoder, UTF8_BOM } from './charset.js';
+import { isSameName, listedNames } from './column-names.js';
 import { withIndexNames } from './columns.js';
 import { type Dialect, parserOptions } from './records.js';
 
@@ -26,7 +28,10 @@ export interface CsvLayout extends Dialect {
   readonly line: number;
   /** True if lines with text precede the header. */
   readonly hasTitle: boolean;
-  /** The line of the first row, if that row names the key columns too. The header may then be a title as wide as its table. */
+  /**
+   * The line of the first row, if that row names the key columns too. The header may then be a title as wide as its
+   * table.
+   */
   readonly rivalLine?: number;
 }
 
@@ -35,7 +40,9 @@ interface Reading extends CsvLayout {
   readonly cells: readonly string[];
 }
 
-/** `head` is the start of the file. Returns undefined if it is blank. @throws NokvError NOKV_INVALID if it has no header */
+/**
+ * `head` is the start of the file. Returns undefined if it is blank. @throws NokvError NOKV_INVALID if it has no header
+ */
 export function findLayout(head: Buffer, options: CsvOptions, name: string): CsvLayout | undefined {
   const bomBytes = UTF8_BOM.equals(head.subarray(0, UTF8_BOM.length)) ? UTF8_BOM.length : 0;
   const text = head.toString('latin1', bomBytes, HEAD_BYTES);
@@ -50,10 +57,7 @@ export function findLayout(head: Buffer, options: CsvOptions, name: string): Csv
     const start = bomBytes + index;
     const readings = (given === undefined ? DELIMITERS : [given]).map((delimiter): Reading => {
       const [, ...later] = content.split(delimiter);
-      const isSpaced =
-        options.columns === undefined &&
-        later.length > 0 &&
-        later.every((name) => name.startsWith(' '));
+      const isSpaced = options.columns === undefined && later.length > 0 && later.every((name) => name.startsWith(' '));
       const cells = firstRecord(head.subarray(start, HEAD_BYTES), { delimiter, isSpaced });
       return { delimiter, isSpaced, start, line, hasTitle: count > 1, cells };
     });
@@ -68,36 +72,25 @@ export function findLayout(head: Buffer, options: CsvOptions, name: string): Csv
   if (headers.length > 0) {
     const header = headers.reduce((first, later) => (isTitle(first, later, seen) ? later : first));
     const row = readingBelow(header, seen);
-    return row !== undefined && namesKeyColumns(row, options)
-      ? { ...header, rivalLine: row.line }
-      : header;
+    return row !== undefined && namesKeyColumns(row, options) ? { ...header, rivalLine: row.line } : header;
   }
   if (seen.length === 0 && head.length < HEAD_BYTES) return undefined;
   const found = widest(seen);
   const wanted = listedNames(options.keyColumns ?? [DEFAULT_KEY_COLUMN]);
   const has = found === undefined ? '' : `; line ${found.line} has ${listedNames(found.cells)}`;
-  throw new NokvError(
-    'NOKV_INVALID',
-    `Cannot import ${name}: no header has the key column ${wanted}${has}`,
-    {
-      hint: 'Name the column of the keys with --key-column. If the file has no header, name all its columns with --columns',
-      details: { source: name },
-    },
-  );
+  throw new NokvError('NOKV_INVALID', `Cannot import ${name}: no header has the key column ${wanted}${has}`, {
+    hint: 'Name the column of the keys with --key-column. If the file has no header, name all its columns with --columns',
+    details: { source: name },
+  });
 }
 
 /**
- * Chooses the reading of the first row of a file without a header. A row such as a;1,5 has two cells under either delimiter, and a wrong
- * guess would store wrong rows without any error. @throws NokvError NOKV_INVALID for such a row
+ * Chooses the reading of the first row of a file without a header. A row such as a;1,5 has two cells under either
+ * delimiter, and a wrong guess would store wrong rows without any error. @throws NokvError NOKV_INVALID for such a row
  */
-function firstRow(
-  readings: readonly Reading[],
-  columns: number,
-  name: string,
-): Reading | undefined {
+function firstRow(readings: readonly Reading[], columns: number, name: string): Reading | undefined {
   const [first, second] = readings.filter(({ cells }) => cells.length === columns);
-  if (first === undefined || second === undefined || columns === 1)
-    return first ?? widest(readings);
+  if (first === undefined || second === undefined || columns === 1) return first ?? widest(readings);
   const [one, other] = [JSON.stringify(first.delimiter), JSON.stringify(second.delimiter)];
   throw new NokvError(
     'NOKV_INVALID',
@@ -106,28 +99,27 @@ function firstRow(
   );
 }
 
-/** A title is narrower than its table. Without that rule, a row that happens to contain the name of the key column would be the header. */
+/**
+ * A title is narrower than its table. Without that rule, a row that happens to contain the name of the key column would
+ * be the header.
+ */
 function isHeader(reading: Reading, earlier: readonly Reading[], options: CsvOptions): boolean {
   return (
     namesKeyColumns({ ...reading, cells: withIndexNames(reading.cells) }, options) &&
-    earlier.every(
-      (title) => title.delimiter !== reading.delimiter || widthOf(title) < widthOf(reading),
-    )
+    earlier.every((title) => title.delimiter !== reading.delimiter || widthOf(title) < widthOf(reading))
   );
 }
 
 /**
- * True if `first` is a title above the header `later`: the row below `later` has its columns, and its line is no row of `first`. A cell may
- * hold a list such as a|id|b, so a row can look like a wider header under another delimiter.
+ * True if `first` is a title above the header `later`: the row below `later` has its columns, and its line is no row of
+ * `first`. A cell may hold a list such as a|id|b, so a row can look like a wider header under another delimiter.
  */
 function isTitle(first: Reading, later: Reading, all: readonly Reading[]): boolean {
   if (readingBelow(later, all)?.cells.length !== later.cells.length) return false;
   const columns = extentOf(first);
   // Every line is a row of a single column, so that proves nothing.
   if (columns === 1) return extentOf(later) > 1;
-  const row = all.find(
-    ({ line, delimiter }) => line === later.line && delimiter === first.delimiter,
-  );
+  const row = all.find(({ line, delimiter }) => line === later.line && delimiter === first.delimiter);
   return row === undefined || row.cells.length < columns || extentOf(row) > columns;
 }
 

@@ -1,10 +1,14 @@
 /** Streams the records of a CSV file through csv-parse, and numbers their lines. The cells are Latin-1 (charset.ts). */
+
 import { finished } from 'node:stream/promises';
 import { type Options, Parser } from 'csv-parse';
 import { NokvError } from '../../base/errors.js';
 import { KIB, MIB } from '../../base/limits.js';
 
-/** The JSON line of such a record stays below LINE_BYTES_MAX, even if every byte needs an escape and occurs in both key and value. */
+/**
+ * The JSON line of such a record stays below LINE_BYTES_MAX, even if every byte needs an escape and occurs in both key
+ * and value.
+ */
 const RECORD_BYTES_MAX = 16 * MIB;
 /** The parser gets this many bytes at a time, which bounds the number of records in memory. */
 const SLICE_BYTES = 64 * KIB;
@@ -27,7 +31,10 @@ export interface Dialect {
   readonly isSpaced: boolean;
 }
 
-/** Quotes are relaxed so that an unquoted cell may contain one, as in 5" disk. `hasBrokenQuotes` finds the other cases that this admits. */
+/**
+ * Quotes are relaxed so that an unquoted cell may contain one, as in 5" disk. `hasBrokenQuotes` finds the other cases
+ * that this admits.
+ */
 export function parserOptions({ delimiter, isSpaced }: Dialect): Options {
   return {
     delimiter: isSpaced ? [`${delimiter} `, delimiter] : delimiter,
@@ -39,7 +46,8 @@ export function parserOptions({ delimiter, isSpaced }: Dialect): Options {
 }
 
 /**
- * Yields the records in non-empty batches. An empty line is a record with one empty cell. `firstLine` is the line at which `chunks` begin.
+ * Yields the records in non-empty batches. An empty line is a record with one empty cell. `firstLine` is the line at
+ * which `chunks` begin.
  * @throws NokvError NOKV_INVALID for an unclosed quote or a record that is too long, after the records that precede it
  */
 export async function* readRecords(
@@ -77,12 +85,9 @@ export async function* readRecords(
       openBytes = records.length > 0 ? 0 : openBytes + slice.length;
       if (records.length > 0) yield records.splice(0);
       if (error instanceof Error) throw unparsable(name, line, reasonOf(error));
-      if (openBytes > RECORD_BYTES_MAX + LOOKAHEAD_BYTES)
-        throw unparsable(
-          name,
-          line,
-          `its record exceeds ${RECORD_BYTES_MAX / MIB} MiB, or a quote is not closed`,
-        );
+      if (openBytes > RECORD_BYTES_MAX + LOOKAHEAD_BYTES) {
+        throw unparsable(name, line, `its record exceeds ${RECORD_BYTES_MAX / MIB} MiB, or a quote is not closed`);
+      }
     }
   }
   parser.end();
@@ -103,15 +108,11 @@ function lineBreaksIn(cells: readonly string[]): number {
 
 /** A cell that begins with a quote is correct only if the file has it with doubled quotes. */
 function hasBrokenQuotes(cells: readonly string[], raw: string): boolean {
-  return cells.some(
-    (cell) => /^ *"/.test(cell) && !raw.includes(`"${cell.replaceAll('"', '""')}"`),
-  );
+  return cells.some((cell) => /^ *"/.test(cell) && !raw.includes(`"${cell.replaceAll('"', '""')}"`));
 }
 
 function reasonOf(error: Error): string {
-  return 'code' in error && error.code === 'CSV_QUOTE_NOT_CLOSED'
-    ? 'a quote is not closed'
-    : error.message;
+  return 'code' in error && error.code === 'CSV_QUOTE_NOT_CLOSED' ? 'a quote is not closed' : error.message;
 }
 
 function unparsable(source: string, line: number, reason: string): NokvError {

@@ -1,21 +1,18 @@
 /** Marks the indexes that an ingest of tables bypasses. */
+
 import type { Fs } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { successorOf, type UserRange } from '../../base/key-range.js';
 import { BlockCache } from '../../engine/cache/block-cache.js';
 import { TableReader } from '../../engine/sst/table-reader.js';
-import {
-  classifyKey,
-  markAfterChanges,
-  type MarkedIndexes,
-  markForRebuild,
-} from '../../indexes/tools/tools.js';
+import { classifyKey, markAfterChanges, type MarkedIndexes, markForRebuild } from '../../indexes/tools/tools.js';
 import { userRangeOf } from './encoded-range.js';
 import { collectionStartsIn, keyOfRow } from './table-collections.js';
 
 /**
- * Marks the indexes around an ingest. The first mark and marked-tables.ts cover a crash during the ingest. The second mark is needed
- * because a rebuild may have run meanwhile. Tables without keys of defined collections cause no call at all.
+ * Marks the indexes around an ingest. The first mark and marked-tables.ts cover a crash during the ingest. The second
+ * mark is needed because a rebuild may have run meanwhile. Tables without keys of defined collections cause no call at
+ * all.
  */
 export class IngestMarks {
   readonly #openPlace: () => Promise<object>;
@@ -62,9 +59,7 @@ export class IngestMarks {
 function definedRangesIn(fs: Fs, path: string): UserRange[] {
   const reader = TableReader.openAlone(fs, path, new BlockCache(0));
   try {
-    const ranges = reader
-      .rangeTombstones()
-      .flatMap(({ lower, upper }) => userRangeOf(lower, upper));
+    const ranges = reader.rangeTombstones().flatMap(({ lower, upper }) => userRangeOf(lower, upper));
     for (const row of collectionStartsIn(reader)) {
       const key = keyOfRow(row);
       if (classifyKey(key) !== undefined) ranges.push({ start: key, end: successorOf(key) });

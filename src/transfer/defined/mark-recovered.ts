@@ -1,31 +1,25 @@
 /** Carries out a recovery, and marks the indexes in its ranges, which may have lost some keys of a transaction. */
+
 import type { Env } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { gapsBetween, overlaps, type UserRange } from '../../base/key-range.js';
 import { COLLECTIONS_MARK } from '../../base/rows/collection-key.js';
 import { unescapeText } from '../../base/text/escaped-text.js';
 import { unlessAborted } from '../../base/time/aborted.js';
-import {
-  type ApplyOptions,
-  applyRecovery,
-  type RecoveryReport,
-} from '../../client/admin/recover/apply.js';
+import { type ApplyOptions, applyRecovery, type RecoveryReport } from '../../client/admin/recover/apply.js';
 import type { RecoveryPlan, ShownSpan } from '../../client/admin/recover/plan.js';
+import { ClusterClient } from '../../client/cluster-client.js';
 import { type ClusterFlags, clusterOf } from '../../client/connect-to.js';
 import type { Credentials } from '../../client/credentials.js';
-import { createNodeEnv } from '../../env/node-env.js';
-import { ClusterClient } from '../../client/cluster-client.js';
 import { reachCluster } from '../../client/reach-cluster.js';
 import { bytePlaceOf } from '../../client/typed/byte-place.js';
+import { createNodeEnv } from '../../env/node-env.js';
 import { markAfterChanges, type MarkedIndexes, markForRebuild } from '../../indexes/tools/tools.js';
 
 /** The time limit of each call while the cluster may lack regions or PD. */
 const EARLY_TIMEOUT_MS = 2000;
 
-export interface MarkingOptions extends Pick<
-  ApplyOptions,
-  'signal' | 'allowEmptyRanges' | 'waitMs' | 'onProgress'
-> {
+export interface MarkingOptions extends Pick<ApplyOptions, 'signal' | 'allowEmptyRanges' | 'waitMs' | 'onProgress'> {
   readonly onMarked: (marked: MarkedIndexes) => void;
   /** Called if the recovery has changed the cluster, but the marks have failed. */
   readonly onUnmarked: (error: NokvError) => void;
@@ -34,8 +28,9 @@ export interface MarkingOptions extends Pick<
 type Connection = Credentials & { readonly addresses: readonly string[] };
 
 /**
- * The definitions outside the lost ranges are marked first, if the cluster serves them. All are marked afterwards, also after a failure or
- * an abort, because the rebuilt regions may serve by then. The ranges come from the plan, so a run that follows a kill marks them too.
+ * The definitions outside the lost ranges are marked first, if the cluster serves them. All are marked afterwards, also
+ * after a failure or an abort, because the rebuilt regions may serve by then. The ranges come from the plan, so a run
+ * that follows a kill marks them too.
  * @throws (rejects) the errors of `applyRecovery`
  */
 export async function recoverAndMark(
@@ -46,12 +41,8 @@ export async function recoverAndMark(
 ): Promise<RecoveryReport> {
   const { addresses: given, ...credentials } = connection;
   const addresses = plan.survivors.map(({ address }) => address);
-  const mark = async (
-    ranges: readonly UserRange[],
-    stage: 'before' | 'failed' | 'done',
-  ): Promise<void> => {
-    if (!ranges.some((range) => overlaps(range, { start: COLLECTIONS_MARK, end: undefined })))
-      return;
+  const mark = async (ranges: readonly UserRange[], stage: 'before' | 'failed' | 'done'): Promise<void> => {
+    if (!ranges.some((range) => overlaps(range, { start: COLLECTIONS_MARK, end: undefined }))) return;
     const settings = { ...credentials, ...(stage !== 'done' && { timeoutMs: EARLY_TIMEOUT_MS }) };
     const { calls, nodes } = await reachCluster(env, [...given, ...addresses], settings);
     const client = new ClusterClient(env, calls, nodes);
@@ -78,7 +69,8 @@ export async function recoverAndMark(
     hasBegun = true;
   };
   const applying = applyRecovery(env, plan, { ...options, ...connection, beforeChanges });
-  // Before the first change, an abort need not wait for nodes that do not answer. Afterwards the marks must follow the last step.
+  // Before the first change, an abort need not wait for nodes that do not answer. Afterwards the marks must follow the
+  // last step.
   const ending = signal === undefined ? applying : unlessAborted(applying, signal);
   const report = await ending
     .catch((error: unknown) => {

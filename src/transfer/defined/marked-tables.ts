@@ -1,10 +1,12 @@
 /**
- * Copies the tables that hold a definition, with its indexes marked for a rebuild. An ingested definition replaces the one that the ingest
- * has marked, so it must carry the marks itself. A kill could otherwise leave readable indexes that lack the rows of the target.
+ * Copies the tables that hold a definition, with its indexes marked for a rebuild. An ingested definition replaces the
+ * one that the ingest has marked, so it must carry the marks itself. A kill could otherwise leave readable indexes that
+ * lack the rows of the target.
  */
+
 import type { Env } from '../../base/env.js';
-import { runSliced } from '../../base/time/sliced-work.js';
 import { limitOfFile } from '../../base/files/file-access.js';
+import { runSliced } from '../../base/time/sliced-work.js';
 import { BlockCache } from '../../engine/cache/block-cache.js';
 import { KIND_PUT } from '../../engine/entry.js';
 import { newIdentity } from '../../engine/files/unique-identity.js';
@@ -15,11 +17,7 @@ import { EXTERNAL_FILE_NUMBER } from '../../engine/sst/format.js';
 import { TableBuilder } from '../../engine/sst/table-builder.js';
 import { TableReader } from '../../engine/sst/table-reader.js';
 import type { TableMeta } from '../../engine/table-meta.js';
-import {
-  definitionIfReadable,
-  encodeDefinition,
-  withStaleIndexes,
-} from '../../indexes/format/definition.js';
+import { definitionIfReadable, encodeDefinition, withStaleIndexes } from '../../indexes/format/definition.js';
 import { classifyKey } from '../../indexes/tools/tools.js';
 import { collectionStartsIn, keyOfRow } from './table-collections.js';
 
@@ -27,8 +25,8 @@ import { collectionStartsIn, keyOfRow } from './table-collections.js';
 const YIELD_ROWS = 10_000;
 
 /**
- * Returns `path` itself if the table needs no marks. Otherwise it writes a marked copy to the path that `newPath` returns, and returns
- * that path. `newPath` gets the metadata of the original.
+ * Returns `path` itself if the table needs no marks. Otherwise it writes a marked copy to the path that `newPath`
+ * returns, and returns that path. `newPath` gets the metadata of the original.
  * @throws (rejects) CorruptionError, FormatError, IoError; the errors of `newPath`; the reason of `signal`
  */
 export async function markedTable(
@@ -87,26 +85,16 @@ async function writeCopy(
       codec: BUILT_IN_CODECS.find(({ name }) => name === options.codec),
       external: external && (() => external),
     });
-    for (const { lower, upper, version, seq } of reader.rangeTombstones())
+    for (const { lower, upper, version, seq } of reader.rangeTombstones()) {
       builder.addRangeTombstone(lower, upper, version, seq);
+    }
     for (row.first(); row.valid; row.next()) {
       const marked = markedValueOf(row);
       const [bytes, start, length] = marked
         ? [marked, 0, marked.length]
         : [row.valueBytes, row.valueStart, row.valueLength];
       const { keyBytes, keyStart, keyLength, version, seq, kind, expiresAt } = row;
-      builder.add(
-        keyBytes,
-        keyStart,
-        keyLength,
-        version,
-        seq,
-        kind,
-        expiresAt,
-        bytes,
-        start,
-        length,
-      );
+      builder.add(keyBytes, keyStart, keyLength, version, seq, kind, expiresAt, bytes, start, length);
       if (builder.entries % YIELD_ROWS !== 0) continue;
       await clock.nextTurn();
       signal.throwIfAborted();

@@ -1,16 +1,20 @@
 /**
- * Imports the stored keys of defined collections, as an export of a whole database has them (docs/internals/indexes.md).
+ * Imports the stored keys of defined collections, as an export of a whole database has them
+ * (docs/internals/indexes.md).
  *
- * - If the target defines the collection, the rows go through the index layer. The entries and the definition of the source are skipped.
- * - Otherwise all keys are copied, and the definition is held back until every batch has succeeded. It is stored with its indexes marked
- *   for a rebuild. The mark is removed once a check has passed, because the source may be partial, salvaged or edited.
- * - A definition is not stored beside the target's plain rows of that name, because neither `collection` nor `define` could open them.
- *   A source that has such stray rows itself is copied as it is, because it may be the only copy of the collection.
+ * - If the target defines the collection, the rows go through the index layer. The entries and the definition of the
+ *   source are skipped.
+ * - Otherwise all keys are copied, and the definition is held back until every batch has succeeded. It is stored with
+ *   its indexes marked for a rebuild. The mark is removed once a check has passed, because the source may be partial,
+ *   salvaged or edited.
+ * - A definition is not stored beside the target's plain rows of that name, because neither `collection` nor `define`
+ *   could open them. A source that has such stray rows itself is copied as it is, because it may be the only copy of
+ *   the collection.
  */
+
 import { hasCode, NokvError } from '../../base/errors.js';
 import { splitCollectionKey } from '../../base/rows/collection-key.js';
 import { isCollectionKey } from '../../encoding/collection-prefix.js';
-import { check } from '../../indexes/maintenance/check.js';
 import type { CollectionKeys } from '../../indexes/collection-keys.js';
 import {
   decodeDefinition,
@@ -22,15 +26,11 @@ import {
   withUnhealthyRebuilds,
 } from '../../indexes/format/definition.js';
 import { internalPrefixOf } from '../../indexes/format/layout.js';
+import { check } from '../../indexes/maintenance/check.js';
 import { hasRows } from '../../indexes/maintenance/steps.js';
 import { keysAt, storedDefinitions } from '../../indexes/tools/stored-definitions.js';
 import { type StoredChange, StoredWriter } from '../../indexes/tools/stored-writer.js';
-import {
-  classifyKey,
-  type DefinedKey,
-  markCollection,
-  type MarkedIndexes,
-} from '../../indexes/tools/tools.js';
+import { classifyKey, type DefinedKey, markCollection, type MarkedIndexes } from '../../indexes/tools/tools.js';
 import { fixedExpiry } from '../../indexes/write/writes.js';
 import { formatPath } from '../app-data/collections.js';
 import { fieldBytes, type ParsedRow } from '../lines/row-line.js';
@@ -67,7 +67,10 @@ interface Collection {
 export class DefinedImport {
   /** The number of rows that have been left out. */
   leftOut = 0;
-  /** True once a row has been deferred or left out. A checkpoint beyond its line would make a resumed import lose that row. */
+  /**
+   * True once a row has been deferred or left out. A checkpoint beyond its line would make a resumed import lose that
+   * row.
+   */
   isBehind = false;
   readonly #options: DefinedImportOptions;
   readonly #collections = new Map<string, Collection>();
@@ -88,15 +91,11 @@ export class DefinedImport {
     const { key, expiresAt } = row;
     if (typeof key === 'string' || !isCollectionKey(key)) return undefined;
     const known = this.#plainPrefix;
-    if (
-      known !== undefined &&
-      key.length >= known.length &&
-      known.compare(key, 0, known.length) === 0
-    )
+    if (known !== undefined && key.length >= known.length && known.compare(key, 0, known.length) === 0) {
       return undefined;
+    }
     const part = classifyKey(key);
-    if (part !== undefined)
-      return { key, value: fieldBytes(row.value), expiresAt, line, part, row };
+    if (part !== undefined) return { key, value: fieldBytes(row.value), expiresAt, line, part, row };
     const split = splitCollectionKey(key);
     if (split === undefined) return undefined;
     this.#plainPrefix = Buffer.from(key.subarray(0, key.length - split.key.length));
@@ -113,9 +112,11 @@ export class DefinedImport {
     for (const line of lines) {
       const collection = await this.#collectionOf(line, true);
       const { kind } = line.part;
-      if (kind === 'definition') this.#hold(collection, line);
-      else if (collection.target === undefined) copied.push(line.row);
-      else if (kind === 'row' && this.#isDecodable(collection, line)) {
+      if (kind === 'definition') {
+        this.#hold(collection, line);
+      } else if (collection.target === undefined) {
+        copied.push(line.row);
+      } else if (kind === 'row' && this.#isDecodable(collection, line)) {
         if (!layered.has(collection)) layered.set(collection, []);
         layered.get(collection)?.push(line);
       }
@@ -170,16 +171,12 @@ export class DefinedImport {
     );
     const stray = plain.find((_, i) => found[i] !== undefined);
     if (stray === undefined) return;
-    throw this.#refusal(
-      stray.line,
-      stray.path,
-      'is plain in the source, but defined in the target',
-    );
+    throw this.#refusal(stray.line, stray.path, 'is plain in the source, but defined in the target');
   }
 
   /**
-   * With `isClaiming`, a collection without a definition gets its first key in the transaction that has found none. From then on `define`
-   * refuses the collection, so no program can create an index that the copied rows would bypass.
+   * With `isClaiming`, a collection without a definition gets its first key in the transaction that has found none.
+   * From then on `define` refuses the collection, so no program can create an index that the copied rows would bypass.
    */
   async #collectionOf(line: DefinedLine, isClaiming: boolean): Promise<Collection> {
     const { path, kind } = line.part;
@@ -191,12 +188,14 @@ export class DefinedImport {
     const target = await bare.transaction(async (transaction) => {
       const found = await bare.readableDefinition(transaction);
       if (found !== undefined || !isClaiming) return found;
-      // After an earlier run, the plain rows may be those of an unfinished adoption in the source, so `#publish` decides.
+      // After an earlier run, the plain rows may be those of an unfinished adoption in the source, so `#publish`
+      // decides.
       if (
         (await hasRows(transaction, bare.plainPrefix)) &&
         !(await hasRows(transaction, internalPrefixOf(bare.plainPrefix)))
-      )
+      ) {
         throw this.#refusal(line.line, path, 'is defined in the source, but plain in the target');
+      }
       if (kind !== 'definition') transaction.put(line.key, line.value, fixedExpiry(line.expiresAt));
       return found;
     });
@@ -205,8 +204,7 @@ export class DefinedImport {
       onEnd: (one, outcome) => {
         if (typeof outcome === 'object') this.#leaveOut(one.line, outcome.message);
       },
-      onBypass: () =>
-        this.#options.onMarked({ path, indexes: target?.indexes.map(({ name }) => name) ?? [] }),
+      onBypass: () => this.#options.onMarked({ path, indexes: target?.indexes.map(({ name }) => name) ?? [] }),
     });
     const collection = { path, keys, target, writer };
     this.#collections.set(id, collection);
@@ -216,12 +214,9 @@ export class DefinedImport {
   #hold(collection: Collection, { value, line }: DefinedLine): void {
     const { keys, path, target } = collection;
     collection.source = decodeDefinition(value, keys.name);
-    if (
-      target !== undefined &&
-      !isSameEncodings(target, collection.source) &&
-      !this.#options.isSkippingBad
-    )
+    if (target !== undefined && !isSameEncodings(target, collection.source) && !this.#options.isSkippingBad) {
       throw this.#refusal(line, path, 'has other encodings in the target');
+    }
   }
 
   /** The definition of the source follows its rows, so only the rows themselves can show other encodings in time. */
@@ -231,8 +226,7 @@ export class DefinedImport {
       return true;
     } catch (error) {
       if (!hasCode(error, 'NOKV_ENCODING')) throw error;
-      if (!this.#options.isSkippingBad)
-        throw this.#refusal(line, path, 'has other encodings in the target');
+      if (!this.#options.isSkippingBad) throw this.#refusal(line, path, 'has other encodings in the target');
       this.#leaveOut(line, (error as Error).message);
       return false;
     }
@@ -255,8 +249,7 @@ export class DefinedImport {
 
   #noteDifferences({ path, source }: Collection, target: Definition): void {
     for (const index of source?.indexes ?? []) {
-      if (target.indexes.some((one) => one.name === index.name && isSameShape(one, index)))
-        continue;
+      if (target.indexes.some((one) => one.name === index.name && isSameShape(one, index))) continue;
       this.#options.onWarning(
         `the collection ${formatPath(path)} keeps its own indexes, so the index "${index.name}" of the source is not imported`,
       );
@@ -271,12 +264,9 @@ export class DefinedImport {
     const isPlainToo = this.#plainInSource.has(JSON.stringify(path));
     const found = await bare.transaction(async (transaction) => {
       if ((await bare.readableDefinition(transaction)) !== undefined) return 'definition';
-      if (
-        source?.isAdopting === false &&
-        !isPlainToo &&
-        (await hasRows(transaction, bare.plainPrefix))
-      )
+      if (source?.isAdopting === false && !isPlainToo && (await hasRows(transaction, bare.plainPrefix))) {
         return 'plain rows';
+      }
       if (marked !== undefined) transaction.put(bare.definitionKey, marked);
       return 'nothing';
     });
@@ -300,10 +290,7 @@ export class DefinedImport {
       const isSound = indexes.every(({ missing, extra }) => missing + extra === 0);
       // The check has not seen the previous entries of an unfinished rebuild.
       const checked = withUnhealthyRebuilds(source, () => true);
-      if (isSound)
-        await keys.alter((now) =>
-          Buffer.from(marked ?? []).equals(encodeDefinition(now)) ? checked : now,
-        );
+      if (isSound) await keys.alter((now) => (Buffer.from(marked ?? []).equals(encodeDefinition(now)) ? checked : now));
     }
     return true;
   }

@@ -1,4 +1,5 @@
 /** Finds the collections in a table file, with one seek for each. */
+
 import { prefixEnd, successorOf } from '../../base/key-range.js';
 import { COLLECTIONS_MARK, splitCollectionKey } from '../../base/rows/collection-key.js';
 import type { EntryCursor } from '../../engine/iterators/entry-cursor.js';
@@ -9,7 +10,10 @@ import { META_NAME } from '../../indexes/format/layout.js';
 export const keyOfRow = ({ keyBytes, keyStart, keyLength }: EntryCursor): Uint8Array =>
   userKeyOf(keyBytes.subarray(keyStart, keyStart + keyLength));
 
-/** Yields a cursor at the first row of each collection, and at all definitions and positions. It is valid until the next step. */
+/**
+ * Yields a cursor at the first row of each collection, and at all definitions and positions. It is valid until the next
+ * step.
+ */
 export function* collectionStartsIn(reader: TableReader): Generator<EntryCursor, void, void> {
   const row = reader.newCursor();
   try {

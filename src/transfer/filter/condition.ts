@@ -1,4 +1,5 @@
 /** Parses a condition of a row filter, such as `address.city="New York"`, into a field, a comparison and a value. */
+
 import { NokvError } from '../../base/errors.js';
 import { parseTaggedJson } from '../app-data/tagged-json.js';
 
@@ -76,7 +77,10 @@ function parsePath(source: string): [path: string[], rest: string] {
   }
 }
 
-/** Refuses the syntax of query languages, such as `a==1` or `a=1 or b=2`, which would otherwise be read as text and match nothing. */
+/**
+ * Refuses the syntax of query languages, such as `a==1` or `a=1 or b=2`, which would otherwise be read as text and
+ * match nothing.
+ */
 function checkValue(source: string, value: string): void {
   if (value === '') throw invalid(source, 'it has no value', 'Write "" for empty text');
   if (value.startsWith("'")) throw invalid(source, 'its value is in single quotes', QUOTE_HINT);
@@ -94,13 +98,11 @@ function parseOperand(source: string, value: string): Operand {
     const [double, bigint] = [Number(value), BigInt(value)];
     return { number: String(double) === value ? double : bigint, bigint };
   }
-  if (/^["{[]/.test(value) || JSON_SCALAR.test(value))
-    return operandOf(source, parseValue(source, value));
-  // The data browser shows a bigint, NaN and the infinities as JavaScript writes them. Each of these also finds that text.
-  if (/^-?\d+n$/.test(value))
-    return { ...operandOf(source, value), bigint: BigInt(value.slice(0, -1)) };
-  if (/^(?:NaN|-?Infinity)$/.test(value))
-    return { ...operandOf(source, value), number: Number(value) };
+  if (/^["{[]/.test(value) || JSON_SCALAR.test(value)) return operandOf(source, parseValue(source, value));
+  // The data browser shows a bigint, NaN and the infinities as JavaScript writes them. Each of these also finds that
+  // text.
+  if (/^-?\d+n$/.test(value)) return { ...operandOf(source, value), bigint: BigInt(value.slice(0, -1)) };
+  if (/^(?:NaN|-?Infinity)$/.test(value)) return { ...operandOf(source, value), number: Number(value) };
   const isLikeATime = LIKE_A_TIME.test(value);
   if (!isLikeATime && !EXPANDED_YEAR.test(value)) return operandOf(source, value);
   try {
@@ -118,8 +120,7 @@ function parseOperand(source: string, value: string): Operand {
 
 function operandOf(source: string, value: unknown): Operand {
   if (typeof value === 'string') return { text: value, bytes: Buffer.from(value) };
-  if (typeof value === 'number' || typeof value === 'bigint')
-    return { number: value, bigint: value };
+  if (typeof value === 'number' || typeof value === 'bigint') return { number: value, bigint: value };
   if (typeof value === 'boolean') return { constant: value };
   if (value === null || value === undefined) return { constant: null };
   if (value instanceof Uint8Array) return { bytes: value };
@@ -146,11 +147,7 @@ function parseValue(source: string, json: string): unknown {
   try {
     return parseTaggedJson(json);
   } catch (error) {
-    throw invalid(
-      source,
-      (error as Error).message,
-      `${QUOTE_HINT}, and give each condition separately`,
-    );
+    throw invalid(source, (error as Error).message, `${QUOTE_HINT}, and give each condition separately`);
   }
 }
 

@@ -1,16 +1,27 @@
 /** Finds text in a decoded value, at any depth and ignoring case. */
+
 import { asBuffer } from '../../base/bytes/bytes.js';
 
-/** Bytes are decoded in windows of this size, because the text of a large value may exceed the maximum length of a string. */
+/**
+ * Bytes are decoded in windows of this size, because the text of a large value may exceed the maximum length of a
+ * string.
+ */
 const WINDOW_BYTES = 1024 * 1024;
 /** The most bytes that one character takes in UTF-8. */
 const CHARACTER_BYTES_MAX = 4;
-/** A search starts to remember the objects that it has visited after this many. Cycles end that way, and small rows pay nothing. */
+/**
+ * A search starts to remember the objects that it has visited after this many. Cycles end that way, and small rows pay
+ * nothing.
+ */
 const UNTRACKED_OBJECTS = 256;
 
-/** Returns a test of whether a value contains `text` in a string, a number, a date or UTF-8 bytes. Field names are not searched. */
+/**
+ * Returns a test of whether a value contains `text` in a string, a number, a date or UTF-8 bytes. Field names are not
+ * searched.
+ */
 export function textSearch(text: string): (value: unknown) => boolean {
-  // Every special character is escaped, so the pattern is a literal. It folds case as Unicode does, without copying each string.
+  // Every special character is escaped, so the pattern is a literal. It folds case as Unicode does, without copying
+  // each string.
   const literal = new RegExp(text.replaceAll(/[\\^$.*+?()[\]{}|/]/g, '\\$&'), 'iu');
   const overlapBytes = text.length * CHARACTER_BYTES_MAX;
   // Formatting numbers and dates is slow, and most text cannot occur in them.
@@ -19,11 +30,9 @@ export function textSearch(text: string): (value: unknown) => boolean {
 
   const isInLeaf = (leaf: unknown): boolean => {
     if (typeof leaf === 'string') return literal.test(leaf);
-    if (typeof leaf === 'number' || typeof leaf === 'bigint')
-      return canBeInNumber && literal.test(String(leaf));
+    if (typeof leaf === 'number' || typeof leaf === 'bigint') return canBeInNumber && literal.test(String(leaf));
     // eslint-disable-next-line no-restricted-globals -- the type of a value, not the current time
-    if (leaf instanceof Date)
-      return canBeInDate && !Number.isNaN(leaf.getTime()) && literal.test(leaf.toISOString());
+    if (leaf instanceof Date) return canBeInDate && !Number.isNaN(leaf.getTime()) && literal.test(leaf.toISOString());
     if (!(leaf instanceof Uint8Array)) return false;
     const bytes = asBuffer(leaf);
     for (let at = 0; at === 0 || at < bytes.length; at += WINDOW_BYTES) {

@@ -1,4 +1,5 @@
 /** Builds the filter of a command for the rows that its flags select. */
+
 import { NokvError } from '../../base/errors.js';
 import { isShownAsJson, type ViewFlags } from '../app-data/app-view.js';
 import { mustKnowDefinition } from '../app-data/definitions.js';
@@ -15,7 +16,8 @@ export interface FilterFlags {
 
 /**
  * Returns undefined without a filter. `flags` come from `withDefinition`.
- * @throws NokvError NOKV_INVALID for a bad condition, and for one that cannot match values that are not decoded; as `mustKnowDefinition`
+ * @throws NokvError NOKV_INVALID for a bad condition, and for one that cannot match values that are not decoded; as
+ * `mustKnowDefinition`
  */
 export function viewFilter(flags: ViewFlags & FilterFlags): RowFilter | undefined {
   const { where = [], contains, 'value-encoding': encoding = 'bytes' } = flags;
@@ -23,9 +25,7 @@ export function viewFilter(flags: ViewFlags & FilterFlags): RowFilter | undefine
   if (isShownAsJson(encoding) || isRedisView(flags)) return filter;
   const conditions = where.map(parseCondition);
   const hasField = conditions.some(({ path }) => path.length > 0);
-  const isTextual = conditions.every(
-    ({ operand }) => (operand.text ?? operand.bytes) !== undefined,
-  );
+  const isTextual = conditions.every(({ operand }) => (operand.text ?? operand.bytes) !== undefined);
   if (!hasField && isTextual) return filter;
   if (encoding === 'bytes') mustKnowDefinition(flags, 'filter', PLAIN_ROWS);
   throw new NokvError(

@@ -1,4 +1,8 @@
-/** Rewrites a file of rows as an export would have written it, so that its checksum does not depend on how the file was saved. */
+/**
+ * Rewrites a file of rows as an export would have written it, so that its checksum does not depend on how the file was
+ * saved.
+ */
+
 import { LineReader } from './line-reader.js';
 import { parseLine } from './parse-line.js';
 import { encodeRow, fieldBytes, type JsonParts } from './row-line.js';

@@ -1,12 +1,16 @@
 /**
- * Works on the text of valid JSON without converting it to values. A conversion would round numbers above 2^53, reorder the
- * integer-like names of an object, and hide duplicate names. The caller must have validated the text with JSON.parse, except for
- * `problemOfSize`.
+ * Works on the text of valid JSON without converting it to values. A conversion would round numbers above 2^53, reorder
+ * the integer-like names of an object, and hide duplicate names. The caller must have validated the text with
+ * JSON.parse, except for `problemOfSize`.
  */
+
 import { JSON_VALUES_MAX } from '../../base/limits.js';
 import { memorySize } from '../../env/node-host.js';
 
-/** A parsed value, such as an empty object, takes up to about 100 bytes of heap, and an encoding may convert it once more. */
+/**
+ * A parsed value, such as an empty object, takes up to about 100 bytes of heap, and an encoding may convert it once
+ * more.
+ */
 const HEAP_PER_VALUE = 256;
 /** Any heap has room for the values of a shorter text, so they are not counted. */
 const COUNTED_FROM_LENGTH = 65_536;
@@ -17,12 +21,13 @@ const SPACE = 0x20;
 /** Returns the offset after the string that begins at `start`. */
 function stringEnd(json: string, start: number): number {
   let at = start + 1;
-  while (at < json.length && json.charCodeAt(at) !== QUOTE)
-    at += json.charCodeAt(at) === BACKSLASH ? 2 : 1;
+  while (at < json.length && json.charCodeAt(at) !== QUOTE) at += json.charCodeAt(at) === BACKSLASH ? 2 : 1;
   return at + 1;
 }
 
-/** Returns a clause that says why the text must not be given to JSON.parse, which would exhaust the heap, or undefined. */
+/**
+ * Returns a clause that says why the text must not be given to JSON.parse, which would exhaust the heap, or undefined.
+ */
 export function problemOfSize(json: string, heapBytes?: number): string | undefined {
   if (json.length < COUNTED_FROM_LENGTH) return undefined;
   const heapValues = Math.floor((heapBytes ?? memorySize().heapBytes) / HEAP_PER_VALUE);
@@ -32,9 +37,9 @@ export function problemOfSize(json: string, heapBytes?: number): string | undefi
   const token = /["[{,:]/g;
   let values = 0;
   while (token.test(json)) {
-    if (json.charCodeAt(token.lastIndex - 1) === QUOTE)
+    if (json.charCodeAt(token.lastIndex - 1) === QUOTE) {
       token.lastIndex = stringEnd(json, token.lastIndex - 1);
-    else if (++values > valuesMax) {
+    } else if (++values > valuesMax) {
       const advice = valuesMax < JSON_VALUES_MAX ? ', which is the limit for this heap size' : '';
       return `has more than ${valuesMax} JSON names and values${advice}`;
     }
@@ -50,11 +55,12 @@ export function compactJson(json: string): string {
   let from = 0;
   for (let at = 0; at < json.length;) {
     const unit = json.charCodeAt(at);
-    if (unit === QUOTE) at = stringEnd(json, at);
-    else if (unit > SPACE) at++;
-    else {
-      if (at > from && pieces.push(json.slice(from, at)) >= 4096)
-        compact += pieces.splice(0).join('');
+    if (unit === QUOTE) {
+      at = stringEnd(json, at);
+    } else if (unit > SPACE) {
+      at++;
+    } else {
+      if (at > from && pieces.push(json.slice(from, at)) >= 4096) compact += pieces.splice(0).join('');
       from = ++at;
     }
   }

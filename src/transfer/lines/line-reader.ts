@@ -1,9 +1,11 @@
 /**
- * Splits chunks of bytes into lines, and tracks the position of each: its line number, its end offset, and the checksum of all
- * bytes up to there. It holds one chunk and one line in memory.
+ * Splits chunks of bytes into lines, and tracks the position of each: its line number, its end offset, and the checksum
+ * of all bytes up to there. It holds one chunk and one line in memory.
  *
- * Lines end with 0x0A. A last line without one is returned by `finish`. A chunk is borrowed until the next call of `push`.
+ * Lines end with 0x0A. A last line without one is returned by `finish`. A chunk is borrowed until the next call of
+ * `push`.
  */
+
 import { asBuffer } from '../../base/bytes/bytes.js';
 import { crc32 } from '../../base/bytes/crc32.js';
 import { NokvError } from '../../base/errors.js';
@@ -34,10 +36,7 @@ export class LineReader {
 
   /** Starts at the given position, which an earlier reader may have reached. */
   constructor(offset: number, line: number, crc: number, { heapBytes } = memorySize()) {
-    this.#lineBytesMax = Math.min(
-      LINE_BYTES_MAX,
-      MIB * Math.floor(heapBytes / HEAP_PER_LINE_BYTE / MIB),
-    );
+    this.#lineBytesMax = Math.min(LINE_BYTES_MAX, MIB * Math.floor(heapBytes / HEAP_PER_LINE_BYTE / MIB));
     this.offset = offset;
     this.line = line;
     this.crc = crc;
@@ -51,8 +50,8 @@ export class LineReader {
   }
 
   /**
-   * Advances to the next complete line. Returns false if more bytes are needed. @throws NokvError if a line exceeds the size
-   * limit
+   * Advances to the next complete line. Returns false if more bytes are needed. @throws NokvError if a line exceeds the
+   * size limit
    */
   next(): boolean {
     const chunk = this.#chunk;

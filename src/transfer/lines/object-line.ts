@@ -1,7 +1,9 @@
 /**
- * Makes a row of a line that holds any JSON object, such as {"id": 7, "name": "Ada"}. The user names the fields of the key. The value is
- * the whole object or one field. Both are taken from the text of the line, so that every number keeps its digits.
+ * Makes a row of a line that holds any JSON object, such as {"id": 7, "name": "Ada"}. The user names the fields of the
+ * key. The value is the whole object or one field. Both are taken from the text of the line, so that every number keeps
+ * its digits.
  */
+
 import { NokvError } from '../../base/errors.js';
 import type { ObjectFields } from '../import-format.js';
 import { compactJson, membersOf } from './json-text.js';
@@ -13,11 +15,9 @@ export function objectParser(
   { isKeyJson = false, isValueJson = false }: JsonParts,
 ): typeof parseRow {
   if (keyFields.length > 1 && !isKeyJson) {
-    throw new NokvError(
-      'NOKV_INVALID',
-      'Cannot use --key-column: several key fields make a tuple, which is not text',
-      { hint: 'Give --key-encoding ordered' },
-    );
+    throw new NokvError('NOKV_INVALID', 'Cannot use --key-column: several key fields make a tuple, which is not text', {
+      hint: 'Give --key-encoding ordered',
+    });
   }
   const wanted = valueField === undefined ? keyFields : [...keyFields, valueField];
   return (line) => {
@@ -34,14 +34,10 @@ export function objectParser(
     const value = valueField === undefined ? compactJson(line) : (texts.pop() as string);
     for (const [i, json] of texts.entries()) {
       const reason = problemOfKeyField(json, isKeyJson);
-      if (reason !== undefined)
-        return { problem: `its key field ${shown(keyFields[i])} ${reason}` };
+      if (reason !== undefined) return { problem: `its key field ${shown(keyFields[i])} ${reason}` };
     }
     const key = texts.length === 1 ? texts.join('') : `[${texts.join(',')}]`;
-    return checkedRow(
-      { key: fieldOf(key, isKeyJson), value: fieldOf(value, isValueJson) },
-      isKeyJson,
-    );
+    return checkedRow({ key: fieldOf(key, isKeyJson), value: fieldOf(value, isValueJson) }, isKeyJson);
   };
 }
 

@@ -1,4 +1,5 @@
 /** Parses one line of a JSON Lines file into a row. Both import and the table builder use it. */
+
 import { isUtf8 } from 'node:buffer';
 import type { LineReader } from './line-reader.js';
 import { type JsonParts, parseRow, TRAILER } from './row-line.js';

@@ -8,13 +8,15 @@
  *   {"key":"","value":"x","redis":true}             the empty key of Redis database 0
  *   {"key":["ada",7],"value":{"total":30}}          with encodings that are shown as JSON (transfer/app-data)
  *
- * `encodeRow` writes the canonical form: the key first, no spaces, and the escapes of JSON.stringify. It uses base64 only for
- * invalid UTF-8 and for large values whose escaped text would be longer. A canonical line survives import and export byte for
- * byte.
+ * `encodeRow` writes the canonical form: the key first, no spaces, and the escapes of JSON.stringify. It uses base64
+ * only for invalid UTF-8 and for large values whose escaped text would be longer. A canonical line survives import and
+ * export byte for byte.
  *
- * The parser accepts any JSON object with these fields. It also accepts the output of `scan --json`, where `key` itself may hold
- * base64. If a `_base64` field is present, it decides, and the other fields for the same name must agree with it.
+ * The parser accepts any JSON object with these fields. It also accepts the output of `scan --json`, where `key` itself
+ * may hold base64. If a `_base64` field is present, it decides, and the other fields for the same name must agree with
+ * it.
  */
+
 import { isUtf8 } from 'node:buffer';
 import { assert } from '../../base/assert.js';
 import { asBuffer } from '../../base/bytes/bytes.js';
@@ -36,7 +38,10 @@ export interface ParsedRow {
   readonly value: string | Uint8Array;
   /** The expiry time in milliseconds since 1970, or 0 if the row does not expire. */
   readonly expiresAt: number;
-  /** Set if the line itself has the expiry time 0. A merge then removes the stored expiry time, which it otherwise keeps. */
+  /**
+   * Set if the line itself has the expiry time 0. A merge then removes the stored expiry time, which it otherwise
+   * keeps.
+   */
   readonly isPermanent?: true;
   /** Set if the row is the empty key of Redis. */
   readonly isRedis?: true;
@@ -91,8 +96,7 @@ export function parseRow(
   if (typeof given === 'string') return { problem: given };
   if (given['end'] === true && !FIELDS.some((name) => name in given)) return TRAILER;
   for (const name in given) {
-    if (!FIELDS.includes(name))
-      return { problem: `it has an unknown field ${shown(name)}${adviceFor(given)}` };
+    if (!FIELDS.includes(name)) return { problem: `it has an unknown field ${shown(name)}${adviceFor(given)}` };
   }
   const isObject = typeof given['value'] === 'object' && given['value'] !== null;
   const isNested = isObject || parts.isKeyJson === true || parts.isValueJson === true;
@@ -109,7 +113,10 @@ export function parseRow(
     : { problem: '"redis" must be true, and its key empty' };
 }
 
-/** Returns the row that the fields of a line describe, or what is wrong with them. Nested JSON must have been replaced with its text. */
+/**
+ * Returns the row that the fields of a line describe, or what is wrong with them. Nested JSON must have been replaced
+ * with its text.
+ */
 export function checkedRow(
   given: Readonly<Record<string, unknown>>,
   isKeyJson: boolean,
@@ -144,17 +151,11 @@ export function parseObject(line: string): Record<string, unknown> | string {
 }
 
 function adviceFor(given: object): string {
-  return 'key' in given || 'key_base64' in given
-    ? ''
-    : '; to import whole objects, give --key-column';
+  return 'key' in given || 'key_base64' in given ? '' : '; to import whole objects, give --key-column';
 }
 
 /** Replaces the fields that hold nested JSON with their text. Returns what is wrong with the line, if anything. */
-function takeNested(
-  line: string,
-  given: Record<string, unknown>,
-  parts: JsonParts,
-): string | undefined {
+function takeNested(line: string, given: Record<string, unknown>, parts: JsonParts): string | undefined {
   const members = membersOf(line);
   if (members.length !== Object.keys(given).length) return 'it has a duplicate field';
   for (const [name, isJson] of [
@@ -162,8 +163,7 @@ function takeNested(
     ['value', parts.isValueJson],
   ] as const) {
     if (isJson !== true) continue;
-    if (`${name}_base64` in given)
-      return `it has "${name}_base64", although its ${name} must be JSON`;
+    if (`${name}_base64` in given) return `it has "${name}_base64", although its ${name} must be JSON`;
     given[name] = members.find(([one]) => one === name)?.[1];
   }
   return undefined;
@@ -174,8 +174,9 @@ function isExpiry(time: unknown): time is number {
 }
 
 /**
- * True if the line has a duplicate field, of which JSON.parse keeps only the last. All fields except expires_at and redis must be
- * strings. Two cheap tests come first: a line of minimal length, or one in which no field name occurs twice, has no duplicate.
+ * True if the line has a duplicate field, of which JSON.parse keeps only the last. All fields except expires_at and
+ * redis must be strings. Two cheap tests come first: a line of minimal length, or one in which no field name occurs
+ * twice, has no duplicate.
  */
 function isFieldTwice(line: string, given: Readonly<Record<string, unknown>>): boolean {
   // The two braces, minus one because there is one comma fewer than there are fields.
@@ -246,7 +247,10 @@ export function encodeListedRow(row: PrintedRow, isKeyOnly: boolean): string {
   return `{${keyField(row)}${row.expiresAt ? `,"expires_at":${row.expiresAt}` : ''}}`;
 }
 
-/** True if a large value is written as text: it must be valid UTF-8, and its escaped form must not be longer than base64. */
+/**
+ * True if a large value is written as text: it must be valid UTF-8, and its escaped form must not be longer than
+ * base64.
+ */
 function isTextOfLarge(key: Uint8Array, value: Uint8Array): boolean {
   const base64Bytes = Math.ceil(value.length / 3) * 4;
   const textBytes = isUtf8(value) ? jsonBytesUpTo(base64Bytes, value) : Infinity;
@@ -310,9 +314,7 @@ function isTextOf(text: unknown, bytes: Uint8Array): boolean {
 
 function problemOfKey(key: string | Uint8Array): string | undefined {
   const bytes = typeof key === 'string' ? Buffer.byteLength(key) : key.length;
-  return bytes > KEY_BYTES_MAX
-    ? `its key has ${bytes} bytes; a key has at most ${KEY_BYTES_MAX}`
-    : undefined;
+  return bytes > KEY_BYTES_MAX ? `its key has ${bytes} bytes; a key has at most ${KEY_BYTES_MAX}` : undefined;
 }
 
 export function shown(name = ''): string {

@@ -1,17 +1,15 @@
 /** Runs the commands of an append-only file on a store whose clock stands still (replay-aof.ts). */
+
 import type { View } from '../../redis/backend.js';
-import { type DataCommand, runData } from '../../redis/command.js';
 import { CommandTable } from '../../redis/command-table.js';
+import { type DataCommand, runData } from '../../redis/command.js';
 import { subcommand, word } from '../../redis/commands/arguments.js';
 import { DATA_COMMANDS } from '../../redis/commands/data-commands.js';
 import { Keyspace } from '../../redis/keyspace/keyspace.js';
 import { DATABASES } from '../../redis/keyspace/row-keys.js';
 import { shown, wrongArity } from '../../redis/protocol/error-text.js';
 import { RedisError, type Reply } from '../../redis/protocol/reply.js';
-import {
-  FUNCTION_SUBCOMMANDS,
-  type LibraryLoader,
-} from '../../redis/scripting/functions/function-subcommands.js';
+import { FUNCTION_SUBCOMMANDS, type LibraryLoader } from '../../redis/scripting/functions/function-subcommands.js';
 
 /** These commands change no data. */
 const IGNORED = new Set(['SCRIPT', 'PING', 'PUBLISH', 'SPUBLISH']);
@@ -50,7 +48,10 @@ export class AofCommands {
     this.#db = 0;
   }
 
-  /** Runs or queues a command. `onProblem` is called for each command that cannot run, and may throw. @throws AbortedError */
+  /**
+   * Runs or queues a command. `onProblem` is called for each command that cannot run, and may throw. @throws
+   * AbortedError
+   */
   take(view: View, args: Buffer[], onProblem: (problem: string) => void): void {
     const name = word(args[0]);
     if (name === 'MULTI') {
@@ -65,10 +66,9 @@ export class AofCommands {
       this.#db = Number(word(args[1]) || NaN);
     } else if (!IGNORED.has(name)) {
       const problem = this.#run(view, name, args);
-      if (problem !== undefined)
-        onProblem(
-          `the command ${shown(args[0], NAME_BYTES_SHOWN)} of database ${this.#db}: ${problem}`,
-        );
+      if (problem !== undefined) {
+        onProblem(`the command ${shown(args[0], NAME_BYTES_SHOWN)} of database ${this.#db}: ${problem}`);
+      }
     }
   }
 
@@ -77,10 +77,10 @@ export class AofCommands {
     const entry = this.#table.find(name === 'RESTORE-ASKING' ? RESTORE : (args[0] as Buffer));
     if (entry === undefined && !isFunction) return 'it is not supported';
     const isKnown = Number.isInteger(this.#db) && this.#db >= 0 && this.#db < DATABASES;
-    if (!isKnown && !isFunction && name !== 'FLUSHALL')
-      return `a database above ${DATABASES - 1} is not supported`;
-    if (entry !== undefined && (args.length < entry.argsMin || args.length > entry.argsMax))
+    if (!isKnown && !isFunction && name !== 'FLUSHALL') return `a database above ${DATABASES - 1} is not supported`;
+    if (entry !== undefined && (args.length < entry.argsMin || args.length > entry.argsMax)) {
       return wrongArity(entry.name).text;
+    }
     try {
       const reply = this.#execute(view, entry?.command, args);
       return reply instanceof RedisError ? reply.text : undefined;
@@ -96,8 +96,7 @@ export class AofCommands {
       const run = subcommand('function', FUNCTION_SUBCOMMANDS, args);
       return run(this.#loader, new Keyspace(view, 0, 2), args);
     }
-    if (!needsPresent(command, args))
-      return runData(command, new Keyspace(view, this.#db, 2), args);
+    if (!needsPresent(command, args)) return runData(command, new Keyspace(view, this.#db, 2), args);
     const keyspace = new PresentKeyspace(view, this.#db, 2);
     keyspace.presentMs = this.#presentMs;
     return runData(command, keyspace, args);
@@ -105,8 +104,9 @@ export class AofCommands {
 }
 
 /**
- * True if a command needs the real time. XCLAIM would cut its delivery time to the stopped clock. Redis logs absolute expiry times,
- * but before version 7 it logged RESTORE with a relative one, and other programs that write such files use relative times too.
+ * True if a command needs the real time. XCLAIM would cut its delivery time to the stopped clock. Redis logs absolute
+ * expiry times, but before version 7 it logged RESTORE with a relative one, and other programs that write such files
+ * use relative times too.
  */
 function needsPresent({ name, group }: DataCommand, args: readonly Buffer[]): boolean {
   const hasOption = (from: number, ...options: string[]): boolean =>
@@ -114,8 +114,5 @@ function needsPresent({ name, group }: DataCommand, args: readonly Buffer[]): bo
   if (name === 'set') return hasOption(3, 'EX', 'PX');
   if (name === 'getex') return hasOption(2, 'EX', 'PX');
   if (name === 'restore') return word(args[2]) !== '0' && !hasOption(4, 'ABSTTL');
-  return (
-    group === 'stream' ||
-    ['expire', 'pexpire', 'hexpire', 'hpexpire', 'setex', 'psetex'].includes(name)
-  );
+  return group === 'stream' || ['expire', 'pexpire', 'hexpire', 'hpexpire', 'setex', 'psetex'].includes(name);
 }

@@ -1,16 +1,18 @@
 /**
- * Finds the files of an append-only file (AOF). Since Redis 7 it is a directory, whose manifest has one line for each file:
+ * Finds the files of an append-only file (AOF). Since Redis 7 it is a directory, whose manifest has one line for each
+ * file:
  *
  *   file appendonly.aof.2.base.rdb seq 2 type b       the base: a snapshot, or commands
  *   file appendonly.aof.2.incr.aof seq 2 type i       the commands after it, in one or more files
  *
  * Type `h` marks a file that a rewrite has replaced. Older servers write a single file.
  */
+
 import type { Fs } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
+import { isStrayName } from '../../base/files/stray-names.js';
 import { readInputFile } from '../../env/input-file.js';
 import { splitInline } from '../../redis/protocol/inline-split.js';
-import { isStrayName } from '../../base/files/stray-names.js';
 
 export interface AofFiles {
   /** In the order in which they were written. */
@@ -39,9 +41,7 @@ export function findAofFiles(fs: Fs, path: string): AofFiles | undefined {
 }
 
 function manifestIn(fs: Fs, directory: string): string {
-  const names = fs
-    .list(directory)
-    .filter((name) => /^(?!temp-).*\.manifest$/.test(name) && !isStrayName(name));
+  const names = fs.list(directory).filter((name) => /^(?!temp-).*\.manifest$/.test(name) && !isStrayName(name));
   if (names.length === 1) return fs.join(directory, names[0] as string);
   const isEmpty = names.length === 0;
   throw new NokvError(
@@ -60,11 +60,9 @@ function readManifest(fs: Fs, path: string): AofFiles {
   for (const line of Buffer.from(readInputFile(fs, path)).toString().split('\n')) {
     if (line.trim() === '' || line.startsWith('#')) continue;
     const words = splitInline(Buffer.from(line))?.map(String) ?? [];
-    const field = (name: string): string =>
-      words.find((_, i) => i % 2 === 1 && words[i - 1] === name) ?? '';
+    const field = (name: string): string => words.find((_, i) => i % 2 === 1 && words[i - 1] === name) ?? '';
     const [name, type] = [field('file'), field('type')];
-    if (!/^[^/\\]+$/.test(name) || !/^[bih]$/.test(type))
-      throw badManifest(path, 'a line is invalid');
+    if (!/^[^/\\]+$/.test(name) || !/^[bih]$/.test(type)) throw badManifest(path, 'a line is invalid');
     names[type]?.push(name);
   }
   const { b: bases = [], i: increments = [] } = names;

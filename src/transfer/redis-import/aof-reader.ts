@@ -1,9 +1,10 @@
 /**
- * Parses the commands of an append-only file that comes in chunks. Unlike the gateway's reader, it accepts only what Redis writes,
- * so that corruption is not mistaken for a command.
+ * Parses the commands of an append-only file that comes in chunks. Unlike the gateway's reader, it accepts only what
+ * Redis writes, so that corruption is not mistaken for a command.
  *
  *   *<count>\r\n ($<length>\r\n<bytes>\r\n){count}     or an annotation:     #<text>\r\n
  */
+
 import { KIB } from '../../base/limits.js';
 import { STRING_BYTES_MAX } from '../../redis/commands/data-arguments.js';
 import { check } from '../../redis/rdb/format.js';

@@ -1,7 +1,8 @@
 /**
- * Downloads the data of a running Redis server as an RDB stream. It requests a snapshot as a replica would, and falls back to
- * SCAN.
+ * Downloads the data of a running Redis server as an RDB stream. It requests a snapshot as a replica would, and falls
+ * back to SCAN.
  */
+
 import type { Env } from '../../base/env.js';
 import { RedisConnection, type RedisServer } from './redis-connection.js';
 import { scanAsRdb } from './scan-as-rdb.js';
@@ -55,8 +56,8 @@ async function requestSnapshot(
   redis: RedisConnection,
   onNote: DownloadOptions['onNote'],
 ): Promise<Download | undefined> {
-  // These options spare the server from writing a file and from buffering later changes. An older server refuses them, which is
-  // harmless.
+  // These options spare the server from writing a file and from buffering later changes. An older server refuses them,
+  // which is harmless.
   await redis.call(['REPLCONF', 'capa', 'eof']);
   await redis.call(['REPLCONF', 'rdb-only', '1']);
   // Valkey sends its own RDB format only to a replica that announces support for it.
@@ -66,9 +67,7 @@ async function requestSnapshot(
   if (line === '') onNote('the source prepares a snapshot');
   while (line === '') line = await redis.line();
   if (line.startsWith('-')) {
-    onNote(
-      `the source gives no snapshot (${line.slice(1)}): keys are read one by one, not as of one moment`,
-    );
+    onNote(`the source gives no snapshot (${line.slice(1)}): keys are read one by one, not as of one moment`);
     return undefined;
   }
   const [, length, mark] = /^\$(?:(\d+)|EOF:(.{40}))$/.exec(line) ?? [];

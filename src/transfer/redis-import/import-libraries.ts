@@ -1,4 +1,5 @@
 /** Loads the function libraries of an import without a gateway, and stores them in the target. */
+
 import { NokvError } from '../../base/errors.js';
 import { AMPLE_MEMORY } from '../../base/memory-size.js';
 import { NodeClock } from '../../env/node-clock.js';
@@ -8,16 +9,10 @@ import { Keyspace } from '../../redis/keyspace/keyspace.js';
 import { LIBRARY_ROWS } from '../../redis/keyspace/row-keys.js';
 import { AbortedError, RedisError } from '../../redis/protocol/reply.js';
 import type { LibraryLoader } from '../../redis/scripting/functions/function-subcommands.js';
-import type { LibraryCode, LoadedLibrary } from '../../redis/scripting/functions/library.js';
 import { changeLibraries, readCatalog } from '../../redis/scripting/functions/library-rows.js';
+import type { LibraryCode, LoadedLibrary } from '../../redis/scripting/functions/library.js';
 import { Interpreter } from '../../redis/scripting/interpreter.js';
-import {
-  compileLua,
-  isCrash,
-  type LuaCode,
-  OutOfMemory,
-  scriptLimitsOf,
-} from '../../redis/scripting/lua/machine.js';
+import { compileLua, isCrash, type LuaCode, OutOfMemory, scriptLimitsOf } from '../../redis/scripting/lua/machine.js';
 import { LOAD_TIMEOUT } from '../../redis/scripting/script-engine.js';
 
 /** Redis has loaded these libraries within half a second, so this limit only ends one that it would have refused. */
@@ -53,11 +48,7 @@ export class ImportLoader implements LibraryLoader {
     }
   }
 
-  loadLibraries(
-    _keyspace: Keyspace,
-    _args: readonly Buffer[],
-    libraries: readonly LibraryCode[],
-  ): LoadedLibrary[] {
+  loadLibraries(_keyspace: Keyspace, _args: readonly Buffer[], libraries: readonly LibraryCode[]): LoadedLibrary[] {
     return libraries.map((code) => this.load(code));
   }
 
@@ -71,8 +62,10 @@ export class ImportLoader implements LibraryLoader {
 }
 
 /**
- * Stores the libraries in one write, and returns how many it has stored. They replace those of the same name, unless `keepsExisting`.
- * @throws NokvError NOKV_CONFLICT if another library of the target has one of their functions, or if they exceed a limit
+ * Stores the libraries in one write, and returns how many it has stored. They replace those of the same name, unless
+ * `keepsExisting`.
+ * @throws NokvError NOKV_CONFLICT if another library of the target has one of their functions, or if they exceed a
+ * limit
  */
 export async function storeLibraries(
   backend: Backend,
@@ -93,13 +86,9 @@ export async function storeLibraries(
   } catch (error) {
     const reply = error instanceof AbortedError ? error.reply : error;
     if (!(reply instanceof RedisError)) throw error;
-    throw new NokvError(
-      'NOKV_CONFLICT',
-      `Cannot import the function libraries: ${reasonOf(reply)}`,
-      {
-        hint: 'Nothing was written. Remove a library from the target or the source with FUNCTION DELETE, and import again',
-      },
-    );
+    throw new NokvError('NOKV_CONFLICT', `Cannot import the function libraries: ${reasonOf(reply)}`, {
+      hint: 'Nothing was written. Remove a library from the target or the source with FUNCTION DELETE, and import again',
+    });
   }
 }
 

@@ -1,7 +1,8 @@
 /**
- * Imports an RDB file in two passes. The first, the survey, reads the whole file and writes nothing, so a corrupt file changes
- * nothing. The second pass writes the function libraries and the keys. See docs/guides/redis-import.md.
+ * Imports an RDB file in two passes. The first, the survey, reads the whole file and writes nothing, so a corrupt file
+ * changes nothing. The second pass writes the function libraries and the keys. See docs/guides/redis-import.md.
  */
+
 import { NokvError } from '../../base/errors.js';
 import { KEY_BYTES_MAX, MIB } from '../../base/limits.js';
 import { classifyKey } from '../../indexes/tools/tools.js';
@@ -67,19 +68,15 @@ export async function surveyRdb(source: RdbSource, options: SurveyOptions): Prom
   const loader = new ImportLoader();
   const { isForCluster } = options;
   let needsNewFormat = false;
-  const { version, offset, isAofBase } = await readPass(
-    source,
-    options,
-    (record, start, position) => {
-      if (record.type === 'extra') options.onExtra(`${record.what}: modules are not supported`);
-      if (record.type === 'library') libraries.push(...loadLibrary(loader, record.text, options));
-      needsNewFormat ||= newLayoutOf(record, isForCluster) !== undefined;
-      const problem = problemOf(record, isForCluster);
-      if (problem === undefined || start === undefined || unsupported.at(-1) === position) return;
-      unsupported.push(position);
-      options.onUnsupported(start, problem);
-    },
-  );
+  const { version, offset, isAofBase } = await readPass(source, options, (record, start, position) => {
+    if (record.type === 'extra') options.onExtra(`${record.what}: modules are not supported`);
+    if (record.type === 'library') libraries.push(...loadLibrary(loader, record.text, options));
+    needsNewFormat ||= newLayoutOf(record, isForCluster) !== undefined;
+    const problem = problemOf(record, isForCluster);
+    if (problem === undefined || start === undefined || unsupported.at(-1) === position) return;
+    unsupported.push(position);
+    options.onUnsupported(start, problem);
+  });
   return {
     version,
     bytes: offset,
@@ -92,8 +89,9 @@ export async function surveyRdb(source: RdbSource, options: SurveyOptions): Prom
 }
 
 /**
- * Adds the keys that need a new layout to the unsupported keys, if the format of the target does not allow it. This is a pass of
- * its own, because the target of a file is opened only after the survey. @throws as `surveyRdb`; the errors of the backend
+ * Adds the keys that need a new layout to the unsupported keys, if the format of the target does not allow it. This is
+ * a pass of its own, because the target of a file is opened only after the survey. @throws as `surveyRdb`; the errors
+ * of the backend
  */
 export async function surveyForTarget(
   backend: Backend,
@@ -125,16 +123,13 @@ function needsChunks({ value }: StringItem, isForCluster: boolean): boolean {
 }
 
 function addInParts(writer: KeyWriter, { value }: StringItem): void {
-  for (let at = 0; at < value.length; at += STRING_PART_BYTES)
+  for (let at = 0; at < value.length; at += STRING_PART_BYTES) {
     writer.add({ type: 'string', value: value.subarray(at, at + STRING_PART_BYTES), at });
+  }
 }
 
 /** Returns the library, or nothing if it does not load. */
-function loadLibrary(
-  loader: ImportLoader,
-  text: Buffer,
-  { onExtra }: SurveyOptions,
-): LoadedLibrary[] {
+function loadLibrary(loader: ImportLoader, text: Buffer, { onExtra }: SurveyOptions): LoadedLibrary[] {
   try {
     return [loader.load(parseLibrary(Buffer.from(text), loader.sha1))];
   } catch (error) {
@@ -152,8 +147,7 @@ function problemOf(record: RdbRecord, isForCluster: boolean): string | undefined
     case 'key':
       if (record.db >= DATABASES) return `a database above ${DATABASES - 1}`;
       // A write through the gateway's backend would bypass the indexes of that collection.
-      if (record.db === 0 && classifyKey(record.key) !== undefined)
-        return 'a stored key of a defined collection';
+      if (record.db === 0 && classifyKey(record.key) !== undefined) return 'a stored key of a defined collection';
       return rowKeyOf(record.db, record.key).length > KEY_BYTES_MAX
         ? `a name of ${record.key.length} bytes`
         : undefined;
@@ -170,7 +164,10 @@ function problemOf(record: RdbRecord, isForCluster: boolean): string | undefined
   }
 }
 
-/** Writes the libraries, and all keys except those that the survey has found unsupported. @throws the errors of the backend */
+/**
+ * Writes the libraries, and all keys except those that the survey has found unsupported. @throws the errors of the
+ * backend
+ */
 export async function writeRdb(
   backend: Backend,
   source: RdbSource,
@@ -185,10 +182,8 @@ export async function writeRdb(
       if (position === unsupported[skipped]) skipped += record.type === 'end' ? 1 : 0;
       else if (record.type === 'key') writer.begin(record);
       else if (record.type === 'end') writer.end();
-      else if (record.type === 'unsupported')
-        throw new RdbError('the file changed during the import');
-      else if (record.type === 'string' && needsChunks(record, isForCluster))
-        addInParts(writer, record);
+      else if (record.type === 'unsupported') throw new RdbError('the file changed during the import');
+      else if (record.type === 'string' && needsChunks(record, isForCluster)) addInParts(writer, record);
       else if (record.type !== 'extra' && record.type !== 'library') writer.add(record);
       return writer.isFull ? writer.write() : undefined;
     });
@@ -235,15 +230,11 @@ async function readPass(
 }
 
 function unreadable(name: string, offset: number, { message, isUnknown }: RdbError): NokvError {
-  return new NokvError(
-    isUnknown ? 'NOKV_FORMAT' : 'NOKV_CORRUPTION',
-    `Cannot import ${name}: ${message}`,
-    {
-      hint: isUnknown
-        ? 'Give an uncompressed RDB file of Redis up to 8.8 or Valkey up to 9.1, with the types that Redis 7.4 has. ' +
-          'For an append-only file, give its directory, or a file named *.aof'
-        : 'Copy the file again, or make a new one with "redis-cli --rdb FILE"',
-      details: { offset },
-    },
-  );
+  return new NokvError(isUnknown ? 'NOKV_FORMAT' : 'NOKV_CORRUPTION', `Cannot import ${name}: ${message}`, {
+    hint: isUnknown
+      ? 'Give an uncompressed RDB file of Redis up to 8.8 or Valkey up to 9.1, with the types that Redis 7.4 has. ' +
+        'For an append-only file, give its directory, or a file named *.aof'
+      : 'Copy the file again, or make a new one with "redis-cli --rdb FILE"',
+    details: { offset },
+  });
 }

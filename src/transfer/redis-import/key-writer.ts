@@ -1,22 +1,23 @@
 /**
  * Writes imported keys to a backend, in batches of bounded size.
  *
- * Each key appears atomically. A value that is too large for one batch is built under a temporary key, which is renamed together
- * with the last portion. The temporary key has a TTL, and a repeated import reuses its name.
+ * Each key appears atomically. A value that is too large for one batch is built under a temporary key, which is renamed
+ * together with the last portion. The temporary key has a TTL, and a repeated import reuses its name.
  */
+
 import { compareArrays, EMPTY_BYTES } from '../../base/bytes/bytes.js';
 import { NokvError } from '../../base/errors.js';
 import { MIB } from '../../base/limits.js';
 import { type Backend, NO_EXPIRY, type View } from '../../redis/backend.js';
 import { goneAfter } from '../../redis/commands/expiry-time.js';
 import { Keyspace } from '../../redis/keyspace/keyspace.js';
+import { setHint } from '../../redis/keyspace/ownership.js';
 import { IMPORTING_PREFIX, rowKeyOf } from '../../redis/keyspace/row-keys.js';
 import { Crc64 } from '../../redis/rdb/crc64.js';
 import { isExpiringField, type Item, itemBytes } from '../../redis/rdb/items.js';
 import type { KeyStart } from '../../redis/rdb/read-file.js';
 import { storeItems } from '../../redis/rdb/store-items.js';
 import { fieldDueKeyOf } from '../../redis/types/table/table-body.js';
-import { setHint } from '../../redis/keyspace/ownership.js';
 
 /** These weights limit a batch to 4,096 items, whose rows fit into one cluster write. */
 const BATCH_WEIGHT = 2 * MIB;
@@ -35,7 +36,9 @@ interface Portion {
   weight: number;
 }
 
-/** The caller calls `begin`, `add` and `end` for each key, `write` whenever `isFull` is true, and `finish` at the end. */
+/**
+ * The caller calls `begin`, `add` and `end` for each key, `write` whenever `isFull` is true, and `finish` at the end.
+ */
 export class KeyWriter {
   readonly counts: OutcomeCounts = { added: 0, replaced: 0, kept: 0, expired: 0 };
   readonly #backend: Backend;
@@ -44,7 +47,10 @@ export class KeyWriter {
   #batch: Portion[] = [];
   #batchWeight = 0;
   #portion: Portion | undefined;
-  /** The temporary key, with the head that the last batch has written. A different head shows that another client has changed it. */
+  /**
+   * The temporary key, with the head that the last batch has written. A different head shows that another client has
+   * changed it.
+   */
   #temporary: { readonly start: KeyStart; readonly head: Uint8Array } | undefined;
   /** A large key whose outcome is already decided, so that its remaining portions are skipped. */
   #finished: KeyStart | undefined;
@@ -133,9 +139,7 @@ export class KeyWriter {
     const { start } = portion;
     if (start === this.#finished) return;
     const rows = [start.key, temporaryName(start)].map((key) => rowKeyOf(start.db, key));
-    const result = await this.#backend.update(rows, (view) =>
-      this.#grow(keyspaceOf(view, start), portion),
-    );
+    const result = await this.#backend.update(rows, (view) => this.#grow(keyspaceOf(view, start), portion));
     if (typeof result === 'string') {
       this.counts[result]++;
       this.#finished = start;
@@ -148,16 +152,15 @@ export class KeyWriter {
   /** Adds a portion to the temporary key. Returns that key's new head, or the outcome if the key is finished. */
   #grow(keyspace: Keyspace, { start, items, isFirst, isLast }: Portion): Uint8Array | Outcome {
     const name = temporaryName(start);
-    const head = (): Uint8Array =>
-      keyspace.view.get(rowKeyOf(start.db, name))?.bytes ?? EMPTY_BYTES;
+    const head = (): Uint8Array => keyspace.view.get(rowKeyOf(start.db, name))?.bytes ?? EMPTY_BYTES;
     const outcome = isFirst || isLast ? this.#outcomeOf(keyspace, start) : 'added';
     if (isFirst || !isWritten(outcome)) keyspace.delete(name);
-    else if (compareArrays(head(), this.#temporary?.head as Uint8Array) !== 0)
-      throw disturbed(name);
+    else if (compareArrays(head(), this.#temporary?.head as Uint8Array) !== 0) throw disturbed(name);
     if (!isWritten(outcome)) return outcome;
     keyspace.finalRow = rowKeyOf(start.db, start.key);
     storeItems(keyspace, name, items, keyspace.nowMs + TEMPORARY_MS);
-    // A gateway would delete expired fields of the temporary key, so the hash gets its field due row only with its real name.
+    // A gateway would delete expired fields of the temporary key, so the hash gets its field due row only with its real
+    // name.
     const due = fieldDueKeyOf(head(), isLast ? keyspace.nowMs : 0);
     if (due !== undefined) setHint(keyspace.view, due, isLast);
     if (!isLast) return head();
@@ -197,11 +200,7 @@ function temporaryName({ key }: KeyStart): Buffer {
 }
 
 function disturbed(name: Buffer): NokvError {
-  return new NokvError(
-    'NOKV_CONFLICT',
-    `Cannot import: another client has changed the temporary key ${String(name)}`,
-    {
-      hint: 'Run the import again. Do not flush the database or import the same key meanwhile',
-    },
-  );
+  return new NokvError('NOKV_CONFLICT', `Cannot import: another client has changed the temporary key ${String(name)}`, {
+    hint: 'Run the import again. Do not flush the database or import the same key meanwhile',
+  });
 }

@@ -1,14 +1,10 @@
 /** Opens the source and the target of `nokv redis import` according to its flags. */
+
 import { NokvError } from '../../base/errors.js';
 import { readPemFile } from '../../env/input-file.js';
 import { createNodeEnv } from '../../env/node-env.js';
+import { openClusterStore, openDatabaseStore, optionsOf, type RedisStore } from '../../node/redis/redis-store.js';
 import { type RowPlace, workdirOf } from '../rows/open-rows.js';
-import {
-  openClusterStore,
-  openDatabaseStore,
-  optionsOf,
-  type RedisStore,
-} from '../../node/redis/redis-store.js';
 import { type AofFiles, findAofFiles } from './aof-files.js';
 import { type Download, download, type DownloadOptions } from './download.js';
 import type { RedisUrl } from './redis-url.js';
@@ -36,8 +32,9 @@ export async function openTarget(flags: TargetFlags): Promise<RedisStore> {
     };
     return openDatabaseStore(env, workdirOf(flags), options);
   }
-  if (flags.options === undefined && !flags['among-files'])
+  if (flags.options === undefined && !flags['among-files']) {
     return openClusterStore(env, { ...flags, ignoresUsers: true });
+  }
   throw new NokvError('NOKV_INVALID', 'Cannot import into a cluster with options of a workdir', {
     hint: 'Leave out --options and --among-files',
   });
@@ -66,9 +63,7 @@ export function downloadFrom<T>(
 ): Promise<T> {
   const env = createNodeEnv();
   const files = [flags['source-tls-ca'], flags['source-tls-cert'], flags['source-tls-key']];
-  const [ca, cert, key] = files.map((file) =>
-    file === undefined ? undefined : readPemFile(env.fs, file),
-  );
+  const [ca, cert, key] = files.map((file) => (file === undefined ? undefined : readPemFile(env.fs, file)));
   if ((cert === undefined) !== (key === undefined) || (!url.hasTls && (ca ?? cert) !== undefined)) {
     throw new NokvError('NOKV_INVALID', 'Cannot connect to the source with these TLS flags', {
       hint: 'Use a rediss:// or valkeys:// URL, and give --source-tls-cert and --source-tls-key together',

@@ -1,10 +1,14 @@
-/** A minimal RESP2 client. It can also read raw bytes, because a snapshot is not a RESP reply. It supports one reader at a time. */
-import { unlessAborted } from '../../base/time/aborted.js';
+/**
+ * A minimal RESP2 client. It can also read raw bytes, because a snapshot is not a RESP reply. It supports one reader at
+ * a time.
+ */
+
 import { assert } from '../../base/assert.js';
 import { bufferOver } from '../../base/bytes/bytes.js';
 import type { DialTls, Connection, Env } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { KIB, MIB } from '../../base/limits.js';
+import { unlessAborted } from '../../base/time/aborted.js';
 import { RedisError } from '../../redis/protocol/reply.js';
 import type { RedisUrl } from './redis-url.js';
 
@@ -25,7 +29,10 @@ export interface RedisServer extends RedisUrl {
   readonly tls: DialTls | undefined;
 }
 
-/** Reads reject with NOKV_IO if the connection ends, and otherwise with NOKV_TIMEOUT, NOKV_REFUSED or the reason of the signal. */
+/**
+ * Reads reject with NOKV_IO if the connection ends, and otherwise with NOKV_TIMEOUT, NOKV_REFUSED or the reason of the
+ * signal.
+ */
 export class RedisConnection {
   readonly #env: Env;
   readonly #name: string;
@@ -58,16 +65,12 @@ export class RedisConnection {
       };
     });
     await unlessAborted(dialed, this.#signal);
-    const login =
-      user === undefined ? (password === undefined ? [] : [password]) : [user, password ?? ''];
+    const login = user === undefined ? (password === undefined ? [] : [password]) : [user, password ?? ''];
     const answer = await this.call(login.length === 0 ? ['PING'] : ['AUTH', ...login]);
     if (answer instanceof RedisError && !answer.text.startsWith('NOPERM')) {
       // An unknown-command error repeats the arguments, which would reveal the password.
       const reason = answer.text.replace(/, with args.*/, '');
-      throw this.refusal(
-        reason,
-        'Check the user in the URL, and the password in NOKV_SOURCE_PASSWORD',
-      );
+      throw this.refusal(reason, 'Check the user in the URL, and the password in NOKV_SOURCE_PASSWORD');
     }
   }
 
@@ -103,7 +106,10 @@ export class RedisConnection {
     return items;
   }
 
-  /** Reads a line without its line ending. Non-printable bytes are replaced, so that the line is safe to show in a terminal. */
+  /**
+   * Reads a line without its line ending. Non-printable bytes are replaced, so that the line is safe to show in a
+   * terminal.
+   */
   async line(): Promise<string> {
     let line = '';
     while (!line.endsWith('\n')) {
@@ -133,8 +139,7 @@ export class RedisConnection {
   }
 
   async #bulk(length: number): Promise<Buffer> {
-    if (length > BULK_BYTES_MAX)
-      throw this.refusal('a value has 4 GiB or more', 'Import an RDB file');
+    if (length > BULK_BYTES_MAX) throw this.refusal('a value has 4 GiB or more', 'Import an RDB file');
     const chunks: Buffer[] = [];
     for await (const chunk of this.chunks(length + 2)) chunks.push(chunk);
     return Buffer.concat(chunks, length);
@@ -164,15 +169,9 @@ export class RedisConnection {
     }
     const next = this.#unread[0];
     if (next !== undefined) return next;
-    const reason = this.#isEnded
-      ? 'it has closed the connection'
-      : 'it has sent nothing for two minutes';
-    throw new NokvError(
-      this.#isEnded ? 'NOKV_IO' : 'NOKV_TIMEOUT',
-      `Cannot read from ${this.#name}: ${reason}`,
-      {
-        hint: 'Nothing was imported. See the log of the server, check redis:// against rediss://, or try --scan',
-      },
-    );
+    const reason = this.#isEnded ? 'it has closed the connection' : 'it has sent nothing for two minutes';
+    throw new NokvError(this.#isEnded ? 'NOKV_IO' : 'NOKV_TIMEOUT', `Cannot read from ${this.#name}: ${reason}`, {
+      hint: 'Nothing was imported. See the log of the server, check redis:// against rediss://, or try --scan',
+    });
   }
 }

@@ -1,4 +1,8 @@
-/** The address of a Redis server: redis://[[user]:password@]host[:port][/database], or rediss:// for TLS. Valkey's schemes work too. */
+/**
+ * The address of a Redis server: redis://[[user]:password@]host[:port][/database], or rediss:// for TLS. Valkey's
+ * schemes work too.
+ */
+
 import { NokvError } from '../../base/errors.js';
 
 const DEFAULT_PORT = 6379;
@@ -22,8 +26,7 @@ export interface RedisUrl {
 export function parseRedisUrl(text: string): RedisUrl | undefined {
   if (!/^[a-z][a-z+]+:\/\//i.test(text)) return undefined;
   const url = URL.canParse(text) ? new URL(text) : undefined;
-  if (url === undefined || url.hostname === '' || !/^(redis|valkey)s?:$/.test(url.protocol))
-    throw badUrl();
+  if (url === undefined || url.hostname === '' || !/^(redis|valkey)s?:$/.test(url.protocol)) throw badUrl();
   if (!/^(\/\d{0,9})?$/.test(url.pathname + url.search + url.hash)) throw badUrl();
   return {
     name: `${url.protocol}//${url.host}`,

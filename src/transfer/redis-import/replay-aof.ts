@@ -1,10 +1,12 @@
 /**
- * Converts an append-only file to an RDB stream, by replaying it into a scratch database. The commands must not run on the target,
- * where they would merge with existing keys, and where a repeated import would apply them twice.
+ * Converts an append-only file to an RDB stream, by replaying it into a scratch database. The commands must not run on
+ * the target, where they would merge with existing keys, and where a repeated import would apply them twice.
  *
- * The clock of the scratch database stands still in 1970, because no key may expire during the replay: a later command may extend
- * its lifetime or read it. Redis loads the file in the same way. The import of the stream then leaves out what has expired.
+ * The clock of the scratch database stands still in 1970, because no key may expire during the replay: a later command
+ * may extend its lifetime or read it. Redis loads the file in the same way. The import of the stream then leaves out
+ * what has expired.
  */
+
 import type { Clock, Env } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { openDatabaseStore } from '../../node/redis/redis-store.js';
@@ -14,13 +16,7 @@ import { RdbError } from '../../redis/rdb/format.js';
 import { AofCommands } from './aof-commands.js';
 import { AofReader } from './aof-reader.js';
 import { ImportLoader } from './import-libraries.js';
-import {
-  type RdbSource,
-  type Survey,
-  type SurveyOptions,
-  surveyRdb,
-  writeRdb,
-} from './import-rdb.js';
+import { type RdbSource, type Survey, type SurveyOptions, surveyRdb, writeRdb } from './import-rdb.js';
 import { storeAsRdb } from './store-as-rdb.js';
 
 const STOPPED_MS = 1;
@@ -47,7 +43,10 @@ export interface Replayed {
   readonly chunks: AsyncIterable<Uint8Array>;
 }
 
-/** Replays the files and calls `use`, during which the stream can be read. @throws NokvError NOKV_CORRUPTION, NOKV_FORMAT */
+/**
+ * Replays the files and calls `use`, during which the stream can be read. @throws NokvError NOKV_CORRUPTION,
+ * NOKV_FORMAT
+ */
 export async function replayAof<T>(
   env: Env,
   files: readonly AofSource[],
@@ -88,11 +87,7 @@ function stopped(clock: Clock): Clock {
   };
 }
 
-async function loadSnapshot(
-  backend: Backend,
-  file: AofSource,
-  options: ReplayOptions,
-): Promise<Survey | undefined> {
+async function loadSnapshot(backend: Backend, file: AofSource, options: ReplayOptions): Promise<Survey | undefined> {
   if (!(await beginsWithSnapshot(file))) return undefined;
   const pass = { ...options, onlyDb: undefined, mayHaveTail: true };
   const survey = await surveyRdb(file, {

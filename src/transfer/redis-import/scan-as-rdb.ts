@@ -1,13 +1,15 @@
 /**
- * Reads a server with SCAN, DUMP and PTTL, and produces its keys and function libraries as an RDB stream. A key may appear twice,
- * as SCAN allows. The checksum of each DUMP payload is verified here, and the stream itself has no checksum.
+ * Reads a server with SCAN, DUMP and PTTL, and produces its keys and function libraries as an RDB stream. A key may
+ * appear twice, as SCAN allows. The checksum of each DUMP payload is verified here, and the stream itself has no
+ * checksum.
  */
+
 import type { Clock } from '../../base/env.js';
 import { MIB } from '../../base/limits.js';
+import { RedisError } from '../../redis/protocol/reply.js';
 import { CHECKSUM_VERSION, OPCODE, VERSION_WRITTEN } from '../../redis/rdb/format.js';
 import { openPayload, type Payload } from '../../redis/rdb/payload.js';
 import { RdbOutput } from '../../redis/rdb/rdb-output.js';
-import { RedisError } from '../../redis/protocol/reply.js';
 import type { RespReply, RedisConnection } from './redis-connection.js';
 
 const SCAN_COUNT = '256';
@@ -47,8 +49,7 @@ export async function* scanAsRdb(
         continue;
       }
       yield output.written;
-      for (let at = 0; at < value.length; at += CHUNK_BYTES)
-        yield value.subarray(at, at + CHUNK_BYTES);
+      for (let at = 0; at < value.length; at += CHUNK_BYTES) yield value.subarray(at, at + CHUNK_BYTES);
       output = new RdbOutput();
     }
   }
@@ -58,20 +59,17 @@ export async function* scanAsRdb(
 }
 
 /** Returns the records of all function libraries. */
-async function dumpLibraries(
-  redis: RedisConnection,
-  onNote: (text: string) => void,
-): Promise<Uint8Array> {
+async function dumpLibraries(redis: RedisConnection, onNote: (text: string) => void): Promise<Uint8Array> {
   const dump = await redis.call(['FUNCTION', 'DUMP']);
   if (dump instanceof RedisError) {
     // A server before Redis 7 has no functions, and neither has an older NoKV.
-    if (!/^ERR (unknown command|FUNCTION is not supported)/.test(dump.text))
+    if (!/^ERR (unknown command|FUNCTION is not supported)/.test(dump.text)) {
       onNote(`function libraries are not read (${dump.text})`);
+    }
     return new Uint8Array(0);
   }
   const payload = isBulk(dump) ? openPayload(dump) : undefined;
-  if (payload === undefined)
-    throw redis.refusal('FUNCTION DUMP gives a wrong checksum', 'Import an RDB file');
+  if (payload === undefined) throw redis.refusal('FUNCTION DUMP gives a wrong checksum', 'Import an RDB file');
   return payload.body;
 }
 
@@ -98,8 +96,7 @@ async function* selectEach(
   for (const db of known ?? Array(DATABASES_TRIED).keys()) {
     const answer = db === 0 ? 'OK' : await redis.call(['SELECT', String(db)]);
     if (answer instanceof RedisError && known === undefined) {
-      if (!answer.text.includes('out of range'))
-        onNote(`databases from ${db} on are not read (${answer.text})`);
+      if (!answer.text.includes('out of range')) onNote(`databases from ${db} on are not read (${answer.text})`);
       return;
     }
     granted(redis, answer);
@@ -129,8 +126,7 @@ async function* dumpAll(redis: RedisConnection): AsyncGenerator<DumpedKey> {
       // The key has been deleted or has expired since the SCAN.
       if (dump === null || ttlMs < TTL_NONE) continue;
       const payload = isBulk(dump) ? openPayload(dump) : undefined;
-      if (payload === undefined)
-        throw redis.refusal('DUMP gives a wrong checksum', 'Import an RDB file');
+      if (payload === undefined) throw redis.refusal('DUMP gives a wrong checksum', 'Import an RDB file');
       yield { key, payload, ttlMs };
     }
   } while (cursor !== '0');
@@ -142,8 +138,5 @@ function isBulk(answer: RespReply | undefined): answer is Buffer {
 
 function granted(redis: RedisConnection, answer: RespReply): RespReply {
   if (!(answer instanceof RedisError)) return answer;
-  throw redis.refusal(
-    answer.text,
-    'Allow this user SYNC, or SELECT, SCAN, DUMP and PTTL; or import an RDB file',
-  );
+  throw redis.refusal(answer.text, 'Allow this user SYNC, or SELECT, SCAN, DUMP and PTTL; or import an RDB file');
 }

@@ -1,4 +1,8 @@
-/** Produces the libraries and keys of an embedded store as an RDB stream without a checksum. It holds one whole value in memory. */
+/**
+ * Produces the libraries and keys of an embedded store as an RDB stream without a checksum. It holds one whole value in
+ * memory.
+ */
+
 import { MIB } from '../../base/limits.js';
 import { ALL_KEYS, type Backend, NO_EXPIRY } from '../../redis/backend.js';
 import { lastMsOf } from '../../redis/commands/expiry-time.js';
@@ -15,10 +19,7 @@ import { beginFile, endFile } from './scan-as-rdb.js';
 const CHUNK_BYTES = MIB;
 
 /** Nothing may write to the store meanwhile. */
-export async function* storeAsRdb(
-  backend: Backend,
-  signal: AbortSignal,
-): AsyncGenerator<Uint8Array> {
+export async function* storeAsRdb(backend: Backend, signal: AbortSignal): AsyncGenerator<Uint8Array> {
   const head = beginFile(VERSION_WRITTEN);
   await backend.update([], (view) => {
     const keyspace = new Keyspace(view, 0, 2);
@@ -31,21 +32,17 @@ export async function* storeAsRdb(
     do {
       signal.throwIfAborted();
       const [output, after] = [new RdbOutput(), last];
-      last = await backend.update(ALL_KEYS, (view) =>
-        writeKeys(output, new Keyspace(view, db, 2), after),
-      );
+      last = await backend.update(ALL_KEYS, (view) => writeKeys(output, new Keyspace(view, db, 2), after));
       yield output.written;
     } while (last !== undefined);
   }
   yield endFile(new RdbOutput());
 }
 
-/** Writes the keys after a row until a chunk is full. Returns the last row that it has written, or undefined at the end. */
-function writeKeys(
-  output: RdbOutput,
-  keyspace: Keyspace,
-  after: Uint8Array | undefined,
-): Uint8Array | undefined {
+/**
+ * Writes the keys after a row until a chunk is full. Returns the last row that it has written, or undefined at the end.
+ */
+function writeKeys(output: RdbOutput, keyspace: Keyspace, after: Uint8Array | undefined): Uint8Array | undefined {
   output.u8(OPCODE.select);
   output.number(keyspace.db);
   const value = new RdbOutput();

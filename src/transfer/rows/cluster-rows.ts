@@ -1,25 +1,16 @@
 /** The RowStore for a cluster. */
+
+import { SerialQueue } from '../../base/serial-queue.js';
 import type { ClusterClient } from '../../client/cluster-client.js';
 import type { AsOf } from '../../client/options.js';
 import type { ReadOptions } from '../../engine/requests.js';
 import { REPLICATED_SYSTEM_FAMILY } from '../../requests/families.js';
 import type { DeleteOptions, PutOptions } from '../../requests/types.js';
-import {
-  CLUSTER_VERSION_MIN,
-  CLUSTER_VERSION_OF_PROTOCOL_4,
-} from '../../rpc/messages/cluster-record.js';
+import { CLUSTER_VERSION_MIN, CLUSTER_VERSION_OF_PROTOCOL_4 } from '../../rpc/messages/cluster-record.js';
 import { WRITE_BYTES_MAX } from '../../rpc/messages/kv.js';
-import type {
-  ImportNotes,
-  RowRange,
-  RowSnapshot,
-  RowStore,
-  RowWrite,
-  StoredRow,
-} from './row-store.js';
-import { readsOf } from './transaction-reads.js';
 import { type RegionStreams, withRetries } from './region-streams.js';
-import { SerialQueue } from '../../base/serial-queue.js';
+import type { ImportNotes, RowRange, RowSnapshot, RowStore, RowWrite, StoredRow } from './row-store.js';
+import { readsOf } from './transaction-reads.js';
 
 export class ClusterRows implements RowStore {
   readonly batchBytesMax = WRITE_BYTES_MAX;
@@ -31,8 +22,9 @@ export class ClusterRows implements RowStore {
   readonly #batches = new SerialQueue();
 
   /**
-   * Takes ownership of `client`. `run` is a random positive number that distinguishes this import from others. `past` selects the
-   * state that reads see. `version` returns the cluster version. `streams` must use the connections of `client`.
+   * Takes ownership of `client`. `run` is a random positive number that distinguishes this import from others. `past`
+   * selects the state that reads see. `version` returns the cluster version. `streams` must use the connections of
+   * `client`.
    */
   constructor(
     client: ClusterClient,
@@ -62,10 +54,7 @@ export class ClusterRows implements RowStore {
     return this.#version() < CLUSTER_VERSION_OF_PROTOCOL_4;
   }
 
-  get(
-    key: Uint8Array,
-    options: Pick<ReadOptions, 'columnFamily'> = {},
-  ): Promise<StoredRow | undefined> {
+  get(key: Uint8Array, options: Pick<ReadOptions, 'columnFamily'> = {}): Promise<StoredRow | undefined> {
     return this.#client.scan({ ...options, ...this.#past, gte: key, lte: key, limit: 1 }).next();
   }
 

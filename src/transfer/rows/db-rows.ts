@@ -1,12 +1,13 @@
 /** The RowStore for a database that this process has opened. */
+
 import { EMPTY_BYTES } from '../../base/bytes/bytes.js';
 import type { Db } from '../../engine/db.js';
 import type { DbIterator } from '../../engine/read/db-iterator.js';
 import type { ReadOptions } from '../../engine/requests.js';
-import { familyOf, SYSTEM_FAMILY } from '../../requests/families.js';
-import type { DeleteOptions, PutOptions, WriteOptions } from '../../requests/types.js';
 import { FORMAT_REDIS_7_4 } from '../../engine/write/format-gate.js';
 import type { OpenCollections } from '../../indexes/open-collections.js';
+import { familyOf, SYSTEM_FAMILY } from '../../requests/families.js';
+import type { DeleteOptions, PutOptions, WriteOptions } from '../../requests/types.js';
 import type { ImportNotes, RowRange, RowStore, RowWrite, StoredRow } from './row-store.js';
 
 /** A page ends with the row that reaches either limit. */
@@ -42,10 +43,7 @@ export class DbRows implements RowStore {
     return this.#db.parts.tree.formatVersion < FORMAT_REDIS_7_4;
   }
 
-  get(
-    key: Uint8Array,
-    options: Pick<ReadOptions, 'columnFamily'> = {},
-  ): Promise<StoredRow | undefined> {
+  get(key: Uint8Array, options: Pick<ReadOptions, 'columnFamily'> = {}): Promise<StoredRow | undefined> {
     const reader = this.#db.entryReader();
     const value = reader.get(familyOf(options), key, NOW);
     const row = value === undefined ? undefined : { key, value, expiresAt: reader.expiresAt };
@@ -53,12 +51,7 @@ export class DbRows implements RowStore {
   }
 
   *scan(range: RowRange): Generator<readonly StoredRow[], void, void> {
-    const {
-      limit = Infinity,
-      reverse = false,
-      keysOnly = false,
-      ...bounds
-    } = this.#db.parts.narrowScan(range);
+    const { limit = Infinity, reverse = false, keysOnly = false, ...bounds } = this.#db.parts.narrowScan(range);
     if (limit === 0) return;
     const iterator = this.#db.iterator(bounds);
     try {
@@ -85,10 +78,7 @@ export class DbRows implements RowStore {
   }
 
   /** Counts the rows of a range and the bytes of their keys and values, without reading the values. */
-  async measure(
-    range: Pick<RowRange, 'gte' | 'lt'>,
-    signal: AbortSignal,
-  ): Promise<{ rows: number; bytes: number }> {
+  async measure(range: Pick<RowRange, 'gte' | 'lt'>, signal: AbortSignal): Promise<{ rows: number; bytes: number }> {
     const size = { rows: 0, bytes: 0 };
     const iterator = this.#db.iterator(range);
     try {
@@ -104,11 +94,7 @@ export class DbRows implements RowStore {
     return size;
   }
 
-  put(
-    key: Uint8Array,
-    value: Uint8Array,
-    options: Omit<PutOptions, 'version'> = {},
-  ): Promise<void> {
+  put(key: Uint8Array, value: Uint8Array, options: Omit<PutOptions, 'version'> = {}): Promise<void> {
     return this.#db.put(key, value, options);
   }
 
@@ -120,11 +106,7 @@ export class DbRows implements RowStore {
     return this.#db.batch(operations, options);
   }
 
-  deleteRange(
-    start: Uint8Array,
-    end: Uint8Array,
-    options: Pick<DeleteOptions, 'columnFamily'> = {},
-  ): Promise<void> {
+  deleteRange(start: Uint8Array, end: Uint8Array, options: Pick<DeleteOptions, 'columnFamily'> = {}): Promise<void> {
     return this.#db.deleteRange(start, end, options);
   }
 

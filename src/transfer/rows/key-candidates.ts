@@ -1,7 +1,8 @@
 /**
- * Finds tab-completion candidates for a key prefix. Keys are cut after their next separator, so that millions of keys collapse
- * into a few candidates. Each candidate costs one seek, and no values are read.
+ * Finds tab-completion candidates for a key prefix. Keys are cut after their next separator, so that millions of keys
+ * collapse into a few candidates. Each candidate costs one seek, and no values are read.
  */
+
 import { prefixEnd, successorOf } from '../../base/key-range.js';
 import type { ShownPages, ShownRange } from '../app-data/app-view.js';
 
@@ -16,8 +17,9 @@ const NEEDS_QUOTES = /^\s*(-?[\d.]+([eE][+-]?\d+)?|true|false|null)?\s*$|^\s*['[
 const SEPARATORS = new Set(new TextEncoder().encode(':/|#\0'));
 
 /**
- * Returns the candidates in key order. If there are too many, the list ends with the last candidate of all, so that the common
- * prefix of the list is also that of all matching keys. If `isLate` returns true before the search ends, the result is empty.
+ * Returns the candidates in key order. If there are too many, the list ends with the last candidate of all, so that the
+ * common prefix of the list is also that of all matching keys. If `isLate` returns true before the search ends, the
+ * result is empty.
  */
 export async function keyCandidates(
   rows: KeySource,
@@ -44,17 +46,15 @@ export async function keyCandidates(
 }
 
 /**
- * Like `keyCandidates`, for the strings among `ordered` keys, which `rows` shows as JSON. The prefix and the candidates are plain text.
- * A string such as "7" is left out, because without its quotes it names another key.
+ * Like `keyCandidates`, for the strings among `ordered` keys, which `rows` shows as JSON. The prefix and the candidates
+ * are plain text. A string such as "7" is left out, because without its quotes it names another key.
  */
-export async function stringKeyCandidates(
-  rows: KeySource,
-  typed: Uint8Array,
-): Promise<Uint8Array[]> {
+export async function stringKeyCandidates(rows: KeySource, typed: Uint8Array): Promise<Uint8Array[]> {
   const prefix = Buffer.from(JSON.stringify(Buffer.from(typed).toString()));
   const keys: Uint8Array[] = [];
-  for await (const page of rows.scan({ prefix, limit: CANDIDATES_MAX, keysOnly: true }))
+  for await (const page of rows.scan({ prefix, limit: CANDIDATES_MAX, keysOnly: true })) {
     keys.push(...page.map(({ key }) => key));
+  }
   const last = await oneKey(rows, { prefix, reverse: true });
   const all = [...keys, ...(last === undefined ? [] : [last])].map((key): unknown =>
     JSON.parse(Buffer.from(key).toString()),

@@ -1,14 +1,15 @@
 /** Opens the RowStore on which the data commands operate: the database in a workdir, or a cluster. */
+
+import { mustHaveRoom, openWorkdir, type OwnOptions } from '../../api/open-workdir.js';
 import { NokvError } from '../../base/errors.js';
 import { RateLimiter } from '../../base/time/rate-limiter.js';
-import { NodeClock } from '../../env/node-clock.js';
+import type { ClusterFlags } from '../../client/connect-to.js';
 import { openDb } from '../../engine/db.js';
+import { NodeClock } from '../../env/node-clock.js';
 import { createNodeEnv } from '../../env/node-env.js';
 import { DbRows } from './db-rows.js';
 import { scanWithPauses } from './pausing-scan.js';
 import type { RowStore } from './row-store.js';
-import type { ClusterFlags } from '../../client/connect-to.js';
-import { mustHaveRoom, openWorkdir, type OwnOptions } from '../../api/open-workdir.js';
 
 /** The flags that select a workdir or a cluster. */
 export interface RowPlace extends ClusterFlags {
@@ -18,17 +19,14 @@ export interface RowPlace extends ClusterFlags {
 }
 
 /**
- * Opens the store read-only, which also works while another process has it open. `signal` ends a scan of a workdir while it skips dead
- * entries. @throws the errors of `open` and `connect`
+ * Opens the store read-only, which also works while another process has it open. `signal` ends a scan of a workdir
+ * while it skips dead entries. @throws the errors of `open` and `connect`
  */
 export async function openRowsToRead(place: RowPlace, signal?: AbortSignal): Promise<RowStore> {
   if (place.cluster !== undefined) return openCluster(place);
   const workdir = workdirOf(place);
   if (place['as-of'] !== undefined) {
-    throw new NokvError(
-      'NOKV_INVALID',
-      'Cannot read the past of a workdir: only a cluster keeps it',
-    );
+    throw new NokvError('NOKV_INVALID', 'Cannot read the past of a workdir: only a cluster keeps it');
   }
   const db = await openDb(createNodeEnv(), workdir, { readOnly: true });
   const rows: RowStore = new DbRows(db);
@@ -37,8 +35,8 @@ export async function openRowsToRead(place: RowPlace, signal?: AbortSignal): Pro
 }
 
 /**
- * Opens the store for writing. `optionsFile` and `own` are passed to `openWorkdir`. @throws the errors of `openWorkdir` and
- * `connect`
+ * Opens the store for writing. `optionsFile` and `own` are passed to `openWorkdir`. @throws the errors of `openWorkdir`
+ * and `connect`
  */
 export async function openRowsToWrite(
   place: RowPlace,
@@ -85,7 +83,9 @@ export function rateLimiterOf(bytesPerSecond: number | undefined): RateLimiter {
   return new RateLimiter(new NodeClock(), bytesPerSecond);
 }
 
-/** Returns the workdir for a command that needs the database's files. @throws NokvError NOKV_INVALID if there is none */
+/**
+ * Returns the workdir for a command that needs the database's files. @throws NokvError NOKV_INVALID if there is none
+ */
 export function workdirOf({ workdir }: Pick<RowPlace, 'workdir'>): string {
   if (workdir !== undefined) return workdir;
   throw new NokvError('NOKV_INVALID', 'Cannot do this with a cluster: it needs a workdir', {

@@ -1,7 +1,8 @@
 /**
- * A scan of a workdir that gives the event loop turns between two rows. Gigabytes of deleted or expired entries may lie there, and a
- * command must receive its signals while it skips them.
+ * A scan of a workdir that gives the event loop turns between two rows. Gigabytes of deleted or expired entries may lie
+ * there, and a command must receive its signals while it skips them.
  */
+
 import { SCAN_PAUSED } from '../../engine/async/async-steps.js';
 import type { Db } from '../../engine/db.js';
 import type { EntryCursor } from '../../engine/iterators/entry-cursor.js';
@@ -42,7 +43,10 @@ export async function* scanWithPauses(
   if (page.length > 0) yield page;
 }
 
-/** Appends rows to `page`, and says why it has stopped. It reads synchronously, because `nextAsync` costs a quarter more CPU time. */
+/**
+ * Appends rows to `page`, and says why it has stopped. It reads synchronously, because `nextAsync` costs a quarter more
+ * CPU time.
+ */
 function fillPage(scan: Scan, page: StoredRow[]): 'full' | 'paused' | 'finished' {
   let bytes = page.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
   try {

@@ -1,11 +1,12 @@
 /**
- * The storage interface of the data commands (get, put, del, count, scan, import, export). It hides whether the rows are in a
- * database that this process opened (db-rows.ts) or behind a client. To add a backend, implement `RowStore` and open it in
- * src/transfer/rows/open-rows.ts.
+ * The storage interface of the data commands (get, put, del, count, scan, import, export). It hides whether the rows
+ * are in a database that this process opened (db-rows.ts) or behind a client. To add a backend, implement `RowStore`
+ * and open it in src/transfer/rows/open-rows.ts.
  */
+
 import { assert } from '../../base/assert.js';
-import type { Row } from '../../engine/read/row.js';
 import type { FamilyName } from '../../engine/options.js';
+import type { Row } from '../../engine/read/row.js';
 import type { ReadOptions, ScanOptions } from '../../engine/requests.js';
 import type { BatchInput, DeleteOptions, PutOptions, WriteOptions } from '../../requests/types.js';
 
@@ -29,8 +30,8 @@ export interface RowStore {
   get(key: Uint8Array, options?: Pick<ReadOptions, 'columnFamily'>): Promise<StoredRow | undefined>;
 
   /**
-   * Yields the rows of a range from one snapshot, in non-empty pages. A read error is thrown after the rows that precede it.
-   * Leaving the loop early closes the scan.
+   * Yields the rows of a range from one snapshot, in non-empty pages. A read error is thrown after the rows that
+   * precede it. Leaving the loop early closes the scan.
    */
   scan(range: RowRange): RowPages;
 
@@ -43,29 +44,29 @@ export interface RowStore {
   batch(operations: readonly RowWrite[], options?: WriteOptions): Promise<void>;
 
   /**
-   * Writes operations that have no conditions. It is faster than `batch`, but not atomic: after a failure, any of them may have been
-   * applied. Concurrent calls take effect in order for each key, but in any order with those of `batch`. The buffers must not change until
-   * the promise settles. A store whose batches are just as fast omits the method.
+   * Writes operations that have no conditions. It is faster than `batch`, but not atomic: after a failure, any of them
+   * may have been applied. Concurrent calls take effect in order for each key, but in any order with those of `batch`.
+   * The buffers must not change until the promise settles. A store whose batches are just as fast omits the method.
    */
   readonly load?: ((operations: readonly RowWrite[]) => Promise<void>) | undefined;
 
   /** Deletes every key in [start, end) atomically. A store that does not support this omits the method. */
-  deleteRange?(
-    start: Uint8Array,
-    end: Uint8Array,
-    options?: Pick<DeleteOptions, 'columnFamily'>,
-  ): Promise<void>;
+  deleteRange?(start: Uint8Array, end: Uint8Array, options?: Pick<DeleteOptions, 'columnFamily'>): Promise<void>;
 
   /**
-   * Runs `work` with reads that all see one snapshot. A store omits the method if no other process can change what it reads. The rows
-   * may lack their expiry times.
+   * Runs `work` with reads that all see one snapshot. A store omits the method if no other process can change what it
+   * reads. The rows may lack their expiry times.
    */
   atSnapshot?<T>(work: (rows: Omit<RowSnapshot, 'close'>) => Promise<T>): Promise<T>;
 
-  /** The maximum bytes of keys and values in one batch. If undefined, the store accepts any batch that an import builds. */
+  /**
+   * The maximum bytes of keys and values in one batch. If undefined, the store accepts any batch that an import builds.
+   */
   readonly batchBytesMax?: number;
 
-  /** True while the workdir's format or the cluster version allows only the Redis layouts that release 880dfc0 knows. */
+  /**
+   * True while the workdir's format or the cluster version allows only the Redis layouts that release 880dfc0 knows.
+   */
   readonly hasOldFormat?: boolean;
 
   /** Where an import records its progress. Without it, an interrupted import restarts at its first line. */
@@ -91,10 +92,7 @@ export interface ImportNotes {
   /** Returns the values of those keys that exist. */
   read(keys: readonly string[]): Promise<Uint8Array[]>;
   /** Returns the current values of imported rows, in the order of their keys. */
-  valuesOf(
-    keys: readonly Uint8Array[],
-    columnFamily: FamilyName,
-  ): Promise<(Uint8Array | undefined)[]>;
+  valuesOf(keys: readonly Uint8Array[], columnFamily: FamilyName): Promise<(Uint8Array | undefined)[]>;
   /** Flushes the imported data, so that the next open does not have to replay it from the WAL. */
   flush(): Promise<void>;
 }

@@ -1,4 +1,5 @@
 /** The shell's reads of the indexes of its collection. The index layer loads at the first of them. */
+
 import { NokvError } from '../../base/errors.js';
 import type { DefinedRows } from '../../indexes/defined-rows.js';
 import type { IndexInfo } from '../../indexes/types.js';
@@ -49,13 +50,9 @@ export class ShellIndexes {
     const { collection = [], isDefined } = this.#scope.flags;
     if (isDefined !== true) {
       mustKnowDefinition(this.#scope.flags, 'read indexes');
-      throw new NokvError(
-        'NOKV_INVALID',
-        'Cannot read indexes: the shell is not in a defined collection',
-        {
-          hint: '"collections" lists the collections, and "use NAME" switches to one',
-        },
-      );
+      throw new NokvError('NOKV_INVALID', 'Cannot read indexes: the shell is not in a defined collection', {
+        hint: '"collections" lists the collections, and "use NAME" switches to one',
+      });
     }
     const { openCollection } = await import('../app-data/index-rows.js');
     return openCollection(this.#store, collection);

@@ -1,11 +1,10 @@
 /**
- * The store behind `nokv shell`: a database or a cluster. The shell reads a database without a lock, and refreshes it before each read.
- * It opens the database for writing only for its writes and transactions (shell-target.ts).
+ * The store behind `nokv shell`: a database or a cluster. The shell reads a database without a lock, and refreshes it
+ * before each read. It opens the database for writing only for its writes and transactions (shell-target.ts).
  */
+
 import type { FamilyName } from '../../engine/options.js';
 import { createNodeEnv } from '../../env/node-env.js';
-import { keyCandidates, stringKeyCandidates } from './key-candidates.js';
-import type { RowStore, RowWrite } from './row-store.js';
 import type {
   AppView,
   EncodingFlags,
@@ -16,28 +15,20 @@ import type {
   ShownRow,
   ViewFlags,
 } from '../app-data/app-view.js';
-import {
-  collectionNotes,
-  type HiddenCollections,
-  hideCollections,
-} from '../app-data/collection-notes.js';
+import { collectionNotes, type HiddenCollections, hideCollections } from '../app-data/collection-notes.js';
 import { formatPath, listCollections, type ListedCollection } from '../app-data/collections.js';
-import { encodeListedRow } from '../lines/row-line.js';
 import type { DefinedWriter } from '../app-data/defined-writer.js';
-import {
-  definedWriterOf,
-  plainCheckOf,
-  warnIfDenied,
-  withDefinition,
-} from '../app-data/definitions.js';
+import { definedWriterOf, plainCheckOf, warnIfDenied, withDefinition } from '../app-data/definitions.js';
 import { EncodingGuard } from '../app-data/encoding-guard.js';
 import { openAppView, openRowCodec } from '../app-data/open-view.js';
 import { refuseRawWrites } from '../app-data/raw-writes.js';
 import { type RowSearch, searchView } from '../app-data/row-search.js';
 import type { RowFilter } from '../filter/row-filter.js';
 import { type FilterFlags, viewFilter } from '../filter/view-filter.js';
+import { encodeListedRow } from '../lines/row-line.js';
+import { keyCandidates, stringKeyCandidates } from './key-candidates.js';
+import type { RowStore, RowWrite } from './row-store.js';
 import { ShellIndexes } from './shell-indexes.js';
-import { readsOf } from './transaction-reads.js';
 import {
   type Access,
   type Loan,
@@ -48,6 +39,7 @@ import {
   type ShellTarget,
   type TransactionRows,
 } from './shell-target.js';
+import { readsOf } from './transaction-reads.js';
 
 export type { ShellPlace };
 
@@ -58,10 +50,7 @@ const CANDIDATES_MS = 100;
  * Opens the store. It falls back to read-only access if the database is in use or belongs to a cluster node.
  * @throws the other errors of `open` and `connect`
  */
-export async function openShellStore(
-  place: ShellPlace,
-  onWarning?: (text: string) => void,
-): Promise<ShellRowStore> {
+export async function openShellStore(place: ShellPlace, onWarning?: (text: string) => void): Promise<ShellRowStore> {
   const given = { ...place, 'column-family': place.columnFamily };
   // Bad flags are reported before a database is created.
   await openAppView(given);
@@ -103,11 +92,7 @@ interface Scope {
 
 type NamedCollection = ListedCollection & { readonly text: string };
 
-async function listed(
-  source: RowSource,
-  { columnFamily }: Scope,
-  signal: AbortSignal,
-): Promise<NamedCollection[]> {
+async function listed(source: RowSource, { columnFamily }: Scope, signal: AbortSignal): Promise<NamedCollection[]> {
   const paths = await listCollections(source, columnFamily, signal);
   return paths.map((one) => ({ ...one, text: formatPath(one.path) }));
 }
@@ -117,12 +102,7 @@ function hidden(
   { flags, columnFamily }: Scope,
   range: ShownRange,
 ): Promise<HiddenCollections | undefined> {
-  return hideCollections(
-    source,
-    flags,
-    { ...range, columnFamily },
-    '"use NAME" switches to a collection',
-  );
+  return hideCollections(source, flags, { ...range, columnFamily }, '"use NAME" switches to a collection');
 }
 
 export class ShellRowStore {
@@ -176,11 +156,7 @@ export class ShellRowStore {
     };
     await openAppView(given);
     this.#opened.follow?.();
-    return new ShellRowStore(
-      this.#opened,
-      await scopeOf(this.#opened, given, this.#onWarning),
-      this.#onWarning,
-    );
+    return new ShellRowStore(this.#opened, await scopeOf(this.#opened, given, this.#onWarning), this.#onWarning);
   }
 
   /** Returns the filter for the rows of this collection. @throws as `viewFilter` */
@@ -214,7 +190,10 @@ export class ShellRowStore {
     return searchView(this.view, this.#opened.rows, { ...range, columnFamily }, search);
   }
 
-  /** Call it before a put, or without `value` before a delete, also within a transaction. @throws (rejects) NokvError NOKV_INVALID */
+  /**
+   * Call it before a put, or without `value` before a delete, also within a transaction. @throws (rejects) NokvError
+   * NOKV_INVALID
+   */
   async checkWrite(verb: string, keys: readonly Uint8Array[], value?: Uint8Array): Promise<void> {
     this.#opened.followOthers?.();
     const { codec, flags } = this.#scope;
@@ -268,8 +247,9 @@ export class ShellRowStore {
   }
 
   async #writerOf({ rows, refusal }: Access): Promise<DefinedWriter | undefined> {
-    if (refusal === undefined && !this.#writers.has(rows))
+    if (refusal === undefined && !this.#writers.has(rows)) {
       this.#writers.set(rows, await definedWriterOf(rows, this.#scope.flags));
+    }
     return this.#writers.get(rows);
   }
 
@@ -302,8 +282,8 @@ export class ShellRowStore {
   }
 
   /**
-   * Runs a line of a script. If the script has written, it keeps the workdir meanwhile, so that its next write is not refused. `run` may
-   * release the workdir earlier by calling `letGo`.
+   * Runs a line of a script. If the script has written, it keeps the workdir meanwhile, so that its next write is not
+   * refused. `run` may release the workdir earlier by calling `letGo`.
    */
   async keepingWriter<T>(run: (letGo: () => void) => Promise<T>): Promise<T> {
     let kept = this.#opened.keepWriter?.();
@@ -318,7 +298,10 @@ export class ShellRowStore {
     }
   }
 
-  /** Lets go of the database at once, unless a write or a transaction is using it. @throws (rejects) the errors of `Db.close` */
+  /**
+   * Lets go of the database at once, unless a write or a transaction is using it. @throws (rejects) the errors of
+   * `Db.close`
+   */
   release(): Promise<void> {
     return this.#opened.release();
   }
@@ -329,9 +312,7 @@ export class ShellRowStore {
   }
 
   async collectionNames(parent: readonly string[], signal: AbortSignal): Promise<string[]> {
-    const within = (await this.collections(signal)).filter(({ path }) =>
-      parent.every((name, i) => path[i] === name),
-    );
+    const within = (await this.collections(signal)).filter(({ path }) => parent.every((name, i) => path[i] === name));
     return [...new Set(within.flatMap(({ path }) => path[parent.length] ?? []))];
   }
 
@@ -360,7 +341,10 @@ export class ShellRowTransaction {
   readonly #reads: RowSource;
   readonly #scope: Scope;
   readonly #writeDefined: ReturnType<DefinedWriter['writerIn']> | undefined;
-  /** The last write to a defined collection, which may outlast its line after Ctrl-C. If it fails, later writes and the commit fail. */
+  /**
+   * The last write to a defined collection, which may outlast its line after Ctrl-C. If it fails, later writes and the
+   * commit fail.
+   */
   #lastWrite: Promise<unknown> = Promise.resolve();
   #hasPlainWrites = false;
 
@@ -388,8 +372,9 @@ export class ShellRowTransaction {
     const { columnFamily, codec } = this.#scope;
     const options = { columnFamily, ...(ttlMs > 0 ? { ttlMs } : {}) };
     const row = { key: codec.storedKey(key), value: codec.storedValue(value, key) };
-    if (this.#writeDefined !== undefined)
+    if (this.#writeDefined !== undefined) {
       return this.#inTurn(this.#writeDefined, [{ type: 'put', ...row, ...options }]);
+    }
     this.#transaction.put(row.key, row.value, options);
     this.#hasPlainWrites = true;
     return Promise.resolve();
@@ -407,10 +392,7 @@ export class ShellRowTransaction {
   }
 
   /** A refused write, such as a duplicate, buffers nothing and leaves the transaction usable. */
-  async #inTurn(
-    write: ReturnType<DefinedWriter['writerIn']>,
-    operations: readonly RowWrite[],
-  ): Promise<void> {
+  async #inTurn(write: ReturnType<DefinedWriter['writerIn']>, operations: readonly RowWrite[]): Promise<void> {
     const written = this.#lastWrite.then(() => write(operations));
     this.#lastWrite = written;
     const refusal = await written;

@@ -1,13 +1,10 @@
 /**
- * The cluster or the workdir of a shell. A shell may stay open for days, so it must not keep the application from starting, nor become
- * the owner of a shared database. It therefore reads a workdir without a lock, and opens it for writing only while it writes.
+ * The cluster or the workdir of a shell. A shell may stay open for days, so it must not keep the application from
+ * starting, nor become the owner of a shared database. It therefore reads a workdir without a lock, and opens it for
+ * writing only while it writes.
  */
-import {
-  loadOptions,
-  mustHaveDatabase,
-  openWorkdir,
-  type OwnOptions,
-} from '../../api/open-workdir.js';
+
+import { loadOptions, mustHaveDatabase, openWorkdir, type OwnOptions } from '../../api/open-workdir.js';
 import type { Env, Timer } from '../../base/env.js';
 import { LockedError, ModeError, NokvError } from '../../base/errors.js';
 import { type Db, openDb } from '../../engine/db.js';
@@ -25,7 +22,10 @@ import { refreshFully } from './refresh.js';
 import type { RowStore } from './row-store.js';
 import type { ReadingTransaction } from './transaction-reads.js';
 
-/** After a write, a script may wait this long for input before it closes the database, so that its writes share one open. */
+/**
+ * After a write, a script may wait this long for input before it closes the database, so that its writes share one
+ * open.
+ */
 const LINGER_MS = 100;
 /** The reader keeps open the files that a writer has deleted, so it also follows while the shell waits for its user. */
 const FOLLOW_MS = 5_000;
@@ -38,7 +38,10 @@ export interface ShellPlace extends RowPlace, ViewFlags {
   readonly optionsFile: string | undefined;
   /** The options for a database that is opened for writing. */
   readonly own: OwnOptions;
-  /** Returns a number that grows whenever a script receives input. Without this function, every read refreshes a workdir. */
+  /**
+   * Returns a number that grows whenever a script receives input. Without this function, every read refreshes a
+   * workdir.
+   */
   readonly countInputs?: (() => number) | undefined;
 }
 
@@ -51,11 +54,7 @@ export interface Refusal {
 
 /** The transaction methods that databases and clusters have in common. */
 export interface TransactionRows extends ReadingTransaction {
-  put(
-    key: Uint8Array,
-    value: Uint8Array,
-    options: { columnFamily: FamilyName; ttlMs?: number },
-  ): void;
+  put(key: Uint8Array, value: Uint8Array, options: { columnFamily: FamilyName; ttlMs?: number }): void;
   del(key: Uint8Array, options: { columnFamily: FamilyName }): void;
   commit(): Promise<void>;
   rollback(): void;
@@ -83,11 +82,16 @@ export interface ShellTarget {
   follow?(): void;
   /** Like `follow`, but it may omit the shell's own writes, which makes it free while the shell holds the lock. */
   followOthers?(): void;
-  /** @throws (rejects) the errors of `open`, other than those that are refusals; those of an earlier `release` in the background */
+  /**
+   * @throws (rejects) the errors of `open`, other than those that are refusals; those of an earlier `release` in the
+   * background
+   */
   borrow(): Promise<Loan>;
   /** Keeps the database open once it has been opened for writing, until the caller calls the returned function. */
   keepWriter?(): () => void;
-  /** Closes the database that was opened for writing, unless it is borrowed. @throws (rejects) the errors of `Db.close` */
+  /**
+   * Closes the database that was opened for writing, unless it is borrowed. @throws (rejects) the errors of `Db.close`
+   */
   release(): Promise<void>;
   isHolding(): boolean;
   close(): Promise<void>;
@@ -200,9 +204,11 @@ class ShellWorkdir implements ShellTarget {
       const { optionsFile, own } = place;
       // A mistake in the file must not show only at the first write.
       if (optionsFile !== undefined) await loadOptions(optionsFile);
-      if (own.createIfMissing === true && !hasDatabase(env.fs, settledPath(env.fs, workdir)))
+      if (own.createIfMissing === true && !hasDatabase(env.fs, settledPath(env.fs, workdir))) {
         await (await openWorkdir(workdir, optionsFile, own)).close();
-      else mustHaveDatabase(env.fs, workdir);
+      } else {
+        mustHaveDatabase(env.fs, workdir);
+      }
     }
     return new ShellWorkdir(env, place, await openDb(env, workdir, { readOnly: true }), refusal);
   }
@@ -211,8 +217,7 @@ class ShellWorkdir implements ShellTarget {
     const { inputs, atMs } = this.#now();
     const last = this.#refreshed;
     // A refresh that began after the line had arrived has found every write that the author of the line can know of.
-    if (last !== undefined && last.inputs === inputs && atMs - last.atMs < SHARED_REFRESH_MS)
-      return;
+    if (last !== undefined && last.inputs === inputs && atMs - last.atMs < SHARED_REFRESH_MS) return;
     refreshFully(this.#reader);
     this.#refreshed = inputs === undefined ? undefined : { inputs, atMs };
   }
@@ -232,8 +237,9 @@ class ShellWorkdir implements ShellTarget {
     this.#timer?.cancel();
     const { clock } = this.#env;
     // The waits add up, so that a script that polls with short pauses does not keep the workdir forever.
-    if (this.#loans++ === 0 && this.#idle.inputs !== this.#place.countInputs?.())
+    if (this.#loans++ === 0 && this.#idle.inputs !== this.#place.countInputs?.()) {
       this.#waitedMs += clock.monotonicMs() - this.#idle.atMs;
+    }
     return () => {
       if (--this.#loans > 0) return;
       this.#idle = this.#now();
@@ -308,8 +314,7 @@ class ShellWorkdir implements ShellTarget {
     this.#writer = undefined;
     this.#holdsLock = this.#isAlone = false;
     this.#closes++;
-    const close = ({ rows }: Access): Promise<void> | undefined =>
-      rows === this.rows ? undefined : rows.close();
+    const close = ({ rows }: Access): Promise<void> | undefined => (rows === this.rows ? undefined : rows.close());
     // The borrower reports the error of an open.
     this.#closing = writer.then(close, () => undefined).finally(() => this.#closes--);
     this.#closing.catch(() => undefined);
@@ -323,7 +328,10 @@ class ShellWorkdir implements ShellTarget {
   }
 }
 
-/** Predicts a refusal from the files alone, because an attempt to open the workdir could keep the application from starting. */
+/**
+ * Predicts a refusal from the files alone, because an attempt to open the workdir could keep the application from
+ * starting.
+ */
 function sightRefusal({ fs, host }: Env, workdir: string): Refusal | undefined {
   if (readMode(fs, workdir).mode !== STANDALONE) return OF_A_NODE;
   const lock = sightLock(fs.join(workdir, LOCK_NAME), host);

@@ -1,6 +1,7 @@
 /** Presents the reads of a transaction, of a database or of a cluster, like those of a RowStore. */
-import type { RowRange, RowSnapshot, StoredRow } from './row-store.js';
+
 import type { ReadOptions } from '../../engine/requests.js';
+import type { RowRange, RowSnapshot, StoredRow } from './row-store.js';
 
 /** The number of rows per page of a scan. */
 const PAGE_ROWS = 256;
@@ -13,11 +14,10 @@ export interface ReadingTransaction {
   scan(options: RowRange): AsyncIterable<Omit<StoredRow, 'expiresAt'>>;
 }
 
-/** The rows have no expiry time, because a transaction does not report it. `notes` are those of the transaction's store. */
-export function readsOf(
-  transaction: ReadingTransaction,
-  notes: RowSnapshot['notes'],
-): Omit<RowSnapshot, 'close'> {
+/**
+ * The rows have no expiry time, because a transaction does not report it. `notes` are those of the transaction's store.
+ */
+export function readsOf(transaction: ReadingTransaction, notes: RowSnapshot['notes']): Omit<RowSnapshot, 'close'> {
   return {
     ...(notes === undefined ? {} : { notes }),
     async get(key, options = {}) {

@@ -1,4 +1,5 @@
 /** Lists the places of a database or a cluster for the sidebar, and estimates their sizes for the overview. */
+
 import type { Clock } from '../../base/env.js';
 import { hasCode, NokvError } from '../../base/errors.js';
 import type { UserRange } from '../../base/key-range.js';
@@ -19,16 +20,12 @@ import { scanRows } from '../../transfer/export-rows.js';
 import type { RowStore } from '../../transfer/rows/row-store.js';
 import { COLLECTIONS_MAX } from '../shared/limits.js';
 import type { Catalog, CatalogCollection, Place, PlaceSize } from '../shared/messages.js';
-import {
-  exactRowsMax,
-  indexSummaries,
-  LOOSE_ROWS,
-  measureRange,
-  redisKeyRange,
-} from './measures.js';
+import { exactRowsMax, indexSummaries, LOOSE_ROWS, measureRange, redisKeyRange } from './measures.js';
 import { problemOf } from './problem.js';
 
-/** The overview reads at most as many keys as this many of the largest counts, and only estimates the remaining places. */
+/**
+ * The overview reads at most as many keys as this many of the largest counts, and only estimates the remaining places.
+ */
 const COUNTS_MAX = 5;
 
 /** A user who may not read all collections gets a catalog with a `denial`, and can still open a place by its name. */
@@ -73,10 +70,10 @@ async function hasRows(store: RowStore, range: UserRange): Promise<boolean> {
 async function redisDatabases(store: RowStore): Promise<number[]> {
   const found: number[] = [];
   const hasReservedRows = await hasRows(store, RESERVED_ROWS);
-  if ((hasReservedRows || (await hasRedisTypes(store))) && (await hasRows(store, LOOSE_ROWS)))
-    found.push(0);
-  for (let database = 1; hasReservedRows && database < DATABASES; database++)
+  if ((hasReservedRows || (await hasRedisTypes(store))) && (await hasRows(store, LOOSE_ROWS))) found.push(0);
+  for (let database = 1; hasReservedRows && database < DATABASES; database++) {
     if (await hasRows(store, redisKeyRange(database))) found.push(database);
+  }
   return found;
 }
 
@@ -92,18 +89,12 @@ async function hasRedisTypes(store: RowStore): Promise<boolean> {
   return false;
 }
 
-/** Measures the places of the catalog, and returns the largest first. Database 0 of Redis counts as the rows outside collections. */
-export async function readSizes(
-  store: RowStore,
-  clock: Clock,
-  signal: AbortSignal,
-): Promise<PlaceSize[]> {
-  const {
-    collections,
-    hasLooseRows,
-    redisDatabases: databases,
-    denial,
-  } = await readCatalog(store, signal);
+/**
+ * Measures the places of the catalog, and returns the largest first. Database 0 of Redis counts as the rows outside
+ * collections.
+ */
+export async function readSizes(store: RowStore, clock: Clock, signal: AbortSignal): Promise<PlaceSize[]> {
+  const { collections, hasLooseRows, redisDatabases: databases, denial } = await readCatalog(store, signal);
   if (denial !== undefined) throw new NokvError('NOKV_DENIED', denial.message, denial);
   const sizes: PlaceSize[] = [];
   let uncounted = COUNTS_MAX * exactRowsMax(store);
@@ -131,7 +122,6 @@ export async function readSizes(
     await add({ path }, range, indexes.length > 0 ? entries : undefined);
   }
   if (hasLooseRows) await add({ path: [] }, LOOSE_ROWS);
-  for (const redis of databases)
-    if (redis > 0) await add({ path: [], redis }, redisKeyRange(redis));
+  for (const redis of databases) if (redis > 0) await add({ path: [], redis }, redisKeyRange(redis));
   return sizes.sort((a, b) => b.rowBytes + b.indexBytes - a.rowBytes - a.indexBytes);
 }

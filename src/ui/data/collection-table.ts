@@ -1,8 +1,11 @@
-/** The rows of a collection, or the rows outside all collections. They pass through the same view as those of the data commands. */
+/**
+ * The rows of a collection, or the rows outside all collections. They pass through the same view as those of the data
+ * commands.
+ */
+
 import { NokvError } from '../../base/errors.js';
 import { byStart, intersectRanges, isEmptyRange, type UserRange } from '../../base/key-range.js';
 import { readableKey } from '../../base/text/escaped-text.js';
-import type { RowFilter } from '../../transfer/filter/row-filter.js';
 import { parseText } from '../../cli/format/key-format.js';
 import { isCollectionKey } from '../../encoding/collection-prefix.js';
 import { boundsOf, keyRangeOf } from '../../engine/key-range.js';
@@ -15,6 +18,7 @@ import { prefixOfRows } from '../../transfer/app-data/collections.js';
 import { withDefinition } from '../../transfer/app-data/definitions.js';
 import { EncodedView } from '../../transfer/app-data/encoded-view.js';
 import { countIndex, openCollection, queryIndex } from '../../transfer/app-data/index-rows.js';
+import type { RowFilter } from '../../transfer/filter/row-filter.js';
 import { encodeRow } from '../../transfer/lines/row-line.js';
 import type { RowStore, StoredRow } from '../../transfer/rows/row-store.js';
 import { VALUE_BYTES_MAX } from '../shared/limits.js';
@@ -78,12 +82,13 @@ export class CollectionTable implements Table {
     const from = rangeFrom(position && this.storedKey(position), start);
     const ranges = this.#rangesOf(query.prefix).map((range) => intersectRanges(range, from));
     for (const range of reverse ? ranges.reverse() : ranges) {
-      if (!isEmptyRange(range))
+      if (!isEmptyRange(range)) {
         yield* this.#store.scan({
           ...boundsOf(range),
           reverse,
           ...(limit < Infinity && { limit }),
         });
+      }
     }
   }
 
@@ -98,19 +103,24 @@ export class CollectionTable implements Table {
       };
     }
     const { rows } = await estimateRange(this.#store, this.#rangeOf({}));
-    if (rows > exactRowsMax(this.#store))
+    if (rows > exactRowsMax(this.#store)) {
       return query.values.length > 0 || query.from || query.below ? null : { rows, isExact: false };
+    }
     const defined = this.#mustBeDefined();
     const all = { ...(await indexRangeOf(defined, query)), reverse: false, limit: Infinity };
     return { rows: await countIndex(defined, all, signal), isExact: true };
   }
 
-  /** Returns the keys with a prefix, in order. Each reading of the prefix has another type, so their ranges are disjoint. */
+  /**
+   * Returns the keys with a prefix, in order. Each reading of the prefix has another type, so their ranges are
+   * disjoint.
+   */
   #rangesOf(prefix = ''): UserRange[] {
     if (prefix === '') return [this.#rangeOf({})];
     // A key that begins like JSON is shown in quotes, so such a prefix has only one reading.
-    if (this.info.keyEncoding !== 'ordered' || /^\s*["'[{]/.test(prefix))
+    if (this.info.keyEncoding !== 'ordered' || /^\s*["'[{]/.test(prefix)) {
       return [this.#rangeOf({ prefix: this.#shownKey(prefix) })];
+    }
     return readingsOf(prefix)
       .map(({ json }) => this.#rangeOf({ prefix: Buffer.from(json) }))
       .sort(byStart);
@@ -125,8 +135,7 @@ export class CollectionTable implements Table {
   async #hasKey(given: ShownRange): Promise<boolean> {
     const range = this.#rangeOf(given);
     if (isEmptyRange(range)) return false;
-    for await (const _ of this.#store.scan({ ...boundsOf(range), keysOnly: true, limit: 1 }))
-      return true;
+    for await (const _ of this.#store.scan({ ...boundsOf(range), keysOnly: true, limit: 1 })) return true;
     return false;
   }
 
@@ -229,7 +238,10 @@ export class CollectionTable implements Table {
   }
 }
 
-/** @throws NokvError NOKV_INVALID for a bad name, and for a part of a defined collection, through which an edit would bypass its indexes */
+/**
+ * @throws NokvError NOKV_INVALID for a bad name, and for a part of a defined collection, through which an edit would
+ * bypass its indexes
+ */
 function checkPath(path: Place['path']): void {
   grantedKeysOf({ collection: path });
   if (!path.slice(1).some(isInternalName)) return;

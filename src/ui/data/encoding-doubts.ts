@@ -1,7 +1,9 @@
 /**
- * Decides whether stored bytes prove the encodings of an edit in a plain collection. The byte 0x31 is the text "1", the JSON number 1 and
- * the MessagePack number 49, and a save in the wrong one of these makes the row unreadable for the application.
+ * Decides whether stored bytes prove the encodings of an edit in a plain collection. The byte 0x31 is the text "1", the
+ * JSON number 1 and the MessagePack number 49, and a save in the wrong one of these makes the row unreadable for the
+ * application.
  */
+
 import { asBuffer } from '../../base/bytes/bytes.js';
 import { readableKey } from '../../base/text/escaped-text.js';
 import { coderOf } from '../../encoding/encoding.js';
@@ -24,25 +26,26 @@ import { isJsonContainer, sampleValues, scopeOf } from './guess-encodings.js';
 const STRUCTURED = ['json', 'msgpack', 'ordered'] as const;
 const READING_LENGTH = 60;
 
-/** An edit of `current` keeps its key, and is judged by its own value. A new row is judged by a sample of the collection. */
+/**
+ * An edit of `current` keeps its key, and is judged by its own value. A new row is judged by a sample of the
+ * collection.
+ */
 export async function doubtsOf(
   source: SampleSource,
   place: Place,
   { keyEncoding, valueEncoding }: PlaceInfo,
   current: StoredRow | undefined,
 ): Promise<Doubt[]> {
-  if (current !== undefined)
-    return current.value.length > VALUE_BYTES_MAX
-      ? []
-      : doubtAbout('valueEncoding', valueEncoding, [current.value]);
+  if (current !== undefined) {
+    return current.value.length > VALUE_BYTES_MAX ? [] : doubtAbout('valueEncoding', valueEncoding, [current.value]);
+  }
   const scope = { ...scopeOf(place), hasMsgpackValues: false };
   const keys = await sampleOr([], sampleKeys(source, scope, SAMPLE_ROWS));
   const ownKeys = keys.map((key) => key.subarray(scope.prefix.length));
   // A single short key can decode as `ordered` by chance, so the sample as a whole must show that encoding.
   const isOrdered =
     keyEncoding === 'ordered' &&
-    (await sampleOr<SampledEncodings | undefined>(undefined, sampleEncodings(source, scope)))
-      ?.hasOrderedKeys === true;
+    (await sampleOr<SampledEncodings | undefined>(undefined, sampleEncodings(source, scope)))?.hasOrderedKeys === true;
   return [
     ...(isOrdered ? [] : doubtAbout('keyEncoding', keyEncoding, ownKeys)),
     ...doubtAbout('valueEncoding', valueEncoding, await sampleOr([], sampleValues(source, scope))),
@@ -50,11 +53,7 @@ export async function doubtsOf(
 }
 
 /** Returns no doubt only if there are items, and each of them proves the encoding. */
-function doubtAbout(
-  part: Doubt['part'],
-  encoding: EncodingName,
-  items: readonly Uint8Array[],
-): Doubt[] {
+function doubtAbout(part: Doubt['part'], encoding: EncodingName, items: readonly Uint8Array[]): Doubt[] {
   if (items.length === 0) return [{ part, readings: [] }];
   const item = items.find((bytes) => !proves(encoding, bytes));
   if (item === undefined) return [];
@@ -71,14 +70,14 @@ function doubtAbout(
   return [{ part, readings }];
 }
 
-/** Other data does not form a JSON container, or a MessagePack object with a named field, by chance. A scalar proves nothing. */
+/**
+ * Other data does not form a JSON container, or a MessagePack object with a named field, by chance. A scalar proves
+ * nothing.
+ */
 function proves(encoding: EncodingName, bytes: Uint8Array): boolean {
   if (encoding === 'json') return isJsonContainer(bytes);
-  if (encoding === 'msgpack')
-    return isMap(bytes) && /^\{"[^"]/.test(decodedText(bytes, encoding) ?? '');
-  return (
-    encoding !== 'ordered' && STRUCTURED.every((other) => decodedText(bytes, other) === undefined)
-  );
+  if (encoding === 'msgpack') return isMap(bytes) && /^\{"[^"]/.test(decodedText(bytes, encoding) ?? '');
+  return encoding !== 'ordered' && STRUCTURED.every((other) => decodedText(bytes, other) === undefined);
 }
 
 /** True if the bytes begin with the MessagePack head of a fixmap, map 16 or map 32. */

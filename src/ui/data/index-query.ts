@@ -1,4 +1,7 @@
-/** Converts the values and the range that the user has typed for an index into values of the types that the index holds. */
+/**
+ * Converts the values and the range that the user has typed for an index into values of the types that the index holds.
+ */
+
 import { NokvError } from '../../base/errors.js';
 import { timeText } from '../../base/text/time-text.js';
 import type { DefinedRows } from '../../indexes/defined-rows.js';
@@ -21,19 +24,18 @@ export async function indexRangeOf(rows: DefinedRows, query: Query): Promise<Ind
   const boundOf = (json: string): string => `[${[...values, json].join(',')}]`;
   const probe: Probe = {
     hasValue: (json) => hasEntry(rows, { index, values: [...values, json] }),
-    hasBetween: (from, to) =>
-      hasEntry(rows, { index, values, from: boundOf(from), to: boundOf(to) }),
+    hasBetween: (from, to) => hasEntry(rows, { index, values, from: boundOf(from), to: boundOf(to) }),
   };
   for (const text of query.values) values.push(await storedReading(text, probe));
   const typedBound = async (text = ''): Promise<string | undefined> => {
     if (text === '') return undefined;
     const timeMs =
-      rows.keys.encodings.valueEncoding === 'json' && text.includes(':')
-        ? parseShownTime(text)
-        : undefined;
-    if (timeMs === undefined || (await probe.hasValue(JSON.stringify(text))))
+      rows.keys.encodings.valueEncoding === 'json' && text.includes(':') ? parseShownTime(text) : undefined;
+    if (timeMs === undefined || (await probe.hasValue(JSON.stringify(text)))) {
       return boundOf(await storedReading(text, probe));
-    // JSON stores a time as text, so the bound must have the form of the stored times. Those in another zone than UTC need it as typed.
+    }
+    // JSON stores a time as text, so the bound must have the form of the stored times. Those in another zone than UTC
+    // need it as typed.
     const stored = await firstText(rows, { index, values, from: boundOf('"0000-"') });
     const separator = UTC_TIME.exec(stored ?? '')?.[1];
     if (separator === undefined) return boundOf(JSON.stringify(text));

@@ -1,7 +1,8 @@
 /** Counts and estimates the rows of the browser's places. */
+
 import { intersectRanges, isEmptyRange, type UserRange } from '../../base/key-range.js';
-import { COLLECTIONS_MARK } from '../../base/rows/collection-key.js';
 import { MIB } from '../../base/limits.js';
+import { COLLECTIONS_MARK } from '../../base/rows/collection-key.js';
 import { boundsOf, keyRangeOf } from '../../engine/key-range.js';
 import type { RangeEstimate } from '../../engine/read/range-estimate.js';
 import type { DefinedRows } from '../../indexes/defined-rows.js';
@@ -10,7 +11,10 @@ import { DbRows } from '../../transfer/rows/db-rows.js';
 import { placeOf, type RowStore } from '../../transfer/rows/row-store.js';
 import type { IndexSummary, RowCount } from '../shared/messages.js';
 
-/** Above this estimate, the page shows the estimate instead of a count. A count on a cluster is slower, and loads its stores. */
+/**
+ * Above this estimate, the page shows the estimate instead of a count. A count on a cluster is slower, and loads its
+ * stores.
+ */
 export function exactRowsMax(store: RowStore): number {
   return store instanceof DbRows ? 2_000_000 : 200_000;
 }
@@ -30,11 +34,7 @@ export async function estimateRange(store: RowStore, range: UserRange): Promise<
   return ((await placeOf(store)) as Measured).estimate(boundsOf(range));
 }
 
-export async function countRange(
-  store: RowStore,
-  range: UserRange,
-  signal: AbortSignal,
-): Promise<RowCount> {
+export async function countRange(store: RowStore, range: UserRange, signal: AbortSignal): Promise<RowCount> {
   if (isEmptyRange(range)) return { rows: 0, isExact: true };
   const { rows } = await estimateRange(store, range);
   if (rows > exactRowsMax(store)) return { rows, isExact: false };
@@ -43,9 +43,10 @@ export async function countRange(
 }
 
 /**
- * Returns the rows of a range and the size of their keys and values. An estimate from table metadata is too coarse for a small range, so
- * this function counts the rows if the estimate is at most `countedMax`. The bytes are then exact too, except for those of a cluster beyond
- * READ_BYTES_MAX. The first rows say nothing about the size of the others, so those bytes come from the metadata.
+ * Returns the rows of a range and the size of their keys and values. An estimate from table metadata is too coarse for
+ * a small range, so this function counts the rows if the estimate is at most `countedMax`. The bytes are then exact
+ * too, except for those of a cluster beyond READ_BYTES_MAX. The first rows say nothing about the size of the others, so
+ * those bytes come from the metadata.
  */
 export async function measureRange(
   store: RowStore,
@@ -55,8 +56,7 @@ export async function measureRange(
 ): Promise<RangeEstimate> {
   const estimate = await estimateRange(store, range);
   if (estimate.rows > countedMax) return estimate;
-  if (store instanceof DbRows && !isEmptyRange(range))
-    return store.measure(boundsOf(range), signal);
+  if (store instanceof DbRows && !isEmptyRange(range)) return store.measure(boundsOf(range), signal);
   let [rows, bytes] = [0, 0];
   for await (const page of store.scan(boundsOf(range))) {
     rows += page.length;

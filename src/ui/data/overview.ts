@@ -1,7 +1,8 @@
 /** Collects what `stats`, `space` and `doctor` know, for the overview. */
-import { NokvError } from '../../base/errors.js';
+
 import { KEY_VARIABLES } from '../../base/encryption-keys/key-names.js';
 import type { Keys } from '../../base/encryption-keys/key-types.js';
+import { NokvError } from '../../base/errors.js';
 import type { ClusterFlags } from '../../client/connect-to.js';
 import type { ValueLogReport } from '../../engine/inspect/value-log-report.js';
 import type { LevelStats } from '../../engine/stats.js';
@@ -17,17 +18,16 @@ export interface Overview {
   health(isThorough: boolean, signal: AbortSignal): Promise<Health>;
 }
 
-/** The inspectors of a workdir read its files synchronously. Each one runs in a process of its own, so that the table stays responsive. */
+/**
+ * The inspectors of a workdir read its files synchronously. Each one runs in a process of its own, so that the table
+ * stays responsive.
+ */
 export function workdirOverview(workdir: string, keys: Keys = []): Overview {
   // Unlike arguments, the variables of a process are hidden from other users.
   const texts = keys.map((key) => Buffer.from(key.export()).toString('hex'));
   const variables = keys.length === 0 ? {} : { [KEY_VARIABLES.encryptionKey]: texts.join('\n') };
   const run = async <T>(args: readonly string[], signal: AbortSignal): Promise<T> => {
-    const output = await runAgain(
-      [...args, `--workdir=${workdir}`, '--json', '--quiet'],
-      signal,
-      variables,
-    );
+    const output = await runAgain([...args, `--workdir=${workdir}`, '--json', '--quiet'], signal, variables);
     // A command with findings fails, and has a result too.
     const { data, error } = JSON.parse(output || '{}') as { data?: T; error?: Problem };
     if (data !== undefined) return data;
@@ -54,13 +54,12 @@ const endedEarly = (command: string): Problem => ({
 
 /** Uses the user's own credentials, so a user without the role monitor gets a denial. */
 export async function clusterOverview(flags: ClusterFlags): Promise<Overview> {
-  const [{ ClusterSurveyor }, { collectClusterStats }, { diagnoseCluster }, summaries] =
-    await Promise.all([
-      import('../../diagnose/cluster-surveyor.js'),
-      import('../../diagnose/cluster-stats.js'),
-      import('../../diagnose/checks/cluster-checks.js'),
-      import('../../diagnose/node-summaries.js'),
-    ]);
+  const [{ ClusterSurveyor }, { collectClusterStats }, { diagnoseCluster }, summaries] = await Promise.all([
+    import('../../diagnose/cluster-surveyor.js'),
+    import('../../diagnose/cluster-stats.js'),
+    import('../../diagnose/checks/cluster-checks.js'),
+    import('../../diagnose/node-summaries.js'),
+  ]);
   const surveyor = new ClusterSurveyor(flags);
   return {
     storage: async () => {
@@ -70,10 +69,8 @@ export async function clusterOverview(flags: ClusterFlags): Promise<Overview> {
       const cluster = { regions: regions.length, stores, pageUrl };
       return { levels: summedLevels([...byStore.values()]), freeBytes: null, cluster };
     },
-    space: () =>
-      Promise.reject(new NokvError('NOKV_INVALID', 'Cannot run "nokv space" on a cluster')),
-    valueLog: () =>
-      Promise.reject(new NokvError('NOKV_INVALID', 'Cannot run "nokv vlog" on a cluster')),
+    space: () => Promise.reject(new NokvError('NOKV_INVALID', 'Cannot run "nokv space" on a cluster')),
+    valueLog: () => Promise.reject(new NokvError('NOKV_INVALID', 'Cannot run "nokv vlog" on a cluster')),
     health: async () => diagnoseCluster(await surveyor.examineFully(), flags),
   };
 }

@@ -1,4 +1,5 @@
 /** Converts an error for the page. Like the error of a command, the result contains no secret of the process. */
+
 import { failureOf } from '../../cli/command/failure.js';
 import type { Problem } from '../shared/messages.js';
 

@@ -1,7 +1,9 @@
 /**
- * Interprets the text that a user has typed or copied from the page. The page shows values without their JSON syntax, so `2026` may be a
- * number or the start of a text, and `2026-01-31 12:00:00Z` a date or a text. The stored data decides between these readings.
+ * Interprets the text that a user has typed or copied from the page. The page shows values without their JSON syntax,
+ * so `2026` may be a number or the start of a text, and `2026-01-31 12:00:00Z` a date or a text. The stored data
+ * decides between these readings.
  */
+
 import { TEXT_TIME_MS_MAX, timeText } from '../../base/text/time-text.js';
 import { parseText } from '../../cli/format/key-format.js';
 import { parseTaggedJson } from '../../transfer/app-data/tagged-json.js';
@@ -33,7 +35,9 @@ function valueOf(json: string): [unknown] | undefined {
   }
 }
 
-/** Parses a day, or a time with a zone, in ISO 8601 or with a space instead of its T. Returns milliseconds since 1970. */
+/**
+ * Parses a day, or a time with a zone, in ISO 8601 or with a space instead of its T. Returns milliseconds since 1970.
+ */
 export function parseShownTime(text: string): number | undefined {
   return (valueOf(dateJson(text.trim().replace(' ', 'T')))?.[0] as Date | undefined)?.getTime();
 }
@@ -65,23 +69,19 @@ export interface Probe {
 }
 
 /**
- * Returns the JSON of the first reading that is stored, or else of the first one whose type is stored. Without either, the text is read as
- * on the command line.
+ * Returns the JSON of the first reading that is stored, or else of the first one whose type is stored. Without either,
+ * the text is read as on the command line.
  * @throws (rejects) as `strictJson`, and the errors of the probe
  */
 export async function storedReading(text: string, probe: Probe): Promise<string> {
   const readings = readingsOf(text);
-  const exact = [
-    ...readings.map(({ json }) => json),
-    ...withLineBreaks(text).map((form) => JSON.stringify(form)),
-  ];
+  const exact = [...readings.map(({ json }) => json), ...withLineBreaks(text).map((form) => JSON.stringify(form))];
   if (exact.length === 1 && readings[0]?.type === TEXTS) return readings[0].json;
   for (const json of exact) if (await probe.hasValue(json)) return json;
-  for (const { json, type } of readings)
+  for (const { json, type } of readings) {
     if (type !== undefined && (await probe.hasBetween(type.from, type.to))) return json;
+  }
   // A number that a double cannot hold, such as the start 1234e567 of a UUID, is valid only as text.
   const json = strictJson(text);
-  return valueOf(json) === undefined && readings.at(-1)?.type === TEXTS
-    ? JSON.stringify(text)
-    : json;
+  return valueOf(json) === undefined && readings.at(-1)?.type === TEXTS ? JSON.stringify(text) : json;
 }

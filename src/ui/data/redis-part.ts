@@ -1,4 +1,5 @@
 /** Reads one page of a Redis value of any size. It fetches only the element rows that the page needs. */
+
 import { NokvError } from '../../base/errors.js';
 import type { View } from '../../redis/backend.js';
 import { ChunkedString } from '../../redis/keyspace/chunked-string.js';
@@ -19,10 +20,15 @@ const GROUP_ROWS = 16;
 /** A UTF-8 character has at most this many bytes after its first. */
 const CONTINUATION_BYTES = 3;
 
-/** Ends a run that needs a row which has not been fetched. The Redis types let this error pass, because they catch none. */
+/**
+ * Ends a run that needs a row which has not been fetched. The Redis types let this error pass, because they catch none.
+ */
 class RowWanted extends Error {}
 
-/** The Redis types read synchronously. As in the gateway of a cluster, a read therefore runs again until all its rows have been fetched. */
+/**
+ * The Redis types read synchronously. As in the gateway of a cluster, a read therefore runs again until all its rows
+ * have been fetched.
+ */
 class FetchedRows {
   readonly host: CollectionHost;
   readonly #source: RowSource;
@@ -58,9 +64,7 @@ class FetchedRows {
       }
       const wanted = [...this.#wanted];
       for (let at = 0; at < wanted.length; at += GROUP_ROWS) {
-        const sizes = await Promise.all(
-          wanted.slice(at, at + GROUP_ROWS).map(([name, key]) => this.#fetch(name, key)),
-        );
+        const sizes = await Promise.all(wanted.slice(at, at + GROUP_ROWS).map(([name, key]) => this.#fetch(name, key)));
         bytes += sizes.reduce((sum, size) => sum + size);
         if (bytes > bytesMax) return undefined;
       }
@@ -76,24 +80,17 @@ class FetchedRows {
 }
 
 /**
- * Returns the page that begins at element or byte `from`, or the last page if the value is shorter. `source` must be the snapshot that
- * `row` was read from. A value that fits one page has no `part`.
+ * Returns the page that begins at element or byte `from`, or the last page if the value is shorter. `source` must be
+ * the snapshot that `row` was read from. A value that fits one page has no `part`.
  * @throws (rejects) NokvError NOKV_ENCODING if the value is corrupt
  */
-export async function readPart(
-  source: RowSource,
-  row: StoredRow,
-  from: number,
-  nowMs: number,
-): Promise<ShownValue> {
+export async function readPart(source: RowSource, row: StoredRow, from: number, nowMs: number): Promise<ShownValue> {
   const rows = new FetchedRows(source, nowMs);
   const type = typeOfValue(row.value);
   try {
     for (let step = PART_ELEMENTS; ; step = Math.ceil(step / 4)) {
       const read = (): ShownValue =>
-        type === 'string'
-          ? stringPart(rows.host, row, from)
-          : elementsPart(rows.host, row, from, step);
+        type === 'string' ? stringPart(rows.host, row, from) : elementsPart(rows.host, row, from, step);
       const shown = await rows.run(read, step === 1 ? Infinity : 2 * VALUE_BYTES_MAX);
       if (shown === undefined) continue;
       if (shown.content.length <= VALUE_BYTES_MAX) return { ...shown, type };
@@ -128,18 +125,11 @@ function elementsPart(
   return { form: 'json', content, part: part.to - part.from < count ? part : undefined };
 }
 
-function stringPart(
-  host: CollectionHost,
-  { key, value, expiresAt }: StoredRow,
-  wanted: number,
-): ShownValue {
+function stringPart(host: CollectionHost, { key, value, expiresAt }: StoredRow, wanted: number): ShownValue {
   let text: Pick<ChunkedString, 'length' | 'read'>;
-  if (isChunkedHead(value))
-    text = new ChunkedString(
-      new Collection(host, key, 'string', { bytes: value, expiresAt }),
-      expiresAt,
-    );
-  else {
+  if (isChunkedHead(value)) {
+    text = new ChunkedString(new Collection(host, key, 'string', { bytes: value, expiresAt }), expiresAt);
+  } else {
     const whole = isHead(value) ? bodyOfHead(value) : value;
     text = { length: whole.length, read: (start, end) => whole.subarray(start, end) };
   }
@@ -154,7 +144,6 @@ function stringPart(
   };
   const [start, end] = [part.from === 0 ? 0 : boundary(0), boundary(part.to - part.from)];
   const aligned = plainValue(bytes.subarray(start, end));
-  if (aligned.form === 'text')
-    return { ...aligned, part: { ...part, from: part.from + start, to: part.from + end } };
+  if (aligned.form === 'text') return { ...aligned, part: { ...part, from: part.from + start, to: part.from + end } };
   return { form: 'bytes', content: bytes.subarray(0, part.to - part.from), part };
 }

@@ -1,8 +1,8 @@
 /** The keys of one Redis database, with their types and contents. The id of a row is its Redis key. */
+
 import { NokvError } from '../../base/errors.js';
 import { intersectRanges, isEmptyRange } from '../../base/key-range.js';
 import { readableKey } from '../../base/text/escaped-text.js';
-import type { RowFilter } from '../../transfer/filter/row-filter.js';
 import { parseKey } from '../../cli/format/key-format.js';
 import { boundsOf, keyRangeOf } from '../../engine/key-range.js';
 import { NodeClock } from '../../env/node-clock.js';
@@ -10,6 +10,7 @@ import { isHead, typeOfValue } from '../../redis/keyspace/head.js';
 import type { RowSource } from '../../transfer/app-data/app-view.js';
 import { RedisView } from '../../transfer/app-data/redis-view.js';
 import { decodedRedisKey } from '../../transfer/app-data/row-search.js';
+import type { RowFilter } from '../../transfer/filter/row-filter.js';
 import { encodeRow } from '../../transfer/lines/row-line.js';
 import type { RowStore, StoredRow } from '../../transfer/rows/row-store.js';
 import { VALUE_BYTES_MAX } from '../shared/limits.js';
@@ -63,13 +64,10 @@ export class RedisTable implements Table {
     const rows: FoundRow[] = [];
     let undecodable = 0;
     for (const row of page) {
-      const shown = isHead(row.value)
-        ? await orUnreadable(this.#view.shown(this.#store, row))
-        : row;
+      const shown = isHead(row.value) ? await orUnreadable(this.#view.shown(this.#store, row)) : row;
       if (shown === undefined) continue;
       if (shown instanceof NokvError) undecodable++;
-      if (filter(row.key, shown instanceof NokvError ? undefined : decodedRedisKey(shown).value))
-        rows.push(row);
+      if (filter(row.key, shown instanceof NokvError ? undefined : decodedRedisKey(shown).value)) rows.push(row);
     }
     return { rows, undecodable };
   }
@@ -99,15 +97,14 @@ export class RedisTable implements Table {
     if (from === undefined) {
       const whole = await orUnreadable(this.#brief.shown(this.#store, row));
       if (whole === undefined) return undefined;
-      if (!(whole instanceof NokvError) && whole.value.length <= VALUE_BYTES_MAX)
+      if (!(whole instanceof NokvError) && whole.value.length <= VALUE_BYTES_MAX) {
         return whole.isValueJson === true
           ? { form: 'json', content: whole.value, type }
           : { ...plainValue(whole.value), type };
+      }
     }
     const part = await orUnreadable(this.#part(row, from ?? 0));
-    return part instanceof NokvError
-      ? { form: 'bytes', content: row.value, type, notice: part.message }
-      : part;
+    return part instanceof NokvError ? { form: 'bytes', content: row.value, type, notice: part.message } : part;
   }
 
   /** A client may have changed the value since its head was read, so the head is read again with the elements. */

@@ -1,4 +1,5 @@
 /** Converts a stored row into a row of the table, or into the content of the panel. */
+
 import { asBuffer } from '../../base/bytes/bytes.js';
 import { NODE_HASHES } from '../../env/node-hashes.js';
 import type { StoredRow } from '../../transfer/rows/row-store.js';
@@ -24,8 +25,7 @@ function identityOf(
   shown: ShownValue,
 ): Pick<RowDetail, 'id' | 'key' | 'expiresAt' | 'revision'> {
   // The elements of a Redis collection can change while its own row stays the same.
-  const content =
-    shown.type !== undefined && shown.notice === undefined ? shown.content : row.value;
+  const content = shown.type !== undefined && shown.notice === undefined ? shown.content : row.value;
   // The row of a large collection holds its size, which also changes with the elements outside the page.
   const value = shown.part === undefined ? content : Buffer.concat([row.value, content]);
   return {
@@ -37,11 +37,7 @@ function identityOf(
 }
 
 /** Resolves to undefined if the row has ceased to exist. */
-export async function listedRow(
-  table: Table,
-  row: StoredRow,
-  position: string,
-): Promise<ListedRow | undefined> {
+export async function listedRow(table: Table, row: StoredRow, position: string): Promise<ListedRow | undefined> {
   const shown = await table.show(row);
   if (shown === undefined) return undefined;
   const identity = identityOf(table, row, shown);
@@ -64,8 +60,7 @@ function cellsOf(shown: ShownValue): Pick<ListedRow, 'fields' | 'isWide' | 'valu
   const [tree, isTagged] = [parseTree(textOf(shown)), form === 'tagged'];
   const { kind, children = [] } = typed(tree, isTagged);
   // The keys of a Redis database have no fields in common.
-  if (kind !== 'object' || children.length === 0 || shown.type !== undefined)
-    return { value: cellOf(tree, isTagged) };
+  if (kind !== 'object' || children.length === 0 || shown.type !== undefined) return { value: cellOf(tree, isTagged) };
   const fields = children
     .slice(0, COLUMNS_MAX)
     .map((field) => [cut(field.name ?? ''), cellOf(field, isTagged)] as const);

@@ -1,8 +1,9 @@
 /**
- * Edits, adds and deletes single rows, and reverts the last edit. Each change is one serializable transaction, which writes only if the row
- * still has the revision that the user has seen. A row keeps its expiry time unless the edit names another, and a defined
- * collection keeps its indexes current.
+ * Edits, adds and deletes single rows, and reverts the last edit. Each change is one serializable transaction, which
+ * writes only if the row still has the revision that the user has seen. A row keeps its expiry time unless the edit
+ * names another, and a defined collection keeps its indexes current.
  */
+
 import type { Clock } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { formatBytes } from '../../base/text/units.js';
@@ -14,15 +15,7 @@ import { definedWriterOf, plainCheckOf } from '../../transfer/app-data/definitio
 import { placeOf, type RowStore, type StoredRow } from '../../transfer/rows/row-store.js';
 import { cut } from '../shared/json-tree.js';
 import { VALUE_BYTES_MAX } from '../shared/limits.js';
-import type {
-  Calls,
-  Edit,
-  LastEdit,
-  Place,
-  Preview,
-  Problem,
-  RowDetail,
-} from '../shared/messages.js';
+import type { Calls, Edit, LastEdit, Place, Preview, Problem, RowDetail } from '../shared/messages.js';
 import { CollectionTable } from './collection-table.js';
 import { doubtsOf } from './encoding-doubts.js';
 import { parseExpiry } from './expiry.js';
@@ -103,8 +96,7 @@ export class RowEditor {
       const current = 'id' in edit.row ? await store.get(key) : undefined;
       const value = storedValue(table, key, edit) ?? new Uint8Array(0);
       const row = { key, value, expiresAt: this.#expiryOf(edit, current) };
-      const isCertain =
-        table.info.isDefined || (current !== undefined && keepsValue(table, current, value));
+      const isCertain = table.info.isDefined || (current !== undefined && keepsValue(table, current, value));
       const doubts = isCertain ? [] : await doubtsOf(store, edit.place, table.info, current);
       return { ...rowDetail(table, row, table.shownValue(row)), doubts };
     });
@@ -144,7 +136,10 @@ export class RowEditor {
     });
   }
 
-  /** Returns the row as it is, and as `revert` would leave it. @throws (rejects) NokvError NOKV_CHANGED if `revert` would refuse */
+  /**
+   * Returns the row as it is, and as `revert` would leave it. @throws (rejects) NokvError NOKV_CHANGED if `revert`
+   * would refuse
+   */
   previewRevert(number: number): Promise<ReturnType<Calls['previewRevert']>> {
     return this.#target.read(async (store) => {
       const { place, summary, before, after } = this.#revertible(number);
@@ -173,16 +168,15 @@ export class RowEditor {
     }
     const expiresAt = this.#last.before?.expiresAt ?? 0;
     if (expiresAt === 0 || expiresAt > this.#clock.nowMs()) return this.#last;
-    throw new NokvError(
-      'NOKV_CHANGED',
-      'Cannot revert: the earlier expiry time of the row has passed',
-      {
-        hint: 'Nothing was written. Edit the row by hand, or add it again if it is still needed',
-      },
-    );
+    throw new NokvError('NOKV_CHANGED', 'Cannot revert: the earlier expiry time of the row has passed', {
+      hint: 'Nothing was written. Edit the row by hand, or add it again if it is still needed',
+    });
   }
 
-  /** Restores the stored bytes and the expiry time from before an edit, unless the row has changed since. @throws (rejects) as `save` */
+  /**
+   * Restores the stored bytes and the expiry time from before an edit, unless the row has changed since. @throws
+   * (rejects) as `save`
+   */
   revert(number: number): Promise<LastEdit> {
     return this.#inTurn(async (store) => {
       const { place, summary, before, after } = this.#revertible(number);
@@ -243,12 +237,10 @@ function storedValue(table: CollectionTable, key: Uint8Array, edit: Edit): Uint8
 }
 
 /** Returns a refusal for a row whose other fields an edit could change by accident. */
-function refusalOfRow(
-  table: CollectionTable,
-  row: StoredRow,
-): (Problem & { readonly reason: string }) | undefined {
-  if (table.flags.collection === undefined && isHead(row.value))
+function refusalOfRow(table: CollectionTable, row: StoredRow): (Problem & { readonly reason: string }) | undefined {
+  if (table.flags.collection === undefined && isHead(row.value)) {
     return { ...OF_REDIS, reason: 'it has the form of a Redis key' };
+  }
   const reason =
     row.value.length > VALUE_BYTES_MAX
       ? `it is larger than ${formatBytes(VALUE_BYTES_MAX)}`
@@ -283,9 +275,7 @@ function keepsValue(table: CollectionTable, row: StoredRow, value: Uint8Array): 
 
 /** JSON is edited as text, so it can lose nothing but white space. */
 function survivesRoundTrip(table: CollectionTable, row: StoredRow): boolean {
-  return table.info.valueEncoding === 'json'
-    ? reencoded(table, row) !== undefined
-    : keepsValue(table, row, row.value);
+  return table.info.valueEncoding === 'json' ? reencoded(table, row) !== undefined : keepsValue(table, row, row.value);
 }
 
 const errorOf = ({ code, message, hint }: Problem): NokvError =>

@@ -1,4 +1,8 @@
-/** Reads the pages of the table, and the lines of a download. A search yields to the event loop after each page of stored rows. */
+/**
+ * Reads the pages of the table, and the lines of a download. A search yields to the event loop after each page of
+ * stored rows.
+ */
+
 import { asBuffer } from '../../base/bytes/bytes.js';
 import type { Clock } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
@@ -41,15 +45,15 @@ export class RowListing {
     this.#query = query;
     const meets = viewFilter({ ...table.flags, where: query.where });
     const hasText = query.text === '' ? undefined : shownTextFilter(query.text);
-    this.#filter =
-      meets && hasText
-        ? (key, value) => meets(key, value) && hasText(key, value)
-        : (meets ?? hasText);
+    this.#filter = meets && hasText ? (key, value) => meets(key, value) && hasText(key, value) : (meets ?? hasText);
     this.#clock = clock;
     this.#signal = signal;
   }
 
-  /** Yields the events of one page. A search stops at the last match of the page, so it does not know whether another follows. */
+  /**
+   * Yields the events of one page. A search stops at the last match of the page, so it does not know whether another
+   * follows.
+   */
   async *page(anchor: Anchor, limit: number): AsyncGenerator<RowsEvent, void, void> {
     const isSearch = this.#filter !== undefined;
     const start = { ...(await this.#startOf(anchor)), limit: isSearch ? Infinity : limit + 1 };
@@ -72,8 +76,7 @@ export class RowListing {
       read += step.read.length;
       undecodable += step.undecodable;
       last = step.read.at(-1);
-      if (rows.length > 0 || this.#clock.monotonicMs() - reportedMs >= PROGRESS_MS)
-        yield report(rows);
+      if (rows.length > 0 || this.#clock.monotonicMs() - reportedMs >= PROGRESS_MS) yield report(rows);
       if ((hasMore ||= isSearch && left === 0)) break;
     }
     // A Redis key may have vanished between the scan and the read of its content.
@@ -87,8 +90,7 @@ export class RowListing {
       const position = kind === 'after' || kind === 'before' ? decodeId(at) : undefined;
       return { position, isInclusive: false, isReverse };
     }
-    if (this.#query.index === undefined)
-      return { position: await this.#table.seek(at), isInclusive: true, isReverse };
+    if (this.#query.index === undefined) return { position: await this.#table.seek(at), isInclusive: true, isReverse };
     throw new NokvError('NOKV_INVALID', 'Cannot go to a key in the order of an index', {
       hint: 'Order the rows by their key',
     });

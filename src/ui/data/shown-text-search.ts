@@ -1,4 +1,8 @@
-/** Extends the text search of the commands to the forms in which the page shows values, so that a copied cell finds its row. */
+/**
+ * Extends the text search of the commands to the forms in which the page shows values, so that a copied cell finds its
+ * row.
+ */
+
 import { asBuffer } from '../../base/bytes/bytes.js';
 import { unescapeText } from '../../base/text/escaped-text.js';
 import { timeText } from '../../base/text/time-text.js';
@@ -9,11 +13,12 @@ import { plainValue } from './value-text.js';
 
 type Test = (value: unknown) => boolean;
 
-/** Returns a filter for the rows that contain the text, or a value that the page shows as that text. @throws as `rowFilter` */
+/**
+ * Returns a filter for the rows that contain the text, or a value that the page shows as that text. @throws as
+ * `rowFilter`
+ */
 export function shownTextFilter(text: string): RowFilter {
-  const filters = [...new Set([text, ...storedFormsOf(text)])].flatMap(
-    (form) => rowFilter([], form) ?? [],
-  );
+  const filters = [...new Set([text, ...storedFormsOf(text)])].flatMap((form) => rowFilter([], form) ?? []);
   const escaped = text.includes('\\') ? unescapeText(text) : undefined;
   const isLeaf = leafTestOf(text);
   return (key, value) => {
@@ -24,7 +29,10 @@ export function shownTextFilter(text: string): RowFilter {
   };
 }
 
-/** Returns a test for the values that the search of the commands leaves out: constants, bigints with their n, and bytes in hexadecimal. */
+/**
+ * Returns a test for the values that the search of the commands leaves out: constants, bigints with their n, and bytes
+ * in hexadecimal.
+ */
 function leafTestOf(text: string): Test | undefined {
   if (/^(?:true|false|null|undefined)$/.test(text)) return (leaf) => String(leaf) === text;
   if (/^-?\d+n$/.test(text)) return (leaf) => typeof leaf === 'bigint' && `${leaf}n`.endsWith(text);
@@ -39,9 +47,7 @@ function someLeaf(value: unknown, test: Test): boolean {
   const containers = new Set<object>([[value]]);
   for (const container of containers) {
     const members: Iterable<unknown> =
-      container instanceof Map || container instanceof Set
-        ? container.values()
-        : Object.values(container);
+      container instanceof Map || container instanceof Set ? container.values() : Object.values(container);
     for (const member of members) {
       if (isContainer(member)) containers.add(member);
       else if (test(member)) return true;

@@ -1,8 +1,11 @@
-/** The rows of one place, as the browser reads them. collection-table.ts and redis-table.ts implement this interface. */
-import type { RowFilter } from '../../transfer/filter/row-filter.js';
+/**
+ * The rows of one place, as the browser reads them. collection-table.ts and redis-table.ts implement this interface.
+ */
+
 import type { UserRange } from '../../base/key-range.js';
 import { keyAfter } from '../../engine/key-range.js';
 import type { ViewFlags } from '../../transfer/app-data/app-view.js';
+import type { RowFilter } from '../../transfer/filter/row-filter.js';
 import type { StoredRow } from '../../transfer/rows/row-store.js';
 import type { PlaceInfo, Query, RowCount, ValueForm, ValuePart } from '../shared/messages.js';
 
@@ -45,23 +48,22 @@ export interface Table {
   /** The place in the terms of the data commands, with the encodings in use. */
   readonly flags: ViewFlags;
   /** Yields the rows that the bounds of the query select, in non-empty pages. It does not apply the filter. */
-  walk(
-    query: Query,
-    start: Start,
-  ): AsyncIterable<readonly FoundRow[]> | Iterable<readonly FoundRow[]>;
+  walk(query: Query, start: Start): AsyncIterable<readonly FoundRow[]> | Iterable<readonly FoundRow[]>;
   /** Returns the number of rows that `walk` would yield, or null if that would take long. */
   count(query: Query, signal: AbortSignal): Promise<RowCount | null>;
   select(rows: readonly FoundRow[], filter: RowFilter): Promise<Selection>;
   get(id: Uint8Array): Promise<StoredRow | undefined>;
   /** Returns the stored key without the prefix of the place. */
   idOf(row: Pick<StoredRow, 'key'>): Uint8Array;
-  /** Returns the id at which a page begins for the key that the user has typed. @throws (rejects) NokvError NOKV_INVALID */
+  /**
+   * Returns the id at which a page begins for the key that the user has typed. @throws (rejects) NokvError NOKV_INVALID
+   */
   seek(text: string): Promise<Uint8Array>;
   /** Returns the text that `seek` reads back, or escaped bytes for a key that cannot be decoded. */
   keyText(row: Pick<StoredRow, 'key'>): string;
   /**
-   * Resolves to undefined if the row has ceased to exist. A value that cannot be decoded is returned as it is stored. `from` selects a page
-   * of a Redis value.
+   * Resolves to undefined if the row has ceased to exist. A value that cannot be decoded is returned as it is stored.
+   * `from` selects a page of a Redis value.
    */
   show(row: StoredRow, from?: number): Promise<ShownValue | undefined>;
   /** Returns the row's line in the format of `nokv export`. @throws (rejects) NokvError NOKV_ENCODING */

@@ -1,4 +1,5 @@
 /** The workdir or the cluster that the browser shows. */
+
 import { openRowsToRead, type RowPlace } from '../../transfer/rows/open-rows.js';
 import type { RowStore } from '../../transfer/rows/row-store.js';
 import type { Problem, Status } from '../shared/messages.js';
@@ -15,7 +16,10 @@ export interface Target extends Pick<Status, 'kind' | 'name'> {
   close(): Promise<void>;
 }
 
-/** Connects with the user's own credentials, so the cluster checks every read and write. @throws (rejects) the errors of `connect` */
+/**
+ * Connects with the user's own credentials, so the cluster checks every read and write. @throws (rejects) the errors of
+ * `connect`
+ */
 export async function openClusterTarget(place: RowPlace): Promise<Target> {
   const rows = await openRowsToRead(place);
   return {

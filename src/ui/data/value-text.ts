@@ -1,4 +1,5 @@
 /** Converts stored keys and values to the text that the page shows and edits, and back. */
+
 import { isUtf8 } from 'node:buffer';
 import { asBuffer } from '../../base/bytes/bytes.js';
 import { NokvError } from '../../base/errors.js';
@@ -9,8 +10,7 @@ import type { ValueForm } from '../shared/messages.js';
 import type { ShownValue } from './table.js';
 
 /** Text that the commands would read as JSON, or that would look like another text. */
-const NEEDS_QUOTES =
-  /^\s|\s$|^$|^["'[{]|^(?:true|false|null|-?\d+(?:\.\d+)?(?:[eE][+-]?\d+)?)$|\uFFFD/;
+const NEEDS_QUOTES = /^\s|\s$|^$|^["'[{]|^(?:true|false|null|-?\d+(?:\.\d+)?(?:[eE][+-]?\d+)?)$|\uFFFD/;
 
 /** Shows a string key without quotes wherever that is unambiguous. */
 export function jsonKeyText(shown: Uint8Array): string {
@@ -22,8 +22,7 @@ export function jsonKeyText(shown: Uint8Array): string {
 
 /** Shows a value as text if it is UTF-8 without control characters other than white space, and otherwise as bytes. */
 export function plainValue(content: Uint8Array): ShownValue {
-  const isText =
-    isUtf8(content) && content.every((byte) => byte >= 0x20 || (byte >= 0x09 && byte <= 0x0d));
+  const isText = isUtf8(content) && content.every((byte) => byte >= 0x20 || (byte >= 0x09 && byte <= 0x0d));
   return { form: isText ? 'text' : 'bytes', content };
 }
 

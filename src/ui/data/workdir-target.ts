@@ -1,7 +1,8 @@
 /**
- * Reads a workdir without a lock, so that an application can start beside the browser. The workdir is opened for writing only for the time
- * of one edit.
+ * Reads a workdir without a lock, so that an application can start beside the browser. The workdir is opened for
+ * writing only for the time of one edit.
  */
+
 import { loadOptions, openWorkdir } from '../../api/open-workdir.js';
 import type { Env, Timer } from '../../base/env.js';
 import { ChangedError, CorruptionError, IoError, NokvError } from '../../base/errors.js';
@@ -12,13 +13,16 @@ import { readMode, STANDALONE } from '../../engine/files/mode-file.js';
 import { settledPath } from '../../engine/files/settled-path.js';
 import { sightLock } from '../../env/lock/lock-sighting.js';
 import { DbRows } from '../../transfer/rows/db-rows.js';
-import type { RowStore } from '../../transfer/rows/row-store.js';
 import { refreshFully } from '../../transfer/rows/refresh.js';
+import type { RowStore } from '../../transfer/rows/row-store.js';
 import type { Problem } from '../shared/messages.js';
 import { problemOf } from './problem.js';
 import type { Target } from './target.js';
 
-/** A reader holds open the files that the writer has deleted since the last refresh, so it also refreshes between requests. */
+/**
+ * A reader holds open the files that the writer has deleted since the last refresh, so it also refreshes between
+ * requests.
+ */
 const REFRESH_MS = 5_000;
 /** The reader closes after this time without a request for rows. */
 const IDLE_MS = 10 * 60_000;
@@ -75,7 +79,8 @@ export class WorkdirTarget implements Target {
   }
 
   /**
-   * `optionsFile` applies when an edit opens the workdir for writing. A corrupt database is accepted if its manifest has an edit to show.
+   * `optionsFile` applies when an edit opens the workdir for writing. A corrupt database is accepted if its manifest
+   * has an edit to show.
    * @throws (rejects) the errors of `open` and `loadOptions`
    */
   static async open(env: Env, workdir: string, optionsFile?: string): Promise<WorkdirTarget> {
@@ -110,12 +115,16 @@ export class WorkdirTarget implements Target {
     }
   }
 
-  /** Retires a reader that cannot catch up, for example because the workdir was replaced. The next open reports a lasting fault. */
+  /**
+   * Retires a reader that cannot catch up, for example because the workdir was replaced. The next open reports a
+   * lasting fault.
+   */
   #refresh(): void {
     try {
       if (this.#reader !== undefined) refreshFully(this.#reader.db);
     } catch (error) {
-      // After a retryable error, the reader keeps its last consistent state, because a new open would race with the writer too.
+      // After a retryable error, the reader keeps its last consistent state, because a new open would race with the
+      // writer too.
       if (!(error instanceof ChangedError && error.retryable)) void this.#retire();
     }
   }
@@ -123,8 +132,9 @@ export class WorkdirTarget implements Target {
   #tickLater(): void {
     const { clock } = this.#env;
     this.#timer = clock.setTimer(REFRESH_MS, () => {
-      if (clock.monotonicMs() - this.#usedMs > IDLE_MS) void this.#retire();
-      else {
+      if (clock.monotonicMs() - this.#usedMs > IDLE_MS) {
+        void this.#retire();
+      } else {
         this.#tickLater();
         this.#refresh();
       }

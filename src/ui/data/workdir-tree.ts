@@ -1,4 +1,8 @@
-/** Collects what `manifest dump`, `sst inspect` and `vlog` know, for the view of the tree. It takes no lock and writes nothing. */
+/**
+ * Collects what `manifest dump`, `sst inspect` and `vlog` know, for the view of the tree. It takes no lock and writes
+ * nothing.
+ */
+
 import type { Fs } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { formatRange } from '../../cli/format/key-format.js';
@@ -34,7 +38,10 @@ interface Regions {
 export class WorkdirTree {
   readonly #fs: Fs;
   readonly #workdir: string;
-  /** The last placement of each table in the latest reading, by file number. It spares a panel the reading of the manifest. */
+  /**
+   * The last placement of each table in the latest reading, by file number. It spares a panel the reading of the
+   * manifest.
+   */
   #placements = new Map<number, Placement>();
 
   constructor(fs: Fs, workdir: string) {
@@ -84,15 +91,16 @@ export class WorkdirTree {
     };
   }
 
-  /** A region has the same range in each column family. It is marked in the default one, and in those in which a table begins or ends. */
+  /**
+   * A region has the same range in each column family. It is marked in the default one, and in those in which a table
+   * begins or ends.
+   */
   async #regions(tables: readonly TableMeta[]): Promise<Regions> {
     try {
       if (readMode(this.#fs, this.#workdir).mode !== CLUSTER) return { ranges: [] };
       const { readRegionRows } = await import('../../diagnose/inspect/stored-regions.js');
       const rows = (await readRegionRows(this.#workdir)).rows.filter((row) => row.state === 'live');
-      const used = new Set(
-        tables.flatMap(({ lower, upper }) => (upper.length > 1 ? [lower[0], upper[0]] : lower[0])),
-      );
+      const used = new Set(tables.flatMap(({ lower, upper }) => (upper.length > 1 ? [lower[0], upper[0]] : lower[0])));
       const families = REGION_FAMILIES.filter((one) => one === FAMILY_DEFAULT || used.has(one));
       const ranges = families.flatMap((family) =>
         rows.map(({ regionId, start, end }) => ({
@@ -109,7 +117,10 @@ export class WorkdirTree {
     }
   }
 
-  /** Resolves to null if the manifest does not mention the table. @throws (rejects) IoError; the errors of `openInspection` */
+  /**
+   * Resolves to null if the manifest does not mention the table. @throws (rejects) IoError; the errors of
+   * `openInspection`
+   */
   async table(number: number, signal: AbortSignal): Promise<TableDetail | null> {
     if (!this.#placements.has(number)) this.#history();
     const placement = this.#placements.get(number);
@@ -142,9 +153,7 @@ function treeEditOf(edit: VersionEdit): TreeEdit {
 
 /** Converts the result of `nokv vlog --json`. */
 export function valueLogOf({ buckets, ratio, findings }: ValueLogReport): ValueLog {
-  const all = buckets.flatMap(({ bucket, segments }) =>
-    segments.map((one) => ({ bucket, ...one })),
-  );
+  const all = buckets.flatMap(({ bucket, segments }) => segments.map((one) => ({ bucket, ...one })));
   return {
     segments: all.map((segment) => ({
       name: valueLogName(segment.fid),

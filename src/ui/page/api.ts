@@ -1,4 +1,5 @@
 /** The calls of the page to its server, and the token that they carry. */
+
 import type { Calls, Problem, Streams } from '../shared/messages.js';
 
 /** Storage is separate for each port, and a token is void once its server has stopped. */
@@ -20,12 +21,11 @@ class CallError extends Error {
   }
 }
 
-export const problemIn = (error: unknown): Problem =>
-  error instanceof CallError ? error.problem : UNREACHABLE;
+export const problemIn = (error: unknown): Problem => (error instanceof CallError ? error.problem : UNREACHABLE);
 
 /**
- * The token that has worked in this tab. The tab never adopts another one, because the next command on this port may show another database,
- * to which the rows and edits of this tab do not belong.
+ * The token that has worked in this tab. The tab never adopts another one, because the next command on this port may
+ * show another database, to which the rows and edits of this tab do not belong.
  */
 let ownToken: string | undefined;
 

@@ -1,4 +1,5 @@
 /** The frame of the page: the sidebar, the notices about the server, and the selected view. */
+
 import type { JSX } from 'preact';
 import { useEffect, useLayoutEffect, useState } from 'preact/hooks';
 import type { Catalog, Problem, Status } from '../shared/messages.js';
@@ -27,37 +28,22 @@ export function App(): JSX.Element {
     return () => removeEventListener('focus', onVisit);
   }, []);
   const rowsProblem = fileProblemOf(status, catalog);
-  const first =
-    view.page === 'start' ? (rowsProblem ? TREE : firstViewOf(catalog.value)) : undefined;
+  const first = view.page === 'start' ? (rowsProblem ? TREE : firstViewOf(catalog.value)) : undefined;
   useLayoutEffect(() => first && navigate(first, { replace: true }), [first === undefined]);
   useEffect(() => void (document.title = titleOf(view)), [view]);
-  if (status === undefined && problem !== undefined)
-    return <Failed problem={problem} onRetry={tick} />;
-  const menu = (
-    <Button label="Show the sidebar" icon="menu" look="icon" onClick={() => setMenuOpen(true)} />
-  );
+  if (status === undefined && problem !== undefined) return <Failed problem={problem} onRetry={tick} />;
+  const menu = <Button label="Show the sidebar" icon="menu" look="icon" onClick={() => setMenuOpen(true)} />;
   const shared = { status, changes, onChanged, menu };
   const close = (): void => setMenuOpen(false);
   return (
     <div class={`frame ${isMenuOpen ? 'has-menu' : ''}`}>
-      <Sidebar
-        {...{ view, navigate, status, catalog, isMenuOpen }}
-        onRetry={onVisit}
-        onLeave={close}
-      />
+      <Sidebar {...{ view, navigate, status, catalog, isMenuOpen }} onRetry={onVisit} onLeave={close} />
       <div class="scrim" onClick={close} />
       <main>
         {problem && <ProblemNotice problem={problem} />}
-        {!problem && status?.mayWrite && status.refusal && (
-          <ProblemNotice problem={status.refusal} tone="warning" />
-        )}
+        {!problem && status?.mayWrite && status.refusal && <ProblemNotice problem={status.refusal} tone="warning" />}
         {view.page === 'rows' && (
-          <RowsPage
-            key={placeId(view.query.place)}
-            {...{ view, navigate }}
-            {...shared}
-            onReload={onVisit}
-          />
+          <RowsPage key={placeId(view.query.place)} {...{ view, navigate }} {...shared} onReload={onVisit} />
         )}
         {view.page === 'overview' && <OverviewPage {...shared} />}
         {view.page === 'tree' && <TreePage {...{ view, navigate, menu, rowsProblem }} />}
@@ -73,10 +59,7 @@ function titleOf({ page, query }: View): string {
 }
 
 /** Returns the problem of a workdir whose files keep its rows from being read. Its tree can still be shown. */
-function fileProblemOf(
-  status: Status | undefined,
-  { problem }: Loaded<Catalog>,
-): Problem | undefined {
+function fileProblemOf(status: Status | undefined, { problem }: Loaded<Catalog>): Problem | undefined {
   const isOfFile = problem?.code === 'NOKV_CORRUPTION' || problem?.code === 'NOKV_IO';
   return status?.kind === 'workdir' && isOfFile ? problem : undefined;
 }
@@ -112,9 +95,7 @@ function StartPage(props: {
     return (
       <Blank icon="table" title="There are no rows yet" text={text}>
         <Button label="Look again" icon="refresh" onClick={onChanged} />
-        {status && !status.refusal && (
-          <Button label="Add a row" icon="plus" look="primary" onClick={add} />
-        )}
+        {status && !status.refusal && <Button label="Add a row" icon="plus" look="primary" onClick={add} />}
       </Blank>
     );
   };

@@ -1,4 +1,5 @@
 /** The small components that all parts of the page share. */
+
 import type { ComponentChildren, JSX } from 'preact';
 import type { Problem } from '../shared/messages.js';
 
@@ -57,14 +58,7 @@ interface ButtonProps {
   readonly onClick?: (() => void) | undefined;
 }
 
-export function Button({
-  label,
-  icon,
-  look,
-  title,
-  isDisabled,
-  onClick,
-}: ButtonProps): JSX.Element {
+export function Button({ label, icon, look, title, isDisabled, onClick }: ButtonProps): JSX.Element {
   return (
     <button
       type={onClick === undefined ? 'submit' : 'button'}

@@ -1,4 +1,5 @@
 /** The hooks that several components share. */
+
 import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
 import type { Calls, Problem } from '../shared/messages.js';
 import { call, problemIn } from './api.js';
@@ -11,8 +12,9 @@ export interface Loaded<T> {
 }
 
 /**
- * Makes a call, and again whenever the request or `version` changes. A new `version` keeps the earlier value until its own has arrived, and
- * waits for a call that is still running, so that frequent versions cannot starve a slow call. A null request makes no call.
+ * Makes a call, and again whenever the request or `version` changes. A new `version` keeps the earlier value until its
+ * own has arrived, and waits for a call that is still running, so that frequent versions cannot starve a slow call. A
+ * null request makes no call.
  */
 export function useCall<N extends keyof Calls>(
   name: N,

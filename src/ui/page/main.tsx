@@ -1,4 +1,5 @@
 /** The entry point of the data browser's page. */
+
 import { render } from 'preact';
 import { adoptLink, hasLinkSecret } from './api.js';
 import { App } from './app.js';

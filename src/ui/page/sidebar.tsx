@@ -1,4 +1,5 @@
 /** Lists the collections with their indexes, the rows outside collections and the Redis databases. */
+
 import type { ComponentChildren, JSX } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { countText } from '../../pd/ui/format.js';
@@ -49,35 +50,19 @@ export function Sidebar(props: SidebarProps): JSX.Element {
       </div>
       <div class="places">
         <Entry current={view} target={OVERVIEW} icon="chart" name="Overview" />
-        {status?.kind === 'workdir' && (
-          <Entry current={view} target={TREE} icon="tree" name="Tree" />
-        )}
+        {status?.kind === 'workdir' && <Entry current={view} target={TREE} icon="tree" name="Tree" />}
         <Collections {...props} />
         {hasLooseRows && <h2>Other rows</h2>}
-        {hasLooseRows && (
-          <Entry
-            current={view}
-            target={viewOf({ path: [] })}
-            icon="rows"
-            name="Outside collections"
-          />
-        )}
+        {hasLooseRows && <Entry current={view} target={viewOf({ path: [] })} icon="rows" name="Outside collections" />}
         {redisDatabases.length > 0 && <h2>Redis</h2>}
         {redisDatabases.map((redis) => (
-          <Entry
-            current={view}
-            target={viewOf({ path: [], redis })}
-            icon="layers"
-            name={`Database ${redis}`}
-          />
+          <Entry current={view} target={viewOf({ path: [], redis })} icon="layers" name={`Database ${redis}`} />
         ))}
       </div>
       {status && (
         <div class={`mode ${status.refusal ? '' : 'is-on'}`} title={status.refusal?.hint}>
           <Icon name={status.refusal ? 'lock' : 'pencil'} />
-          {status.mayWrite
-            ? `Edits are ${status.refusal ? 'off' : 'on'}`
-            : 'Read-only without --write'}
+          {status.mayWrite ? `Edits are ${status.refusal ? 'off' : 'on'}` : 'Read-only without --write'}
         </div>
       )}
     </nav>
@@ -99,8 +84,7 @@ function Collections({ view, catalog, navigate, onRetry, onLeave }: SidebarProps
     navigate(path === undefined ? named : viewOf({ path }));
     onLeave();
   };
-  const isSelected = ({ path }: CatalogCollection): boolean =>
-    placeId({ path }) === placeId(view.query.place);
+  const isSelected = ({ path }: CatalogCollection): boolean => placeId({ path }) === placeId(view.query.place);
   return (
     <>
       <h2>Collections</h2>
@@ -118,9 +102,7 @@ function Collections({ view, catalog, navigate, onRetry, onLeave }: SidebarProps
       {found.map((one) => (
         <Collection collection={one} view={view} hasIndexes={!isLong || isSelected(one)} />
       ))}
-      {isIncomplete && search !== '' && (
-        <Entry current={view} target={named} icon="right" name={`Open ${search}`} />
-      )}
+      {isIncomplete && search !== '' && <Entry current={view} target={named} icon="right" name={`Open ${search}`} />}
       {omitted > 0 && <p>{countText(omitted)} more are not listed. Type a name to open one.</p>}
       {catalog.value && !isIncomplete && found.length === 0 && <p>None found.</p>}
       {!catalog.value && !catalog.problem && <p>Loading…</p>}
@@ -144,11 +126,7 @@ function Collection(props: {
       <Entry current={props.view} target={viewOf({ path })} icon="table" name={path.join(' › ')} />
       {(props.hasIndexes ? indexes : []).map(({ name, unique, state }) => (
         <Entry current={props.view} target={viewOf({ path }, name)} icon="index" name={name}>
-          {state !== 'ready' ? (
-            <span class="badge warning">{state}</span>
-          ) : (
-            unique && <small>unique</small>
-          )}
+          {state !== 'ready' ? <span class="badge warning">{state}</span> : unique && <small>unique</small>}
         </Entry>
       ))}
     </>
@@ -163,8 +141,7 @@ function Entry(props: {
   readonly children?: ComponentChildren;
 }): JSX.Element {
   const { current, target, icon, name } = props;
-  const idOf = ({ page, query }: View): string =>
-    JSON.stringify([page, placeId(query.place), query.index]);
+  const idOf = ({ page, query }: View): string => JSON.stringify([page, placeId(query.place), query.index]);
   return (
     <a
       class={`entry ${icon === 'index' ? 'is-index' : ''}`}

@@ -1,4 +1,5 @@
 /** The state of the page that the URL holds. It lies in the fragment, so keys and filters reach no log of a proxy. */
+
 import { useEffect, useRef, useState } from 'preact/hooks';
 import type { Anchor, EncodingName, Place, Query } from '../shared/messages.js';
 
@@ -50,8 +51,7 @@ export function placeName({ path, redis }: Place): string {
 export const placeId = ({ path, redis }: Place): string => JSON.stringify(redis ?? path);
 
 export function hashOf({ page, query, anchor, row, isFollowing }: View): string {
-  if (page === 'tree')
-    return row === undefined ? '#tree' : `#tree&table=${encodeURIComponent(row)}`;
+  if (page === 'tree') return row === undefined ? '#tree' : `#tree&table=${encodeURIComponent(row)}`;
   if (page !== 'rows') return page === 'overview' ? '#overview' : '#';
   const { place } = query;
   const flag = (isSet: boolean): string | undefined => (isSet ? '' : undefined);
@@ -82,8 +82,7 @@ export function hashOf({ page, query, anchor, row, isFollowing }: View): string 
 function parseHash(hash: string): View {
   const params = new URLSearchParams(hash.slice(1));
   const one = (name: string): string | undefined => params.get(name) ?? undefined;
-  const encoding = (name: string): EncodingName | undefined =>
-    ENCODINGS.find((known) => known === one(name));
+  const encoding = (name: string): EncodingName | undefined => ENCODINGS.find((known) => known === one(name));
   const place = {
     path: params.getAll('collection'),
     redis: params.has('redis') ? Number(one('redis')) : undefined,
@@ -112,13 +111,14 @@ function parseHash(hash: string): View {
   };
 }
 
-/** The form of the panel sets these while it holds text that is not saved, and while it waits for the result of a save. */
+/**
+ * The form of the panel sets these while it holds text that is not saved, and while it waits for the result of a save.
+ */
 export const unsaved = { isSet: false, isSaving: false };
 
 /** Asks the user before unsaved text, or the result of a save, is lost. Returns true if the caller may go on. */
 export function mayDiscard(): boolean {
-  if (unsaved.isSaving)
-    return confirm('The save has not ended, and may still succeed or fail. Leave it?');
+  if (unsaved.isSaving) return confirm('The save has not ended, and may still succeed or fail. Leave it?');
   return !unsaved.isSet || confirm('Discard your unsaved edit?');
 }
 

@@ -1,10 +1,11 @@
 /**
  * Decides which requests the browser's server answers.
  *
- * The server listens on loopback, where other users of the machine and the web pages of its user can reach it. The token keeps out both.
- * The Host check also stops DNS rebinding, and the Origin check stops requests from other pages. The port is not checked, because an SSH
- * tunnel may use another one.
+ * The server listens on loopback, where other users of the machine and the web pages of its user can reach it. The
+ * token keeps out both. The Host check also stops DNS rebinding, and the Origin check stops requests from other pages.
+ * The port is not checked, because an SSH tunnel may use another one.
  */
+
 import type { IncomingHttpHeaders } from 'node:http';
 import { matchesSecret } from '../../env/shared-secret.js';
 import { nameOfHost } from '../../metrics/http-access.js';

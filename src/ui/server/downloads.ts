@@ -1,7 +1,9 @@
 /**
- * Sends the matches of a query as a file. A browser saves a large file only from a plain GET, which cannot carry the token. The page's own
- * request therefore receives a ticket for that GET, and stays open to report the progress and any error.
+ * Sends the matches of a query as a file. A browser saves a large file only from a plain GET, which cannot carry the
+ * token. The page's own request therefore receives a ticket for that GET, and stays open to report the progress and any
+ * error.
  */
+
 import type { Clock } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { unlessAborted } from '../../base/time/aborted.js';

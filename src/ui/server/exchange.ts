@@ -1,4 +1,5 @@
 /** One HTTP request and its response. */
+
 import { once } from 'node:events';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { NokvError } from '../../base/errors.js';

@@ -1,7 +1,8 @@
 /**
- * The static files of the data browser. The build replaces this module with one that embeds them. When the code runs from source, this
- * module reads the files of the last build.
+ * The static files of the data browser. The build replaces this module with one that embeds them. When the code runs
+ * from source, this module reads the files of the last build.
  */
+
 import { fileURLToPath } from 'node:url';
 import { createNodeEnv } from '../../env/node-env.js';
 import type { PageFiles } from '../../node/pd/page-files.js';

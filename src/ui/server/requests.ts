@@ -1,4 +1,5 @@
 /** The schemas of the page's requests. shared/messages.ts describes their fields. */
+
 import * as v from 'valibot';
 import { NokvError } from '../../base/errors.js';
 import { KEY_BYTES_MAX } from '../../base/limits.js';
@@ -50,9 +51,7 @@ const edit = v.pipe(
       v.object({ id, revision: v.pipe(text, v.nonEmpty()) }),
       v.object({ key: text, expiresAt: v.optional(integer(0, Number.MAX_SAFE_INTEGER)) }),
     ]),
-    value: v.optional(
-      v.object({ form: v.picklist(['json', 'tagged', 'text', 'bytes']), text: v.string() }),
-    ),
+    value: v.optional(v.object({ form: v.picklist(['json', 'tagged', 'text', 'bytes']), text: v.string() })),
     expiry: v.optional(text),
   }),
   v.check(({ row, value }) => 'id' in row || value !== undefined),

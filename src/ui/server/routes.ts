@@ -1,4 +1,5 @@
 /** Answers the calls of the page. The server has checked their token. */
+
 import type { Clock } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { readCatalog, readSizes } from '../data/catalog.js';
@@ -69,13 +70,9 @@ export class Routes {
 
   #tree(): WorkdirTree {
     if (this.#browsed.tree !== undefined) return this.#browsed.tree;
-    throw new NokvError(
-      'NOKV_INVALID',
-      'Cannot show the tree of a cluster: each store has its own',
-      {
-        hint: 'Run "nokv ui --workdir DIR" on the machine of a store',
-      },
-    );
+    throw new NokvError('NOKV_INVALID', 'Cannot show the tree of a cluster: each store has its own', {
+      hint: 'Run "nokv ui --workdir DIR" on the machine of a store',
+    });
   }
 
   #status(): Status {
@@ -87,14 +84,14 @@ export class Routes {
 
   /** @throws (rejects) the error of the call, possibly after the response has begun */
   async answer(name: CallName | keyof Streams, body: string, exchange: Exchange): Promise<void> {
-    if (name === 'rows') await this.#rows(parseRequest(name, body), exchange);
-    else if (name === 'download') {
+    if (name === 'rows') {
+      await this.#rows(parseRequest(name, body), exchange);
+    } else if (name === 'download') {
       const { query } = parseRequest(name, body);
-      await this.#list(query, exchange.signal, (listing) =>
-        this.downloads.run(exchange, query.place, listing),
-      );
-    } else
+      await this.#list(query, exchange.signal, (listing) => this.downloads.run(exchange, query.place, listing));
+    } else {
       return exchange.json(200, await this.#call(name, parseRequest(name, body), exchange.signal));
+    }
     exchange.end();
   }
 

@@ -1,4 +1,8 @@
-/** Random tickets that can be redeemed once, and for a short time. They go where the lasting token must not: into URLs and arguments. */
+/**
+ * Random tickets that can be redeemed once, and for a short time. They go where the lasting token must not: into URLs
+ * and arguments.
+ */
+
 import type { Clock } from '../../base/env.js';
 import { newToken } from '../../env/shared-secret.js';
 

@@ -6,6 +6,7 @@
  *   POST /api/NAME                           the calls of shared/messages.ts; they need the token
  *   GET  /download/TICKET                    the file of a download
  */
+
 import { createServer } from 'node:http';
 import type { Clock } from '../../base/env.js';
 import { KIB } from '../../base/limits.js';
@@ -63,7 +64,10 @@ export class UiServer {
     this.#routes = new Routes(clock, browsed);
   }
 
-  /** Port 0 picks a free port. The caller closes the target after the server. @throws (rejects) IoError if it cannot listen */
+  /**
+   * Port 0 picks a free port. The caller closes the target after the server. @throws (rejects) IoError if it cannot
+   * listen
+   */
   static async start(clock: Clock, browsed: Browsed, port: number): Promise<UiServer> {
     const server = new UiServer(clock, browsed);
     server.#port = await listen(server.#server, HOST, port);
@@ -79,7 +83,10 @@ export class UiServer {
     return `http://${HOST}:${this.#port}/#token=${this.#token}`;
   }
 
-  /** Returns a link that works once. Other users can read the arguments of a browser's process, so those must not hold the token. */
+  /**
+   * Returns a link that works once. Other users can read the arguments of a browser's process, so those must not hold
+   * the token.
+   */
   launchLink(): string {
     return `http://${HOST}:${this.#port}/#ticket=${this.#launches.issue(true)}`;
   }
@@ -104,8 +111,9 @@ export class UiServer {
     if (name === 'session') {
       const { ticket } = parseRequest(name, await exchange.body(KIB));
       if (this.#launches.redeem(ticket)) return exchange.json(200, { token: this.#token });
-    } else if (hasToken(headers, this.#token))
+    } else if (hasToken(headers, this.#token)) {
       return this.#routes.answer(name, await exchange.body(REQUEST_BYTES_MAX), exchange);
+    }
     exchange.json(401, { problem: NO_TOKEN });
   }
 
@@ -119,14 +127,18 @@ export class UiServer {
     if (path === '/') {
       const nonce = newToken();
       send('text/html', html.replace('STYLE_NONCE', nonce), securityHeaders(nonce));
-    } else if (path === '/page.js') send('text/javascript', script);
-    else if (path === '/page.css') send('text/css', style);
-    else if (path === '/icon.svg') send('image/svg+xml', ICON);
-    else if (
+    } else if (path === '/page.js') {
+      send('text/javascript', script);
+    } else if (path === '/page.css') {
+      send('text/css', style);
+    } else if (path === '/icon.svg') {
+      send('image/svg+xml', ICON);
+    } else if (
       !path.startsWith(DOWNLOAD_PATH) ||
       !this.#routes.downloads.accept(path.slice(DOWNLOAD_PATH.length), exchange)
-    )
+    ) {
       exchange.json(404, { problem: NO_ROUTE });
+    }
   }
 
   /** Cancels the reads, and waits for an edit that has begun. */

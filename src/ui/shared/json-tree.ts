@@ -1,7 +1,8 @@
 /**
- * Reads the text of valid JSON as a tree, for the server and the page. JSON.parse would round large numbers, reorder the names that look
- * like integers, and hide duplicate names. No depth overflows the stack.
+ * Reads the text of valid JSON as a tree, for the server and the page. JSON.parse would round large numbers, reorder
+ * the names that look like integers, and hide duplicate names. No depth overflows the stack.
  */
+
 import { CELL_LENGTH_MAX } from './limits.js';
 import type { Cell } from './messages.js';
 
@@ -29,8 +30,9 @@ export function parseTree(json: string): JsonNode {
     if (token === '}' || token === ']') {
       parent.text = json.slice(open.pop()?.start, index + 1);
       parent = open.at(-1)?.node ?? top;
-    } else if (name === undefined && isObject(parent)) name = JSON.parse(token) as string;
-    else {
+    } else if (name === undefined && isObject(parent)) {
+      name = JSON.parse(token) as string;
+    } else {
       const isContainer = token === '{' || token === '[';
       const node: JsonNode = { name, text: token, children: isContainer ? [] : undefined };
       parent.children?.push(node);
@@ -41,7 +43,9 @@ export function parseTree(json: string): JsonNode {
   return top.children?.[0] ?? top;
 }
 
-/** Returns the JSON with one member or element per line. A tagged scalar, such as `{"$date": "…"}`, stays on one line. */
+/**
+ * Returns the JSON with one member or element per line. A tagged scalar, such as `{"$date": "…"}`, stays on one line.
+ */
 export function prettyJson(json: string): string {
   const tokens = json.match(TOKEN) ?? [];
   const parts: string[] = [];
@@ -54,15 +58,18 @@ export function prettyJson(json: string): string {
       parts.push(`{${next}: ${tokens[at + 3] as string}}`);
       at += 4;
     } else if (token === '{' || token === '[') {
-      if (next === '}' || next === ']') parts.push(token, tokens[++at] as string);
-      else {
+      if (next === '}' || next === ']') {
+        parts.push(token, tokens[++at] as string);
+      } else {
         depth++;
         parts.push(token, newLine());
       }
     } else if (token === '}' || token === ']') {
       depth--;
       parts.push(newLine(), token);
-    } else parts.push(token === ',' ? `,${newLine()}` : token === ':' ? ': ' : token);
+    } else {
+      parts.push(token === ',' ? `,${newLine()}` : token === ':' ? ': ' : token);
+    }
   }
   return parts.join('');
 }

@@ -2,7 +2,10 @@
 
 /** The number of rows of one page of the table. */
 export const PAGE_ROWS = 50;
-/** The maximum number of table rows in Follow mode, which keeps deleted rows visible for a while beside the current page. */
+/**
+ * The maximum number of table rows in Follow mode, which keeps deleted rows visible for a while beside the current
+ * page.
+ */
 export const TABLE_ROWS_MAX = 2 * PAGE_ROWS;
 /** The table has columns for this many fields. The panel shows all fields of a row. */
 export const COLUMNS_MAX = 60;
@@ -12,7 +15,9 @@ export const CELL_LENGTH_MAX = 200;
 export const VALUE_BYTES_MAX = 2 * 1024 * 1024;
 /** The panel shows this many bytes of a larger value. */
 export const EXCERPT_BYTES = 16 * 1024;
-/** The panel shows this many elements of a Redis collection at a time, or fewer if they exceed VALUE_BYTES_MAX together. */
+/**
+ * The panel shows this many elements of a Redis collection at a time, or fewer if they exceed VALUE_BYTES_MAX together.
+ */
 export const PART_ELEMENTS = 100;
 /** The panel shows this many bytes at a time of a Redis string above VALUE_BYTES_MAX. */
 export const PART_BYTES = 64 * 1024;

@@ -1,4 +1,5 @@
 /** Carries an edit over to a row that has changed meanwhile. It works on JSON text, so numbers keep their digits. */
+
 import { isObject, type JsonNode, parseTree, prettyJson } from './json-tree.js';
 
 /** Objects below this depth are merged as a whole. */
@@ -10,14 +11,11 @@ export const WHOLE_VALUE = 'the value';
 type Maybe = JsonNode | undefined;
 
 /**
- * Returns `current` with the changes that lead from `base` to `edited`. A field that the user has not touched keeps its current value. The
- * user's value wins where both have changed, and `overwritten` names those fields. An array counts as one value. All texts are valid JSON.
+ * Returns `current` with the changes that lead from `base` to `edited`. A field that the user has not touched keeps its
+ * current value. The user's value wins where both have changed, and `overwritten` names those fields. An array counts
+ * as one value. All texts are valid JSON.
  */
-export function mergeEdit(
-  base: string,
-  edited: string,
-  current: string,
-): { json: string; overwritten: string[] } {
+export function mergeEdit(base: string, edited: string, current: string): { json: string; overwritten: string[] } {
   const overwritten: string[] = [];
   const merged = (nodes: readonly Maybe[], path: readonly string[]): string | undefined => {
     const [was, mine, theirs] = nodes.map(canonical);

@@ -1,4 +1,5 @@
 /** The messages between the page and its server. server/requests.ts validates the requests. */
+
 import type { TableDetail, Tree, ValueLog } from './tree-messages.js';
 
 export type EncodingName = 'bytes' | 'utf8' | 'json' | 'msgpack' | 'ordered';
@@ -14,7 +15,10 @@ export interface Place {
   readonly valueEncoding?: EncodingName | undefined;
 }
 
-/** Selects and orders the rows of a place. Keys and values are written as on the command line, or as the page shows them. */
+/**
+ * Selects and orders the rows of a place. Keys and values are written as on the command line, or as the page shows
+ * them.
+ */
 export interface Query {
   readonly place: Place;
   /** The index that orders the rows, instead of the key. */
@@ -32,8 +36,8 @@ export interface Query {
 }
 
 /**
- * Where a page lies in the order of its query. `after` and `before` take the position of a row, and `key` takes the text of a key. A page
- * with `before` or `last` is read backwards.
+ * Where a page lies in the order of its query. `after` and `before` take the position of a row, and `key` takes the
+ * text of a key. A page with `before` or `last` is read backwards.
  */
 export interface Anchor {
   readonly kind: 'first' | 'last' | 'after' | 'before' | 'key';
@@ -47,15 +51,7 @@ export interface Problem {
   readonly hint: string;
 }
 
-export type ValueKind =
-  | 'string'
-  | 'number'
-  | 'constant'
-  | 'date'
-  | 'bytes'
-  | 'object'
-  | 'array'
-  | 'notice';
+export type ValueKind = 'string' | 'number' | 'constant' | 'date' | 'bytes' | 'object' | 'array' | 'notice';
 
 export interface Cell {
   readonly kind: ValueKind;
@@ -107,7 +103,10 @@ export interface RowsEvent {
   readonly progress?: { readonly rows: number; readonly position: string };
   /** The number of rows so far that a filter has searched as bytes, because they cannot be decoded. */
   readonly undecodable?: number;
-  /** `hasMore` is true unless the direction of reading has no further match. `hasBehind` is the same for the other direction. */
+  /**
+   * `hasMore` is true unless the direction of reading has no further match. `hasBehind` is the same for the other
+   * direction.
+   */
   readonly end?: { readonly hasMore: boolean; readonly hasBehind: boolean };
   readonly problem?: Problem;
 }
@@ -163,7 +162,10 @@ export interface Edit {
     | { readonly key: string; readonly expiresAt?: number | undefined };
   /** The new value. A delete has none. */
   readonly value?: { readonly form: ValueForm; readonly text: string } | undefined;
-  /** The new expiry: `never`, a duration from now, a day, or a time with a zone. Without it, the row keeps its expiry time. */
+  /**
+   * The new expiry: `never`, a duration from now, a day, or a time with a zone. Without it, the row keeps its expiry
+   * time.
+   */
   readonly expiry?: string | undefined;
 }
 
@@ -275,7 +277,10 @@ export interface Health {
   }[];
 }
 
-/** One line of the response to a download. The page fetches `ticket` as a file, and the last line has `isDone` or `problem`. */
+/**
+ * One line of the response to a download. The page fetches `ticket` as a file, and the last line has `isDone` or
+ * `problem`.
+ */
 export interface DownloadEvent {
   readonly ticket?: string;
   readonly rows?: number;

@@ -1,9 +1,13 @@
 /** Arranges the tables of the tree for drawing. It has no DOM, so tests can call it directly. */
+
 import type { Span, TreeTable } from './tree-messages.js';
 
 /** L0 is drawn in at most this many lanes. The top lane takes all tables that lie deeper. */
 export const LANES_MAX = 24;
-/** Narrower tables are drawn together with their neighbors, so the number of elements depends only on the width of the window. */
+/**
+ * Narrower tables are drawn together with their neighbors, so the number of elements depends only on the width of the
+ * window.
+ */
 const BLOCK_PIXELS_MIN = 6;
 
 /** The visible part of the key axis, which runs from 0 to 1. */
@@ -54,14 +58,13 @@ export function countBefore<T>(items: readonly T[], isBefore: (item: T) => boole
 }
 
 /**
- * Stacks the tables of L0 like the sublevels of Pebble: a table lies above every older table that it overlaps. The top lane comes first,
- * and each lane is in key order.
+ * Stacks the tables of L0 like the sublevels of Pebble: a table lies above every older table that it overlaps. The top
+ * lane comes first, and each lane is in key order.
  */
 export function lanesOf(tables: readonly TreeTable[]): TreeTable[][] {
   const lanes: TreeTable[][] = [];
   for (const table of tables.toSorted((a, b) => a.maxSeq - b.maxSeq || a.number - b.number)) {
-    const placeIn = (lane: readonly TreeTable[]): number =>
-      countBefore(lane, ({ upper }) => upper <= table.lower);
+    const placeIn = (lane: readonly TreeTable[]): number => countBefore(lane, ({ upper }) => upper <= table.lower);
     const below = lanes
       .slice(0, LANES_MAX - 1)
       .findLastIndex((lane) => (lane[placeIn(lane)]?.lower ?? Infinity) < table.upper);
@@ -102,13 +105,14 @@ export function blocksOf<T extends Span>(items: readonly T[], scale: Scale): Blo
     if (left >= scale.width) break;
     if (right <= 0) continue;
     const last = blocks.at(-1);
-    const isCrowded =
-      last !== undefined && left - last.left < BLOCK_PIXELS_MIN && right - left < BLOCK_PIXELS_MIN;
+    const isCrowded = last !== undefined && left - last.left < BLOCK_PIXELS_MIN && right - left < BLOCK_PIXELS_MIN;
     if (last !== undefined && (isCrowded || item.lower < last.upper)) {
       last.items.push(item);
       last.upper = Math.max(last.upper, item.upper);
       last.right = Math.max(last.right, right);
-    } else blocks.push({ items: [item], lower: item.lower, upper: item.upper, left, right });
+    } else {
+      blocks.push({ items: [item], lower: item.lower, upper: item.upper, left, right });
+    }
   }
   return blocks;
 }

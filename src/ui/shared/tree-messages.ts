@@ -1,6 +1,9 @@
 /** What the server tells the page about the storage of a workdir. */
 
-/** A half-open range of keys, as the indexes of its bounds in `Tree.positions`. Two ranges overlap exactly if their indexes do. */
+/**
+ * A half-open range of keys, as the indexes of its bounds in `Tree.positions`. Two ranges overlap exactly if their
+ * indexes do.
+ */
 export interface Span {
   readonly lower: number;
   readonly upper: number;
@@ -38,7 +41,9 @@ export interface TreeRegion extends Span {
 export interface Tree {
   /** The name of the manifest's file. */
   readonly manifest: string;
-  /** The first edit is the state with which the manifest began. There is none if the start of the manifest is corrupt. */
+  /**
+   * The first edit is the state with which the manifest began. There is none if the start of the manifest is corrupt.
+   */
   readonly edits: readonly TreeEdit[];
   /** Ordered by their lower bounds. */
   readonly tables: readonly TreeTable[];

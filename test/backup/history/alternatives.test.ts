@@ -1,10 +1,14 @@
-/** A restore names every other plausible answer that the target offers, its advice leads to that answer, and it is silent otherwise. */
+/**
+ * A restore names every other plausible answer that the target offers, its advice leads to that answer, and it is
+ * silent otherwise.
+ */
+
 import { describe, expect, it } from 'vitest';
 import { describeWith } from '../../../src/backup/list-backups.js';
 import { encodeChain, openChains } from '../../../src/backup/log/chain.js';
 import { chainName } from '../../../src/backup/log/layout.js';
-import { openTarget } from '../../../src/backup/target/target.js';
 import { removeDirectorySteps } from '../../../src/backup/restore/restore-directory.js';
+import { openTarget } from '../../../src/backup/target/target.js';
 import { runBlocking } from '../../../src/base/files/sync-steps.js';
 import { createFile } from '../../support/files.js';
 import { DAY_MS, LATEST, Site, TARGET } from './site-fixture.js';
@@ -122,18 +126,15 @@ describe('the latest state of a copy', () => {
     expect(await site.answers(LATEST)).toEqual(['a x y z']);
   });
 
-  it.each(Object.entries(COPIES))(
-    'is silent if the original wrote no more: %s',
-    async (_, copy) => {
-      const site = new Site();
-      await site.run('/db', 'a');
-      await site.backUp('/db');
-      await copy(site);
-      await site.run('/db');
-      await site.run('/copy', 'y');
-      expect(await site.answers(LATEST)).toEqual(['a y']);
-    },
-  );
+  it.each(Object.entries(COPIES))('is silent if the original wrote no more: %s', async (_, copy) => {
+    const site = new Site();
+    await site.run('/db', 'a');
+    await site.backUp('/db');
+    await copy(site);
+    await site.run('/db');
+    await site.run('/copy', 'y');
+    expect(await site.answers(LATEST)).toEqual(['a y']);
+  });
 
   it('names the writes of the original if the copy has followed another target first', async () => {
     const site = new Site();
@@ -195,8 +196,7 @@ describe('the latest state of a copy', () => {
     await site.restoreForNewChain('/second');
     await site.run('/second', 'c');
     const store = await openTarget(site.nextProcess(), TARGET);
-    for (const { id, source } of (await openChains(store)).chains)
-      await store.put(chainName(id), encodeChain(source));
+    for (const { id, source } of (await openChains(store)).chains) await store.put(chainName(id), encodeChain(source));
     await site.restore({ at: timeMs }, '/copy');
     await site.run('/copy', 'x', 'x', 'x', 'x');
     expect(await site.answers(LATEST)).toEqual(['a x', 'a b c', 'a b']);

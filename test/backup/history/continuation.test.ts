@@ -1,4 +1,8 @@
-/** A database that was restored to the end of a log continues that log. After any other restore, its first backup reads no shared file. */
+/**
+ * A database that was restored to the end of a log continues that log. After any other restore, its first backup reads
+ * no shared file.
+ */
+
 import { describe, expect, it } from 'vitest';
 import { openDb } from '../../../src/api/open.js';
 import { notedDatabase, OriginNote } from '../../../src/backup/history/origin.js';
@@ -23,7 +27,9 @@ async function redeploy(site: Site, options: RestoreOptions = LATEST) {
   return site.restore(options, '/db');
 }
 
-/** Lets a restored copy follow the target at the same path, as on another machine. Afterwards /db is the original again. */
+/**
+ * Lets a restored copy follow the target at the same path, as on another machine. Afterwards /db is the original again.
+ */
 async function runCopyElsewhere(site: Site, key: string): Promise<void> {
   site.nextProcess();
   site.copy('/db', '/original');
@@ -49,10 +55,7 @@ async function replays(site: Site): Promise<boolean[] | undefined> {
 }
 
 /** Kills a program whose last chunk has the writes of `write`, which are later than the last checkpoint. */
-async function killWhileBusy(
-  site: Site,
-  write: (db: Awaited<ReturnType<typeof openDb>>) => Promise<unknown>,
-) {
+async function killWhileBusy(site: Site, write: (db: Awaited<ReturnType<typeof openDb>>) => Promise<unknown>) {
   const { db, put, follow } = await site.open('/db');
   const checkpoint = await follow();
   await db.put('changed', 'old', { ttlMs: DAY_MS });
@@ -81,7 +84,9 @@ function corruptFiles(site: Site, intact: readonly string[] = []): void {
   }
 }
 
-/** Kills the program of /db, and removes from its note and from the head of its chain what release 0.9.0 does not write. */
+/**
+ * Kills the program of /db, and removes from its note and from the head of its chain what release 0.9.0 does not write.
+ */
 async function asOfEarlierRelease(site: Site): Promise<void> {
   const { fs } = site.nextProcess();
   const [chain = ''] = await chainIds(await openTarget(site.env, TARGET), undefined);

@@ -1,4 +1,5 @@
 /** Tables of histories, and the values that the rules of history return for them. */
+
 import { describe, expect, it } from 'vitest';
 import { findAlternatives } from '../../../src/backup/history/alternatives.js';
 import { decodeForkPoint, encodeForkPoint } from '../../../src/backup/history/fork-point.js';
@@ -6,8 +7,8 @@ import { lackedChains } from '../../../src/backup/history/omitted-changes.js';
 import { encodeChain, openChains } from '../../../src/backup/log/chain.js';
 import { readInventory } from '../../../src/backup/log/inventory.js';
 import { chainName, counterOf } from '../../../src/backup/log/layout.js';
-import { planRestoreAt } from '../../../src/backup/log/restore-plan.js';
 import { planIn } from '../../../src/backup/log/plan.js';
+import { planRestoreAt } from '../../../src/backup/log/restore-plan.js';
 import { openTarget } from '../../../src/backup/target/target.js';
 import { SYSTEM_FAMILY } from '../../../src/requests/families.js';
 import { createFile } from '../../support/files.js';
@@ -72,8 +73,9 @@ describe('the alternatives to the latest state', () => {
         site.env.fs.remove(NOTE);
         createFile(site.env.fs, NOTE, note);
         const store = await openTarget(site.env, TARGET);
-        for (const { id, source } of (await openChains(store)).chains.slice(1))
+        for (const { id, source } of (await openChains(store)).chains.slice(1)) {
           await store.put(chainName(id), encodeChain(source));
+        }
         await makeGap(site);
         await site.run('/db', 'c');
       },

@@ -1,4 +1,7 @@
-/** A database that was restored while its original still followed the target may lack the last writes of that original. */
+/**
+ * A database that was restored while its original still followed the target may lack the last writes of that original.
+ */
+
 import { expect, it } from 'vitest';
 import { openDb } from '../../../src/api/open.js';
 import { restoreWith } from '../../../src/backup/restore/restore-workdir.js';

@@ -1,4 +1,5 @@
 /** A restore of the latest state refuses or warns unless everything else in the target is shown to be no newer. */
+
 import { describe, expect, it } from 'vitest';
 import { openDb } from '../../../src/api/open.js';
 import { tableName } from '../../../src/backup/cluster-backup.js';
@@ -37,16 +38,8 @@ const addClusterBackup = ({ store, loggedMs }: Followed, leadMs: number): Promis
   store.put(recordName(2), clusterRecord(2, loggedMs + leadMs, 1));
 
 const ADDITIONS: [string, RegExp, (target: Followed) => Promise<void>][] = [
-  [
-    'the backup of a cluster',
-    /backup 2 of .*, from a cluster/,
-    (target) => addClusterBackup(target, WEEK_MS),
-  ],
-  [
-    'a later backup whose clock is behind',
-    /backup 2 of/,
-    (target) => addClusterBackup(target, -10_000),
-  ],
+  ['the backup of a cluster', /backup 2 of .*, from a cluster/, (target) => addClusterBackup(target, WEEK_MS)],
+  ['a later backup whose clock is behind', /backup 2 of/, (target) => addClusterBackup(target, -10_000)],
   [
     'a backup that was taken without the follower',
     /backup 2 of [^,]*;/,
@@ -62,21 +55,10 @@ const ADDITIONS: [string, RegExp, (target: Followed) => Promise<void>][] = [
     'a chain without a base',
     /another change log, of shop/,
     ({ store }) =>
-      store.put(
-        chainName(chainId(9, 'a'.repeat(16))),
-        encodeChain({ kind: 'cluster', id: '7', name: 'shop' }),
-      ),
+      store.put(chainName(chainId(9, 'a'.repeat(16))), encodeChain({ kind: 'cluster', id: '7', name: 'shop' })),
   ],
-  [
-    'a gap at the end',
-    /gap in the log \(why\)/,
-    ({ store, chain }) => store.put(endName(chain), Buffer.from('why')),
-  ],
-  [
-    'a lost head',
-    /head of the log is missing/,
-    ({ store, chain }) => store.remove(headName(chain)),
-  ],
+  ['a gap at the end', /gap in the log \(why\)/, ({ store, chain }) => store.put(endName(chain), Buffer.from('why'))],
+  ['a lost head', /head of the log is missing/, ({ store, chain }) => store.remove(headName(chain))],
   [
     'a part of a transaction',
     /logged only in part/,

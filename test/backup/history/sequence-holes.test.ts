@@ -1,19 +1,21 @@
 /**
- * Release 0.7.0 wrote these targets. Each time, it logged all writes up to `beforeMs`, stopped its follower, ingested some rows, and followed
- * again. It missed the ingest if the pause outlasted changeHistoryMs.
+ * Release 0.7.0 wrote these targets. Each time, it logged all writes up to `beforeMs`, stopped its follower, ingested
+ * some rows, and followed again. It missed the ingest if the pause outlasted changeHistoryMs.
  *
- * Release 0.8.0 wrote the targets with an early ingest. Its follower polled while the ingest of three rows waited for a sync.
+ * Release 0.8.0 wrote the targets with an early ingest. Its follower polled while the ingest of three rows waited for a
+ * sync.
  */
+
 import { readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
 import { openDb } from '../../../src/api/open.js';
 import { openChains } from '../../../src/backup/log/chain.js';
 import { encodeChunk, writeChange, writeTransaction } from '../../../src/backup/log/chunk.js';
+import { restoreWith } from '../../../src/backup/restore/restore-workdir.js';
 import { openTarget } from '../../../src/backup/target/target.js';
+import { verifyWith } from '../../../src/backup/verify-backups.js';
 import { ByteWriter } from '../../../src/base/bytes/byte-writer.js';
 import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
-import { restoreWith } from '../../../src/backup/restore/restore-workdir.js';
-import { verifyWith } from '../../../src/backup/verify-backups.js';
 import { createDbEnv, TINY } from '../../engine/db-fixture.js';
 import { createFile } from '../../support/files.js';
 
@@ -25,15 +27,10 @@ interface Target {
 const TARGETS = Object.assign(
   {},
   ...['0.7.0', '0.8.0'].map(
-    (release) =>
-      JSON.parse(
-        readFileSync(new URL(`targets-of-${release}.json`, import.meta.url), 'utf8'),
-      ) as unknown,
+    (release) => JSON.parse(readFileSync(new URL(`targets-of-${release}.json`, import.meta.url), 'utf8')) as unknown,
   ),
 ) as Record<string, Target>;
-const EARLY: unknown = expect.stringContaining(
-  'logged an ingest before the database had committed',
-);
+const EARLY: unknown = expect.stringContaining('logged an ingest before the database had committed');
 const HOLE: unknown = expect.stringContaining('skips sequence numbers after');
 
 function install(name: string) {
@@ -57,22 +54,15 @@ it.each([
   ['early ingest after a backup', 5, EARLY],
   ['early ingest after a write', 6, EARLY],
   ['early ingest at the end', 4, EARLY],
-])(
-  'restores the log of an earlier release, and warns only of a hole: %s',
-  async (name, rows, warning) => {
-    const { env, beforeMs } = install(name);
-    expect(
-      (await restoreWith(env, '/backups', '/before', { at: beforeMs })).warning,
-    ).toBeUndefined();
-    expect((await restoreWith(env, '/backups', '/latest', { at: 'latest' })).warning).toEqual(
-      warning,
-    );
-    await using db = await openDb(env, '/latest', TINY);
-    expect(await db.count()).toBe(rows);
-    const { isSound, log } = await verifyWith(env, '/backups');
-    expect([isSound, log?.warnings?.[0]]).toEqual([true, warning]);
-  },
-);
+])('restores the log of an earlier release, and warns only of a hole: %s', async (name, rows, warning) => {
+  const { env, beforeMs } = install(name);
+  expect((await restoreWith(env, '/backups', '/before', { at: beforeMs })).warning).toBeUndefined();
+  expect((await restoreWith(env, '/backups', '/latest', { at: 'latest' })).warning).toEqual(warning);
+  await using db = await openDb(env, '/latest', TINY);
+  expect(await db.count()).toBe(rows);
+  const { isSound, log } = await verifyWith(env, '/backups');
+  expect([isSound, log?.warnings?.[0]]).toEqual([true, warning]);
+});
 
 it.each([
   [2, 2],

@@ -1,4 +1,5 @@
 /** A machine with a backup target, on which tests play histories of a database and its copies. */
+
 import { openDb } from '../../../src/api/open.js';
 import { notedDatabase, OriginNote } from '../../../src/backup/history/origin.js';
 import { pruneWith } from '../../../src/backup/prune-backups.js';
@@ -81,9 +82,7 @@ export class Site {
 
   async advised(message: string) {
     const answers = [];
-    for (const [, id, at] of message.matchAll(
-      /restore it with(?: --id (\d+))?(?: --at ([^)]+))?/g,
-    )) {
+    for (const [, id, at] of message.matchAll(/restore it with(?: --id (\d+))?(?: --at ([^)]+))?/g)) {
       const time = at === undefined || at === 'latest' ? at : Date.parse(at);
       answers.push((await this.restore({ id: id ? Number(id) : undefined, at: time })).keys);
     }

@@ -1,4 +1,5 @@
 /** The encoding of a chunk of the change log. */
+
 import { expect, it } from 'vitest';
 import { decodeChunk, encodeChunkSteps } from '../../../src/backup/log/chunk.js';
 import { MIB } from '../../../src/base/limits.js';

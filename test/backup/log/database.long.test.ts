@@ -1,20 +1,20 @@
 import { describe, expect, it } from 'vitest';
 import { type Db, openDb } from '../../../src/api/open.js';
-import { WriteTimes } from '../../../src/backup/log/database-source.js';
-import { KIB, MIB } from '../../../src/base/limits.js';
-import { Prng } from '../../../src/base/prng.js';
 import { coveredWindows } from '../../../src/backup/log/coverage.js';
+import { WriteTimes } from '../../../src/backup/log/database-source.js';
 import { planRestoreAt } from '../../../src/backup/log/restore-plan.js';
-import { restoreWith } from '../../../src/backup/restore/restore-workdir.js';
 import { pruneWith } from '../../../src/backup/prune-backups.js';
 import { pinnedIds, RestorePin } from '../../../src/backup/restore-pin.js';
+import { restoreWith } from '../../../src/backup/restore/restore-workdir.js';
 import { openTarget } from '../../../src/backup/target/target.js';
+import { KIB, MIB } from '../../../src/base/limits.js';
+import { Prng } from '../../../src/base/prng.js';
 import { REDIS_EMPTY_KEY } from '../../../src/engine/digest/empty-key.js';
 import { TableWriter } from '../../../src/engine/external/table-writer.js';
 import { FAMILY_DEFAULT, FAMILY_LOCK, FAMILY_REPLICATED_SYSTEM } from '../../../src/engine/key.js';
 import type { OpenOptions } from '../../../src/engine/options.js';
-import { SYSTEM_FAMILY } from '../../../src/requests/families.js';
 import { prometheusText } from '../../../src/metrics/prometheus.js';
+import { SYSTEM_FAMILY } from '../../../src/requests/families.js';
 import type { MemFs } from '../../../src/sim/env/mem-fs.js';
 import { SimClock } from '../../../src/sim/env/sim-clock.js';
 import type { SimEnv } from '../../../src/sim/env/sim-env.js';
@@ -69,17 +69,13 @@ async function restored({ fs }: SimEnv, time: number | 'latest', readMs?: number
   const db = await openDb(env, '/restored', TINY);
   for await (const changes of plan.changes()) {
     for (const change of changes) {
-      const name =
-        change.family === FAMILY_DEFAULT
-          ? 'default'
-          : change.family === FAMILY_LOCK
-            ? 'lock'
-            : 'write';
+      const name = change.family === FAMILY_DEFAULT ? 'default' : change.family === FAMILY_LOCK ? 'lock' : 'write';
       const columnFamily = change.family === FAMILY_REPLICATED_SYSTEM ? SYSTEM_FAMILY : name;
-      if (change.type === 'del') await db.del(change.key, { columnFamily });
-      else if (change.type === 'deleteRange')
+      if (change.type === 'del') {
+        await db.del(change.key, { columnFamily });
+      } else if (change.type === 'deleteRange') {
         await db.clear({ gte: change.start, ...(change.end && { lt: change.end }), columnFamily });
-      else {
+      } else {
         const expiry = change.expiresAt === 0 ? {} : { expiresAt: change.expiresAt };
         await db.put(change.key, change.value, { columnFamily, ...expiry });
       }
@@ -119,12 +115,8 @@ async function writeSomething(db: Db, env: SimEnv, random: Prng, step: number): 
     () => db.collection('c').put(key(), `c${step}`),
     () => (step > 15 ? db.clear({ gte: 'k4', columnFamily }) : db.flush()),
     () => db.put('redis/count', 'not logged', system),
-    () =>
-      step > 15 ? db.deleteRange('redis/', 'redis0', system) : db.del(REDIS_EMPTY_KEY, system),
-    () =>
-      db.batch(
-        big.map((name) => ({ type: 'put', key: name, value: Buffer.alloc(400, `${step} `) })),
-      ),
+    () => (step > 15 ? db.deleteRange('redis/', 'redis0', system) : db.del(REDIS_EMPTY_KEY, system)),
+    () => db.batch(big.map((name) => ({ type: 'put', key: name, value: Buffer.alloc(400, `${step} `) }))),
   ];
   await writes[step % writes.length]?.();
 }
@@ -142,8 +134,9 @@ describe('db.followBackup', () => {
       if (step === 11) await db.backup(TARGET);
     }
     await drive(env.clock, db.close());
-    for (const [step, [time, state]] of states.entries())
+    for (const [step, [time, state]] of states.entries()) {
       expect(await restored(env, time)).toEqual({ state, backupId: step < 11 ? 1 : 2 });
+    }
   });
 
   it('keeps expiry times, works with encodings, and is flushed by an immediate close', async () => {
@@ -166,8 +159,7 @@ describe('db.followBackup', () => {
       { length: 8 },
       (_, i) => ({ type: 'put', key: `k${i}`, value: Buffer.alloc(64 * KIB) }) as const,
     );
-    for (let turn = 0; turn < 20; turn++)
-      await Promise.all([db.batch(rows), db.batch(rows), env.clock.run(500)]);
+    for (let turn = 0; turn < 20; turn++) await Promise.all([db.batch(rows), db.batch(rows), env.clock.run(500)]);
     expect(follower.stats().bytes).toBeGreaterThan(10 * MIB);
     await drive(env.clock, db.close());
   });
@@ -267,9 +259,7 @@ describe('db.followBackup', () => {
     }
     await env.clock.run(5000);
     const metrics = prometheusText(db.stats(), false);
-    expect(Number(/^nokv_backup_log_lag_seconds (.+)$/m.exec(metrics)?.[1])).toBeGreaterThanOrEqual(
-      5,
-    );
+    expect(Number(/^nokv_backup_log_lag_seconds (.+)$/m.exec(metrics)?.[1])).toBeGreaterThanOrEqual(5);
     env.fs.remove(TARGET);
     env.fs.rename('/away', TARGET);
     await checkpoint();
@@ -285,18 +275,15 @@ describe('db.followBackup', () => {
     ]);
   });
 
-  it.each([3000, 3_600_000])(
-    'loses no write when the clock is %i ms ahead between two rounds',
-    async (stepMs) => {
-      const { env, db, checkpoint } = await following();
-      await checkpoint();
-      env.clock.jumpWall(stepMs);
-      await db.put('a', '1');
-      env.clock.jumpWall(-stepMs);
-      await db.put('b', '2');
-      expect((await restored(env, await checkpoint())).state).toEqual(stateOf(db));
-    },
-  );
+  it.each([3000, 3_600_000])('loses no write when the clock is %i ms ahead between two rounds', async (stepMs) => {
+    const { env, db, checkpoint } = await following();
+    await checkpoint();
+    env.clock.jumpWall(stepMs);
+    await db.put('a', '1');
+    env.clock.jumpWall(-stepMs);
+    await db.put('b', '2');
+    expect((await restored(env, await checkpoint())).state).toEqual(stateOf(db));
+  });
 
   it('keeps an intact base through a prune when a newer base lacks a file', async () => {
     const { env, db, follower, checkpoint } = await following();
@@ -328,8 +315,9 @@ describe('db.followBackup', () => {
     const restoring = restoreWith(env, TARGET, '/new', { at, bytesPerSecond: 100 }, TINY);
     for (let turn = 0; turn < 100; turn++) await env.clock.run(1);
     const killed = envOn(env.fs.killClone(), env.clock.nowMs());
-    for (const one of [env, killed])
+    for (const one of [env, killed]) {
       expect(await pruneWith(one, TARGET, 1)).toMatchObject({ removed: [], keptForRestore: [1] });
+    }
     await drive(env.clock, restoring);
     expect(stateOf(await openDb(env, '/new', TINY))).toEqual(stateOf(db));
     killed.clock.jumpWall(4 * 86_400_000);

@@ -1,4 +1,5 @@
 /** A running follower whose target is replaced by another place, and comes back. */
+
 import { expect, it } from 'vitest';
 import { openDb } from '../../../src/api/open.js';
 import { startFollower } from '../../../src/backup/log/follower.js';

@@ -1,26 +1,20 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import { verifyLog } from '../../../src/backup/verify-backups.js';
-import { IoError } from '../../../src/base/errors.js';
-import { MIB } from '../../../src/base/limits.js';
-import type { StoredObject } from '../../../src/base/object-store.js';
-import { Prng } from '../../../src/base/prng.js';
 import { recordName } from '../../../src/backup/format.js';
 import { readFullBackups } from '../../../src/backup/log/bases.js';
 import { Chain, encodeChain, openChains } from '../../../src/backup/log/chain.js';
 import { encodeChunk } from '../../../src/backup/log/chunk.js';
 import { coveredWindows } from '../../../src/backup/log/coverage.js';
 import { type FollowerOptions, startFollower } from '../../../src/backup/log/follower.js';
-import {
-  chainName,
-  FOLDER_CHUNKS,
-  headName,
-  padded,
-  unknownName,
-} from '../../../src/backup/log/layout.js';
+import { chainName, FOLDER_CHUNKS, headName, padded, unknownName } from '../../../src/backup/log/layout.js';
 import { backupsNeededByLog, pruneLog } from '../../../src/backup/log/prune-log.js';
 import { planRestoreAt } from '../../../src/backup/log/restore-plan.js';
 import { findStretches } from '../../../src/backup/replay/stretches.js';
 import { backupIds } from '../../../src/backup/target/target.js';
+import { verifyLog } from '../../../src/backup/verify-backups.js';
+import { IoError } from '../../../src/base/errors.js';
+import { MIB } from '../../../src/base/limits.js';
+import type { StoredObject } from '../../../src/base/object-store.js';
+import { Prng } from '../../../src/base/prng.js';
 import { createSimEnv } from '../../../src/sim/env/sim-env.js';
 import { clusterRecord, DOWN, drive, MemoryStore, ScriptedCluster } from './log-fixture.js';
 
@@ -55,11 +49,7 @@ async function logged(seconds: number, options?: FollowerOptions) {
 }
 
 /** Ends the chain with a gap, and adds a stopped one with two writes. */
-async function logAfterGap({
-  clock,
-  cluster,
-  follow,
-}: ReturnType<typeof world>): Promise<number[]> {
+async function logAfterGap({ clock, cluster, follow }: ReturnType<typeof world>): Promise<number[]> {
   cluster.write();
   cluster.goneSequence = cluster.history.length;
   const follower = await follow();
@@ -72,12 +62,11 @@ async function logAfterGap({
 describe('a backup with a nonce', () => {
   const NONCE = '0123456789abcdef';
 
-  /** Adds backup 2 to a running log, whose source reports the nonce once if `isReported`. `onPut` sees the puts from then on. */
-  async function withBackup(
-    reportsNonces: boolean,
-    isReported: boolean,
-    onPut?: MemoryStore['onPut'],
-  ) {
+  /**
+   * Adds backup 2 to a running log, whose source reports the nonce once if `isReported`. `onPut` sees the puts from
+   * then on.
+   */
+  async function withBackup(reportsNonces: boolean, isReported: boolean, onPut?: MemoryStore['onPut']) {
     const { env, clock, store, cluster } = world();
     const source = cluster.source();
     const nonces: string[] = [];
@@ -85,17 +74,9 @@ describe('a backup with a nonce', () => {
       ...(await source.next(signal)),
       nonces: nonces.splice(0),
     });
-    const follower = await startFollower(
-      env,
-      store,
-      { ...source, reportsNonces, next },
-      { keepsAlive: false },
-    );
+    const follower = await startFollower(env, store, { ...source, reportsNonces, next }, { keepsAlive: false });
     await cluster.writeFor(2);
-    await store.put(
-      recordName(2),
-      clusterRecord(2, clock.nowMs(), cluster.history.length, 7, NONCE),
-    );
+    await store.put(recordName(2), clusterRecord(2, clock.nowMs(), cluster.history.length, 7, NONCE));
     if (isReported) nonces.push(NONCE);
     if (onPut !== undefined) store.onPut = onPut;
     await cluster.writeFor(3);
@@ -110,9 +91,7 @@ describe('a backup with a nonce', () => {
   ])(
     'is a base unless a follower has missed it (reports nonces: %s, this one: %s)',
     async (reports, isReported, plan) => {
-      expect(await planRestoreAt(await withBackup(reports, isReported), 'latest')).toMatchObject(
-        plan,
-      );
+      expect(await planRestoreAt(await withBackup(reports, isReported), 'latest')).toMatchObject(plan);
     },
   );
 
@@ -146,13 +125,10 @@ describe('the follower', () => {
     const { clock, cluster, follow, windows } = world();
     const startMs = clock.nowMs();
     const follower = await follow();
-    for (const time of await cluster.writeFor(4))
-      for (const at of [time - 1, time]) await cluster.checkRestore(at);
+    for (const time of await cluster.writeFor(4)) for (const at of [time - 1, time]) await cluster.checkRestore(at);
     expect(follower.stats()).toMatchObject({ fullBackups: 1, gaps: 0, errors: 0 });
     expect(follower.stats().lagMs).toBeLessThanOrEqual(1001);
-    expect(await windows()).toMatchObject([
-      { fromMs: startMs, toMs: follower.stats().checkpointMs },
-    ]);
+    expect(await windows()).toMatchObject([{ fromMs: startMs, toMs: follower.stats().checkpointMs }]);
     for (const at of [startMs - 1, clock.nowMs() + 1]) {
       const refused = expect(cluster.checkRestore(at)).rejects;
       await refused.toMatchObject(NOT_COVERED);
@@ -302,10 +278,7 @@ describe('the follower', () => {
     expect(follower.stats()).toMatchObject({ gaps: 1, fullBackups: 1 });
     expect(env.log.of('change log has a gap; a new full backup follows')).toHaveLength(1);
     expect(await windows()).toHaveLength(2);
-    expect([
-      await cluster.checkRestore(times[1]),
-      await cluster.checkRestore(later as number),
-    ]).toEqual([1, 2]);
+    expect([await cluster.checkRestore(times[1]), await cluster.checkRestore(later as number)]).toEqual([1, 2]);
     await expect(cluster.checkRestore(lost as number)).rejects.toMatchObject(NOT_COVERED);
   });
 });
@@ -324,8 +297,9 @@ it('the replay check ends no stretch at a backup within an outage of PD', async 
   const [chain] = chains as [Chain];
   vi.spyOn(Chain.prototype, 'hasNonce').mockResolvedValue(true);
   onTestFinished(() => void vi.restoreAllMocks());
-  for (const { id, createdMs, sequence } of (await readFullBackups(store)).backups)
+  for (const { id, createdMs, sequence } of (await readFullBackups(store)).backups) {
     await store.put(recordName(id), clusterRecord(id, createdMs, sequence, 7, 'a'.repeat(16)));
+  }
   const pairs = async () =>
     (await findStretches(store, undefined)).pairs.map(({ from, to }) => `${from.id} to ${to.id}`);
   expect(await pairs()).toEqual(['1 to 2', '2 to 3']);
@@ -364,8 +338,7 @@ describe('a restore', () => {
     clock.jumpWall(-10_000);
     const times = await logAfterGap(made);
     const newest = (await backupIds(store)).at(-1);
-    for (const time of [...times, 'latest'] as const)
-      expect((await planRestoreAt(store, time)).backupId).toBe(newest);
+    for (const time of [...times, 'latest'] as const) expect((await planRestoreAt(store, time)).backupId).toBe(newest);
     expect((await planRestoreAt(store, 'latest')).timeMs).toBeLessThan(clock.nowMs());
     await clock.run(2000);
     expect((await coveredWindows(env, store)).lagMs).toBeGreaterThanOrEqual(2000);
@@ -403,13 +376,9 @@ describe('a restore', () => {
     expect(await cluster.checkRestore(times[5])).toBe(2);
   });
 
-  const DAMAGES: Record<
-    string,
-    (store: MemoryStore, name: string, next: string) => Promise<unknown>
-  > = {
+  const DAMAGES: Record<string, (store: MemoryStore, name: string, next: string) => Promise<unknown>> = {
     missing: (store, name) => store.remove(name),
-    corrupt: async (store, name) =>
-      store.put(name, ((await store.get(name)) as Uint8Array).slice(1)),
+    corrupt: async (store, name) => store.put(name, ((await store.get(name)) as Uint8Array).slice(1)),
     reordered: async (store, name, next) => store.put(name, (await store.get(next)) as Uint8Array),
     foreign: (store, name) => {
       const header = {
@@ -419,10 +388,7 @@ describe('a restore', () => {
         run: '0',
         lastMs: 0,
       };
-      return store.put(
-        name,
-        encodeChunk({ ...header, point: undefined, unknown: undefined }, new Uint8Array(0)).bytes,
-      );
+      return store.put(name, encodeChunk({ ...header, point: undefined, unknown: undefined }, new Uint8Array(0)).bytes);
     },
   };
 
@@ -431,8 +397,9 @@ describe('a restore', () => {
     const [name, next] = store.chunks().slice(4) as [string, string];
     await DAMAGES[kind]?.(store, name, next);
     await cluster.checkRestore(times[2]);
-    for (const time of [times[3], times[5], 'latest'] as const)
+    for (const time of [times[3], times[5], 'latest'] as const) {
       await expect(cluster.checkRestore(time)).rejects.toMatchObject(CORRUPT);
+    }
     const { windows, problems } = await verifyLog(env, store);
     expect(problems).toMatchObject([CORRUPT]);
     expect(windows.map(({ toMs }) => toMs > times[2] && toMs < times[3])).toEqual([true]);
@@ -463,8 +430,7 @@ describe('a restore', () => {
     const lost = { ...CORRUPT, message: expect.stringContaining(recordName(2)) as string };
     expect((await coveredWindows(env, store)).problems).toMatchObject([lost]);
     expect((await verifyLog(env, store)).problems).toMatchObject([lost]);
-    for (const at of [time, 'latest'] as const)
-      await expect(cluster.checkRestore(at)).rejects.toMatchObject(lost);
+    for (const at of [time, 'latest'] as const) await expect(cluster.checkRestore(at)).rejects.toMatchObject(lost);
     expect((await planRestoreAt(store, 'latest', { backupId: 1 })).backupId).toBe(1);
   });
 
@@ -481,19 +447,16 @@ describe('a restore', () => {
     expect((await verifyLog(env, store)).problems).toEqual([]);
   });
 
-  it.each(['deleted', 'corrupt'])(
-    'is possible again once a running follower has found its chain %s',
-    async (what) => {
-      const { store, cluster, follow } = world();
-      const follower = await follow({ fullBackupEveryMs: 3000 });
-      await cluster.writeFor(1);
-      const name = [...store.objects.keys()].find((one) => one.endsWith('.chain')) as string;
-      await (what === 'deleted' ? store.remove(name) : store.put(name, new Uint8Array(1)));
-      await cluster.writeFor(8);
-      await cluster.checkRestore(follower.stats().checkpointMs as number);
-      expect(follower.stats().lagMs).toBeLessThan(2000);
-    },
-  );
+  it.each(['deleted', 'corrupt'])('is possible again once a running follower has found its chain %s', async (what) => {
+    const { store, cluster, follow } = world();
+    const follower = await follow({ fullBackupEveryMs: 3000 });
+    await cluster.writeFor(1);
+    const name = [...store.objects.keys()].find((one) => one.endsWith('.chain')) as string;
+    await (what === 'deleted' ? store.remove(name) : store.put(name, new Uint8Array(1)));
+    await cluster.writeFor(8);
+    await cluster.checkRestore(follower.stats().checkpointMs as number);
+    expect(follower.stats().lagMs).toBeLessThan(2000);
+  });
 
   it('is possible again once a follower has found a missing chunk', async () => {
     const { clock, store, cluster, follow, windows } = await logged(4);
@@ -509,13 +472,8 @@ describe('a restore', () => {
     const listDirect = store.listDirect.bind(store);
     store.listDirect = async (folder): Promise<StoredObject[]> => {
       const first = FOLDER_CHUNKS * Number(/\/(\d{7})\/$/.exec(folder)?.[1] ?? count);
-      const made = Array.from(
-        { length: Math.max(0, Math.min(FOLDER_CHUNKS, count - first)) },
-        (_, i) => first + i,
-      );
-      const names = made.map(
-        (n) => `${folder}${padded(n)}-${hex(n - 1)}-${hex(n)}-${startMs + 1000 * n}-0-0.chunk`,
-      );
+      const made = Array.from({ length: Math.max(0, Math.min(FOLDER_CHUNKS, count - first)) }, (_, i) => first + i);
+      const names = made.map((n) => `${folder}${padded(n)}-${hex(n - 1)}-${hex(n)}-${startMs + 1000 * n}-0-0.chunk`);
       return [...names.map((name) => ({ name, bytes: 1 })), ...(await listDirect(folder))];
     };
     clock.advance(1000 * count + 1);
@@ -531,8 +489,9 @@ describe('a restore', () => {
     };
     await store.put(headName(chain), encodeChunk(head, new Uint8Array(0)).bytes);
     await store.put(chainName(chain), encodeChain(cluster.source().identity));
-    for (let day = 0; day < 30; day++)
+    for (let day = 0; day < 30; day++) {
       await store.put(recordName(day + 1), clusterRecord(day + 1, startMs + day * 86_400_000, 0));
+    }
     const requestsOf = async (work: () => Promise<unknown>): Promise<number> => {
       store.requests = 0;
       await work();
@@ -561,8 +520,9 @@ describe('a prune', () => {
         () => false,
         () => true,
       )
-    )
+    ) {
       expect((await verifyLog(env, store)).problems).toEqual([]);
+    }
     expect(await backupIds(store)).toEqual([3, 4]);
     expect(store.chunks().length).toBeLessThanOrEqual(chunks - 7);
     times.push(...(await cluster.writeFor(2)));

@@ -1,16 +1,12 @@
 /** A target in memory with faults, a scripted change source, and a way to wait in simulated time. */
-import { IoError, LockedError, NokvError } from '../../../src/base/errors.js';
-import type { ObjectStore, StoredObject, TargetLock } from '../../../src/base/object-store.js';
+
 import { encodeClusterRecord } from '../../../src/backup/cluster-backup.js';
 import { recordName } from '../../../src/backup/format.js';
-import type {
-  ChangeBatch,
-  ChangeSource,
-  LoggedTransaction,
-  LogPoint,
-} from '../../../src/backup/log/change-source.js';
+import type { ChangeBatch, ChangeSource, LoggedTransaction, LogPoint } from '../../../src/backup/log/change-source.js';
 import { planRestoreAt } from '../../../src/backup/log/restore-plan.js';
 import { backupIds } from '../../../src/backup/target/target.js';
+import { IoError, LockedError, NokvError } from '../../../src/base/errors.js';
+import type { ObjectStore, StoredObject, TargetLock } from '../../../src/base/object-store.js';
 import { sumOfTotals } from '../../../src/engine/digest/backup-digest.js';
 import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
 import type { SimClock } from '../../../src/sim/env/sim-clock.js';
@@ -29,10 +25,7 @@ export async function pass(clock: SimClock, ms: number, turnMs = 50): Promise<vo
   for (let done = 0; done < ms; done += turnMs) await clock.run(turnMs);
 }
 
-export const DOWN = new IoError(
-  { op: 'put', path: 'mem', errno: 'ECONNRESET' },
-  { retryable: true },
-);
+export const DOWN = new IoError({ op: 'put', path: 'mem', errno: 'ECONNRESET' }, { retryable: true });
 
 export class MemoryStore implements ObjectStore {
   readonly location = 'mem';
@@ -95,8 +88,7 @@ export class MemoryStore implements ObjectStore {
   readonly content = (): Promise<'empty'> => Promise.resolve('empty');
   readonly discardUnfinished = (): Promise<void> => Promise.resolve();
   readonly putFrom = (): Promise<void> => Promise.reject(new Error('the log puts whole objects'));
-  readonly getRange = (): Promise<undefined> =>
-    Promise.reject(new Error('the log reads whole objects'));
+  readonly getRange = (): Promise<undefined> => Promise.reject(new Error('the log reads whole objects'));
   readonly close = (): void => undefined;
 
   chunks(): string[] {
@@ -195,19 +187,20 @@ export class ScriptedCluster {
     };
   }
 
-  /** Restores to a time, throws unless the changes are exactly those after the backup, and returns the id of the backup. */
+  /**
+   * Restores to a time, throws unless the changes are exactly those after the backup, and returns the id of the backup.
+   */
   async checkRestore(time: number | 'latest'): Promise<number> {
     const plan = await planRestoreAt(this.#store, time);
     const keys: string[] = [];
-    for await (const changes of plan.changes())
-      for (const change of changes)
-        keys.push('key' in change ? Buffer.from(change.key).toString() : '');
+    for await (const changes of plan.changes()) {
+      for (const change of changes) keys.push('key' in change ? Buffer.from(change.key).toString() : '');
+    }
     const expected = this.history
       .slice(this.backups.get(plan.backupId))
       .filter(({ timeMs }) => timeMs <= plan.timeMs)
       .flatMap(({ sequence, changes }) => changes.map(() => String(sequence)));
-    if (keys.join() !== expected.join())
-      throw new Error(`got ${keys.join()}, not ${expected.join()}`);
+    if (keys.join() !== expected.join()) throw new Error(`got ${keys.join()}, not ${expected.join()}`);
     return plan.backupId;
   }
 }

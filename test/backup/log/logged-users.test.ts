@@ -1,11 +1,11 @@
 /** The users of a workdir in the change log. */
+
 import { describe, expect, it } from 'vitest';
 import { openBytes } from '../../../src/api/open-bytes.js';
 import { EMPTY_CATALOG } from '../../../src/auth/catalog.js';
-import { CATALOG_KEY } from '../../../src/base/rows/catalog-key.js';
 import { backupToStore } from '../../../src/backup/create-backup.js';
-import type { ChangeBatch } from '../../../src/backup/log/change-source.js';
 import { CHUNK_BYTES_MAX } from '../../../src/backup/log/chain-writer.js';
+import type { ChangeBatch } from '../../../src/backup/log/change-source.js';
 import { decodeChunk, transactionsOf } from '../../../src/backup/log/chunk.js';
 import { DatabaseSource } from '../../../src/backup/log/database-source.js';
 import { startFollower } from '../../../src/backup/log/follower.js';
@@ -14,6 +14,7 @@ import { restoreWith } from '../../../src/backup/restore/restore-workdir.js';
 import { openTarget } from '../../../src/backup/target/target.js';
 import { verifyWith } from '../../../src/backup/verify-backups.js';
 import { MIB } from '../../../src/base/limits.js';
+import { CATALOG_KEY } from '../../../src/base/rows/catalog-key.js';
 import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
 import { WorkdirUsers } from '../../../src/node/access/workdir-users.js';
 import { openDatabaseStore } from '../../../src/node/redis/redis-store.js';
@@ -79,14 +80,14 @@ describe('a restore', () => {
     await db.put('row', 'v');
     await checkpoint();
     const families: number[] = [];
-    for await (const changes of (await planRestoreAt(store, 'latest')).changes())
+    for await (const changes of (await planRestoreAt(store, 'latest')).changes()) {
       families.push(...changes.map(({ family }) => family));
+    }
     for (const { name } of await store.list('log/')) {
       if (!name.endsWith('.chunk')) continue;
       const chunk = decodeChunk((await store.get(name))!, name);
       const bodyOnly = { ...chunk, header: { ...chunk.header, users: undefined } };
-      for (const { changes } of transactionsOf(bodyOnly, name))
-        families.push(...changes.map(({ family }) => family));
+      for (const { changes } of transactionsOf(bodyOnly, name)) families.push(...changes.map(({ family }) => family));
     }
     expect(families).toEqual([FAMILY_DEFAULT, FAMILY_DEFAULT]);
   });
@@ -111,10 +112,7 @@ it('a gateway adds its users once to a log that has not recorded them', async ()
   const { clock } = env;
   for (const seed of [4, 5]) {
     const restarted = createDbEnv(seed, env.fs, { clock });
-    const gateway = await drive(
-      clock,
-      openDatabaseStore(restarted, '/db', TINY, { target: BACKUPS }),
-    );
+    const gateway = await drive(clock, openDatabaseStore(restarted, '/db', TINY, { target: BACKUPS }));
     await pass(clock, 2000);
     await drive(clock, gateway.close());
   }
@@ -143,11 +141,7 @@ describe('the replay check', () => {
       { transactions: [] },
       { isEqual: false, difference: { changed: 1, keys: [users] } },
     ],
-    [
-      'passes a log that does not record them',
-      { transactions: [], reportsUsers: false },
-      { isEqual: true },
-    ],
+    ['passes a log that does not record them', { transactions: [], reportsUsers: false }, { isEqual: true }],
   ])('%s', async (_, fields, expected) => {
     const { env, db, checkpoint, backUp } = await followed((batch) => ({ ...batch, ...fields }));
     await db.put(CATALOG_KEY, 'changed', SYSTEM);

@@ -1,4 +1,5 @@
 /** A follower on a store that, like R2 and Google Cloud Storage, allows one write per second to an object. */
+
 import { expect, it } from 'vitest';
 import { BATCH_BYTES, type ChangeSource } from '../../../src/backup/log/change-source.js';
 import { type LogFollower, startFollower } from '../../../src/backup/log/follower.js';

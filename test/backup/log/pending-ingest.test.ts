@@ -1,4 +1,8 @@
-/** An ingest is pending while its manifest edit waits for a sync. Followers, watches, backups and readers must not show it until then. */
+/**
+ * An ingest is pending while its manifest edit waits for a sync. Followers, watches, backups and readers must not show
+ * it until then.
+ */
+
 import { describe, expect, it } from 'vitest';
 import type { ByteDb } from '../../../src/api/db.js';
 import { openBytes } from '../../../src/api/open-bytes.js';
@@ -10,13 +14,13 @@ import {
   writeChange,
   writeTransaction,
 } from '../../../src/backup/log/chunk.js';
-import { ByteWriter } from '../../../src/base/bytes/byte-writer.js';
-import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
 import type { RestoreChoice } from '../../../src/backup/restore/restore-source.js';
 import { restoreWith } from '../../../src/backup/restore/restore-workdir.js';
 import { openTarget } from '../../../src/backup/target/target.js';
+import { ByteWriter } from '../../../src/base/bytes/byte-writer.js';
 import type { Watch } from '../../../src/base/rows/change.js';
 import { TableWriter } from '../../../src/engine/external/table-writer.js';
+import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
 import { LOSE_UNSYNCED } from '../../../src/sim/env/mem-crash.js';
 import type { MemFs } from '../../../src/sim/env/mem-fs.js';
 import type { PendingSync } from '../../../src/sim/env/mem-operation.js';
@@ -26,8 +30,7 @@ import { shown } from '../../engine/watch/watch-fixture.js';
 import { LocalMachine } from '../../members/local-machine.js';
 
 const TARGET = '/backups';
-const rowsOf = (db: ByteDb) =>
-  Array.from(db.scan(), ({ key, value }) => `${text(key)}=${text(value)}`);
+const rowsOf = (db: ByteDb) => Array.from(db.scan(), ({ key, value }) => `${text(key)}=${text(value)}`);
 
 /** Collects the changes of a watch until it ends. */
 function collect(watch: Watch): string[] {
@@ -54,8 +57,8 @@ async function start(isShared: boolean, disk?: MemFs, nowMs?: number) {
   const pass = () => machine.settled(clock.sleep(2100), 300);
 
   /**
-   * Starts an ingest, and holds the sync of its edit. Later syncs of the manifest would make the edit durable, so they are held too,
-   * unless `isOvertaken` is set. Returns a function that ends the held syncs, and waits for the ingest.
+   * Starts an ingest, and holds the sync of its edit. Later syncs of the manifest would make the edit durable, so they
+   * are held too, unless `isOvertaken` is set. Returns a function that ends the held syncs, and waits for the ingest.
    */
   async function beginIngest(key: string, isOvertaken = false) {
     const writer = new TableWriter(env, `/tables-${key}`, {});
@@ -96,10 +99,13 @@ async function start(isShared: boolean, disk?: MemFs, nowMs?: number) {
   /** Returns the keys in all chunks of the log. */
   async function logged() {
     const keys: unknown[] = [];
-    for (const chain of (await openChains(await openTarget(env, TARGET))).chains)
-      for (const info of await chain.chunksIn(0))
-        for (const { changes } of transactionsOf(await chain.read(info), info.name))
+    for (const chain of (await openChains(await openTarget(env, TARGET))).chains) {
+      for (const info of await chain.chunksIn(0)) {
+        for (const { changes } of transactionsOf(await chain.read(info), info.name)) {
           keys.push(...changes.map((change) => 'key' in change && text(change.key)));
+        }
+      }
+    }
     return keys;
   }
 
@@ -171,11 +177,7 @@ describe.each([false, true])('while an ingest is pending (multiProcess: %s)', (i
     await expect(finish('EIO')).rejects.toThrow();
     await first.pass();
     const disk = fault === 'a power loss' ? beforeFailure : first.fs.crashClone(LOSE_UNSYNCED);
-    const { db, settled, restored, logged, follow } = await start(
-      isShared,
-      disk,
-      first.clock.nowMs(),
-    );
+    const { db, settled, restored, logged, follow } = await start(isShared, disk, first.clock.nowMs());
     const next = await follow();
     await settled(db.put('b', '1'));
     expect(rowsOf(db)).toEqual(['a=1', 'b=1']);
@@ -206,8 +208,9 @@ describe.each([false, true])('while an ingest is pending (multiProcess: %s)', (i
     expect([...earlier, ...later]).toEqual([['b=1'], ['b=1'], ['b=1'], [], []]);
     await finish(errno).catch(() => undefined);
     await pass();
-    for (const changes of [...earlier, ...later])
+    for (const changes of [...earlier, ...later]) {
       expect(changes.filter((change) => change === 'i=1')).toEqual(errno ? [] : ['i=1']);
+    }
   });
 });
 

@@ -1,4 +1,5 @@
 /** A repair gives the database a new identity, and records its descent so that "latest" can choose it. */
+
 import { readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
@@ -21,8 +22,9 @@ it('restores a database that was repaired twice, once without its manifest, and 
     repairWorkdir(at(from), at(to), { keepDoubtful: true, signal, onProgress: () => undefined });
 
   await run('old');
-  for (const name of readdirSync(at('old')))
+  for (const name of readdirSync(at('old'))) {
     if (name.startsWith('MANIFEST')) writeFileSync(join(at('old'), name), 'junk');
+  }
   await repair('old', 'between');
   await repair('between', 'new');
   await run('new');

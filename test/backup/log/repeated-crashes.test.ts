@@ -1,4 +1,8 @@
-/** A process is killed before each sync of a directory in turn, and the next one must not lose the history or the log through that. */
+/**
+ * A process is killed before each sync of a directory in turn, and the next one must not lose the history or the log
+ * through that.
+ */
+
 import { expect, it } from 'vitest';
 import { openDb } from '../../../src/api/open.js';
 import { restoreWith } from '../../../src/backup/restore/restore-workdir.js';
@@ -18,8 +22,7 @@ function killsOf({ fs }: SimEnv): MemFs[] {
   return disks;
 }
 
-const envAfter = ({ clock }: SimEnv, disk: MemFs) =>
-  createDbEnv(2, disk, { clock: new SimClock(clock.nowMs() + 10) });
+const envAfter = ({ clock }: SimEnv, disk: MemFs) => createDbEnv(2, disk, { clock: new SimClock(clock.nowMs() + 10) });
 
 it('keeps the change history if an open is killed after a process that wrote nothing', async () => {
   const first = createDbEnv(1);

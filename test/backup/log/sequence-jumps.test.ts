@@ -1,15 +1,12 @@
 /** A watch and a follower pause, something makes the sequence numbers jump, and both resume. */
+
 import { describe, expect, it } from 'vitest';
 import { type Db, openDb } from '../../../src/api/open.js';
 import { restoreWith } from '../../../src/backup/restore/restore-workdir.js';
-import { TableWriter } from '../../../src/engine/external/table-writer.js';
-import {
-  type ChangeIndex,
-  decodeIndex,
-  encodeIndex,
-} from '../../../src/engine/watch/index-file.js';
 import { replaceTextSteps } from '../../../src/base/files/replace-file.js';
 import { runBlocking } from '../../../src/base/files/sync-steps.js';
+import { TableWriter } from '../../../src/engine/external/table-writer.js';
+import { type ChangeIndex, decodeIndex, encodeIndex } from '../../../src/engine/watch/index-file.js';
 import type { Fault } from '../../../src/sim/env/mem-faults.js';
 import type { MemFs } from '../../../src/sim/env/mem-fs.js';
 import { SimClock } from '../../../src/sim/env/sim-clock.js';
@@ -79,7 +76,10 @@ class Program {
     expect(rowsOf(restored)).toEqual(rowsOf(this.db));
   }
 
-  /** Resumes both, checks a restore, and returns the gaps of the follower, and the changes or the error code of the watch. */
+  /**
+   * Resumes both, checks a restore, and returns the gaps of the follower, and the changes or the error code of the
+   * watch.
+   */
   async resume() {
     const watch = this.db.watch({ after: this.token });
     const follower = await this.db.followBackup('/backups');
@@ -108,9 +108,7 @@ function removeLedger(fs: MemFs) {
 
 const changeIndex = (change: (index: ChangeIndex) => Partial<ChangeIndex>) => (fs: MemFs) => {
   const index = decodeIndex(fs.readFile('/db/changes/index.json')) as ChangeIndex;
-  runBlocking(
-    replaceTextSteps(fs, '/db/changes', 'index.json', encodeIndex({ ...index, ...change(index) })),
-  );
+  runBlocking(replaceTextSteps(fs, '/db/changes', 'index.json', encodeIndex({ ...index, ...change(index) })));
 };
 
 const INTERRUPTIONS: [string, (program: Program) => Promise<void>][] = [
@@ -121,20 +119,17 @@ const INTERRUPTIONS: [string, (program: Program) => Promise<void>][] = [
 ];
 
 describe.each(INTERRUPTIONS)('%s', (_, interrupt) => {
-  it.each([false, true])(
-    'an ingest beyond the retention is a gap (later write: %s)',
-    async (writes) => {
-      const program = await Program.start();
-      await program.followAndPause();
-      program.env.clock.advance(2 * HISTORY_MS);
-      await program.ingest();
-      // Another watch makes the database keep its history again.
-      await program.db.watch().return();
-      if (writes) await program.db.put('b', '1');
-      await interrupt(program);
-      expect(await program.resume()).toEqual(GAP);
-    },
-  );
+  it.each([false, true])('an ingest beyond the retention is a gap (later write: %s)', async (writes) => {
+    const program = await Program.start();
+    await program.followAndPause();
+    program.env.clock.advance(2 * HISTORY_MS);
+    await program.ingest();
+    // Another watch makes the database keep its history again.
+    await program.db.watch().return();
+    if (writes) await program.db.put('b', '1');
+    await interrupt(program);
+    expect(await program.resume()).toEqual(GAP);
+  });
 
   it('failed writes and retained ingests are no gap', async () => {
     const program = await Program.start();
@@ -182,45 +177,41 @@ describe('a jump that the history does not explain', () => {
   });
 });
 
-describe.each([false, true])(
-  'while an ingest syncs its edit (watched before: %s)',
-  (wasWatched) => {
-    it('a new watch and a new follower get its rows', async () => {
-      const program = await Program.start();
-      const { db, env } = program;
-      await db.put('a', '1');
-      if (wasWatched) await db.watch().return();
-      const held: (() => void)[] = [];
-      const syncing = new Promise<void>((resolve) => {
-        env.fs.syncMode = 'manual';
-        env.fs.onPendingSync = (sync) => {
-          const isEdit =
-            sync.path.includes('MANIFEST') && text(env.fs.peek(sync.path))?.includes('"ingest"');
-          if (isEdit !== true) return queueMicrotask(() => sync.complete());
-          held.push(() => sync.complete());
-          env.fs.syncMode = 'microtask';
-          resolve();
-        };
-      });
-      const ingesting = program.ingest();
-      await syncing;
-      const watch = db.watch();
-      const after = watch.token as string;
-      const follower = await db.followBackup('/backups');
-      await env.clock.run(100);
-      expect(rowsOf(db)).toEqual(['a=1']);
-      for (const complete of held) complete();
-      await ingesting;
-      await db.put('b', '1');
-      expect(await take(watch, 2)).toEqual(['in=1', 'b=1']);
-      await program.expectRestore(await drive(env.clock, follower.checkpoint()));
-      expect(follower.stats().gaps).toBe(0);
-      await program.kill();
-      expect(await take(program.db.watch({ after }), 2)).toEqual(['in=1', 'b=1']);
-      await program.db.close();
+describe.each([false, true])('while an ingest syncs its edit (watched before: %s)', (wasWatched) => {
+  it('a new watch and a new follower get its rows', async () => {
+    const program = await Program.start();
+    const { db, env } = program;
+    await db.put('a', '1');
+    if (wasWatched) await db.watch().return();
+    const held: (() => void)[] = [];
+    const syncing = new Promise<void>((resolve) => {
+      env.fs.syncMode = 'manual';
+      env.fs.onPendingSync = (sync) => {
+        const isEdit = sync.path.includes('MANIFEST') && text(env.fs.peek(sync.path))?.includes('"ingest"');
+        if (isEdit !== true) return queueMicrotask(() => sync.complete());
+        held.push(() => sync.complete());
+        env.fs.syncMode = 'microtask';
+        resolve();
+      };
     });
-  },
-);
+    const ingesting = program.ingest();
+    await syncing;
+    const watch = db.watch();
+    const after = watch.token as string;
+    const follower = await db.followBackup('/backups');
+    await env.clock.run(100);
+    expect(rowsOf(db)).toEqual(['a=1']);
+    for (const complete of held) complete();
+    await ingesting;
+    await db.put('b', '1');
+    expect(await take(watch, 2)).toEqual(['in=1', 'b=1']);
+    await program.expectRestore(await drive(env.clock, follower.checkpoint()));
+    expect(follower.stats().gaps).toBe(0);
+    await program.kill();
+    expect(await take(program.db.watch({ after }), 2)).toEqual(['in=1', 'b=1']);
+    await program.db.close();
+  });
+});
 
 it('an unretained ingest of an earlier release is a gap, also among empty segments and in a rewritten manifest', async () => {
   const program = await Program.start();
@@ -273,8 +264,7 @@ it.each([false, true])(
     const program = await Program.start();
     await program.followAndPause();
     await program.db.put('b', '1');
-    const fill = (fs: MemFs, path: string) =>
-      fs.injectFault({ op: 'write', path, times: Infinity, errno: 'ENOSPC' });
+    const fill = (fs: MemFs, path: string) => fs.injectFault({ op: 'write', path, times: Infinity, errno: 'ENOSPC' });
     const { fs } = program.env;
     let killed: MemFs | undefined;
     const faults: Fault[] = [];

@@ -7,12 +7,7 @@ import { DatabaseSource } from '../../../src/backup/log/database-source.js';
 import { startFollower } from '../../../src/backup/log/follower.js';
 import { pruneWith } from '../../../src/backup/prune-backups.js';
 import { openTarget } from '../../../src/backup/target/target.js';
-import {
-  verifyStore,
-  type VerifyOptions,
-  type VerifyReport,
-  verifyWith,
-} from '../../../src/backup/verify-backups.js';
+import { verifyStore, type VerifyOptions, type VerifyReport, verifyWith } from '../../../src/backup/verify-backups.js';
 import { REDIS_EMPTY_KEY } from '../../../src/engine/digest/empty-key.js';
 import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
 import { SYSTEM_FAMILY } from '../../../src/requests/families.js';
@@ -107,10 +102,7 @@ describe('a correct log', () => {
     await checkpoint();
     const report = await verify(env.fs.killClone());
     expect(summaryOf(report)).toEqual(['1-2 equal', '2-3 equal', 'no-later-backup']);
-    expect([report.isSound, report.replay?.stretches.map(({ rows }) => rows)]).toEqual([
-      true,
-      [7, 4],
-    ]);
+    expect([report.isSound, report.replay?.stretches.map(({ rows }) => rows)]).toEqual([true, [7, 4]]);
   });
 
   it('is checked without a change of the target, and leaves no temporary file', async () => {
@@ -192,8 +184,9 @@ describe('a correct log', () => {
     const disk = first.fs.killClone();
     await db.put('lost', 'v');
     await db.backup(TARGET);
-    for (const path of first.fs.paths().filter((one) => /^\/backups\/(files\/|0+2\.)/.test(one)))
+    for (const path of first.fs.paths().filter((one) => /^\/backups\/(files\/|0+2\.)/.test(one))) {
       createFile(disk, path, first.fs.peek(path) as Uint8Array);
+    }
     const env = createDbEnv(2, disk, { clock: new SimClock(first.clock.nowMs() + 1000) });
     const reopened = await openDb(env, '/db', TINY);
     const follower = await reopened.followBackup(TARGET);
@@ -278,7 +271,8 @@ describe('a wrong log with correct checksums', () => {
     expect(keysOf(await verify(env.fs.killClone()))).toEqual(['surplus default ghost']);
   });
 
-  // That release logged one write and stopped its follower. It ingested five rows after changeHistoryMs, followed again, and took a backup.
+  // That release logged one write and stopped its follower. It ingested five rows after changeHistoryMs, followed
+  // again, and took a backup.
   it('is found if release 0.7.0 has missed an ingest', async () => {
     const { fs } = createDbEnv(1);
     const url = new URL('missed-ingest-of-0.7.0.json', import.meta.url);
@@ -290,9 +284,7 @@ describe('a wrong log with correct checksums', () => {
     }
     const report = await verify(fs);
     expect(summaryOf(report)).toEqual(['1-2 different']);
-    expect(keysOf(report)).toEqual(
-      ['1', '2', '3\n\x1b[2J'].map((n) => `missing default item:${n}`),
-    );
+    expect(keysOf(report)).toEqual(['1', '2', '3\n\x1b[2J'].map((n) => `missing default item:${n}`));
   });
 
   it('is reported without keys if the second copy does not fit', async () => {
@@ -305,9 +297,7 @@ describe('a wrong log with correct checksums', () => {
     const fs = env.fs.killClone();
     fs.freeBytes = (path) => (fs.paths().some((one) => one.startsWith(`${path}/2/`)) ? 0 : 2 ** 40);
     const { replay } = await verify(fs, { id: 3 });
-    expect(replay?.stretches.map(({ isEqual, difference }) => [isEqual, difference])).toEqual([
-      [false, undefined],
-    ]);
+    expect(replay?.stretches.map(({ isEqual, difference }) => [isEqual, difference])).toEqual([[false, undefined]]);
   });
 });
 
@@ -342,9 +332,7 @@ describe('the check', () => {
     const fs = await fourBackups();
     const path = fs
       .paths()
-      .find(
-        (one) => one.endsWith('.chunk') && Buffer.from(fs.peek(one) ?? []).includes('before 3'),
-      );
+      .find((one) => one.endsWith('.chunk') && Buffer.from(fs.peek(one) ?? []).includes('before 3'));
     if (how === 'missing') fs.remove(path as string);
     else fs.rot(path as string, 10, 1);
     const report = await verify(fs);
@@ -369,10 +357,7 @@ describe('the check', () => {
     await verify(disk);
     expect(disk.list(`${TEMP}/${left}`)).toEqual(['2']);
     lock.release();
-    const others = [
-      'nokv-replay-mine',
-      `nokv-replay-${envOn(disk).clock.nowMs()}-${'0'.repeat(16)}`,
-    ];
+    const others = ['nokv-replay-mine', `nokv-replay-${envOn(disk).clock.nowMs()}-${'0'.repeat(16)}`];
     for (const name of others) disk.makeDirectory(`${TEMP}/${name}`);
     await verify(disk);
     expect(disk.list(TEMP)).toEqual(others.toSorted());

@@ -1,4 +1,5 @@
 /** A writer that holds the data key of a target puts back its lost key files. */
+
 import { describe, expect, it, vi } from 'vitest';
 import { changeKeyWith } from '../../../src/backup/change-key.js';
 import { restoreWith } from '../../../src/backup/restore/restore-workdir.js';
@@ -53,9 +54,7 @@ describe('a follower', () => {
   });
 
   it('checks them when it is stopped in the middle of a round, as is usual with S3', async () => {
-    using _paced = vi
-      .spyOn(ForwardingStore.prototype, 'rewriteIntervalMs', 'get')
-      .mockReturnValue(1000);
+    using _paced = vi.spyOn(ForwardingStore.prototype, 'rewriteIntervalMs', 'get').mockReturnValue(1000);
     const { env, follower, lose, contents, close } = await followed();
     const before = contents();
     const waiting = follower.checkpoint();

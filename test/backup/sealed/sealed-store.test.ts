@@ -1,4 +1,5 @@
 /** The objects and names of an encrypted target. */
+
 import { createDecipheriv, createHmac, hkdfSync } from 'node:crypto';
 import { describe, expect, it } from 'vitest';
 import { directoryBehind, ForwardingStore } from '../../../src/backup/target/forwarding-store.js';
@@ -52,25 +53,16 @@ describe('an encrypted object', () => {
       expect(content.equals((await store.get('files/a')) as Uint8Array)).toBe(true);
       expect(content.equals(await readWhole(store, 'files/a', content))).toBe(true);
       const start = Math.max(0, length - 3);
-      expect([...((await store.getRange('files/a', start, 4)) ?? [0])]).toEqual([
-        ...content.subarray(start),
-      ]);
+      expect([...((await store.getRange('files/a', start, 4)) ?? [0])]).toEqual([...content.subarray(start)]);
       await store.remove('files/a');
-      expect([await store.get('files/a'), await store.getRange('files/a', 0, 1)]).toEqual([
-        undefined,
-        undefined,
-      ]);
+      expect([await store.get('files/a'), await store.getRange('files/a', 0, 1)]).toEqual([undefined, undefined]);
     },
   );
 
   it('is refused if it is changed, cut, extended, reordered, spliced, swapped or forged', async () => {
     const { fs, store, put } = await newTarget();
     const content = contentOf(3 * PIECE);
-    const [other, earlier, good] = [
-      await put('b', content),
-      await put('a', content),
-      await put('a', content),
-    ];
+    const [other, earlier, good] = [await put('b', content), await put('a', content), await put('a', content)];
     const at = (piece: number): number => HEADER + piece * SEALED;
     const flipped = [0, 1, 9, HEADER, at(1) - 1, good.length - 1].map((offset) =>
       good.map((byte, i) => (i === offset ? byte ^ 1 : byte)),
@@ -81,12 +73,7 @@ describe('an encrypted object', () => {
     const joined = [
       [good, Buffer.alloc(1)],
       [good.subarray(0, at(1)), good.subarray(at(3))],
-      [
-        good.subarray(0, at(0)),
-        good.subarray(at(1), at(2)),
-        good.subarray(at(0), at(1)),
-        good.subarray(at(2)),
-      ],
+      [good.subarray(0, at(0)), good.subarray(at(1), at(2)), good.subarray(at(0), at(1)), good.subarray(at(2))],
       [good.subarray(0, at(1)), earlier.subarray(at(1))],
     ].map((parts) => Buffer.concat(parts));
     const foreign = await (await newTarget(2)).put('a', content);
@@ -105,17 +92,11 @@ describe('an encrypted object', () => {
     const versions = [await put('a', content), await put('a', content)];
     let switchAt = Infinity;
     class Switching extends ForwardingStore {
-      override getRange(
-        _name: string,
-        start: number,
-        length: number,
-      ): Promise<Uint8Array | undefined> {
+      override getRange(_name: string, start: number, length: number): Promise<Uint8Array | undefined> {
         return Promise.resolve(versions[start < switchAt ? 0 : 1]?.subarray(start, start + length));
       }
     }
-    const switching = store.sealing?.around(
-      new Switching(directoryBehind(store) as ObjectStore),
-    ) as ObjectStore;
+    const switching = store.sealing?.around(new Switching(directoryBehind(store) as ObjectStore)) as ObjectStore;
     expect(await readWhole(switching, 'a', content)).toHaveLength(content.length);
     switchAt = MIB;
     await expect(readWhole(switching, 'a', content)).rejects.toMatchObject(CORRUPT);
@@ -129,14 +110,8 @@ describe('an encrypted name', () => {
     await put('log/proof', contentOf(0));
     const path = locationOf(store, 'log/proof');
     const [hex = ''] = /[0-9a-f]{34,}/.exec(path) ?? [];
-    const flipped = (at: number): string =>
-      hex.slice(0, at) + (hex[at] === '0' ? '1' : '0') + hex.slice(at + 1);
-    for (const name of [
-      `log/${flipped(0)}`,
-      `log/${flipped(33)}`,
-      `log/${hex.slice(0, -2)}`,
-      hex,
-    ]) {
+    const flipped = (at: number): string => hex.slice(0, at) + (hex[at] === '0' ? '1' : '0') + hex.slice(at + 1);
+    for (const name of [`log/${flipped(0)}`, `log/${flipped(33)}`, `log/${hex.slice(0, -2)}`, hex]) {
       const file = `${BACKUPS}/${name}.enc`;
       createFile(fs, file, fs.readFile(path));
       await expect(store.list('')).rejects.toMatchObject({ ...CORRUPT, file });
@@ -167,30 +142,19 @@ it('can be decrypted with nothing but docs/internals/formats/encryption.md', asy
   expect(keyId).toBe(derive(SIM_KEY, 'nokv id v1').toString('hex', 0, 8));
   const wrapped = Buffer.from(sealed, 'hex');
   const head = `nokv-backups 2 ${keyId} ${dataKeyId}`;
-  const dataKey = open(
-    derive(SIM_KEY, 'nokv key file v1'),
-    wrapped.subarray(0, 12),
-    wrapped.subarray(12),
-    head,
-  );
+  const dataKey = open(derive(SIM_KEY, 'nokv key file v1'), wrapped.subarray(0, 12), wrapped.subarray(12), head);
 
   const [stored = ''] = fs.list(`${BACKUPS}/files`);
   const bytes = Buffer.from(stored.slice(0, -'.enc'.length), 'hex');
   const tag = bytes.subarray(0, 16);
   const name = `files/${createDecipheriv('aes-256-ctr', derive(dataKey, 'nokv name cipher v1'), tag).update(bytes.subarray(16)).toString()}`;
   expect(name).toBe('files/table.sst');
-  expect(
-    createHmac('sha256', derive(dataKey, 'nokv name tag v1')).update(name).digest().subarray(0, 16),
-  ).toEqual(tag);
+  expect(createHmac('sha256', derive(dataKey, 'nokv name tag v1')).update(name).digest().subarray(0, 16)).toEqual(tag);
 
   const object = read(`files/${stored}`);
   expect(object.toString('hex', 0, 9)).toBe(`01${dataKeyId}`);
   const key = derive(dataKey, `nokv object v1${name}`, object.subarray(0, HEADER));
   const first = open(key, Buffer.alloc(12), object.subarray(HEADER, HEADER + SEALED));
-  const last = open(
-    key,
-    Buffer.from('000000000000000000000101', 'hex'),
-    object.subarray(HEADER + SEALED),
-  );
+  const last = open(key, Buffer.from('000000000000000000000101', 'hex'), object.subarray(HEADER + SEALED));
   expect(Buffer.concat([first, last]).equals(content)).toBe(true);
 });

@@ -1,4 +1,5 @@
 /** The keys of a backup target: wrong ones, changed ones, and key files that are lost, delayed or foreign. */
+
 import { describe, expect, it } from 'vitest';
 import { openDb } from '../../../src/api/open.js';
 import { changeKeyWith } from '../../../src/backup/change-key.js';
@@ -19,8 +20,7 @@ import { createFile, replaceFile } from '../../support/files.js';
 import { BACKUPS, envOn, expectSealed, openOn, rowsOf } from '../backup-fixture.js';
 import { drive } from '../log/log-fixture.js';
 
-const keyOf = (seed: number): Uint8Array =>
-  Uint8Array.from({ length: 32 }, (_, i) => 200 - i + seed);
+const keyOf = (seed: number): Uint8Array => Uint8Array.from({ length: 32 }, (_, i) => 200 - i + seed);
 const [A, B, C] = [keyOf(0), keyOf(1), keyOf(2)];
 const [MARKER, KEY_FILE] = [`${BACKUPS}/NOKV-BACKUPS`, `${BACKUPS}/NOKV-KEY`];
 const PLAIN_MARKER = '{"format":"nokv-backups","version":1}';
@@ -28,9 +28,7 @@ const SECRET = 'top secret';
 
 const denied = (reason: string): object => ({ code: 'NOKV_DENIED', details: { reason } });
 const stateOf = (fs: MemFs): string[] =>
-  filesBelow(fs, BACKUPS).map(
-    (path) => `${path} ${Buffer.from(fs.readFile(path)).toString('hex')}`,
-  );
+  filesBelow(fs, BACKUPS).map((path) => `${path} ${Buffer.from(fs.readFile(path)).toString('hex')}`);
 
 /** Returns an open database with one backup. */
 async function backedUp(backupKey: Uint8Array | false = A, seed = 1) {
@@ -64,25 +62,22 @@ describe('a key that does not fit', () => {
       () => verifyWith(env, BACKUPS, options),
       () => pruneWith(env, BACKUPS, 1, options),
       () => restoreWith(env, BACKUPS, '/new', options),
-    ])
+    ]) {
       await expect(call()).rejects.toMatchObject(denied(reason));
+    }
     const ofChange = denied(key === false ? 'not-encrypted' : 'key-wrong');
     await expect(changeKeyWith(env, BACKUPS, { from: B, to: C })).rejects.toMatchObject(ofChange);
     const operations = fs.operations().slice(before);
-    expect(
-      operations.filter(
-        ({ op, path }) => !path.startsWith('/db') && !/^(read|open|stat|list)/.test(op),
-      ),
-    ).toEqual([]);
+    expect(operations.filter(({ op, path }) => !path.startsWith('/db') && !/^(read|open|stat|list)/.test(op))).toEqual(
+      [],
+    );
     await db.close();
   });
 
   it('makes listBackups point to describeBackups', async () => {
     const { db, env } = await backedUp();
     const hint = expect.stringContaining('describeBackups') as string;
-    expect(() => listWith(env, BACKUPS)).toThrow(
-      expect.objectContaining({ code: 'NOKV_DENIED', hint }) as Error,
-    );
+    expect(() => listWith(env, BACKUPS)).toThrow(expect.objectContaining({ code: 'NOKV_DENIED', hint }) as Error);
     await db.close();
   });
 });
@@ -101,8 +96,7 @@ describe('a plain target', () => {
 
   it('restores a backup by its id without the permission to list', async () => {
     const { db, env } = await backedUp(false);
-    const refuse = (): Promise<never> =>
-      Promise.reject(new NokvError('NOKV_REFUSED', 'Cannot list'));
+    const refuse = (): Promise<never> => Promise.reject(new NokvError('NOKV_REFUSED', 'Cannot list'));
     const store = Object.assign(new ForwardingStore(await openTarget(env, BACKUPS)), {
       list: refuse,
       listDirect: refuse,
@@ -120,18 +114,14 @@ describe('a plain target', () => {
     for (const digits of [40, 64, 128]) createFile(fs, `${BACKUPS}/${'a'.repeat(digits)}.enc`, 'x');
     expect(await db.backup(BACKUPS)).toMatchObject({ id: 2 });
     expect(await restored(fs, {})).toEqual(rows);
-    await expect(db.backup(BACKUPS, { backupKey: A })).rejects.toMatchObject(
-      denied('not-encrypted'),
-    );
+    await expect(db.backup(BACKUPS, { backupKey: A })).rejects.toMatchObject(denied('not-encrypted'));
     await db.close();
   });
 
   it('keeps its backups if the marker of an encrypted target lands on it', async () => {
     const [{ db, fs, env, rows }, other] = [await backedUp(false), await backedUp(A, 2)];
     replaceFile(fs, MARKER, other.fs.readFile(MARKER));
-    await expect(db.backup(BACKUPS, { backupKey: A })).rejects.toMatchObject(
-      denied('not-encrypted'),
-    );
+    await expect(db.backup(BACKUPS, { backupKey: A })).rejects.toMatchObject(denied('not-encrypted'));
     await expect(pruneWith(env, BACKUPS, 1)).rejects.toMatchObject({
       hint: expect.stringContaining(PLAIN_MARKER),
     });
@@ -154,8 +144,7 @@ describe('a claim', () => {
     env.fs.lockDirectory = (path) => {
       env.fs.lockDirectory = lock;
       env.fs.makeDirectory(`${BACKUPS}/files`);
-      for (const file of filesBelow(first.fs, BACKUPS))
-        createFile(env.fs, file, first.fs.readFile(file));
+      for (const file of filesBelow(first.fs, BACKUPS)) createFile(env.fs, file, first.fs.readFile(file));
       return lock(path);
     };
     const backup = db.backup(BACKUPS, { backupKey });
@@ -333,8 +322,9 @@ describe('an encrypted target', () => {
     fs.syncAll();
     const disks: MemFs[] = [];
     fs.onOperation = ({ op, index }, when) => {
-      if (when === 'before' && /write|rename|sync/.test(op))
+      if (when === 'before' && /write|rename|sync/.test(op)) {
         disks.push(fs.crashClone(LOSE_UNSYNCED), fs.crashClone({ seed: index }));
+      }
     };
     await changeKeyWith(env, BACKUPS, { from: A, to: B });
     fs.onOperation = undefined;
@@ -343,9 +333,7 @@ describe('an encrypted target', () => {
       expect(await restored(disk, { backupKey: [B, A] })).toEqual(rows);
       const again = envOn(disk, 3);
       await changeKeyWith(again, BACKUPS, { from: A, to: B });
-      await expect(describeWith(again, BACKUPS, { backupKey: A })).rejects.toMatchObject(
-        denied('key-wrong'),
-      );
+      await expect(describeWith(again, BACKUPS, { backupKey: A })).rejects.toMatchObject(denied('key-wrong'));
       expect(await verifyWith(again, BACKUPS, { backupKey: B })).toMatchObject({ isSound: true });
     }
   });

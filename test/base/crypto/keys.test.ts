@@ -1,4 +1,5 @@
 /** The parsing of keys, and the key file. */
+
 import { inspect } from 'node:util';
 import { describe, expect, it } from 'vitest';
 import {
@@ -9,14 +10,13 @@ import {
   WORKDIR_KEY_FILE,
 } from '../../../src/base/crypto/key-file.js';
 import { importKey, parseKeys } from '../../../src/base/crypto/secret-key.js';
-import { checksumLine } from '../../../src/base/files/checksum-line.js';
 import type { SecretKey } from '../../../src/base/encryption-keys/key-types.js';
 import { checkMayCreatePlain, keysOf, withKeys } from '../../../src/base/encryption-keys/keys.js';
+import { checksumLine } from '../../../src/base/files/checksum-line.js';
 import { findSecrets, hideSecrets, redact } from '../../../src/base/text/secrets.js';
 import { createSimEnv } from '../../../src/sim/env/sim-env.js';
 
-const bytesOf = (seed: number): Buffer =>
-  Buffer.from(Array.from({ length: 32 }, (_, i) => 200 - i + seed));
+const bytesOf = (seed: number): Buffer => Buffer.from(Array.from({ length: 32 }, (_, i) => 200 - i + seed));
 const BYTES = bytesOf(0);
 const [HEX, BASE64] = [BYTES.toString('hex'), BYTES.toString('base64')];
 const keyOf = (seed: number): SecretKey => importKey(bytesOf(seed));
@@ -64,9 +64,7 @@ describe('a key', () => {
     bytes.fill(1);
     expect(Buffer.from(keys?.encryptionKey?.[0]?.export() ?? [])).toEqual(BYTES);
     const shown = [keys, A.export()];
-    expect(inspect(shown, { depth: 9, showHidden: true }) + JSON.stringify(shown)).not.toMatch(
-      /200,|c8 ?c7/,
-    );
+    expect(inspect(shown, { depth: 9, showHidden: true }) + JSON.stringify(shown)).not.toMatch(/200,|c8 ?c7/);
   });
 
   it('is removed from arguments and messages', () => {
@@ -80,12 +78,7 @@ describe('a key', () => {
     ]);
     for (const keys of [[`${HEX}\r`], [`${HEX}\n${BASE64}`], [HEX, BASE64]]) {
       const words = ['--from-file', ...keys, 'other', HEX];
-      expect(hideSecrets(words)).toEqual([
-        '--from-file',
-        ...keys.map(() => '(hidden)'),
-        'other',
-        HEX,
-      ]);
+      expect(hideSecrets(words)).toEqual(['--from-file', ...keys.map(() => '(hidden)'), 'other', HEX]);
     }
     const found = findSecrets([], {
       NOKV_BACKUP_KEY: `${HEX}\n${BASE64}\n`,
@@ -110,13 +103,8 @@ describe('a key', () => {
 });
 
 describe('the two key files', () => {
-  const file = (dataKey: SecretKey, key: SecretKey): Uint8Array =>
-    encodeKeyFile(env, WORKDIR_KEY_FILE, dataKey, key);
-  const open = (
-    first: Uint8Array | undefined,
-    second: Uint8Array | undefined,
-    more: Partial<KeyFilesRequest> = {},
-  ) => {
+  const file = (dataKey: SecretKey, key: SecretKey): Uint8Array => encodeKeyFile(env, WORKDIR_KEY_FILE, dataKey, key);
+  const open = (first: Uint8Array | undefined, second: Uint8Array | undefined, more: Partial<KeyFilesRequest> = {}) => {
     const copies = [
       { name: 'first', bytes: first },
       { name: 'second', bytes: second },
@@ -139,11 +127,12 @@ describe('the two key files', () => {
       [[], 'key-missing'],
       [[B], 'key-wrong'],
       [[DATA], 'key-wrong'],
-    ] as const)
+    ] as const) {
       expect(thrownBy(() => open(good, good, { keys }))).toMatchObject({
         code: 'NOKV_DENIED',
         details: { reason, keyId: A.id },
       });
+    }
     expect(open(good, good, { keys: [B], known: DATA }).dataKey).toBe(DATA);
     expect(open(good, good, { keys: [B, A] })).toMatchObject({
       dataKey: { id: DATA.id },
@@ -162,11 +151,9 @@ describe('the two key files', () => {
   it('authenticate their format and their ids', () => {
     expect(open(forged(good, {}), undefined).dataKey.id).toBe(DATA.id);
     const ofTarget = encodeKeyFile(env, TARGET_KEY_FILE, DATA, A);
-    for (const bad of [
-      forged(good, { dataKeyId: OTHER.id }),
-      forged(ofTarget, { format: 'nokv-key', version: 1 }),
-    ])
+    for (const bad of [forged(good, { dataKeyId: OTHER.id }), forged(ofTarget, { format: 'nokv-key', version: 1 })]) {
       expect(thrownBy(() => open(bad, bad))).toMatchObject({ code: 'NOKV_CORRUPTION' });
+    }
   });
 
   it('are refused if one has a later version', () => {

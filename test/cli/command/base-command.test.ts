@@ -1,5 +1,5 @@
-import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { boolean, integer, string } from '@oclif/core/flags';
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import {
   BusyError,
   CorruptionError,
@@ -111,16 +111,8 @@ describe('BaseCommand', () => {
   });
 
   it.each([
-    [
-      'a wrapped error',
-      new Error('outer', { cause: new LockedError({ workdir: 'd', holder: 'h' }) }),
-      5,
-    ],
-    [
-      'a full queue',
-      new BusyError('Cannot write: latched', { queue: 'q', limit: 1, backoffMs: 1 }),
-      7,
-    ],
+    ['a wrapped error', new Error('outer', { cause: new LockedError({ workdir: 'd', holder: 'h' }) }), 5],
+    ['a full queue', new BusyError('Cannot write: latched', { queue: 'q', limit: 1, backoffMs: 1 }), 7],
     [
       'corruption as the cause',
       new NokvError('NOKV_READ_ONLY', 'Cannot write: failed', {

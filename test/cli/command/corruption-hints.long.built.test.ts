@@ -1,24 +1,20 @@
-/** Corrupts each kind of file in each kind of workdir, does what the hint of `nokv check` says, and expects a healthy database. */
+/**
+ * Corrupts each kind of file in each kind of workdir, does what the hint of `nokv check` says, and expects a healthy
+ * database.
+ */
+
 import { randomBytes } from 'node:crypto';
-import {
-  cpSync,
-  readdirSync,
-  readFileSync,
-  renameSync,
-  rmSync,
-  statSync,
-  writeFileSync,
-} from 'node:fs';
+import { cpSync, readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeAll, describe, expect, it, vi } from 'vitest';
 import { connect } from '../../../src/client/index.js';
 import { open } from '../../../src/index.js';
 import { ENCRYPTED_CONTENT_AT } from '../../../src/log/format-version.js';
-import { suiteDirectory, temporaryDirectory } from '../../env/temp-directory.js';
-import { freePorts } from '../../support/ports.js';
 import { nokvAsync } from '../../commands/support/in-thread.js';
 import { NokvProcess, untilFileEnds } from '../../commands/support/nokv-process.js';
 import { outputOf, type Run } from '../../commands/support/spawn.js';
+import { suiteDirectory, temporaryDirectory } from '../../env/temp-directory.js';
+import { freePorts } from '../../support/ports.js';
 
 const FILES = {
   CURRENT: /^CURRENT$/,
@@ -63,16 +59,7 @@ async function hintOf(workdir: string, ...flags: string[]): Promise<string> {
 
 /** No command may send the operator of a node to `repair`, or to an older copy of the workdir. */
 async function expectNoRepairAdvice(workdir: string): Promise<void> {
-  const commands = [
-    'stats',
-    'regions',
-    'raft dump',
-    'count',
-    'wal check',
-    'sst inspect',
-    'doctor',
-    'migrate plan',
-  ];
+  const commands = ['stats', 'regions', 'raft dump', 'count', 'wal check', 'sst inspect', 'doctor', 'migrate plan'];
   for (const command of commands) {
     const { stdout, stderr } = await nokv(...command.split(' '), '--workdir', workdir, '--json');
     expect(stdout + stderr, command).not.toMatch(/nokv repair|Restore a backup, or (run|copy)/);
@@ -114,45 +101,36 @@ async function expectRepairToWork(workdir: string, ...flags: string[]): Promise<
 }
 
 describe.each(['plain', 'shared', 'encrypted'])('an embedded database that is %s', (shape) => {
-  it.each(without('the Raft log', 'the mode file'))(
-    'is repaired after corruption of %s',
-    async (kind) => {
-      const keyFile = join(temporaryDirectory(), 'key');
-      const key = randomBytes(32);
-      writeFileSync(keyFile, key.toString('hex'), { mode: 0o600 });
-      const isEncrypted = shape === 'encrypted';
-      const flags = isEncrypted ? ['--encryption-key-file', keyFile] : [];
-      const workdir = await embeddedWorkdir(
-        isEncrypted ? { encryptionKey: key } : { multiProcess: shape === 'shared' },
-      );
-      corrupt(workdir, kind, isEncrypted ? ENCRYPTED_CONTENT_AT : 0);
-      expect(await hintOf(workdir, ...flags)).toContain('"nokv repair"');
-      await expectRepairToWork(workdir, ...flags);
-    },
-  );
+  it.each(without('the Raft log', 'the mode file'))('is repaired after corruption of %s', async (kind) => {
+    const keyFile = join(temporaryDirectory(), 'key');
+    const key = randomBytes(32);
+    writeFileSync(keyFile, key.toString('hex'), { mode: 0o600 });
+    const isEncrypted = shape === 'encrypted';
+    const flags = isEncrypted ? ['--encryption-key-file', keyFile] : [];
+    const workdir = await embeddedWorkdir(isEncrypted ? { encryptionKey: key } : { multiProcess: shape === 'shared' });
+    corrupt(workdir, kind, isEncrypted ? ENCRYPTED_CONTENT_AT : 0);
+    expect(await hintOf(workdir, ...flags)).toContain('"nokv repair"');
+    await expectRepairToWork(workdir, ...flags);
+  });
 });
 
 // A migration ends with a flush, so its WAL and its Raft log have no records.
-it.each(without('the WAL', 'the Raft log'))(
-  'a migrated workdir is salvaged after corruption of %s',
-  async (kind) => {
-    const workdir = await embeddedWorkdir();
-    outputOf(await nokv('migrate', 'init', '--workdir', workdir));
-    const putBack = corrupt(workdir, kind);
-    await expectNoRepairAdvice(workdir);
-    const hint = await hintOf(workdir);
-    if (kind === 'the mode file') {
-      expect(hint).toContain('Put back MODE.json');
-      putBack();
-      outputOf(await nokv('check', '--workdir', workdir));
-      return;
-    }
-    expect(hint).toContain('disasters.md#salvage-a-migrated-workdir');
-    for (const name of ['MODE.json', 'raft'])
-      rmSync(join(workdir, name), { recursive: true, force: true });
-    await expectRepairToWork(workdir);
-  },
-);
+it.each(without('the WAL', 'the Raft log'))('a migrated workdir is salvaged after corruption of %s', async (kind) => {
+  const workdir = await embeddedWorkdir();
+  outputOf(await nokv('migrate', 'init', '--workdir', workdir));
+  const putBack = corrupt(workdir, kind);
+  await expectNoRepairAdvice(workdir);
+  const hint = await hintOf(workdir);
+  if (kind === 'the mode file') {
+    expect(hint).toContain('Put back MODE.json');
+    putBack();
+    outputOf(await nokv('check', '--workdir', workdir));
+    return;
+  }
+  expect(hint).toContain('disasters.md#salvage-a-migrated-workdir');
+  for (const name of ['MODE.json', 'raft']) rmSync(join(workdir, name), { recursive: true, force: true });
+  await expectRepairToWork(workdir);
+});
 
 const shared = untilFileEnds();
 
@@ -186,9 +164,7 @@ class Cluster {
     const topology = { cluster_id: 'hints', pd: { members }, stores };
     writeFileSync(join(this.#home, 'topology.json'), JSON.stringify(topology));
     this.addresses = stores.map(({ addr }) => addr).join(',');
-    await Promise.all(
-      ids.flatMap((id) => [`pd-${id}`, `store-${id}`]).map((node) => this.start(node, '--init')),
-    );
+    await Promise.all(ids.flatMap((id) => [`pd-${id}`, `store-${id}`]).map((node) => this.start(node, '--init')));
   }
 
   async start(node: string, ...flags: string[]): Promise<void> {
@@ -277,8 +253,7 @@ describe('in a cluster of three', () => {
     // PD must not add the replicas again.
     for (const member of ['pd-1', 'pd-2', 'pd-3']) await cluster.stop(member);
     await untilSuccess('regions', 'transfer-leader', '--store', '1', ...region);
-    for (const store of ['3', '2'])
-      await untilSuccess('regions', 'remove-peer', '--store', store, ...region);
+    for (const store of ['3', '2']) await untilSuccess('regions', 'remove-peer', '--store', store, ...region);
     await cluster.stop('store-1', 'SIGTERM');
     corrupt(cluster.workdirOf('store-1'), 'the value log');
     const hint = await hintOf(cluster.workdirOf('store-1'));
@@ -314,9 +289,7 @@ describe('in a cluster of one', () => {
     await untilSuccess('backup', 'create', '--to', backups, '--cluster', cluster.addresses);
     await cluster.stop('store-1');
     corrupt(cluster.workdirOf('store-1'), 'the value log');
-    expect(await hintOf(cluster.workdirOf('store-1'))).toContain(
-      'a new cluster with "nokv backup restore"',
-    );
+    expect(await hintOf(cluster.workdirOf('store-1'))).toContain('a new cluster with "nokv backup restore"');
     await cluster.start('store-1');
     const read = await nokv('export', '--cluster', cluster.addresses);
     expect([read.status, read.stderr]).toEqual([6, expect.stringContaining('Run "nokv doctor"')]);

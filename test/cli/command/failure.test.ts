@@ -1,4 +1,5 @@
 /** What a user reads when a call or a command fails. */
+
 import { expect, it } from 'vitest';
 import { IoError, NokvError } from '../../../src/base/errors.js';
 import { failureOf } from '../../../src/cli/command/failure.js';
@@ -14,8 +15,7 @@ it('a write in doubt fails with one statement', () => {
   expect(write.failure(timeout)).toMatchObject({
     code: 'NOKV_TIMEOUT',
     outcome: 'unknown',
-    message:
-      'Cannot commit in time: the region has no leader; the write may or may not have been applied',
+    message: 'Cannot commit in time: the region has no leader; the write may or may not have been applied',
   });
 });
 
@@ -28,30 +28,20 @@ it.each([
     'Cannot get a timestamp: Cannot ask the control plane: Cannot connect to a:1: ECONNREFUSED',
     'Cannot get a timestamp: failed to ask the control plane (failed to connect to a:1: ECONNREFUSED)',
   ],
-  [
-    'Cannot use "a: Cannot answer: b": it is too long',
-    'Cannot use "a: Cannot answer: b": it is too long',
-  ],
+  ['Cannot use "a: Cannot answer: b": it is too long', 'Cannot use "a: Cannot answer: b": it is too long'],
 ])('a command reports %s as one statement', (chain, message) => {
   expect(failureOf(new NokvError('NOKV_TIMEOUT', chain)).message).toBe(message);
 });
 
 it('a command that has ended does not promise that writes resume', () => {
   const full = { op: 'write', path: '/db/1.wal', errno: 'ENOSPC' };
-  expect(failureOf(new IoError(full)).hint).toBe(
-    'Free space on the file system, and run the command again',
-  );
+  expect(failureOf(new IoError(full)).hint).toBe('Free space on the file system, and run the command again');
   expect(failureOf(new IoError(full, { hint: 'Prune' })).hint).toBe('Prune');
 });
 
 it('a command whose write may have been applied does not simply suggest another run', () => {
-  const failed = new IoError(
-    { op: 'sync', path: '/db/1.wal', errno: 'EIO' },
-    { outcome: 'unknown' },
-  );
-  expect(failureOf(failed).hint).toMatch(
-    /^The write may have been applied, so check that first\. /,
-  );
+  const failed = new IoError({ op: 'sync', path: '/db/1.wal', errno: 'EIO' }, { outcome: 'unknown' });
+  expect(failureOf(failed).hint).toMatch(/^The write may have been applied, so check that first\. /);
 });
 
 it('a terminal gets an error wrapped between words, but never inside a command', () => {
@@ -66,9 +56,7 @@ it('a terminal gets an error wrapped between words, but never inside a command',
     '  hint: Start a new one there:',
     '        nokv serve --store 2 --join',
   ]);
-  expect(failureText(failure, 0)).toBe(
-    `Error: ${failure.message} [NOKV_INVALID]\n  hint: ${failure.hint}`,
-  );
+  expect(failureText(failure, 0)).toBe(`Error: ${failure.message} [NOKV_INVALID]\n  hint: ${failure.hint}`);
 });
 
 it('a terminal gets one code if the message quotes the error of another process', () => {

@@ -1,12 +1,13 @@
 /** What a command leaves behind when a signal arrives while it waits for a node that hangs. */
+
 import { readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it, vi } from 'vitest';
 import { open } from '../../../src/index.js';
+import { NokvProcess } from '../../commands/support/nokv-process.js';
 import { temporaryDirectory } from '../../env/temp-directory.js';
 import { freePorts } from '../../support/ports.js';
 import { hasPosix } from '../../support/requires.js';
-import { NokvProcess } from '../../commands/support/nokv-process.js';
 
 /** Writes 40 MiB, which is much more than a client reads ahead. */
 async function writeRows(workdir: string): Promise<void> {

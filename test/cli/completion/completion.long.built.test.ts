@@ -3,9 +3,9 @@ import { join } from 'node:path';
 import { Config } from '@oclif/core/config';
 import { describe, expect, it } from 'vitest';
 import { completionLines } from '../../../src/cli/completion/complete.js';
-import { hasProgram } from '../../support/requires.js';
 import { shellHome } from '../../commands/support/in-shell.js';
 import { ROOT } from '../../commands/support/spawn.js';
+import { hasProgram } from '../../support/requires.js';
 
 const config = await Config.load(ROOT);
 const complete = (line: string): string[] =>
@@ -38,14 +38,10 @@ describe('completionLines', () => {
   });
 
   it('reaches every command and every flag', () => {
-    for (const { id, flags } of config.commands.filter(
-      ({ hidden, id }) => !hidden && id !== 'help',
-    )) {
+    for (const { id, flags } of config.commands.filter(({ hidden, id }) => !hidden && id !== 'help')) {
       const words = id.split(':');
       expect(complete(words.join(' '))).toContain(words.at(-1));
-      const names = Object.values(flags).flatMap(({ name, hidden }) =>
-        hidden ? [] : [`--${name}`],
-      );
+      const names = Object.values(flags).flatMap(({ name, hidden }) => (hidden ? [] : [`--${name}`]));
       expect(complete(`${words.join(' ')} -`)).toEqual(expect.arrayContaining(names));
     }
   });
@@ -73,8 +69,6 @@ describe('nokv completion', () => {
 
   it.runIf(hasProgram('fish'))('works in fish', async () => {
     const script = `nokv completion fish | source; complete -C 'nokv doc'; complete -C 'nokv doctor --workdir=my'`;
-    expect((await run(script, 'fish')).stdout).toMatch(
-      /^doctor\tDiagnose.*\n--workdir=my data\/\n$/,
-    );
+    expect((await run(script, 'fish')).stdout).toMatch(/^doctor\tDiagnose.*\n--workdir=my data\/\n$/);
   });
 });

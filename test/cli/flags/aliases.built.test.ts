@@ -1,8 +1,9 @@
 /** The former name of a flag behaves like the current one, and the help shows only the current one. */
+
 import { beforeAll, expect, it } from 'vitest';
-import { suiteDirectory } from '../../env/temp-directory.js';
 import { nokv } from '../../commands/support/in-thread.js';
 import type { Run } from '../../commands/support/spawn.js';
+import { suiteDirectory } from '../../env/temp-directory.js';
 
 const base = suiteDirectory();
 

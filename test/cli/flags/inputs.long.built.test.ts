@@ -1,4 +1,5 @@
 /** Tests the input that a command takes from environment variables and from the files that its flags name. */
+
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeAll, describe, expect, it } from 'vitest';
@@ -78,8 +79,7 @@ describe('a pipe instead of a file', () => {
   });
 
   it('can supply a topology', async () => {
-    const line =
-      'nokv config init && cat raft_config.json | nokv config validate --config /dev/stdin';
+    const line = 'nokv config init && cat raft_config.json | nokv config validate --config /dev/stdin';
     expect((await run(line)).status).toBe(0);
   });
 

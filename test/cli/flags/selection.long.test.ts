@@ -1,4 +1,5 @@
 /** Every command that changes rows applies each variable that selects rows, or refuses it. */
+
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { FlagInput } from '@oclif/core/interfaces';
@@ -50,11 +51,7 @@ async function refusedBy(
   return Object.entries(variables).flatMap(([variable, value]) => {
     vi.stubEnv(variable, value);
     try {
-      refuseIgnoredSelection(
-        hasPrefix && 'prefix' in command.flags ? { prefix: 'p' } : {},
-        command.flags,
-        command,
-      );
+      refuseIgnoredSelection(hasPrefix && 'prefix' in command.flags ? { prefix: 'p' } : {}, command.flags, command);
       return [];
     } catch (error) {
       expect(error).toMatchObject({ code: 'NOKV_INVALID', details: { variable } });
@@ -66,25 +63,20 @@ async function refusedBy(
 }
 
 it('knows every command that writes rows', () => {
-  const writers = [...SOURCES].filter(
-    ([name, source]) => WRITERS.test(source) && !MAINTENANCE.includes(name),
-  );
+  const writers = [...SOURCES].filter(([name, source]) => WRITERS.test(source) && !MAINTENANCE.includes(name));
   expect(writers.map(([name]) => name).sort()).toEqual(Object.keys(REFUSED));
 });
 
-it.each(Object.entries(REFUSED))(
-  '%s refuses the variables that it has no flag for',
-  async (name, refused) => {
-    expect(await refusedBy(name, SELECTION)).toEqual(refused);
-    expect(
-      await refusedBy(name, {
-        NOKV_COLUMN_FAMILY: 'default',
-        NOKV_KEY_ENCODING: 'utf8',
-        NOKV_COLLECTION: '',
-      }),
-    ).toEqual([]);
-  },
-);
+it.each(Object.entries(REFUSED))('%s refuses the variables that it has no flag for', async (name, refused) => {
+  expect(await refusedBy(name, SELECTION)).toEqual(refused);
+  expect(
+    await refusedBy(name, {
+      NOKV_COLUMN_FAMILY: 'default',
+      NOKV_KEY_ENCODING: 'utf8',
+      NOKV_COLLECTION: '',
+    }),
+  ).toEqual([]);
+});
 
 it('lets a command that names its keys ignore a key range', async () => {
   expect(await refusedBy('del', SELECTION, false)).toEqual([]);

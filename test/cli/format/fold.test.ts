@@ -1,4 +1,5 @@
 /** fold. */
+
 import { expect, it } from 'vitest';
 import { fold } from '../../../src/cli/format/fold.js';
 

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import { printableText } from '../../../src/base/text/escaped-text.js';
 import { NokvError } from '../../../src/base/errors.js';
 import { MIB } from '../../../src/base/limits.js';
 import { Prng } from '../../../src/base/prng.js';
+import { printableText } from '../../../src/base/text/escaped-text.js';
 import {
   formatKey,
   formatPieces,
@@ -40,8 +40,7 @@ describe('formatText', () => {
 });
 
 describe('formatPieces', () => {
-  const join = (bytes: Uint8Array, format: KeyFormat): string =>
-    [...formatPieces(bytes, format, true)].join('');
+  const join = (bytes: Uint8Array, format: KeyFormat): string => [...formatPieces(bytes, format, true)].join('');
 
   it('cuts the text of a large value where no character and no base64 ends', () => {
     const random = new Prng(9);
@@ -62,9 +61,7 @@ describe('formatPieces', () => {
     expect(join(utf8(text), 'auto') === text).toBe(true);
     expect(join(utf8(text), 'utf8') === text).toBe(true);
     const cut = utf8(text).subarray(0, -3);
-    expect(join(Buffer.concat([cut, utf8('é').subarray(0, 1)]), 'utf8').endsWith('\uFFFD')).toBe(
-      true,
-    );
+    expect(join(Buffer.concat([cut, utf8('é').subarray(0, 1)]), 'utf8').endsWith('\uFFFD')).toBe(true);
     expect(join(new Uint8Array(0), 'auto')).toBe('');
   });
 
@@ -86,9 +83,7 @@ describe('formatRange', () => {
     const range = { lower: utf8('user:9'), upper: utf8('import/x') };
     expect(formatRange(range, 'auto', true)).toBe('user:9 .. import/x');
     const families = { lower_family: 'default', upper_family: 'system' };
-    expect(formatRange({ ...range, ...families }, 'auto', true)).toBe(
-      'default:user:9 .. system:import/x',
-    );
+    expect(formatRange({ ...range, ...families }, 'auto', true)).toBe('default:user:9 .. system:import/x');
   });
 });
 
@@ -140,20 +135,17 @@ describe('parseText', () => {
     }
   });
 
-  it.each(['auto', 'utf8', 'escaped'] as const)(
-    'refuses what is left of no UTF-8 in %s',
-    (format) => {
-      const refused = (): unknown => parseText('a\uFFFDb', format);
-      expect(refused).toThrow('it contains invalid UTF-8');
-      expect(refused).toThrow(
-        expect.objectContaining({
-          code: 'NOKV_INVALID',
-          hint: expect.stringContaining('--key-format hex') as string,
-        }) as Error,
-      );
-      expect(parseText('efbfbd', 'hex')).toEqual(utf8('\uFFFD'));
-    },
-  );
+  it.each(['auto', 'utf8', 'escaped'] as const)('refuses what is left of no UTF-8 in %s', (format) => {
+    const refused = (): unknown => parseText('a\uFFFDb', format);
+    expect(refused).toThrow('it contains invalid UTF-8');
+    expect(refused).toThrow(
+      expect.objectContaining({
+        code: 'NOKV_INVALID',
+        hint: expect.stringContaining('--key-format hex') as string,
+      }) as Error,
+    );
+    expect(parseText('efbfbd', 'hex')).toEqual(utf8('\uFFFD'));
+  });
 
   it('takes text literally in auto and utf8', () => {
     expect(parseText('a\\n', 'auto')).toEqual(utf8('a\\n'));

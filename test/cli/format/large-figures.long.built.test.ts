@@ -1,11 +1,12 @@
 /** Tests valid values and times that are larger than text output usually expects. */
+
 import { closeSync, openSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { MIB } from '../../../src/base/limits.js';
 import { open } from '../../../src/index.js';
-import { suiteDirectory } from '../../env/temp-directory.js';
 import { nokv, RUN_JS, runNode } from '../../commands/support/spawn.js';
+import { suiteDirectory } from '../../env/temp-directory.js';
 
 const base = suiteDirectory();
 

@@ -1,11 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import {
-  type Column,
-  right,
-  type Row,
-  TABLE_ROWS_MAX,
-  tableLines,
-} from '../../../src/cli/format/table.js';
+import { type Column, right, type Row, TABLE_ROWS_MAX, tableLines } from '../../../src/cli/format/table.js';
 
 const COLUMNS: Column[] = ['LEVEL', right('FILES'), 'NOTE'];
 

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
+import { NokvError } from '../../../src/base/errors.js';
 import { MIB } from '../../../src/base/limits.js';
 import { parseBytes } from '../../../src/base/text/byte-size.js';
-import { NokvError } from '../../../src/base/errors.js';
 import { formatTime } from '../../../src/base/text/time-text.js';
 import {
   durationArgument,

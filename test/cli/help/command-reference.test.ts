@@ -1,4 +1,5 @@
 /** The generated command reference, and the parts of docs/reference/cli.md that repeat the code. Needs no build. */
+
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';

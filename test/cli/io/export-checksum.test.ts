@@ -5,17 +5,14 @@ import { join } from 'node:path';
 import { text as textOf } from 'node:stream/consumers';
 import { expect, it, onTestFinished } from 'vitest';
 import { checkExport, commitExport } from '../../../src/cli/io/export-checksum.js';
-import { canonicalLines } from '../../../src/transfer/lines/canonical-lines.js';
-import { OutputFile } from '../../../src/env/output-file.js';
 import { openSource } from '../../../src/cli/io/source.js';
+import { OutputFile } from '../../../src/env/output-file.js';
+import { canonicalLines } from '../../../src/transfer/lines/canonical-lines.js';
 import { suiteDirectory } from '../../env/temp-directory.js';
 import { hasLinux, hasPosix } from '../../support/requires.js';
 
 const directory = suiteDirectory();
-const LINES = [
-  '{"key":"a","value":"é"}',
-  '{"key":"b","value_base64":"//4=","expires_at":1766031554000}',
-];
+const LINES = ['{"key":"a","value":"é"}', '{"key":"b","value_base64":"//4=","expires_at":1766031554000}'];
 const TEXT = `${LINES.join('\n')}\n`;
 
 async function exportTo(name: string, lines = LINES, rows = lines.length): Promise<string> {

@@ -46,15 +46,12 @@ describe.runIf(hasLinux('polling a named pipe'))('openSource of a named pipe', (
     expect(source).toMatchObject({ name: path, bytes: undefined });
   });
 
-  it.each(['there is no writer', 'a writer is silent'])(
-    'a signal ends the wait when %s',
-    async (what) => {
-      const path = pipe(what);
-      if (what === 'a writer is silent') openWriter(path);
-      const controller = new AbortController();
-      const reading = readWhole('put', path, controller.signal, 100);
-      setImmediate(() => controller.abort(new Error('stop')));
-      await expect(reading).rejects.toMatchObject({ name: 'AbortError' });
-    },
-  );
+  it.each(['there is no writer', 'a writer is silent'])('a signal ends the wait when %s', async (what) => {
+    const path = pipe(what);
+    if (what === 'a writer is silent') openWriter(path);
+    const controller = new AbortController();
+    const reading = readWhole('put', path, controller.signal, 100);
+    setImmediate(() => controller.abort(new Error('stop')));
+    await expect(reading).rejects.toMatchObject({ name: 'AbortError' });
+  });
 });

@@ -1,11 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { MIB } from '../../../src/base/limits.js';
-import {
-  type EntryFormat,
-  entryPieces,
-  jsonBytesOf,
-} from '../../../src/cli/reports/dumped-entry.js';
 import { checkJsonBytes } from '../../../src/cli/format/json-limit.js';
+import { type EntryFormat, entryPieces, jsonBytesOf } from '../../../src/cli/reports/dumped-entry.js';
 import type { DumpedEntry } from '../../../src/engine/inspect/stored-entry.js';
 import { utf8 } from '../../support/utf8.js';
 
@@ -17,8 +13,7 @@ function entry(changes: Partial<DumpedEntry>): DumpedEntry {
 }
 
 describe('entryPieces', () => {
-  const line = (changes: Partial<DumpedEntry>): string =>
-    [...entryPieces(entry(changes), FORMAT)].join('');
+  const line = (changes: Partial<DumpedEntry>): string => [...entryPieces(entry(changes), FORMAT)].join('');
 
   it.each<[Partial<DumpedEntry>, string]>([
     [{ value: utf8('v') }, 'put default k @7 = v'],

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import { temporaryDirectory } from '../../env/temp-directory.js';
 import { RedisProcess } from '../../commands/support/redis-process.js';
 import { startSmallCluster } from '../../commands/support/small-cluster.js';
 import { nokv, type Run } from '../../commands/support/spawn.js';
+import { temporaryDirectory } from '../../env/temp-directory.js';
 
 const cluster = await startSmallCluster();
 

@@ -1,15 +1,12 @@
 /** Tests the output, completion and history of the shell, on a real directory and without a terminal. */
+
 import { readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { PassThrough } from 'node:stream';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { completeLine } from '../../../src/cli/shell/completion.js';
 import { ShellHistory, withoutSecrets } from '../../../src/cli/shell/history.js';
-import {
-  CommandStopped,
-  promptForCommands,
-  type PromptHost,
-} from '../../../src/cli/shell/prompt.js';
+import { CommandStopped, promptForCommands, type PromptHost } from '../../../src/cli/shell/prompt.js';
 import { runScript } from '../../../src/cli/shell/script.js';
 import { Shell, type ShellSettings } from '../../../src/cli/shell/shell.js';
 import { wordsOf } from '../../../src/cli/shell/words.js';
@@ -17,8 +14,8 @@ import { Db } from '../../../src/engine/db.js';
 import { HAS_SIGNALS } from '../../../src/env/platform/processes.js';
 import { open } from '../../../src/index.js';
 import { openShellStore } from '../../../src/transfer/rows/shell-store.js';
-import { temporaryDirectory } from '../../env/temp-directory.js';
 import { textIn } from '../../commands/support/stream-text.js';
+import { temporaryDirectory } from '../../env/temp-directory.js';
 
 const PLACE = {
   cluster: undefined,
@@ -66,23 +63,11 @@ async function opened(settings: Partial<ShellSettings> = {}) {
 describe('the commands of the shell', () => {
   it('write, read, scan and count', async () => {
     const { run } = await opened();
-    expect(await run('put a 1', `put b 'x y'`, `put "it's" -5`, 'put c 3', 'get b')).toEqual([
-      'x y',
-    ]);
+    expect(await run('put a 1', `put b 'x y'`, `put "it's" -5`, 'put c 3', 'get b')).toEqual(['x y']);
     expect(await run(`get "it's" a`)).toEqual(["it's\t-5", 'a\t1']);
-    expect(await run('scan')).toEqual([
-      'a\t1',
-      'b\tx y',
-      'c\t3',
-      '# the first 3 rows; --limit gives more',
-    ]);
+    expect(await run('scan')).toEqual(['a\t1', 'b\tx y', 'c\t3', '# the first 3 rows; --limit gives more']);
     expect(await run('scan --reverse --limit=2 --keys-only')).toEqual(["it's", 'c']);
-    expect(await run('scan --from b --to d', 'count', 'count it')).toEqual([
-      'b\tx y',
-      'c\t3',
-      '4',
-      '1',
-    ]);
+    expect(await run('scan --from b --to d', 'count', 'count it')).toEqual(['b\tx y', 'c\t3', '4', '1']);
     expect(await run('del a b', 'count', '', '# no command')).toEqual(['2']);
   });
 
@@ -146,11 +131,7 @@ describe('the commands of the shell', () => {
     expect(beside.refusal?.reason).toContain('has the database open');
     await db.put('a', '2');
     expect(new TextDecoder().decode((await beside.get(a))?.value)).toBe('2');
-    const reader = new Shell(
-      beside,
-      { line: () => Promise.resolve(true), note: () => Promise.resolve() },
-      SETTINGS,
-    );
+    const reader = new Shell(beside, { line: () => Promise.resolve(true), note: () => Promise.resolve() }, SETTINGS);
     await expect(reader.execute('put a 3', new AbortController().signal)).rejects.toMatchObject({
       code: 'NOKV_READ_ONLY',
       hint: expect.stringContaining('Write through that process') as string,
@@ -246,8 +227,7 @@ describe('the history of the shell', () => {
   it('is private to its owner, and omits values and lines that begin with a space', () => {
     const path = join(temporaryDirectory(), 'history');
     const history = new ShellHistory(path);
-    for (const line of ['get a', `put token 's3 cret' --ttl 5m`, ' get hidden', ''])
-      history.add(line);
+    for (const line of ['get a', `put token 's3 cret' --ttl 5m`, ' get hidden', '']) history.add(line);
     expect(readFileSync(path, 'utf8')).toBe('get a\nput token\n');
     // Windows has no permission bits.
     if (process.platform !== 'win32') expect(statSync(path).mode & 0o077).toBe(0);
@@ -261,12 +241,7 @@ describe('the history of the shell', () => {
   it('removes the value in any position', () => {
     expect(withoutSecrets('put  "a b"   secret')).toBe('put  "a b"');
     expect(withoutSecrets('put a')).toBe('put a');
-    expect(wordsOf(`a 'b c' "d""e" f'g`).map(({ text }) => text)).toEqual([
-      'a',
-      'b c',
-      'd"e',
-      "f'g",
-    ]);
+    expect(wordsOf(`a 'b c' "d""e" f'g`).map(({ text }) => text)).toEqual(['a', 'b c', 'd"e', "f'g"]);
   });
 });
 

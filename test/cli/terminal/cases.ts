@@ -1,6 +1,7 @@
 /**
- * How each command runs in commands.long.built.test.ts. `args` follow the name of the command, and are shell words. The files of stage.ts
- * are in the parent directory. $PEER accepts connections and never answers, and $CLUSTER is a running cluster.
+ * How each command runs in commands.long.built.test.ts. `args` follow the name of the command, and are shell words. The
+ * files of stage.ts are in the parent directory. $PEER accepts connections and never answers, and $CLUSTER is a running
+ * cluster.
  */
 
 export interface Case {
@@ -276,14 +277,19 @@ export const ON_OTHER_PEER: Cases<LastingCase> = {
   stats: { args: '--expvar $PEER', shows: /Waiting for/ },
 };
 
-/** These commands wait for the work of a store, whose disk is slow. They also run with the store suspended before Ctrl-C. */
+/**
+ * These commands wait for the work of a store, whose disk is slow. They also run with the store suspended before
+ * Ctrl-C.
+ */
 export const ON_SLOW_STORE: Cases<LastingCase> = {
   compact: { args: '', shows: /Compacting store 1 \(1 of 1\): .* read, tables, \d\.\d s/ },
 };
 
 const SLOWLY = '--rate-limit 64KiB';
 
-/** These commands are under way in $CLUSTER. They run twice, and the second time the cluster is suspended before Ctrl-C. */
+/**
+ * These commands are under way in $CLUSTER. They run twice, and the second time the cluster is suspended before Ctrl-C.
+ */
 export const ON_CLUSTER: Cases<LastingCase> = {
   'backup create': { args: `--to to ${SLOWLY}`, shows: /Backing up: /, leaves: ['to'] },
   'backup follow': {

@@ -1,27 +1,21 @@
 /**
- * Runs every command of the manifest on a real pseudo-terminal. A command is either instant on large data, or has work that lasts, during
- * which it must show progress, obey Ctrl-C, and leave the terminal alone. cases.ts says how each command runs.
+ * Runs every command of the manifest on a real pseudo-terminal. A command is either instant on large data, or has work
+ * that lasts, during which it must show progress, obey Ctrl-C, and leave the terminal alone. cases.ts says how each
+ * command runs.
  */
+
 import { once } from 'node:events';
-import {
-  cpSync,
-  mkdirSync,
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  writeFileSync,
-} from 'node:fs';
+import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { type AddressInfo, createServer } from 'node:net';
 import { join } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, it, type TestContext } from 'vitest';
-import { IS_FULL } from '../../support/depth.js';
-import { suiteDirectory } from '../../env/temp-directory.js';
-import { freePort, reserveClusterPorts } from '../../support/ports.js';
-import { hasLinux, hasProgram } from '../../support/requires.js';
 import { startSmallCluster } from '../../commands/support/small-cluster.js';
 import { nokvAsync, outputOf, ROOT, type Variables } from '../../commands/support/spawn.js';
+import { suiteDirectory } from '../../env/temp-directory.js';
+import { IS_FULL } from '../../support/depth.js';
+import { freePort, reserveClusterPorts } from '../../support/ports.js';
+import { hasLinux, hasProgram } from '../../support/requires.js';
 import * as cases from './cases.js';
 import { type Mode, Session } from './session.js';
 import { buildStage, LARGE_BYTES } from './stage.js';
@@ -44,10 +38,7 @@ const COMMANDS = Object.entries(manifest.commands).map(([id, { flags }]) => ({
   flags: Object.keys(flags),
 }));
 
-function listOf<T extends cases.Case>(
-  table: Readonly<Record<string, T | readonly T[]>>,
-  more = '',
-) {
+function listOf<T extends cases.Case>(table: Readonly<Record<string, T | readonly T[]>>, more = '') {
   return Object.entries(table).flatMap(([name, some]) =>
     ([some].flat() as T[]).map((one) => ({ ...one, args: `${name} ${one.args} ${more}`.trim() })),
   );
@@ -56,11 +47,11 @@ function listOf<T extends cases.Case>(
 it('has a case for every command, and for no other', () => {
   const { INSTANT, LASTING, ON_SUSPENDED_NODE, ON_OTHER_PEER, ON_CLUSTER, PEER_ARGS } = cases;
   const local = Object.keys({ ...INSTANT, ...LASTING, ...ON_SUSPENDED_NODE });
-  // The run against the silent peer is generated. A command that has a workdir instead of a cluster needs a case for that too.
+  // The run against the silent peer is generated. A command that has a workdir instead of a cluster needs a case for
+  // that too.
   const isCovered = ({ name, flags }: (typeof COMMANDS)[number]): boolean =>
     local.includes(name) ||
-    (flags.includes('cluster') &&
-      (!flags.includes('workdir') || cases.NEED_CLUSTER.includes(name)));
+    (flags.includes('cluster') && (!flags.includes('workdir') || cases.NEED_CLUSTER.includes(name)));
   expect(COMMANDS.filter((one) => !isCovered(one)).map(({ name }) => name)).toEqual([]);
   const listed = [...local, ...Object.keys({ ...ON_OTHER_PEER, ...ON_CLUSTER, ...PEER_ARGS })];
   expect(COMMANDS.map(({ name }) => name)).toEqual(expect.arrayContaining(listed));
@@ -88,12 +79,12 @@ describe.runIf(hasLinux('/proc') && hasProgram('script'))('on a terminal', async
     const cwd = mkdtempSync(join(base, 'run-'));
     onTestFinished(() => rmSync(cwd, { recursive: true, force: true, maxRetries: 3 }));
     mkdirSync(join(cwd, 'tmp'));
-    for (const name of one.copies ?? [])
-      cpSync(join(base, name), join(cwd, name), { recursive: true });
-    if (one.args.includes('--home home'))
+    for (const name of one.copies ?? []) cpSync(join(base, name), join(cwd, name), { recursive: true });
+    if (one.args.includes('--home home')) {
       onTestFinished(async () => {
         await nokvAsync(['cluster', 'down', '--yes', '--home', 'home'], {}, cwd);
       });
+    }
     await runAll(one.before, cwd);
     const known = [...readdirSync(cwd), '.probe'];
     const ADDRESS = `127.0.0.1:${await freePort()}`;
@@ -105,17 +96,19 @@ describe.runIf(hasLinux('/proc') && hasProgram('script'))('on a terminal', async
     return { cwd, known, start };
   }
 
-  /** The terminal must have its modes, a visible cursor, line wrapping and its main screen, and must show no rest of a status line. */
+  /**
+   * The terminal must have its modes, a visible cursor, line wrapping and its main screen, and must show no rest of a
+   * status line.
+   */
   function expectRestored(session: Session): void {
     expect(session.hasSameModes, 'the modes of the terminal').toBe(true);
     for (const [set, reset] of [
       ['?25l', '?25h'],
       ['?7l', '?7h'],
       ['?1049h', '?1049l'],
-    ] as const)
-      expect(session.output.lastIndexOf(set), set).toBeLessThanOrEqual(
-        session.output.lastIndexOf(reset),
-      );
+    ] as const) {
+      expect(session.output.lastIndexOf(set), set).toBeLessThanOrEqual(session.output.lastIndexOf(reset));
+    }
     expect(session.screen.split('\n').filter((line) => SPINNER.test(line))).toEqual([]);
   }
 
@@ -151,21 +144,14 @@ describe.runIf(hasLinux('/proc') && hasProgram('script'))('on a terminal', async
   }
 
   async function expectNothingHalfWritten(one: cases.LastingCase, cwd: string, known: string[]) {
-    const names = readdirSync(cwd).filter(
-      (name) => ![...known, ...(one.leaves ?? [])].includes(name),
-    );
+    const names = readdirSync(cwd).filter((name) => ![...known, ...(one.leaves ?? [])].includes(name));
     const all = readdirSync(cwd, { recursive: true, encoding: 'utf8' });
     const unfinished = all.filter((name) => /^(tmp|out)\/|\.partial$|^[^/]+\/LOCK$/.test(name));
     expect([...names, ...unfinished]).toEqual([]);
     await runAll(one.after, cwd);
   }
 
-  async function check(
-    one: cases.LastingCase,
-    mode: Mode,
-    slowness: Variables,
-    context: TestContext,
-  ) {
+  async function check(one: cases.LastingCase, mode: Mode, slowness: Variables, context: TestContext) {
     const { cwd, known, start } = await prepare(one, context);
     const session = start(mode, slowness);
     await observe(session, one, mode);
@@ -186,32 +172,35 @@ describe.runIf(hasLinux('/proc') && hasProgram('script'))('on a terminal', async
   });
 
   describe.concurrent('work that lasts:', () => {
-    for (const one of listOf(cases.LASTING))
+    for (const one of listOf(cases.LASTING)) {
       for (const mode of MODES)
-        // Two local clusters that start at the same time would choose the same ports.
+      // Two local clusters that start at the same time would choose the same ports.
+      {
         it(`${one.args}, ${mode}`, { concurrent: !one.args.includes('--home home') }, (context) =>
           check(one, mode, one.stops ? {} : SLOW_DISK, context),
         );
+      }
+    }
   });
 
   describe.concurrent('a peer that never answers:', () => {
-    const generated = COMMANDS.filter(({ flags }) => flags.includes('cluster')).map(
-      ({ name }): cases.LastingCase => ({
-        args: `${name} ${cases.PEER_ARGS[name] ?? ''} --cluster $PEER`,
-        shows: SPINNER,
-        leaves: ['to'],
-        ...cases.PEER_EXCEPTIONS[name],
-      }),
-    );
+    const generated = COMMANDS.filter(({ flags }) => flags.includes('cluster')).map(({ name }): cases.LastingCase => ({
+      args: `${name} ${cases.PEER_ARGS[name] ?? ''} --cluster $PEER`,
+      shows: SPINNER,
+      leaves: ['to'],
+      ...cases.PEER_EXCEPTIONS[name],
+    }));
     // These commands share one mechanism, so the short depth tries the other modes with every eighth of them.
-    for (const [i, one] of [...generated, ...listOf(cases.ON_OTHER_PEER)].entries())
-      for (const mode of IS_FULL || i % 8 === 0 ? MODES : MODES.slice(0, 1))
+    for (const [i, one] of [...generated, ...listOf(cases.ON_OTHER_PEER)].entries()) {
+      for (const mode of IS_FULL || i % 8 === 0 ? MODES : MODES.slice(0, 1)) {
         it(`${one.args}, ${mode}`, (context) => check(one, mode, SILENT_PEER, context));
+      }
+    }
   });
 
   describe.concurrent('a suspended node of a local cluster:', () => {
-    for (const one of listOf(cases.ON_SUSPENDED_NODE))
-      for (const mode of IS_FULL ? MODES : MODES.slice(0, 1))
+    for (const one of listOf(cases.ON_SUSPENDED_NODE)) {
+      for (const mode of IS_FULL ? MODES : MODES.slice(0, 1)) {
         it(`${one.args}, ${mode}`, async (context) => {
           const { cwd, start } = await prepare(one, context);
           const pid = Number.parseInt(readFileSync(join(cwd, 'home/node-1/pid'), 'latin1'));
@@ -221,6 +210,8 @@ describe.runIf(hasLinux('/proc') && hasProgram('script'))('on a terminal', async
           await observe(session, one, mode);
           await interrupt(session, one);
         });
+      }
+    }
   });
 
   const cluster = await startSmallCluster();
@@ -240,9 +231,9 @@ describe.runIf(hasLinux('/proc') && hasProgram('script'))('on a terminal', async
     });
 
     describe.concurrent('it answers:', () => {
-      for (const one of all)
-        for (const mode of MODES)
-          it(`${one.args}, ${mode}`, (context) => check(one, mode, {}, context));
+      for (const one of all) {
+        for (const mode of MODES) it(`${one.args}, ${mode}`, (context) => check(one, mode, {}, context));
+      }
     });
 
     it.for(all)('it hangs in the middle: $args', async (one, context) => {
@@ -276,8 +267,7 @@ describe.runIf(hasLinux('/proc') && hasProgram('script'))('on a terminal', async
     for (const one of listOf(cases.ON_SLOW_STORE)) {
       const onStore = { ...one, args: `${one.args} --cluster $SLOW_CLUSTER` };
       const variables = { SLOW_CLUSTER: slowCluster.address };
-      for (const mode of MODES)
-        it(`${onStore.args}, ${mode}`, (context) => check(onStore, mode, variables, context));
+      for (const mode of MODES) it(`${onStore.args}, ${mode}`, (context) => check(onStore, mode, variables, context));
 
       it(`${onStore.args}, which hangs in the middle`, async (context) => {
         const session = (await prepare(onStore, context)).start('foreground', variables);

@@ -1,4 +1,8 @@
-/** Runs one command under a shell on a pseudo-terminal, which `script` of util-linux provides. It needs the /proc of Linux. */
+/**
+ * Runs one command under a shell on a pseudo-terminal, which `script` of util-linux provides. It needs the /proc of
+ * Linux.
+ */
+
 import { type ChildProcessWithoutNullStreams, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, readFileSync } from 'node:fs';
@@ -16,7 +20,10 @@ const WAIT = { timeout: 20_000, interval: 20 };
 const START = /started (\d+) (\S+) (\S+)\r\n/;
 const END = /ended (\d+) (\S+)\r\n/;
 
-/** The trap keeps the shell alive at Ctrl-C. Job control is on only where it is needed, because it would repair the terminal's modes. */
+/**
+ * The trap keeps the shell alive at Ctrl-C. Job control is on only where it is needed, because it would repair the
+ * terminal's modes.
+ */
 function scriptOf(args: string, mode: Mode): string {
   const size = mode === 'sizeless' ? 'cols 0 rows 0' : `cols ${COLUMNS} rows 24`;
   const command = `sh -c 'echo "started $$ $(tty) $MODES"; exec "$NODE" "$RUN_JS" "$@"' nokv ${args}`;
@@ -94,8 +101,7 @@ export class Session {
   /** True if the terminal has the modes that it had before the command, while the command runs or after its end. */
   get hasSameModes(): boolean {
     const [, , terminal = '', before] = START.exec(this.#raw) ?? [];
-    const now =
-      END.exec(this.#raw)?.[2] ?? execFileSync('stty', ['-g', '-F', terminal]).toString().trim();
+    const now = END.exec(this.#raw)?.[2] ?? execFileSync('stty', ['-g', '-F', terminal]).toString().trim();
     return now === before;
   }
 
@@ -118,7 +124,9 @@ export class Session {
     await this.#closed;
   }
 
-  /** Presses Ctrl-C, and returns the time until the end. The time in which the command waited for a CPU does not count. */
+  /**
+   * Presses Ctrl-C, and returns the time until the end. The time in which the command waited for a CPU does not count.
+   */
   async interrupt(thenKeys = ''): Promise<number> {
     const queuedMs = (): number => Number(this.#proc('schedstat').split(' ')[1] ?? 0) / 1e6;
     const [startMs, before] = [performance.now(), queuedMs()];

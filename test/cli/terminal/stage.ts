@@ -1,4 +1,5 @@
 /** The files on which the commands of cases.ts work. Each run has a directory of its own beside them. */
+
 import { randomBytes } from 'node:crypto';
 import { cpSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -6,10 +7,10 @@ import { EMPTY_CATALOG } from '../../../src/auth/catalog.js';
 import { encodePlan } from '../../../src/client/admin/recover/plan-file.js';
 import { writeUsersFile } from '../../../src/config/users-file.js';
 import { open } from '../../../src/index.js';
-import { freePort } from '../../support/ports.js';
 import { nokv } from '../../commands/support/in-thread.js';
 import { NokvProcess } from '../../commands/support/nokv-process.js';
 import { outputOf } from '../../commands/support/spawn.js';
+import { freePort } from '../../support/ports.js';
 
 const ROWS = 48_000;
 const BATCH_ROWS = 1000;
@@ -24,8 +25,9 @@ async function inBatches<T>(
   rowOf: (key: string) => T,
   write: (batch: T[]) => Promise<void>,
 ): Promise<void> {
-  for (let first = 0; first < rows; first += BATCH_ROWS)
+  for (let first = 0; first < rows; first += BATCH_ROWS) {
     await write(Array.from({ length: BATCH_ROWS }, (_, i) => rowOf(keyOf(first + i))));
+  }
 }
 
 /** `db` has a single table, so that a command which looks at the signal only between two files fails. */
@@ -44,9 +46,7 @@ async function writeWorkdirs(base: string): Promise<void> {
     (key) => ({ type: 'del' as const, key }),
     (batch) => deleted.batch(batch),
   );
-  await deleted.batch(
-    Array.from({ length: BATCH_ROWS }, (_, i) => ({ type: 'put', key: `a${i}`, value: '' })),
-  );
+  await deleted.batch(Array.from({ length: BATCH_ROWS }, (_, i) => ({ type: 'put', key: `a${i}`, value: '' })));
   await deleted.close();
 
   const shop = await open(join(base, 'shop'));
@@ -72,17 +72,8 @@ async function writeWorkdirs(base: string): Promise<void> {
 function rdbFile(): Buffer {
   const string = (value: string): Buffer =>
     Buffer.concat([Buffer.of(0x40 | (value.length >> 8), value.length & 0xff), Buffer.from(value)]);
-  const keys = Array.from({ length: ROWS }, (_, row) => [
-    Buffer.of(0),
-    string(keyOf(row)),
-    string(text()),
-  ]);
-  return Buffer.concat([
-    Buffer.from('REDIS0009'),
-    ...keys.flat(),
-    Buffer.of(0xff),
-    Buffer.alloc(8),
-  ]);
+  const keys = Array.from({ length: ROWS }, (_, row) => [Buffer.of(0), string(keyOf(row)), string(text())]);
+  return Buffer.concat([Buffer.from('REDIS0009'), ...keys.flat(), Buffer.of(0xff), Buffer.alloc(8)]);
 }
 
 export async function buildStage(base: string): Promise<void> {
@@ -98,11 +89,7 @@ export async function buildStage(base: string): Promise<void> {
   await (await open(at('store'))).close();
   run('migrate', 'init', '-w', at('store'));
   const address = `127.0.0.1:${await freePort()}`;
-  const store = new NokvProcess(
-    ['serve', '-w', at('store'), '--addr', address],
-    {},
-    { onEnd: () => undefined },
-  );
+  const store = new NokvProcess(['serve', '-w', at('store'), '--addr', address], {}, { onEnd: () => undefined });
   await store.printed('serves at').finally(() => store.end('SIGTERM'));
   run('config', 'init', '--pd', '1', '--config', at('raft_config.json'));
   run('cert', 'create-ca', '--dir', at('certs'));

@@ -1,4 +1,5 @@
 /** The full screen of nokv top, on a pseudo-terminal that `script` of util-linux provides. */
+
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { describe, expect, it, onTestFinished } from 'vitest';

@@ -1,14 +1,14 @@
 import { describe, expect, it } from 'vitest';
 import { NokvError } from '../../../src/base/errors.js';
-import { p99Ms } from '../../../src/metrics/stats-fields.js';
 import { clusterView } from '../../../src/cli/top/cluster-view.js';
 import { processView } from '../../../src/cli/top/process-view.js';
 import { readings } from '../../../src/cli/top/readings.js';
 import { graphLines } from '../../../src/cli/top/view.js';
-import { NO_TRAFFIC } from '../../../src/rpc/messages/status.js';
 import { clusterSurvey } from '../../../src/diagnose/cluster-survey.js';
-import { openSim, reopen, TINY } from '../../engine/db-fixture.js';
+import { p99Ms } from '../../../src/metrics/stats-fields.js';
+import { NO_TRAFFIC } from '../../../src/rpc/messages/status.js';
 import { leaderStatus, regionStatus, statusesOf } from '../../client/admin/node-statuses.js';
+import { openSim, reopen, TINY } from '../../engine/db-fixture.js';
 
 describe('the views of nokv top', () => {
   it('give the rates of one interval, also across a restart', async () => {
@@ -26,9 +26,7 @@ describe('the views of nokv top', () => {
     await sim.db.close();
     sim = await reopen(sim);
     const second = await work(10, 500);
-    expect(graphLines(view, [second, first, undefined, second], 24)[1]).toBe(
-      'WRITES/s         20  █ ▄',
-    );
+    expect(graphLines(view, [second, first, undefined, second], 24)[1]).toBe('WRITES/s         20  █ ▄');
   });
 
   it('show why writers wait, and accept stats with missing fields', async () => {
@@ -44,11 +42,7 @@ describe('the views of nokv top', () => {
 
   it('compute the percentile of the interval only', () => {
     const now = [{ buckets: { 0.5: 98, 2: 1, 16: 1, 512: 50 } }];
-    expect([p99Ms(now), p99Ms(now, [{ buckets: { 512: 50 } }]), p99Ms(now, now)]).toEqual([
-      512,
-      2,
-      null,
-    ]);
+    expect([p99Ms(now), p99Ms(now, [{ buckets: { 512: 50 } }]), p99Ms(now, now)]).toEqual([512, 2, null]);
   });
 
   it('count a replicated write once, and show a store that is down', async () => {
@@ -72,9 +66,7 @@ describe('readings', () => {
   const down = new NokvError('NOKV_BUSY', 'nobody answers');
 
   it('fails if the first request fails', async () => {
-    await expect(
-      readings(() => Promise.reject(down), 0, new AbortController().signal).next(),
-    ).rejects.toBe(down);
+    await expect(readings(() => Promise.reject(down), 0, new AbortController().signal).next()).rejects.toBe(down);
   });
 
   it('continues through later failures, and ends at a signal without waiting for a response', async () => {
@@ -85,8 +77,7 @@ describe('readings', () => {
       return calls === 2 ? Promise.reject(down) : Promise.resolve(calls);
     };
     const seen: unknown[] = [];
-    for await (const { sample, error } of readings(take, 0, quit.signal))
-      seen.push(sample ?? error);
+    for await (const { sample, error } of readings(take, 0, quit.signal)) seen.push(sample ?? error);
     expect(seen).toEqual([1, down, 3]);
   });
 });

@@ -12,8 +12,7 @@ async function connected() {
   const session = new AdminSession(env, world.addresses, {});
   const address = world.addresses[0] as string;
   await world.settled(session.nodeStatus(address));
-  const freeze = (ms: number): void =>
-    world.machineAt(address.split(':')[0] as string).process?.stall(ms * 1000);
+  const freeze = (ms: number): void => world.machineAt(address.split(':')[0] as string).process?.stall(ms * 1000);
   return { world, session, address, dial, freeze };
 }
 

@@ -1,4 +1,5 @@
 /** Admin operations repeat a request that a store has refused for the moment. */
+
 import { describe, expect, it, onTestFinished } from 'vitest';
 import type { ClusterAdmin } from '../../../src/client/admin/cluster-admin.js';
 import { NodeService } from '../../../src/node/store/node-service.js';
@@ -13,7 +14,9 @@ const transfer: Operation = (admin, follower) => admin.transferLeader(1, followe
 const isLead = ({ kind }: Call): boolean => kind === 'lead';
 const isMerge = (call: Call): boolean => call.kind === 'merge' && call.into !== 0;
 
-/** Runs an operation while the stores refuse the first `count` matching calls. Returns the number of unused refusals. */
+/**
+ * Runs an operation while the stores refuse the first `count` matching calls. Returns the number of unused refusals.
+ */
 async function runRefused(
   operation: Operation,
   matches: (call: Call) => boolean,

@@ -1,15 +1,18 @@
-/** `nokv compact --cluster` on simulated clusters: what it frees and keeps, and how it meets faults and other commands. */
+/**
+ * `nokv compact --cluster` on simulated clusters: what it frees and keeps, and how it meets faults and other commands.
+ */
+
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { NokvError } from '../../../src/base/errors.js';
 import { KIB, MIB } from '../../../src/base/limits.js';
 import { Prng } from '../../../src/base/prng.js';
 import { AdminSession } from '../../../src/client/admin/admin-session.js';
+import { ClusterAdmin } from '../../../src/client/admin/cluster-admin.js';
 import type { CompactOptions, StoreOutcome } from '../../../src/client/admin/compact.js';
 import type { ClusterClient } from '../../../src/client/index.js';
 import { CompactionRunner } from '../../../src/engine/background/compaction-runner.js';
 import { NodeService } from '../../../src/node/store/node-service.js';
 import { ClientConnection } from '../../../src/rpc/net/client-connection.js';
-import { ClusterAdmin } from '../../../src/client/admin/cluster-admin.js';
 import { SeedHooks } from '../../../src/sim/hooks.js';
 import { credentialsOf, SecuredWorld } from '../../node/access/secured-world.js';
 import { wrapMethod } from '../../support/patch.js';
@@ -56,9 +59,7 @@ class Loaded extends SimulatedCluster {
     while (keys.length > 0) {
       const batch = keys
         .splice(0, 50)
-        .map((key) =>
-          value ? ({ type: 'put', key, value } as const) : ({ type: 'del', key } as const),
-        );
+        .map((key) => (value ? ({ type: 'put', key, value } as const) : ({ type: 'del', key } as const)));
       await this.settled(this.db.batch(batch));
     }
   }
@@ -68,7 +69,9 @@ class Loaded extends SimulatedCluster {
     await this.pass(2 * HISTORY_MS);
   }
 
-  /** Leaves the garbage in many tables, each of which takes a compaction of its own. Resets the counts of compactions. */
+  /**
+   * Leaves the garbage in many tables, each of which takes a compaction of its own. Resets the counts of compactions.
+   */
   async deleteHalfInLastLevel(): Promise<void> {
     await this.write((row) => row % 2 === 0);
     await this.compact();
@@ -115,53 +118,49 @@ describe('after half of the rows are deleted', () => {
     ['large values', LARGE, 'scattered'],
     ['large values', LARGE, 'range'],
     ['large values', LARGE, 'encrypted'],
-  ] as const)(
-    'frees nine tenths of them on every store: %s of %i bytes, %s',
-    async ([, bytes, how]) => {
-      const world = await Loaded.start(bytes, {}, how === 'encrypted');
-      if (how === 'range') {
-        await world.settled(world.db.clear({ gte: keyOf(0), lt: keyOf(world.rows / 2) }));
-        await world.pass(2 * HISTORY_MS);
-      } else await world.deleteHalf();
-      const terms = world.peers.map(({ term }) => term);
-      const before = world.storeIds.map((id) => world.used(id));
-
-      const outcomes = await world.compact();
-
-      expect(statesOf(outcomes)).toEqual(ALL_COMPACTED);
-      for (const [i, { storeId, result }] of outcomes.entries()) {
-        // The whole disk counts, so the Raft log must have lost its copy of the rows too.
-        expect(world.used(storeId)).toBeLessThan(1.1 * (world.rows / 2) * bytes);
-        const reported = result!.beforeBytes - result!.afterBytes;
-        expect(reported / (before[i]! - world.used(storeId))).toBeCloseTo(1, 1);
-        expect(result!.historyBytes).toBe(0);
-      }
-      expect(world.peers.map(({ term }) => term)).toEqual(terms);
-      for (const id of world.storeIds) world.kill(id, id);
-      await world.restart(...world.storeIds);
-      expect(await world.countRows()).toBe(world.rows / 2);
-    },
-  );
-
-  it.for([SMALL, LARGE])(
-    'keeps and measures what a snapshot holds: values of %i bytes',
-    async (bytes) => {
-      const world = await Loaded.start(bytes);
-      const snapshot = await world.settled(world.db.snapshot());
+  ] as const)('frees nine tenths of them on every store: %s of %i bytes, %s', async ([, bytes, how]) => {
+    const world = await Loaded.start(bytes, {}, how === 'encrypted');
+    if (how === 'range') {
+      await world.settled(world.db.clear({ gte: keyOf(0), lt: keyOf(world.rows / 2) }));
+      await world.pass(2 * HISTORY_MS);
+    } else {
       await world.deleteHalf();
-      for (const { result } of await world.compact()) {
-        // The keys and the tombstones count too.
-        expect(result!.historyBytes / ((world.rows / 2) * bytes)).toBeCloseTo(1.04, 1);
-        expect(result!.historyMs === 0 || result!.historyMs > 2 * HISTORY_MS).toBe(true);
-      }
-      expect(await world.settled(world.db.get(keyOf(0), { snapshot }))).toHaveLength(bytes);
+    }
+    const terms = world.peers.map(({ term }) => term);
+    const before = world.storeIds.map((id) => world.used(id));
 
-      snapshot.close();
-      await world.pass(90_000);
-      expect((await world.compact()).map(({ result }) => result!.historyBytes)).toEqual([0, 0, 0]);
-      expect(world.used(1)).toBeLessThan(1.1 * (world.rows / 2) * bytes);
-    },
-  );
+    const outcomes = await world.compact();
+
+    expect(statesOf(outcomes)).toEqual(ALL_COMPACTED);
+    for (const [i, { storeId, result }] of outcomes.entries()) {
+      // The whole disk counts, so the Raft log must have lost its copy of the rows too.
+      expect(world.used(storeId)).toBeLessThan(1.1 * (world.rows / 2) * bytes);
+      const reported = result!.beforeBytes - result!.afterBytes;
+      expect(reported / (before[i]! - world.used(storeId))).toBeCloseTo(1, 1);
+      expect(result!.historyBytes).toBe(0);
+    }
+    expect(world.peers.map(({ term }) => term)).toEqual(terms);
+    for (const id of world.storeIds) world.kill(id, id);
+    await world.restart(...world.storeIds);
+    expect(await world.countRows()).toBe(world.rows / 2);
+  });
+
+  it.for([SMALL, LARGE])('keeps and measures what a snapshot holds: values of %i bytes', async (bytes) => {
+    const world = await Loaded.start(bytes);
+    const snapshot = await world.settled(world.db.snapshot());
+    await world.deleteHalf();
+    for (const { result } of await world.compact()) {
+      // The keys and the tombstones count too.
+      expect(result!.historyBytes / ((world.rows / 2) * bytes)).toBeCloseTo(1.04, 1);
+      expect(result!.historyMs === 0 || result!.historyMs > 2 * HISTORY_MS).toBe(true);
+    }
+    expect(await world.settled(world.db.get(keyOf(0), { snapshot }))).toHaveLength(bytes);
+
+    snapshot.close();
+    await world.pass(90_000);
+    expect((await world.compact()).map(({ result }) => result!.historyBytes)).toEqual([0, 0, 0]);
+    expect(world.used(1)).toBeLessThan(1.1 * (world.rows / 2) * bytes);
+  });
 
   it('works only on the given store and range', async () => {
     const world = await Loaded.start();
@@ -274,8 +273,9 @@ describe('the work of a store', () => {
 
   it.for(['restart', 'freeze'])('goes on after a %s of the store', async (fault) => {
     const { world, command } = await underWay();
-    if (fault === 'freeze') world.machine(1).process!.stall(10_000_000);
-    else {
+    if (fault === 'freeze') {
+      world.machine(1).process!.stall(10_000_000);
+    } else {
       world.kill(1, 1);
       await world.pass(2000);
       await world.restart(1);
@@ -306,18 +306,16 @@ it('starts one run if the reply to the start is lost', async () => {
   onTestFinished(
     wrapMethod(AdminSession.prototype, 'send', async function (original, address, call, options) {
       const response = await original.call(this, address, call, options);
-      if (call.kind === 'compact' && call.step === 'start' && ++starts === 1)
+      if (call.kind === 'compact' && call.step === 'start' && ++starts === 1) {
         throw new NokvError('NOKV_TIMEOUT', 'The reply is lost');
+      }
       return response;
     }),
   );
   const before = world.nodes.get(1)!.log.segmentFiles.at(-1)!.fileNumber;
   expect(statesOf(await world.compact({ storeId: 1 }))).toEqual(['compacted']);
   // Each run begins one segment of the Raft log.
-  expect([starts, world.nodes.get(1)!.log.segmentFiles.at(-1)!.fileNumber]).toEqual([
-    2,
-    before + 1,
-  ]);
+  expect([starts, world.nodes.get(1)!.log.segmentFiles.at(-1)!.fileNumber]).toEqual([2, before + 1]);
 });
 
 it('keeps the Raft log that a store which is down still needs', async () => {
@@ -336,8 +334,7 @@ it('skips a store of an earlier release, and sends it nothing that it does not k
   onTestFinished(
     wrapMethod(ClientConnection, 'open', async function (original, ...args) {
       const connection = await original.apply(this, args);
-      if (connection.caller.node.storeId === 2)
-        Object.assign(connection.caller.node, { version: 7 });
+      if (connection.caller.node.storeId === 2) Object.assign(connection.caller.node, { version: 7 });
       return connection;
     }),
   );
@@ -358,8 +355,6 @@ it('needs an administrator, and writes one audit line on each store', async () =
     code: 'NOKV_DENIED',
   });
   await world.settled(world.admin(credentialsOf('ann')).compact());
-  const lines = world.audit
-    .of('audit: admin request')
-    .filter((line) => line['action'] === 'compact');
+  const lines = world.audit.of('audit: admin request').filter((line) => line['action'] === 'compact');
   expect(lines).toMatchObject(world.storeIds.map(() => ({ user: 'ann', step: 'start' })));
 });

@@ -1,15 +1,11 @@
 import { describe, expect, it } from 'vitest';
 import { NokvError } from '../../../src/base/errors.js';
 import type { RowRange } from '../../../src/base/key-range.js';
+import { type PageReader, compareReplicas, type ReplicaDigest } from '../../../src/client/admin/compare-replicas.js';
+import { sumOfFamilies } from '../../../src/engine/digest/family-totals.js';
+import { digestText } from '../../../src/engine/digest/row-digest.js';
 import { KIND_DELETE, KIND_PUT } from '../../../src/engine/entry.js';
 import { FAMILY_DEFAULT, familyName } from '../../../src/engine/key.js';
-import {
-  type PageReader,
-  compareReplicas,
-  type ReplicaDigest,
-} from '../../../src/client/admin/compare-replicas.js';
-import { digestText } from '../../../src/engine/digest/row-digest.js';
-import { sumOfFamilies } from '../../../src/engine/digest/family-totals.js';
 import type { OpenedStore } from '../../../src/raftstore/lifecycle/open-store.js';
 import { IDS, startGroup, type StoreGroup } from '../../raftstore/store-group.js';
 import { utf8 } from '../../support/utf8.js';
@@ -63,9 +59,7 @@ const digestsOf = (found: readonly ReplicaDigest[]): string[] =>
 const shown = (span: RowRange | undefined): string =>
   span === undefined
     ? 'same'
-    : [familyName(span.family), span.start, span.end]
-        .map((one) => String(one && Buffer.from(one)))
-        .join(' ');
+    : [familyName(span.family), span.start, span.end].map((one) => String(one && Buffer.from(one))).join(' ');
 
 /** Changes one replica directly, bypassing Raft. */
 async function change(
@@ -104,26 +98,21 @@ describe('compared replicas', () => {
     ['a row less', 'k1299', undefined, 'default k1299 undefined'],
     ['a row more', 'k1123+', 'x', 'default k1123 k1124'],
     ['a row more before all others', 'a', 'x', 'default undefined k1000'],
-  ])(
-    'show %s, with its location and the replicas that have it',
-    async (_what, key, value, where) => {
-      await using group = await started(2);
-      await fill(group, 'value');
-      const { version } = await group.snapshot();
-      await level(group);
-      await change(group, 2, key, value, version);
-      for (const ids of [IDS, [2, 1, 3], [1, 2]]) {
-        const found = await compare(group, ids);
-        const expected = ids.map((id) => (id === 2 ? where : 'same'));
-        expect(found.map(({ difference }) => shown(difference))).toEqual(expected);
-        const digests = digestsOf(found);
-        expect(new Set(digests).size).toBe(2);
-        expect(digests.filter((one) => one === digests[ids.indexOf(1)])).toHaveLength(
-          ids.length - 1,
-        );
-      }
-    },
-  );
+  ])('show %s, with its location and the replicas that have it', async (_what, key, value, where) => {
+    await using group = await started(2);
+    await fill(group, 'value');
+    const { version } = await group.snapshot();
+    await level(group);
+    await change(group, 2, key, value, version);
+    for (const ids of [IDS, [2, 1, 3], [1, 2]]) {
+      const found = await compare(group, ids);
+      const expected = ids.map((id) => (id === 2 ? where : 'same'));
+      expect(found.map(({ difference }) => shown(difference))).toEqual(expected);
+      const digests = digestsOf(found);
+      expect(new Set(digests).size).toBe(2);
+      expect(digests.filter((one) => one === digests[ids.indexOf(1)])).toHaveLength(ids.length - 1);
+    }
+  });
 
   it('are still compared if one fails midway, even the first', async () => {
     await using group = await started(3);

@@ -1,4 +1,8 @@
-/** Waiting for a new replica in a simulated cluster: the progress of its copy, and the end of the wait if the copy stalls. */
+/**
+ * Waiting for a new replica in a simulated cluster: the progress of its copy, and the end of the wait if the copy
+ * stalls.
+ */
+
 import { expect, it, vi } from 'vitest';
 import { IoError } from '../../../src/base/errors.js';
 import { KIB, MIB } from '../../../src/base/limits.js';
@@ -42,9 +46,7 @@ it('waits as long as the copy advances, also across a restart of the sender, and
   const shown = /^4\.\d MiB of ~6\.0 MiB, [5-8]\d\.\d KiB\/s, [1-3]\d s left$/;
   expect(seen.at(-1)?.text).toMatch(shown);
   const copies = reportCopies(await world.settled(world.admin().statuses()));
-  expect(copies).toEqual([
-    { regionId: 1, fromStore: 1, toStore: 2, text: expect.stringMatching(shown) },
-  ]);
+  expect(copies).toEqual([{ regionId: 1, fromStore: 1, toStore: 2, text: expect.stringMatching(shown) }]);
   const [reported] = (await world.report()).snapshots ?? [];
   expect(reported).toMatchObject({ regionId: 1, toStore: 2, phase: 'sending' });
   expect(reported?.sentBytes).toBeGreaterThan(4 * MIB);
@@ -71,9 +73,7 @@ it('keeps to a given wait, and says why a copy has stalled', async () => {
   expect(await world.settled(stopped.ended, STALL_MS + 5000)).toMatchObject({
     code: 'NOKV_TIMEOUT',
     // PD removes the silent learner at about the same time, and the operation then fails to add it again.
-    message: expect.stringMatching(
-      /no progress for 1 m \d s, and (store 2 does not answer|.*connect)/,
-    ),
+    message: expect.stringMatching(/no progress for 1 m \d s, and (store 2 does not answer|.*connect)/),
   });
 
   await world.restart(2);
@@ -91,15 +91,12 @@ it('a drain shows its copy, and the refusal of PD without a wait', async () => {
   const { signal } = new AbortController();
   const onProgress = (progress: DrainProgress): number => seen.push(progress);
   expect((await world.settled(admin.beginDrain(1), 1500)).refusals).toEqual([]);
-  await world.settled(
-    admin.waitUntilDrained({ storeId: 1, waitMs: LONG_MS, signal, onProgress }),
-    LONG_MS,
-  );
+  await world.settled(admin.waitUntilDrained({ storeId: 1, waitMs: LONG_MS, signal, onProgress }), LONG_MS);
   expect(seen.map(({ move }) => move)).toContainEqual(
     expect.stringMatching(/^region 1, 3\.0 MiB of ~6\.0 MiB, .*KiB\/s, \d+ s left$/),
   );
   await world.pass(6000);
-  expect(
-    (await world.settled(world.admin({}, [world.address(2)]).beginDrain(2), 1500)).refusals,
-  ).toEqual(['store 2 is drained, and no other store can take its replicas']);
+  expect((await world.settled(world.admin({}, [world.address(2)]).beginDrain(2), 1500)).refusals).toEqual([
+    'store 2 is drained, and no other store can take its replicas',
+  ]);
 });

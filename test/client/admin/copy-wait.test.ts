@@ -1,4 +1,5 @@
 /** When the copy of a replica counts as stalled, in the phases that have no byte count. */
+
 import { expect, it } from 'vitest';
 import type { Clock } from '../../../src/base/env.js';
 import { MIB } from '../../../src/base/limits.js';
@@ -41,10 +42,8 @@ function stallOf(stateAt: (second: number) => State): string {
   return 'never';
 }
 
-const idle = (phase: SnapshotStatus['phase']): SnapshotStatus =>
-  snapshotStatus({ phase, bytesPerSecond: 0 });
-const other = (fields: Partial<SnapshotStatus>): SnapshotStatus =>
-  snapshotStatus({ regionId: 2, ...fields });
+const idle = (phase: SnapshotStatus['phase']): SnapshotStatus => snapshotStatus({ phase, bytesPerSecond: 0 });
+const other = (fields: Partial<SnapshotStatus>): SnapshotStatus => snapshotStatus({ regionId: 2, ...fields });
 const FULL = 'snapshot failed: the disk is full';
 
 it.each<[string, (second: number) => State, RegExp]>([
@@ -68,11 +67,7 @@ it.each<[string, (second: number) => State, RegExp]>([
     (second) => ({ snapshots: [snapshotStatus({ sentBytes: second % 100 })] }),
     /^460: .*starts over/,
   ],
-  [
-    'a broken link',
-    () => ({ snapshots: [], isActive: false }),
-    /^61: .*does not answer the leader/,
-  ],
+  ['a broken link', () => ({ snapshots: [], isActive: false }), /^61: .*does not answer the leader/],
   ['an older leader', () => ({ isActive: false }), /^461: .*~400 MiB, an older release/],
   ['an older leader and a full disk', () => ({ problem: FULL }), /^61: .*the disk is full/],
   ['a brief fault', (second) => ({ problem: second === 100 ? FULL : '' }), /^461: /],

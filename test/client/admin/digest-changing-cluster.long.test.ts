@@ -1,4 +1,5 @@
 /** A comparison of all replicas, while the regions of a simulated cluster split, merge and move. */
+
 import { expect, it, onTestFinished } from 'vitest';
 import { AdminSession } from '../../../src/client/admin/admin-session.js';
 import type { ClusterDigest } from '../../../src/client/admin/digest-regions.js';

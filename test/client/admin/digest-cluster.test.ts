@@ -1,15 +1,12 @@
 /** Which regions a comparison covers. The stores are scripted, and every replica is empty. */
+
 import { describe, expect, it } from 'vitest';
-import { ClusterStatus } from '../../../src/client/admin/cluster-status.js';
 import type { AdminSession } from '../../../src/client/admin/admin-session.js';
+import { ClusterStatus } from '../../../src/client/admin/cluster-status.js';
 import { digestCluster } from '../../../src/client/admin/digest-regions.js';
 import { NO_ROWS } from '../../../src/engine/digest/row-digest.js';
 import type { Call } from '../../../src/rpc/messages/calls.js';
-import {
-  NO_REPLICA,
-  type NodeStatus,
-  type RegionStatus,
-} from '../../../src/rpc/messages/status.js';
+import { NO_REPLICA, type NodeStatus, type RegionStatus } from '../../../src/rpc/messages/status.js';
 
 const keyOf = (text: string) => (text === '' ? undefined : new Uint8Array(Buffer.from(text)));
 const membersOn = (storeId: number) => [{ storeId, peerId: storeId, role: 'voter' as const }];
@@ -22,8 +19,8 @@ function led(regionId: number, range: string, rangeVersion: number): RegionStatu
 }
 
 /**
- * Returns the regions that a comparison reads. `layout` gives the replicas of store 1 after a number of snapshot reads. Store 2 has the
- * replicas `others`, and does not answer for the first `downMs`.
+ * Returns the regions that a comparison reads. `layout` gives the replicas of store 1 after a number of snapshot reads.
+ * Store 2 has the replicas `others`, and does not answer for the first `downMs`.
  */
 async function comparedRegions(
   layout: (reads: number) => RegionStatus[],
@@ -52,9 +49,7 @@ async function comparedRegions(
     env: { clock },
     send: (node: string, call: Call) => Promise.resolve({ term: 1, result: resultOf(node, call) }),
     clusterStatus: () =>
-      Promise.resolve(
-        new ClusterStatus(new Map(stores.map(({ address }) => [address, statusOf(address)]))),
-      ),
+      Promise.resolve(new ClusterStatus(new Map(stores.map(({ address }) => [address, statusOf(address)])))),
   };
   const { replicas } = await digestCluster(session as unknown as AdminSession, {});
   expect(replicas.filter(({ problem }) => problem !== '')).toEqual([]);
@@ -69,32 +64,21 @@ describe('the regions of a comparison', () => {
     expect(await comparedRegions(() => [led(5, '-m', 2), led(3, 'm-', 2)])).toEqual([3, 5]);
   });
 
-  it.each(['waiting', 'removed'] as const)(
-    'exclude a region that has only a %s peer',
-    async (role) => {
-      expect(await comparedRegions(() => halves, [{ ...NO_REPLICA, regionId: 9, role }])).toEqual([
-        1, 2,
-      ]);
-    },
-  );
+  it.each(['waiting', 'removed'] as const)('exclude a region that has only a %s peer', async (role) => {
+    expect(await comparedRegions(() => halves, [{ ...NO_REPLICA, regionId: 9, role }])).toEqual([1, 2]);
+  });
 
   it('exclude a merged region of which a lagging store still has a replica', async () => {
-    expect(await comparedRegions(() => whole, [{ ...led(2, 'm-', 2), role: 'follower' }])).toEqual([
-      1,
-    ]);
+    expect(await comparedRegions(() => whole, [{ ...led(2, 'm-', 2), role: 'follower' }])).toEqual([1]);
   });
 
   it('include both halves of a region that splits at its snapshot', async () => {
-    expect(await comparedRegions((reads) => (reads === 0 ? [led(1, '-', 1)] : halves))).toEqual([
-      1, 2,
-    ]);
+    expect(await comparedRegions((reads) => (reads === 0 ? [led(1, '-', 1)] : halves))).toEqual([1, 2]);
   });
 
   it.each([1, 2])('cover each key once if two regions merge at snapshot %i', async (merged) => {
     expect(await comparedRegions((reads) => (reads < merged ? halves : whole))).toEqual([1]);
-    expect(await comparedRegions((reads) => (reads < merged ? halves : [led(2, '-', 3)]))).toEqual([
-      2,
-    ]);
+    expect(await comparedRegions((reads) => (reads < merged ? halves : [led(2, '-', 3)]))).toEqual([2]);
   });
 
   it('include a region whose store starts to answer during the wait', async () => {
@@ -110,10 +94,7 @@ describe('the regions of a comparison', () => {
   it.each([
     [[led(1, '-m', 2)], 'no store that answers has the keys from m'],
     [[led(2, 'm-', 2)], 'no store that answers has the first keys'],
-    [
-      [led(1, '-m', 2), { ...led(2, 'm-', 2), role: 'follower' as const }],
-      'no store leads region 2',
-    ],
+    [[led(1, '-m', 2), { ...led(2, 'm-', 2), role: 'follower' as const }], 'no store leads region 2'],
   ])('must cover all keys, case %#', async (regions, reason) => {
     await expect(comparedRegions(() => regions)).rejects.toMatchObject({
       code: 'NOKV_TIMEOUT',

@@ -1,11 +1,11 @@
 import { describe, expect, it } from 'vitest';
-import { digestText } from '../../../src/engine/digest/row-digest.js';
-import type { Db } from '../../../src/engine/db.js';
-import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
-import { digestDatabase } from '../../../src/migrate/digest-database.js';
-import { type FamilyTotals, sumOfFamilies } from '../../../src/engine/digest/family-totals.js';
 import type { DigestNodes } from '../../../src/client/admin/digest-reader.js';
 import { digestRegions } from '../../../src/client/admin/digest-regions.js';
+import type { Db } from '../../../src/engine/db.js';
+import { type FamilyTotals, sumOfFamilies } from '../../../src/engine/digest/family-totals.js';
+import { digestText } from '../../../src/engine/digest/row-digest.js';
+import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
+import { digestDatabase } from '../../../src/migrate/digest-database.js';
 import type { Call, RpcResponse } from '../../../src/rpc/messages/calls.js';
 import { addressOf, IDS, startGroup, type StoreGroup } from '../../raftstore/store-group.js';
 
@@ -109,7 +109,8 @@ describe('digests of a cluster', () => {
       }
       const response = await nodes.send(node, call);
       if (response?.result?.kind !== 'get') return response;
-      // The time of a snapshot is ahead of the next version if PD's clock lags, or a write in flight already has its timestamp.
+      // The time of a snapshot is ahead of the next version if PD's clock lags, or a write in flight already has its
+      // timestamp.
       const { at } = response.result;
       return {
         ...response,
@@ -141,8 +142,7 @@ describe('digests of a cluster', () => {
         if (event.endsWith('old')) await group.pass(421_000);
       }
       // The stores fail after the column family of the row has been compared.
-      hasFailed ||=
-        event.endsWith('failed') && call.kind === 'digest' && call.family !== FAMILY_DEFAULT;
+      hasFailed ||= event.endsWith('failed') && call.kind === 'digest' && call.family !== FAMILY_DEFAULT;
       const isFollower = node === addressOf(follower);
       const isFailing = event.includes('only') ? !isFollower && call.kind === 'digest' : isFollower;
       if (hasFailed && isFailing) return undefined;
@@ -162,8 +162,7 @@ describe('digests of a cluster', () => {
     const send: DigestNodes['send'] = async (node, call) => {
       if (call.kind === 'get' && ++snapshots === 2) await group.put('other', 'later');
       hasFailed ||= call.kind === 'digest' && call.family !== FAMILY_DEFAULT;
-      const isSilent =
-        node === addressOf(absent!) ? snapshots === 1 : hasFailed && node === addressOf(leader);
+      const isSilent = node === addressOf(absent!) ? snapshots === 1 : hasFailed && node === addressOf(leader);
       return call.kind === 'digest' && isSilent ? undefined : nodes.send(node, call);
     };
     // In a tie, the leader counts as the reference.

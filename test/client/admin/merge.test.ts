@@ -1,4 +1,5 @@
 /** The refusals of a merge, and their hints. */
+
 import { expect, it } from 'vitest';
 import { startCluster } from '../../support/simulated-cluster.js';
 
@@ -28,9 +29,7 @@ it('suggests a complete command for regions on different stores, which removes n
   const world = await startCluster({ cuts: ['m'], pdSize: 0 });
   const admin = world.admin();
   const suggested = (): Promise<unknown> =>
-    world
-      .settled(admin.merge(2))
-      .catch((error: unknown) => (error as { hint: string }).hint.split('nokv regions ')[1]);
+    world.settled(admin.merge(2)).catch((error: unknown) => (error as { hint: string }).hint.split('nokv regions ')[1]);
   await world.pass(2000);
   for (const region of [1, 2]) await world.settled(admin.transferLeader(region, 1));
   await world.settled(admin.removePeer({ region: 2, store: 3, wait: 60_000 }));

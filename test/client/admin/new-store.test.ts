@@ -1,4 +1,5 @@
 /** Adding a replica on a store that has none yet, so that only PD knows its address. */
+
 import { expect, it } from 'vitest';
 import { SpreadingWorld } from '../../pd/spreading-world.js';
 
@@ -12,9 +13,7 @@ it('gets the address of a store without replicas from PD', async () => {
   await expect(world.settled(admin.addPeer({ ...change, store: 4 }))).resolves.toMatchObject({
     voters: [1, 3, 4],
   });
-  await expect(
-    world.settled(admin.addPeer({ region: 1, store: 9, wait: 0 })),
-  ).rejects.toMatchObject({
+  await expect(world.settled(admin.addPeer({ region: 1, store: 9, wait: 0 }))).rejects.toMatchObject({
     code: 'NOKV_INVALID',
     message: 'Cannot add store 9: it does not answer at any known address',
   });

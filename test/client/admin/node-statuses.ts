@@ -1,12 +1,8 @@
 /** Builds node statuses for tests. */
-import {
-  NO_TRAFFIC,
-  type NodeStatus,
-  type RegionStatus,
-} from '../../../src/rpc/messages/status.js';
 
-const bytes = (text: string): Uint8Array | undefined =>
-  text === '' ? undefined : new TextEncoder().encode(text);
+import { NO_TRAFFIC, type NodeStatus, type RegionStatus } from '../../../src/rpc/messages/status.js';
+
+const bytes = (text: string): Uint8Array | undefined => (text === '' ? undefined : new TextEncoder().encode(text));
 
 /** `keys`: [start, end], '' for no bound. Of a follower on `stores`, led by the first of them. */
 export function regionStatus(

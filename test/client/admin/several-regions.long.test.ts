@@ -1,7 +1,8 @@
 /** Operators and a cluster with several regions: three nodes of this process, over loopback. */
+
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import type { RegionStatus } from '../../../src/rpc/messages/status.js';
 import { ClusterAdmin } from '../../../src/client/admin/cluster-admin.js';
+import type { RegionStatus } from '../../../src/rpc/messages/status.js';
 import { suiteDirectory } from '../../env/temp-directory.js';
 import { LoopbackStores } from '../../node/loopback-stores.js';
 import { freePort } from '../../support/ports.js';
@@ -28,8 +29,7 @@ async function leaderOf(regionId: number): Promise<RegionStatus> {
   }
 }
 
-const storesOf = ({ members }: RegionStatus): number[] =>
-  members.map(({ storeId }) => storeId).sort((a, b) => a - b);
+const storesOf = ({ members }: RegionStatus): number[] => members.map(({ storeId }) => storeId).sort((a, b) => a - b);
 
 describe('a cluster with several regions', () => {
   it('moves the lead of the region that is meant', async () => {

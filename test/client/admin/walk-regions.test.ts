@@ -2,7 +2,10 @@ import { expect, it } from 'vitest';
 import { regionChanged, walkRegions } from '../../../src/client/admin/walk-regions.js';
 import { text, utf8 } from '../../support/utf8.js';
 
-/** Walks a cluster whose regions begin at the letters of `layouts[i]` during visit i. The region changes during a visit to "!". */
+/**
+ * Walks a cluster whose regions begin at the letters of `layouts[i]` during visit i. The region changes during a visit
+ * to "!".
+ */
 async function walk(layouts: readonly string[]): Promise<{ ranges: string; visits: number }> {
   let visits = 0;
   const results = await walkRegions((key) => {

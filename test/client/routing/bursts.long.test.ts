@@ -1,4 +1,5 @@
 /** A burst that makes progress succeeds, and so do the calls beside it. All times are simulated. */
+
 import { expect, it } from 'vitest';
 import type { ConnectOptions } from '../../../src/client/index.js';
 import { RUNNING_MAX } from '../../../src/client/routing/call-queue.js';

@@ -1,4 +1,8 @@
-/** Which attempts count as stale. shared-expiry.long.test.ts and the gateway's stale-time.long.test.ts test whole writes. */
+/**
+ * Which attempts count as stale. shared-expiry.long.test.ts and the gateway's stale-time.long.test.ts test whole
+ * writes.
+ */
+
 import { expect, it } from 'vitest';
 import { EvaluationTime } from '../../../src/client/routing/evaluation-time.js';
 import { createSimEnv } from '../../../src/sim/env/sim-env.js';

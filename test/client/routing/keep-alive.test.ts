@@ -1,9 +1,13 @@
-/** Calls that keep something alive must not wait behind ordinary calls, neither in the client nor in a node's admission control. */
+/**
+ * Calls that keep something alive must not wait behind ordinary calls, neither in the client nor in a node's admission
+ * control.
+ */
+
 import { expect, it } from 'vitest';
-import { holdHistory } from '../../../src/client/history-hold.js';
 import { ClusterClient } from '../../../src/client/cluster-client.js';
-import { RUNNING_MAX } from '../../../src/client/routing/call-queue.js';
+import { holdHistory } from '../../../src/client/history-hold.js';
 import { reachCluster } from '../../../src/client/reach-cluster.js';
+import { RUNNING_MAX } from '../../../src/client/routing/call-queue.js';
 import type { ClusterTransaction } from '../../../src/client/txn/transaction.js';
 import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
 import { isKeepAlive } from '../../../src/rpc/request-cost.js';
@@ -11,7 +15,9 @@ import { startCluster } from '../../support/simulated-cluster.js';
 import { text } from '../../support/utf8.js';
 import { intercept } from '../support/intercept.js';
 
-/** Starts a cluster whose store leaves the reads and writes of the keys `stuck...` unanswered until `resume` is called. */
+/**
+ * Starts a cluster whose store leaves the reads and writes of the keys `stuck...` unanswered until `resume` is called.
+ */
 async function start() {
   const world = await startCluster({ stores: [1] });
   const env = world.clientEnv();

@@ -1,4 +1,8 @@
-/** The calls that wait for a lock which outlasts their timeout, on a distant node without any overload. All times are simulated. */
+/**
+ * The calls that wait for a lock which outlasts their timeout, on a distant node without any overload. All times are
+ * simulated.
+ */
+
 import { expect, it } from 'vitest';
 import { Prng } from '../../../src/base/prng.js';
 import { connectWithEnv } from '../../../src/client/index.js';
@@ -36,9 +40,7 @@ it.each([1, Infinity])(
       return isLocked ? LOCKED : answerOf(-1);
     };
     await world.serve(world.env(NODE), NODE, service);
-    const db = await world.settled(
-      connectWithEnv(world.clientEnv(), `${NODE}:${PORT}`, { timeoutMs: TIMEOUT_MS }),
-    );
+    const db = await world.settled(connectWithEnv(world.clientEnv(), `${NODE}:${PORT}`, { timeoutMs: TIMEOUT_MS }));
     await load.offer((i) => db.put(`k${i % keys}`, 'v'), 1 / 200, TIMEOUT_MS);
     expect(load.endedAs('unknown').length).toBeGreaterThan(0);
     expect(load.endedAs('done').length).toBeGreaterThan(0);

@@ -1,4 +1,5 @@
 /** The node through which a client inside a store requests its timestamps. The test runs in simulated time. */
+
 import { expect, it, vi } from 'vitest';
 import { reachCluster } from '../../../src/client/reach-cluster.js';
 import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
@@ -32,9 +33,7 @@ it('requests timestamps from the local store while it leads a region, and from a
     }
     for (const spy of spies) spy.mockClear();
     await world.settled(calls.snapshot());
-    return IDS.filter((_, i) =>
-      spies[i]!.mock.calls.some(([{ call }]) => call.kind === 'timestamp'),
-    );
+    return IDS.filter((_, i) => spies[i]!.mock.calls.some(([{ call }]) => call.kind === 'timestamp'));
   };
   expect(await askedStores()).toEqual([local]);
   await lead(remote);

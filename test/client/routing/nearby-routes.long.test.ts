@@ -1,4 +1,5 @@
 /** A client fetches only the routes that it needs. */
+
 import { expect, it } from 'vitest';
 import { startCluster } from '../../support/simulated-cluster.js';
 import { text } from '../../support/utf8.js';
@@ -13,8 +14,7 @@ it('fetches the regions near its keys, at the start, after a miss and after a sp
   intercept(async (call, handle) => {
     const response = await handle();
     const { result } = response;
-    if (call.kind === 'status' && result?.kind === 'status')
-      sizes.push(result.status.regions.length);
+    if (call.kind === 'status' && result?.kind === 'status') sizes.push(result.status.regions.length);
     return response;
   });
   const db = await world.connect();

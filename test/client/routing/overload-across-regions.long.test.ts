@@ -1,4 +1,7 @@
-/** Overload of a store with a fixed capacity, when a region splits and when batches take turns. All times are simulated. */
+/**
+ * Overload of a store with a fixed capacity, when a region splits and when batches take turns. All times are simulated.
+ */
+
 import { expect, it, onTestFinished } from 'vitest';
 import { KIB, MIB } from '../../../src/base/limits.js';
 import { TurnSlots } from '../../../src/client/write/turn-slots.js';
@@ -19,10 +22,7 @@ it('serves a short overload in time although the region splits under its backlog
   limitRate(
     world,
     10,
-    (call) =>
-      call.kind === 'write' &&
-      text(call.operations[0]?.key)?.startsWith('k') === true &&
-      ++requests > 0,
+    (call) => call.kind === 'write' && text(call.operations[0]?.key)?.startsWith('k') === true && ++requests > 0,
   );
   const [load, value] = [new OpenLoop(world), new Uint8Array(32 * KIB)];
   const split = world.nap(1500).then(() => world.admin().split(Buffer.from('k3')));
@@ -47,8 +47,7 @@ it('refuses the excess of batches that wait for a turn slot, and no other write 
   limitRate(
     world,
     turnMs,
-    (call) =>
-      call.kind === 'prewrite' && call.holder !== undefined && call.operations[0]?.type === 'put',
+    (call) => call.kind === 'prewrite' && call.holder !== undefined && call.operations[0]?.type === 'put',
   );
   // Each batch that begins with the key `a…` loses its first attempt.
   intercept((call, handle) => {

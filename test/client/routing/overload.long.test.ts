@@ -1,4 +1,5 @@
 /** Goodput, early refusals and the bound on a put, against a node of a fixed capacity. All times are simulated. */
+
 import { describe, expect, it } from 'vitest';
 import type { Env } from '../../../src/base/env.js';
 import type { NokvError } from '../../../src/base/errors.js';
@@ -7,8 +8,8 @@ import { type ClusterClient, connectWithEnv } from '../../../src/client/index.js
 import { PAUSE_MS_MAX } from '../../../src/client/routing/congestion-window.js';
 import { type Failure, OUT_OF_ORDER, type RpcResponse } from '../../../src/rpc/messages/calls.js';
 import type { PutOperation } from '../../../src/rpc/messages/kv.js';
-import { BUSY } from '../../../src/rpc/request-cost.js';
 import type { RpcServer } from '../../../src/rpc/net/server.js';
+import { BUSY } from '../../../src/rpc/request-cost.js';
 import { answerOf, FakeService, PORT, RpcWorld } from '../../rpc/rpc-world.js';
 import { OpenLoop } from '../support/open-loop.js';
 
@@ -54,9 +55,7 @@ class SlowNode extends RpcWorld {
       if (call.kind !== 'write') return answerOf(0);
       const refusal = this.nextRefusal();
       const { client, number, predecessors = [] } = requestId!;
-      const isInOrder =
-        refusal === undefined &&
-        predecessors.every((earlier) => applied.has(`${client} ${earlier}`));
+      const isInOrder = refusal === undefined && predecessors.every((earlier) => applied.has(`${client} ${earlier}`));
       if (isInOrder) this.#apply(client, call.operations[0] as PutOperation);
       if (isInOrder) applied.add(`${client} ${number}`);
       // A write that is refused takes as long as any other, as it does on a slow link.
@@ -88,10 +87,12 @@ class SlowNode extends RpcWorld {
     return client.put(key, this.value);
   }
 
-  /** Starts puts at `factor` times the capacity for `ms`, and waits for their ends. Returns the goodput as a share of the capacity. */
+  /**
+   * Starts puts at `factor` times the capacity for `ms`, and waits for their ends. Returns the goodput as a share of
+   * the capacity.
+   */
   async offer(dbs: ClusterClient[], keys: number, factor: number, ms: number): Promise<number> {
-    const put = (i: number) =>
-      this.put(dbs[i % dbs.length]!, `k${Math.floor(i / dbs.length) % keys}`);
+    const put = (i: number) => this.put(dbs[i % dbs.length]!, `k${Math.floor(i / dbs.length) % keys}`);
     return (await this.load.offer(put, factor / this.writeMs, ms)) * this.writeMs;
   }
 }
@@ -107,27 +108,19 @@ describe('clients of a slow node', () => {
   it.each([
     ['refuses', 400_000],
     ['queues', undefined],
-  ])(
-    'keep a node that %s busy at ten times its capacity, and refuse the excess early',
-    async (_, requestBytesMax) => {
-      const node = new SlowNode(1);
-      const clients = await node.start(4, requestBytesMax);
-      const [startMs, count] = [node.nowMs, 10_000];
-      for (let i = 0; i < count; i++)
-        void node.nap(i).then(() => node.load.track(node.put(clients[i % 4]!, `k${i}`)));
-      await node.until(() => node.load.endings.length === count);
-      const [done, refused] = [node.load.endedAs('done'), node.load.endedAs('none')];
-      expect(done.filter(({ atMs }) => atMs < startMs + count).length).toBeGreaterThan(
-        (0.9 * count) / WRITE_MS,
-      );
-      expect(done.length + refused.length).toBe(count);
-      expect(node.keys.length).toBe(done.length);
-      expect(refused.filter(({ tookMs }) => tookMs < 100).length).toBeGreaterThan(
-        0.7 * refused.length,
-      );
-      expect(node.server.times.failures()['NOKV_BUSY'] ?? 0).toBeLessThan(count / 2);
-    },
-  );
+  ])('keep a node that %s busy at ten times its capacity, and refuse the excess early', async (_, requestBytesMax) => {
+    const node = new SlowNode(1);
+    const clients = await node.start(4, requestBytesMax);
+    const [startMs, count] = [node.nowMs, 10_000];
+    for (let i = 0; i < count; i++) void node.nap(i).then(() => node.load.track(node.put(clients[i % 4]!, `k${i}`)));
+    await node.until(() => node.load.endings.length === count);
+    const [done, refused] = [node.load.endedAs('done'), node.load.endedAs('none')];
+    expect(done.filter(({ atMs }) => atMs < startMs + count).length).toBeGreaterThan((0.9 * count) / WRITE_MS);
+    expect(done.length + refused.length).toBe(count);
+    expect(node.keys.length).toBe(done.length);
+    expect(refused.filter(({ tookMs }) => tookMs < 100).length).toBeGreaterThan(0.7 * refused.length);
+    expect(node.server.times.failures()['NOKV_BUSY'] ?? 0).toBeLessThan(count / 2);
+  });
 
   const loads = [1, 500, Infinity].flatMap((keys) => [2, 10].map((factor) => ({ keys, factor })));
 
@@ -154,7 +147,8 @@ describe('clients of a slow node', () => {
   const longLines = [
     // These puts wait behind earlier puts of their key, because a client sends only RUNNING_MAX of them ahead.
     { keys: 1, factor: 2, clients: 1, writeMs: 0.5, bytesMax: undefined },
-    // This node refuses requests, so the writes of a key move back and forth between their line and the queue of the region.
+    // This node refuses requests, so the writes of a key move back and forth between their line and the queue of the
+    // region.
     { keys: 1, factor: 10, clients: 4, writeMs: WRITE_MS, bytesMax: 400_000 },
   ];
 
@@ -170,9 +164,7 @@ describe('clients of a slow node', () => {
       expect(endings.every(({ tookMs }) => tookMs <= 2 * TIMEOUT_MS)).toBe(isStrict);
       if (isStrict) expect(node.load.medianRefusalMs).toBeLessThan(100);
       expect(node.reordered).toBe(0);
-      expect(node.keys.length).toBeLessThanOrEqual(
-        endings.length - node.load.endedAs('none').length,
-      );
+      expect(node.keys.length).toBeLessThanOrEqual(endings.length - node.load.endedAs('none').length);
     },
   );
 
@@ -180,17 +172,14 @@ describe('clients of a slow node', () => {
     { keys: 1, seed: 3 },
     { keys: 125, seed: 2 },
     { keys: Infinity, seed: 1 },
-  ])(
-    'refuse the excess at once although the rate of the node varies: %o',
-    async ({ keys, seed }) => {
-      const node = new SlowNode(seed);
-      [node.writeMs, node.timeoutMs, node.slownessAt] = [4, 10_000, unsteady(seed)];
-      const goodput = await node.offer(await node.start(8, 1_600_000), keys, 2, 20_000);
-      expect(goodput).toBeGreaterThanOrEqual(0.8);
-      expect(node.load.medianRefusalMs).toBeLessThan(100);
-      expect(node.reordered).toBe(0);
-    },
-  );
+  ])('refuse the excess at once although the rate of the node varies: %o', async ({ keys, seed }) => {
+    const node = new SlowNode(seed);
+    [node.writeMs, node.timeoutMs, node.slownessAt] = [4, 10_000, unsteady(seed)];
+    const goodput = await node.offer(await node.start(8, 1_600_000), keys, 2, 20_000);
+    expect(goodput).toBeGreaterThanOrEqual(0.8);
+    expect(node.load.medianRefusalMs).toBeLessThan(100);
+    expect(node.reordered).toBe(0);
+  });
 
   it('refuse the excess at once although they are so many that each rarely gets a put through', async () => {
     const node = new SlowNode(5);
@@ -225,8 +214,7 @@ describe('clients of a slow node', () => {
     async (kind) => {
       const node = new SlowNode(1);
       const [client] = await node.start(1);
-      for (let i = 0; i < 1500; i++)
-        void node.nap(i).then(() => node.load.track(node.put(client!, `k${i}`)));
+      for (let i = 0; i < 1500; i++) void node.nap(i).then(() => node.load.track(node.put(client!, `k${i}`)));
       await node.settled(node.nap(1500));
       const { clock } = node.clientEnv();
       const repeatUntilNextTurn = async (): Promise<number> => {
@@ -253,16 +241,13 @@ describe('clients of a slow node', () => {
     expect(node.reordered).toBe(0);
   });
 
-  it.each([900, 2500])(
-    'refuse nothing after a stall of %d ms at nine tenths of the capacity',
-    async (ms) => {
-      const node = new SlowNode(6);
-      const clients = await node.start(1);
-      node.freeAtMs = node.nowMs + ms;
-      await node.offer(clients, Infinity, 0.9, 6000);
-      expect(node.load.endedAs('done').length).toBe(node.load.endings.length);
-    },
-  );
+  it.each([900, 2500])('refuse nothing after a stall of %d ms at nine tenths of the capacity', async (ms) => {
+    const node = new SlowNode(6);
+    const clients = await node.start(1);
+    node.freeAtMs = node.nowMs + ms;
+    await node.offer(clients, Infinity, 0.9, 6000);
+    expect(node.load.endedAs('done').length).toBe(node.load.endings.length);
+  });
 
   it('refuse nothing while the node refuses all requests for a moment', async () => {
     const node = new SlowNode(6);

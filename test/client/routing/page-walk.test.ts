@@ -1,4 +1,5 @@
 /** Calls that pass many regions, each of which answers slowly. */
+
 import { expect, it } from 'vitest';
 import type { Database } from '../../../src/api/database.js';
 import type { ConnectOptions } from '../../../src/client/index.js';
@@ -12,10 +13,7 @@ const keyAt = (i: number): string => `k${String(i).padStart(2, '0')}`;
 const IDS = Array.from({ length: REGIONS }, (_, i) => i);
 
 /** Region `i + 1` begins at `cutAt(i)`. `scanned` receives the region of each request for a scan. */
-async function start(
-  options: ConnectOptions = {},
-  cutAt: (i: number) => string | Uint8Array = keyAt,
-) {
+async function start(options: ConnectOptions = {}, cutAt: (i: number) => string | Uint8Array = keyAt) {
   const world = await startCluster({ stores: [1], cuts: IDS.slice(1).map(cutAt) });
   await world.settled((await world.connect()).count());
   const db = (await world.connect({
@@ -41,18 +39,15 @@ const LAST = 4;
 /** The refusal of a region that has served nothing at the snapshot. */
 const HISTORY = { details: { reason: 'history', key: null, startTs: 0, conflictTs: 0 } };
 
-it.each([false, true])(
-  'finds a row behind many empty regions, and reads ahead (reverse: %s)',
-  async (reverse) => {
-    const { world, db, scanned, keysOf } = await start();
-    const key = keyAt(reverse ? 0 : REGIONS - 1);
-    await world.settled(db.put(key, 1));
-    const fromUs = world.world.nowUs;
-    expect(await keysOf({ reverse, limit: 1 })).toEqual([key]);
-    expect(scanned).toHaveLength(REGIONS);
-    expect((world.world.nowUs - fromUs) / 1000).toBeLessThan((REGIONS * SCAN_MS) / 3);
-  },
-);
+it.each([false, true])('finds a row behind many empty regions, and reads ahead (reverse: %s)', async (reverse) => {
+  const { world, db, scanned, keysOf } = await start();
+  const key = keyAt(reverse ? 0 : REGIONS - 1);
+  await world.settled(db.put(key, 1));
+  const fromUs = world.world.nowUs;
+  expect(await keysOf({ reverse, limit: 1 })).toEqual([key]);
+  expect(scanned).toHaveLength(REGIONS);
+  expect((world.world.nowUs - fromUs) / 1000).toBeLessThan((REGIONS * SCAN_MS) / 3);
+});
 
 it('keeps its deadline with strictTimeout', async () => {
   const { keysOf } = await start({ strictTimeout: true });
@@ -120,10 +115,9 @@ it.each(['returns', 'throws'])('cancels its requests ahead when it %s', async (e
   let needless = 0;
   intercept((call, handle, regionId) => {
     if (call.kind !== 'scan' || regionId < LAST) return handle();
-    if (regionId === LAST)
-      return world
-        .nap(SCAN_MS)
-        .then(() => (end === 'returns' ? handle() : refusal('NOKV_REFUSED')));
+    if (regionId === LAST) {
+      return world.nap(SCAN_MS).then(() => (end === 'returns' ? handle() : refusal('NOKV_REFUSED')));
+    }
     needless++;
     return inDoubt();
   });
@@ -139,35 +133,32 @@ it.each(['returns', 'throws'])('cancels its requests ahead when it %s', async (e
   expect((world.world.nowUs - fromUs) / 1000).toBeLessThan(SCAN_MS);
 });
 
-it.each(['open', 'unknown'])(
-  'stops waiting for a lock ahead whose status is %s',
-  async (status) => {
-    const { world, db, scanned, keysOf } = await start({ timeoutMs: 10_000 });
-    await world.settled(db.put(keyAt(LAST - 1), 1));
-    const keys = [keyAt(LAST), keyAt(LAST + 1)];
-    let checks = 0;
-    intercept((call, handle) => {
-      if (keys.some((key) => isCommitOf(call, key))) return inDoubt();
-      if (call.kind !== 'resolve' || call.step !== 'ask') return handle();
-      checks++;
-      return status === 'open' ? handle() : inDoubt();
-    });
-    const writer = await world.connect();
-    writer.batch(keys.map((key) => ({ type: 'put', key, value: '1' }))).catch(() => undefined);
-    await world.pass(100);
-    // The page ends only after the request ahead has met the lock.
-    intercept(async (call, handle, regionId) => {
-      if (call.kind === 'scan' && regionId === LAST) await world.nap(3 * SCAN_MS);
-      return handle();
-    });
-    expect(await keysOf({ limit: 1 })).toEqual([keyAt(LAST - 1)]);
-    await world.pass(10);
-    expect(checks).toBeGreaterThan(0);
-    checks = scanned.length = 0;
-    await world.pass(1000);
-    expect({ checks, scanned }).toEqual({ checks: 0, scanned: [] });
-  },
-);
+it.each(['open', 'unknown'])('stops waiting for a lock ahead whose status is %s', async (status) => {
+  const { world, db, scanned, keysOf } = await start({ timeoutMs: 10_000 });
+  await world.settled(db.put(keyAt(LAST - 1), 1));
+  const keys = [keyAt(LAST), keyAt(LAST + 1)];
+  let checks = 0;
+  intercept((call, handle) => {
+    if (keys.some((key) => isCommitOf(call, key))) return inDoubt();
+    if (call.kind !== 'resolve' || call.step !== 'ask') return handle();
+    checks++;
+    return status === 'open' ? handle() : inDoubt();
+  });
+  const writer = await world.connect();
+  writer.batch(keys.map((key) => ({ type: 'put', key, value: '1' }))).catch(() => undefined);
+  await world.pass(100);
+  // The page ends only after the request ahead has met the lock.
+  intercept(async (call, handle, regionId) => {
+    if (call.kind === 'scan' && regionId === LAST) await world.nap(3 * SCAN_MS);
+    return handle();
+  });
+  expect(await keysOf({ limit: 1 })).toEqual([keyAt(LAST - 1)]);
+  await world.pass(10);
+  expect(checks).toBeGreaterThan(0);
+  checks = scanned.length = 0;
+  await world.pass(1000);
+  expect({ checks, scanned }).toEqual({ checks: 0, scanned: [] });
+});
 
 it('times out if a range delete passes the same regions in every attempt', async () => {
   const world = await startCluster({ stores: [1], cuts: ['g', 'n'] });

@@ -1,4 +1,5 @@
 /** Which snapshots outlast an outage of PD during which a region has written in local order. */
+
 import { expect, it } from 'vitest';
 import { hasCode } from '../../../src/base/errors.js';
 import { resultOf } from '../../../src/client/cluster-calls.js';

@@ -1,16 +1,12 @@
-/** Calls that have waited for PD get a timestamp that the regions accept, although the regions hear from PD later than the client. */
+/**
+ * Calls that have waited for PD get a timestamp that the regions accept, although the regions hear from PD later than
+ * the client.
+ */
+
 import { expect, it } from 'vitest';
-import {
-  type ClusterClient,
-  type ConnectOptions,
-  connectWithEnv,
-} from '../../../src/client/index.js';
+import { type ClusterClient, type ConnectOptions, connectWithEnv } from '../../../src/client/index.js';
 import type { Call } from '../../../src/rpc/messages/calls.js';
-import {
-  type ClusterOptions,
-  type SimulatedCluster,
-  startCluster,
-} from '../../support/simulated-cluster.js';
+import { type ClusterOptions, type SimulatedCluster, startCluster } from '../../support/simulated-cluster.js';
 import { text } from '../../support/utf8.js';
 import { intercept } from '../support/intercept.js';
 
@@ -103,8 +99,9 @@ it('probes after an outage in which earlier calls have timed out', async () => {
   const cluster = await started(['n'], { timeoutMs: 2000 });
   const { world, db } = cluster;
   world.kill('pd');
-  for (let i = 0; i < 10; i++)
+  for (let i = 0; i < 10; i++) {
     await expect(world.settled(db.snapshot())).rejects.toMatchObject({ code: 'NOKV_TIMEOUT' });
+  }
   expect(await acrossOutage(cluster, readSnapshot('z'))).toBe('new');
 });
 
@@ -146,8 +143,7 @@ it('shares the probes among its calls, and sends none once PD is back', async ()
     if (regionId === 1 && call.kind === 'get' && call.keys.length === 0) calls.push(call);
     return handle();
   });
-  const snapshots = (): Promise<unknown> =>
-    Promise.all(Array.from({ length: 50 }, () => readSnapshot('z')(db)));
+  const snapshots = (): Promise<unknown> => Promise.all(Array.from({ length: 50 }, () => readSnapshot('z')(db)));
   await acrossOutage(cluster, snapshots);
   // One probe precedes the timestamps of the snapshots, and one follows them.
   expect(calls.splice(0)).toHaveLength(2);
@@ -157,16 +153,14 @@ it('shares the probes among its calls, and sends none once PD is back', async ()
   expect(calls).toEqual([]);
 });
 
-const isProbe = (call: Call): boolean =>
-  call.kind === 'get' && call.keys.length === 0 && call.at !== undefined;
+const isProbe = (call: Call): boolean => call.kind === 'get' && call.keys.length === 0 && call.at !== undefined;
 
 it.each(['after it has resolved', 'during its probes'])(
   'serves a snapshot if a region that has not heard from PD is first written %s',
   async (when) => {
     const { world, db, writer } = await started();
     let writing: Promise<void> | undefined;
-    const write = (): Promise<void> =>
-      (writing ??= writer.put('y', 'new').then(() => world.net.healAll()));
+    const write = (): Promise<void> => (writing ??= writer.put('y', 'new').then(() => world.net.healAll()));
     intercept(async (call, handle, regionId) => {
       const response = await handle();
       if (when === 'during its probes' && regionId === 2 && isProbe(call)) await write();
@@ -194,11 +188,9 @@ it.each([120, 300])('sends no probes if the stores are %i ms away', async (round
   const machine = world.machineAt('10.0.9.1');
   for (const address of world.addresses) {
     const store = address.split(':')[0]!;
-    for (const link of [
-      world.net.link(machine.address, store),
-      world.net.link(store, machine.address),
-    ])
+    for (const link of [world.net.link(machine.address, store), world.net.link(store, machine.address)]) {
       link.options = { ...link.options, delayUs: roundTripMs * 500 };
+    }
   }
   const db = await world.settled(connectWithEnv(machine.start().env, world.addresses));
   for (let i = 0; i < 3; i++) await world.settled(db.view((txn) => txn.get('a')));

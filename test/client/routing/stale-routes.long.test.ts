@@ -1,4 +1,8 @@
-/** A client whose routes are stale or missing finds the regions again, and takes no snapshot whose range it does not know. */
+/**
+ * A client whose routes are stale or missing finds the regions again, and takes no snapshot whose range it does not
+ * know.
+ */
+
 import { expect, it, onTestFinished } from 'vitest';
 import { Regions } from '../../../src/raftstore/regions.js';
 import { patch } from '../../support/patch.js';

@@ -1,4 +1,5 @@
 /** A region that makes no progress must not hold up a client's calls to the other regions of the same store. */
+
 import { expect, it } from 'vitest';
 import { RUNNING_MAX } from '../../../src/client/routing/call-queue.js';
 import { startCluster } from '../../support/simulated-cluster.js';

@@ -1,4 +1,7 @@
-/** A `getMany` and a large commit restart their timeout when they reach a further region, but not when they repeat one. */
+/**
+ * A `getMany` and a large commit restart their timeout when they reach a further region, but not when they repeat one.
+ */
+
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { ClusterCalls } from '../../../src/client/cluster-calls.js';
 import { Routes } from '../../../src/client/routing/routes.js';
@@ -21,7 +24,10 @@ async function start(strictTimeout = false) {
   return { world, db };
 }
 
-/** The route of each key is missing for `delayMs` from its first lookup. The returned function makes all routes missing again. */
+/**
+ * The route of each key is missing for `delayMs` from its first lookup. The returned function makes all routes missing
+ * again.
+ */
 function delayRoutes(world: SimulatedCluster, delayMs: number): () => void {
   const foundAtUs = new Map<string, number>();
   onTestFinished(
@@ -59,7 +65,10 @@ it('times out if a getMany looks up the same routes in every attempt', async () 
   });
 });
 
-/** Runs a large commit with a batch across all regions. Each prewrite is slow, and the last region refuses the first `refusals`. */
+/**
+ * Runs a large commit with a batch across all regions. Each prewrite is slow, and the last region refuses the first
+ * `refusals`.
+ */
 async function commitLarge(refusals: number): Promise<(string | undefined)[]> {
   const { world, db } = await start();
   // Only the Redis gateway makes large commits, so the client has no method for them.

@@ -1,4 +1,8 @@
-/** Tests calls that wait behind locks, long queues and dead clients (docs/internals/waiting.md). All times are simulated. */
+/**
+ * Tests calls that wait behind locks, long queues and dead clients (docs/internals/waiting.md). All times are
+ * simulated.
+ */
+
 import { expect, it } from 'vitest';
 import { ClusterAdmin } from '../../../src/client/admin/cluster-admin.js';
 import type { ClusterClient, ConnectOptions } from '../../../src/client/index.js';
@@ -10,17 +14,14 @@ import { inDoubt, intercept, isCommitOf } from '../support/intercept.js';
 
 const NODES = ['10.0.0.1', '10.0.0.2', '10.0.0.3', '10.0.1.1'];
 const clientHost = (n: number): string => `10.0.2.${n}`;
-const many = <T>(count: number, run: (i: number) => T): T[] =>
-  Array.from({ length: count }, (_, i) => run(i));
+const many = <T>(count: number, run: (i: number) => T): T[] => Array.from({ length: count }, (_, i) => run(i));
 const putAll = (db: ClusterClient, ...keys: string[]) =>
   db.batch(keys.map((key) => ({ type: 'put', key, value: '0' })));
 
 /** Starts a cluster, and waits until its version allows reservations. */
 async function started<World extends SimulatedCluster>(world: World): Promise<World> {
   await world.start();
-  await world.until(() =>
-    [...world.nodes.values()].every(({ store }) => store.regions.cluster.allows(2)),
-  );
+  await world.until(() => [...world.nodes.values()].every(({ store }) => store.regions.cluster.allows(2)));
   return world;
 }
 
@@ -43,8 +44,7 @@ async function distantClients(
     isSteady: true,
   };
   for (const host of many(count, (i) => clientHost(first + i))) {
-    for (const node of NODES)
-      world.net.link(host, node).options = world.net.link(node, host).options = link;
+    for (const node of NODES) world.net.link(host, node).options = world.net.link(node, host).options = link;
   }
   return dbs;
 }
@@ -105,24 +105,20 @@ it('does not wait for dead writers one after another', async () => {
   await lockFor(world, 200);
   void Promise.allSettled(dying.map((one) => one.put('a', '1')));
   await world.settled(world.nap(100));
-  for (const i of dying.keys())
-    world.machineAt(clientHost(i + 1)).die({ kind: 'power', policy: { seed: 1 } });
+  for (const i of dying.keys()) world.machineAt(clientHost(i + 1)).die({ kind: 'power', policy: { seed: 1 } });
   await world.settled(putAll(db, 'a', 'y'));
   expect(text(await world.settled(db.get('y')))).toBe('0');
 });
 
-it.each(['b', 'y'])(
-  'writes the key %s while a batch of it waits for the lock of another key',
-  async (key) => {
-    const world = await started(new SimulatedCluster({ cuts: ['n'] }));
-    const [db, waiter] = [await world.connect({ timeoutMs: 1000 }), await world.connect()];
-    await lockFor(world, 15_000);
-    putAll(waiter, 'a', 'b', key).catch(() => undefined);
-    await world.settled(world.nap(100));
-    await world.settled(db.put('b', '1'));
-    expect(text(await world.settled(db.get('b')))).toBe('1');
-  },
-);
+it.each(['b', 'y'])('writes the key %s while a batch of it waits for the lock of another key', async (key) => {
+  const world = await started(new SimulatedCluster({ cuts: ['n'] }));
+  const [db, waiter] = [await world.connect({ timeoutMs: 1000 }), await world.connect()];
+  await lockFor(world, 15_000);
+  putAll(waiter, 'a', 'b', key).catch(() => undefined);
+  await world.settled(world.nap(100));
+  await world.settled(db.put('b', '1'));
+  expect(text(await world.settled(db.get('b')))).toBe('1');
+});
 
 it('keeps a line that outlasts the timeout of its calls through a split', async () => {
   const world = await started(new SimulatedCluster({ cuts: ['n'] }));
@@ -176,9 +172,7 @@ it('applies each waiting write once although replies are lost', async () => {
   let replies = 0;
   intercept(async (call, handle) => {
     const response = await handle();
-    return (call.kind === 'write' || call.kind === 'reserve') && replies++ % 3 === 0
-      ? inDoubt()
-      : response;
+    return (call.kind === 'write' || call.kind === 'reserve') && replies++ % 3 === 0 ? inDoubt() : response;
   });
   const add = { type: 'add', key: 'a', value: 1 } as const;
   const writes = dbs.map((db, i) => db.batch(i % 2 === 0 ? [add] : [add, { ...add, key: 'z' }]));

@@ -1,27 +1,18 @@
 /**
- * Three nodes that share one state and respond like a replicated store. The leader can change, writes are deduplicated by request id, and a
- * test can choose the fate of each request. The cluster records protocol violations of clients.
+ * Three nodes that share one state and respond like a replicated store. The leader can change, writes are deduplicated
+ * by request id, and a test can choose the fate of each request. The cluster records protocol violations of clients.
  */
+
 import { compareArrays } from '../../../src/base/bytes/bytes.js';
 import { crc32Of } from '../../../src/base/bytes/crc32.js';
 import type { Env } from '../../../src/base/env.js';
 import type { Prng } from '../../../src/base/prng.js';
-import {
-  type ClusterClient,
-  connectWithEnv,
-  type ConnectOptions,
-} from '../../../src/client/index.js';
+import { type ClusterClient, connectWithEnv, type ConnectOptions } from '../../../src/client/index.js';
 import type { Call, Request, Result, RpcResponse } from '../../../src/rpc/messages/calls.js';
-import type {
-  FoundRow,
-  GetCall,
-  ReadSnapshot,
-  ScanCall,
-  WriteCall,
-} from '../../../src/rpc/messages/kv.js';
+import type { FoundRow, GetCall, ReadSnapshot, ScanCall, WriteCall } from '../../../src/rpc/messages/kv.js';
 import { NO_TRAFFIC, type RegionStatus } from '../../../src/rpc/messages/status.js';
-import type { StoreService } from '../../../src/rpc/services.js';
 import type { RpcServer } from '../../../src/rpc/net/server.js';
+import type { StoreService } from '../../../src/rpc/services.js';
 import { PORT, RpcWorld } from '../../rpc/rpc-world.js';
 
 export const HOSTS = ['10.0.0.1', '10.0.0.2', '10.0.0.3'] as const;
@@ -100,11 +91,7 @@ export class FakeCluster {
     };
   }
 
-  async #handle(
-    storeId: number,
-    env: Env,
-    request: Request,
-  ): Promise<Partial<RpcResponse> & Reply> {
+  async #handle(storeId: number, env: Env, request: Request): Promise<Partial<RpcResponse> & Reply> {
     if (request.call.kind === 'status') return done(this.#status(storeId));
     this.requests++;
     const name = nameOf(request);
@@ -176,9 +163,7 @@ export class FakeCluster {
     const now = { version: this.#version, timeMs: nowMs, regionId: 1 };
     const unmet = call.conditions.findIndex(({ family, key, value }) => {
       const found = this.#find(family, key, now)?.value;
-      return found === undefined || value === undefined
-        ? found !== value
-        : compareArrays(found, value) !== 0;
+      return found === undefined || value === undefined ? found !== value : compareArrays(found, value) !== 0;
     });
     const changed = (call.unchanged ?? []).findIndex(({ family, rows, since }) => {
       const versions = 'key' in rows ? this.#rows.get(rowId(family, rows.key)) : undefined;
@@ -277,10 +262,7 @@ type Reply = Pick<RpcResponse, 'outcome' | 'result' | 'failure'>;
 
 const done = (result: Result): Reply => ({ outcome: 'done', result, failure: undefined });
 
-function refused(
-  code: 'NOKV_NOT_LEADER' | 'NOKV_BUSY' | 'NOKV_EPOCH',
-  outcome: 'none' | 'unknown' = 'none',
-): Reply {
+function refused(code: 'NOKV_NOT_LEADER' | 'NOKV_BUSY' | 'NOKV_EPOCH', outcome: 'none' | 'unknown' = 'none'): Reply {
   const isRetryable = code !== 'NOKV_EPOCH';
   const failure = { code, message: 'Cannot now', hint: '', isRetryable, details: {} };
   return { outcome, result: undefined, failure };
@@ -297,8 +279,7 @@ function summaryOf(call: Call): string {
     .join(' ');
 }
 
-const rowId = (family: number, key: Uint8Array): string =>
-  `${family}:${Buffer.from(key).toString('hex')}`;
+const rowId = (family: number, key: Uint8Array): string => `${family}:${Buffer.from(key).toString('hex')}`;
 
 function nameOf({ requestId: command }: Request): string | undefined {
   return command === undefined ? undefined : `${command.client}/${command.number}`;

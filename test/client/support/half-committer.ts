@@ -1,4 +1,7 @@
-/** Leaves transactions as a client does that dies during its two-phase commit. The regions must be cut at "g" and "t". */
+/**
+ * Leaves transactions as a client does that dies during its two-phase commit. The regions must be cut at "g" and "t".
+ */
+
 import { expect } from 'vitest';
 import { reachCluster } from '../../../src/client/reach-cluster.js';
 import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
@@ -7,8 +10,8 @@ import { requestFor } from '../../rpc/request-for.js';
 import type { SimulatedCluster } from '../../support/simulated-cluster.js';
 
 /**
- * Returns a function that prewrites keys, of which the first is the primary, commits in the regions of `committed`, and returns the
- * startTs. Key "i" is deleted, and every other key gets the value "new".
+ * Returns a function that prewrites keys, of which the first is the primary, commits in the regions of `committed`, and
+ * returns the startTs. Key "i" is deleted, and every other key gets the value "new".
  */
 export async function halfCommitter(world: SimulatedCluster, storeOf: (key: string) => number) {
   const { calls } = await world.settled(reachCluster(world.clientEnv(), world.addresses));
@@ -30,9 +33,7 @@ export async function halfCommitter(world: SimulatedCluster, storeOf: (key: stri
         expiresAt: 0,
       } as const;
       const operations = [key === 'i' ? ({ type: 'del', ...row(key) } as const) : put];
-      expect(
-        (await send(key, { kind: 'prewrite', transaction, conditions: [], operations })).failure,
-      ).toBeUndefined();
+      expect((await send(key, { kind: 'prewrite', transaction, conditions: [], operations })).failure).toBeUndefined();
     }
     const commit = {
       kind: 'resolve',
@@ -41,8 +42,9 @@ export async function halfCommitter(world: SimulatedCluster, storeOf: (key: stri
       commitTs: await timestamp(),
       isExpired: false,
     } as const;
-    for (const key of committed)
+    for (const key of committed) {
       expect((await send(key, { ...commit, key: Buffer.from(key) })).failure).toBeUndefined();
+    }
     return transaction.startTs;
   };
 }

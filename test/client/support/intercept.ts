@@ -1,4 +1,5 @@
 /** Faults at single requests, for every store of a test. */
+
 import { onTestFinished } from 'vitest';
 import { refused } from '../../../src/raftstore/responses.js';
 import { Store } from '../../../src/raftstore/store.js';
@@ -8,11 +9,7 @@ import type { SimulatedWorld } from '../../support/simulated-world.js';
 import { text } from '../../support/utf8.js';
 
 /** `handle` lets the store do the request. */
-type Interceptor = (
-  call: Call,
-  handle: () => Promise<RpcResponse>,
-  regionId: number,
-) => Promise<RpcResponse>;
+type Interceptor = (call: Call, handle: () => Promise<RpcResponse>, regionId: number) => Promise<RpcResponse>;
 
 /** Lasts until the end of the test, or until the returned function is called. */
 export function intercept(interceptor: Interceptor): () => void {
@@ -40,17 +37,13 @@ export function limitRate(
   });
 }
 
-export function refusal(
-  code: Failure['code'],
-  init: Parameters<typeof refused>[2] = {},
-): Promise<RpcResponse> {
+export function refusal(code: Failure['code'], init: Parameters<typeof refused>[2] = {}): Promise<RpcResponse> {
   const reply = refused(code, 'refused by the test', init);
   return Promise.resolve({ ...reply, clockMs: 0, leaderStore: 0, term: 0 });
 }
 
 /** The answer of a leader that lost its leadership after it had proposed the request. */
-export const inDoubt = (): Promise<RpcResponse> =>
-  refusal('NOKV_TIMEOUT', { outcome: 'unknown', isRetryable: true });
+export const inDoubt = (): Promise<RpcResponse> => refusal('NOKV_TIMEOUT', { outcome: 'unknown', isRetryable: true });
 
 export const isCommitOf = (call: Call, key: string): boolean =>
   call.kind === 'resolve' && call.step.startsWith('commit') && text(call.key) === key;

@@ -1,4 +1,5 @@
 /** A cluster in which another leader has overwritten the last write of region 1, whose first leader now leads again. */
+
 import { expect } from 'vitest';
 import { startCluster } from '../../support/simulated-cluster.js';
 

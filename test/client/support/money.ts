@@ -1,4 +1,5 @@
 /** Clients that move money between two hundred accounts, and count it, while something happens to the regions. */
+
 import { expect } from 'vitest';
 import type { ClusterClient } from '../../../src/client/index.js';
 import type { SimulatedCluster } from '../../support/simulated-cluster.js';

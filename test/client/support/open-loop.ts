@@ -1,4 +1,5 @@
 /** Starts writes at a fixed rate in simulated time, and records how and when each of them ends. */
+
 import type { NokvError } from '../../../src/base/errors.js';
 import type { SimulatedWorld } from '../../support/simulated-world.js';
 
@@ -31,7 +32,10 @@ export class OpenLoop {
     this.endings.push({ outcome, tookMs: this.nowMs - sinceMs, atMs: this.nowMs });
   }
 
-  /** Starts `perMs` writes a millisecond for `ms`, and waits for their ends. Returns the successes per millisecond within `ms`. */
+  /**
+   * Starts `perMs` writes a millisecond for `ms`, and waits for their ends. Returns the successes per millisecond
+   * within `ms`.
+   */
   async offer(write: (i: number) => Promise<unknown>, perMs: number, ms: number): Promise<number> {
     const startMs = this.nowMs;
     let started = 0;

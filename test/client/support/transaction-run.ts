@@ -1,14 +1,18 @@
-/** Transactions of several clients on three stores, and the history that they leave for the judge (src/sim/check/transactions.ts). */
+/**
+ * Transactions of several clients on three stores, and the history that they leave for the judge
+ * (src/sim/check/transactions.ts).
+ */
+
 import { ConflictError } from '../../../src/base/errors.js';
 import { Prng } from '../../../src/base/prng.js';
 import { CallContext } from '../../../src/client/routing/call-context.js';
 import { type ClusterIsolation, ClusterTransaction } from '../../../src/client/txn/transaction.js';
+import { Peer } from '../../../src/raftstore/peer.js';
 import type { Call, Result } from '../../../src/rpc/messages/calls.js';
 import type { ReadSnapshot } from '../../../src/rpc/messages/kv.js';
-import { Peer } from '../../../src/raftstore/peer.js';
-import { patch, type Undo } from '../../support/patch.js';
-import { StoreGroup } from '../../raftstore/store-group.js';
 import type { Found, Op, Txn } from '../../../src/sim/check/transactions.js';
+import { StoreGroup } from '../../raftstore/store-group.js';
+import { patch, type Undo } from '../../support/patch.js';
 
 const KEYS = ['a', 'b', 'c', 'd', 'e', 'f'];
 const CLIENTS = 6;
@@ -67,12 +71,7 @@ export class TransactionRun {
     };
     const { clock } = this.stores;
     const log = { write: () => undefined };
-    const read = async (
-      _: string,
-      family: number,
-      keys: readonly Uint8Array[],
-      at?: ReadSnapshot,
-    ) => {
+    const read = async (_: string, family: number, keys: readonly Uint8Array[], at?: ReadSnapshot) => {
       const result = await this.#ask({ kind: 'get', family, keys, bytesMax: 1e6, at });
       if (result.kind !== 'get') throw new Error('no answer');
       return result;
@@ -140,7 +139,10 @@ export class TransactionRun {
     txn.ended = ++this.#moment;
   }
 
-  /** The log has the order of the commits. The engine does not: a flush drops a value that its own entry has overwritten. */
+  /**
+   * The log has the order of the commits. The engine does not: a flush drops a value that its own entry has
+   * overwritten.
+   */
   #recordWriters(): Undo {
     const writers = this.#writers;
     return patch(

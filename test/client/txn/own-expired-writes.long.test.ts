@@ -1,4 +1,5 @@
 /** A cluster transaction judges the expiry of its own writes at the time of its snapshot, as an embedded one does. */
+
 import { describe, expect, it } from 'vitest';
 import type { ClusterTransaction } from '../../../src/client/txn/transaction.js';
 import { startCluster } from '../../support/simulated-cluster.js';
@@ -75,8 +76,9 @@ describe.each([
     await run((txn) => {
       txn.put('a', '5', past);
       txn.put('z', '5', future);
-      for (let i = 1; i <= count; i++)
+      for (let i = 1; i <= count; i++) {
         for (const key of ['a', 'z']) txn.add(key, 1, { expiresAt: future.expiresAt + i });
+      }
     });
     const rows = await world.settled(Promise.all([db.getEntry('a'), db.getEntry('z')]));
     expect(rows.map((row) => [text(row?.value), row?.expiresAt])).toEqual([

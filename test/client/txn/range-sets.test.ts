@@ -1,4 +1,5 @@
 /** The sets of ranges that a transaction has read or deleted. */
+
 import { expect, it } from 'vitest';
 import { containsKey } from '../../../src/base/key-range.js';
 import { Prng } from '../../../src/base/prng.js';
@@ -10,8 +11,7 @@ import { utf8 } from '../../support/utf8.js';
 it('merges reads into a range with the farthest end and the earliest expiry time', () => {
   const reads = new ReadSet();
   reads.addRange(0, { start: utf8('a'), end: utf8('f') });
-  for (const [key, expiresAt] of Object.entries({ b: 90, c: 70, d: 0, e: 80 }))
-    reads.addKey(0, utf8(key), expiresAt);
+  for (const [key, expiresAt] of Object.entries({ b: 90, c: 70, d: 0, e: 80 })) reads.addKey(0, utf8(key), expiresAt);
   // This key of another family makes the read set too large.
   reads.addKey(1, new Uint8Array(UNCHANGED_BYTES_MAX), 0);
   expect(reads.dependencies([], 5)[0]).toEqual({
@@ -24,9 +24,7 @@ it('merges reads into a range with the farthest end and the earliest expiry time
 
 it('covers exactly the keys of the deleted ranges', () => {
   const random = new Prng(1);
-  const rows = [0, 1].flatMap((family) =>
-    Array.from({ length: 12 }, (_, i) => ({ family, key: Uint8Array.of(i) })),
-  );
+  const rows = [0, 1].flatMap((family) => Array.from({ length: 12 }, (_, i) => ({ family, key: Uint8Array.of(i) })));
   for (let round = 0; round < 100; round++) {
     const ranges = Array.from({ length: 5 }, () => {
       const start = random.below(10);

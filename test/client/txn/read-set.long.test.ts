@@ -1,9 +1,10 @@
 /** A read set of any size fits a commit request, and still covers all that was read. */
+
 import { expect, it } from 'vitest';
+import { containsKey } from '../../../src/base/key-range.js';
 import { Prng } from '../../../src/base/prng.js';
 import { ReadSet } from '../../../src/client/txn/read-set.js';
 import { FAMILY_DEFAULT, FAMILY_LOCK } from '../../../src/engine/key.js';
-import { containsKey } from '../../../src/base/key-range.js';
 import { checkWrite } from '../../../src/raftstore/write/write-evaluator.js';
 import { type Unchanged, UNCHANGED_MAX } from '../../../src/rpc/messages/kv.js';
 import { startCluster } from '../../support/simulated-cluster.js';
@@ -14,8 +15,7 @@ const covering = (reads: readonly Unchanged[], family: number, key: string): Unc
     return other === family && ('key' in rows ? bytes.equals(rows.key) : containsKey(rows, bytes));
   });
 
-const mustFit = (unchanged: readonly Unchanged[]): number =>
-  checkWrite({ conditions: [], unchanged, operations: [] });
+const mustFit = (unchanged: readonly Unchanged[]): number => checkWrite({ conditions: [], unchanged, operations: [] });
 
 it('keeps single keys while they fit', () => {
   const reads = new ReadSet();

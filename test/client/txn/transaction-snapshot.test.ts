@@ -1,4 +1,5 @@
 /** How a transaction takes its snapshot, if a read fails or a region refuses it. */
+
 import { expect, it } from 'vitest';
 import type { ClusterTransaction } from '../../../src/client/txn/transaction.js';
 import type { Call } from '../../../src/rpc/messages/calls.js';
@@ -11,30 +12,25 @@ const READS = {
   scan: async (txn: ClusterTransaction) => text((await txn.scan().next())?.value),
 };
 
-it.each(['get', 'scan'] as const)(
-  'serves the %s of a view when PD starts after the stores',
-  async (name) => {
-    const world = new SimulatedCluster({ cuts: ['n'] });
-    await world.settled(Promise.all(world.firstStartsOfStores()));
-    const db = await world.connect();
-    await world.settled(db.put('a', 'early'));
-    const viewing = db.view(READS[name]);
-    await world.settled(Promise.all(world.firstStartsOfPd()));
-    expect(await world.settled(viewing)).toBe('early');
-  },
-);
+it.each(['get', 'scan'] as const)('serves the %s of a view when PD starts after the stores', async (name) => {
+  const world = new SimulatedCluster({ cuts: ['n'] });
+  await world.settled(Promise.all(world.firstStartsOfStores()));
+  const db = await world.connect();
+  await world.settled(db.put('a', 'early'));
+  const viewing = db.view(READS[name]);
+  await world.settled(Promise.all(world.firstStartsOfPd()));
+  expect(await world.settled(viewing)).toBe('early');
+});
 
 /** PD reads its own rows through the same class, but never these keys. */
-const isRead = (call: Call): boolean =>
-  call.kind === 'get' && ['a', 'z'].includes(text(call.keys[0]) ?? '');
+const isRead = (call: Call): boolean => call.kind === 'get' && ['a', 'z'].includes(text(call.keys[0]) ?? '');
 
 const HISTORY = { details: { reason: 'history', key: null, startTs: 0, conflictTs: 0 } };
 
 it('moves all unfinished reads of a view to the new snapshot', async () => {
   const world = await startCluster({ stores: [1], cuts: ['n'] });
   const db = await world.connect();
-  const write = (value: string): Promise<void> =>
-    db.batch(['a', 'z'].map((key) => ({ type: 'put', key, value })));
+  const write = (value: string): Promise<void> => db.batch(['a', 'z'].map((key) => ({ type: 'put', key, value })));
   await world.settled(write('old'));
   let written: Promise<void> | undefined;
   const seen = new Set<number>();
@@ -61,8 +57,7 @@ it('never moves the snapshot of a view after a row that it has read has changed'
   });
   await expect(world.settled(viewing)).rejects.toMatchObject({
     code: 'NOKV_CONFLICT',
-    message:
-      'Cannot read at this snapshot: it is too old, or was taken while a region could not reach PD',
+    message: 'Cannot read at this snapshot: it is too old, or was taken while a region could not reach PD',
     details: { reason: 'history' },
   });
 });

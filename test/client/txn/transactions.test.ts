@@ -1,4 +1,5 @@
 /** Transactions on a cluster keep what their isolation promises. */
+
 import { describe, expect, it, vi } from 'vitest';
 import { ConflictError } from '../../../src/base/errors.js';
 import type { ClusterIsolation } from '../../../src/client/txn/transaction.js';

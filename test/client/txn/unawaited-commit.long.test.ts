@@ -1,4 +1,5 @@
 /** The function of a transaction need not await its own commit. An unhandled rejection fails the test. */
+
 import { expect, it } from 'vitest';
 import { startCluster } from '../../support/simulated-cluster.js';
 import { intercept, refusal } from '../support/intercept.js';
@@ -34,9 +35,7 @@ it('reports once that the transaction expired before a commit that the function 
 it('retries if a read met a conflict before a commit that the function did not await', async () => {
   const world = await startCluster({ seed: 3 });
   const db = await world.connect();
-  const undo = intercept((call, handle) =>
-    call.kind === 'get' ? refusal('NOKV_CHANGED') : handle(),
-  );
+  const undo = intercept((call, handle) => (call.kind === 'get' ? refusal('NOKV_CHANGED') : handle()));
   let runs = 0;
   const running = db.transaction(async (txn) => {
     await txn.get('a').catch(undo);

@@ -1,11 +1,8 @@
 /** A view moves to a new snapshot after a refusal only if all that it has read is the same there. */
+
 import { describe, expect, it } from 'vitest';
 import type { NokvError } from '../../../src/base/errors.js';
-import {
-  type ClusterClient,
-  type ClusterTransaction,
-  connectWithEnv,
-} from '../../../src/client/index.js';
+import { type ClusterClient, type ClusterTransaction, connectWithEnv } from '../../../src/client/index.js';
 import { RECORDED_READS_MAX } from '../../../src/client/txn/transaction-snapshot.js';
 import type { Call } from '../../../src/rpc/messages/calls.js';
 import { type SimulatedCluster, startCluster } from '../../support/simulated-cluster.js';
@@ -15,8 +12,7 @@ import { intercept, isCommitOf, refusal } from '../support/intercept.js';
 const HISTORY = { details: { reason: 'history', key: null, startTs: 0, conflictTs: 0 } };
 const CONFLICT = { code: 'NOKV_CONFLICT', details: { reason: 'history' } };
 
-const isGetOf = (call: Call, key: string): boolean =>
-  call.kind === 'get' && text(call.keys[0]) === key;
+const isGetOf = (call: Call, key: string): boolean => call.kind === 'get' && text(call.keys[0]) === key;
 
 /** Makes the region of "z" refuse the first snapshot at which that key is read. */
 function refuseFirstSnapshot(): void {
@@ -54,8 +50,7 @@ async function viewAround(read: Read, change: Change): Promise<string | undefine
 }
 
 const get: (key: string) => Read = (key) => (txn) => txn.get(key);
-const scan: (range: Parameters<ClusterTransaction['scan']>[0]) => Read = (range) => (txn) =>
-  txn.scan(range).take(100);
+const scan: (range: Parameters<ClusterTransaction['scan']>[0]) => Read = (range) => (txn) => txn.scan(range).take(100);
 const put: (key: string) => Change = (key) => (db) => db.put(key, 'new');
 const nothing: Change = () => Promise.resolve();
 const expire: Change = (_, world) => world.nap(6000);
@@ -151,9 +146,7 @@ describe('a view whose snapshot is refused', () => {
   ])('has read London in an index, and a row of %s is added: %s', async (city, expected) => {
     const { world, db } = await started();
     const encodings = { keyEncoding: 'utf8', valueEncoding: 'utf8' } as const;
-    const typed = await world.settled(
-      connectWithEnv(world.clientEnv(), world.addresses, encodings),
-    );
+    const typed = await world.settled(connectWithEnv(world.clientEnv(), world.addresses, encodings));
     const users = await world.settled(typed.define<string, { city: string }>('users'));
     const byCity = await world.settled(users.index('city', { fields: ['city'] }));
     await world.settled(users.put('u1', { city: 'London' }));
@@ -163,9 +156,7 @@ describe('a view whose snapshot is refused', () => {
       await db.put('z', 'new');
       return txn.get('z');
     });
-    expect(await world.settled(viewing).catch((error: unknown) => (error as NokvError).code)).toBe(
-      expected,
-    );
+    expect(await world.settled(viewing).catch((error: unknown) => (error as NokvError).code)).toBe(expected);
   });
 
   it('stays at its snapshot if the validation times out', async () => {

@@ -1,19 +1,15 @@
 /** The client of a cluster with encodings and collections. */
+
 import { expect, it } from 'vitest';
 import type { TypedClient } from '../../../src/client/index.js';
 import { openTexts } from '../../api/fixture.js';
-import {
-  FOUR_REGIONS,
-  type SimulatedCluster,
-  startCluster,
-} from '../../support/simulated-cluster.js';
+import { FOUR_REGIONS, type SimulatedCluster, startCluster } from '../../support/simulated-cluster.js';
 
 type Client = TypedClient<string, number>;
 const TEXTS: object = { keyEncoding: 'utf8', valueEncoding: 'json' };
 const TUPLES = { keyEncoding: 'ordered', valueEncoding: 'msgpack' } as const;
 
-const connectTo = async (world: SimulatedCluster): Promise<Client> =>
-  (await world.connect(TEXTS)) as unknown as Client;
+const connectTo = async (world: SimulatedCluster): Promise<Client> => (await world.connect(TEXTS)) as unknown as Client;
 
 /** This program runs on both an embedded database and a cluster. */
 async function program(db: Client): Promise<void> {
@@ -35,14 +31,12 @@ async function program(db: Client): Promise<void> {
   const unmet = { code: 'NOKV_CONFLICT' };
   await expect(db.put('total', 9, { ifValue: await db.get('none') })).rejects.toMatchObject(unmet);
   await expect(visits.del(['ada', 9], { ifValue: undefined })).rejects.toMatchObject(unmet);
-  await expect(
-    db.batch([{ type: 'del', in: visits, key: ['ada', 9], ifValue: undefined }]),
-  ).rejects.toMatchObject(unmet);
+  await expect(db.batch([{ type: 'del', in: visits, key: ['ada', 9], ifValue: undefined }])).rejects.toMatchObject(
+    unmet,
+  );
   expect(await db.getMany(['total', 'none'])).toEqual([2, undefined]);
   expect(await visits.view((txn) => txn.has(['ada', 9]))).toBe(true);
-  expect(await db.scan({ keysOnly: true }).take(9)).toMatchObject([
-    { key: 'total', value: undefined },
-  ]);
+  expect(await db.scan({ keysOnly: true }).take(9)).toMatchObject([{ key: 'total', value: undefined }]);
   const found: unknown[] = [];
   for await (const { key, value } of visits.scan({ prefix: ['ada'] })) found.push(key[1], value);
   expect(found).toEqual([9, new Date(2), 10, new Date(1)]);
@@ -65,8 +59,6 @@ it('runs a typed program of the embedded database, and stores the same bytes', a
 it('refuses a collection of another client', async () => {
   const world = await startCluster();
   const [db, other] = [await connectTo(world), await connectTo(world)];
-  await expect(db.batch([{ type: 'del', in: other.collection('a'), key: 'k' }])).rejects.toThrow(
-    'another client',
-  );
+  await expect(db.batch([{ type: 'del', in: other.collection('a'), key: 'k' }])).rejects.toThrow('another client');
   await world.settled(Promise.all([db.close(), other.close()]));
 });

@@ -1,4 +1,5 @@
 /** Watchers see every write once and in order, whatever becomes of the nodes and the regions. */
+
 import { expect, it } from 'vitest';
 import { Prng } from '../../../src/base/prng.js';
 import { ClusterAdmin } from '../../../src/client/admin/cluster-admin.js';
@@ -11,32 +12,24 @@ const KINDS = 6;
 /** Splits, merges or moves the leader of a region, or restarts PD or a store. The last kind is a power loss. */
 async function strike(world: SimulatedCluster, random: Prng, kind: number): Promise<void> {
   const env = world.clientEnv();
-  const ids = [...world.nodes.values()].flatMap(({ store }) =>
-    [...store.peers].map(({ regionId }) => regionId),
-  );
+  const ids = [...world.nodes.values()].flatMap(({ store }) => [...store.peers].map(({ regionId }) => regionId));
   const region = ids[random.below(ids.length)] as number;
   const storeId = 1 + random.below(3);
   const ignore = (): undefined => undefined;
   switch (kind) {
     case 0:
       await world.settled(
-        new ClusterAdmin(world.addresses, { env })
-          .split(Buffer.from(`${'cikqu'[random.below(5)]}`))
-          .catch(ignore),
+        new ClusterAdmin(world.addresses, { env }).split(Buffer.from(`${'cikqu'[random.below(5)]}`)).catch(ignore),
       );
       return;
     case 1:
       // Region 1 can only be the target of a merge.
       await world.settled(
-        new ClusterAdmin(world.addresses, { env })
-          .merge(region === 1 ? Math.max(...ids) : region)
-          .catch(ignore),
+        new ClusterAdmin(world.addresses, { env }).merge(region === 1 ? Math.max(...ids) : region).catch(ignore),
       );
       return;
     case 2:
-      await world.settled(
-        new ClusterAdmin(world.addresses, { env }).transferLeader(region, storeId).catch(ignore),
-      );
+      await world.settled(new ClusterAdmin(world.addresses, { env }).transferLeader(region, storeId).catch(ignore));
       return;
     case 3:
       world.kill('pd');

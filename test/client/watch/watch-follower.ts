@@ -1,7 +1,10 @@
-/** Writers that increase the value of each key, and watchers that rebuild the rows from the changes that they receive. */
-import type { Change } from '../../../src/base/rows/change.js';
+/**
+ * Writers that increase the value of each key, and watchers that rebuild the rows from the changes that they receive.
+ */
+
 import { NokvError } from '../../../src/base/errors.js';
 import type { Prng } from '../../../src/base/prng.js';
+import type { Change } from '../../../src/base/rows/change.js';
 import type { ClusterClient, ClusterWatch } from '../../../src/client/index.js';
 import { text } from '../../support/utf8.js';
 
@@ -17,11 +20,7 @@ export class Follower {
   count = 0;
   readonly #isKeeping: boolean;
 
-  constructor(
-    isKeeping = false,
-    rows = new Map<string, string>(),
-    last = new Map<string, number>(),
-  ) {
+  constructor(isKeeping = false, rows = new Map<string, string>(), last = new Map<string, number>()) {
     this.#isKeeping = isKeeping;
     this.rows = rows;
     this.#last = last;
@@ -31,8 +30,9 @@ export class Follower {
     if (change.type === 'deleteRange') throw new Error('a cluster has no range deletes');
     const key = text(change.key);
     this.count++;
-    if (change.type === 'del') this.rows.delete(key);
-    else {
+    if (change.type === 'del') {
+      this.rows.delete(key);
+    } else {
       const value = text(change.value);
       // Each value is written once, and never before an earlier one.
       const before = this.#last.get(key) ?? -1;
@@ -71,10 +71,13 @@ export async function writeRows(
     await nap();
     const key = keys[random.below(keys.length)] as string;
     try {
-      if (random.chance(1, 8)) await db.del(key);
-      else if (random.chance(1, 6)) {
+      if (random.chance(1, 8)) {
+        await db.del(key);
+      } else if (random.chance(1, 6)) {
         await db.batch(keys.map((one) => ({ type: 'put', key: one, value: `${i}.${name}` })));
-      } else await db.put(key, `${i}.${'x'.repeat(random.below(600))}`);
+      } else {
+        await db.put(key, `${i}.${'x'.repeat(random.below(600))}`);
+      }
       count++;
     } catch (error) {
       if (!(error instanceof NokvError)) throw error;
@@ -84,11 +87,7 @@ export async function writeRows(
 }
 
 /** Writes two distant rows that must always be equal. */
-export async function writePairs(
-  db: ClusterClient,
-  isOver: () => boolean,
-  nap: () => Promise<void>,
-): Promise<number> {
+export async function writePairs(db: ClusterClient, isOver: () => boolean, nap: () => Promise<void>): Promise<number> {
   let count = 0;
   for (let i = 0; !isOver(); i++) {
     await nap();

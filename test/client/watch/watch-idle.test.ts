@@ -1,4 +1,8 @@
-/** A watch that begins in an idle region has the whole history window ahead of it, however old the region's last version is. */
+/**
+ * A watch that begins in an idle region has the whole history window ahead of it, however old the region's last version
+ * is.
+ */
+
 import { expect, it } from 'vitest';
 import { Prng } from '../../../src/base/prng.js';
 import type { ClusterWatch } from '../../../src/client/watch/cluster-watch.js';

@@ -1,4 +1,5 @@
 /** An entry that another leader has overwritten closes no version. */
+
 import { expect, it } from 'vitest';
 import { text } from '../../support/utf8.js';
 import { loseLastWrite } from '../support/lost-write.js';

@@ -8,9 +8,7 @@ it('continues a watch after the final refusal of a 880dfc0 store that shuts down
   const db = await world.connect();
   let refusals = 0;
   intercept((call, handle) =>
-    call.kind === 'changes' && call.after !== undefined && ++refusals === 1
-      ? refusal('NOKV_CLOSED')
-      : handle(),
+    call.kind === 'changes' && call.after !== undefined && ++refusals === 1 ? refusal('NOKV_CLOSED') : handle(),
   );
   const watch = db.watch();
   await world.settled(db.put('a', '1'));

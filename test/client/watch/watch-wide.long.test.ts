@@ -1,4 +1,5 @@
 /** A watch with as many regions as its client has slots for long polls. */
+
 import { expect, it } from 'vitest';
 import { startCluster, timesOf } from '../../support/simulated-cluster.js';
 
@@ -17,9 +18,7 @@ it('delivers a change without waiting for the long polls of the other regions', 
     await world.pass(7_000);
     await world.settled(db.put('a', 'value'));
     const writtenMs = clock.monotonicMs();
-    expect(await world.settled(next.then(() => clock.monotonicMs() - writtenMs))).toBeLessThan(
-      2_000,
-    );
+    expect(await world.settled(next.then(() => clock.monotonicMs() - writtenMs))).toBeLessThan(2_000);
   }
   await world.settled(db.close());
 });

@@ -1,7 +1,8 @@
 /** `watch` on a cluster of simulated machines. */
+
 import { describe, expect, it } from 'vitest';
-import type { Change } from '../../../src/base/rows/change.js';
 import { KEY_BYTES_MAX } from '../../../src/base/limits.js';
+import type { Change } from '../../../src/base/rows/change.js';
 import type { ClusterWatch } from '../../../src/client/index.js';
 import { type SimulatedCluster, startCluster, timesOf } from '../../support/simulated-cluster.js';
 import { text } from '../../support/utf8.js';
@@ -15,11 +16,7 @@ function shown(change: Change | undefined): string {
 }
 
 /** Returns the next changes as strings. */
-async function take(
-  world: SimulatedCluster,
-  watch: ClusterWatch,
-  count: number,
-): Promise<string[]> {
+async function take(world: SimulatedCluster, watch: ClusterWatch, count: number): Promise<string[]> {
   const found: string[] = [];
   while (found.length < count) {
     const { value } = await world.settled(watch.next());
@@ -76,21 +73,18 @@ describe.each([
 });
 
 describe('a watcher', () => {
-  it.each([[[]], [['g']]])(
-    'promptly receives a write after an idle period, split at %j',
-    async (cuts) => {
-      const world = await startCluster({ seed: 4, cuts });
-      const db = await world.connect();
-      const watch = db.watch();
-      const next = watch.next();
-      await world.pass(25_000);
-      await world.settled(db.put('a', '1'));
-      const beganUs = world.world.nowUs;
-      await world.settled(next);
-      expect(world.world.nowUs - beganUs).toBeLessThan(20_000);
-      await world.settled(db.close());
-    },
-  );
+  it.each([[[]], [['g']]])('promptly receives a write after an idle period, split at %j', async (cuts) => {
+    const world = await startCluster({ seed: 4, cuts });
+    const db = await world.connect();
+    const watch = db.watch();
+    const next = watch.next();
+    await world.pass(25_000);
+    await world.settled(db.put('a', '1'));
+    const beganUs = world.world.nowUs;
+    await world.settled(next);
+    expect(world.world.nowUs - beganUs).toBeLessThan(20_000);
+    await world.settled(db.close());
+  });
 
   it('receives writes that arrive while it requests a timestamp from an unavailable PD', async () => {
     const world = await startCluster({ seed: 11, cuts: ['g'] });
@@ -112,35 +106,32 @@ describe('a watcher', () => {
     await world.settled(db.close());
   });
 
-  it.each(['down', 'behind'])(
-    'gets whole transactions from a leader that was %s at the call',
-    async (state) => {
-      const world = await startCluster({ seed: 12, cuts: ['g'] });
-      const db = await world.connect();
-      const putPair = (value: string): Promise<void> =>
-        world.settled(db.batch(['a', 'z'].map((key) => ({ type: 'put', key, value }))));
-      await world.pass(1_000);
-      world.kill(2);
-      await putPair('old');
-      await world.pass(1_000);
-      const heal = intercept((call, handle) =>
-        call.kind === 'changes' ? refusal('NOKV_BUSY', { isRetryable: true }) : handle(),
-      );
-      if (state === 'behind') await world.restart(2);
-      await world.pass(5);
-      const watch = db.watch();
-      await world.pass(100);
-      if (state === 'down') await world.restart(2);
-      await world.pass(1_000);
-      const admin = world.admin();
-      await world.settled(admin.transferLeader(1, 2));
-      await world.settled(admin.transferLeader(2, 3));
-      heal();
-      await putPair('new');
-      expect(await take(world, watch, 4)).toEqual(['a=old +', 'z=old', 'a=new +', 'z=new']);
-      await world.settled(db.close());
-    },
-  );
+  it.each(['down', 'behind'])('gets whole transactions from a leader that was %s at the call', async (state) => {
+    const world = await startCluster({ seed: 12, cuts: ['g'] });
+    const db = await world.connect();
+    const putPair = (value: string): Promise<void> =>
+      world.settled(db.batch(['a', 'z'].map((key) => ({ type: 'put', key, value }))));
+    await world.pass(1_000);
+    world.kill(2);
+    await putPair('old');
+    await world.pass(1_000);
+    const heal = intercept((call, handle) =>
+      call.kind === 'changes' ? refusal('NOKV_BUSY', { isRetryable: true }) : handle(),
+    );
+    if (state === 'behind') await world.restart(2);
+    await world.pass(5);
+    const watch = db.watch();
+    await world.pass(100);
+    if (state === 'down') await world.restart(2);
+    await world.pass(1_000);
+    const admin = world.admin();
+    await world.settled(admin.transferLeader(1, 2));
+    await world.settled(admin.transferLeader(2, 3));
+    heal();
+    await putPair('new');
+    expect(await take(world, watch, 4)).toEqual(['a=old +', 'z=old', 'a=new +', 'z=new']);
+    await world.settled(db.close());
+  });
 
   it('receives no part of an earlier transaction from a region that is merged after the call', async () => {
     const world = await startCluster({ seed: 13, cuts: ['g', 'n'] });
@@ -245,9 +236,7 @@ describe('a watcher', () => {
     const before = world.requests();
     await world.pass(20_000);
     expect(world.requests() - before).toBeLessThan(3_000);
-    const operations = watches.map(
-      (_, i) => ({ type: 'put', key: `w${i}.x`, value: 'v' }) as const,
-    );
+    const operations = watches.map((_, i) => ({ type: 'put', key: `w${i}.x`, value: 'v' }) as const);
     const beganUs = world.world.nowUs;
     await world.settled(db.batch(operations));
     const changes = await world.settled(Promise.all(nextChanges));

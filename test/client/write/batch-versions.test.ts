@@ -1,4 +1,7 @@
-/** The entries of one batch of writes get no version beyond PD's next timestamp, even if a read has overtaken the batch. */
+/**
+ * The entries of one batch of writes get no version beyond PD's next timestamp, even if a read has overtaken the batch.
+ */
+
 import { expect, it, onTestFinished } from 'vitest';
 import { StoreTimestamps } from '../../../src/raftstore/time/store-timestamps.js';
 import { wrapMethod } from '../../support/patch.js';
@@ -27,19 +30,15 @@ it('shows all writes of a batch to a later transaction', async () => {
     return handle();
   });
   let isFirst = true;
-  const undo = wrapMethod(
-    StoreTimestamps.prototype,
-    'next',
-    async function (original, count, above) {
-      const timestamp = await original.call(this, count, above);
-      if (count === 1 || !isFirst) return timestamp;
-      isFirst = false;
-      // A large allocation puts PD ahead of its clock, so that its next timestamps are consecutive.
-      await this.allocate(1_000_000, 0);
-      await reader.view((txn) => txn.get('a'));
-      return timestamp;
-    },
-  );
+  const undo = wrapMethod(StoreTimestamps.prototype, 'next', async function (original, count, above) {
+    const timestamp = await original.call(this, count, above);
+    if (count === 1 || !isFirst) return timestamp;
+    isFirst = false;
+    // A large allocation puts PD ahead of its clock, so that its next timestamps are consecutive.
+    await this.allocate(1_000_000, 0);
+    await reader.view((txn) => txn.get('a'));
+    return timestamp;
+  });
   onTestFinished(undo);
   const writes = writers.map((writer, i) =>
     writer.batch(

@@ -1,4 +1,5 @@
 /** A write to several regions is atomic and runs once, whichever reply is lost and whichever node starts first. */
+
 import { describe, expect, it } from 'vitest';
 import { hasCode, type NokvError } from '../../../src/base/errors.js';
 import type { ClusterClient, ClusterTransaction } from '../../../src/client/index.js';
@@ -6,11 +7,7 @@ import { reachCluster } from '../../../src/client/reach-cluster.js';
 import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
 import type { Peer } from '../../../src/raftstore/peer.js';
 import { rejectionOf } from '../../support/outcomes.js';
-import {
-  FOUR_REGIONS,
-  type SimulatedCluster,
-  startCluster,
-} from '../../support/simulated-cluster.js';
+import { FOUR_REGIONS, type SimulatedCluster, startCluster } from '../../support/simulated-cluster.js';
 import { text } from '../../support/utf8.js';
 import { inDoubt, intercept, isCommitOf, refusal } from '../support/intercept.js';
 
@@ -22,8 +19,7 @@ async function countUp(txn: ClusterTransaction, keys: readonly string[]): Promis
 const read = async (world: SimulatedCluster, db: ClusterClient, keys: readonly string[]) =>
   (await world.settled(db.getMany(keys))).map(text);
 
-const failureOf = (promise: Promise<unknown>) =>
-  rejectionOf(promise) as Promise<NokvError | undefined>;
+const failureOf = (promise: Promise<unknown>) => rejectionOf(promise) as Promise<NokvError | undefined>;
 
 describe('a commit whose reply is lost', () => {
   it.each([
@@ -96,18 +92,13 @@ it('counts once when the stores restart before PD, and keeps its watchers', asyn
   expect(text(await world.settled(db.get('z')))).toBe('1');
   await world.restart('pd');
   expect(await read(world, db, ['a', 'z'])).toEqual(['1', '1']);
-  const keys = (await world.settled(changes)).map(
-    ({ value }) => value && 'key' in value && text(value.key),
-  );
+  const keys = (await world.settled(changes)).map(({ value }) => value && 'key' in value && text(value.key));
   expect(keys).toEqual(['a', 'z']);
 });
 
 it('releases its locks while PD is away, and commits when PD is back', async () => {
   const world = await startCluster({ seed: 4, cuts: FOUR_REGIONS });
-  const [db, other] = [
-    await world.connect({ timeoutMs: 30_000 }),
-    await world.connect({ timeoutMs: 3_000 }),
-  ];
+  const [db, other] = [await world.connect({ timeoutMs: 30_000 }), await world.connect({ timeoutMs: 3_000 })];
   await read(world, other, ['a', 'z']);
   let isAway = false;
   intercept((call, handle) => {
@@ -162,14 +153,11 @@ it('does not commit a secondary again when a copy of its prewrite arrives late',
   await read(world, db, ['a', 'z']);
   let late: (() => Promise<unknown>) | undefined;
   intercept((call, handle) => {
-    if (late !== undefined || call.kind !== 'prewrite' || text(call.operations[0]?.key) !== 'z')
-      return handle();
+    if (late !== undefined || call.kind !== 'prewrite' || text(call.operations[0]?.key) !== 'z') return handle();
     late = handle;
     return inDoubt();
   });
-  await world.settled(
-    db.batch(['a', 'z'].map((key) => ({ type: 'put', key, value: 'v', ttlMs: 1_000 }))),
-  );
+  await world.settled(db.batch(['a', 'z'].map((key) => ({ type: 'put', key, value: 'v', ttlMs: 1_000 }))));
   await world.pass(2_000);
   await world.settled(late!());
   expect(world.oldestLock()).toBeGreaterThan(0);
@@ -183,9 +171,7 @@ it('ends a read at its own deadline while a later read resolves the same lock', 
   let isDown = false;
   intercept((call, handle) => {
     if (isCommitOf(call, 'a')) return new Promise(() => undefined);
-    return isDown && call.kind === 'resolve'
-      ? refusal('NOKV_BUSY', { isRetryable: true })
-      : handle();
+    return isDown && call.kind === 'resolve' ? refusal('NOKV_BUSY', { isRetryable: true }) : handle();
   });
   void failureOf(writer.batch(['a', 'z'].map((key) => ({ type: 'put', key, value: 'v' }))));
   await world.pass(100);
@@ -213,8 +199,7 @@ it('commits although every timestamp takes longer than the first attempt waits',
 describe('a write that clears several regions', () => {
   const clears = [{ family: FAMILY_DEFAULT, start: Buffer.from('a'), end: Buffer.from('k') }];
   const clear = { kind: 'write', conditions: [], operations: [], clears } as const;
-  const pair = (i: number) =>
-    [`b${i}`, `h${i}`].map((key) => ({ type: 'put', key, value: 'x' }) as const);
+  const pair = (i: number) => [`b${i}`, `h${i}`].map((key) => ({ type: 'put', key, value: 'x' }) as const);
 
   async function start(seed: number, timeoutMs = 10_000) {
     const world = await startCluster({ seed, cuts: FOUR_REGIONS });
@@ -262,8 +247,7 @@ describe('a write that clears several regions', () => {
     const { world, db, calls } = await start(12, 200);
     let isOver = false;
     const inserting = [0, 1, 2, 3].map(async (writer) => {
-      for (let i = 0; !isOver; i++)
-        await db.put(`${writer % 2 === 0 ? 'c' : 'j'}${writer}-${i}`, 'x');
+      for (let i = 0; !isOver; i++) await db.put(`${writer % 2 === 0 ? 'c' : 'j'}${writer}-${i}`, 'x');
     });
     let rollbacks = 0;
     intercept((call, handle) => {
@@ -274,10 +258,6 @@ describe('a write that clears several regions', () => {
     await world.settled(calls.run('clear', clear, 0));
     isOver = true;
     await world.settled(Promise.all(inserting));
-    expect([rollbacks, ...(await read(world, db, ['b0', 'h0']))]).toEqual([
-      0,
-      undefined,
-      undefined,
-    ]);
+    expect([rollbacks, ...(await read(world, db, ['b0', 'h0']))]).toEqual([0, undefined, undefined]);
   });
 });

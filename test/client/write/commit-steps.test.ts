@@ -1,12 +1,9 @@
 /** The requests of the two-phase commit's coordinator, against regions that answer as each test tells them to. */
+
 import { describe, expect, it, vi } from 'vitest';
 import { TimeoutError } from '../../../src/base/errors.js';
 import { CallContext } from '../../../src/client/routing/call-context.js';
-import {
-  type Decision,
-  LockResolver,
-  type SendTxnStep,
-} from '../../../src/client/routing/lock-resolver.js';
+import { type Decision, LockResolver, type SendTxnStep } from '../../../src/client/routing/lock-resolver.js';
 import type { WritePart } from '../../../src/client/write/split-write.js';
 import { Commit, type TwoPhaseHost } from '../../../src/client/write/two-phase-commit.js';
 import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
@@ -83,8 +80,7 @@ function setUp(parts: readonly WritePart[], commitsAbove = false) {
     commitsAbove,
   };
   const context = CallContext.begin({ clock }, 'commit', Infinity);
-  const run = () =>
-    new Commit(host, ID, plan, () => context.step()).run().finally(() => clock.nextTurn());
+  const run = () => new Commit(host, ID, plan, () => context.step()).run().finally(() => clock.nextTurn());
   return { host, steps, run, context };
 }
 
@@ -141,11 +137,7 @@ describe('an attempt to commit', () => {
 
   it('is repeated if a cleared range has gained a row between its own prewrite and the commitTs', async () => {
     const rows = { start: utf8('w'), end: utf8('x') };
-    const { host, steps, run } = setUp([
-      partOf('a'),
-      partOf('n'),
-      partOf('z', { clears: [{ family, ...rows }] }),
-    ]);
+    const { host, steps, run } = setUp([partOf('a'), partOf('n'), partOf('z', { clears: [{ family, ...rows }] })]);
     host.validate.mockResolvedValue(0);
     expect(await run()).toHaveProperty('retryAfter');
     expect(host.validate.mock.calls.map((call) => call.slice(1, 4))).toEqual([
@@ -162,13 +154,7 @@ it.each<[Decision, string[]]>([
 ])('resolves a foreign lock as its primary key says: %j', async (decision, wanted) => {
   const { host, steps, context } = setUp([]);
   host.sendTxnStep.mockResolvedValueOnce(decision);
-  const isResolved = await host.locks.resolve(
-    { transaction: ID, key: utf8('z'), isExpired: false },
-    context,
-  );
-  expect(host.sendTxnStep.mock.calls[0]?.slice(0, 2)).toMatchObject([
-    utf8('a'),
-    { step: 'ask', isExpired: false },
-  ]);
+  const isResolved = await host.locks.resolve({ transaction: ID, key: utf8('z'), isExpired: false }, context);
+  expect(host.sendTxnStep.mock.calls[0]?.slice(0, 2)).toMatchObject([utf8('a'), { step: 'ask', isExpired: false }]);
   expect([isResolved, steps]).toEqual([wanted.length > 0, wanted]);
 });

@@ -1,4 +1,5 @@
 /** Tests which rows a call asks the leaders to reserve after it has lost. */
+
 import { expect, it } from 'vitest';
 import { Contention } from '../../../src/client/write/contention.js';
 import { asRead, type ReserveRequest } from '../../../src/client/write/reserve-rows.js';
@@ -22,9 +23,7 @@ async function rangesAfter(keys: string[], isLarge = false): Promise<string[]> {
   contention.isLarge = isLarge;
   await contention.reserve(0);
   const show = (bound?: Uint8Array) => Buffer.from(bound ?? []).toString();
-  return requests[0]!.reads.flatMap(({ rows }) =>
-    'key' in rows ? [] : [`${show(rows.start)} ${show(rows.end)}`],
-  );
+  return requests[0]!.reads.flatMap(({ rows }) => ('key' in rows ? [] : [`${show(rows.start)} ${show(rows.end)}`]));
 }
 
 it.each([

@@ -1,4 +1,5 @@
 /** Transactions and atomic operations on a hot key of a cluster. */
+
 import { expect, it } from 'vitest';
 import { Prng } from '../../../src/base/prng.js';
 import type { ClusterClient } from '../../../src/client/index.js';
@@ -108,7 +109,8 @@ it('refuses updates before cluster version 2, where transactions still wait in l
   const db = await (await world.start()).connect();
   const refusal = { code: 'NOKV_REFUSED', outcome: 'none' };
   await expect(world.settled(db.add('n', 1))).rejects.toMatchObject(refusal);
-  for (const options of [{ keepExpiry: true }, { ifVersion: 1 }])
+  for (const options of [{ keepExpiry: true }, { ifVersion: 1 }]) {
     await expect(world.settled(db.put('n', '1', options))).rejects.toMatchObject(refusal);
+  }
   expect(new Set(await world.settled(times(30, () => order(db)))).size).toBe(30);
 });

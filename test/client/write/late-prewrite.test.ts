@@ -1,4 +1,5 @@
 /** A delayed duplicate of a prewrite must not add rows to its transaction. */
+
 import { expect, it } from 'vitest';
 import { reachCluster } from '../../../src/client/reach-cluster.js';
 import { FAMILY_DEFAULT } from '../../../src/engine/key.js';

@@ -1,4 +1,8 @@
-/** Writes of one key that are not awaited: their order, their own results and errors, and the number of requests that they take. */
+/**
+ * Writes of one key that are not awaited: their order, their own results and errors, and the number of requests that
+ * they take.
+ */
+
 import { expect, it, vi } from 'vitest';
 import type { NokvError } from '../../../src/base/errors.js';
 import { Prng } from '../../../src/base/prng.js';
@@ -22,15 +26,12 @@ async function start(cuts: readonly string[] = [], seed = 1) {
   });
   /** Resolves to the result or the error code of each call. */
   const results = (calls: readonly Promise<unknown>[]): Promise<unknown[]> =>
-    world.settled(
-      Promise.all(calls.map((call) => call.catch((error: unknown) => (error as NokvError).code))),
-    );
+    world.settled(Promise.all(calls.map((call) => call.catch((error: unknown) => (error as NokvError).code))));
   const get = async (key: string): Promise<unknown> => text(await world.settled(db.get(key)));
   return { world, db, requests, results, get };
 }
 
-const times = <T>(length: number, call: (i: number) => T): T[] =>
-  Array.from({ length }, (_, i) => call(i));
+const times = <T>(length: number, call: (i: number) => T): T[] => Array.from({ length }, (_, i) => call(i));
 
 it('keeps the order for a client that has no route to the key yet', async () => {
   const { world, results, get } = await start(Array.from('bcdefghijklmnopqrstu'));
@@ -42,9 +43,7 @@ it('keeps the order for a client that has no route to the key yet', async () => 
 it('keeps the order if the store refuses the earlier write at first', async () => {
   const { db, results, get } = await start();
   let attempts = 0;
-  intercept((_call, handle) =>
-    attempts++ === 0 ? refusal('NOKV_BUSY', { isRetryable: true }) : handle(),
-  );
+  intercept((_call, handle) => (attempts++ === 0 ? refusal('NOKV_BUSY', { isRetryable: true }) : handle()));
   expect(await results([db.add('k', 1), db.put('k', '100')])).toEqual([1, undefined]);
   expect(await get('k')).toBe('100');
 });
@@ -88,23 +87,20 @@ it.each<[string, Call, (i: number) => unknown]>([
   ['max', (db, i) => db.max('k', i), (i) => i],
   ['add', (db) => db.add('k', 0.5), (i) => (i + 1) / 2],
   ['a refused add', (db) => db.add('text', 1), () => 'NOKV_ENCODING'],
-])(
-  'sends the calls of %s on one key without waiting for each other',
-  async (_name, call, resultOf) => {
-    const { world, db, requests, results } = await start();
-    await world.settled(db.put('text', 'text'));
-    const timed = async (count: number): Promise<number> => {
-      await world.settled(db.del('k'));
-      requests.length = 0;
-      const startUs = world.world.nowUs;
-      expect(await results(times(count, (i) => call(db, i)))).toEqual(times(count, resultOf));
-      expect(requests).toHaveLength(count);
-      return world.world.nowUs - startUs;
-    };
-    // The times are simulated, so they count round trips.
-    expect(await timed(100)).toBeLessThan(3 * (await timed(1)));
-  },
-);
+])('sends the calls of %s on one key without waiting for each other', async (_name, call, resultOf) => {
+  const { world, db, requests, results } = await start();
+  await world.settled(db.put('text', 'text'));
+  const timed = async (count: number): Promise<number> => {
+    await world.settled(db.del('k'));
+    requests.length = 0;
+    const startUs = world.world.nowUs;
+    expect(await results(times(count, (i) => call(db, i)))).toEqual(times(count, resultOf));
+    expect(requests).toHaveLength(count);
+    return world.world.nowUs - startUs;
+  };
+  // The times are simulated, so they count round trips.
+  expect(await timed(100)).toBeLessThan(3 * (await timed(1)));
+});
 
 it('keeps the order of a long line in which the store refuses or loses some requests', async () => {
   const { db, results, get } = await start();
@@ -130,11 +126,10 @@ it('sends a line in few requests if the leader records none of its refusals', as
   await world.settled(db.put('k', 'text'));
   requests.length = 0;
   // At cluster version 2, the leader refuses each follower of a refused add as out of order.
-  for (const { store } of world.nodes.values())
+  for (const { store } of world.nodes.values()) {
     vi.spyOn(store.regions.cluster, 'allows').mockImplementation((version) => version <= 2);
-  expect(await results(times(100, () => db.add('k', 1)))).toEqual(
-    times(100, () => 'NOKV_ENCODING'),
-  );
+  }
+  expect(await results(times(100, () => db.add('k', 1)))).toEqual(times(100, () => 'NOKV_ENCODING'));
   expect(requests.length).toBeGreaterThan(100);
   expect(requests.length).toBeLessThanOrEqual(RUNNING_MAX + 2 * 100);
 });
@@ -148,27 +143,24 @@ it('does not evaluate a refused add again after a later put, if the refusal is l
   expect(await get('k')).toBe('5');
 });
 
-it.each([1, 10, 100])(
-  'works off a backlog of batches of which one in %d fails its condition',
-  async (every) => {
-    // With this seed, none of the simulator's rare slow syncs falls into the measurement.
-    const { world, db, results, get } = await start([], 2);
-    const record = (i: number) =>
-      db.batch([
-        { type: 'put', key: `event ${i}`, value: '', ifAbsent: true },
-        { type: 'add', key: 'count', value: 1 },
-      ]);
-    await results(times(600 / every, (i) => record(i * every)));
-    const timed = async (calls: () => Promise<unknown>[]): Promise<number> => {
-      const startUs = world.world.nowUs;
-      await results(calls());
-      return world.world.nowUs - startUs;
-    };
-    const roundTripUs = await timed(() => [record(-1)]);
-    expect(await timed(() => times(600, record))).toBeLessThan(12 * roundTripUs);
-    expect(await get('count')).toBe('601');
-  },
-);
+it.each([1, 10, 100])('works off a backlog of batches of which one in %d fails its condition', async (every) => {
+  // With this seed, none of the simulator's rare slow syncs falls into the measurement.
+  const { world, db, results, get } = await start([], 2);
+  const record = (i: number) =>
+    db.batch([
+      { type: 'put', key: `event ${i}`, value: '', ifAbsent: true },
+      { type: 'add', key: 'count', value: 1 },
+    ]);
+  await results(times(600 / every, (i) => record(i * every)));
+  const timed = async (calls: () => Promise<unknown>[]): Promise<number> => {
+    const startUs = world.world.nowUs;
+    await results(calls());
+    return world.world.nowUs - startUs;
+  };
+  const roundTripUs = await timed(() => [record(-1)]);
+  expect(await timed(() => times(600, record))).toBeLessThan(12 * roundTripUs);
+  expect(await get('count')).toBe('601');
+});
 
 it('fails only the batch whose condition or operation fails', async () => {
   const { world, db, results, get } = await start();

@@ -1,4 +1,8 @@
-/** The rows of one write expire together, however many regions the write spans, and their TTLs start shortly before its commit. */
+/**
+ * The rows of one write expire together, however many regions the write spans, and their TTLs start shortly before its
+ * commit.
+ */
+
 import { expect, it } from 'vitest';
 import type { ConnectOptions } from '../../../src/client/index.js';
 import { startCluster } from '../../support/simulated-cluster.js';

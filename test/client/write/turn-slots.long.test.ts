@@ -1,10 +1,14 @@
-/** The requests of a call that takes a turn bypass flow control, so a client limits the number and the size of such calls. */
+/**
+ * The requests of a call that takes a turn bypass flow control, so a client limits the number and the size of such
+ * calls.
+ */
+
 import { expect, it } from 'vitest';
 import { KIB, MIB } from '../../../src/base/limits.js';
 import { RUNNING_MAX } from '../../../src/client/routing/call-queue.js';
 import { TurnSlots } from '../../../src/client/write/turn-slots.js';
-import { CLIENT_COST_MAX } from '../../../src/rpc/request-cost.js';
 import { LEASE_MS_MAX } from '../../../src/rpc/messages/txn.js';
+import { CLIENT_COST_MAX } from '../../../src/rpc/request-cost.js';
 import { FOUR_REGIONS, SimulatedCluster, startCluster } from '../../support/simulated-cluster.js';
 import { text } from '../../support/utf8.js';
 import { intercept, refusal } from '../support/intercept.js';
@@ -12,40 +16,37 @@ import { intercept, refusal } from '../support/intercept.js';
 it.each([
   { batches: RUNNING_MAX + 100, valueBytes: 1, turnsMax: RUNNING_MAX },
   { batches: 30, valueBytes: 512 * KIB, turnsMax: CLIENT_COST_MAX / (512 * KIB) },
-])(
-  'gives $turnsMax turns at a time to $batches batches that have lost',
-  async ({ batches, valueBytes, turnsMax }) => {
-    const world = await startCluster({ cuts: ['m'], stores: [1] });
-    const db = await world.connect({ timeoutMs: 100_000 });
-    await world.settled(db.getMany(['a', 'z']));
-    let resume = (): void => undefined;
-    const resumed = new Promise<void>((resolve) => (resume = resolve));
-    const holders = new Set<number>();
-    intercept(async (call, handle) => {
-      if (call.kind !== 'prewrite') return handle();
-      if (call.holder === undefined) {
-        const reservedKey = Buffer.from(call.operations[0]!.key).toString('hex');
-        return refusal('NOKV_CONFLICT', { details: { reservedKey } });
-      }
-      holders.add(call.holder);
-      await resumed;
-      return handle();
-    });
-    const value = 'v'.repeat(valueBytes);
-    const writes = Array.from({ length: batches }, (_, i) =>
-      db.batch([
-        { type: 'put', key: `a${i}`, value },
-        { type: 'del', key: `z${i}` },
-      ]),
-    );
-    await world.until(() => holders.size >= turnsMax);
-    await world.settled(world.nap(300));
-    expect(holders.size).toBe(turnsMax);
-    resume();
-    await world.settled(Promise.all(writes));
-    expect(await world.settled(db.count({ prefix: 'a' }))).toBe(batches);
-  },
-);
+])('gives $turnsMax turns at a time to $batches batches that have lost', async ({ batches, valueBytes, turnsMax }) => {
+  const world = await startCluster({ cuts: ['m'], stores: [1] });
+  const db = await world.connect({ timeoutMs: 100_000 });
+  await world.settled(db.getMany(['a', 'z']));
+  let resume = (): void => undefined;
+  const resumed = new Promise<void>((resolve) => (resume = resolve));
+  const holders = new Set<number>();
+  intercept(async (call, handle) => {
+    if (call.kind !== 'prewrite') return handle();
+    if (call.holder === undefined) {
+      const reservedKey = Buffer.from(call.operations[0]!.key).toString('hex');
+      return refusal('NOKV_CONFLICT', { details: { reservedKey } });
+    }
+    holders.add(call.holder);
+    await resumed;
+    return handle();
+  });
+  const value = 'v'.repeat(valueBytes);
+  const writes = Array.from({ length: batches }, (_, i) =>
+    db.batch([
+      { type: 'put', key: `a${i}`, value },
+      { type: 'del', key: `z${i}` },
+    ]),
+  );
+  await world.until(() => holders.size >= turnsMax);
+  await world.settled(world.nap(300));
+  expect(holders.size).toBe(turnsMax);
+  resume();
+  await world.settled(Promise.all(writes));
+  expect(await world.settled(db.count({ prefix: 'a' }))).toBe(batches);
+});
 
 it('gives a turn to a batch while the calls that wait for another region take all slots', async () => {
   const world = await startCluster({ cuts: ['g', 'p'], stores: [1] });
@@ -87,9 +88,7 @@ async function fullSlots() {
 
 it('hands a freed slot to the first waiter whose deadline has not passed', async () => {
   const { world, clock, slots, taken } = await fullSlots();
-  const [late, first] = [clock.monotonicMs() + 200, Infinity].map((end) =>
-    slots.take(1, MIB * 3, end),
-  );
+  const [late, first] = [clock.monotonicMs() + 200, Infinity].map((end) => slots.take(1, MIB * 3, end));
   let isSecondServed = false;
   const second = slots.take(1, 1, Infinity).then(() => (isSecondServed = true));
   expect(await world.settled(late!, 400)).toBeUndefined();

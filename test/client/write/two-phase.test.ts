@@ -1,4 +1,5 @@
 /** A commit over two regions, with others between its steps. */
+
 import { describe, expect, it, vi } from 'vitest';
 import { NokvError } from '../../../src/base/errors.js';
 import { CallContext } from '../../../src/client/routing/call-context.js';
@@ -76,11 +77,7 @@ describe('a commit over two regions', () => {
     ['a written row', { unchanged: [readOf({ key: utf8('z') })] }, 'commit-above a'],
     ['another row', { unchanged: [readOf({ key: utf8('y') })] }, 'commit a'],
     ['a range', { unchanged: [readOf({ start: utf8('z'), end: undefined })] }, 'commit a'],
-    [
-      'a cleared range',
-      { clears: [{ family: FAMILY_DEFAULT, start: utf8('x'), end: utf8('y') }] },
-      'commit a',
-    ],
+    ['a cleared range', { clears: [{ family: FAMILY_DEFAULT, start: utf8('x'), end: utf8('y') }] }, 'commit a'],
   ])('that depends on %s gets its commitTs where it is needed', async (_, more, first) => {
     await using two = await new TwoRegions(1).start();
     const { host, steps } = hostOf(two);
@@ -104,9 +101,7 @@ describe('a commit over two regions', () => {
     const { host, steps } = hostOf(two);
     const timestamps = two.pd.timestamps.bind(two.pd);
     vi.spyOn(two.pd, 'timestamps').mockImplementation((count, above) =>
-      steps.length === 1
-        ? Promise.reject(new Error('PD does not respond'))
-        : timestamps(count, above),
+      steps.length === 1 ? Promise.reject(new Error('PD does not respond')) : timestamps(count, above),
     );
     let unmet: number | undefined;
     void twoPhaseCommit(host, WRITE, PARTS, contextOf(two), 0).then((result) => (unmet = result));
@@ -121,29 +116,24 @@ describe('a commit over two regions', () => {
     [{ a: 'refused', z: 'locked' }, ['roll-back a', 'roll-back z']],
     [{ a: 'refused', z: 'refused after a lost reply' }, ['roll-back a', 'roll-back z']],
     [{ a: 'refused', z: 'unmet after a lost reply' }, ['roll-back a', 'roll-back z']],
-  ])(
-    'rolls back only where it may hold locks: %j',
-    async (ends: Record<string, string>, wanted) => {
-      await using two = await new TwoRegions(1).start();
-      const { host, steps } = hostOf(two);
-      const prewrite = host.prewrite.bind(host);
-      host.prewrite = async (id, part, write, context) => {
-        const end = ends[text(part.operations[0]!.key)]!;
-        if (end === 'locked') return prewrite(id, part, write, context);
-        if (end.endsWith('lost reply')) {
-          await prewrite(id, part, write, context);
-          context.isInDoubt = true;
-        }
-        if (end.startsWith('unmet')) return { kind: 'prewrite', unmet: 0, version: 0 };
-        throw new NokvError('NOKV_EPOCH', 'refused');
-      };
-      await expect(twoPhaseCommit(host, WRITE, PARTS, contextOf(two), 0)).rejects.toThrow(
-        'refused',
-      );
-      await two.group.until(() => !two.isLocked('a') && !two.isLocked('z'));
-      expect(steps).toEqual(wanted);
-    },
-  );
+  ])('rolls back only where it may hold locks: %j', async (ends: Record<string, string>, wanted) => {
+    await using two = await new TwoRegions(1).start();
+    const { host, steps } = hostOf(two);
+    const prewrite = host.prewrite.bind(host);
+    host.prewrite = async (id, part, write, context) => {
+      const end = ends[text(part.operations[0]!.key)]!;
+      if (end === 'locked') return prewrite(id, part, write, context);
+      if (end.endsWith('lost reply')) {
+        await prewrite(id, part, write, context);
+        context.isInDoubt = true;
+      }
+      if (end.startsWith('unmet')) return { kind: 'prewrite', unmet: 0, version: 0 };
+      throw new NokvError('NOKV_EPOCH', 'refused');
+    };
+    await expect(twoPhaseCommit(host, WRITE, PARTS, contextOf(two), 0)).rejects.toThrow('refused');
+    await two.group.until(() => !two.isLocked('a') && !two.isLocked('z'));
+    expect(steps).toEqual(wanted);
+  });
 });
 
 function readOf<Rows>(rows: Rows) {

@@ -1,10 +1,17 @@
-/** A write whose condition fails takes an entry but no version. A stream of such writes must not hold up reads and watches. */
+/**
+ * A write whose condition fails takes an entry but no version. A stream of such writes must not hold up reads and
+ * watches.
+ */
+
 import { expect, it } from 'vitest';
 import { type SimulatedCluster, startCluster } from '../../support/simulated-cluster.js';
 import { text } from '../../support/utf8.js';
 import { loseLastWrite } from '../support/lost-write.js';
 
-/** Runs `call` while another client tries every millisecond to insert the existing key `a`, so that an entry is always in flight. */
+/**
+ * Runs `call` while another client tries every millisecond to insert the existing key `a`, so that an entry is always
+ * in flight.
+ */
 async function amidUnmetConditions<T>(world: SimulatedCluster, call: () => Promise<T>): Promise<T> {
   // Replication takes longer than the interval between two writes.
   const hosts = ['10.0.0.1', '10.0.0.2', '10.0.0.3'];

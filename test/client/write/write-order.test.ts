@@ -1,14 +1,14 @@
-/** The waits of WriteOrder, with requests that the test settles. pipelined-writes.long.test.ts checks results on a cluster. */
+/**
+ * The waits of WriteOrder, with requests that the test settles. pipelined-writes.long.test.ts checks results on a
+ * cluster.
+ */
+
 import { setImmediate } from 'node:timers/promises';
 import { expect, it } from 'vitest';
 import type { Clock } from '../../../src/base/env.js';
 import { BusyError, TimeoutError } from '../../../src/base/errors.js';
+import { CallContext, OVERTAKING, type Priority } from '../../../src/client/routing/call-context.js';
 import { CALLS_BYTES_MAX, RUNNING_MAX } from '../../../src/client/routing/call-queue.js';
-import {
-  CallContext,
-  OVERTAKING,
-  type Priority,
-} from '../../../src/client/routing/call-context.js';
 import { WriteOrder } from '../../../src/client/write/write-order.js';
 import { PREDECESSORS_MAX } from '../../../src/rpc/messages/calls.js';
 import type { WriteCall } from '../../../src/rpc/messages/kv.js';
@@ -20,9 +20,7 @@ const keys = (names: string, family = 0): Rows => ({
 });
 const range = (start: string, end?: string): Rows => ({
   operations: [],
-  clears: [
-    { family: 0, start: Buffer.from(start), end: end === undefined ? end : Buffer.from(end) },
-  ],
+  clears: [{ family: 0, start: Buffer.from(start), end: end === undefined ? end : Buffer.from(end) }],
 });
 
 const BUSY = { queue: 'overload', limit: 1000, backoffMs: 200 };
@@ -48,8 +46,7 @@ class Writes {
           const id = this.#ids.get(call)!;
           const isOneRequest = id === id.toLowerCase();
           if (!isOneRequest && context.predecessors !== undefined) throw OVERTAKING;
-          const settle = (error?: Error) =>
-            error ? reject(error) : resolve({ kind: 'write', unmet: -1 });
+          const settle = (error?: Error) => (error ? reject(error) : resolve({ kind: 'write', unmet: -1 }));
           this.#sent.set(id, { context, settle });
           if (!isOneRequest) return;
           context.number ||= this.#numbered.push(id);
@@ -77,7 +74,10 @@ class Writes {
     return this.running();
   }
 
-  /** Resolves to the unsettled requests in the order in which they were sent. `c<a,b` names the predecessors `a` and `b`. */
+  /**
+   * Resolves to the unsettled requests in the order in which they were sent. `c<a,b` names the predecessors `a` and
+   * `b`.
+   */
   async running(): Promise<string> {
     await setImmediate();
     const shown = Array.from(this.#sent, ([id, { context }]) => {
@@ -189,16 +189,13 @@ it.each([
   ['an error of its own', new Error('not a number'), 1400],
   ['a timeout', new TimeoutError('no answer'), 1000],
   ['a refusal as overload', new BusyError('refused', BUSY), 1000],
-])(
-  'sets the deadline of a waiting write when the write ahead ends with %s',
-  async (_, error, endMs) => {
-    const writes = new Writes();
-    await writes.callAll({ a: keys('k'), B: keys('kz') });
-    writes.nowMs = 400;
-    await writes.settle('a', error);
-    expect(writes.endMsOf('B')).toBe(endMs);
-  },
-);
+])('sets the deadline of a waiting write when the write ahead ends with %s', async (_, error, endMs) => {
+  const writes = new Writes();
+  await writes.callAll({ a: keys('k'), B: keys('kz') });
+  writes.nowMs = 400;
+  await writes.settle('a', error);
+  expect(writes.endMsOf('B')).toBe(endMs);
+});
 
 it('restarts the timeout of a write that has waited for room in its line', async () => {
   const writes = new Writes();
@@ -237,9 +234,7 @@ it('limits the writes that one attempt takes along, and the predecessors of a re
   expect((await writes.settle('w0 w1 w2')).split(' ').at(-1)).toBe('w1026<w1025');
 
   const wide = new Writes();
-  const names = Array.from({ length: PREDECESSORS_MAX + 1 }, (_, i) =>
-    String.fromCharCode(256 + i),
-  );
+  const names = Array.from({ length: PREDECESSORS_MAX + 1 }, (_, i) => String.fromCharCode(256 + i));
   for (const [i, name] of names.entries()) void wide.call(`w${i}`, keys(name));
   expect(await wide.callAll({ all: keys(names.join('')) })).not.toContain('all');
   expect(await wide.settle('w0')).toContain('all<w1,w2,');
@@ -267,8 +262,9 @@ it.each([false, true])(
     void writes.call('e', keys('k'));
     writes.nowMs = 6000;
     expect(await writes.settle('B', new TimeoutError('no answer'))).toBe('e');
-    for (const error of await Promise.all(early))
+    for (const error of await Promise.all(early)) {
       expect(error).toMatchObject({ code: 'NOKV_TIMEOUT', outcome: 'none' });
+    }
     expect(writes.endMsOf('e')).toBe(6500);
   },
 );

@@ -1,4 +1,5 @@
 /** `nokv backup create --cluster` against real processes, whose workers read the stores' memtables and value logs. */
+
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { connect } from '../../../src/client/index.js';

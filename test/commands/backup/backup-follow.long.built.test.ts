@@ -1,10 +1,11 @@
 /** `nokv backup follow` as a process: its output, its metrics, its lock, and its end by a signal. */
+
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { connect } from '../../../src/client/index.js';
 import { planRestoreAt } from '../../../src/backup/log/restore-plan.js';
 import { openTarget } from '../../../src/backup/target/target.js';
+import { connect } from '../../../src/client/index.js';
 import { createNodeEnv } from '../../../src/env/node-env.js';
 import { apply, type Rows } from '../../cluster-backup/followed-world.js';
 import { suiteDirectory } from '../../env/temp-directory.js';
@@ -51,9 +52,7 @@ it('leaves a target whose restore says what it omits, compares and cannot read',
   const latest = restore('latest', '--at', 'latest');
   expect(latest.stderr).not.toContain('warning');
   expect(latest.stdout).toContain('with the backup before the changes');
-  expect(restore('local', '--at', '2026-12-24T18:00').stderr).toContain(
-    'hint: Write it with a time zone',
-  );
+  expect(restore('local', '--at', '2026-12-24T18:00').stderr).toContain('hint: Write it with a time zone');
   writeFileSync(join(target, '000001.backup'), 'corrupt');
   expect(restore('corrupt', '--id', '1').stderr).toContain('hint: Run "nokv backup verify"');
 });

@@ -1,4 +1,5 @@
 /** `nokv backup verify --replay`: its output and exit status, on the real disk, on S3 and for a real cluster. */
+
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
@@ -23,11 +24,7 @@ it('names the stretch and the keys that the log of release 0.7.0 lacks', () => {
     writeFileSync(join(target, name), Buffer.from(content, 'base64'));
   }
   const plain = nokv([...VERIFY, target]);
-  expect([plain.status, /^sound /.test(plain.stdout), plain.stdout.includes('replayed')]).toEqual([
-    0,
-    true,
-    false,
-  ]);
+  expect([plain.status, /^sound /.test(plain.stdout), plain.stdout.includes('replayed')]).toEqual([0, true, false]);
   const replay = [...VERIFY, target, '--replay', '--temp-dir', temp];
   const { status, stdout, stderr } = nokv(replay);
   expect(status).toBe(1);

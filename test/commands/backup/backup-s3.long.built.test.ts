@@ -1,4 +1,5 @@
 /** The backup commands and the built library against a real S3 server. */
+
 import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { type AddressInfo, createServer, type Socket } from 'node:net';
@@ -7,20 +8,16 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { createNodeEnv } from '../../../src/env/node-env.js';
 import { s3SettingsOf } from '../../../src/env/s3/s3-settings.js';
 import { S3Store } from '../../../src/env/s3/s3-store.js';
-import {
-  BUCKET,
-  CREDENTIALS,
-  FaultyProxy,
-  type S3Server,
-  startS3Server,
-} from '../../env/s3/s3-server.js';
+import { BUCKET, CREDENTIALS, FaultyProxy, type S3Server, startS3Server } from '../../env/s3/s3-server.js';
 import { suiteDirectory } from '../../env/temp-directory.js';
 import { hasS3Server } from '../../support/requires.js';
 import { ROOT, type Run, RUN_JS, runAsync } from '../support/spawn.js';
 
 const TARGET = `s3://${BUCKET}/shop`;
 
-/** Backs up an open database through the library, and prints the ids of the backups and the status of a heap profile. */
+/**
+ * Backs up an open database through the library, and prints the ids of the backups and the status of a heap profile.
+ */
 const PROGRAM = `
 const { open, describeBackups, startMetricsServer } = require(${JSON.stringify(ROOT)});
 open(process.argv[1]).then(async (db) => {

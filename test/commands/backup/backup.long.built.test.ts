@@ -1,12 +1,15 @@
-/** "nokv backup" beside a process that writes as fast as it can, with flushes, compactions and collections all the time. */
+/**
+ * "nokv backup" beside a process that writes as fast as it can, with flushes, compactions and collections all the time.
+ */
+
 import { cpSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeEach, expect, it } from 'vitest';
 import { open } from '../../../src/index.js';
 import { temporaryDirectory } from '../../env/temp-directory.js';
+import { nokv, spawnOnce } from '../support/in-thread.js';
 import { KEYS, startWriter } from '../support/live-writer.js';
 import type { NokvProcess } from '../support/nokv-process.js';
-import { nokv, spawnOnce } from '../support/in-thread.js';
 
 spawnOnce('backup create', 'backup list', 'backup prune');
 
@@ -74,8 +77,7 @@ it('reports each mistake with its exit status', () => {
   expect(create(join(workdir, 'backups'))).toBe(2);
   expect(create(backups, join(base, 'nowhere'))).toBe(3);
   expect(create(backups)).toBe(0);
-  const restore = (...args: string[]): number | null =>
-    answer('backup', 'restore', '--from', backups, ...args).status;
+  const restore = (...args: string[]): number | null => answer('backup', 'restore', '--from', backups, ...args).status;
   expect(restore('--to', workdir)).toBe(2);
   expect(restore('--to', join(base, 'new'), '--id', '7')).toBe(3);
   const [name = ''] = readdirSync(join(backups, 'files'));
@@ -86,14 +88,12 @@ it('reports each mistake with its exit status', () => {
 });
 
 it('a copy of the directory in use, which does not open, says what to do instead', async () => {
-  // A running writer could delete a file between the listing and its copy. The killed one leaves the directory as it was in use.
+  // A running writer could delete a file between the listing and its copy. The killed one leaves the directory as it
+  // was in use.
   await writer.end('SIGKILL');
   const copy = join(base, 'copy');
   cpSync(workdir, copy, { recursive: true, filter: (path) => !/\.sst$|LOCK\.socket/.test(path) });
   const opened = open(copy);
   await expect(opened).rejects.toMatchObject({ code: 'NOKV_CORRUPTION' });
-  await expect(opened).rejects.toHaveProperty(
-    'hint',
-    expect.stringContaining('nokv backup create'),
-  );
+  await expect(opened).rejects.toHaveProperty('hint', expect.stringContaining('nokv backup create'));
 });

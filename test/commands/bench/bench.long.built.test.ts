@@ -1,4 +1,5 @@
 /** Runs `bench ycsb` as a user does, and checks how it handles results, output files and baselines. */
+
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
@@ -15,16 +16,13 @@ const bench = (args: readonly string[]): Run => {
 };
 
 describe('bench ycsb --csv and --html', () => {
-  it.each(['--csv', '--html'])(
-    '%s to a bad path ends the command before anything is measured',
-    (flag) => {
-      const args = ['--engines=nokv', '--workloads=C', flag];
-      const refused = bench([...args, path('nowhere/report')]);
-      expect(refused).toMatchObject({ status: 3, stdout: '' });
-      expect(bench([...args, base])).toMatchObject({ status: 1, stdout: '' });
-      expect(readdirSync(base)).toEqual([]);
-    },
-  );
+  it.each(['--csv', '--html'])('%s to a bad path ends the command before anything is measured', (flag) => {
+    const args = ['--engines=nokv', '--workloads=C', flag];
+    const refused = bench([...args, path('nowhere/report')]);
+    expect(refused).toMatchObject({ status: 3, stdout: '' });
+    expect(bench([...args, base])).toMatchObject({ status: 1, stdout: '' });
+    expect(readdirSync(base)).toEqual([]);
+  });
 
   it('write the files, and leave none behind when the run fails', () => {
     const args = ['--workloads=C', '--csv', path('rows.csv'), '--html', path('report.html')];
@@ -77,13 +75,7 @@ describe('bench ycsb --readers', () => {
 describe('bench ycsb --compare', () => {
   it('reports which rows and settings differ, and fails if no row is comparable', () => {
     writeFileSync(path('base.json'), bench(['--workloads=AC', '--json']).stdout);
-    const some = bench([
-      '--workloads=CB',
-      '--seed=7',
-      '--fail-over=99.99%',
-      '--compare',
-      path('base.json'),
-    ]);
+    const some = bench(['--workloads=CB', '--seed=7', '--fail-over=99.99%', '--compare', path('base.json')]);
     expect(some.status).toBe(0);
     expect(some.stderr).toContain(
       'not in the base: null B\nonly in the base: null A\nother settings: seed: 7, in the base 42\n',

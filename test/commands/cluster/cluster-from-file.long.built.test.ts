@@ -1,4 +1,5 @@
 /** `nokv cluster up --config` with real processes. The cluster tutorial covers the gateway. */
+
 import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
@@ -17,8 +18,7 @@ it('starts a file of the Go system, restarts it from another directory, and refu
   };
   writeFileSync(file, JSON.stringify(goForm(ports.slice(0, 3), more)));
   onTestFinished(() => void nokv(['cluster', 'stop', ...home]));
-  const up = (from: string) =>
-    nokv(['cluster', 'up', '-d', '--config', file, ...home], {}, { cwd: from });
+  const up = (from: string) => nokv(['cluster', 'up', '-d', '--config', file, ...home], {}, { cwd: from });
   const cluster = ['--cluster', `127.0.0.1:${ports[0]}`];
 
   const completed = join(cwd, 'home', 'nokv-completed.json');
@@ -34,9 +34,7 @@ it('starts a file of the Go system, restarts it from another directory, and refu
   rmSync(join(cwd, 's2'), { recursive: true });
   const refusal = up(cwd).stderr;
   expect(refusal).toContain('node-2 has ended: Cannot start: the workdir is empty');
-  expect(refusal).toMatch(
-    /"nokv serve --store 2 --host host-2 --config .* --join".*"nokv cluster start /,
-  );
+  expect(refusal).toMatch(/"nokv serve --store 2 --host host-2 --config .* --join".*"nokv cluster start /);
   const { stderr } = nokv(['cluster', 'down', '--yes', ...home]);
   expect(stderr).toContain(`are kept: ${join(cwd, 's1')}, ${join(cwd, 's3')}`);
 });

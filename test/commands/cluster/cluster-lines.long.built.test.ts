@@ -3,12 +3,7 @@ import { join } from 'node:path';
 import { beforeAll, describe, expect, it } from 'vitest';
 import { suiteDirectory } from '../../env/temp-directory.js';
 import { nokv } from '../support/in-thread.js';
-import {
-  nodesOf,
-  playgroundAt,
-  type PlaygroundNode,
-  writeClusterFile,
-} from '../support/playground.js';
+import { nodesOf, playgroundAt, type PlaygroundNode, writeClusterFile } from '../support/playground.js';
 
 const base = suiteDirectory();
 const home = playgroundAt(join(base, 'home'));
@@ -43,9 +38,7 @@ describe('nokv cluster', () => {
     });
     const start = nokv(['cluster', 'start', second.name, '--home', home]);
     expect(start.status).toBe(4);
-    expect(start.stderr).toContain(
-      `${second.name} has ended: Cannot listen ${second.address}: EADDRINUSE`,
-    );
+    expect(start.stderr).toContain(`${second.name} has ended: Cannot listen ${second.address}: EADDRINUSE`);
     await new Promise((resolve) => other.close(resolve));
     expect(nokv(['cluster', 'start', '--home', home]).status).toBe(0);
     expect(nokv(['get', 'hello', '--cluster', first.address]).stdout).toBe('world');

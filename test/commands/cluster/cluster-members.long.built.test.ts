@@ -2,11 +2,11 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeAll, describe, expect, it } from 'vitest';
 import { suiteDirectory } from '../../env/temp-directory.js';
-import { NokvProcess, untilFileEnds } from '../support/nokv-process.js';
-import { nokvAsync, spawnOnce } from '../support/in-thread.js';
-import type { Run } from '../support/spawn.js';
 import { freePort } from '../../support/ports.js';
+import { nokvAsync, spawnOnce } from '../support/in-thread.js';
+import { NokvProcess, untilFileEnds } from '../support/nokv-process.js';
 import { nodesOf, playgroundAt, writeClusterFile } from '../support/playground.js';
+import type { Run } from '../support/spawn.js';
 
 spawnOnce('regions transfer-leader', 'regions replace-peer', 'regions verify', 'stores rejoin');
 
@@ -84,8 +84,7 @@ describe('a node that is unknown to the cluster', () => {
     expect(refused.stderr).toContain('nokv stores rejoin --workdir');
     // The store may have been the leader, and the command refuses until the others have elected one.
     let rejoined = await nokv(...rejoin);
-    while (/has no (leader|healthy majority)/.test(rejoined.stderr))
-      rejoined = await nokv(...rejoin);
+    while (/has no (leader|healthy majority)/.test(rejoined.stderr)) rejoined = await nokv(...rejoin);
     expect(rejoined.status).toBe(0);
     expect(rejoined.stdout).toContain(join(workdir, 'set-aside-1'));
     await serve(moved);

@@ -1,4 +1,8 @@
-/** `cluster stop` on systems without /proc must stop its nodes, and must not signal a process that has reused a recorded pid. */
+/**
+ * `cluster stop` on systems without /proc must stop its nodes, and must not signal a process that has reused a recorded
+ * pid.
+ */
+
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync, writeFileSync } from 'node:fs';

@@ -1,4 +1,5 @@
 /** Redis clients on a cluster, in their default settings, while its leaders are killed. */
+
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Redis as IoRedis } from 'ioredis';
@@ -7,9 +8,9 @@ import { beforeAll, expect, it, onTestFinished } from 'vitest';
 import type { Topology } from '../../../src/config/topology.js';
 import { suiteDirectory } from '../../env/temp-directory.js';
 import { freePorts } from '../../support/ports.js';
-import { RedisProcess } from '../support/redis-process.js';
 import { nokv, nokvData } from '../support/in-thread.js';
 import { nodesOf, playgroundAt, writeClusterFile } from '../support/playground.js';
+import { RedisProcess } from '../support/redis-process.js';
 
 const base = suiteDirectory();
 const home = ['--home', playgroundAt(join(base, 'home'))];

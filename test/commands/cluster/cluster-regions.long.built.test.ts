@@ -1,12 +1,13 @@
 /** Tests a local cluster that starts with several regions and PD. */
+
 import { mkdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { ClusterAdmin } from '../../../src/client/admin/cluster-admin.js';
 import { suiteDirectory } from '../../env/temp-directory.js';
-import { nodesOf, playgroundAt } from '../support/playground.js';
-import { nokv, nokvData, spawnOnce } from '../support/in-thread.js';
 import { freePort, reserveClusterPorts } from '../../support/ports.js';
+import { nokv, nokvData, spawnOnce } from '../support/in-thread.js';
+import { nodesOf, playgroundAt } from '../support/playground.js';
 
 spawnOnce('cluster logs', 'regions merge', 'regions split');
 

@@ -1,4 +1,5 @@
 /** What the commands on a cluster show on a terminal, and what they keep printing to a pipe. */
+
 import { readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, vi } from 'vitest';
@@ -12,10 +13,7 @@ import { startThreeStores } from '../../node/loopback-stores.js';
 import { freePorts } from '../../support/ports.js';
 import { runInProcess, type Runnable } from '../support/in-process.js';
 
-async function both(
-  command: Runnable,
-  ...argv: string[]
-): Promise<{ shown: string; piped: string }> {
+async function both(command: Runnable, ...argv: string[]): Promise<{ shown: string; piped: string }> {
   const shown = (await runInProcess(command, argv, true)).stdout;
   return { shown, piped: (await runInProcess(command, argv)).stdout };
 }
@@ -30,11 +28,7 @@ it('regions, sst ingest and recover plan lay out their reports for a terminal on
   const [rows, tables] = [join(directory, 'rows.jsonl'), join(directory, 'tables')];
   writeFileSync(rows, '{"key":"a","value":"1"}\n');
   await runInProcess(SstBuild, [rows, '--out', tables]);
-  const ingest = await both(
-    SstIngest,
-    cluster,
-    ...readdirSync(tables).map((name) => join(tables, name)),
-  );
+  const ingest = await both(SstIngest, cluster, ...readdirSync(tables).map((name) => join(tables, name)));
   expect(ingest.shown).toMatch(/^\S*FILE\S* +\S*SIZE/);
   expect(ingest.piped).toContain('LEVEL');
 

@@ -4,9 +4,9 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { sharedSecretOf } from '../../../src/env/shared-secret.js';
 import { suiteDirectory } from '../../env/temp-directory.js';
 import { LoopbackStores } from '../../node/loopback-stores.js';
+import { freePort } from '../../support/ports.js';
 import { nokvAsync, spawnOnce } from '../support/in-thread.js';
 import type { Run } from '../support/spawn.js';
-import { freePort } from '../../support/ports.js';
 
 spawnOnce('regions explain');
 
@@ -133,9 +133,7 @@ describe('bench ycsb --cluster', () => {
     });
     expect(exported.stderr).toContain('the cluster has rows that no benchmark wrote');
     const first = await nokv([...args, ...small, '--workloads=AE', '--overwrite']);
-    expect((await nokv(['get', 'user:41', '--cluster', address])).stdout).toContain(
-      'of an application',
-    );
+    expect((await nokv(['get', 'user:41', '--cluster', address])).stdout).toContain('of an application');
     expect(first.stderr).toBe('');
     const { data } = JSON.parse(first.stdout) as { data: { rows: { engine: string }[] } };
     expect(data.rows.map(({ engine }) => engine)).toEqual(['cluster', 'cluster', 'cluster']);
@@ -187,9 +185,7 @@ it.each([[['--collection', 'orders']], [['--redis-db', '3']]])(
     await ask('put', put[0]!, 'old', ...put.slice(1));
     const asOf = String(Date.now());
     await ask('put', 'in:a', asOf);
-    expect((await ask('del', '--prefix', 'in:', '--yes', ...selection)).stderr).toContain(
-      'deleted 1 row',
-    );
+    expect((await ask('del', '--prefix', 'in:', '--yes', ...selection)).stderr).toContain('deleted 1 row');
     const undone = await ask('undo', '--prefix', '', '--as-of', asOf, '--yes', ...selection);
     expect(undone.stdout).toContain('restored 1 key, deleted 0');
     expect(undone.stderr.includes('nested collections')).toBe(selection[0] === '--collection');
@@ -209,10 +205,7 @@ it('undoes a delete only after a confirmation', async () => {
   const undo = ['undo', '--prefix', 'undo:', '--as-of', String(Date.now())];
   await ask('del', 'undo:a');
   const asked = await ask(...undo);
-  expect([asked.status, asked.stderr]).toEqual([
-    2,
-    expect.stringContaining('Restore 1 key and delete 0 keys?'),
-  ]);
+  expect([asked.status, asked.stderr]).toEqual([2, expect.stringContaining('Restore 1 key and delete 0 keys?')]);
   expect(JSON.parse((await ask(...undo, '--yes', '--json')).stdout)).toMatchObject({
     end: true,
     restored: 1,

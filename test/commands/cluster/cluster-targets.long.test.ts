@@ -1,4 +1,5 @@
 /** `stats` and `cluster health` on a running cluster, which they choose only if they have no other target. */
+
 import { join } from 'node:path';
 import { afterEach, expect, it, vi } from 'vitest';
 import ClusterHealth from '../../../src/commands/cluster/health.js';

@@ -2,13 +2,8 @@ import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeAll, describe, expect, it } from 'vitest';
 import { suiteDirectory } from '../../env/temp-directory.js';
-import {
-  nodesOf,
-  playgroundAt,
-  type PlaygroundNode,
-  writeClusterFile,
-} from '../support/playground.js';
 import { nokv, spawnOnce } from '../support/in-thread.js';
+import { nodesOf, playgroundAt, type PlaygroundNode, writeClusterFile } from '../support/playground.js';
 import { outputOf, type Run } from '../support/spawn.js';
 
 spawnOnce('config catalog', 'raft dump', 'regions add-peer', 'regions remove-peer');
@@ -24,11 +19,7 @@ beforeAll(() => writeClusterFile(home, 3));
 describe('nokv cluster', () => {
   it('starts three nodes that keep a row when all of them are killed', () => {
     expect(output('cluster', 'up', '--detach', '--home', home)).toContain('cluster ready');
-    const [first, second, third] = nodesOf(home) as [
-      PlaygroundNode,
-      PlaygroundNode,
-      PlaygroundNode,
-    ];
+    const [first, second, third] = nodesOf(home) as [PlaygroundNode, PlaygroundNode, PlaygroundNode];
     expect([first.name, first.state, third.name]).toEqual(['node-1', 'running', 'node-3']);
     output('put', 'hello', 'world', '--cluster', first.address);
     for (const { pid } of [first, second, third]) process.kill(pid as number, 'SIGKILL');
@@ -99,10 +90,7 @@ describe('nokv serve', () => {
     const own = ['serve', '--workdir', join(base, 'own'), '--store-id', '1', '--init'];
     const addresses = ['--addr', '127.0.0.1:20160', '--peer', '2=127.0.0.1:20160'];
     const { status, stderr } = run(...own, ...addresses);
-    expect([status, stderr]).toEqual([
-      2,
-      expect.stringContaining('two stores have the same address'),
-    ]);
+    expect([status, stderr]).toEqual([2, expect.stringContaining('two stores have the same address')]);
   });
 });
 
@@ -111,21 +99,10 @@ describe('nokv config', () => {
     const file = join(base, 'raft_config.json');
     output('config', 'init', '--config', file);
     expect(output('config', 'validate', '--config', file)).toContain('3 stores');
-    expect(output('config', 'explain', '--config', file, '--scope', 'docker')).toContain(
-      'docker_addr',
-    );
+    expect(output('config', 'explain', '--config', file, '--scope', 'docker')).toContain('docker_addr');
     expect(run('config', 'init', '--config', file).status).toBe(2);
     const workdir = join(base, 'one');
-    const catalog = [
-      'config',
-      'catalog',
-      '--config',
-      file,
-      '--store-id',
-      '1',
-      '--workdir',
-      workdir,
-    ];
+    const catalog = ['config', 'catalog', '--config', file, '--store-id', '1', '--workdir', workdir];
     expect(output(...catalog)).toBe(`${workdir} belongs to store 1\n`);
     expect(output(...catalog)).toBe(`${workdir} belongs to store 1\n`);
     expect(run('config', 'catalog', '--config', file, '--store-id', '9').status).toBe(2);

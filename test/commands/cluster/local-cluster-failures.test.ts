@@ -1,4 +1,5 @@
 /** What `cluster start` and `cluster health` say about the nodes of a local cluster that do not run. */
+
 import { appendFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeEach, expect, it, vi } from 'vitest';

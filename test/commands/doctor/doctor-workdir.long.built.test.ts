@@ -1,22 +1,14 @@
-import {
-  cpSync,
-  mkdirSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  statSync,
-  writeFileSync,
-} from 'node:fs';
+import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import { describe, expect, it } from 'vitest';
 import { shellWord } from '../../../src/base/text/shell-word.js';
 import { diagnosisLines } from '../../../src/cli/doctor/diagnosis-text.js';
+import Doctor from '../../../src/commands/doctor.js';
 import { type Diagnosis, errorOf } from '../../../src/diagnose/checks/diagnosis.js';
 import { diagnoseWorkdir } from '../../../src/diagnose/checks/workdir-checks.js';
-import type * as Library from '../../../src/index.js';
 import { surveyWorkdir } from '../../../src/diagnose/inspect/survey-workdir.js';
-import Doctor from '../../../src/commands/doctor.js';
+import type * as Library from '../../../src/index.js';
 import { runInProcess } from '../support/in-process.js';
 import { shellHome } from '../support/in-shell.js';
 import { ROOT, runNode } from '../support/spawn.js';
@@ -48,8 +40,7 @@ async function expectFindings(path: string, ids: string[], isQuick = false): Pro
   return diagnosis;
 }
 
-const commandsOf = ({ findings }: Diagnosis): string =>
-  findings.flatMap(({ commands }) => commands).join(' && ');
+const commandsOf = ({ findings }: Diagnosis): string => findings.flatMap(({ commands }) => commands).join(' && ');
 
 function changeFile(path: string, part: string, change: (bytes: Buffer) => void): void {
   const file = join(path, readdirSync(path).find((name) => name.includes(part)) ?? '');
@@ -82,9 +73,7 @@ describe('nokv doctor --workdir', () => {
     const onTerminal = () => runInProcess(Doctor, ['-w', path], true);
     expect(await onTerminal()).toMatchObject({
       status: 0,
-      stdout: expect.stringMatching(
-        /No full backup is[^]* nokv backup create --workdir .+ --to \.\/backups\n/,
-      ),
+      stdout: expect.stringMatching(/No full backup is[^]* nokv backup create --workdir .+ --to \.\/backups\n/),
     });
     await run(`nokv backup create -w ${shellWord(path)} --to target`);
     expect(await backupsOf(path)).toMatchObject({ log_lag_ms: null, notice: null });
@@ -92,9 +81,7 @@ describe('nokv doctor --workdir', () => {
     await (await db.followBackup(join(home, 'target'))).checkpoint();
     await db.close();
     const after = await run(`nokv doctor -w ${shellWord(path)}`);
-    expect((await onTerminal()).stdout).toMatch(
-      /last full backup .* ago\n.*change log .* behind\n/,
-    );
+    expect((await onTerminal()).stdout).toMatch(/last full backup .* ago\n.*change log .* behind\n/);
     expect(after.stderr).toBe('');
     expect(after.stdout).toMatch(/checked\n\nhealthy\n$/);
     expect(await backupsOf(workdir(path))).toMatchObject(none);
@@ -121,14 +108,11 @@ describe('nokv doctor --workdir', () => {
     await expectFindings(`${path}-repaired-2`, []);
   });
 
-  it.each([false, true])(
-    'calls no table an orphan when CURRENT is lost; quick: %s',
-    async (isQuick) => {
-      const path = workdir();
-      rmSync(join(path, 'CURRENT'));
-      expect((await expectFindings(path, ['damage'], isQuick)).overview).toMatch(/^unreadable/);
-    },
-  );
+  it.each([false, true])('calls no table an orphan when CURRENT is lost; quick: %s', async (isQuick) => {
+    const path = workdir();
+    rmSync(join(path, 'CURRENT'));
+    expect((await expectFindings(path, ['damage'], isQuick)).overview).toMatch(/^unreadable/);
+  });
 
   it('offers no repair for a corrupt mode file, or for a node', async () => {
     const path = workdir();
@@ -192,16 +176,13 @@ describe('nokv doctor --workdir', () => {
     const path = join(home, 'much garbage');
     const db = await open(path, { compression: 'none', autoCompaction: false });
     for (let round = 0; round < 2; round++) {
-      for (let i = 0; i < 100; i++)
-        await db.put(`k${i}`, new Uint8Array(round === 0 ? 60_000 : 10));
+      for (let i = 0; i < 100; i++) await db.put(`k${i}`, new Uint8Array(round === 0 ? 60_000 : 10));
       await db.flush();
     }
     await db.settle();
     expect(commandsOf(await expectFindings(path, ['reclaimable-space']))).toMatch(/^nokv space/);
     await db.close();
-    expect((await run(commandsOf(await expectFindings(path, ['reclaimable-space'])))).status).toBe(
-      0,
-    );
+    expect((await run(commandsOf(await expectFindings(path, ['reclaimable-space'])))).status).toBe(0);
     await expectFindings(path, []);
   });
 

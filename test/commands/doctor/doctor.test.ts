@@ -1,21 +1,22 @@
 /** Tests the findings for processes and clusters. doctor-workdir.long.built.test.ts tests those for workdirs. */
+
 import { describe, expect, it } from 'vitest';
 import { shellWord } from '../../../src/base/text/shell-word.js';
-import { diagnoseCluster } from '../../../src/diagnose/checks/cluster-checks.js';
-import { backupLines, diagnosisLines } from '../../../src/cli/doctor/diagnosis-text.js';
-import { backupStatusOf } from '../../../src/diagnose/checks/backup-status.js';
-import type { Diagnosis } from '../../../src/diagnose/checks/diagnosis.js';
-import { backupTexts } from '../../../src/pd/ui/format.js';
-import { diagnoseProcess } from '../../../src/diagnose/checks/process-checks.js';
-import { alarmTexts } from '../../../src/rpc/messages/alarm-text.js';
-import { RUN_MANUALLY } from '../../../src/sim/env/sim-executor.js';
 import { timestampOf } from '../../../src/base/time/timestamp.js';
+import { backupLines, diagnosisLines } from '../../../src/cli/doctor/diagnosis-text.js';
+import type { Statuses } from '../../../src/client/admin/cluster-status.js';
+import { backupStatusOf } from '../../../src/diagnose/checks/backup-status.js';
+import { diagnoseCluster } from '../../../src/diagnose/checks/cluster-checks.js';
+import type { Diagnosis } from '../../../src/diagnose/checks/diagnosis.js';
+import { diagnoseProcess } from '../../../src/diagnose/checks/process-checks.js';
+import { clusterSurvey, type ControlPlaneAnswer } from '../../../src/diagnose/cluster-survey.js';
+import { backupTexts } from '../../../src/pd/ui/format.js';
+import { alarmTexts } from '../../../src/rpc/messages/alarm-text.js';
 import type { ReportedOperator, StoresReport, StoreState } from '../../../src/rpc/messages/pd.js';
 import type { RegionStatus } from '../../../src/rpc/messages/status.js';
-import { clusterSurvey, type ControlPlaneAnswer } from '../../../src/diagnose/cluster-survey.js';
-import type { Statuses } from '../../../src/client/admin/cluster-status.js';
-import { type OpenedDb, openSim, TINY } from '../../engine/db-fixture.js';
+import { RUN_MANUALLY } from '../../../src/sim/env/sim-executor.js';
 import { leaderStatus, regionStatus, statusesOf } from '../../client/admin/node-statuses.js';
+import { type OpenedDb, openSim, TINY } from '../../engine/db-fixture.js';
 
 describe('diagnoseProcess', () => {
   function found({ db, env }: OpenedDb, more: object = {}, healthProblem = ''): string[] {
@@ -62,10 +63,7 @@ describe('diagnoseProcess', () => {
       ...RUN_MANUALLY,
       pause: (lane: string) => (lane === 'flush' ? ('microtask' as const) : ('manual' as const)),
     };
-    const sim = await openSim(
-      { ...TINY, l0CompactionTrigger: 2, l0SlowdownTrigger: 8, l0StopTrigger: 10 },
-      { policy },
-    );
+    const sim = await openSim({ ...TINY, l0CompactionTrigger: 2, l0SlowdownTrigger: 8, l0StopTrigger: 10 }, { policy });
     const seen = new Set<string>();
     for (let i = 0; i < 10; i++) {
       await Promise.all([sim.db.put('a', 'b'), sim.env.clock.run(100)]);
@@ -87,8 +85,7 @@ describe('diagnoseProcess', () => {
   it('shows what a process knows about backups, and stays healthy without one', () => {
     const diagnose = (stats: Record<string, unknown>) =>
       diagnoseProcess({ address: 'a', stats, healthProblem: '', nowMs: 9000 }, alarmTexts);
-    const linesOf = (stats: Record<string, unknown>) =>
-      backupLines(diagnose(stats), false).join('\n');
+    const linesOf = (stats: Record<string, unknown>) => backupLines(diagnose(stats), false).join('\n');
     expect(diagnose({ last_backup_ms: 0 })).toMatchObject({ is_healthy: true, findings: [] });
     expect(linesOf({ last_backup_ms: 0 })).toContain('No full backup is recorded');
     expect(linesOf({ last_backup_ms: 4000 })).toContain('last full backup 5.0 s ago');
@@ -156,10 +153,7 @@ describe('diagnoseCluster', () => {
     reason: 'no store has room',
   } as ReportedOperator;
   const full = new Map(
-    [...led()].map(([name, status]) => [
-      name,
-      status && { ...status, freeBytes: Number(name === 's2') },
-    ]),
+    [...led()].map(([name, status]) => [name, status && { ...status, freeBytes: Number(name === 's2') }]),
   );
 
   it('prints a whole command for the first backup, on a line of its own', () => {
@@ -171,14 +165,8 @@ describe('diagnoseCluster', () => {
     );
   });
 
-  const members = leader.members.map((one) =>
-    one.storeId === 3 ? { ...one, role: 'learner' as const } : one,
-  );
-  const replacing = statusesOf(
-    [{ ...leader, members }],
-    [follower],
-    [{ ...follower, role: 'learner' }],
-  );
+  const members = leader.members.map((one) => (one.storeId === 3 ? { ...one, role: 'learner' as const } : one));
+  const replacing = statusesOf([{ ...leader, members }], [follower], [{ ...follower, role: 'learner' }]);
   const operators = (...states: ReportedOperator['state'][]): StoresReport => ({
     stores: [],
     operators: states.map((state) => ({
@@ -193,10 +181,7 @@ describe('diagnoseCluster', () => {
   const corruptFor = (ageMs: number, names = ['s2']): Statuses => {
     const alarms = [{ kind: 'corrupt-replica', regionId: 1, detail: '', ageMs }];
     return new Map(
-      [...led()].map(([name, status]) => [
-        name,
-        status && names.includes(name) ? { ...status, alarms } : status,
-      ]),
+      [...led()].map(([name, status]) => [name, status && names.includes(name) ? { ...status, alarms } : status]),
     );
   };
 
@@ -249,9 +234,7 @@ describe('diagnoseCluster', () => {
 
   it('names the keys whose only store is down', () => {
     const statuses = statusesOf([leaderStatus(1, ['g', 'm'], [1])], undefined);
-    expect(
-      diagnoseCluster(clusterSurvey(statuses, undefined, NOW_MS), {}).findings[0],
-    ).toMatchObject({
+    expect(diagnoseCluster(clusterSurvey(statuses, undefined, NOW_MS), {}).findings[0]).toMatchObject({
       id: 'keys-unserved',
       evidence: ['from the first key to before g', 'from m to the last key'],
     });
@@ -259,10 +242,7 @@ describe('diagnoseCluster', () => {
 
   it('repeats the files of the connection in its commands, and never the secret', () => {
     const flags = { cluster: '[::1]:1', 'tls-ca': 'my ca.pem', secret: 'hush' };
-    const { findings } = diagnoseCluster(
-      clusterSurvey(led({ applied: 900 }), undefined, NOW_MS),
-      flags,
-    );
+    const { findings } = diagnoseCluster(clusterSurvey(led({ applied: 900 }), undefined, NOW_MS), flags);
     expect(findings[0]?.commands).toEqual([
       `nokv regions explain 1 --cluster ${shellWord('[::1]:1')} --tls-ca ${shellWord('my ca.pem')}`,
     ]);

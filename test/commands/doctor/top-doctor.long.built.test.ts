@@ -1,4 +1,5 @@
 /** nokv top and nokv doctor against servers that run. */
+
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { startMetricsServer } from '../../../src/metrics/metrics-server.js';
 import { shellHome } from '../support/in-shell.js';

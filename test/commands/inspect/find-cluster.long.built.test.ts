@@ -1,16 +1,17 @@
 /** Tests `nokv find` on the workdir of the only node of a cluster. */
+
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeAll, describe, expect, it } from 'vitest';
-import { openClusterDb } from '../../../src/engine/region/cluster-db.js';
+import { timestampOf } from '../../../src/base/time/timestamp.js';
 import { KIND_PUT } from '../../../src/engine/entry.js';
 import { FAMILY_DEFAULT, locksOf, commitRecordsOf } from '../../../src/engine/key.js';
-import { createNodeEnv } from '../../../src/env/node-env.js';
-import { timestampOf } from '../../../src/base/time/timestamp.js';
+import { openClusterDb } from '../../../src/engine/region/cluster-db.js';
 import { encodeLock, encodeCommitRecord } from '../../../src/engine/region/transaction-rows.js';
+import { createNodeEnv } from '../../../src/env/node-env.js';
 import { suiteDirectory } from '../../env/temp-directory.js';
-import { playgroundAt, writeClusterFile } from '../support/playground.js';
 import { nokv, spawnOnce } from '../support/in-thread.js';
+import { playgroundAt, writeClusterFile } from '../support/playground.js';
 
 spawnOnce('find');
 

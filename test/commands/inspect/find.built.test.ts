@@ -9,9 +9,7 @@ import { ROOT } from '../support/spawn.js';
 const base = suiteDirectory();
 const SOUND = join(base, 'sound');
 
-beforeAll(() =>
-  cpSync(join(ROOT, 'test/commands/inspect/testdata/workdir'), SOUND, { recursive: true }),
-);
+beforeAll(() => cpSync(join(ROOT, 'test/commands/inspect/testdata/workdir'), SOUND, { recursive: true }));
 
 const find = (key: string, ...args: string[]): ReturnType<typeof nokv> =>
   nokv(['find', key, '--workdir', SOUND, ...args]);
@@ -45,9 +43,7 @@ describe('nokv find', () => {
 
   it('accepts binary keys, and a single column family', () => {
     expect(find('00ff0a', '--key-format', 'hex').stdout).toContain('00ff0a in default: a reader');
-    expect(find('session', '--column-family', 'default').stdout).toMatch(
-      /value\s+vlog\/bucket-000/,
-    );
+    expect(find('session', '--column-family', 'default').stdout).toMatch(/value\s+vlog\/bucket-000/);
     expect(find('session', '--column-family', 'write').status).toBe(3);
   });
 

@@ -1,17 +1,14 @@
 /** A child process writes as fast as it can, while this process keeps inspecting its workdir. */
+
 import { join } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { hasCode } from '../../../src/base/errors.js';
+import { checkWorkdir, readManifestState, readStats } from '../../../src/diagnose/inspect/workdir.js';
 import type { Db } from '../../../src/index.js';
-import {
-  checkWorkdir,
-  readManifestState,
-  readStats,
-} from '../../../src/diagnose/inspect/workdir.js';
 import { open } from '../../../src/index.js';
-import { IS_FULL } from '../../support/depth.js';
 import { temporaryDirectory } from '../../env/temp-directory.js';
+import { IS_FULL } from '../../support/depth.js';
 import { KEYS, startWriter } from '../support/live-writer.js';
 import type { NokvProcess } from '../support/nokv-process.js';
 
@@ -34,20 +31,19 @@ async function stopWriter(): Promise<number> {
 
 /** Returns the round to which all keys belong. */
 function roundOf(db: Db): number {
-  const rounds = new Set(
-    db.getMany(KEYS).map((value) => Number.parseInt(String(Buffer.from(value ?? [])), 10)),
-  );
+  const rounds = new Set(db.getMany(KEYS).map((value) => Number.parseInt(String(Buffer.from(value ?? [])), 10)));
   expect([...rounds], 'a batch is seen whole').toHaveLength(1);
   const [round = 0] = rounds;
-  const scanned = Array.from(db.scan(), ({ value }) =>
-    Number.parseInt(String(Buffer.from(value)), 10),
-  );
+  const scanned = Array.from(db.scan(), ({ value }) => Number.parseInt(String(Buffer.from(value)), 10));
   expect(new Set(scanned)).toEqual(new Set([round]));
   expect(scanned).toHaveLength(KEYS.length);
   return round;
 }
 
-/** Calls `look` for LOOK_MS, and until it has succeeded `looksMin` times. A reader that the writer has outrun tries again. */
+/**
+ * Calls `look` for LOOK_MS, and until it has succeeded `looksMin` times. A reader that the writer has outrun tries
+ * again.
+ */
 async function keepLooking(looksMin: number, look: () => Promise<void> | void): Promise<void> {
   const end = performance.now() + LOOK_MS;
   let looks = 0;

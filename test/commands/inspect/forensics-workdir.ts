@@ -1,7 +1,8 @@
 /**
- * Creates testdata/workdir, which has every kind of file and entry, on the simulated disk with a fixed seed and clock. The result is
- * checked in, and REWRITE=1 regenerates it.
+ * Creates testdata/workdir, which has every kind of file and entry, on the simulated disk with a fixed seed and clock.
+ * The result is checked in, and REWRITE=1 regenerates it.
  */
+
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import type { Fs } from '../../../src/base/env.js';

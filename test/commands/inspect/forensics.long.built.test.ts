@@ -1,23 +1,14 @@
-import {
-  cpSync,
-  existsSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  statSync,
-  unlinkSync,
-  writeFileSync,
-} from 'node:fs';
+import { cpSync, existsSync, readdirSync, readFileSync, rmSync, statSync, unlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeAll, describe, expect, it } from 'vitest';
 import { crc32 } from '../../../src/base/bytes/crc32.js';
-import { LOG_HEADER_BYTES } from '../../../src/log/record-log.js';
 import { open } from '../../../src/index.js';
-import { type DataCase, runDataDriven } from '../../support/datadriven.js';
+import { LOG_HEADER_BYTES } from '../../../src/log/record-log.js';
 import { suiteDirectory } from '../../env/temp-directory.js';
-import { makeWorkdir } from './forensics-workdir.js';
+import { type DataCase, runDataDriven } from '../../support/datadriven.js';
 import { nokv, spawnOnce } from '../support/in-thread.js';
 import { ROOT, nokv as spawnNokv } from '../support/spawn.js';
+import { makeWorkdir } from './forensics-workdir.js';
 
 spawnOnce('manifest', 'manifest check', 'manifest dump', 'space', 'vlog', 'wal check');
 
@@ -51,8 +42,7 @@ function run({ command, args, input }: DataCase): string {
     .filter((word) => word !== '');
   const workdir = args.has('damaged') ? DAMAGED : SOUND;
   const place = words.includes('FILE') ? [] : ['--workdir', workdir];
-  const file =
-    readdirSync(workdir).find((name) => name.endsWith(`.${args.get('file') ?? ''}`)) ?? '';
+  const file = readdirSync(workdir).find((name) => name.endsWith(`.${args.get('file') ?? ''}`)) ?? '';
   const given = words.map((word) => (word === 'FILE' ? join(workdir, file) : word));
   expect(command).toBe('nokv');
   const { status, stdout, stderr } = nokv([...given, ...place]);
@@ -81,37 +71,22 @@ describe('inspecting commands', () => {
     expect([stateOf(SOUND), stateOf(DAMAGED)]).toEqual(before);
   });
 
-  it.each([
-    'stats',
-    'manifest',
-    'manifest dump',
-    'manifest check',
-    'vlog',
-    'vlog gc --dry-run',
-    'space',
-    'check',
-  ])('%s exits with status 3 if there is no database, and creates nothing', (command) => {
-    const missing = join(base, 'nowhere');
-    for (const flags of [[], ['--json']]) {
-      const { status, stderr, stdout } = nokv([
-        ...command.split(' '),
-        '--workdir',
-        missing,
-        ...flags,
-      ]);
-      expect(status).toBe(3);
-      expect(stderr + stdout).toContain('NOKV_NOT_FOUND');
-    }
-    expect(existsSync(missing)).toBe(false);
-  });
+  it.each(['stats', 'manifest', 'manifest dump', 'manifest check', 'vlog', 'vlog gc --dry-run', 'space', 'check'])(
+    '%s exits with status 3 if there is no database, and creates nothing',
+    (command) => {
+      const missing = join(base, 'nowhere');
+      for (const flags of [[], ['--json']]) {
+        const { status, stderr, stdout } = nokv([...command.split(' '), '--workdir', missing, ...flags]);
+        expect(status).toBe(3);
+        expect(stderr + stdout).toContain('NOKV_NOT_FOUND');
+      }
+      expect(existsSync(missing)).toBe(false);
+    },
+  );
 
   it('fit in 80 columns, except for errors and dumps, which have one entry per line', () => {
-    const cases = readFileSync(
-      join(ROOT, 'test/commands/inspect/testdata/forensics.txt'),
-      'utf8',
-    ).split('\n\n');
-    const isPage = (one: string): boolean =>
-      !/^.*( dump|--json)/m.test(one.split('\n----')[0] ?? '');
+    const cases = readFileSync(join(ROOT, 'test/commands/inspect/testdata/forensics.txt'), 'utf8').split('\n\n');
+    const isPage = (one: string): boolean => !/^.*( dump|--json)/m.test(one.split('\n----')[0] ?? '');
     const lines = cases.filter(isPage).flatMap((one) => one.split('\n'));
     expect(lines.length).toBeGreaterThan(100);
     expect(lines.filter((line) => line.length > 80 && !/^(Error: |# )/.test(line))).toEqual([]);
@@ -181,13 +156,7 @@ describe('inspecting commands', () => {
   });
 
   it('need a workdir, an address or a file', () => {
-    for (const command of [
-      ['stats'],
-      ['sst', 'inspect'],
-      ['wal', 'check'],
-      ['wal', 'dump'],
-      ['manifest'],
-    ]) {
+    for (const command of [['stats'], ['sst', 'inspect'], ['wal', 'check'], ['wal', 'dump'], ['manifest']]) {
       expect(nokv(command)).toMatchObject({ status: 2, stdout: '' });
     }
   });
@@ -203,9 +172,7 @@ describe('vlog gc', () => {
       autoCompaction: false,
     });
     const put = (round: number): Promise<void[]> =>
-      Promise.all(
-        Array.from({ length: 100 }, (_, i) => db.put(`key${i}`, `${round}`.repeat(1000))),
-      );
+      Promise.all(Array.from({ length: 100 }, (_, i) => db.put(`key${i}`, `${round}`.repeat(1000))));
     await put(1);
     await db.flush();
     await put(2);

@@ -1,7 +1,8 @@
 /**
- * Compares the sizes and counts that the commands and both pages show with a model of skewed data. Each figure is exact, or is marked as an
- * estimate and stays within the bound that the manual states.
+ * Compares the sizes and counts that the commands and both pages show with a model of skewed data. Each figure is
+ * exact, or is marked as an estimate and stays within the bound that the manual states.
  */
+
 import { readdirSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
@@ -20,8 +21,8 @@ import { open } from '../../../src/index.js';
 import type { ClusterView } from '../../../src/pd/dashboard/view-types.js';
 import type { Largest } from '../../../src/transfer/largest.js';
 import { type BrowserOptions, startBrowser } from '../../../src/ui/start.js';
-import { seeds } from '../../support/depth.js';
 import { temporaryDirectory } from '../../env/temp-directory.js';
+import { seeds } from '../../support/depth.js';
 import { freePorts } from '../../support/ports.js';
 import { BrowserClient, queryOf } from '../../ui/browser-client.js';
 import { runInProcess } from '../support/in-process.js';
@@ -41,10 +42,7 @@ const untilExpired = (data: SkewedData): Promise<void> =>
 const recordBytesOf = (versions: readonly Version[]): number =>
   versions
     .filter(({ valueBytes }) => valueBytes >= VALUE_THRESHOLD)
-    .map(
-      ({ key, valueBytes }) =>
-        encodeKey(FAMILY_DEFAULT, Buffer.from(key, 'latin1')).length + valueBytes,
-    )
+    .map(({ key, valueBytes }) => encodeKey(FAMILY_DEFAULT, Buffer.from(key, 'latin1')).length + valueBytes)
     .reduce((sum, bytes) => sum + VALUE_RECORD_HEADER_BYTES + bytes, 0);
 
 const fileBytesIn = (workdir: string, ending = ''): number =>
@@ -88,8 +86,7 @@ function checkLargest(workdir: string, live: readonly Version[]): void {
 async function checkSpace(workdir: string, data: SkewedData, isCompacted: boolean): Promise<void> {
   const [live, written] = [recordBytesOf(data.live), recordBytesOf(data.versions)];
   const space = nokvData('space', '--workdir', workdir) as SpaceReport;
-  const of = (name: string): number =>
-    space.categories.find(({ category }) => category === name)!.bytes;
+  const of = (name: string): number => space.categories.find(({ category }) => category === name)!.bytes;
   const logBytes = fileBytesIn(workdir, '.vlog');
   expect(space.total_bytes).toBe(fileBytesIn(workdir));
   expect(of('live_values')).toBe(live);
@@ -112,8 +109,7 @@ async function checkSpace(workdir: string, data: SkewedData, isCompacted: boolea
   for (const command of [Stats, Vlog]) {
     const shown = await runInProcess(command, ['--workdir', workdir], true);
     const piped = await runInProcess(command, ['--workdir', workdir]);
-    for (const text of [shown.stdout, piped.stderr])
-      expect(text).toMatch(/leaves\sout[^]*"nokv\sspace"/);
+    for (const text of [shown.stdout, piped.stderr]) expect(text).toMatch(/leaves\sout[^]*"nokv\sspace"/);
     expect(piped.stdout).not.toContain('nokv space');
   }
 }
@@ -179,11 +175,7 @@ async function startCluster() {
 }
 
 /** Returns the sizes that differ by more than a quarter from the versions that the history window keeps. */
-async function wrongSizes(
-  cluster: string,
-  page: string | undefined,
-  data: SkewedData,
-): Promise<string[]> {
+async function wrongSizes(cluster: string, page: string | undefined, data: SkewedData): Promise<string[]> {
   const truths = ['', ...CUTS].map((start, i) =>
     sumOf(data.versions.filter(({ key }) => key >= start && key < (CUTS[i] ?? '\u0100'))),
   );
@@ -191,9 +183,7 @@ async function wrongSizes(
   const total = nokvData('stats', '--cluster', cluster) as { bytes: number; regions: number };
   const view = (await (await fetch(`http://${page}/api/cluster`)).json()) as ClusterView;
   const all = sumOf(data.versions);
-  expect([regions.length, total.regions, view.regions.length]).toEqual(
-    Array(3).fill(truths.length),
-  );
+  expect([regions.length, total.regions, view.regions.length]).toEqual(Array(3).fill(truths.length));
   const figures: [name: string, shown: number | undefined, truth: number][] = [
     ['stats', total.bytes, all],
     ['the store on the page', view.stores[0]?.bytes, all],

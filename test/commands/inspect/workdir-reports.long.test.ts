@@ -1,4 +1,5 @@
 /** What the commands on a workdir show on a terminal, and what they say about a workdir that they cannot read. */
+
 import { cpSync, existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeEach, describe, expect, it, vi } from 'vitest';
@@ -33,8 +34,7 @@ beforeEach(() => {
   workdir = join(temporaryDirectory(), 'data');
 });
 
-const useSample = (): void =>
-  cpSync(join(import.meta.dirname, 'testdata/workdir'), workdir, { recursive: true });
+const useSample = (): void => cpSync(join(import.meta.dirname, 'testdata/workdir'), workdir, { recursive: true });
 const piped = (command: Runnable, ...argv: string[]): Promise<Answer> =>
   runInProcess(command, [...argv, '--workdir', workdir]);
 const shown = async (command: Runnable, ...argv: string[]): Promise<string> =>
@@ -79,8 +79,7 @@ describe('on a terminal', () => {
     try {
       expect(await shown(Stats)).toMatch(/^rows +0\n[^]*^in use +yes, by pid \d+/m);
       const keys = Array.from({ length: COUNTED_ENTRIES_MAX + 1 }, (_, i) => String(i));
-      while (keys.length > 0)
-        await db.batch(keys.splice(0, 5000).map((key) => ({ type: 'put', key, value: '' })));
+      while (keys.length > 0) await db.batch(keys.splice(0, 5000).map((key) => ({ type: 'put', key, value: '' })));
       await db.flush();
       expect(await shown(Stats)).toMatch(/^rows +about 100,001 /);
     } finally {
@@ -91,9 +90,7 @@ describe('on a terminal', () => {
   it('stats names the store of a node, and claims no number of rows for it', async () => {
     useSample();
     writeFileSync(join(workdir, 'MODE.json'), '{"mode":"cluster","cluster_id":"c","store_id":2}');
-    expect(await shown(Stats)).toMatch(
-      /^size .*\nformat .*\nmode +cluster \(store 2 of cluster c\)/,
-    );
+    expect(await shown(Stats)).toMatch(/^size .*\nformat .*\nmode +cluster \(store 2 of cluster c\)/);
   });
 
   it('manifest, vlog and vlog gc print tables with units, and bars', async () => {
@@ -155,8 +152,9 @@ describe('on a terminal', () => {
 
   it('an empty listing says so, and stays empty in a pipe', async () => {
     await (await open(workdir)).close();
-    for (const command of [Vlog, VlogGc, SstInspect, WalDump, RaftDump])
+    for (const command of [Vlog, VlogGc, SstInspect, WalDump, RaftDump]) {
       expect(await shown(command)).toMatch(/^The.* no /);
+    }
     expect(await shown(Space)).toContain('There is no space to reclaim.');
     for (const command of [WalDump, RaftDump]) expect((await piped(command)).stdout).toBe('');
   });

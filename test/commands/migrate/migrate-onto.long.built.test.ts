@@ -1,11 +1,12 @@
 /** A directory becomes a cluster with nodes that wait elsewhere, and ask for a secret. */
+
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { suiteDirectory } from '../../env/temp-directory.js';
-import { NokvProcess } from '../support/nokv-process.js';
-import { nokv } from '../support/in-thread.js';
 import { freePort } from '../../support/ports.js';
+import { nokv } from '../support/in-thread.js';
+import { NokvProcess } from '../support/nokv-process.js';
 
 const base = suiteDirectory();
 const secretFile = join(base, 'the secret');
@@ -35,9 +36,7 @@ describe('nokv migrate run --nodes', () => {
     // The first node reloads the file of the secret, like any other.
     writeFileSync(secretFile, 'word\n--- also accept ---\nnext\n');
     running.child.kill('SIGHUP');
-    await expect
-      .poll(() => nokv(['get', 'a', '--cluster', first, '--secret', 'next']).stdout)
-      .toBe('old');
+    await expect.poll(() => nokv(['get', 'a', '--cluster', first, '--secret', 'next']).stdout).toBe('old');
     // A removed store still belongs to its cluster.
     const removal = ['--addr', first, '--store', '2', '--secret-file', secretFile];
     expect(nokv(['migrate', 'remove-peer', ...removal]).status).toBe(0);

@@ -1,21 +1,18 @@
 /** `migrate run --nodes --pd-nodes` ends in a cluster with PD, which the nodes can then run from a topology file. */
+
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { temporaryDirectory } from '../../env/temp-directory.js';
 import { freePorts } from '../../support/ports.js';
-import { NokvProcess } from '../support/nokv-process.js';
 import { nokv } from '../support/in-thread.js';
+import { NokvProcess } from '../support/nokv-process.js';
 
 it('a migration onto running nodes adds PD', async () => {
   const base = temporaryDirectory();
   const addresses = (await freePorts(3)).map((port) => `127.0.0.1:${port}`);
   const [first, second, pd] = addresses as [string, string, string];
-  const [workdir, other, config] = [
-    join(base, 'store-1'),
-    join(base, 'other'),
-    join(base, 'c.json'),
-  ];
+  const [workdir, other, config] = [join(base, 'store-1'), join(base, 'other'), join(base, 'c.json')];
   const topology = {
     cluster_id: 'shop',
     pd: { addr: pd, work_dir: join(base, 'pd') },
@@ -49,8 +46,7 @@ it('a migration onto running nodes adds PD', async () => {
   expect(nokv(['migrate', 'init', '-w', other, '--cluster-id', 'other']).status).toBe(0);
   expect(nokv(migrate(other, pd)).stderr).toContain('belongs to cluster shop, not to other');
   expect(nokv(['migrate', 'rollback', '-w', other]).status).toBe(0);
-  const [, next = ''] =
-    /^Next +nokv (.*)$/m.exec(nokv(['migrate', 'plan', '-w', workdir]).stdout) ?? [];
+  const [, next = ''] = /^Next +nokv (.*)$/m.exec(nokv(['migrate', 'plan', '-w', workdir]).stdout) ?? [];
   expect(nokv(next.split(' ')).stdout).toContain('seeded');
 
   const running = await new NokvProcess(migrate(workdir, pd)).printed('Ctrl-C');

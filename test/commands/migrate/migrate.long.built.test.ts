@@ -1,12 +1,13 @@
 /** Follows an operator who migrates an application's workdir to a cluster, and back to a standalone database. */
+
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { suiteDirectory } from '../../env/temp-directory.js';
-import { playgroundAt } from '../support/playground.js';
-import { nokv, spawnOnce } from '../support/in-thread.js';
-import { outputOf, type Run } from '../support/spawn.js';
-import { NokvProcess } from '../support/nokv-process.js';
 import { freePorts, reserveClusterPorts } from '../../support/ports.js';
+import { nokv, spawnOnce } from '../support/in-thread.js';
+import { NokvProcess } from '../support/nokv-process.js';
+import { playgroundAt } from '../support/playground.js';
+import { outputOf, type Run } from '../support/spawn.js';
 
 spawnOnce('migrate plan', 'migrate verify', 'migrate status', 'migrate report', 'migrate rollback');
 spawnOnce('migrate expand', 'migrate remove-peer', 'migrate transfer-leader');
@@ -92,14 +93,13 @@ describe('nokv migrate', () => {
     const [first, , third] = addresses as [string, string, string];
     /** Returns the Next lines of a command as arguments, with the placeholders filled in for the new store `store`. */
     const nextOf = (command: string, store = 0): string[][] =>
-      [...done('migrate', command, '-w', path).matchAll(/^Next +nokv (.*)$/gm)].map(
-        ([, line = '']) =>
-          line
-            .replace('NEW_DIR', join(base, `followed-${store}`))
-            .replace(/STORE_HOST:PORT|(?<=STORE@)HOST:PORT/, addresses[store - 1] ?? '')
-            .replace('HOST:PORT', first)
-            .replace('STORE', String(store))
-            .split(' '),
+      [...done('migrate', command, '-w', path).matchAll(/^Next +nokv (.*)$/gm)].map(([, line = '']) =>
+        line
+          .replace('NEW_DIR', join(base, `followed-${store}`))
+          .replace(/STORE_HOST:PORT|(?<=STORE@)HOST:PORT/, addresses[store - 1] ?? '')
+          .replace('HOST:PORT', first)
+          .replace('STORE', String(store))
+          .split(' '),
       );
     const servers: NokvProcess[] = [];
     const follow = async (steps: readonly string[][]): Promise<void> => {
@@ -113,9 +113,7 @@ describe('nokv migrate', () => {
     await follow(nextOf('status'));
     // Scripts fill in this released placeholder.
     expect(done('migrate', 'status', '-w', path)).toContain(' --store STORE@HOST:PORT ');
-    expect(nokv(nextOf('status', 2)[0] ?? []).stderr).toContain(
-      `--store 2 --addr ${addresses[1]} --join`,
-    );
+    expect(nokv(nextOf('status', 2)[0] ?? []).stderr).toContain(`--store 2 --addr ${addresses[1]} --join`);
     for (const store of [2, 3]) await follow(nextOf('report', store));
     expect(servers).toHaveLength(3);
     expect(done('get', 'a', '--cluster', third)).toBe('old');

@@ -1,4 +1,5 @@
 /** `nokv upgrade` on a golden workdir of format 3. */
+
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { expect, it } from 'vitest';

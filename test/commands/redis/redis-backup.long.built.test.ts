@@ -1,4 +1,5 @@
 /** `nokv redis --backup-to` as a process: its log survives a kill, and a gateway serves what was restored from it. */
+
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { shellHome } from '../support/in-shell.js';
@@ -15,9 +16,7 @@ async function checkpointOf({ ready }: RedisProcess): Promise<number> {
 }
 
 async function servedAt(time: number | string, name: string): Promise<string> {
-  const { stderr } = await run(
-    `nokv backup restore --quiet --from backups --at ${time} --to ${name}`,
-  );
+  const { stderr } = await run(`nokv backup restore --quiet --from backups --at ${time} --to ${name}`);
   expect(stderr).toBe('');
   return exchange((await RedisProcess.start(join(home, name))).port, READ);
 }
@@ -26,10 +25,7 @@ it('restores the time before a FLUSHALL, and the end of the log after a kill and
   const first = await RedisProcess.start(join(home, 'db'), FLAGS);
   await expect.poll(() => checkpointOf(first), { timeout: 30_000 }).toBeGreaterThan(0);
   const many = Array.from({ length: 1100 }, (_, i) => `k${i} v`).join(' ');
-  await exchange(
-    first.port,
-    `SET "" e\r\nHSET h f 1\r\nSET a 1 PXAT 9000000000000\r\nMSET ${many}\r\n${LOAD}\r\n`,
-  );
+  await exchange(first.port, `SET "" e\r\nHSET h f 1\r\nSET a 1 PXAT 9000000000000\r\nMSET ${many}\r\n${LOAD}\r\n`);
   const beforeMs = Date.now();
   await expect.poll(() => checkpointOf(first), { timeout: 30_000 }).toBeGreaterThan(beforeMs);
   const metrics = await (await fetch(`${first.ready.metrics}/metrics`)).text();
@@ -42,9 +38,7 @@ it('restores the time before a FLUSHALL, and the end of the log after a kill and
   await exchange(second.port, 'HSET h f 2\r\n');
   second.signal('SIGTERM');
   expect((await second.ended()).status).toBe(0);
-  expect(await servedAt(beforeMs, 'before')).toBe(
-    ':1103\r\n$1\r\ne\r\n$1\r\n1\r\n:9000000000000\r\n:7\r\n',
-  );
+  expect(await servedAt(beforeMs, 'before')).toBe(':1103\r\n$1\r\ne\r\n$1\r\n1\r\n:9000000000000\r\n:7\r\n');
   expect(await servedAt('latest', 'latest')).toBe(':1\r\n$-1\r\n$1\r\n2\r\n:-2\r\n:7\r\n');
   expect((await run('ls backups/*.backup')).stdout).toBe('backups/000001.backup\n');
 });

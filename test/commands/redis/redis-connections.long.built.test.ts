@@ -1,4 +1,5 @@
 /** Tests how `nokv redis` and the operating system treat the sockets of clients that read late. */
+
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 import { describe, expect, it, onTestFinished } from 'vitest';
@@ -59,8 +60,7 @@ describe('nokv redis', () => {
       return String((await once(first, 'data'))[0]);
     };
     expect(await ask('CONFIG GET maxclients')).toContain('\r\n100\r\n');
-    for (let i = 0; i < 40; i++)
-      expect(await ask(`SET k${i} ${'v'.repeat(60_000)}`)).toBe('+OK\r\n');
+    for (let i = 0; i < 40; i++) expect(await ask(`SET k${i} ${'v'.repeat(60_000)}`)).toBe('+OK\r\n');
     expect(await ask('SAVE')).toBe('+OK\r\n');
     expect(await ask('DBSIZE')).toBe(':40\r\n');
   });

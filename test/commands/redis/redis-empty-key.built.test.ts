@@ -1,11 +1,12 @@
 /** The empty key of a Redis client is stored apart from all other rows. Commands that copy a database include it. */
+
 import { join } from 'node:path';
 import { beforeAll, expect, it } from 'vitest';
 import { connect } from '../../../src/client/index.js';
 import { openDb } from '../../../src/engine/db.js';
-import { REPLICATED_SYSTEM_FAMILY, SYSTEM_FAMILY } from '../../../src/requests/families.js';
 import { createNodeEnv } from '../../../src/env/node-env.js';
 import { EMPTY_KEY } from '../../../src/redis/backend/embedded/layout.js';
+import { REPLICATED_SYSTEM_FAMILY, SYSTEM_FAMILY } from '../../../src/requests/families.js';
 import { suiteDirectory } from '../../env/temp-directory.js';
 import { nokv, nokvAsync } from '../support/in-thread.js';
 import { startSmallCluster } from '../support/small-cluster.js';

@@ -1,4 +1,5 @@
 /** `nokv redis import` from files, from a real redis-server, and from `nokv redis`, which gives no snapshot. */
+
 import { copyFileSync, existsSync, readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
@@ -6,16 +7,10 @@ import { createNodeEnv } from '../../../src/env/node-env.js';
 import { openDatabaseStore } from '../../../src/node/redis/redis-store.js';
 import { temporaryDirectory } from '../../env/temp-directory.js';
 import { hasRedis, RedisProcess as RealRedis } from '../../redis/commands/redis-process.js';
-import {
-  askBackend,
-  askRedis,
-  bytesOf,
-  contentsOf,
-  fillSample,
-} from '../../redis/rdb/sample-data.js';
-import { exchange, RedisProcess, TLS_CERT, TLS_KEY } from '../support/redis-process.js';
-import { nokv } from '../support/in-thread.js';
+import { askBackend, askRedis, bytesOf, contentsOf, fillSample } from '../../redis/rdb/sample-data.js';
 import { freePort } from '../../support/ports.js';
+import { nokv } from '../support/in-thread.js';
+import { exchange, RedisProcess, TLS_CERT, TLS_KEY } from '../support/redis-process.js';
 
 const LIBRARY = "#!lua name=jobs\nredis.register_function('answer', function() return 42 end)";
 
@@ -28,17 +23,12 @@ describe('nokv redis import', () => {
   it('refuses a file with the key of a module, unless told to skip it', async () => {
     const directory = temporaryDirectory();
     const [file, workdir] = [join(directory, 'dump.rdb'), join(directory, 'data')];
-    writeFileSync(
-      file,
-      bytesOf("'REDIS0009' 00 01'a' 01'b' 07 03'doc' 81 45e25238df912c03 00 ff 0000000000000000"),
-    );
+    writeFileSync(file, bytesOf("'REDIS0009' 00 01'a' 01'b' 07 03'doc' 81 45e25238df912c03 00 ff 0000000000000000"));
     const args = ['redis', 'import', file, '--workdir', workdir];
     const refused = nokv(args);
     expect(refused.stderr).toMatch(/key doc of database 0.*ReJSON-RL.*--skip-unsupported/s);
     expect([refused.status === 0, existsSync(workdir)]).toEqual([false, false]);
-    expect(nokv([...args, '--skip-unsupported']).stdout).toMatch(
-      /^1 key, .* 1 unsupported key left out/,
-    );
+    expect(nokv([...args, '--skip-unsupported']).stdout).toMatch(/^1 key, .* 1 unsupported key left out/);
     expect(await contentsIn(workdir, 0)).toEqual({ a: 'string -1 "b"' });
   });
 
@@ -47,10 +37,7 @@ describe('nokv redis import', () => {
     const server = await RedisProcess.start(temporaryDirectory(), tls, {
       NOKV_REDIS_PASSWORD: 'sesame',
     });
-    await exchange(
-      server.port,
-      'AUTH sesame\r\nSELECT 3\r\nHSET h a b\r\nPEXPIREAT h 4000000500000\r\n',
-    );
+    await exchange(server.port, 'AUTH sesame\r\nSELECT 3\r\nHSET h a b\r\nPEXPIREAT h 4000000500000\r\n');
     await exchange(server.port, `AUTH sesame\r\nFUNCTION LOAD ${JSON.stringify(LIBRARY)}\r\n`);
     const workdir = temporaryDirectory();
     const address = `localhost:${server.ready.tls_port}`;
@@ -68,32 +55,22 @@ describe('nokv redis import', () => {
     });
   });
 
-  it.runIf(hasRedis()).each(['yes', 'no'])(
-    'takes a snapshot of Redis with repl-diskless-sync %s',
-    async (diskless) => {
-      const server = await RealRedis.start();
-      onTestFinished(() => server.stop());
-      const redis = askRedis(server);
-      const port = await freePort();
-      await redis('CONFIG', 'SET', 'bind', '127.0.0.1', 'port', port);
-      await redis('CONFIG', 'SET', 'repl-diskless-sync', diskless, 'repl-diskless-sync-delay', 0);
-      await redis('SELECT', 2);
-      await fillSample(redis, 200);
-      const workdir = temporaryDirectory();
-      const { stdout } = nokv([
-        'redis',
-        'import',
-        `valkey://127.0.0.1:${port}`,
-        '-w',
-        workdir,
-        '--json',
-      ]);
-      expect(JSON.parse(stdout)).toMatchObject({
-        data: { method: 'snapshot', rdb_version: 12, keys: await redis('DBSIZE') },
-      });
-      expect(await contentsIn(workdir, 2)).toEqual(await contentsOf(redis));
-    },
-  );
+  it.runIf(hasRedis()).each(['yes', 'no'])('takes a snapshot of Redis with repl-diskless-sync %s', async (diskless) => {
+    const server = await RealRedis.start();
+    onTestFinished(() => server.stop());
+    const redis = askRedis(server);
+    const port = await freePort();
+    await redis('CONFIG', 'SET', 'bind', '127.0.0.1', 'port', port);
+    await redis('CONFIG', 'SET', 'repl-diskless-sync', diskless, 'repl-diskless-sync-delay', 0);
+    await redis('SELECT', 2);
+    await fillSample(redis, 200);
+    const workdir = temporaryDirectory();
+    const { stdout } = nokv(['redis', 'import', `valkey://127.0.0.1:${port}`, '-w', workdir, '--json']);
+    expect(JSON.parse(stdout)).toMatchObject({
+      data: { method: 'snapshot', rdb_version: 12, keys: await redis('DBSIZE') },
+    });
+    expect(await contentsIn(workdir, 2)).toEqual(await contentsOf(redis));
+  });
 
   it.runIf(hasRedis()).each(['yes', 'no'])(
     'replays the AOF directory of Redis with aof-use-rdb-preamble %s, and warns of a lone base file',
@@ -105,9 +82,7 @@ describe('nokv redis import', () => {
       await redis('MSET', 'early', 1, 'counter', 1);
       await redis('CONFIG', 'SET', 'aof-use-rdb-preamble', preamble, 'appendfsync', 'always');
       await redis('CONFIG', 'SET', 'appendonly', 'yes');
-      while (
-        !((await redis('INFO', 'persistence')) as Buffer).includes('aof_rewrite_in_progress:0')
-      );
+      while (!((await redis('INFO', 'persistence')) as Buffer).includes('aof_rewrite_in_progress:0'));
       await fillSample(redis, 40);
       await redis('EVAL', "redis.call('incr', 'counter') redis.call('spop', 'set:large')", 0);
       const [, home] = (await redis('CONFIG', 'GET', 'dir')) as Buffer[];
@@ -116,7 +91,8 @@ describe('nokv redis import', () => {
       const whole = nokv(['redis', 'import', directory, '-w', workdir, '--json']);
       expect(JSON.parse(whole.stdout)).toMatchObject({ data: { method: 'aof', libraries: 1 } });
       expect(whole.stderr).not.toContain('warning');
-      // The log has neither the read counter of a group nor the times of its consumers, so Redis' own replay is the reference.
+      // The log has neither the read counter of a group nor the times of its consumers, so Redis' own replay is the
+      // reference.
       await redis('DEBUG', 'LOADAOF');
       const timeless = (contents: Record<string, string>) =>
         Object.entries(contents)

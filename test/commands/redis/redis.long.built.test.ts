@@ -1,4 +1,5 @@
 /** `nokv redis` with real clients, connecting as their users do. */
+
 import { execFile } from 'node:child_process';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
@@ -48,11 +49,7 @@ describe('clients with their default settings', () => {
   it.runIf(hasProgram('redis-cli'))('redis-cli finds the biggest keys', async () => {
     const server = await RedisProcess.start(temporaryDirectory());
     await ioredis({ port: server.port }).rpush('jobs', 'a', 'b');
-    const { stdout } = await promisify(execFile)('redis-cli', [
-      '-p',
-      String(server.port),
-      '--bigkeys',
-    ]);
+    const { stdout } = await promisify(execFile)('redis-cli', ['-p', String(server.port), '--bigkeys']);
     expect(stdout).toMatch(/Biggest +list found .*jobs.* has 2 items/);
   });
 
@@ -71,9 +68,7 @@ describe('clients with their default settings', () => {
     const pipeline = client.pipeline();
     for (let i = 0; i < 500; i++) pipeline.incr('counter');
     const answers = await pipeline.exec();
-    expect(answers?.map(([, answer]) => answer)).toEqual(
-      Array.from({ length: 500 }, (_, i) => i + 1),
-    );
+    expect(answers?.map(([, answer]) => answer)).toEqual(Array.from({ length: 500 }, (_, i) => i + 1));
 
     expect(await client.multi().set('a', '1').incr('a').get('a').exec()).toEqual([
       [null, 'OK'],
@@ -87,9 +82,7 @@ describe('clients with their default settings', () => {
     await client.set('gone', 'x', 'PX', 60_000);
     expect(await client.pttl('gone')).toBeGreaterThan(50_000);
     expect(await client.exists('hello', 'gone', 'never')).toBe(2);
-    await expect(client.incr('hello')).rejects.toThrow(
-      'ERR value is not an integer or out of range',
-    );
+    await expect(client.incr('hello')).rejects.toThrow('ERR value is not an integer or out of range');
   });
 
   it('node-redis: the same in RESP3', async () => {
@@ -222,24 +215,12 @@ describe('nokv redis', () => {
 
   it.each([
     ['half of TLS', ['--tls-port', '0'], 2, /Give --tls-port, --tls-cert and --tls-key together/],
-    [
-      'a missing file',
-      ['--tls-port', '0', '--tls-cert', '/no', '--tls-key', TLS_KEY],
-      3,
-      /no \/no/,
-    ],
+    ['a missing file', ['--tls-port', '0', '--tls-cert', '/no', '--tls-key', TLS_KEY], 3, /no \/no/],
     ['a bad file', ['--tls-port', '0', '--tls-cert', TLS_KEY, '--tls-key', TLS_KEY], 2, /is bad/],
     ['an authority without TLS', ['--tls-ca', TLS_CERT], 2, /--tls-ca needs them too/],
     ['a bad address', ['--metrics-addr', 'nowhere'], 2, /write it like 127\.0\.0\.1:6380/],
   ])('refuses %s', (_name, args, status, message) => {
-    const run = nokv([
-      'redis',
-      '--workdir',
-      temporaryDirectory(),
-      '--addr',
-      '127.0.0.1:0',
-      ...args,
-    ]);
+    const run = nokv(['redis', '--workdir', temporaryDirectory(), '--addr', '127.0.0.1:0', ...args]);
     expect(run.stderr).toMatch(message);
     expect(run.status).toBe(status);
   });

@@ -1,13 +1,13 @@
-/** The flags, the variables and the output of `nokv compact --cluster`. test/client/admin/compact.long.test.ts covers the work itself. */
+/**
+ * The flags, the variables and the output of `nokv compact --cluster`. test/client/admin/compact.long.test.ts covers
+ * the work itself.
+ */
+
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { NokvError } from '../../../src/base/errors.js';
-import {
-  clusterSummaryOf,
-  failureOfStores,
-  storeLines,
-} from '../../../src/cli/reports/cluster-compaction.js';
+import { clusterSummaryOf, failureOfStores, storeLines } from '../../../src/cli/reports/cluster-compaction.js';
 import type { StoreOutcome } from '../../../src/client/admin/compact.js';
 import { suiteDirectory } from '../../env/temp-directory.js';
 import { startSmallCluster } from '../support/small-cluster.js';
@@ -15,8 +15,7 @@ import { nokvAsync, outputOf, type Variables } from '../support/spawn.js';
 
 const base = suiteDirectory();
 const { address } = await startSmallCluster();
-const nokv = (line: string, variables: Variables = {}) =>
-  nokvAsync(line.split(' '), variables, base);
+const nokv = (line: string, variables: Variables = {}) => nokvAsync(line.split(' '), variables, base);
 
 it('prints what each store has freed, and what the history holds back', async () => {
   const rows = Array.from({ length: 500 }, (_, i) => ({ key: `k${i}`, value: `${i}`.repeat(500) }));

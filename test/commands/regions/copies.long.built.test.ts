@@ -1,4 +1,5 @@
 /** What the commands say about a slow copy of a region, at their time limit and after Ctrl-C. */
+
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { Prng } from '../../../src/base/prng.js';

@@ -1,12 +1,13 @@
 /** Tests `nokv stores` and `nokv pd operators` on a cluster of three stores with PD. */
+
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeAll, expect, it } from 'vitest';
 import type { Topology } from '../../../src/config/topology.js';
 import { suiteDirectory } from '../../env/temp-directory.js';
+import { freePorts } from '../../support/ports.js';
 import { playgroundAt } from '../support/playground.js';
 import { nokv, type Run } from '../support/spawn.js';
-import { freePorts } from '../../support/ports.js';
 
 const base = suiteDirectory();
 const home = playgroundAt(join(base, 'home'));

@@ -1,4 +1,5 @@
 /** The data commands with collections, encodings, CSV and Redis keys, on a workdir and on a cluster. */
+
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
@@ -37,8 +38,7 @@ describe.each([
       `["ada",7]\t${PLACED}`,
       '',
     ]);
-    const db =
-      typeof place === 'string' ? await open(place, ENCODINGS) : await connect(address, ENCODINGS);
+    const db = typeof place === 'string' ? await open(place, ENCODINGS) : await connect(address, ENCODINGS);
     const reader: { collection(name: string): { get(key: [string, number]): unknown } } = db;
     expect(await reader.collection('orders').get(['ada', 7])).toEqual({ placed: new Date(5) });
     await db.close();
@@ -75,10 +75,7 @@ describe.each([
   it('Redis keys are shown by type beside a running gateway', async () => {
     const { port } = await RedisProcess.start(place);
     const members = Array.from({ length: 300 }, (_, i) => `member${i}`);
-    await exchange(
-      port,
-      `SELECT 2\r\nHSET h a 1\r\nRPUSH l ${members.join(' ')}\r\nSET s text\r\nQUIT\r\n`,
-    );
+    await exchange(port, `SELECT 2\r\nHSET h a 1\r\nRPUSH l ${members.join(' ')}\r\nSET s text\r\nQUIT\r\n`);
     const { stdout, stderr } = await run(`R='${target} --redis-db 2'
       nokv scan $R; nokv export $R --prefix l; nokv shell $R -e begin -e 'get l' -e 'put s x'`);
     const list = JSON.stringify(members);
@@ -93,8 +90,7 @@ describe.each([
 });
 
 it('an export goes back in only with its encodings', async () => {
-  const { stdout, stderr } =
-    await run(`nokv export --cluster ${address} ${ORDERS} --out orders.jsonl
+  const { stdout, stderr } = await run(`nokv export --cluster ${address} ${ORDERS} --out orders.jsonl
     nokv import orders.jsonl --workdir copy --key-encoding ordered
     nokv import orders.jsonl --workdir copy --key-encoding json --value-encoding msgpack; ls -d copy
     sed 's/$/ /' orders.jsonl > saved && mv saved orders.jsonl
@@ -138,9 +134,7 @@ it('watch decodes the changes of its collection', async () => {
   await typed.collection('orders').put(['eve'], 1n << 60n);
   await typed.collection('orders').del(['eve']);
   await typed.close();
-  const { stdout } = await run(
-    `nokv watch --cluster ${address} ${ORDERS} --after ${token} --limit 2 --json`,
-  );
+  const { stdout } = await run(`nokv watch --cluster ${address} ${ORDERS} --after ${token} --limit 2 --json`);
   expect(
     stdout
       .trim()
@@ -154,7 +148,5 @@ it('watch decodes the changes of its collection', async () => {
 });
 
 it('a read-only shell does not write to a cluster', async () => {
-  expect((await run(`nokv shell --cluster ${address} --read-only -e 'put a 1'`)).stderr).toContain(
-    'NOKV_READ_ONLY',
-  );
+  expect((await run(`nokv shell --cluster ${address} --read-only -e 'put a 1'`)).stderr).toContain('NOKV_READ_ONLY');
 });

@@ -1,4 +1,5 @@
 /** The commands refuse to write without the encodings of a collection, and grant collections by name. */
+
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
@@ -23,7 +24,10 @@ const BOTH = '--key-encoding ordered --value-encoding msgpack';
 
 afterEach(() => void vi.unstubAllEnvs());
 
-/** Creates a database with an encoded row at the top level and in the collection products. A member keeps it open during the test. */
+/**
+ * Creates a database with an encoded row at the top level and in the collection products. A member keeps it open during
+ * the test.
+ */
 async function shop(multiProcess = false) {
   const home = temporaryDirectory();
   const workdir = join(home, 'db');
@@ -89,9 +93,7 @@ describe('a collection with ordered keys and msgpack values', () => {
     expect(asBytes.stderr).toBe('');
     const stderr: unknown = expect.stringContaining(`give ${BOTH}\n`);
     expect(await run(Scan, line)).toEqual({ status: 0, stdout: asBytes.stdout, stderr });
-    expect((await run(Scan, `${line} --keys-only`)).stderr).toMatch(
-      /give --key-encoding ordered\n/,
-    );
+    expect((await run(Scan, `${line} --keys-only`)).stderr).toMatch(/give --key-encoding ordered\n/);
   });
 });
 
@@ -118,9 +120,7 @@ describe('the grant of a collection', () => {
     expect(after.revision).toBe(revision + 1);
     const keys = new KeySet(after.prefixes);
     const paths = ['a', 'a b', 'a b \0r', 'a b c d', 'a bc', 'a bc d', 'a c', 'b'];
-    expect(paths.filter((path) => keys.has(prefixOfPath(path.split(' '))))).toEqual(
-      paths.slice(1, 4),
-    );
+    expect(paths.filter((path) => keys.has(prefixOfPath(path.split(' '))))).toEqual(paths.slice(1, 4));
     expect((await run(RoleRevoke, 'app --collection a')).stderr).toContain('NOKV_NOT_FOUND');
     expect((await run(RoleRevoke, 'app --collection a --collection b')).status).toBe(0);
     expect((await listed()).prefixes).toEqual([]);
@@ -130,8 +130,9 @@ describe('the grant of a collection', () => {
     const { run, listed } = await withRole();
     expect((await run(RoleGrant, 'app', '--collection', '')).status).toBe(2);
     vi.stubEnv('NOKV_COLLECTION', 'a');
-    for (const line of ['app p --collection a', 'app --all-keys --collection a', 'app'])
+    for (const line of ['app p --collection a', 'app --all-keys --collection a', 'app']) {
       expect((await run(RoleGrant, line)).status).toBe(2);
+    }
     await run(RoleGrant, 'app p');
     expect((await listed()).prefixes).toEqual([Buffer.from('p')]);
   });
@@ -140,9 +141,7 @@ describe('the grant of a collection', () => {
     const { workdir, run } = await withRole();
     await run(RoleGrant, 'app --collection a');
     await run(RoleGrant, 'app ffff62ff --key-format hex');
-    expect(
-      (await runInProcess(RoleList, ['--workdir', workdir], true)).stdout.match(/read .*/g),
-    ).toEqual([
+    expect((await runInProcess(RoleList, ['--workdir', workdir], true)).stdout.match(/read .*/g)).toEqual([
       expect.stringMatching(/ \(collection a\)$/),
       expect.stringMatching(/ \(collection b, without nested collections\)$/),
     ]);

@@ -1,4 +1,5 @@
 /** The data commands and `nokv index` on a defined collection. */
+
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
@@ -38,10 +39,8 @@ import { wrapMethod } from '../../support/patch.js';
 import { commandTarget, type Shape } from '../support/command-target.js';
 import { type Answer, runInProcess, type Runnable } from '../support/in-process.js';
 
-const hexOf = (path: readonly string[], own?: string): string =>
-  Buffer.from(storedKey(path, own)).toString('hex');
-const lineAt = (i: number, value: object = userAt(i)): string =>
-  `${JSON.stringify({ key: keyAt(i), value })}\n`;
+const hexOf = (path: readonly string[], own?: string): string => Buffer.from(storedKey(path, own)).toString('hex');
+const lineAt = (i: number, value: object = userAt(i)): string => `${JSON.stringify({ key: keyAt(i), value })}\n`;
 
 function expectFailure({ status, stderr }: Answer, expected: number, text: string): void {
   expect([status, stderr.replace(/\s+/g, ' ')]).toEqual([expected, expect.stringContaining(text)]);
@@ -65,8 +64,7 @@ async function shop(shape: Shape) {
     expect(status, stderr).toBe(0);
     return stdout;
   };
-  const verify = (): Promise<void> =>
-    program(async (db) => expectIndexesToMatch(await defineUsers(db)));
+  const verify = (): Promise<void> => program(async (db) => expectIndexesToMatch(await defineUsers(db)));
   return { home, target, program, raw, run, out, verify };
 }
 
@@ -76,21 +74,17 @@ describe.each<Shape>(['a workdir', 'a workdir with a member', 'a cluster'])('on 
     const ada = '{"email":"ada@x","id":12345678901234567890}';
     await out(Put, `ada ${ada} --ttl 1h`);
     expect(await out(Get, 'ada')).toBe(`${ada}\n`);
-    expect((await out(IndexGet, 'email ada@x')).split(/\texpires /)).toEqual([
-      `ada\t${ada}`,
-      expect.any(String),
-    ]);
+    expect((await out(IndexGet, 'email ada@x')).split(/\texpires /)).toEqual([`ada\t${ada}`, expect.any(String)]);
     expectFailure(await run(Put, 'bob {"email":"ada@x"}'), 9, 'key ada has the same email');
     expectFailure(await run(Put, 'bob {"email":[]}'), 1, 'the field "email"');
     await out(Del, 'u0000');
     const script = (...lines: string[]): string[] => lines.flatMap((line) => ['-e', line]);
     const moved = ['begin', 'del u0001', 'put bob {"email":"1@x"}', 'get bob'];
-    expect(await out(Shell, '', ...script(...moved, 'rollback', 'count'))).toBe(
-      '{"email":"1@x"}\n3\n',
-    );
+    expect(await out(Shell, '', ...script(...moved, 'rollback', 'count'))).toBe('{"email":"1@x"}\n3\n');
     await out(Shell, '', ...script(...moved, 'commit', 'put eve {}', 'del ada'));
-    for (const first of [[], ['begin']])
+    for (const first of [[], ['begin']]) {
       expectFailure(await run(Shell, '', ...script(...first, 'put x {"email":"1@x"}')), 9, 'bob');
+    }
     await out(Del, '--prefix u --yes');
     expect(await run(Scan, '')).toEqual({
       status: 0,
@@ -193,8 +187,9 @@ it('watch decodes the changes of the rows, and shows no entries', async () => {
     const watch = users.watch();
     const first = watch.next();
     // The watch may start after any of these writes.
-    for (let isSeen = false; !isSeen;)
+    for (let isSeen = false; !isSeen;) {
       isSeen = await Promise.race([first.then(() => true), users.del('u0000').then(() => false)]);
+    }
     await watch.return();
     await users.put('ada', { email: 'ada@x' });
     return ((await first).value as { token: string }).token;
@@ -219,8 +214,9 @@ it('refuses flags that contradict the definition, and accepts those that repeat 
     [Import, file],
   ] as const;
   for (const [command, line] of commands) {
-    for (const flag of ['--value-encoding bytes', '--column-family lock'])
+    for (const flag of ['--value-encoding bytes', '--column-family lock']) {
       expectFailure(await run(command, `${line} ${flag}`), 2, `${flag}: the collection users is`);
+    }
     await out(command, `${line} --key-encoding utf8 --value-encoding json`);
   }
   expectFailure(await run(Get, 'a --key-encoding bytes'), 2, 'defined with utf8 keys');
@@ -240,18 +236,15 @@ it.each<Shape>(['a workdir', 'a cluster'])('refuses the stored keys on %s', asyn
     [Del, `--yes --prefix ${hexOf(['users', '\0i1'])}`],
     [Del, `--yes --prefix ${hexOf(['users', '\0z'])}`],
     [Shell, '', '-e', 'begin', '-e', `del ${row}`],
-  ] as const)
+  ] as const) {
     expectFailure(await raw(command, `${line} --key-format hex`, ...more), 2, 'would bypass');
+  }
   expect((await raw(Put, `${hexOf(['other', '\0r'], 'k')} v --key-format hex`)).status).toBe(0);
   await program((db) => db.put(storedKey(['users'], 'k'), 'v'));
   expectFailure(await run(IndexCheck, ''), 4, `--prefix ${hexOf(['users'])} --key-format hex`);
   expect((await raw(Del, `--yes --prefix ${hexOf(['users'])} --key-format hex`)).status).toBe(0);
   await verify();
-  expectFailure(
-    await raw(Del, '--yes --prefix ffff --key-format hex'),
-    0,
-    'collection users, with',
-  );
+  expectFailure(await raw(Del, '--yes --prefix ffff --key-format hex'), 0, 'collection users, with');
   expect((await raw(Count, '')).stdout).toBe('0\n');
 });
 
@@ -265,15 +258,11 @@ it('exports and imports with the stored encodings, also CSV with tuples as keys'
   });
   const [csv, file] = [join(home, 'orders.csv'), join(home, 'orders.jsonl')];
   writeFileSync(csv, 'user,n\nada,2\nbob,1\n');
-  await raw(
-    Import,
-    `${csv} --collection orders --key-column user --key-column n --column-type n=number`,
-  );
+  await raw(Import, `${csv} --collection orders --key-column user --key-column n --column-type n=number`);
   expect((await raw(Export, `--collection orders --out ${file}`)).stderr).not.toContain('warning');
   await raw(Import, `${file} --collection copy`);
   await raw(Del, '--collection copy --prefix ["eve"] --yes');
-  const keys = async (): Promise<string> =>
-    (await raw(IndexGet, 'n --collection copy --keys-only')).stdout;
+  const keys = async (): Promise<string> => (await raw(IndexGet, 'n --collection copy --keys-only')).stdout;
   expect(await keys()).toBe('["bob",1]\n["ada",2]\n');
   await raw(Del, '--collection copy --prefix ["bob"] --yes');
   expect(await keys()).toBe('["ada",2]\n');
@@ -302,15 +291,9 @@ it('an import warns of a column that is named like the path of an index', async 
   const file = join(home, 'users.csv');
   writeFileSync(file, 'id,address.city\na,Rome\nb,Oslo\n');
   const { status, stderr } = await run(Import, '--key-column id', file);
-  expect([status, stderr.match(/warning: the index "city" .* "address.city"/g)?.length]).toEqual([
-    0, 1,
-  ]);
+  expect([status, stderr.match(/warning: the index "city" .* "address.city"/g)?.length]).toEqual([0, 1]);
   writeFileSync(file, 'id,address,a.b\na,"{""city"":""Rome""}",1\n');
-  const nested = await run(
-    Import,
-    '--key-column id --column-type address=json --merge --quiet',
-    file,
-  );
+  const nested = await run(Import, '--key-column id --column-type address=json --merge --quiet', file);
   // No index uses the column a.b, so only the merge warns of it.
   expect([nested.status, nested.stderr.match(/warning: .*? in 1 row|warning/g)]).toEqual([
     0,
@@ -341,9 +324,7 @@ it('reads beside a program that holds the workdir', async () => {
       data: { collections: [{ collection: ['users'], consistent: true, rows: 300 }] },
     });
     expect((await raw(Collections, '')).stdout).toBe('plain\nusers\n');
-    expect((await runInProcess(Collections, target, true)).stdout).toBe(
-      'plain\nusers  (defined)\n',
-    );
+    expect((await runInProcess(Collections, target, true)).stdout).toBe('plain\nusers  (defined)\n');
     expect((await raw(Collections, '--json')).stdout).toContain(
       '{"collection":["plain"]}\n{"collection":["users"],"defined":true}\n',
     );

@@ -1,4 +1,8 @@
-/** Filters in `scan`, `count`, `index get` and the shell; `put --merge` and the notes of `put`; `index drop`; `watch --workdir`. */
+/**
+ * Filters in `scan`, `count`, `index get` and the shell; `put --merge` and the notes of `put`; `index drop`;
+ * `watch --workdir`.
+ */
+
 import { join } from 'node:path';
 import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import type { Database } from '../../../src/api/database.js';
@@ -13,8 +17,8 @@ import Top from '../../../src/commands/top.js';
 import Undo from '../../../src/commands/undo.js';
 import Watch from '../../../src/commands/watch.js';
 import { open } from '../../../src/index.js';
-import { EncodedView } from '../../../src/transfer/app-data/encoded-view.js';
 import { DefinedWriter } from '../../../src/transfer/app-data/defined-writer.js';
+import { EncodedView } from '../../../src/transfer/app-data/encoded-view.js';
 import { temporaryDirectory } from '../../env/temp-directory.js';
 import { commandTarget, type Shape } from '../support/command-target.js';
 import { type Answer, type Runnable, runInProcess } from '../support/in-process.js';
@@ -42,15 +46,12 @@ const argvOf = (line: string): string[] => line.split(' ').map((word) => word.re
 async function shop(shape: Shape) {
   const { target, program } = await commandTarget(shape);
   const ordersOf = (db: Database) => db.define<number, Row>('orders');
-  const withOrders = <T>(
-    work: (orders: Awaited<ReturnType<typeof ordersOf>>) => Promise<T>,
-  ): Promise<T> => program(async (db) => work(await ordersOf(db)));
+  const withOrders = <T>(work: (orders: Awaited<ReturnType<typeof ordersOf>>) => Promise<T>): Promise<T> =>
+    program(async (db) => work(await ordersOf(db)));
   await withOrders(async (orders) => {
     await orders.index('ref', { fields: ['ref'], unique: true });
     await orders.index('city', { fields: ['city'] });
-    await orders.batch(
-      Array.from({ length: ROWS }, (_, key) => ({ type: 'put', key, value: orderOf(key) })),
-    );
+    await orders.batch(Array.from({ length: ROWS }, (_, key) => ({ type: 'put', key, value: orderOf(key) })));
     await orders.put(1, orderOf(1), { expiresAt: EXPIRES_AT });
   });
   const run = (command: Runnable, line: string, isTerminal = false): Promise<Answer> =>
@@ -68,21 +69,14 @@ describe.each(SHAPES)('on %s', (shape) => {
       [Scan, '--where cents<0 --keys-only --limit 1 --reverse', '799\n'],
       [Scan, '--where cents<0 --keys-only --from 400', '799\n'],
       [Scan, '--where cents<0 --limit 0', ''],
-      [
-        Scan,
-        '--where cents<0 --contains ref-7 --keys-only --json',
-        '{"key":799}\n{"end":true,"rows":1}\n',
-      ],
-      [
-        Count,
-        '--where city=New_York --where cents>=990 --where count=7 --where at<1971-01-01',
-        '5\n',
-      ],
+      [Scan, '--where cents<0 --contains ref-7 --keys-only --json', '{"key":799}\n{"end":true,"rows":1}\n'],
+      [Count, '--where city=New_York --where cents>=990 --where count=7 --where at<1971-01-01', '5\n'],
       [Count, '--contains PARIS --limit 300', '300\n'],
       [IndexGet, 'city New_York --where cents<0 --keys-only', '399\n799\n'],
       [IndexGet, 'city --where cents<0 --keys-only --limit 1', '399\n'],
-    ] as const)
+    ] as const) {
       expect(await inOrders(command, line), line).toEqual({ status: 0, stdout, stderr: '' });
+    }
     expect((await inOrders(Scan, '--where ref=Ref-1')).stdout).toBe(
       (await inOrders(Scan, '--from 1 --limit 1')).stdout,
     );
@@ -104,9 +98,7 @@ describe.each(SHAPES)('on %s', (shape) => {
       'scan --index city Paris --where cents<0 --keys-only --limit 1',
       'rollback',
     ];
-    expect(
-      await runInProcess(Shell, [...script.flatMap((line) => ['--exec', line]), ...target]),
-    ).toEqual({
+    expect(await runInProcess(Shell, [...script.flatMap((line) => ['--exec', line]), ...target])).toEqual({
       status: 0,
       stdout: '2\n399\n5\n399\n799\n5000\n5000\n',
       stderr: '',
@@ -128,8 +120,9 @@ describe.each(SHAPES)('on %s', (shape) => {
       ['1 {"ref":"Ref-2"}', 9],
       ['1 7', 2],
       ['5000 {"cents":1}', 3],
-    ] as const)
+    ] as const) {
       expect((await inOrders(Put, `${line} --merge`)).status, line).toBe(status);
+    }
     expect(await entryOf(5000)).toBeUndefined();
     await inOrders(Put, '1 {} --merge --ttl 1h');
     const entry = await entryOf(1);
@@ -157,18 +150,17 @@ describe.each(SHAPES)('on %s', (shape) => {
       ['linked {"a":1} --value-encoding msgpack', 'other fields of the stored value would change'],
       ['json {"price.net":1}', 'would be a new top-level field'],
       ['json {"a":1} --column-family lock', 'only to the default column family'],
-    ] as const)
+    ] as const) {
       expect(await run(Put, `${line} --merge`)).toMatchObject({
         status: 2,
         stderr: expect.stringContaining(reason) as string,
       });
+    }
   });
 
   it('put --merge names the nested fields that it drops, and --deep keeps them', async () => {
     const { inOrders, withOrders } = await shop(shape);
-    await withOrders((orders) =>
-      orders.put(1, { to: { street: 'Main', city: 'Leeds', zip: 'N1' }, ...KEPT }),
-    );
+    await withOrders((orders) => orders.put(1, { to: { street: 'Main', city: 'Leeds', zip: 'N1' }, ...KEPT }));
     const row = () => withOrders(async (orders) => orders.get(1));
     expect((await inOrders(Put, '1 {"to":{}} --deep')).status).toBe(2);
     expect((await inOrders(Put, '1 {"to.zip":"B2"} --merge')).stderr).toContain('give --deep');
@@ -188,23 +180,18 @@ describe.each(SHAPES)('on %s', (shape) => {
 
   it('put names a new collection and dropped fields, but only on a terminal', async () => {
     const { run, inOrders } = await shop(shape);
-    expect((await run(Put, 'a 1 --collection odrers', true)).stderr).toBe(
-      'created the collection odrers\n',
-    );
+    expect((await run(Put, 'a 1 --collection odrers', true)).stderr).toBe('created the collection odrers\n');
     expect((await run(Put, 'b 1 --collection odrers', true)).stderr).toBe('');
     expect((await run(Put, 'a 1 --collection other')).stderr).toBe('');
     const row = '{"cents":1,"at":1,"roles":1,"count":1}';
-    expect((await inOrders(Put, `2 ${row}`, true)).stderr).toMatch(
-      /^dropped the fields "ref", "city"; --merge/,
-    );
+    expect((await inOrders(Put, `2 ${row}`, true)).stderr).toMatch(/^dropped the fields "ref", "city"; --merge/);
     expect((await inOrders(Put, `2 ${row}`, true)).stderr).toBe('');
     expect(await inOrders(Put, `3 ${row}`)).toEqual({ status: 0, stdout: '', stderr: '' });
   });
 
   it('index drop needs confirmation, and keeps the rows and the other indexes', async () => {
     const { inOrders, withOrders } = await shop(shape);
-    const names = () =>
-      withOrders(async (orders) => (await orders.indexes()).map(({ name }) => name));
+    const names = () => withOrders(async (orders) => (await orders.indexes()).map(({ name }) => name));
     vi.stubEnv('NOKV_YES', '1');
     const asked = await inOrders(IndexDrop, 'ref');
     expect(asked.status).toBe(2);
@@ -226,10 +213,7 @@ it.each(SHAPES.slice(1))(
   'put --merge on %s keeps a write that comes between its read and its commit',
   async (shape) => {
     const { inOrders, withOrders } = await shop(shape);
-    vi.spyOn(DefinedWriter.prototype, 'writerIn').mockImplementationOnce(function (
-      this: DefinedWriter,
-      transaction,
-    ) {
+    vi.spyOn(DefinedWriter.prototype, 'writerIn').mockImplementationOnce(function (this: DefinedWriter, transaction) {
       return async (operations) => {
         await withOrders((orders) => orders.put(2, { ...orderOf(2), city: 'Rome' }));
         return this.writerIn(transaction)(operations);
@@ -279,10 +263,9 @@ it.each([
   let decoded = 0;
   vi.spyOn(EncodedView.prototype, 'decodedRow').mockImplementation((row) => {
     // The handler runs in a later turn of the event loop, as that of a real signal does.
-    if (decoded++ === 0)
-      setImmediate(() =>
-        process.listeners('SIGINT').find((one) => !others.includes(one))?.('SIGINT'),
-      );
+    if (decoded++ === 0) {
+      setImmediate(() => process.listeners('SIGINT').find((one) => !others.includes(one))?.('SIGINT'));
+    }
     return row;
   });
   expect((await inOrders(command, line)).status).toBe(130);
@@ -304,13 +287,9 @@ describe('watch', () => {
       await orders.del(3);
     });
     await program((db) => db.clear({ gte: 'a', lt: 'c' }));
-    expect((await inOrders(Watch, `--after ${token} --limit 2`)).stdout).toBe(
-      'put\t2\t{"cents":1}\ndel\t3\n',
-    );
+    expect((await inOrders(Watch, `--after ${token} --limit 2`)).stdout).toBe('put\t2\t{"cents":1}\ndel\t3\n');
     expect((await run(Watch, `a --after ${token} --limit 1`)).stdout).toBe('deleteRange\ta\tc\n');
-    const [line = ''] = (await run(Watch, `a --after ${token} --limit 1 --json`)).stdout.split(
-      '\n',
-    );
+    const [line = ''] = (await run(Watch, `a --after ${token} --limit 1 --json`)).stdout.split('\n');
     expect(JSON.parse(line)).toMatchObject({ type: 'deleteRange', start_utf8: 'a', end_utf8: 'c' });
   });
 
@@ -333,8 +312,9 @@ it.each([
   ['undo', Undo, 'nokv backup restore'],
 ] as const)('%s names the alternative for a workdir', async (name, command, alternative) => {
   const refusal = { status: 2, stderr: expect.stringContaining(alternative) as string };
-  for (const line of ['--workdir data', '--workdir=data', '-w data'])
+  for (const line of ['--workdir data', '--workdir=data', '-w data']) {
     expect(await runInProcess(command, argvOf(line)), line).toMatchObject(refusal);
+  }
   vi.stubEnv('NOKV_WORKDIR', 'data');
   const answer = await runInProcess(command, name === 'undo' ? ['--prefix', 'a'] : []);
   expect(answer).toMatchObject(refusal);
@@ -360,8 +340,7 @@ it('NOKV_WORKDIR and NOKV_OPTIONS do not keep watch, top and undo from a cluster
   vi.stubEnv('NOKV_OPTIONS', join(temporaryDirectory(), 'absent.toml'));
   for (const flags of [target, []]) {
     if (flags.length === 0) vi.stubEnv('NOKV_CLUSTER', target[1]);
-    const run = (command: Runnable, line: string) =>
-      runInProcess(command, [...argvOf(line), ...flags]);
+    const run = (command: Runnable, line: string) => runInProcess(command, [...argvOf(line), ...flags]);
     expect((await run(Watch, `b --after ${token} --limit 1`)).stdout).toBe('put\tb\t2\n');
     expect((await run(Top, '--limit 1 --interval 100ms')).status).toBe(0);
     expect(await run(Undo, `--prefix none --as-of ${Date.now() - 1} --dry-run`)).toMatchObject({

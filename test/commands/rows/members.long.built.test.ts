@@ -1,4 +1,5 @@
 /** The command line on a database that several processes share. This process is the application. */
+
 import { existsSync, readdirSync, writeFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';

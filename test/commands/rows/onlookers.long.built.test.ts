@@ -1,4 +1,5 @@
 /** A command that stays open and only looks never hinders the application, which is this process. */
+
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { HAS_SIGNALS } from '../../../src/env/platform/processes.js';
@@ -58,28 +59,25 @@ function intoStalledPager(name: string) {
 }
 
 describe.runIf(hasPosix('signals')).each(Object.entries(ONLOOKERS))('%s', (_name, look) => {
-  it.each(['runs', 'does not run'])(
-    'is no obstacle if it starts while the application %s',
-    async (state) => {
-      const workdir = join(temporaryDirectory(), 'db');
-      const first = await start(workdir);
-      const token = await tokenOf(first);
-      for (let i = 0; i < 40; i++) await first.put(`row${i}`, 'x'.repeat(50_000));
-      if (state !== 'runs') await first.close();
-      const onlooker = await look(['--workdir', workdir], token);
-      await first.close();
-      await runOnce(workdir, ['a'], {});
-      const second = await start(workdir);
-      onlooker.child.kill('SIGSTOP');
-      await second.put('b', '1');
-      await second.compact();
-      await second.close();
-      await runOnce(workdir, ['c']);
-      await runOnce(workdir, ['d'], {});
-      outputOf(nokv(['upgrade', '--workdir', workdir]));
-      expect(onlooker.child.exitCode).toBeNull();
-    },
-  );
+  it.each(['runs', 'does not run'])('is no obstacle if it starts while the application %s', async (state) => {
+    const workdir = join(temporaryDirectory(), 'db');
+    const first = await start(workdir);
+    const token = await tokenOf(first);
+    for (let i = 0; i < 40; i++) await first.put(`row${i}`, 'x'.repeat(50_000));
+    if (state !== 'runs') await first.close();
+    const onlooker = await look(['--workdir', workdir], token);
+    await first.close();
+    await runOnce(workdir, ['a'], {});
+    const second = await start(workdir);
+    onlooker.child.kill('SIGSTOP');
+    await second.put('b', '1');
+    await second.compact();
+    await second.close();
+    await runOnce(workdir, ['c']);
+    await runOnce(workdir, ['d'], {});
+    outputOf(nokv(['upgrade', '--workdir', workdir]));
+    expect(onlooker.child.exitCode).toBeNull();
+  });
 });
 
 describe('a watch', () => {
@@ -140,19 +138,16 @@ describe('a watch', () => {
     expect([watch.stdout, watch.stderr]).toEqual(['', expect.stringContaining('HISTORY_GONE')]);
   });
 
-  it.runIf(hasPosix('signals'))(
-    'that waits ends at Ctrl-C with a token from which to go on',
-    async () => {
-      const workdir = join(temporaryDirectory(), 'db');
-      await runOnce(workdir, ['old']);
-      const watch = await new NokvProcess(['watch', '--workdir', workdir]).printed(WAITING);
-      expect(await watch.end('SIGINT')).toBe(0);
-      await runOnce(workdir, ['new']);
-      const [, token = ''] = /--after (\S+)/.exec(watch.stderr) ?? [];
-      const again = nokv(['watch', '--after', token, '--limit', '1', '--workdir', workdir]);
-      expect(outputOf(again)).toBe('put\tnew\t1\n');
-    },
-  );
+  it.runIf(hasPosix('signals'))('that waits ends at Ctrl-C with a token from which to go on', async () => {
+    const workdir = join(temporaryDirectory(), 'db');
+    await runOnce(workdir, ['old']);
+    const watch = await new NokvProcess(['watch', '--workdir', workdir]).printed(WAITING);
+    expect(await watch.end('SIGINT')).toBe(0);
+    await runOnce(workdir, ['new']);
+    const [, token = ''] = /--after (\S+)/.exec(watch.stderr) ?? [];
+    const again = nokv(['watch', '--after', token, '--limit', '1', '--workdir', workdir]);
+    expect(outputOf(again)).toBe('put\tnew\t1\n');
+  });
 });
 
 it('a script lets go of the workdir while it waits for input, even if it polls', async () => {

@@ -4,8 +4,8 @@ import { join } from 'node:path';
 import { beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { open } from '../../../src/index.js';
 import { suiteDirectory } from '../../env/temp-directory.js';
-import { NokvProcess } from '../support/nokv-process.js';
 import { nokv, spawnOnce } from '../support/in-thread.js';
+import { NokvProcess } from '../support/nokv-process.js';
 import { cleanEnv, RUN_JS, runNode, nokv as spawnNokv } from '../support/spawn.js';
 
 spawnOnce('largest');
@@ -32,9 +32,7 @@ describe('put, get and del', () => {
   });
 
   it('accept and print keys and values in every format', () => {
-    expect(
-      nokv(['put', '00ff', 'AAEC', '--key-format=hex', '--value-format=base64'], env).status,
-    ).toBe(0);
+    expect(nokv(['put', '00ff', 'AAEC', '--key-format=hex', '--value-format=base64'], env).status).toBe(0);
     const read = nokv(['get', '\\0\\xff', '--key-format=escaped', '--value-format=hex'], env);
     expect(read).toEqual({ status: 0, stdout: '000102\n', stderr: '' });
     expect(json(nokv(['get', '00ff', '--key-format=hex', '--json'], env).stdout)).toEqual({
@@ -94,14 +92,7 @@ describe('put, get and del', () => {
   it('refuse arguments that are not UTF-8, which would all become the same key', () => {
     const workdir = join(base, 'no-utf8');
     expect(nokv(['put', 'k', 'v', '-w', workdir, '--create']).status).toBe(0);
-    for (const args of [
-      'put $1 one',
-      'put one $1',
-      'get $1',
-      'del $1',
-      'scan --prefix $1',
-      'scan --from $1',
-    ]) {
+    for (const args of ['put $1 one', 'put one $1', 'get $1', 'del $1', 'scan --prefix $1', 'scan --from $1']) {
       const command = `set -- "$(printf '\\377')"; exec "$NODE" "$RUN_JS" ${args} -w "$WORKDIR"`;
       const { status, stderr } = spawnSync('sh', ['-c', command], {
         encoding: 'utf8',
@@ -224,14 +215,13 @@ describe('del --prefix', () => {
     expect(nokv(args)).toMatchObject({ status: 0, stderr: 'there are no such rows\n' });
   });
 
-  it.each([
-    [['del']],
-    [['del', 'b:1', '--prefix', 'b:', '--yes']],
-    [['del', '--prefix=', '--yes']],
-  ])('refuses %j', (args) => {
-    expect(nokv([...args, '-w', workdir]).status).toBe(2);
-    expect(left()).toBe('b:1\n');
-  });
+  it.each([[['del']], [['del', 'b:1', '--prefix', 'b:', '--yes']], [['del', '--prefix=', '--yes']]])(
+    'refuses %j',
+    (args) => {
+      expect(nokv([...args, '-w', workdir]).status).toBe(2);
+      expect(left()).toBe('b:1\n');
+    },
+  );
 });
 
 describe('put --ttl', () => {
@@ -302,10 +292,7 @@ describe('standard streams', () => {
 
   it('are not touched by a command that does not read them, because a shell may share the stdin pipe', () => {
     const watch = join(base, 'watch.cjs');
-    writeFileSync(
-      watch,
-      `Object.defineProperty(process, 'stdin', { get() { console.error('stdin was opened'); } });`,
-    );
+    writeFileSync(watch, `Object.defineProperty(process, 'stdin', { get() { console.error('stdin was opened'); } });`);
     for (const args of [['get', 'a'], ['export'], ['stats'], ['check']]) {
       const run = runNode(['-r', watch, RUN_JS, ...args, '--quiet'], env, { input: '' });
       expect(run).toMatchObject({ status: 0, stderr: '' });
@@ -373,9 +360,7 @@ describe('scan', () => {
   beforeAll(async () => {
     const db = await open(SCANNED);
     const put = (key: string): Promise<void> => db.put(key, `value of ${key}`);
-    await Promise.all(
-      Array.from({ length: ROWS }, (_, i) => put(`row:${String(i).padStart(5, '0')}`)),
-    );
+    await Promise.all(Array.from({ length: ROWS }, (_, i) => put(`row:${String(i).padStart(5, '0')}`)));
     await put('other\n');
     await db.close();
   });
@@ -386,9 +371,7 @@ describe('scan', () => {
     );
     const bounded = ['scan', '--from=row:00010', '--to=row:00013', '--keys-only'];
     expect(nokv(bounded, scanned).stdout).toBe('row:00010\nrow:00011\nrow:00012\n');
-    expect(nokv([...bounded, '--reverse'], scanned).stdout).toBe(
-      'row:00012\nrow:00011\nrow:00010\n',
-    );
+    expect(nokv([...bounded, '--reverse'], scanned).stdout).toBe('row:00012\nrow:00011\nrow:00010\n');
     expect(nokv(['scan', '--prefix=none'], scanned)).toEqual({ status: 0, stdout: '', stderr: '' });
   });
 
@@ -397,9 +380,7 @@ describe('scan', () => {
     expect(nokv(['count', '--prefix=row:0001'], scanned).stdout).toBe('10\n');
     const run = nokv(['largest', '--top=2'], scanned);
     expect(run).toMatchObject({ status: 0, stderr: '' });
-    expect(run.stdout).toMatch(
-      /^20,001 rows, .*\n\nPREFIX +ROWS +SIZE +SHARE +LARGEST\nrow: +20,000 /,
-    );
+    expect(run.stdout).toMatch(/^20,001 rows, .*\n\nPREFIX +ROWS +SIZE +SHARE +LARGEST\nrow: +20,000 /);
     const { data } = json(nokv(['largest', '--json'], scanned).stdout) as { data: object };
     expect(data).toMatchObject({
       rows: ROWS + 1,

@@ -1,4 +1,5 @@
 /** The commands that work on stored keys maintain the indexes of defined collections, or mark them for a rebuild. */
+
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
@@ -71,11 +72,7 @@ async function expectMarks(users: Users): Promise<void> {
 /** Creates a database with `count` users, and its export. */
 async function stage(count = 10) {
   const home = temporaryDirectory();
-  const [source, target, file] = [
-    join(home, 'source'),
-    join(home, 'target'),
-    join(home, 'all.jsonl'),
-  ];
+  const [source, target, file] = [join(home, 'source'), join(home, 'target'), join(home, 'all.jsonl')];
   await withUsers(source, async (users) => {
     await fill(users, count);
     await users.put(keyAt(2), userAt(2), { ttlMs: 3_600_000 });
@@ -85,11 +82,7 @@ async function stage(count = 10) {
 }
 
 /** Imports one line in each batch. `change` may replace methods of the store. */
-async function importSlowly(
-  workdir: string,
-  lines: readonly string[],
-  change?: (store: RowStore) => void,
-) {
+async function importSlowly(workdir: string, lines: readonly string[], change?: (store: RowStore) => void) {
   const store = await openRowsToWrite({ workdir } as RowPlace, undefined);
   change?.(store);
   const fail = (what: unknown): never => expect.fail(JSON.stringify(what));
@@ -119,8 +112,7 @@ describe('an import of a whole database', () => {
     // The last row fails, while the batch of the definition is already under way.
     const failing = (store: RowStore): void => {
       const batch = store.batch.bind(store);
-      store.batch = (...args) =>
-        batches++ === lines.length - 1 ? Promise.reject(new Error('full')) : batch(...args);
+      store.batch = (...args) => (batches++ === lines.length - 1 ? Promise.reject(new Error('full')) : batch(...args));
     };
     await expect(importSlowly(target, lines, failing)).rejects.toThrow('full');
     await expect(using(target, defineUsers)).rejects.toThrow('no definition');
@@ -146,12 +138,9 @@ describe('an import of a whole database', () => {
     await withUsers(target, async (users) => {
       await fill(users, 0);
       // The first five rows form a cycle, and the others a chain.
-      for (const [i, email] of [4, 0, 1, 2, 3, 99, 5, 6, 7, 8].entries())
-        await users.put(keyAt(i), userAt(email));
+      for (const [i, email] of [4, 0, 1, 2, 3, 99, 5, 6, 7, 8].entries()) await users.put(keyAt(i), userAt(email));
     });
-    await expect(importSlowly(target, [...lines.slice(0, -3), 'bad\n'])).rejects.toThrow(
-      'Cannot import line',
-    );
+    await expect(importSlowly(target, [...lines.slice(0, -3), 'bad\n'])).rejects.toThrow('Cannot import line');
     await withUsers(target, expectIndexesToMatch);
     await importSlowly(target, lines);
     await withUsers(target, async (users) => {
@@ -181,18 +170,12 @@ describe('an import of a whole database', () => {
   it('refuses other encodings, and plain rows of a defined name', async () => {
     const { home, target, file } = await stage();
     const count = () =>
-      using(target, async (db) =>
-        (await db.define('users', { ...ENCODINGS, valueEncoding: 'msgpack' })).count(),
-      );
+      using(target, async (db) => (await db.define('users', { ...ENCODINGS, valueEncoding: 'msgpack' })).count());
     await count();
-    expect((await run(Import, [file, '--workdir', target])).stderr).toContain(
-      'has other encodings',
-    );
+    expect((await run(Import, [file, '--workdir', target])).stderr).toContain('has other encodings');
     await using(join(home, 'plain'), (db) => db.collection('users').put('k', '{}'));
     await run(Export, ['--workdir', join(home, 'plain'), '--out', `${file}2`]);
-    expect((await run(Import, [`${file}2`, '--workdir', target])).stderr).toContain(
-      'is plain in the source',
-    );
+    expect((await run(Import, [`${file}2`, '--workdir', target])).stderr).toContain('is plain in the source');
     expect(await count()).toBe(0);
   });
 });
@@ -235,9 +218,7 @@ describe('an ingest', () => {
     writer.del('d');
     writer.put(key, definition);
     const file = (await writer.finish())[0]?.file as string;
-    await using(target, (db) =>
-      db.batch(['a', 'b', 'd', 'e'].map((one) => ({ type: 'put', key: one, value: 'old' }))),
-    );
+    await using(target, (db) => db.batch(['a', 'b', 'd', 'e'].map((one) => ({ type: 'put', key: one, value: 'old' }))));
     const scratch = temporaryDirectory();
     vi.stubEnv('TMPDIR', scratch);
     const { stdout } = await run(SstIngest, [file, '--workdir', target, '--move', '--json']);
@@ -290,11 +271,7 @@ describe('an ingest', () => {
     await using(target, async (db) => {
       for (const name of ['a', 'z']) await db.collection(name).put('k', 'v');
     });
-    const answer = await run(SstIngest, [
-      ...(await tablesOf(target, join(home, 'tables'))),
-      '--workdir',
-      source,
-    ]);
+    const answer = await run(SstIngest, [...(await tablesOf(target, join(home, 'tables'))), '--workdir', source]);
     expect(answer.status).toBe(0);
     await withUsers(source, (users) => expectRows(users, 10));
   });
@@ -351,9 +328,7 @@ it('a backup is restored into both shapes, and a cluster takes an undo, an impor
 
   const { addresses } = await startThreeStores();
   const at = ['--cluster', addresses.join(',')];
-  expect(await run(BackupRestore, ['--from', backups, '--staging-dir', home, ...at])).toMatchObject(
-    { status: 0 },
-  );
+  expect(await run(BackupRestore, ['--from', backups, '--staging-dir', home, ...at])).toMatchObject({ status: 0 });
   const client = await connect(addresses);
   onTestFinished(() => client.close());
   const users = await defineUsers(client);
@@ -381,9 +356,7 @@ it('a backup is restored into both shapes, and a cluster takes an undo, an impor
   await expectRows(users, 10);
 
   killAfterIngest();
-  expect(
-    (await run(SstIngest, [...(await tablesOf(source, join(home, 'tables'))), ...at])).stderr,
-  ).toContain(REBUILD);
+  expect((await run(SstIngest, [...(await tablesOf(source, join(home, 'tables'))), ...at])).stderr).toContain(REBUILD);
   await expectMarks(users);
 });
 
@@ -394,9 +367,7 @@ describe('an import of a defined collection beside plain rows of the same name',
     const { target, lines } = await stage(3);
     await using(target, (db) => plainOf(db).put('own', {}));
     await expect(importSlowly(target, lines)).rejects.toThrow('plain in the target');
-    expect(
-      await using(target, async (db) => (await defineUsers(db, { adopt: true })).count()),
-    ).toBe(1);
+    expect(await using(target, async (db) => (await defineUsers(db, { adopt: true })).count())).toBe(1);
   });
 
   it('copies a source that has both, and warns', async () => {

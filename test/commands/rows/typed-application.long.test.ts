@@ -1,4 +1,7 @@
-/** The commands on the data of a typed application: ordered keys, msgpack values with dates, and every kind of index. */
+/**
+ * The commands on the data of a typed application: ordered keys, msgpack values with dates, and every kind of index.
+ */
+
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
@@ -69,12 +72,7 @@ async function tracker(shape: Shape) {
   };
   const load = (content: string | Buffer, line: string, ...more: string[]): Promise<Answer> => {
     writeFileSync(join(home, 'sheet.csv'), content);
-    return run(
-      Import,
-      `--quiet --key-column id --collection ${line}`,
-      ...more,
-      join(home, 'sheet.csv'),
-    );
+    return run(Import, `--quiet --key-column id --collection ${line}`, ...more, join(home, 'sheet.csv'));
   };
   return { home, target, program, run, onTerminal: runner(true), out, load };
 }
@@ -109,13 +107,9 @@ describe.each<Shape>(['a workdir', 'a workdir with a member', 'a cluster'])('on 
     ];
     const printed = await out(Shell, '', ...script(...session.map(([line]) => line!)));
     expect(printed.trimEnd().split('\n')).toEqual(session.flatMap((step) => step.slice(1)));
-    expect(
-      await out(
-        Shell,
-        '--read-only',
-        ...script('use users', 'begin', 'count --index email', 'rollback'),
-      ),
-    ).toBe('1\n');
+    expect(await out(Shell, '--read-only', ...script('use users', 'begin', 'count --index email', 'rollback'))).toBe(
+      '1\n',
+    );
     const named = answer(0, 'leaves out the collections plain, tickets, users. ');
     expect(await onTerminal(Scan, '--reverse --limit 1')).toEqual({ ...named, stdout: 'top\tv\n' });
     expect(await onTerminal(Count, '')).toEqual({ ...named, stdout: '1\n' });
@@ -133,24 +127,17 @@ describe.each<Shape>(['a workdir', 'a workdir with a member', 'a cluster'])('on 
   it('an import warns of names, types and keys, and the fixes that it names work', async () => {
     const { out, load } = await tracker(shape);
     const record = ['41', '["new"]', '2026-02-01', '2026-02-02', ''];
-    const first = await load(
-      sheetOf([['ID', 'Tags', 'Created_At', 'closedAt', 'note'], record], ';'),
-      'tickets',
-    );
+    const first = await load(sheetOf([['ID', 'Tags', 'Created_At', 'closedAt', 'note'], record], ';'), 'tickets');
     expect(first).toMatchObject(answer(0, 'Write "id", "tags", "createdAt" in the header'));
     expect(first.stderr).toContain('as keys, the file has text, but the stored rows have numbers');
     await out(Shell, '', ...script('use tickets', 'del "41"'));
     const fixes = first.stderr.match(/--column-type \w+=\w+|--empty-as-null/g)?.join(' ');
-    expect(
-      await load(sheetOf([Object.keys(ticketAt(1)), record], ';'), `tickets ${fixes}`),
-    ).toMatchObject(SILENT);
+    expect(await load(sheetOf([Object.keys(ticketAt(1)), record], ';'), `tickets ${fixes}`)).toMatchObject(SILENT);
     expect(await out(IndexGet, 'tag new --collection tickets')).toBe(
       '41\t{"id":41,"tags":["new"],"createdAt":{"$date":"2026-02-01T00:00:00.000Z"},' +
         '"closedAt":{"$date":"2026-02-02T00:00:00.000Z"},"note":null}\n',
     );
-    expect(await load('id,Email\nu2,ada@x\n', 'users')).toMatchObject(
-      answer(0, 'nor refuse duplicates'),
-    );
+    expect(await load('id,Email\nu2,ada@x\n', 'users')).toMatchObject(answer(0, 'nor refuse duplicates'));
     expect(await load('id,email\nU3,c@x\n', 'users')).toMatchObject(
       answer(0, 'Change the keys of the file to lower case'),
     );
@@ -165,13 +152,9 @@ it('rows survive a round trip through an export, and through sheets of several c
   const { home, run, out, load } = await tracker('a workdir');
   const before = await out(Export, '--collection tickets');
   const file = join(home, 'tickets.CSV');
-  expect(await run(Export, '--collection tickets --quiet --out', file)).toMatchObject(
-    answer(0, 'writes JSON Lines'),
-  );
+  expect(await run(Export, '--collection tickets --quiet --out', file)).toMatchObject(answer(0, 'writes JSON Lines'));
   expect(await run(Import, '--collection tickets --quiet', file)).toMatchObject(SILENT);
-  expect(await run(Export, '--collection tickets --quiet --out', `${file}.jsonl`)).toMatchObject(
-    SILENT,
-  );
+  expect(await run(Export, '--collection tickets --quiet --out', `${file}.jsonl`)).toMatchObject(SILENT);
   for (const [locale, timeZone, order, delimiter, charset] of [
     ['de-DE', 'Europe/Berlin', 'dmy', ';', 'utf8'],
     ['en-US', 'America/New_York', 'mdy', ',', 'utf8'],
@@ -202,16 +185,11 @@ it('the commands show, check and rebuild every kind of index, and keep the types
   );
   expect(JSON.parse(await out(IndexList, '--json'))).toMatchObject({
     data: {
-      collections: [
-        { indexes: [{ each: 'tags' }, { sparse: true }] },
-        { indexes: [{ ignore_case: ['email'] }] },
-      ],
+      collections: [{ indexes: [{ each: 'tags' }, { sparse: true }] }, { indexes: [{ ignore_case: ['email'] }] }],
     },
   });
   await out(IndexRebuild, '--collection tickets');
-  expect(await out(IndexCheck, '')).toMatch(
-    /tag +ready +40 +4 +0 +0\n.*closed +ready +40 +1 +0 +0\n/,
-  );
+  expect(await out(IndexCheck, '')).toMatch(/tag +ready +40 +4 +0 +0\n.*closed +ready +40 +1 +0 +0\n/);
   expect(await out(IndexGet, 'tag --keys-only --collection tickets')).toBe('20\n40\n20\n40\n');
   expect((await run(Put, 'u2 {"email":"ADA@X"} --collection users')).status).toBe(9);
   expect(await out(Get, 'u1 --collection users')).toBe(`${ADA}\n`);
@@ -268,8 +246,7 @@ it('the shell completes names, and stays in its collection unless a switch succe
   const indexes = await shell.store.indexNames();
   const keys = await shell.store.candidates(new Uint8Array(0));
   const names = { collectionNames: async () => collections, indexNames: async () => indexes };
-  const complete = async (line: string) =>
-    (await completeLine(line, 'utf8', async () => keys, names))[0];
+  const complete = async (line: string) => (await completeLine(line, 'utf8', async () => keys, names))[0];
   expect(await Promise.all(['use t', 'scan --index ', 'get '].map(complete))).toEqual([
     ['tickets '],
     ['email '],

@@ -1,4 +1,5 @@
 /** Tests `watch` on real node processes, one of which is killed while clients write. */
+
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it, vi } from 'vitest';
 import { type ClusterClient, connect } from '../../../src/client/index.js';
@@ -74,8 +75,5 @@ it('delivers every write once and in order while leaders are killed', async () =
   const after = ['--after', change.token, '--cluster', addresses];
   const last = change.key_utf8 === END ? ['put\tzzz\t1'] : [];
   const again = run('watch', 'z', '--limit', String(last.length + 1), ...after).trim();
-  expect(again.split('\n')).toEqual([
-    ...last,
-    expect.stringMatching(/^put\tzzzz\t2\texpires 20\d\d/) as unknown,
-  ]);
+  expect(again.split('\n')).toEqual([...last, expect.stringMatching(/^put\tzzzz\t2\texpires 20\d\d/) as unknown]);
 });

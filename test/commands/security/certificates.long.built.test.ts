@@ -1,19 +1,16 @@
 /** A real cluster with TLS: the rotation of all certificates under load, and what the nodes report about themselves. */
+
 import { chmodSync, readFileSync, writeFileSync } from 'node:fs';
 import { get } from 'node:https';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { connect as connectTls } from 'node:tls';
 import { expect, it, onTestFinished, vi } from 'vitest';
-import type { Diagnosis } from '../../../src/diagnose/checks/diagnosis.js';
 import { ClusterAdmin } from '../../../src/client/admin/cluster-admin.js';
 import { connect } from '../../../src/client/index.js';
+import { writeCa, writeClientCertificate, writeNodeCertificate } from '../../../src/config/certificates.js';
+import type { Diagnosis } from '../../../src/diagnose/checks/diagnosis.js';
 import type { NodesView } from '../../../src/pd/dashboard/view-types.js';
-import {
-  writeCa,
-  writeClientCertificate,
-  writeNodeCertificate,
-} from '../../../src/config/certificates.js';
 import { temporaryDirectory } from '../../env/temp-directory.js';
 import { freePorts } from '../../support/ports.js';
 import { NokvProcess } from '../support/nokv-process.js';
@@ -81,11 +78,9 @@ it('all certificates and the CA are replaced under load, and the cluster reports
   const home = temporaryDirectory();
   const { old, next, install, variables } = await certificates(home);
   const tls = install(old, [old]);
-  const [pdPort = 0, pagePort = 0, metricsPort = 0, redisPort = 0, plainPort = 0, ...ports] =
-    await freePorts(7);
+  const [pdPort = 0, pagePort = 0, metricsPort = 0, redisPort = 0, plainPort = 0, ...ports] = await freePorts(7);
   const at = (port: number): string => `127.0.0.1:${port}`;
-  const start = (line: string, role = 'node'): NokvProcess =>
-    new NokvProcess(line.split(' '), variables(role));
+  const start = (line: string, role = 'node'): NokvProcess => new NokvProcess(line.split(' '), variables(role));
   // Every write needs both stores, so the connections between them must work.
   const store = (id: 1 | 2, flags: string): NokvProcess =>
     start(
@@ -93,16 +88,10 @@ it('all certificates and the CA are replaced under load, and the cluster reports
         `--peer ${3 - id}=${at(ports[2 - id] as number)} ${flags}`,
     );
   const pd = start(`pd -w ${home}/pd --addr ${at(pdPort)} --metrics-addr ${at(pagePort)} --init`);
-  const first = store(
-    1,
-    `--init --metrics-addr ${at(metricsPort)} --redis-addr ${at(redisPort)} --redis-tls`,
-  );
+  const first = store(1, `--init --metrics-addr ${at(metricsPort)} --redis-addr ${at(redisPort)} --redis-tls`);
   const second = store(2, `--init --redis-addr ${at(plainPort)}`);
   for (const server of [pd, first, second]) await server.printed('serves at');
-  expect([first, second].map(({ stderr }) => stderr.includes('in plain text'))).toEqual([
-    false,
-    true,
-  ]);
+  expect([first, second].map(({ stderr }) => stderr.includes('in plain text'))).toEqual([false, true]);
   const cluster = at(ports[0] as number);
   const watch = start(`watch --cluster ${cluster}`, 'client');
   const db = await connect(cluster, { secret: SECRET, tls, timeoutMs: 120_000 });
@@ -147,19 +136,15 @@ it('all certificates and the CA are replaced under load, and the cluster reports
     cert: readFileSync(old.client.cert),
     key: readFileSync(old.client.key),
   };
-  for (const refused of [retired, { ca: tls.ca }])
-    expect(await redis(redisPort, refused, 'PING')).toBe('');
+  for (const refused of [retired, { ca: tls.ca }]) expect(await redis(redisPort, refused, 'PING')).toBe('');
 
   writeFileSync(join(home, 'node.key'), readFileSync(old.node.key));
   await hangUp(first, 'reload failed');
   await first.printed('tls-reload-failed');
   const metrics = await httpsGet(metricsPort, '/metrics', tls);
-  for (const name of [
-    'redis_commands_total',
-    'transport_messages_sent_total',
-    'tls_reload_is_failed',
-  ])
+  for (const name of ['redis_commands_total', 'transport_messages_sent_total', 'tls_reload_is_failed']) {
     expect(metrics).toMatch(new RegExp(`^nokv_${name} [1-9]`, 'm'));
+  }
 
   const run = (line: string) => nokv(line.split(' '), variables('client'));
   expect(run(`backup create --cluster ${cluster} --to ${home}/backups`).status).toBe(0);
@@ -167,15 +152,10 @@ it('all certificates and the CA are replaced under load, and the cluster reports
   const nodes = JSON.parse(await httpsGet(pagePort, '/api/nodes', tls)) as NodesView;
   const certificate = { expiresMs: next.node.expires_ms };
   expect(nodes.members).toMatchObject([{ id: 1, isLeader: true, certificate }]);
-  expect(nodes.stores).toMatchObject([
-    { certificate },
-    { certificate, version: expect.any(String) },
-  ]);
+  expect(nodes.stores).toMatchObject([{ certificate }, { certificate, version: expect.any(String) }]);
   expect(nodes.stores.some(({ writes }) => writes !== undefined)).toBe(true);
   expect(nodes.lastBackupMs).toBeGreaterThan(0);
-  expect(await httpsGet(pagePort, '/api/findings', tls)).not.toMatch(
-    /not-checked|tls-reload-failed/,
-  );
+  expect(await httpsGet(pagePort, '/api/findings', tls)).not.toMatch(/not-checked|tls-reload-failed/);
 
   chmodSync(join(home, 's1'), 0o755);
   chmodSync(join(home, 's1', 'CURRENT'), 0o644);
@@ -193,9 +173,7 @@ it('all certificates and the CA are replaced under load, and the cluster reports
     const written = readFileSync(bundle, 'utf8');
     expect(JSON.parse(written)).toMatchObject({ kind: data.kind, missing: [] });
     expect(written).toContain(part);
-    expect(written).not.toMatch(
-      new RegExp(`private|${Buffer.from('private').toString('hex')}|${SECRET}|BEGIN`),
-    );
+    expect(written).not.toMatch(new RegExp(`private|${Buffer.from('private').toString('hex')}|${SECRET}|BEGIN`));
   }
 });
 

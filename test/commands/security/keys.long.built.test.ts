@@ -1,4 +1,5 @@
 /** Encryption keys on the command line. */
+
 import { existsSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
@@ -7,20 +8,11 @@ import { keysOfCommand, useCommandKeys } from '../../../src/env/node-keys.js';
 import { suiteDirectory } from '../../env/temp-directory.js';
 import { freePorts } from '../../support/ports.js';
 import { NokvProcess } from '../support/nokv-process.js';
-import {
-  dataOf,
-  nokv,
-  outputOf,
-  ROOT,
-  type Run,
-  runNode,
-  type Variables,
-} from '../support/spawn.js';
+import { dataOf, nokv, outputOf, ROOT, type Run, runNode, type Variables } from '../support/spawn.js';
 
 const [A, B] = ['a1', 'b2'].map((byte) => byte.repeat(32)) as [string, string];
 const base = suiteDirectory();
-const run = (line: string, variables?: Variables): Run =>
-  nokv(line.split(' '), variables, { cwd: base });
+const run = (line: string, variables?: Variables): Run => nokv(line.split(' '), variables, { cwd: base });
 
 function fileWith(name: string, content: string | Buffer): string {
   writeFileSync(join(base, name), content);
@@ -38,7 +30,10 @@ const { commands } = JSON.parse(readFileSync(join(ROOT, 'oclif.manifest.json'), 
 /** oclif's own commands take no global flags. */
 const OWN = Object.values(commands).filter(({ id }) => !/^(help|autocomplete)/.test(id));
 
-/** Returns the ids of the commands that take the key of `flag` if `others` are given too. All other commands must refuse it. */
+/**
+ * Returns the ids of the commands that take the key of `flag` if `others` are given too. All other commands must refuse
+ * it.
+ */
 async function usersOf(flag: string, others: Record<string, string> = {}): Promise<string[]> {
   const users: string[] = [];
   for (const command of OWN) {
@@ -47,9 +42,7 @@ async function usersOf(flag: string, others: Record<string, string> = {}): Promi
     const flags = { [flag]: fileWith('any.key', A), ...Object.fromEntries(given) };
     const parsed = { flags, raw: [{ type: 'flag', flag }], metadata: { flags: {} } };
     useCommandKeys(undefined);
-    const error = await applyKeyFlags(parsed, command.flags, command).catch(
-      (thrown: unknown) => thrown,
-    );
+    const error = await applyKeyFlags(parsed, command.flags, command).catch((thrown: unknown) => thrown);
     if (error !== undefined) expect(error, command.id).toMatchObject({ code: 'NOKV_INVALID' });
     else if (Object.values(keysOfCommand() ?? {}).flat().length === 1) users.push(command.id);
     else expect.fail(`${command.id} ignores --${flag}`);
@@ -59,17 +52,11 @@ async function usersOf(flag: string, others: Record<string, string> = {}): Promi
 }
 
 describe('every command', () => {
-  const BACKUP = ['create', 'follow', 'list', 'prune', 'restore', 'verify'].map(
-    (name) => `backup:${name}`,
-  );
+  const BACKUP = ['create', 'follow', 'list', 'prune', 'restore', 'verify'].map((name) => `backup:${name}`);
 
   it('uses the key of a workdir or refuses it', async () => {
-    const expected = OWN.filter(
-      ({ id, flags }) => 'workdir' in flags || id === 'sst:dump' || BACKUP.includes(id),
-    );
-    expect(await usersOf('encryption-key-file', { workdir: 'w' })).toEqual(
-      expected.map(({ id }) => id),
-    );
+    const expected = OWN.filter(({ id, flags }) => 'workdir' in flags || id === 'sst:dump' || BACKUP.includes(id));
+    expect(await usersOf('encryption-key-file', { workdir: 'w' })).toEqual(expected.map(({ id }) => id));
     const withCluster = await usersOf('encryption-key-file', { cluster: 'c' });
     expect(withCluster.filter((id) => 'cluster' in (commands[id]?.flags ?? {}))).toEqual([
       'backup:create',
@@ -80,11 +67,7 @@ describe('every command', () => {
 
   it('uses the key of a target or refuses it', async () => {
     expect(await usersOf('backup-key-file')).toEqual(BACKUP);
-    expect(await usersOf('backup-key-file', { from: 't', 'backup-to': 't' })).toEqual([
-      ...BACKUP,
-      'redis',
-      'undo',
-    ]);
+    expect(await usersOf('backup-key-file', { from: 't', 'backup-to': 't' })).toEqual([...BACKUP, 'redis', 'undo']);
   });
 });
 
@@ -93,8 +76,7 @@ describe('a key', () => {
     outputOf(run('key create --out new.key'));
     const text = readFileSync(join(base, 'new.key'), 'utf8');
     expect(text).toMatch(/^[0-9a-f]{64}\n$/);
-    if (process.platform !== 'win32')
-      expect(statSync(join(base, 'new.key')).mode & 0o777).toBe(0o600);
+    if (process.platform !== 'win32') expect(statSync(join(base, 'new.key')).mode & 0o777).toBe(0o600);
     expect(run('key create --out new.key').stderr).toContain('EEXIST');
     expect(readFileSync(join(base, 'new.key'), 'utf8')).toBe(text);
     expect(outputOf(run('key create')).trim()).not.toBe(text.trim());
@@ -108,20 +90,11 @@ describe('a key', () => {
     const change = (place: string): unknown =>
       dataOf(run(`key change --of ${place} --from-file a.key --to-file b.key --json`));
     const changed = change('target') as { key_id: string };
-    expect([changed, change('data')]).toMatchObject([
-      { kind: 'target' },
-      { kind: 'workdir', key_id: changed.key_id },
-    ]);
-    expect(run('backup list --from target --backup-key-file a.key').stderr).toContain(
-      'encrypted with another key',
-    );
+    expect([changed, change('data')]).toMatchObject([{ kind: 'target' }, { kind: 'workdir', key_id: changed.key_id }]);
+    expect(run('backup list --from target --backup-key-file a.key').stderr).toContain('encrypted with another key');
     const variables = { NOKV_BACKUP_KEY_FILE: 'b.key' };
-    expect(outputOf(run('backup list --from target', variables))).toContain(
-      `encrypted with key ${changed.key_id}`,
-    );
-    expect(run('backup restore --from target --to plain', variables).stderr).toContain(
-      'the database was encrypted',
-    );
+    expect(outputOf(run('backup list --from target', variables))).toContain(`encrypted with key ${changed.key_id}`);
+    expect(run('backup restore --from target --to plain', variables).stderr).toContain('the database was encrypted');
     outputOf(
       run('backup restore --from target --to plain --encryption-key-file none', {
         ...variables,
@@ -140,10 +113,7 @@ describe('a key', () => {
     ['put k v --create --workdir refused', { NOKV_ENCRYPTION_KEY: '' }],
     ['put k v --create --workdir refused', { NOKV_ENCRYPTION_KEY_FILE: '' }],
     ['put k v --create --workdir refused', { NOKV_ENCRYPTION_KEY: A.slice(1) }],
-    [
-      'put k v --create --workdir refused',
-      { NOKV_ENCRYPTION_KEY: A, NOKV_ENCRYPTION_KEY_FILE: 'a.key' },
-    ],
+    ['put k v --create --workdir refused', { NOKV_ENCRYPTION_KEY: A, NOKV_ENCRYPTION_KEY_FILE: 'a.key' }],
     [`put k v --create --workdir refused --encryption-key-file ${A}`, { DEBUG: '*' }],
     [`put k v --create --workdir refused --encryption-key ${A}`, {}],
     [`put k v --create --workdir refused --encryption-key-file ${B}\n${A}`, { DEBUG: '*' }],
@@ -165,8 +135,7 @@ describe('a key', () => {
     const [a, b] = [fileWith('said-a.key', A), fileWith('said-b.key', B)];
     outputOf(run('put k v --workdir said --create'));
     outputOf(run(`backup create --workdir said --to said-target --backup-key-file ${a}`));
-    const restore = (more: string) =>
-      run(`backup restore --from said-target --backup-key-file ${a} ${more}`).stderr;
+    const restore = (more: string) => run(`backup restore --from said-target --backup-key-file ${a} ${more}`).stderr;
     expect(restore('--to said-plain')).toContain('the new workdir is not encrypted');
     expect(restore(`--to said-sealed --encryption-key-file ${a}`)).not.toContain('not encrypted');
     for (const place of ['said-target', 'said-sealed']) {
@@ -183,9 +152,7 @@ describe('a key', () => {
     const serve = (line: string) =>
       new NokvProcess(`serve --json ${line}`.split(' '), {}, { cwd: base }).line('"ready"');
     outputOf(run(`put k v --workdir moved --create ${key}`));
-    expect(outputOf(run('migrate report --workdir moved'))).toContain(
-      '--join --encryption-key-file KEY_FILE',
-    );
+    expect(outputOf(run('migrate report --workdir moved'))).toContain('--join --encryption-key-file KEY_FILE');
     outputOf(run(`migrate init --workdir moved ${key}`));
     await Promise.all([
       serve(`--workdir moved --addr ${first} ${key}`),
@@ -204,20 +171,13 @@ describe('a key', () => {
   it('of a migrated database is needed by every store of PD, also by one that the migration does not name', async () => {
     const key = `--encryption-key-file ${fileWith('onto.key', A)}`;
     const [pd, own, named, other] = (await freePorts(4)).map((port) => `127.0.0.1:${port}`);
-    const start = (line: string) =>
-      new NokvProcess(`${line} --json`.split(' '), {}, { cwd: base }).line('"ready"');
+    const start = (line: string) => new NokvProcess(`${line} --json`.split(' '), {}, { cwd: base }).line('"ready"');
     outputOf(run(`put k v --workdir onto --create ${key}`));
     await start(`pd --workdir onto-pd --id 1 --addr ${pd} --init --cluster-id onto`);
-    await start(
-      `serve --workdir onto-2 --store 2 --addr ${named} --join --pd ${pd} --cluster-id onto ${key}`,
-    );
-    await start(
-      `serve --workdir onto-3 --store 3 --addr ${other} --join --pd ${pd} --cluster-id onto`,
-    );
+    await start(`serve --workdir onto-2 --store 2 --addr ${named} --join --pd ${pd} --cluster-id onto ${key}`);
+    await start(`serve --workdir onto-3 --store 3 --addr ${other} --join --pd ${pd} --cluster-id onto`);
     await expect.poll(() => run(`stores --cluster ${pd}`).stdout).toContain(other);
-    const refused = run(
-      `migrate run --workdir onto --addr ${own} --nodes ${named} --pd-nodes ${pd} ${key}`,
-    );
+    const refused = run(`migrate run --workdir onto --addr ${own} --nodes ${named} --pd-nodes ${pd} ${key}`);
     expect(refused.stderr).toContain('Cannot copy encrypted rows to store 3');
     expect(outputOf(run(`get k --workdir onto ${key}`))).toBe('v');
   });

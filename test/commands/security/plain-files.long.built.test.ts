@@ -1,4 +1,5 @@
 /** The commands that name keys, and those that keep rows out of plain files or report such files. */
+
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeAll, expect, it } from 'vitest';
@@ -8,8 +9,7 @@ import { NokvProcess } from '../support/nokv-process.js';
 import { dataOf, nokv, outputOf, type Run, type Variables } from '../support/spawn.js';
 
 const base = suiteDirectory();
-const run = (line: string, variables?: Variables): Run =>
-  nokv(line.split(' '), variables, { cwd: base });
+const run = (line: string, variables?: Variables): Run => nokv(line.split(' '), variables, { cwd: base });
 const start = (line: string, variables: Variables = {}) =>
   new NokvProcess(`${line} --json`.split(' '), variables, { cwd: base });
 const KEY = '--encryption-key-file data.key';
@@ -74,15 +74,9 @@ it('sst build sorts while the variable of a key is set', () => {
 it('a restore into plain stores refuses a data key, and otherwise warns', async () => {
   const cluster = await startCluster('plain', '');
   const refused = run(`backup restore --from sealed ${cluster} ${KEY}`);
-  expect([refused.status, refused.stderr]).toEqual([
-    2,
-    expect.stringContaining('store 1 has no key'),
-  ]);
+  expect([refused.status, refused.stderr]).toEqual([2, expect.stringContaining('store 1 has no key')]);
   const warned = run(`backup restore --from sealed ${cluster} --backup-key-file data.key`);
-  expect([warned.status, warned.stderr]).toEqual([
-    0,
-    expect.stringContaining('warning: the backup is encrypted'),
-  ]);
+  expect([warned.status, warned.stderr]).toEqual([0, expect.stringContaining('warning: the backup is encrypted')]);
 
   writeFileSync(join(base, 'old.aof'), '*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$1\r\nv\r\n');
   outputOf(run(`redis import old.aof ${cluster}`, VARIABLE));
@@ -91,13 +85,8 @@ it('a restore into plain stores refuses a data key, and otherwise warns', async 
 it('an encrypted cluster names the key of its backups, and its doctor the plain files', async () => {
   const cluster = await startCluster('keyed', ` ${KEY}`);
   const inherited = run(`backup create ${cluster} --to by-node`, VARIABLE);
-  expect([inherited.status, inherited.stderr]).toEqual([
-    0,
-    expect.stringContaining(`needs key ${keyId}`),
-  ]);
-  expect(
-    run(`backup create ${cluster} --to by-node --backup-key-file data.key`).stderr,
-  ).not.toContain('needs key');
+  expect([inherited.status, inherited.stderr]).toEqual([0, expect.stringContaining(`needs key ${keyId}`)]);
+  expect(run(`backup create ${cluster} --to by-node --backup-key-file data.key`).stderr).not.toContain('needs key');
 
   const folder = join(base, 'keyed', 'set-aside-1');
   mkdirSync(folder);
@@ -107,9 +96,7 @@ it('an encrypted cluster names the key of its backups, and its doctor the plain 
   rmSync(folder, { recursive: true });
   expect(doctor()).not.toContain('plain-set-aside');
 
-  expect(outputOf(run(`cluster encryption ${cluster}`))).toBe(
-    'backups and new stores need a key\n',
-  );
+  expect(outputOf(run(`cluster encryption ${cluster}`))).toBe('backups and new stores need a key\n');
   expect(dataOf(run(`cluster encryption lift ${cluster} --json`))).toEqual({ rule: 'lifted' });
   outputOf(run(`backup create ${cluster} --to lifted`));
 });
@@ -119,10 +106,7 @@ it('a restore into plain stores also warns about the encrypted backup of a plain
   outputOf(run('put k v --create --workdir shop'));
   outputOf(run('backup create --workdir shop --to of-shop --backup-key-file data.key'));
   const warned = run(`backup restore --from of-shop ${cluster} --backup-key-file data.key`);
-  expect([warned.status, warned.stderr]).toEqual([
-    0,
-    expect.stringContaining('warning: the backup is encrypted'),
-  ]);
+  expect([warned.status, warned.stderr]).toEqual([0, expect.stringContaining('warning: the backup is encrypted')]);
 });
 
 it('key show reports a missing place without advice about backups', () => {

@@ -1,4 +1,5 @@
 /** Starts each kind of process with marker secrets, and searches its output, its routes and its files for them. */
+
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { join } from 'node:path';
@@ -65,23 +66,19 @@ describe('servers', () => {
       `serve --init -w data/store --store-id 1 --addr ${store} --pd ${at(pd)} --metrics-addr ${at(http.store)} ` +
         `--secret ${SECRET} --redis-addr ${at(storeRedis)} --requirepass=${PASSWORD}`,
     );
-    await start(
-      `redis --cluster ${store} --addr ${at(0)} --metrics-addr ${at(http.gateway)} --secret=${SECRET}`,
-      { NOKV_REDIS_PASSWORD: PASSWORD },
-    );
+    await start(`redis --cluster ${store} --addr ${at(0)} --metrics-addr ${at(http.gateway)} --secret=${SECRET}`, {
+      NOKV_REDIS_PASSWORD: PASSWORD,
+    });
     await start(
       `redis -w data/redis --addr ${at(embedded)} --metrics-addr ${at(http.embedded)} --requirepass ${PASSWORD}`,
     );
   });
 
-  it.each(['pd', 'store', 'gateway'] as const)(
-    '%s gives profiles only for the secret',
-    async (name) => {
-      expect(await statusOf(http[name], '/debug/pprof/heap')).toBe(401);
-      expect(await statusOf(http[name], PROFILE, PASSWORD)).toBe(401);
-      expect(await statusOf(http[name], PROFILE, SECRET)).toBe(200);
-    },
-  );
+  it.each(['pd', 'store', 'gateway'] as const)('%s gives profiles only for the secret', async (name) => {
+    expect(await statusOf(http[name], '/debug/pprof/heap')).toBe(401);
+    expect(await statusOf(http[name], PROFILE, PASSWORD)).toBe(401);
+    expect(await statusOf(http[name], PROFILE, SECRET)).toBe(200);
+  });
 
   it('show no secret on any other route', async () => {
     for (const port of Object.values(http)) {
@@ -97,9 +94,7 @@ describe('servers', () => {
     const line = `cat secret | NOKV_SECRET=wrong nokv regions --cluster ${store} --secret-file /dev/stdin`;
     expect((await run(line)).stdout).toContain('1');
     expect((await run(`nokv get a --cluster ${store}`)).stderr).toContain('asks for a secret');
-    const flag = await run(
-      `NOKV_SECRET_FILE=absent nokv put a 1 --cluster ${store} --secret ${SECRET}`,
-    );
+    const flag = await run(`NOKV_SECRET_FILE=absent nokv put a 1 --cluster ${store} --secret ${SECRET}`);
     expect(flag.status).toBe(0);
   });
 
@@ -202,9 +197,7 @@ it.each([
 });
 
 it('help shows no secret from a variable', async () => {
-  const { stdout } = await run(
-    `export NOKV_SECRET=${SECRET}; nokv pd --help; nokv pd --help --json`,
-  );
+  const { stdout } = await run(`export NOKV_SECRET=${SECRET}; nokv pd --help; nokv pd --help --json`);
   expect(stdout).toContain('--secret-file');
   expect(stdout).not.toContain(MARKER);
 });

@@ -1,4 +1,5 @@
 /** Users, certificates, the audit log and the reload of the secret, on a real node with TLS. */
+
 import { readFileSync, statSync, writeFileSync } from 'node:fs';
 import { get } from 'node:https';
 import { join } from 'node:path';
@@ -8,35 +9,26 @@ import { connect } from '../../../src/client/index.js';
 import { temporaryDirectory } from '../../env/temp-directory.js';
 import { freePorts } from '../../support/ports.js';
 import { hasPosix } from '../../support/requires.js';
-import { NokvProcess } from '../support/nokv-process.js';
 import { nokv, spawnOnce } from '../support/in-thread.js';
+import { NokvProcess } from '../support/nokv-process.js';
 import { ROOT } from '../support/spawn.js';
 
 spawnOnce('role add', 'role grant', 'user add', 'user list', 'user export', 'user import');
 
-const [CERT, KEY] = ['cert', 'key'].map((name) => join(ROOT, `test/support/tls/${name}.pem`)) as [
-  string,
-  string,
-];
+const [CERT, KEY] = ['cert', 'key'].map((name) => join(ROOT, `test/support/tls/${name}.pem`)) as [string, string];
 /** The common name of the certificate is "localhost". */
 const tls = { ca: readFileSync(CERT), cert: readFileSync(CERT), key: readFileSync(KEY) };
 
 function statusOf(url: string): Promise<number | undefined> {
   return new Promise((resolve, reject) => {
-    get(url, { ...tls, agent: false }, (response) => resolve(response.resume().statusCode)).on(
-      'error',
-      reject,
-    );
+    get(url, { ...tls, agent: false }, (response) => resolve(response.resume().statusCode)).on('error', reject);
   });
 }
 
 it.runIf(hasPosix())('an operator adds users, and rotates the secret with SIGHUP', async () => {
   const home = temporaryDirectory();
   const [secretFile, auditFile] = [join(home, 'secret'), join(home, 'audit.log')];
-  const [address, http] = (await freePorts(2)).map((port) => `127.0.0.1:${port}`) as [
-    string,
-    string,
-  ];
+  const [address, http] = (await freePorts(2)).map((port) => `127.0.0.1:${port}`) as [string, string];
   const env = {
     NOKV_TLS_CA: CERT,
     NOKV_TLS_CERT: CERT,
@@ -46,22 +38,9 @@ it.runIf(hasPosix())('an operator adds users, and rotates the secret with SIGHUP
   const passwordFile = join(home, 'password');
   writeFileSync(passwordFile, 'pässword: with a colon\n');
   writeFileSync(secretFile, 'first\nsecret\n');
-  const flags = [
-    '--store',
-    '1',
-    '--addr',
-    address,
-    '--metrics-addr',
-    http,
-    '--audit-log',
-    auditFile,
-  ];
-  const node = await new NokvProcess(
-    ['serve', '--init', '-w', join(home, 'data'), ...flags],
-    env,
-  ).printed('serves at');
-  const run = (line: string, more = {}) =>
-    nokv(line.split(' '), { ...env, NOKV_CLUSTER: address, ...more });
+  const flags = ['--store', '1', '--addr', address, '--metrics-addr', http, '--audit-log', auditFile];
+  const node = await new NokvProcess(['serve', '--init', '-w', join(home, 'data'), ...flags], env).printed('serves at');
+  const run = (line: string, more = {}) => nokv(line.split(' '), { ...env, NOKV_CLUSTER: address, ...more });
 
   expect(await statusOf(`https://${http}/metrics`)).toBe(200);
   expect(run('role add orders')).toMatchObject({ status: 0, stdout: 'role orders is added\n' });
@@ -80,10 +59,7 @@ it.runIf(hasPosix())('an operator adds users, and rotates the secret with SIGHUP
   expect(run('put tea 1 --collection n', asApp).status).toBe(0);
   expect(run('get tea --collection n', asApp).stdout).toBe('1');
   const denied = run('user list', asApp);
-  expect([denied.status, denied.stderr]).toEqual([
-    10,
-    expect.stringContaining('needs the role admin'),
-  ]);
+  expect([denied.status, denied.stderr]).toEqual([10, expect.stringContaining('needs the role admin')]);
 
   await expect(connect(address, { tls })).rejects.toThrow('certificate names no user');
   expect(await statusOf(`https://${http}/metrics`)).toBe(401);
@@ -110,12 +86,9 @@ it.runIf(hasPosix())('an operator adds users, and rotates the secret with SIGHUP
   await reload('second\n--- also accept ---\n', 'reload failed');
   await (await connect(address, { tls, secret: 'first\nsecret' })).close();
   await reload('second\r\n--- also accept ---\r\nfirst\nsecret\r\n', '"what":"secret"');
-  for (const secret of ['first\nsecret', 'second'])
-    await (await connect(address, { tls, secret })).close();
+  for (const secret of ['first\nsecret', 'second']) await (await connect(address, { tls, secret })).close();
   await reload('second\n', '"what":"secret"');
-  await expect(connect(address, { tls, secret: 'first\nsecret' })).rejects.toThrow(
-    'another secret',
-  );
+  await expect(connect(address, { tls, secret: 'first\nsecret' })).rejects.toThrow('another secret');
   expect(run('user list').stdout).toMatch(/^app +1 +orders\s+localhost +0 +orders, monitor/m);
 
   const saved = join(home, 'users.json');
@@ -131,13 +104,7 @@ it.runIf(hasPosix())('an operator adds users, and rotates the secret with SIGHUP
   expect(run('get orders/1', asApp).status).toBe(0);
 
   const audit = readFileSync(auditFile, 'utf8');
-  for (const event of [
-    'login failed',
-    'denied',
-    'admin request',
-    'users changed',
-    'secrets changed',
-  ]) {
+  for (const event of ['login failed', 'denied', 'admin request', 'users changed', 'secrets changed']) {
     expect(audit).toContain(`"event":"audit: ${event}"`);
   }
   for (const hidden of [password, 'second', 'orders/']) expect(audit).not.toContain(hidden);

@@ -47,9 +47,7 @@ describe.runIf(hasPosix())('a server whose sync fails says why and exits with st
   it('nokv serve, which has kept descriptors for its store and for RPC clients during a flood of Redis clients', async () => {
     const [port, redis] = (await freePorts(2)) as [number, number];
     const address = `127.0.0.1:${port}`;
-    const server = await start(
-      `serve --store 1 --init --addr ${address} --redis-addr 127.0.0.1:${redis}`,
-    );
+    const server = await start(`serve --store 1 --init --addr ${address} --redis-addr 127.0.0.1:${redis}`);
     const first = dial(redis);
     await once(first, 'connect');
     const flood = Array.from({ length: 300 }, () => dial(redis));

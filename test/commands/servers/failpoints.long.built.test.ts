@@ -1,4 +1,5 @@
 /** Real processes are killed at failpoints, and the cluster finishes or undoes what they began. */
+
 import { join } from 'node:path';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { ClusterAdmin } from '../../../src/client/admin/cluster-admin.js';
@@ -12,10 +13,7 @@ const WAIT = { timeout: 120_000, interval: 20 };
 const killAt = (point: string): Record<string, string> => ({ NOKV_FAILPOINTS: `${point}=kill` });
 
 it('a command refuses an unknown failpoint', () => {
-  const { status, stderr } = nokv(
-    ['put', 'k', 'v', '-w', temporaryDirectory()],
-    killAt('before-comit'),
-  );
+  const { status, stderr } = nokv(['put', 'k', 'v', '-w', temporaryDirectory()], killAt('before-comit'));
   expect([status, stderr]).toEqual([2, expect.stringContaining('Did you mean before-commit?')]);
 });
 
@@ -23,12 +21,7 @@ it('a migration and its rollback continue after a kill at each stage', () => {
   const workdir = ['--workdir', temporaryDirectory()];
   nokv(['put', 'k', 'v', '--create', ...workdir]);
   const stages = {
-    init: [
-      'mode-preparing-written',
-      'local-catalog-persisted',
-      'raft-seed-initialized',
-      'seeded-finalized',
-    ],
+    init: ['mode-preparing-written', 'local-catalog-persisted', 'raft-seed-initialized', 'seeded-finalized'],
     rollback: ['rollback-started', 'rolled-back'],
   };
   for (const [command, names] of Object.entries(stages)) {
@@ -55,8 +48,7 @@ async function diesDuring(server: NokvProcess, command: string): Promise<void> {
   expect(await server.ended).toBe('SIGKILL');
 }
 
-const addresses = async (): Promise<string[]> =>
-  (await freePorts(2)).map((port) => `127.0.0.1:${port}`);
+const addresses = async (): Promise<string[]> => (await freePorts(2)).map((port) => `127.0.0.1:${port}`);
 
 /** Waits until the store leads this many regions, and returns their ids. */
 function ledRegions(address: string, count: number): Promise<number[]> {
@@ -69,8 +61,7 @@ function ledRegions(address: string, count: number): Promise<number[]> {
 
 it('a split, a commit and a merge complete after a kill in their middle', async () => {
   const [[pd, address = ''], workdir] = [await addresses(), temporaryDirectory()];
-  const startStore = (env = {}) =>
-    start(`serve --store 1 --addr ${address} --pd ${pd} --init`, workdir, env);
+  const startStore = (env = {}) => start(`serve --store 1 --addr ${address} --pd ${pd} --init`, workdir, env);
   const [first] = await Promise.all([
     startStore(killAt('before-split')),
     start(`pd --addr ${pd} --init --replicas 1 --no-balance`, temporaryDirectory()),

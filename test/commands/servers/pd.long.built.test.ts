@@ -3,9 +3,9 @@ import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { PACKAGE_VERSION } from '../../../src/base/version.js';
 import { suiteDirectory } from '../../env/temp-directory.js';
+import { freePorts } from '../../support/ports.js';
 import { NokvProcess } from '../support/nokv-process.js';
 import { nokv } from '../support/spawn.js';
-import { freePorts } from '../../support/ports.js';
 
 const base = suiteDirectory();
 const config = join(base, 'raft_config.json');

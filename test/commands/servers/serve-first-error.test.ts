@@ -1,4 +1,5 @@
 /** The first error of `nokv serve` says how to start a single node. The commands change `process.exitCode`. */
+
 import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
@@ -26,9 +27,7 @@ it('prints the whole command with the given flags, quoted for a shell', async ()
 
 it('adds only the flags that are missing', async () => {
   expect(await errorOf()).toContain(': nokv serve --workdir ./store-1 --store 1 --init\n');
-  expect(await errorOf('--store=2', '--init')).toContain(
-    ': nokv serve --store=2 --init --workdir ./store-2\n',
-  );
+  expect(await errorOf('--store=2', '--init')).toContain(': nokv serve --store=2 --init --workdir ./store-2\n');
 });
 
 it.each(['--secret', '--requirepass'])('does not repeat %s', async (flag) => {

@@ -1,4 +1,5 @@
 /** What all server commands have in common: the first start on a new volume, SIGHUP and the log. */
+
 import { closeSync, mkdirSync, openSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
@@ -41,8 +42,7 @@ it('--log-level filters the log, and --raft-debug-log adds the lines of Raft', a
   const server = await start('serve --store 1 --init', '--log-level', 'error', '--raft-debug-log');
   await server.printed('became leader');
   await server.end('SIGTERM');
-  for (const line of server.log)
-    expect(line).toMatchObject({ level: 'debug', event: 'raft', region: 1 });
+  for (const line of server.log) expect(line).toMatchObject({ level: 'debug', event: 'raft', region: 1 });
 });
 
 it('a database is created, repaired and migrated on new volumes', () => {
@@ -63,8 +63,7 @@ it.runIf(hasFile('/dev/full'))('a store serves although its log is on a full dis
   const args = ['serve', '--store', '1', '--init', '--workdir', newVolume(), '--addr', address];
   const server = new NokvProcess(args, {}, { stdio: ['ignore', full, full] });
   closeSync(full);
-  const put = (): number | null =>
-    server.child.exitCode ?? nokv(['put', 'a', '1', '--cluster', address]).status;
+  const put = (): number | null => server.child.exitCode ?? nokv(['put', 'a', '1', '--cluster', address]).status;
   await expect.poll(put, { timeout: 30_000 }).toBe(0);
   expect(await server.end('SIGTERM')).toBe(0);
 });

@@ -1,4 +1,5 @@
 /** The report of `nokv sim` on a terminal. */
+
 import { expect, it, vi } from 'vitest';
 import Sim from '../../../src/commands/sim.js';
 import { runInProcess } from '../support/in-process.js';

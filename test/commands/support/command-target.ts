@@ -1,4 +1,5 @@
 /** An empty database for commands that run in this process, and for a program beside them. */
+
 import { join } from 'node:path';
 import { onTestFinished } from 'vitest';
 import type { Database } from '../../../src/api/database.js';
@@ -20,7 +21,9 @@ export async function commandTarget(shape: Shape) {
     await stores.add(1, 0, { stores: [{ storeId: 1, address: '127.0.0.1:1' }] });
     target = ['--cluster', `127.0.0.1:${stores.nodes[0]?.server.port}`];
     running = await connect(target[1] as string);
-  } else if (shape !== 'a workdir') running = await open(join(home, 'db'), { multiProcess: true });
+  } else if (shape !== 'a workdir') {
+    running = await open(join(home, 'db'), { multiProcess: true });
+  }
   onTestFinished(() => running?.close());
   const program = async <T>(work: (db: Database) => Promise<T>): Promise<T> => {
     const db = running ?? (await open(join(home, 'db')));

@@ -1,4 +1,7 @@
-/** Runs a command from the sources in this process, and captures its output. in-thread.ts runs the built command line. */
+/**
+ * Runs a command from the sources in this process, and captures its output. in-thread.ts runs the built command line.
+ */
+
 import { vi } from 'vitest';
 import { ROOT } from './spawn.js';
 
@@ -13,17 +16,10 @@ export interface Runnable {
 }
 
 /** With `isTerminal`, the command sees a terminal on standard output. */
-export async function runInProcess(
-  command: Runnable,
-  argv: string[],
-  isTerminal = false,
-): Promise<Answer> {
+export async function runInProcess(command: Runnable, argv: string[], isTerminal = false): Promise<Answer> {
   const written = { stdout: '', stderr: '' };
   const capture = (name: 'stdout' | 'stderr'): void => {
-    vi.spyOn(process[name], 'write').mockImplementation(((
-      text: string,
-      done?: (error?: Error) => void,
-    ) => {
+    vi.spyOn(process[name], 'write').mockImplementation(((text: string, done?: (error?: Error) => void) => {
       written[name] += text;
       done?.();
       return true;
@@ -44,10 +40,11 @@ export async function runInProcess(
   } finally {
     process.exitCode = undefined;
     process.stdout.isTTY = isTTY;
-    // Each command adds a listener, as it expects to be the only one in its process. exitOnStdoutError is added only once.
-    for (const added of process.stdout.listeners('error') as (() => void)[])
-      if (!listeners.includes(added) && added.name !== 'exitOnStdoutError')
-        process.stdout.off('error', added);
+    // Each command adds a listener, as it expects to be the only one in its process. exitOnStdoutError is added only
+    // once.
+    for (const added of process.stdout.listeners('error') as (() => void)[]) {
+      if (!listeners.includes(added) && added.name !== 'exitOnStdoutError') process.stdout.off('error', added);
+    }
     vi.restoreAllMocks();
   }
 }

@@ -1,4 +1,8 @@
-/** Runs a line in a real shell, with `nokv` in its PATH. This process keeps running meanwhile, so it can act as the server. */
+/**
+ * Runs a line in a real shell, with `nokv` in its PATH. This process keeps running meanwhile, so it can act as the
+ * server.
+ */
+
 import { mkdirSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { suiteDirectory } from '../../env/temp-directory.js';

@@ -2,8 +2,10 @@
  * Runs the built command line in a thread that loads it once, which costs a fraction of a process for each command.
  * At the full depth, each command gets a real process instead.
  *
- * Use spawn.ts where the process matters: for signals, pipes, terminals, colors and servers, and for a workdir that the test holds open.
+ * Use spawn.ts where the process matters: for signals, pipes, terminals, colors and servers, and for a workdir that the
+ * test holds open.
  */
+
 import { once } from 'node:events';
 import { MessageChannel, receiveMessageOnPort, Worker } from 'node:worker_threads';
 import { IS_FULL } from '../../support/depth.js';
@@ -24,19 +26,16 @@ const HANG_MS = 180_000;
 
 const toSpawn = new Set<string>();
 
-/** Gives a real process to the first run of each of these commands. Every command should run as a process in some test. */
+/**
+ * Gives a real process to the first run of each of these commands. Every command should run as a process in some test.
+ */
 export function spawnOnce(...commands: string[]): void {
   for (const command of commands) toSpawn.add(command);
 }
 
 function isSpawned(args: readonly string[]): boolean {
   const firstWords = args.slice(0, 2).join(' ');
-  return (
-    IS_FULL ||
-    NEEDS_PROCESS.test(firstWords) ||
-    toSpawn.delete(firstWords) ||
-    toSpawn.delete(args[0] ?? '')
-  );
+  return IS_FULL || NEEDS_PROCESS.test(firstWords) || toSpawn.delete(firstWords) || toSpawn.delete(args[0] ?? '');
 }
 
 function startThread() {

@@ -1,4 +1,8 @@
-/** The built command line as a process that runs beside the test, such as a server. It is killed when the test or the file ends. */
+/**
+ * The built command line as a process that runs beside the test, such as a server. It is killed when the test or the
+ * file ends.
+ */
+
 import { type ChildProcess, spawn, type StdioOptions } from 'node:child_process';
 import { once } from 'node:events';
 import { afterAll, onTestFinished, vi } from 'vitest';
@@ -30,15 +34,11 @@ export class NokvProcess {
     const { cwd, program = [RUN_JS], descriptors, onEnd = onTestFinished } = options;
     const { stdio = ['ignore', 'pipe', 'pipe'] } = options;
     const limit = ['/bin/sh', '-c', `ulimit -n ${descriptors}; exec "$0" "$@"`];
-    const [file, ...rest] = [
-      ...(descriptors === undefined ? [] : limit),
-      process.execPath,
-      ...program,
-      ...args,
-    ];
+    const [file, ...rest] = [...(descriptors === undefined ? [] : limit), process.execPath, ...program, ...args];
     this.child = spawn(file!, rest, { cwd, env: cleanEnv(env), stdio });
-    if (options.isReaderStalled !== true)
+    if (options.isReaderStalled !== true) {
       this.child.stdout?.on('data', (data: Buffer) => (this.stdout += data.toString()));
+    }
     this.child.stderr?.on('data', (data: Buffer) => (this.stderr += data.toString()));
     this.ended = once(this.child, 'close').then(([status, signal]) => {
       this.#hasEnded = true;

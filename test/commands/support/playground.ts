@@ -1,7 +1,8 @@
 /** Local clusters of real processes, as `nokv cluster up` starts them. */
-import { afterAll } from 'vitest';
+
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
+import { afterAll } from 'vitest';
 import { newTopology, TOPOLOGY_NAME, writeTopology } from '../../../src/config/topology-file.js';
 import { freePorts } from '../../support/ports.js';
 import { nokv, nokvData } from './in-thread.js';
@@ -27,11 +28,7 @@ export function playgroundAt(home: string): string {
 }
 
 /** Writes the topology file before the first start, with ports far from those of a developer's own cluster. */
-export async function writeClusterFile(
-  home: string,
-  nodes: number,
-  splitKeys: readonly string[] = [],
-): Promise<void> {
+export async function writeClusterFile(home: string, nodes: number, splitKeys: readonly string[] = []): Promise<void> {
   const ports = await freePorts(3 * nodes + 2);
   const take = (count: number): number[] => ports.splice(0, count);
   mkdirSync(home, { recursive: true });

@@ -1,4 +1,5 @@
 /** `nokv redis` as a process on a free port, which ends with the test. */
+
 import { connect, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { NokvProcess } from './nokv-process.js';
@@ -49,9 +50,10 @@ export class RedisProcess {
     env: Record<string, string> = {},
     descriptors?: number,
   ): Promise<RedisProcess> {
-    const flags = Object.entries(typeof place === 'string' ? { workdir: place } : place).flatMap(
-      ([flag, value]) => [`--${flag}`, value],
-    );
+    const flags = Object.entries(typeof place === 'string' ? { workdir: place } : place).flatMap(([flag, value]) => [
+      `--${flag}`,
+      value,
+    ]);
     const all = ['redis', '--json', '--quiet', ...flags, '--addr', '127.0.0.1:0', ...args];
     const running = new NokvProcess(all, env, { descriptors });
     return new RedisProcess(running, JSON.parse(await running.line()) as Ready);

@@ -1,4 +1,8 @@
-/** Writes skewed data from a seed, and keeps a model of it: large values beside small rows, with overwrites, deletes and expiry. */
+/**
+ * Writes skewed data from a seed, and keeps a model of it: large values beside small rows, with overwrites, deletes and
+ * expiry.
+ */
+
 import { KIB } from '../../../src/base/limits.js';
 import { Prng } from '../../../src/base/prng.js';
 import { prefixOfRows } from '../../../src/transfer/app-data/collections.js';
@@ -11,9 +15,7 @@ export interface Target extends Rows {
   collection(name: string): Rows;
 }
 
-type Write =
-  | { type: 'put'; key: string; value: Uint8Array; expiresAt?: number }
-  | { type: 'del'; key: string };
+type Write = { type: 'put'; key: string; value: Uint8Array; expiresAt?: number } | { type: 'del'; key: string };
 
 /** One version of a row. A delete is a version without a value. */
 export interface Version {
@@ -36,11 +38,13 @@ const GROUPS = [
   { place: 'photos', prefix: '', rows: 2, bytes: 6 * KIB },
   { place: 'tags', prefix: '', rows: 60, bytes: 10 },
 ];
-/** Rows expire this long after their write. The model counts them as gone at once, so a test must wait for `lastExpiryMs`. */
+/**
+ * Rows expire this long after their write. The model counts them as gone at once, so a test must wait for
+ * `lastExpiryMs`.
+ */
 const LIFE_MS = 300;
 
-export const sumOf = (versions: readonly Version[]): number =>
-  versions.reduce((sum, { bytes }) => sum + bytes, 0);
+export const sumOf = (versions: readonly Version[]): number => versions.reduce((sum, { bytes }) => sum + bytes, 0);
 
 export class SkewedData {
   /** All versions, oldest first. */
@@ -58,7 +62,9 @@ export class SkewedData {
     return [...newest.values()].filter(({ isGone }) => !isGone);
   }
 
-  /** Writes to each group in turn. A quarter of the writes overwrite or delete a row, and an eighth of the puts expire. */
+  /**
+   * Writes to each group in turn. A quarter of the writes overwrite or delete a row, and an eighth of the puts expire.
+   */
   async write(target: Target, batches: number): Promise<void> {
     const random = this.#random;
     for (let batch = 0; batch < batches; batch++) {
@@ -66,8 +72,7 @@ export class SkewedData {
         const writes = new Map<string, Write>();
         for (let row = 0; row < rows; row++) {
           const old = random.chance(1, 4) ? keys[random.below(keys.length + 1)] : undefined;
-          const key =
-            old ?? prefix + String(random.u32()).padStart(10, '0').split('').reverse().join('');
+          const key = old ?? prefix + String(random.u32()).padStart(10, '0').split('').reverse().join('');
           if (old === undefined) keys.push(key);
           const isDelete = old !== undefined && random.chance(1, 2);
           writes.set(key, isDelete ? { type: 'del', key } : this.#put(key, bytes));

@@ -1,9 +1,10 @@
 /** A cluster of real processes, with one store and one PD member on free ports. It stops when the test file ends. */
+
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { suiteDirectory } from '../../env/temp-directory.js';
-import { NokvProcess, untilFileEnds } from './nokv-process.js';
 import { freePorts } from '../../support/ports.js';
+import { NokvProcess, untilFileEnds } from './nokv-process.js';
 import { ROOT, RUN_JS } from './spawn.js';
 
 const SLOW_WORLD = join(ROOT, 'test/cli/terminal/slow-world.cjs');
@@ -22,7 +23,10 @@ interface Ready {
   readonly http?: string;
 }
 
-/** Call it from a test file, outside of tests. Resolves when the region has a leader. The store reads `readRate` bytes per second. */
+/**
+ * Call it from a test file, outside of tests. Resolves when the region has a leader. The store reads `readRate` bytes
+ * per second.
+ */
 export async function startSmallCluster(readRate?: number): Promise<SmallCluster> {
   const base = suiteDirectory();
   const options = untilFileEnds();
@@ -30,10 +34,7 @@ export async function startSmallCluster(readRate?: number): Promise<SmallCluster
   const [addr, metrics, pdAddr, pdHttp] = (await freePorts(4)).map((port) => `127.0.0.1:${port}`);
   const member = { id: 1, addr: pdAddr, http_addr: pdHttp, work_dir: join(base, 'pd') };
   const store = { store_id: 1, addr, metrics_addr: metrics, work_dir: join(base, 'store') };
-  writeFileSync(
-    config,
-    JSON.stringify({ cluster_id: 'small', pd: { members: [member] }, stores: [store] }),
-  );
+  writeFileSync(config, JSON.stringify({ cluster_id: 'small', pd: { members: [member] }, stores: [store] }));
   const servers: NokvProcess[] = [];
   const start = async (...args: string[]): Promise<Ready> => {
     const isSlow = readRate !== undefined && args[0] === 'serve';
@@ -43,18 +44,11 @@ export async function startSmallCluster(readRate?: number): Promise<SmallCluster
       SLOW_WORLD_PROBE: join(base, 'probe'),
     };
     const own = isSlow ? { ...options, program: ['--require', SLOW_WORLD, RUN_JS] } : options;
-    const server = new NokvProcess(
-      [...args, '--config', config, '--json'],
-      isSlow ? slow : {},
-      own,
-    );
+    const server = new NokvProcess([...args, '--config', config, '--json'], isSlow ? slow : {}, own);
     servers.push(server);
     return JSON.parse(await server.line('"ready"')) as Ready;
   };
-  const [pd, node] = await Promise.all([
-    start('pd', '--id=1', '--init'),
-    start('serve', '--store-id=1', '--init'),
-  ]);
+  const [pd, node] = await Promise.all([start('pd', '--id=1', '--init'), start('serve', '--store-id=1', '--init')]);
   const url = node.metrics ?? '';
   while ((await fetch(`${url}/health`)).status !== 200);
   const signal = (name: NodeJS.Signals): void => {

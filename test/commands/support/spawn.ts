@@ -1,4 +1,5 @@
 /** Runs the built command line as a user does: a process of its own, its output and status. */
+
 import { execFile, spawnSync } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 
@@ -10,7 +11,10 @@ export interface Run {
   readonly stderr: string;
 }
 
-/** Variables that change the command line. Loading extra certificates also adds a tenth of a second to the start of each process. */
+/**
+ * Variables that change the command line. Loading extra certificates also adds a tenth of a second to the start of each
+ * process.
+ */
 const LEFT_OUT = /^(NOKV_|NODE_(ENV|EXTRA_CA_CERTS)$|VITEST|(FORCE|NO)_COLOR$|DEBUG$)/;
 
 /** Environment variables to add. An undefined value removes the variable. */
@@ -54,12 +58,7 @@ export function runNode(args: readonly string[], env?: Variables, options: RunOp
 }
 
 /** Runs a program while this process keeps running, so that it can act as the server. */
-export function runAsync(
-  file: string,
-  args: readonly string[],
-  env?: Variables,
-  cwd?: string,
-): Promise<Run> {
+export function runAsync(file: string, args: readonly string[], env?: Variables, cwd?: string): Promise<Run> {
   return new Promise((resolve) => {
     const child = execFile(file, args, { cwd, env: cleanEnv(env) }, (_, stdout, stderr) =>
       resolve({ status: child.exitCode, stdout, stderr }),

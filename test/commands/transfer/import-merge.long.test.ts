@@ -1,4 +1,5 @@
 /** `nokv import --collection` with --merge, --deep, --update-only, --dry-run and --omit-empty, and its warnings. */
+
 import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
@@ -20,12 +21,9 @@ const EXPIRES_AT = Date.UTC(2100, 0);
 async function shop(shape: Shape, isDefined: boolean) {
   const { home, target, program } = await commandTarget(shape);
   const usersOf = async (db: Database) =>
-    isDefined
-      ? db.define<string, Row>('users', ENCODINGS)
-      : db.collection<string, Row>('users', ENCODINGS);
-  const withUsers = <T>(
-    work: (users: Awaited<ReturnType<typeof usersOf>>) => Promise<T>,
-  ): Promise<T> => program(async (db) => work(await usersOf(db)));
+    isDefined ? db.define<string, Row>('users', ENCODINGS) : db.collection<string, Row>('users', ENCODINGS);
+  const withUsers = <T>(work: (users: Awaited<ReturnType<typeof usersOf>>) => Promise<T>): Promise<T> =>
+    program(async (db) => work(await usersOf(db)));
   await withUsers(async (users) => {
     if ('index' in users) await users.index('email', { fields: ['email'], unique: true });
     await users.put('a', userOf('a'), { expiresAt: EXPIRES_AT });
@@ -42,9 +40,7 @@ async function shop(shape: Shape, isDefined: boolean) {
   const rows = (): Promise<Record<string, Row>> =>
     withUsers(async (users) => {
       if ('check' in users) expect(await users.check()).toMatchObject({ isConsistent: true });
-      return Object.fromEntries(
-        (await users.scan().take(1000)).map(({ key, value }) => [key, value]),
-      );
+      return Object.fromEntries((await users.scan().take(1000)).map(({ key, value }) => [key, value]));
     });
   return { run, rows, withUsers };
 }
@@ -77,10 +73,7 @@ describe.each(SHAPES.flatMap((shape) => [[shape, true] as const, [shape, false] 
         a: { ...userOf('a'), name: 'Ada', email: 'ada@x' },
         n: { id: 'n', name: 'New', email: 'n@x' },
       });
-      const expiries = await withUsers(async (users) => [
-        await users.getEntry('a'),
-        await users.getEntry('b'),
-      ]);
+      const expiries = await withUsers(async (users) => [await users.getEntry('a'), await users.getEntry('b')]);
       expect(expiries.map((entry) => entry?.expiresAt)).toEqual([EXPIRES_AT, 0]);
     });
 
@@ -119,13 +112,12 @@ describe.each(SHAPES.flatMap((shape) => [[shape, true] as const, [shape, false] 
       for (const bad of [
         await run(lines, '--update-only'),
         await run(['id,name,to.zap', 'b,Bob,'], `--update-only --deep --omit-empty`),
-      ])
+      ]) {
         expect(bad).toMatchObject({
           status: 2,
-          stderr: expect.stringMatching(
-            /no stored row has the field "to.z.p".*(--deep|mean "to.zip")/,
-          ) as string,
+          stderr: expect.stringMatching(/no stored row has the field "to.z.p".*(--deep|mean "to.zip")/) as string,
         });
+      }
       expect(await rows()).toEqual(before);
       expect(await run(lines, flags)).toMatchObject({ status: 0, stderr });
       expect(await rows()).toStrictEqual({
@@ -134,7 +126,7 @@ describe.each(SHAPES.flatMap((shape) => [[shape, true] as const, [shape, false] 
       });
     });
 
-    if (isDefined)
+    if (isDefined) {
       it('a refused line leaves no trace in a later line of its key', async () => {
         const { run, rows } = await shop(shape, isDefined);
         const lines = ['id,name,email', 'a,Wrong,b@x', 'a,,new@x', 'n,,new@x'];
@@ -146,8 +138,9 @@ describe.each(SHAPES.flatMap((shape) => [[shape, true] as const, [shape, false] 
         expect((await run(lines, flags)).stdout).toContain('2 bad lines left out');
         expect((await rows())['a']).toEqual({ ...userOf('a'), email: 'new@x' });
       });
+    }
 
-    if (shape !== 'a workdir')
+    if (shape !== 'a workdir') {
       it('a merge keeps a write that follows its read', async () => {
         const { run, rows, withUsers } = await shop(shape, isDefined);
         let hasRaced = false;
@@ -166,6 +159,7 @@ describe.each(SHAPES.flatMap((shape) => [[shape, true] as const, [shape, false] 
         expect(await run(['id,name', 'b,Bob'], '--merge')).toMatchObject({ status: 0 });
         expect((await rows())['b']).toEqual({ ...userOf('b'), name: 'Bob', count: 8n });
       });
+    }
   },
 );
 
@@ -187,39 +181,31 @@ it('warns of a field that only a replaced row in the middle has, and of empty ce
   const lines = ['id,due', 'u130,'];
   const { stderr } = await run(lines, '--column-type due=date --dry-run');
   expect(stderr).toContain('lacks the column "token", so');
-  expect(stderr).toContain(
-    '"due" become null, but the stored rows omit that field instead. Give --omit-empty',
-  );
+  expect(stderr).toContain('"due" become null, but the stored rows omit that field instead. Give --omit-empty');
   expect((await run(lines, '--column-type due=date --omit-empty --merge --quiet')).stderr).toBe('');
   expect((await rows())['u130']).toStrictEqual({ id: 'u130', token: 't' });
 });
 
-it.each([true, false])(
-  'a merge removes the expiry time for a 0, defined: %s',
-  async (isDefined) => {
-    const { home, target, program } = await commandTarget('a workdir');
-    const options = { keyEncoding: 'utf8', valueEncoding: 'json' } as const;
-    const usersOf = async (db: Database) =>
-      isDefined ? db.define<string, Row>('u', options) : db.collection<string, Row>('u', options);
-    await program(async (db) => {
-      for (const id of 'ab') await (await usersOf(db)).put(id, { id }, { expiresAt: EXPIRES_AT });
-    });
-    const file = join(home, 'rows.jsonl');
-    writeFileSync(
-      file,
-      '{"key":"a","value":{"n":1},"expires_at":0}\n{"key":"b","value":{"n":1}}\n',
-    );
-    const flags = '--collection u --key-encoding utf8 --value-encoding json --merge'.split(' ');
-    expect((await runInProcess(Import, [file, ...flags, ...target])).status).toBe(0);
-    await program(async (db) => {
-      const users = await usersOf(db);
-      expect([await users.getEntry('a'), await users.getEntry('b')]).toMatchObject([
-        { value: { id: 'a', n: 1 }, expiresAt: 0 },
-        { value: { id: 'b', n: 1 }, expiresAt: EXPIRES_AT },
-      ]);
-    });
-  },
-);
+it.each([true, false])('a merge removes the expiry time for a 0, defined: %s', async (isDefined) => {
+  const { home, target, program } = await commandTarget('a workdir');
+  const options = { keyEncoding: 'utf8', valueEncoding: 'json' } as const;
+  const usersOf = async (db: Database) =>
+    isDefined ? db.define<string, Row>('u', options) : db.collection<string, Row>('u', options);
+  await program(async (db) => {
+    for (const id of 'ab') await (await usersOf(db)).put(id, { id }, { expiresAt: EXPIRES_AT });
+  });
+  const file = join(home, 'rows.jsonl');
+  writeFileSync(file, '{"key":"a","value":{"n":1},"expires_at":0}\n{"key":"b","value":{"n":1}}\n');
+  const flags = '--collection u --key-encoding utf8 --value-encoding json --merge'.split(' ');
+  expect((await runInProcess(Import, [file, ...flags, ...target])).status).toBe(0);
+  await program(async (db) => {
+    const users = await usersOf(db);
+    expect([await users.getEntry('a'), await users.getEntry('b')]).toMatchObject([
+      { value: { id: 'a', n: 1 }, expiresAt: 0 },
+      { value: { id: 'b', n: 1 }, expiresAt: EXPIRES_AT },
+    ]);
+  });
+});
 
 it('a dry run refuses a directory with other files, as the import does', async () => {
   const { home } = await commandTarget('a workdir');
@@ -234,11 +220,8 @@ it('a dry run creates no database, and the flags refuse what they cannot do', as
   const { home, target } = await commandTarget('a workdir');
   const file = join(home, 'rows.csv');
   writeFileSync(file, 'id,name\na,Ada\n');
-  const run = (flags: string) =>
-    runInProcess(Import, [file, '--key-column', 'id', ...flags.split(' '), ...target]);
-  expect((await run('--collection users --dry-run')).stdout).toContain(
-    '1 new row, 0 replaced rows',
-  );
+  const run = (flags: string) => runInProcess(Import, [file, '--key-column', 'id', ...flags.split(' '), ...target]);
+  expect((await run('--collection users --dry-run')).stdout).toContain('1 new row, 0 replaced rows');
   for (const flags of [
     '--merge',
     '--dry-run',
@@ -247,8 +230,9 @@ it('a dry run creates no database, and the flags refuse what they cannot do', as
     '--collection users --merge --column-family lock',
     '--omit-empty --empty-as-null',
     '--omit-empty --value-column name',
-  ])
+  ]) {
     expect((await run(flags)).status, flags).toBe(2);
+  }
   expect((await run('--collection users --update-only')).status).toBe(3);
   expect(existsSync(join(home, 'db'))).toBe(false);
   // This variable belongs to other commands, and a script that sets it has always imported.
@@ -317,35 +301,28 @@ describe('the warnings of a merge', () => {
       /"to.zip" has numbers, but the stored rows have text/,
       { to: { street: 'Main', zip: 7 } },
     ],
-  ])(
-    'name %s, in the dry run too, and the rows are written',
-    async (_, lines, flags, warning, changed) => {
-      const { run, rows, withUsers } = await shop('a workdir', false);
-      await withUsers(async (users) => {
-        await users.clear();
-        await users.put('a', ROW);
-      });
-      for (const mode of ['--merge --dry-run', '--merge']) {
-        const { status, stderr } = await run(lines, `${mode} ${flags}`);
-        expect([status, stderr]).toEqual([0, expect.stringMatching(warning)]);
-        expect(stderr).not.toContain('import it again');
-      }
-      expect((await rows())['a']).toStrictEqual({ ...ROW, id: 'a', ...changed });
-    },
-  );
+  ])('name %s, in the dry run too, and the rows are written', async (_, lines, flags, warning, changed) => {
+    const { run, rows, withUsers } = await shop('a workdir', false);
+    await withUsers(async (users) => {
+      await users.clear();
+      await users.put('a', ROW);
+    });
+    for (const mode of ['--merge --dry-run', '--merge']) {
+      const { status, stderr } = await run(lines, `${mode} ${flags}`);
+      expect([status, stderr]).toEqual([0, expect.stringMatching(warning)]);
+      expect(stderr).not.toContain('import it again');
+    }
+    expect((await rows())['a']).toStrictEqual({ ...ROW, id: 'a', ...changed });
+  });
 
   it('cover the lines after the first batch, and spare a field that other rows have', async () => {
     const { run, withUsers } = await shop('a workdir', false);
     await withUsers((users) => users.put('c', { ...userOf('c'), note: 'n' }));
-    const filler = Array.from({ length: 100 }, () =>
-      JSON.stringify({ id: 'a', note: 'x'.repeat(1000), name: null }),
-    );
+    const filler = Array.from({ length: 100 }, () => JSON.stringify({ id: 'a', note: 'x'.repeat(1000), name: null }));
     expect((await run(filler, '--merge --dry-run')).stderr).toBe('');
     const lines = [...filler, '{"id":"b","nmae":"Bob"}'];
     expect((await run(lines, '--merge --dry-run')).stderr).toContain('"nmae" in 1 row');
-    expect((await run(lines, '--update-only')).stderr).toContain(
-      'no stored row has the field "nmae"',
-    );
+    expect((await run(lines, '--update-only')).stderr).toContain('no stored row has the field "nmae"');
   });
 });
 
@@ -381,11 +358,12 @@ it('--update-only finds a rare field, fails if no key matches, and resumes after
 it('refuses the flags of CSV for JSON Lines, unless the user describes the cells', async () => {
   const { run, rows } = await shop('a workdir', false);
   const before = await rows();
-  for (const flags of ['--merge --omit-empty', '--column-type name=text'])
+  for (const flags of ['--merge --omit-empty', '--column-type name=text']) {
     expect(await run(['{"id":"a","name":""}'], flags)).toMatchObject({
       status: 2,
       stderr: expect.stringMatching(/applies only to CSV, and .* has lines of JSON/) as string,
     });
+  }
   expect(await rows()).toEqual(before);
   expect((await run(['{"a":1}\tn'], '--columns data,id --column-type data=json')).status).toBe(0);
   expect((await rows())['n']).toEqual({ data: { a: 1 }, id: 'n' });

@@ -1,4 +1,5 @@
 /** sst build, ingest and export as a user runs them. */
+
 import { existsSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
@@ -72,9 +73,7 @@ describe('sst build, ingest and export', () => {
     expect(nokv(['export', ...data]).stdout).toBe(textOf(ROWS));
     expect(nokv(['check', ...data]).stdout).toContain('sound');
     expect(nokv(['manifest', 'dump', ...data]).stdout).toContain('ingested, numbers from 0');
-    expect(nokv(['stats', ...data, '--json']).stdout).toContain(
-      `"external_tables": ${files.length}`,
-    );
+    expect(nokv(['stats', ...data, '--json']).stdout).toContain(`"external_tables": ${files.length}`);
     expect(nokv(['manifest', 'check', ...data]).stdout).toContain('sound');
     expect(nokv(['space', ...data]).status).toBe(0);
     expect(nokv(['sst', 'inspect', '--workdir', path('data')]).stdout).toContain('ingested');
@@ -119,8 +118,7 @@ describe('sst build, ingest and export', () => {
   });
 
   it('exit with the status that matches the error', () => {
-    const ingest = (file: string): number | null =>
-      nokv(['sst', 'ingest', '--workdir', path('other'), file]).status;
+    const ingest = (file: string): number | null => nokv(['sst', 'ingest', '--workdir', path('other'), file]).status;
     writeFileSync(path('text.sst'), 'x'.repeat(200));
     expect(ingest(path('none.sst'))).toBe(3);
     expect(ingest(base)).toBe(2);

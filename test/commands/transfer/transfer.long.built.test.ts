@@ -1,4 +1,5 @@
 /** Runs import, export and compact as a user does, including a kill -9 midway. */
+
 import { spawnSync, type ChildProcess } from 'node:child_process';
 import {
   closeSync,
@@ -19,8 +20,8 @@ import { describe, expect, it, onTestFinished } from 'vitest';
 import { open } from '../../../src/index.js';
 import { suiteDirectory } from '../../env/temp-directory.js';
 import { hasLinux } from '../../support/requires.js';
-import { NokvProcess } from '../support/nokv-process.js';
 import { nokv } from '../support/in-thread.js';
+import { NokvProcess } from '../support/nokv-process.js';
 import { type Run, nokv as spawnNokv } from '../support/spawn.js';
 
 const base = suiteDirectory();
@@ -76,9 +77,7 @@ describe('import and export', () => {
     await db.put('user', 'Ada');
     await db.close();
     const text = nokv(['export', '-w', path('sessions')]).stdout;
-    expect(text).toMatch(
-      /^\{"key":"session","value":"token","expires_at":\d{13}\}\n\{"key":"user","value":"Ada"\}\n$/,
-    );
+    expect(text).toMatch(/^\{"key":"session","value":"token","expires_at":\d{13}\}\n\{"key":"user","value":"Ada"\}\n$/);
     expect(nokv(['import', '-', '-w', path('moved')], {}, { input: text }).status).toBe(0);
     expect(nokv(['export', '-w', path('moved')]).stdout).toBe(text);
     const old = '{"key":"old","value":"x","expires_at":1700000000000}\n';
@@ -126,9 +125,7 @@ describe('import and export', () => {
     expect(data['total']).toMatchObject({ rows: 6000, lines: 6000, bytes: text.length });
     expect(nokv(['export', '--workdir', workdir]).stdout).toBe(text);
     // After a completed import, the next one begins at the first line.
-    const again = jsonOf(
-      nokv(['import', '-', '--workdir', workdir, '--json'], {}, { input: text }),
-    );
+    const again = jsonOf(nokv(['import', '-', '--workdir', workdir, '--json'], {}, { input: text }));
     expect(again.data).toMatchObject({ rows: 6000, continued_from: null });
   });
 
@@ -148,26 +145,19 @@ describe('import and export', () => {
   it('end at a signal if the reader is stalled', async () => {
     writeLines('stalled.jsonl', 6000);
     expect(nokv(['import', path('stalled.jsonl'), '-w', path('stalled')]).status).toBe(0);
-    const running = new NokvProcess(
-      ['export', '-w', path('stalled')],
-      {},
-      { isReaderStalled: true },
-    );
+    const running = new NokvProcess(['export', '-w', path('stalled')], {}, { isReaderStalled: true });
     await new Promise((resolve) => running.child.stdout?.once('readable', resolve));
     expect(await running.end('SIGTERM')).toBe(143);
     expect(running.stderr).toContain('[NOKV_INTERRUPTED]');
   });
 
-  it.runIf(hasLinux())(
-    'import shuts down cleanly at SIGINT while a named pipe has no writer',
-    async () => {
-      spawnSync('mkfifo', [path('none.fifo')]);
-      const args = ['import', path('none.fifo'), '-w', path('of a pipe')];
-      const running = new NokvProcess(args);
-      while (!hasOpen(running.child, path('none.fifo'))) await new Promise(setImmediate);
-      expect(await running.end('SIGINT')).toBe(130);
-    },
-  );
+  it.runIf(hasLinux())('import shuts down cleanly at SIGINT while a named pipe has no writer', async () => {
+    spawnSync('mkfifo', [path('none.fifo')]);
+    const args = ['import', path('none.fifo'), '-w', path('of a pipe')];
+    const running = new NokvProcess(args);
+    while (!hasOpen(running.child, path('none.fifo'))) await new Promise(setImmediate);
+    expect(await running.end('SIGINT')).toBe(130);
+  });
 
   it('end at the second signal, even in a blocked system call', async () => {
     writeLines('waits.jsonl', 2000);
@@ -346,9 +336,7 @@ describe('compact', () => {
 
 describe('a corrupt workdir', () => {
   const workdir = path('damaged');
-  const others = Array.from({ length: 3000 }, (_, i) =>
-    lineOf(i).replace(/"value":".*"/, '"value":"v"'),
-  );
+  const others = Array.from({ length: 3000 }, (_, i) => lineOf(i).replace(/"value":".*"/, '"value":"v"'));
 
   /** Corrupts one byte in the middle of the only table. */
   function damage(): string {
@@ -370,9 +358,7 @@ describe('a corrupt workdir', () => {
     const run = nokv(['export', '-w', workdir, '--skip-damaged']);
     expect(run.status).toBe(6);
     expect(run.stderr).toMatch(
-      new RegExp(
-        `^damage +${table} at \\d+: .*, keys row:\\d+ .. row:\\d+\\nError: Not everything`,
-      ),
+      new RegExp(`^damage +${table} at \\d+: .*, keys row:\\d+ .. row:\\d+\\nError: Not everything`),
     );
     const lines = run.stdout.split(/(?<=\n)/);
     // A compressed block holds 8 KiB, or about 800 of these rows.

@@ -1,4 +1,5 @@
 /** The guarantees of the transactions and batches of a database that span several collections. */
+
 import { expect } from 'vitest';
 import { STEP_ROWS } from '../../../src/indexes/maintenance/steps.js';
 import {
@@ -34,21 +35,18 @@ const stateOf = async ({ rows, second, plain }: Program): Promise<unknown[]> => 
   await plain.get('count'),
 ];
 
-guarantee(
-  'a batch keeps its order among the writes of its keys, and survives a power cut',
-  async (scene) => {
-    const { rows, second, form } = scene;
-    await Promise.all([
-      rows.put('a', { n: 1 }),
-      batch(scene, 'a', 2),
-      batch(scene, 'a', 3),
-      second.put('a', { n: 4 }, { ifValue: { n: 3 } }),
-      batch(scene, 'z', 5, { durability: 'disk' }),
-    ]);
-    form.cutPower();
-    expect(await stateOf(await scene.restart())).toEqual(['a=3 z=5', 'a=4 z=5', 3]);
-  },
-);
+guarantee('a batch keeps its order among the writes of its keys, and survives a power cut', async (scene) => {
+  const { rows, second, form } = scene;
+  await Promise.all([
+    rows.put('a', { n: 1 }),
+    batch(scene, 'a', 2),
+    batch(scene, 'a', 3),
+    second.put('a', { n: 4 }, { ifValue: { n: 3 } }),
+    batch(scene, 'z', 5, { durability: 'disk' }),
+  ]);
+  form.cutPower();
+  expect(await stateOf(await scene.restart())).toEqual(['a=3 z=5', 'a=4 z=5', 3]);
+});
 
 guaranteeWith({ replicated: true, spoils: true, unless: ['has no other process'] })(
   'batches and transactions take effect once through a failover',

@@ -1,7 +1,9 @@
 /**
- * The combinations of form and collection that differ on purpose. A test cannot ask for its form, only whether one of these differences
- * applies. Each difference quotes the sentence of the manual that states it, so a fault of the product has no place here.
+ * The combinations of form and collection that differ on purpose. A test cannot ask for its form, only whether one of
+ * these differences applies. Each difference quotes the sentence of the manual that states it, so a fault of the
+ * product has no place here.
  */
+
 import type { FormName } from '../forms.js';
 
 export type Kind = 'plain' | 'defined';
@@ -21,11 +23,7 @@ const PROCESSES = 'docs/guides/several-processes.md';
 const TRANSACTIONS = 'docs/reference/transactions.md';
 
 export const DIFFERENCES = {
-  'always syncs': [
-    cluster,
-    GUARANTEES,
-    'No setting weakens this, and the option `durability` has no effect.',
-  ],
+  'always syncs': [cluster, GUARANTEES, 'No setting weakens this, and the option `durability` has no effect.'],
   'has one copy': [embedded, GUARANTEES, 'An embedded database has only one copy of the data'],
   'has replicas': [
     cluster,
@@ -42,11 +40,7 @@ export const DIFFERENCES = {
     GUARANTEES,
     'NoKV has two shapes: the *embedded database* that `open` returns, and the *cluster* that `connect` reaches.',
   ],
-  'needs a refresh': [
-    oneProcess,
-    GUARANTEES,
-    'It sees the state at its `open` or its last `refresh()`.',
-  ],
+  'needs a refresh': [oneProcess, GUARANTEES, 'It sees the state at its `open` or its last `refresh()`.'],
   'starts a scan late': [
     cluster,
     GUARANTEES,
@@ -82,34 +76,18 @@ export const DIFFERENCES = {
     GUARANTEES,
     'a row that it has read expires before the commit. | No conflict | Conflict, unless the row was only scanned |',
   ],
-  'bounds its history': [
-    embedded,
-    GUARANTEES,
-    'or if the writes since its start exceed `transactionHistoryBytes`',
-  ],
+  'bounds its history': [embedded, GUARANTEES, 'or if the writes since its start exceed `transactionHistoryBytes`'],
   'has fewer calls': [defined, INDEX_RULES, 'A defined collection has no `add`, `min` or `max`'],
   'clears rows in steps': [defined, INDEX_RULES, '`clear` works in steps'],
-  'clears at once': [
-    plain,
-    GUARANTEES,
-    'follow the rules above, with one exception. Its `clear` works in steps',
-  ],
-  'holds all writes for a clear': [
-    cluster,
-    INDEX_RULES,
-    'On a cluster, all writes to the collection wait.',
-  ],
+  'clears at once': [plain, GUARANTEES, 'follow the rules above, with one exception. Its `clear` works in steps'],
+  'holds all writes for a clear': [cluster, INDEX_RULES, 'On a cluster, all writes to the collection wait.'],
   'has no history window': [embedded, GUARANTEES, 'or on a cluster with [`asOf` or `staleMs`]'],
   'writes only with PD': [
     defined,
     'docs/operations/control-plane.md',
     'They fail with `NOKV_TIMEOUT`, because each is a transaction that reads.',
   ],
-  'merges no reads': [
-    embedded,
-    LIMITS,
-    '| Keys and ranges that a serializable transaction reads | 4,194,304.',
-  ],
+  'merges no reads': [embedded, LIMITS, '| Keys and ranges that a serializable transaction reads | 4,194,304.'],
   'has small transactions': [cluster, LIMITS, '| Keys and values of one write | 16 MiB |'],
   'bounds its queue by memory': [
     defined,
@@ -151,21 +129,13 @@ export const DIFFERENCES = {
     'docs/guides/overload.md',
     'A job can start writes faster than a [cluster](../reference/client.md) serves them.',
   ],
-  'retries a busy store': [
-    cluster,
-    'docs/guides/overload.md',
-    'An overload can also end a write with `NOKV_TIMEOUT`.',
-  ],
+  'retries a busy store': [cluster, 'docs/guides/overload.md', 'An overload can also end a write with `NOKV_TIMEOUT`.'],
   'reserves for five seconds': [
     cluster,
     TRANSACTIONS,
     'Other writes of those keys wait while the function runs, for 5 seconds at most.',
   ],
-  'has no indexes': [
-    plain,
-    INDEXES,
-    'Indexes belong to a *defined collection*, which `define` returns.',
-  ],
+  'has no indexes': [plain, INDEXES, 'Indexes belong to a *defined collection*, which `define` returns.'],
 } as const satisfies Record<string, readonly [where: Where, page: string, sentence: string]>;
 
 export type Difference = keyof typeof DIFFERENCES;

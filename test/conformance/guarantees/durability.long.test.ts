@@ -1,4 +1,5 @@
 /** The section "Durability" of docs/reference/guarantees.md. */
+
 import { describe, expect } from 'vitest';
 import { IS_FULL, repetitions } from '../../support/depth.js';
 import {
@@ -31,17 +32,14 @@ const WRITES: Record<string, (rows: Rows, options?: object) => Promise<void>> = 
       ],
       options,
     ),
-  'b=4 z=1': (rows, options) =>
-    rows.transaction((txn) => increment(txn, 'b').then(() => increment(txn, 'z')), options),
+  'b=4 z=1': (rows, options) => rows.transaction((txn) => increment(txn, 'b').then(() => increment(txn, 'z')), options),
   '': (rows, options) => rows.clear({}, options),
 };
 
-/** Lets a fault strike at the acknowledgement of each kind of write. The keys of WRITES are the rows that must be left. */
-async function expectWritesToSurvive(
-  first: Scene,
-  strike: () => void,
-  options?: object,
-): Promise<void> {
+/**
+ * Lets a fault strike at the acknowledgement of each kind of write. The keys of WRITES are the rows that must be left.
+ */
+async function expectWritesToSurvive(first: Scene, strike: () => void, options?: object): Promise<void> {
   let scene = first;
   await fill(scene.rows, 'az');
   for (const [content, write] of Object.entries(WRITES)) {
@@ -55,17 +53,14 @@ async function expectWritesToSurvive(
 }
 
 describe('an acknowledged write', () => {
-  guarantee('survives a crash of all processes', (scene) =>
-    expectWritesToSurvive(scene, () => scene.form.crash()),
-  );
+  guarantee('survives a crash of all processes', (scene) => expectWritesToSurvive(scene, () => scene.form.crash()));
 
   guarantee("survives a power loss with durability 'disk'", (scene) =>
     expectWritesToSurvive(scene, () => scene.form.cutPower(), DISK),
   );
 
-  guaranteeWith({ open: DISK, unless: ['always syncs'] })(
-    'takes its durability from open',
-    (scene) => expectWritesToSurvive(scene, () => scene.form.cutPower()),
+  guaranteeWith({ open: DISK, unless: ['always syncs'] })('takes its durability from open', (scene) =>
+    expectWritesToSurvive(scene, () => scene.form.cutPower()),
   );
 
   guaranteeWith({ open: DISK, replicated: true })(
@@ -110,15 +105,12 @@ describe('earlier writes survive a power loss', () => {
     await expectBarrier(({ db }) => asDb(db).ingest(files))(scene);
   });
 
-  guarantee(
-    "after another program's write with durability 'disk'",
-    async ({ rows, other, form, restart }) => {
-      await fill(rows, 'az');
-      await other.second.put('a', { n: 1 }, DISK);
-      form.cutPower();
-      expect(await contentOf((await restart()).rows)).toBe('a=1 z=1');
-    },
-  );
+  guarantee("after another program's write with durability 'disk'", async ({ rows, other, form, restart }) => {
+    await fill(rows, 'az');
+    await other.second.put('a', { n: 1 }, DISK);
+    form.cutPower();
+    expect(await contentOf((await restart()).rows)).toBe('a=1 z=1');
+  });
 });
 
 guarantee('a power loss leaves whole batches and transactions, up to some point', async (first) => {

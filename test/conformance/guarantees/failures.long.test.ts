@@ -1,4 +1,8 @@
-/** The section "Failures" of docs/reference/guarantees.md, and "When a process fails" of docs/guides/several-processes.md. */
+/**
+ * The section "Failures" of docs/reference/guarantees.md, and "When a process fails" of
+ * docs/guides/several-processes.md.
+ */
+
 import { describe, expect, vi } from 'vitest';
 import { BATCH_BYTES_MAX, MIB } from '../../../src/base/limits.js';
 import { WriteSet } from '../../../src/engine/txn/write-set.js';
@@ -61,8 +65,7 @@ describe('nothing is written', () => {
       const code = differs('retries a busy store') ? 'NOKV_TIMEOUT' : 'NOKV_BUSY';
       expect(error).toMatchObject({ code, outcome: 'none', retryable: code === 'NOKV_BUSY' });
       undo();
-      if (code === 'NOKV_BUSY')
-        await advance((error as { details: { backoffMs: number } }).details.backoffMs + 1);
+      if (code === 'NOKV_BUSY') await advance((error as { details: { backoffMs: number } }).details.backoffMs + 1);
       await rows.put('a', { n }, { ifValue: { n: n - 1 } });
     },
   );
@@ -94,25 +97,21 @@ describe('nothing is written', () => {
       rows.transaction((txn) => keys.forEach((key) => txn.put(key, { n: 1 }))),
       fill(rows, 'b'),
     ];
-    expect(await Promise.all(calls.map(endOf))).toEqual([
-      ...range(3).map(() => 'NOKV_INVALID none'),
-      'ok',
-    ]);
+    expect(await Promise.all(calls.map(endOf))).toEqual([...range(3).map(() => 'NOKV_INVALID none'), 'ok']);
     expect(await contentOf(rows)).toBe('b=1');
   });
 
   guarantee('after NOKV_TXN_TOO_LARGE, which is not retried', async ({ db, rows, differs }) => {
     // Filling the gigabyte of an embedded transaction would take seconds.
-    const bytes = vi
-      .spyOn(WriteSet.prototype, 'bytes', 'get')
-      .mockReturnValue(BATCH_BYTES_MAX - 10_000);
+    const bytes = vi.spyOn(WriteSet.prototype, 'bytes', 'get').mockReturnValue(BATCH_BYTES_MAX - 10_000);
     let attempts = 0;
     const end = await endOf(
       rows.transaction((txn) => {
         txn.put('a', { n: 1 });
         attempts++;
-        if (differs('has small transactions'))
+        if (differs('has small transactions')) {
           txn.in(db.collection('bytes')).put('a', new Uint8Array(16 * MIB - 10_000));
+        }
         txn.put('z', LARGE);
       }),
     );
@@ -126,11 +125,8 @@ describe('nothing is written', () => {
     if (byMemory) Object.assign(form.env.host, { memory: { heapBytes: MIB, totalBytes: MIB } });
     const { rows } = byMemory ? scene : await scene.join({ timeoutMs: 2000, strictTimeout: true });
     const value = { n: 1, text: 'x'.repeat(byMemory ? MIB / 4 : 0) };
-    const write = (own: string) =>
-      rows.batch(['a', own].map((key) => ({ type: 'put', key, value })));
-    const undo = interceptStores((call, handle) =>
-      isWrite(call) ? handle().finally(() => advance(1200)) : handle(),
-    );
+    const write = (own: string) => rows.batch(['a', own].map((key) => ({ type: 'put', key, value })));
+    const undo = interceptStores((call, handle) => (isWrite(call) ? handle().finally(() => advance(1200)) : handle()));
     const writes: Promise<unknown>[] = [];
     let error: unknown;
     while (error === undefined && writes.length < 30) {
@@ -139,89 +135,59 @@ describe('nothing is written', () => {
     }
     undo();
     expect(error).toMatchObject({ code: 'NOKV_BUSY', outcome: 'none', retryable: true });
-    await Promise.all([
-      ...writes,
-      advance((error as { details: { backoffMs: number } }).details.backoffMs),
-    ]);
+    await Promise.all([...writes, advance((error as { details: { backoffMs: number } }).details.backoffMs)]);
     await rows.put('a', { n: 2 });
     expect(await rows.has(`k${writes.length}`)).toBe(false);
   });
 
-  guarantee(
-    'after NOKV_CLOSED, but close finishes the earlier writes',
-    async ({ db, rows, form, restart }) => {
-      const calls = [
-        fill(rows, 'a'),
-        db.close(),
-        fill(rows, 'b'),
-        rows.transaction((txn) => increment(txn, 'c')),
-      ];
-      expect(await Promise.all(calls.map(endOf))).toEqual([
-        'ok',
-        'ok',
-        'NOKV_CLOSED none',
-        'NOKV_CLOSED none',
-      ]);
-      form.crash();
-      expect(await contentOf((await restart()).rows)).toBe('a=1');
-    },
-  );
+  guarantee('after NOKV_CLOSED, but close finishes the earlier writes', async ({ db, rows, form, restart }) => {
+    const calls = [fill(rows, 'a'), db.close(), fill(rows, 'b'), rows.transaction((txn) => increment(txn, 'c'))];
+    expect(await Promise.all(calls.map(endOf))).toEqual(['ok', 'ok', 'NOKV_CLOSED none', 'NOKV_CLOSED none']);
+    form.crash();
+    expect(await contentOf((await restart()).rows)).toBe('a=1');
+  });
 
-  guarantee(
-    "after an error of a transaction's function, which is not retried",
-    async ({ db, rows, differs }) => {
-      const error = new Error('mine');
-      let attempts = 0;
-      const failing = rows.transaction(async (txn) => {
-        attempts++;
-        await increment(txn, 'a');
-        throw error;
-      });
-      await expect(failing).rejects.toBe(error);
-      expect([attempts, await contentOf(rows)]).toEqual([1, '']);
-      if (!differs('has no workdir')) expect(asDb(db).stats().txns_active).toBe(0);
-    },
-  );
+  guarantee("after an error of a transaction's function, which is not retried", async ({ db, rows, differs }) => {
+    const error = new Error('mine');
+    let attempts = 0;
+    const failing = rows.transaction(async (txn) => {
+      attempts++;
+      await increment(txn, 'a');
+      throw error;
+    });
+    await expect(failing).rejects.toBe(error);
+    expect([attempts, await contentOf(rows)]).toEqual([1, '']);
+    if (!differs('has no workdir')) expect(asDb(db).stats().txns_active).toBe(0);
+  });
 
-  guaranteeUnless('has replicas')(
-    'after the disk has refused a write, and later writes succeed',
-    async (scene) => {
-      // While a transaction is open, the database remembers the refused write for its checks of conflicts.
-      const open = asDb(scene.db).begin();
-      scene.form.disks[0]!.injectFault({ op: 'write', path: '.wal', errno: 'EIO', applied: true });
-      expect(await endOf(fill(scene.rows, 'az'))).toBe('NOKV_IO none');
-      await scene.rows.transaction((txn) => increment(txn, 'z'));
-      open.rollback();
-      await scene.rows.put('a', { n: 2 }, { ifAbsent: true });
-      await expectForGood(scene, 'a=2 z=1');
-    },
-  );
+  guaranteeUnless('has replicas')('after the disk has refused a write, and later writes succeed', async (scene) => {
+    // While a transaction is open, the database remembers the refused write for its checks of conflicts.
+    const open = asDb(scene.db).begin();
+    scene.form.disks[0]!.injectFault({ op: 'write', path: '.wal', errno: 'EIO', applied: true });
+    expect(await endOf(fill(scene.rows, 'az'))).toBe('NOKV_IO none');
+    await scene.rows.transaction((txn) => increment(txn, 'z'));
+    open.rollback();
+    await scene.rows.put('a', { n: 2 }, { ifAbsent: true });
+    await expectForGood(scene, 'a=2 z=1');
+  });
 
   guaranteeUnless('has no workdir')('by a read-only process', async ({ rows, join }) => {
     const reader = await join({ readOnly: true });
-    expect([await endOf(fill(reader.rows, 'a')), await contentOf(rows)]).toEqual([
-      'NOKV_READ_ONLY none',
-      '',
-    ]);
+    expect([await endOf(fill(reader.rows, 'a')), await contentOf(rows)]).toEqual(['NOKV_READ_ONLY none', '']);
   });
 
-  guaranteeUnless('has one copy')(
-    'after a timeout without a store to send to',
-    async ({ rows, form, advance }) => {
-      for (const store of asCluster(form).world.storeIds) asCluster(form).world.kill(store);
-      await advance(100);
-      expect(await endOf(rows.put('a', { n: 1 }))).toBe('NOKV_TIMEOUT none');
-      await asCluster(form).startNodes();
-      expect(await contentOf(rows)).toBe('');
-    },
-  );
+  guaranteeUnless('has one copy')('after a timeout without a store to send to', async ({ rows, form, advance }) => {
+    for (const store of asCluster(form).world.storeIds) asCluster(form).world.kill(store);
+    await advance(100);
+    expect(await endOf(rows.put('a', { n: 1 }))).toBe('NOKV_TIMEOUT none');
+    await asCluster(form).startNodes();
+    expect(await contentOf(rows)).toBe('');
+  });
 
   guaranteeUnless('has one copy')('after NOKV_DENIED and NOKV_REFUSED', async ({ rows }) => {
     for (const code of ['NOKV_DENIED', 'NOKV_REFUSED'] as const) {
       let writes = 0;
-      const undo = interceptStores((call, handle) =>
-        isWrite(call) && ++writes > 1 ? refusal(code) : handle(),
-      );
+      const undo = interceptStores((call, handle) => (isWrite(call) && ++writes > 1 ? refusal(code) : handle()));
       expect(await endOf(fill(rows, 'az'))).toBe(`${code} none`);
       undo();
       expect(await contentOf(rows)).toBe('');
@@ -236,8 +202,7 @@ describe('the outcome is unknown', () => {
       await rows.put('a', { n: 1 }, DISK);
       form.disks[0]!.injectFault({ op: 'sync', path: '.wal', errno: 'EIO' });
       expect(await endOf(rows.put('b', { n: 1 }, DISK))).toMatch(/^NOKV_(IO|READ_ONLY) unknown/);
-      for (const writer of [rows, other.rows])
-        expect(await endOf(fill(writer, 'c'))).toBe('NOKV_READ_ONLY none');
+      for (const writer of [rows, other.rows]) expect(await endOf(fill(writer, 'c'))).toBe('NOKV_READ_ONLY none');
       expect(await contentOf(other.rows)).toBe('a=1');
       form.crash();
       const after = await restart();
@@ -289,16 +254,13 @@ describe('the outcome is unknown', () => {
     'if a later step of a clear fails, and another clear finishes it',
     async ({ rows, other, advance, differs }) => {
       // A step takes 200 rows of a defined collection, or 1 MiB of the keys of a plain one.
-      const keys = differs('clears rows in steps')
-        ? keysOf(210)
-        : keysOf(20).map((key) => key.padEnd(60_000));
+      const keys = differs('clears rows in steps') ? keysOf(210) : keysOf(20).map((key) => key.padEnd(60_000));
       await fill(rows, keys);
       await advance(200);
       let hasBegun = false;
       const undo = interceptStores(async (call, handle) => {
         if (hasBegun && isWrite(call)) return refusal('NOKV_REFUSED');
-        hasBegun ||=
-          call.kind === 'write' || (call.kind === 'resolve' && call.step.startsWith('commit'));
+        hasBegun ||= call.kind === 'write' || (call.kind === 'resolve' && call.step.startsWith('commit'));
         return handle();
       });
       const end = await endOf(rows.clear());
@@ -338,9 +300,7 @@ describe('a write applies once and returns its own result', () => {
 
   guaranteeUnless('has one copy')('if the client sends it several times', async (scene) => {
     let writes = 0;
-    interceptStores((call, handle) =>
-      isWrite(call) && ++writes < 10 ? handle().then(inDoubt) : handle(),
-    );
+    interceptStores((call, handle) => (isWrite(call) && ++writes < 10 ? handle().then(inDoubt) : handle()));
     await write(scene);
   });
 });
@@ -368,8 +328,9 @@ guaranteeWith({ open: UNCOMPRESSED, spoils: true, replicated: true })(
   async ({ rows, form, advance, restart, differs }) => {
     const keys = keysOf(200);
     const value = { n: 1, text: 'x'.repeat(900) };
-    for (const i of range(10))
+    for (const i of range(10)) {
       await rows.batch(keys.slice(20 * i, 20 * i + 20).map((key) => ({ type: 'put', key, value })));
+    }
     await advance(500);
     form.crash();
     const after = await restart();

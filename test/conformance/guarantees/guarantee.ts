@@ -1,19 +1,17 @@
 /** Runs one test on plain and defined collections in every form, each time on an empty database. */
+
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import type {
-  Database,
-  DatabaseCollection,
-  DefinedCollection,
-  DefinedTransaction,
-} from '../../../src/api/database.js';
+import type { Database, DatabaseCollection, DefinedCollection, DefinedTransaction } from '../../../src/api/database.js';
 import type { Db } from '../../../src/api/open.js';
 import type { NokvError } from '../../../src/base/errors.js';
 import { TableWriter } from '../../../src/engine/external/table-writer.js';
 import { PD_REGION } from '../../../src/rpc/pd-region.js';
 import { intercept } from '../../client/support/intercept.js';
 import { IS_FULL } from '../../support/depth.js';
+import { expectNothingPlain } from '../../support/encryption.js';
 import { wrapMethod } from '../../support/patch.js';
+import { type PlatformName, PLATFORMS, platformsAt } from '../../support/platforms.js';
 import {
   ClusterForm,
   ENCODINGS,
@@ -24,8 +22,6 @@ import {
   storedKey,
 } from '../forms.js';
 import { type Difference, DIFFERENCES, type Kind } from './differences.js';
-import { type PlatformName, PLATFORMS, platformsAt } from '../../support/platforms.js';
-import { expectNothingPlain } from '../../support/encryption.js';
 
 /** A defined collection has an index on `n`. */
 export interface Row {
@@ -59,7 +55,10 @@ export interface Scene extends Program, Pick<Form, 'advance' | 'nowMs'> {
 interface Options extends Pick<FormOptions, 'open'> {
   /** The test leaves lasting damage, so that no later test can use its cluster. */
   readonly spoils?: boolean;
-  /** The test needs a cluster of three stores. At the short depth, the other tests get one store, which saves most of their CPU time. */
+  /**
+   * The test needs a cluster of three stores. At the short depth, the other tests get one store, which saves most of
+   * their CPU time.
+   */
   readonly replicated?: boolean;
   /** The guarantee does not apply where one of these differences does. */
   readonly unless?: readonly Difference[];
@@ -71,9 +70,7 @@ const ROWS = { plain: ['rows'], defined: ['rows', '\0r'] } as const;
 
 async function programOf(db: Database, kind: Kind): Promise<Program> {
   const open = (name: string): Rows | Promise<Rows> =>
-    kind === 'plain'
-      ? (db.collection(name, ENCODINGS) as unknown as Rows)
-      : db.define<string, Row>(name, ENCODINGS);
+    kind === 'plain' ? (db.collection(name, ENCODINGS) as unknown as Rows) : db.define<string, Row>(name, ENCODINGS);
   const plain = db.collection<string, number>('plain', ENCODINGS);
   return { db, plain, rows: await open('rows'), second: await open('second') };
 }
@@ -81,7 +78,10 @@ async function programOf(db: Database, kind: Kind): Promise<Program> {
 /** The stored rows of a database that has only the two defined collections and their indexes. */
 let definitions: Promise<{ type: 'put'; key: Uint8Array; value: Uint8Array }[]> | undefined;
 
-/** Creating an index takes several transactions, which cost more than most tests. Each test therefore gets a copy of their result. */
+/**
+ * Creating an index takes several transactions, which cost more than most tests. Each test therefore gets a copy of
+ * their result.
+ */
 async function createDefinitions(): NonNullable<typeof definitions> {
   const { db, settled } = await startEmbedded('one process');
   const { rows, second } = await settled(programOf(db, 'defined'));
@@ -89,7 +89,10 @@ async function createDefinitions(): NonNullable<typeof definitions> {
   return (await db.scan().take(99)).map(({ key, value }) => ({ type: 'put', key, value }));
 }
 
-/** A transaction that never ends leaves its AsyncLocalStorage enabled, which would slow down every promise of all later tests. */
+/**
+ * A transaction that never ends leaves its AsyncLocalStorage enabled, which would slow down every promise of all later
+ * tests.
+ */
 function disableStoragesAfterTest(): void {
   const storages = new Set<AsyncLocalStorage<unknown>>();
   const undo = wrapMethod(AsyncLocalStorage.prototype, 'run', function (original, ...args) {
@@ -129,7 +132,10 @@ async function play(
 
 const spareClusters = new Map<string, { readonly file: unknown; readonly form: ClusterForm }>();
 
-/** Starting a cluster costs more than most tests. A test that passes therefore leaves its nodes to the next test of its file. */
+/**
+ * Starting a cluster costs more than most tests. A test that passes therefore leaves its nodes to the next test of its
+ * file.
+ */
 async function withCluster(
   kind: Kind,
   platform: PlatformName,
@@ -158,16 +164,12 @@ async function withCluster(
 }
 
 /**
- * Returns the platforms of one combination. At the short depth, the embedded combinations of a test take turns, so that the test meets
- * every platform at no extra cost. A cluster is reused by later tests, so its platform depends only on the kind.
+ * Returns the platforms of one combination. At the short depth, the embedded combinations of a test take turns, so that
+ * the test meets every platform at no extra cost. A cluster is reused by later tests, so its platform depends only on
+ * the kind.
  */
-function platformsOf(
-  title: string,
-  name: (typeof FORMS)[number],
-  kind: Kind,
-): readonly PlatformName[] {
-  if (name === 'a cluster')
-    return IS_FULL ? ['Linux', 'Windows'] : [kind === 'plain' ? 'Windows' : 'Linux'];
+function platformsOf(title: string, name: (typeof FORMS)[number], kind: Kind): readonly PlatformName[] {
+  if (name === 'a cluster') return IS_FULL ? ['Linux', 'Windows'] : [kind === 'plain' ? 'Windows' : 'Linux'];
   return platformsAt(title.length + 2 * FORMS.indexOf(name) + Number(kind === 'defined'));
 }
 
@@ -178,8 +180,7 @@ export const guaranteeWith =
     describe(title, () => {
       for (const name of FORMS) {
         for (const kind of ['plain', 'defined'] as const) {
-          const differs = (difference: Difference): boolean =>
-            DIFFERENCES[difference][0](name, kind);
+          const differs = (difference: Difference): boolean => DIFFERENCES[difference][0](name, kind);
           if (unless.some(differs)) continue;
           it.each(platformsOf(title, name, kind))(`${kind}, ${name}, %s`, async (platform) => {
             disableStoragesAfterTest();
@@ -187,12 +188,10 @@ export const guaranteeWith =
             const run = async (form: Form): Promise<void> => {
               if (stored) await form.settled(form.db.batch(stored, { durability: 'disk' }));
               await form.settled(play(form, kind, differs, body));
-              if (form.world.world.isEncrypted)
-                for (const disk of form.disks) expectNothingPlain(disk);
+              if (form.world.world.isEncrypted) for (const disk of form.disks) expectNothingPlain(disk);
             };
             // Two of the six embedded combinations of each test have a key.
-            const isEncrypted =
-              (title.length + FORMS.indexOf(name)) % 3 === Number(kind === 'defined');
+            const isEncrypted = (title.length + FORMS.indexOf(name)) % 3 === Number(kind === 'defined');
             await (name === 'a cluster'
               ? withCluster(kind, platform, options, run)
               : run(
@@ -209,8 +208,7 @@ export const guaranteeWith =
   };
 
 export const guarantee = guaranteeWith({});
-export const guaranteeUnless = (...unless: Difference[]): typeof guarantee =>
-  guaranteeWith({ unless });
+export const guaranteeUnless = (...unless: Difference[]): typeof guarantee => guaranteeWith({ unless });
 
 // These casts serve the tests that a difference restricts to some combinations.
 export const asPlain = (rows: Rows) => rows as unknown as DatabaseCollection<string, Row>;
@@ -222,16 +220,10 @@ export const range = (length: number): number[] => Array.from({ length }, (_, i)
 export const times = <T>(count: number, run: (i: number) => Promise<T>): Promise<T[]> =>
   Promise.all(range(count).map(run));
 /** Returns keys that sort like their numbers. */
-export const keysOf = (count: number, prefix = 'k'): string[] =>
-  range(count).map((i) => `${prefix}${10_000 + i}`);
+export const keysOf = (count: number, prefix = 'k'): string[] => range(count).map((i) => `${prefix}${10_000 + i}`);
 
 /** Puts all keys in one batch. A string stands for its letters. */
-export const fill = (
-  rows: Rows,
-  keys: Iterable<string>,
-  n = 1,
-  expiry: object = {},
-): Promise<void> =>
+export const fill = (rows: Rows, keys: Iterable<string>, n = 1, expiry: object = {}): Promise<void> =>
   rows.batch(Array.from(keys, (key) => ({ type: 'put', key, value: { n }, ...expiry })));
 
 /** Returns the stored key of a row of `rows`. */
@@ -239,10 +231,7 @@ export const rowKeyOf = ({ differs }: Scene, key: string): Uint8Array =>
   storedKey(ROWS[differs('has no indexes') ? 'plain' : 'defined'], key);
 
 /** Writes tables for an ingest, in which each of the stored keys has the row with n = 1. */
-export async function tablesOf(
-  { env }: Form,
-  keys: readonly (string | Uint8Array)[],
-): Promise<string[]> {
+export async function tablesOf({ env }: Form, keys: readonly (string | Uint8Array)[]): Promise<string[]> {
   const writer = new TableWriter(env, '/tables', {});
   for (const key of keys) writer.put(key, '{"n":1}');
   return (await writer.finish()).map(({ file }) => file);
@@ -251,8 +240,7 @@ export async function tablesOf(
 export const show = (rows: readonly { key: string; value: Row }[]): string =>
   rows.map(({ key, value }) => `${key}=${value.n}`).join(' ');
 /** Returns all rows in the form "a=1 z=2". */
-export const contentOf = async (rows: Rows | Txn): Promise<string> =>
-  show(await rows.scan().take(10_000));
+export const contentOf = async (rows: Rows | Txn): Promise<string> => show(await rows.scan().take(10_000));
 
 export async function increment(txn: Txn, key: string): Promise<void> {
   txn.put(key, { n: ((await txn.get(key))?.n ?? 0) + 1 });
@@ -282,7 +270,10 @@ export const endOf = (call: Promise<unknown>): Promise<string> =>
   );
 export const CONFLICT = 'NOKV_CONFLICT none';
 
-/** Makes one attempt at a transaction, and runs `meanwhile` between its function and its commit. Returns the `endOf` the attempt. */
+/**
+ * Makes one attempt at a transaction, and runs `meanwhile` between its function and its commit. Returns the `endOf` the
+ * attempt.
+ */
 export function attempt(
   rows: Rows,
   body: (txn: Txn) => unknown,
@@ -298,17 +289,11 @@ export function attempt(
 
 /** Intercepts the requests to the stores of a cluster, but not those of PD to its own region. */
 export const interceptStores: typeof intercept = (interceptor) =>
-  intercept((call, handle, regionId) =>
-    regionId === PD_REGION ? handle() : interceptor(call, handle, regionId),
-  );
-export const isWrite = ({ kind }: { kind: string }): boolean =>
-  kind === 'write' || kind === 'prewrite';
+  intercept((call, handle, regionId) => (regionId === PD_REGION ? handle() : interceptor(call, handle, regionId)));
+export const isWrite = ({ kind }: { kind: string }): boolean => kind === 'write' || kind === 'prewrite';
 
 /** Repeats `step` until the promise settles, and returns the number of steps. */
-export async function during(
-  work: Promise<unknown>,
-  step: () => Promise<unknown>,
-): Promise<number> {
+export async function during(work: Promise<unknown>, step: () => Promise<unknown>): Promise<number> {
   let [isSettled, steps] = [false, 0];
   void endOf(work).then(() => (isSettled = true));
   for (; !isSettled; steps++) await step();

@@ -1,28 +1,25 @@
 /** A row and all its entries change and expire together, also in an index with `ignoreCase`, `each` and `sparse`. */
+
 import { expect } from 'vitest';
 import type { DefinedCollection } from '../../../src/api/database.js';
 import { ALIASES } from '../../indexes/fixture.js';
 import { endOf, guaranteeUnless, type Program } from './guarantee.js';
 
 const guarantee = guaranteeUnless('has no indexes');
-const usersOf = ({ rows }: Program) =>
-  rows as unknown as DefinedCollection<string, { aliases: string[] }>;
+const usersOf = ({ rows }: Program) => rows as unknown as DefinedCollection<string, { aliases: string[] }>;
 
-guarantee(
-  'one of two writers gets an element, and keeps all its entries through a power loss',
-  async (scene) => {
-    await usersOf(scene).index('aliases', ALIASES);
-    const ends = await Promise.all([
-      endOf(usersOf(scene).put('a', { aliases: ['a', 'Ada'] }, { durability: 'disk' })),
-      endOf(usersOf(scene.other).put('z', { aliases: ['ADA', 'z'] }, { durability: 'disk' })),
-    ]);
-    expect(ends.toSorted()).toEqual(['NOKV_DUPLICATE none', 'ok']);
-    scene.form.cutPower();
-    const index = await usersOf(await scene.restart()).index('aliases', ALIASES);
-    const key = ends[0] === 'ok' ? 'a' : 'z';
-    expect((await index.page()).rows).toMatchObject([{ key }, { key }]);
-  },
-);
+guarantee('one of two writers gets an element, and keeps all its entries through a power loss', async (scene) => {
+  await usersOf(scene).index('aliases', ALIASES);
+  const ends = await Promise.all([
+    endOf(usersOf(scene).put('a', { aliases: ['a', 'Ada'] }, { durability: 'disk' })),
+    endOf(usersOf(scene.other).put('z', { aliases: ['ADA', 'z'] }, { durability: 'disk' })),
+  ]);
+  expect(ends.toSorted()).toEqual(['NOKV_DUPLICATE none', 'ok']);
+  scene.form.cutPower();
+  const index = await usersOf(await scene.restart()).index('aliases', ALIASES);
+  const key = ends[0] === 'ok' ? 'a' : 'z';
+  expect((await index.page()).rows).toMatchObject([{ key }, { key }]);
+});
 
 guarantee('the entries of all elements follow the expiry of their row', async (scene) => {
   const users = usersOf(scene);

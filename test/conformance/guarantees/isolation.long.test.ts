@@ -1,4 +1,5 @@
 /** The section "Isolation" of docs/reference/guarantees.md. */
+
 import { describe, expect, vi } from 'vitest';
 import { Prng } from '../../../src/base/prng.js';
 import { ReadSet } from '../../../src/client/txn/read-set.js';
@@ -97,9 +98,7 @@ describe('a read', () => {
       resume();
       await Promise.all([put, read, transaction]);
       // A cluster may order the put after the concurrent transaction.
-      expect(differs('orders each key') ? ['a=10', 'a=11'] : ['a=11']).toContain(
-        await contentOf(rows),
-      );
+      expect(differs('orders each key') ? ['a=10', 'a=11'] : ['a=11']).toContain(await contentOf(rows));
     },
   );
 
@@ -119,10 +118,7 @@ describe('a read', () => {
     await Promise.all([fill(rows, 'acz'), plain.put('a', 1)]);
     using snapshot = await db.snapshot();
     await Promise.all([other.rows.clear({ gt: 'a' }), fill(other.rows, 'ab', 2), plain.del('a')]);
-    expect([await rows.get('a', { snapshot }), await plain.get('a', { snapshot })]).toEqual([
-      { n: 1 },
-      1,
-    ]);
+    expect([await rows.get('a', { snapshot }), await plain.get('a', { snapshot })]).toEqual([{ n: 1 }, 1]);
     expect(await rows.getMany(['b', 'z'], { snapshot })).toEqual([undefined, { n: 1 }]);
     expect([await rows.has('b', { snapshot }), await rows.count({ snapshot })]).toEqual([false, 3]);
     expect(show(await rows.scan({ snapshot, reverse: true }).take(9))).toBe('z=1 c=1 a=1');
@@ -149,19 +145,16 @@ describe('a read', () => {
     },
   );
 
-  guaranteeUnless('has no workdir')(
-    'of a read-only process follows the writer',
-    async ({ rows, join, differs }) => {
-      await fill(rows, 'a', 1);
-      const reader = await join({ readOnly: true });
-      await fill(rows, 'a', 2);
-      if (differs('needs a refresh')) {
-        expect(await contentOf(reader.rows)).toBe('a=1');
-        asDb(reader.db).refresh();
-      }
-      expect(await contentOf(reader.rows)).toBe('a=2');
-    },
-  );
+  guaranteeUnless('has no workdir')('of a read-only process follows the writer', async ({ rows, join, differs }) => {
+    await fill(rows, 'a', 1);
+    const reader = await join({ readOnly: true });
+    await fill(rows, 'a', 2);
+    if (differs('needs a refresh')) {
+      expect(await contentOf(reader.rows)).toBe('a=1');
+      asDb(reader.db).refresh();
+    }
+    expect(await contentOf(reader.rows)).toBe('a=2');
+  });
 });
 
 describe('a transaction', () => {
@@ -173,39 +166,26 @@ describe('a transaction', () => {
         await increment(txn, 'a');
         txn.del('z');
         txn.in(second).put('a', { n: 2 });
-        expect([await txn.get('a'), await txn.has('z'), await contentOf(txn)]).toEqual([
-          { n: 2 },
-          false,
-          'a=2 b=1',
-        ]);
-        expect([await contentOf(other.rows), await contentOf(other.second)]).toEqual([
-          'a=1 b=1 z=1',
-          '',
-        ]);
+        expect([await txn.get('a'), await txn.has('z'), await contentOf(txn)]).toEqual([{ n: 2 }, false, 'a=2 b=1']);
+        expect([await contentOf(other.rows), await contentOf(other.second)]).toEqual(['a=1 b=1 z=1', '']);
       };
       await rows.transaction(body);
-      expect([await contentOf(other.rows), await contentOf(other.second)]).toEqual([
-        'a=2 b=1',
-        'a=2',
-      ]);
+      expect([await contentOf(other.rows), await contentOf(other.second)]).toEqual(['a=2 b=1', 'a=2']);
     },
   );
 
-  guarantee(
-    'takes its snapshot once, and never conflicts if it only reads',
-    async ({ rows, other, differs }) => {
-      const body = async (txn: Txn): Promise<string> => {
-        await fill(other.rows, 'az', 2);
-        await txn.get('a');
-        await fill(other.rows, 'az', 3);
-        return contentOf(txn);
-      };
-      for (const run of [() => rows.view(body), () => rows.transaction(body, { retries: 0 })]) {
-        await fill(rows, 'az', 1);
-        expect(await run()).toBe(differs('starts a transaction late') ? 'a=2 z=2' : 'a=1 z=1');
-      }
-    },
-  );
+  guarantee('takes its snapshot once, and never conflicts if it only reads', async ({ rows, other, differs }) => {
+    const body = async (txn: Txn): Promise<string> => {
+      await fill(other.rows, 'az', 2);
+      await txn.get('a');
+      await fill(other.rows, 'az', 3);
+      return contentOf(txn);
+    };
+    for (const run of [() => rows.view(body), () => rows.transaction(body, { retries: 0 })]) {
+      await fill(rows, 'az', 1);
+      expect(await run()).toBe(differs('starts a transaction late') ? 'a=2 z=2' : 'a=1 z=1');
+    }
+  });
 
   /** Tries a lost update, a write skew and a phantom. */
   async function anomalies({ rows, other }: Scene, options?: object): Promise<string[]> {
@@ -220,12 +200,7 @@ describe('a transaction', () => {
         () => fill(other.rows, 'a', 5),
         options,
       ),
-      await attempt(
-        rows,
-        takeIfBoth('a'),
-        () => other.rows.transaction(takeIfBoth('y'), options),
-        options,
-      ),
+      await attempt(rows, takeIfBoth('a'), () => other.rows.transaction(takeIfBoth('y'), options), options),
       await attempt(rows, reading(contentOf), () => fill(other.rows, 'p'), options),
     ];
   }
@@ -235,19 +210,13 @@ describe('a transaction', () => {
     expect(await contentOf(scene.rows)).toBe('a=5 p=1');
   });
 
-  guaranteeUnless('is always serializable')(
-    'allows write skew and phantoms with snapshot isolation',
-    async (scene) => {
-      expect(await anomalies(scene, SNAPSHOT)).toEqual([CONFLICT, 'ok', 'ok']);
-    },
-  );
+  guaranteeUnless('is always serializable')('allows write skew and phantoms with snapshot isolation', async (scene) => {
+    expect(await anomalies(scene, SNAPSHOT)).toEqual([CONFLICT, 'ok', 'ok']);
+  });
 
-  guaranteeUnless('is always serializable')(
-    'lets the last writer win without detectConflicts',
-    async (scene) => {
-      expect(await anomalies(scene, { detectConflicts: false })).toEqual(['ok', 'ok', 'ok']);
-    },
-  );
+  guaranteeUnless('is always serializable')('lets the last writer win without detectConflicts', async (scene) => {
+    expect(await anomalies(scene, { detectConflicts: false })).toEqual(['ok', 'ok', 'ok']);
+  });
 });
 
 describe('a conflict', () => {
@@ -275,26 +244,20 @@ describe('a conflict', () => {
     });
   });
 
-  guarantee(
-    'arises from a put of the same value, and from a delete of an absent key',
-    async ({ rows, other }) => {
-      await fill(rows, 'a');
-      const body = reading((txn) => txn.getMany(['a', 'b']));
-      expect(await attempt(rows, body, () => fill(other.rows, 'a'))).toBe(CONFLICT);
-      expect(await attempt(rows, body, () => other.rows.del('b'))).toBe(CONFLICT);
-    },
-  );
+  guarantee('arises from a put of the same value, and from a delete of an absent key', async ({ rows, other }) => {
+    await fill(rows, 'a');
+    const body = reading((txn) => txn.getMany(['a', 'b']));
+    expect(await attempt(rows, body, () => fill(other.rows, 'a'))).toBe(CONFLICT);
+    expect(await attempt(rows, body, () => other.rows.del('b'))).toBe(CONFLICT);
+  });
 
-  guarantee(
-    'covers an absent key that was looked up, and a scan up to its last row',
-    async ({ rows, other }) => {
-      await fill(rows, 'acey');
-      const body = reading(async (txn) => [await txn.has('p'), await txn.scan().take(2)]);
-      const ends = [];
-      for (const key of 'dqpb') ends.push(await attempt(rows, body, () => fill(other.rows, key)));
-      expect(ends).toEqual(['ok', 'ok', CONFLICT, CONFLICT]);
-    },
-  );
+  guarantee('covers an absent key that was looked up, and a scan up to its last row', async ({ rows, other }) => {
+    await fill(rows, 'acey');
+    const body = reading(async (txn) => [await txn.has('p'), await txn.scan().take(2)]);
+    const ends = [];
+    for (const key of 'dqpb') ends.push(await attempt(rows, body, () => fill(other.rows, key)));
+    expect(ends).toEqual(['ok', 'ok', CONFLICT, CONFLICT]);
+  });
 
   guaranteeUnless('has fewer calls')(
     "does not cover a read of the transaction's own write",
@@ -320,9 +283,7 @@ describe('a conflict', () => {
     });
     const rival = () => Promise.all([other.plain.add('sum', 10), other.plain.max('top', 5)]);
     expect(await attempt(rows, count, rival)).toBe('ok');
-    expect(
-      await attempt(rows, (txn) => count(txn).then(() => txn.in(plain).get('sum')), rival),
-    ).toBe(CONFLICT);
+    expect(await attempt(rows, (txn) => count(txn).then(() => txn.in(plain).get('sum')), rival)).toBe(CONFLICT);
     expect(await plain.getMany(['sum', 'top'])).toEqual([21, 7]);
     const order = (n: number) => async (txn: Txn) => {
       txn.put(`order ${n}`, (await txn.get('price')) ?? { n });
@@ -341,76 +302,57 @@ describe('a conflict', () => {
     expect(end).toBe(differs('commits blind writes') ? 'ok' : CONFLICT);
   });
 
-  guaranteeUnless('has fewer calls')(
-    'covers an absent key in a deleted range',
-    async ({ rows, other, differs }) => {
-      const end = await attempt(rows, writing('b'), () =>
-        asPlain(other.rows).deleteRange('a', 'c'),
-      );
-      expect(end).toBe(differs('ignores an emptied range') ? 'ok' : CONFLICT);
-    },
-  );
+  guaranteeUnless('has fewer calls')('covers an absent key in a deleted range', async ({ rows, other, differs }) => {
+    const end = await attempt(rows, writing('b'), () => asPlain(other.rows).deleteRange('a', 'c'));
+    expect(end).toBe(differs('ignores an emptied range') ? 'ok' : CONFLICT);
+  });
 
-  guarantee(
-    'does not arise from the expiry of a row that was read',
-    async ({ rows, advance, differs }) => {
-      const ends = [];
-      for (const read of [(txn: Txn) => txn.get('a'), contentOf]) {
-        await fill(rows, 'a', 1, { ttlMs: 500 });
-        ends.push(await attempt(rows, reading(read), () => advance(600)));
-      }
-      expect(ends).toEqual([differs('conflicts with expiry') ? CONFLICT : 'ok', 'ok']);
-    },
-  );
+  guarantee('does not arise from the expiry of a row that was read', async ({ rows, advance, differs }) => {
+    const ends = [];
+    for (const read of [(txn: Txn) => txn.get('a'), contentOf]) {
+      await fill(rows, 'a', 1, { ttlMs: 500 });
+      ends.push(await attempt(rows, reading(read), () => advance(600)));
+    }
+    expect(ends).toEqual([differs('conflicts with expiry') ? CONFLICT : 'ok', 'ok']);
+  });
 
   guaranteeUnless('has no workdir')('arises from an ingest', async (scene) => {
     await fill(scene.rows, 'a');
     const files = await tablesOf(scene.form, [rowKeyOf(scene, 'a')]);
     const body = reading((txn) => txn.get('a'));
-    expect(await attempt(scene.rows, body, () => asDb(scene.other.db).ingest(files))).toBe(
-      CONFLICT,
-    );
+    expect(await attempt(scene.rows, body, () => asDb(scene.other.db).ingest(files))).toBe(CONFLICT);
   });
 
-  guaranteeUnless('merges no reads')(
-    'is not missed after more reads than a commit holds',
-    async ({ rows, other }) => {
-      // Reading 16 MiB of keys would take seconds, so the test adds one range with long bounds to the read set until it overflows.
-      const long = { start: Buffer.alloc(60_000, 'a'), end: Buffer.alloc(60_000, 'b') };
-      const keys = keysOf(300);
-      const body = reading(async (txn) => {
-        const addKey = vi.spyOn(ReadSet.prototype, 'addKey');
-        await txn.getMany(keys);
-        const reads = addKey.mock.contexts[0] as ReadSet;
-        addKey.mockRestore();
-        for (let bytes = 0; bytes < UNCHANGED_BYTES_MAX; bytes += 120_000)
-          reads.addRange(FAMILY_DEFAULT, long);
-      });
-      expect(await attempt(rows, body, () => fill(other.second, 'a'))).toBe('ok');
-      expect(await attempt(rows, body, () => fill(other.rows, ['k10100']))).toBe(CONFLICT);
-      const between = () =>
-        fill(
-          other.rows,
-          [0, 150, 298].map((i) => `${keys[i]}!`),
-        );
-      expect(await attempt(rows, body, between)).toBe(CONFLICT);
-    },
-  );
+  guaranteeUnless('merges no reads')('is not missed after more reads than a commit holds', async ({ rows, other }) => {
+    // Reading 16 MiB of keys would take seconds, so the test adds one range with long bounds to the read set until it
+    // overflows.
+    const long = { start: Buffer.alloc(60_000, 'a'), end: Buffer.alloc(60_000, 'b') };
+    const keys = keysOf(300);
+    const body = reading(async (txn) => {
+      const addKey = vi.spyOn(ReadSet.prototype, 'addKey');
+      await txn.getMany(keys);
+      const reads = addKey.mock.contexts[0] as ReadSet;
+      addKey.mockRestore();
+      for (let bytes = 0; bytes < UNCHANGED_BYTES_MAX; bytes += 120_000) reads.addRange(FAMILY_DEFAULT, long);
+    });
+    expect(await attempt(rows, body, () => fill(other.second, 'a'))).toBe('ok');
+    expect(await attempt(rows, body, () => fill(other.rows, ['k10100']))).toBe(CONFLICT);
+    const between = () =>
+      fill(
+        other.rows,
+        [0, 150, 298].map((i) => `${keys[i]}!`),
+      );
+    expect(await attempt(rows, body, between)).toBe(CONFLICT);
+  });
 
   guaranteeWith({ open: { transactionHistoryBytes: 65_536 } })(
     'is not missed after more writes than the history holds',
     async ({ rows, other, differs }) => {
       // The history is dropped in segments, the first of which has 256 keys.
       const flood = () =>
-        other.plain.batch(
-          keysOf(260, 'k'.repeat(300)).map((key) => ({ type: 'put', key, value: 1 })),
-        );
-      expect(await attempt(rows, writing('a'), () => fill(other.rows, 'a').then(flood))).toBe(
-        CONFLICT,
-      );
-      expect(await attempt(rows, writing('a'), flood)).toBe(
-        differs('bounds its history') ? CONFLICT : 'ok',
-      );
+        other.plain.batch(keysOf(260, 'k'.repeat(300)).map((key) => ({ type: 'put', key, value: 1 })));
+      expect(await attempt(rows, writing('a'), () => fill(other.rows, 'a').then(flood))).toBe(CONFLICT);
+      expect(await attempt(rows, writing('a'), flood)).toBe(differs('bounds its history') ? CONFLICT : 'ok');
     },
   );
 });
@@ -444,15 +386,14 @@ guaranteeWith({ unless: ['has no history window'], spoils: true })(
     await scan.next();
     await fill(rows, 'ez', 2);
     const past = { asOf: nowMs() } as object;
-    for (const key of 'ez')
-      while ((await endOf(rows.getAsync(key, past))) === 'ok')
-        await fill(rows, 'ez', 3).then(() => advance(3000));
+    for (const key of 'ez') {
+      while ((await endOf(rows.getAsync(key, past))) === 'ok') await fill(rows, 'ez', 3).then(() => advance(3000));
+    }
     await expect(scan.take(9)).rejects.toMatchObject({ code: 'NOKV_CHANGED' });
     await expect(rows.get('z', past)).rejects.toMatchObject({ code: 'NOKV_CHANGED' });
     // The store still has these changes, so the watch must deliver them although later writes have replaced their rows.
     form.crash();
     const resumed = (await restart()).rows.watch({ after });
-    for (const key of 'bcdez')
-      expect((await resumed.next()).value).toMatchObject({ key, value: { n: 1 } });
+    for (const key of 'bcdez') expect((await resumed.next()).value).toMatchObject({ key, value: { n: 1 } });
   },
 );

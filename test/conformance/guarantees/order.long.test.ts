@@ -1,4 +1,5 @@
 /** The section "Order" of docs/reference/guarantees.md. */
+
 import { describe, expect } from 'vitest';
 import { Prng } from '../../../src/base/prng.js';
 import { STEP_ROWS } from '../../../src/indexes/maintenance/steps.js';
@@ -82,51 +83,43 @@ describe('writes that are not awaited', () => {
     }
   });
 
-  guaranteeUnless('has fewer calls')(
-    'include counter operations in that order',
-    async ({ rows }) => {
-      const numbers = rows as unknown as Scene['plain'];
-      const results = await Promise.all([
-        numbers.put('z', 5),
-        numbers.add('z', 1),
-        numbers.batch(['a', 'z'].map((key) => ({ type: 'add', key, value: 10 }))),
-        numbers.min('z', 20),
-        numbers.deleteRange('b', 'zz'),
-        numbers.max('z', 3),
-        numbers.add('a', 1),
-        numbers.clear(),
-        numbers.add('a', 1),
-      ]);
-      expect(results.filter(Boolean)).toEqual([6, 16, 3, 11, 1]);
-    },
-  );
+  guaranteeUnless('has fewer calls')('include counter operations in that order', async ({ rows }) => {
+    const numbers = rows as unknown as Scene['plain'];
+    const results = await Promise.all([
+      numbers.put('z', 5),
+      numbers.add('z', 1),
+      numbers.batch(['a', 'z'].map((key) => ({ type: 'add', key, value: 10 }))),
+      numbers.min('z', 20),
+      numbers.deleteRange('b', 'zz'),
+      numbers.max('z', 3),
+      numbers.add('a', 1),
+      numbers.clear(),
+      numbers.add('a', 1),
+    ]);
+    expect(results.filter(Boolean)).toEqual([6, 16, 3, 11, 1]);
+  });
 
-  guarantee(
-    'show conditions the earlier writes, and continue after a failure',
-    async ({ rows }) => {
-      const writes = [
-        rows.put('a', { n: 1 }),
-        rows.put('a', { n: 2 }, { ifAbsent: true }),
-        rows.batch([
-          { type: 'put', key: 'z', value: { n: 3 } },
-          { type: 'del', key: 'a', ifValue: { n: 2 } },
-        ]),
-        rows.del('a', { ifValue: { n: 1 } }),
-        rows.put('z', { n: 4 }, { ifAbsent: true }),
-      ];
-      expect(await Promise.all(writes.map(endOf))).toEqual(['ok', CONFLICT, CONFLICT, 'ok', 'ok']);
-      expect(await contentOf(rows)).toBe('z=4');
-    },
-  );
+  guarantee('show conditions the earlier writes, and continue after a failure', async ({ rows }) => {
+    const writes = [
+      rows.put('a', { n: 1 }),
+      rows.put('a', { n: 2 }, { ifAbsent: true }),
+      rows.batch([
+        { type: 'put', key: 'z', value: { n: 3 } },
+        { type: 'del', key: 'a', ifValue: { n: 2 } },
+      ]),
+      rows.del('a', { ifValue: { n: 1 } }),
+      rows.put('z', { n: 4 }, { ifAbsent: true }),
+    ];
+    expect(await Promise.all(writes.map(endOf))).toEqual(['ok', CONFLICT, CONFLICT, 'ok', 'ok']);
+    expect(await contentOf(rows)).toBe('z=4');
+  });
 
   guaranteeWith({ replicated: true, spoils: true })(
     'keep their order through takeovers, elections, splits and merges',
     async (scene) => {
       await fill(scene.rows, 'c', 0);
       let n = 0;
-      await during(disturb(scene), () =>
-        Promise.all([chain(scene.rows, 10 * n++, 10), scene.advance(1)]),
-      );
+      await during(disturb(scene), () => Promise.all([chain(scene.rows, 10 * n++, 10), scene.advance(1)]));
       expect(await contentOf(scene.rows)).toBe(`c=${10 * n}`);
     },
   );
@@ -146,14 +139,11 @@ describe('writes that are not awaited', () => {
     'keep their order across alternating collections',
     async ({ db, rows, second, plain }) => {
       const watch = db.watch();
-      await times(60, (n) =>
-        n % 3 === 2 ? plain.put(`k${n}`, n) : (n % 3 === 0 ? rows : second).put(`k${n}`, { n }),
-      );
+      await times(60, (n) => (n % 3 === 2 ? plain.put(`k${n}`, n) : (n % 3 === 0 ? rows : second).put(`k${n}`, { n })));
       const seen: number[] = [];
       for await (const change of watch) {
         // The value of an index entry is the key of its row, which does not match.
-        const match =
-          change.type === 'put' && /^(?:\{"n":)?(\d+)/.exec(Buffer.from(change.value).toString());
+        const match = change.type === 'put' && /^(?:\{"n":)?(\d+)/.exec(Buffer.from(change.value).toString());
         if (match && seen.push(Number(match[1])) === 60) break;
       }
       expect(seen).toEqual(range(60));
@@ -167,11 +157,7 @@ describe('a clear that is not awaited', () => {
     const count = differs('has replicas') ? 2 * STEP_ROWS + 1 : CLEARED;
     await fill(rows, keysOf(differs('clears rows in steps') ? count : 10));
     const clearing = rows.clear();
-    await Promise.all([
-      plain.put('a', 1),
-      fill(second, 'a'),
-      second.transaction((txn) => increment(txn, 'b')),
-    ]);
+    await Promise.all([plain.put('a', 1), fill(second, 'a'), second.transaction((txn) => increment(txn, 'b'))]);
     if (differs('clears rows in steps')) expect(await rows.count()).toBeGreaterThan(0);
     else if (!differs('orders each key')) expect(await rows.count()).toBe(0);
     await clearing;
@@ -188,43 +174,25 @@ describe('a clear that is not awaited', () => {
       const calls = [fill(rows, KEYS), rows.clear({ prefix: 'k' })];
       let isCleared = false;
       calls.push(calls[1]!.then(() => void (isCleared = true)));
-      const waited = ['a', LAST, 'z'].map((key) =>
-        rows.put(key, { n: 2 }, { ifAbsent: true }).then(() => isCleared),
-      );
-      expect(await Promise.all(waited)).toEqual([
-        differs('holds all writes for a clear'),
-        true,
-        true,
-      ]);
+      const waited = ['a', LAST, 'z'].map((key) => rows.put(key, { n: 2 }, { ifAbsent: true }).then(() => isCleared));
+      expect(await Promise.all(waited)).toEqual([differs('holds all writes for a clear'), true, true]);
       await Promise.all(calls);
       expect(await contentOf(rows)).toBe(`a=2 ${LAST}=2 z=2`);
     },
   );
 
-  inSteps(
-    'holds back the transactions that use its collection, also through txn.in',
-    async ({ rows, second }) => {
-      await fill(rows, KEYS, 7);
-      const once = { retries: 0 };
-      await Promise.all([
-        rows.clear(),
-        rows.transaction((txn) => increment(txn, 'x'), once),
-        second.transaction((txn) => txn.in(rows).put('y', { n: 1 }), once),
-        second.transaction(
-          (txn) => increment(txn, 'a').then(() => increment(txn.in(rows), LAST)),
-          once,
-        ),
-        second.transaction(
-          async (txn) => expect(await txn.in(rows).has(KEYS[0]!)).toBe(false),
-          once,
-        ),
-      ]);
-      expect([await contentOf(rows), await contentOf(second)]).toEqual([
-        `${LAST}=1 x=1 y=1`,
-        'a=1',
-      ]);
-    },
-  );
+  inSteps('holds back the transactions that use its collection, also through txn.in', async ({ rows, second }) => {
+    await fill(rows, KEYS, 7);
+    const once = { retries: 0 };
+    await Promise.all([
+      rows.clear(),
+      rows.transaction((txn) => increment(txn, 'x'), once),
+      second.transaction((txn) => txn.in(rows).put('y', { n: 1 }), once),
+      second.transaction((txn) => increment(txn, 'a').then(() => increment(txn.in(rows), LAST)), once),
+      second.transaction(async (txn) => expect(await txn.in(rows).has(KEYS[0]!)).toBe(false), once),
+    ]);
+    expect([await contentOf(rows), await contentOf(second)]).toEqual([`${LAST}=1 x=1 y=1`, 'a=1']);
+  });
 
   inSteps('holds back any put if an index is unique', async ({ rows }) => {
     await rows.index('text', { fields: ['text'], unique: true });
@@ -263,23 +231,20 @@ describe('a watch', () => {
     return { changes, texts: changes.map(({ text }) => text) };
   }
 
-  guarantee(
-    'delivers each write of its range once and in order, and batches together',
-    async (scene) => {
-      const { rows, other } = scene;
-      const watch = await watchFromNow(scene, { gte: 'b' });
-      await fill(rows, 'z', 1);
-      await Promise.all([fill(other.rows, 'a'), fill(other.second, 'c')]);
-      await fill(other.rows, 'cy', 2);
-      await endOf(rows.put('c', { n: 9 }, { ifAbsent: true }));
-      await rows.transaction((txn) => increment(txn, 'c').then(() => increment(txn, 'y')));
-      await other.rows.del('z');
-      await fill(rows, 'b', 4);
-      const { changes, texts } = await take(watch, 'b=4');
-      expect(texts).toEqual(['z=1', 'c=2', 'y=2', 'c=3', 'y=3', 'del', 'b=4']);
-      expect([1, 3, 6].map((i) => changes[i]!.isWhole)).toEqual([false, false, true]);
-    },
-  );
+  guarantee('delivers each write of its range once and in order, and batches together', async (scene) => {
+    const { rows, other } = scene;
+    const watch = await watchFromNow(scene, { gte: 'b' });
+    await fill(rows, 'z', 1);
+    await Promise.all([fill(other.rows, 'a'), fill(other.second, 'c')]);
+    await fill(other.rows, 'cy', 2);
+    await endOf(rows.put('c', { n: 9 }, { ifAbsent: true }));
+    await rows.transaction((txn) => increment(txn, 'c').then(() => increment(txn, 'y')));
+    await other.rows.del('z');
+    await fill(rows, 'b', 4);
+    const { changes, texts } = await take(watch, 'b=4');
+    expect(texts).toEqual(['z=1', 'c=2', 'y=2', 'c=3', 'y=3', 'del', 'b=4']);
+    expect([1, 3, 6].map((i) => changes[i]!.isWhole)).toEqual([false, false, true]);
+  });
 
   guarantee('delivers concurrent writes of one key in their order', async (scene) => {
     const { rows, differs } = scene;
@@ -309,32 +274,27 @@ describe('a watch', () => {
     await fill(rows, 'b', 2);
     form.crash();
     const after = await restart();
-    for (const [i, { token }] of changes.entries())
-      expect((await take(after.rows.watch({ after: token }), 'b=2')).texts).toEqual([
-        ...texts.slice(i + 1),
-        'b=2',
-      ]);
+    for (const [i, { token }] of changes.entries()) {
+      expect((await take(after.rows.watch({ after: token }), 'b=2')).texts).toEqual([...texts.slice(i + 1), 'b=2']);
+    }
   });
 
-  guaranteeUnless('has no workdir')(
-    'repeats an ingest if it resumes in the middle of it',
-    async (scene) => {
-      const { db, rows, form } = scene;
-      // An ingest does not maintain indexes, so it repeats the values that the rows have.
-      await fill(rows, 'abc');
-      const watch = await watchFromNow(scene);
-      await asDb(db).ingest(
-        await tablesOf(
-          form,
-          Array.from('abc', (key) => rowKeyOf(scene, key)),
-        ),
-      );
-      await fill(rows, 'z');
-      const { changes, texts } = await take(watch, 'z=1');
-      expect(texts).toEqual(['a=1', 'b=1', 'c=1', 'z=1']);
-      expect((await take(rows.watch({ after: changes[1]!.token }), 'z=1')).texts).toEqual(texts);
-    },
-  );
+  guaranteeUnless('has no workdir')('repeats an ingest if it resumes in the middle of it', async (scene) => {
+    const { db, rows, form } = scene;
+    // An ingest does not maintain indexes, so it repeats the values that the rows have.
+    await fill(rows, 'abc');
+    const watch = await watchFromNow(scene);
+    await asDb(db).ingest(
+      await tablesOf(
+        form,
+        Array.from('abc', (key) => rowKeyOf(scene, key)),
+      ),
+    );
+    await fill(rows, 'z');
+    const { changes, texts } = await take(watch, 'z=1');
+    expect(texts).toEqual(['a=1', 'b=1', 'c=1', 'z=1']);
+    expect((await take(rows.watch({ after: changes[1]!.token }), 'z=1')).texts).toEqual(texts);
+  });
 
   guaranteeUnless('has one copy', 'writes only with PD')(
     'keeps the order within each region while PD is down',
@@ -344,8 +304,7 @@ describe('a watch', () => {
       asCluster(form).world.kill('pd');
       for (const key of 'czbyax') await fill(rows, key);
       let keys = '';
-      for await (const change of watch)
-        if (change.type === 'put' && (keys += change.key).length === 6) break;
+      for await (const change of watch) if (change.type === 'put' && (keys += change.key).length === 6) break;
       expect([keys.replace(/[x-z]/g, ''), keys.replace(/[a-c]/g, '')]).toEqual(['cba', 'zyx']);
       await asCluster(form).startNodes();
     },

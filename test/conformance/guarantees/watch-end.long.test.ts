@@ -1,4 +1,5 @@
 /** What `settle` and `close` of an embedded database do for the loops of its watches. */
+
 import { Readable } from 'node:stream';
 import { expect, vi } from 'vitest';
 import { WATCH_BODY_MS, WATCH_DELIVERY_MS } from '../../../src/base/limits.js';
@@ -143,19 +144,16 @@ guarantee('close serves a stream and a loop around next', async ({ db, rows, for
   expect(counts.taken).toBeGreaterThanOrEqual(KEYS.length - 1);
 });
 
-guarantee(
-  'close gives up on a loop that blocks the thread',
-  async ({ db, rows, form, advance }) => {
-    const resume = form.holdSyncs();
-    const { clock } = asDb(db).parts.env;
-    const monotonicMs = clock.monotonicMs.bind(clock);
-    let blockedMs = 0;
-    const spy = vi.spyOn(clock, 'monotonicMs').mockImplementation(() => monotonicMs() + blockedMs);
-    const { handled } = follow(rows, () => (blockedMs += WATCH_DELIVERY_MS / 4));
-    await fill(rows, KEYS);
-    void advance(10).then(resume);
-    await db.close();
-    spy.mockRestore();
-    expect(handled.length).toBeLessThan(8);
-  },
-);
+guarantee('close gives up on a loop that blocks the thread', async ({ db, rows, form, advance }) => {
+  const resume = form.holdSyncs();
+  const { clock } = asDb(db).parts.env;
+  const monotonicMs = clock.monotonicMs.bind(clock);
+  let blockedMs = 0;
+  const spy = vi.spyOn(clock, 'monotonicMs').mockImplementation(() => monotonicMs() + blockedMs);
+  const { handled } = follow(rows, () => (blockedMs += WATCH_DELIVERY_MS / 4));
+  await fill(rows, KEYS);
+  void advance(10).then(resume);
+  await db.close();
+  spy.mockRestore();
+  expect(handled.length).toBeLessThan(8);
+});

@@ -1,11 +1,8 @@
 /** Runs the job queue of the docs, with its own constants, in simulated time and under faults. */
+
 import { runInThisContext } from 'node:vm';
 import { describe, expect, it, vi } from 'vitest';
-import type {
-  Database,
-  DatabaseTransaction,
-  DefinedCollection,
-} from '../../../src/api/database.js';
+import type { Database, DatabaseTransaction, DefinedCollection } from '../../../src/api/database.js';
 import { ClusterForm, startClusterForm, startEmbedded } from '../../conformance/forms.js';
 import { type Form, storedKey } from '../../indexes/fixture.js';
 import { blocksOf } from '../markdown.js';
@@ -20,10 +17,14 @@ interface Queue {
 }
 
 const LEASE_MS = 30_000;
-/** A bound on the simulated time of a few transactions. It is far below every wait that the recipe could fall back on. */
+/**
+ * A bound on the simulated time of a few transactions. It is far below every wait that the recipe could fall back on.
+ */
 const SOON_MS = 500;
 
-/** Returns what the recipe takes from Node, on the simulated clock of a program. A killed program's timers never fire. */
+/**
+ * Returns what the recipe takes from Node, on the simulated clock of a program. A killed program's timers never fire.
+ */
 function surroundingsOf(form: Form, db: Database, errors: unknown[]) {
   const { clock, random } = form.envOf(db);
   const sleep = (ms: number, _: unknown, { signal }: { signal: AbortSignal }) =>
@@ -54,19 +55,13 @@ function surroundingsOf(form: Form, db: Database, errors: unknown[]) {
 async function programOf(form: Form, db: Database) {
   const errors: unknown[] = [];
   const surroundings = surroundingsOf(form, db, errors);
-  const queue = await loadRecipe<Queue>(
-    'job-queue',
-    db,
-    ['jobs', 'byRunAt', 'enqueue', 'work'],
-    surroundings,
-  );
+  const queue = await loadRecipe<Queue>('job-queue', db, ['jobs', 'byRunAt', 'enqueue', 'work'], surroundings);
   const { jobs } = queue;
   return {
     jobs,
     errors,
     queue,
-    add: (payload: string, delayMs?: number) =>
-      db.transaction((txn) => queue.enqueue(txn, payload, delayMs)),
+    add: (payload: string, delayMs?: number) => db.transaction((txn) => queue.enqueue(txn, payload, delayMs)),
     /** Starts a worker, which records the start of each attempt. */
     start(handle: Handler = () => {}) {
       const controller = new AbortController();
@@ -105,12 +100,11 @@ describe.each([
   ['several processes', () => startEmbedded('another member')],
   ['a cluster', () => startClusterForm({ cuts, tickMs: 500 })],
 ] as const)('in %s', (_name, start) => {
-  const scenario =
-    (run: (form: Form, own: Program, other: Program) => Promise<void>) => async () => {
-      const form: Form = await start();
-      const own = await form.settled(programOf(form, form.db));
-      await form.settled(run(form, own, await form.settled(programOf(form, form.other))));
-    };
+  const scenario = (run: (form: Form, own: Program, other: Program) => Promise<void>) => async () => {
+    const form: Form = await start();
+    const own = await form.settled(programOf(form, form.db));
+    await form.settled(run(form, own, await form.settled(programOf(form, form.other))));
+  };
 
   it(
     'wakes an idle worker for a committed job, and never for one that was rolled back',
@@ -144,8 +138,7 @@ describe.each([
       await Promise.all([other.add('second', 4000), other.add('first', 2000)]);
       await form.advance(6000);
       expect(worker.runs.map(({ payload }) => payload)).toEqual(['first', 'second']);
-      for (const [i, { atMs }] of worker.runs.entries())
-        expectSoonAfter(atMs, addedMs + 2000 * (i + 1));
+      for (const [i, { atMs }] of worker.runs.entries()) expectSoonAfter(atMs, addedMs + 2000 * (i + 1));
       await worker.stop();
     }),
   );
@@ -159,8 +152,7 @@ describe.each([
       await form.advance(16_000 + LEASE_MS);
       const { runs } = worker;
       expect(runs).toHaveLength(5);
-      for (const [i, ms] of [1000, 2000, 4000, 8000].entries())
-        expectSoonAfter(runs[i + 1]?.atMs, runs[i]!.atMs + ms);
+      for (const [i, ms] of [1000, 2000, 4000, 8000].entries()) expectSoonAfter(runs[i + 1]?.atMs, runs[i]!.atMs + ms);
       expect(await other.jobs.get(id)).toMatchObject({
         attempts: 5,
         runAt: null,
@@ -239,18 +231,14 @@ describe.each([
   it(
     'runs each job once among four workers, also across a failover',
     scenario(async (form, own, other) => {
-      const workers = [own, own, other, other].map((program) =>
-        program.start(() => form.advance(100)),
-      );
+      const workers = [own, own, other, other].map((program) => program.start(() => form.advance(100)));
       const payloads = Array.from({ length: 24 }, (_, i) => `mail ${i}`);
       await Promise.all(payloads.slice(0, 12).map((payload) => other.add(payload)));
       if (form instanceof ClusterForm) form.failOver();
       for (const payload of payloads.slice(12)) await own.add(payload);
       while ((await own.jobs.count()) > 0) await form.advance(SOON_MS);
       await Promise.all(workers.map(({ stop }) => stop()));
-      expect(workers.flatMap(({ runs }) => runs.map(({ payload }) => payload)).sort()).toEqual(
-        payloads.sort(),
-      );
+      expect(workers.flatMap(({ runs }) => runs.map(({ payload }) => payload)).sort()).toEqual(payloads.sort());
       expect(workers.filter(({ runs }) => runs.length > 0).length).toBeGreaterThan(1);
     }),
   );

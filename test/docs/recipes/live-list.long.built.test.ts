@@ -1,4 +1,5 @@
 /** Runs the live list of the docs on a real database in each form, with real connections and a real browser. */
+
 import { once } from 'node:events';
 import * as http from 'node:http';
 import { createRequire } from 'node:module';
@@ -78,16 +79,7 @@ async function serve([db, flags]: Place) {
     /** Writes from another process, if the form has several. */
     async putElsewhere(id: string, title: string): Promise<void> {
       if (flags === undefined) return tickets.put(id, ticketOf(title));
-      outputOf(
-        await nokvAsync([
-          'put',
-          id,
-          JSON.stringify(ticketOf(title)),
-          '--collection',
-          'tickets',
-          ...flags,
-        ]),
-      );
+      outputOf(await nokvAsync(['put', id, JSON.stringify(ticketOf(title)), '--collection', 'tickets', ...flags]));
     },
   };
 }
@@ -106,11 +98,7 @@ async function subscribe(origin: string) {
         .split('\n\n')
         .slice(0, -1)
         .filter((event) => event !== ':')
-        .map((event) =>
-          (JSON.parse(event.replace(/^data: /, '')) as { title: string }[]).map(
-            ({ title }) => title,
-          ),
-        ),
+        .map((event) => (JSON.parse(event.replace(/^data: /, '')) as { title: string }[]).map(({ title }) => title)),
     leave: () => request.destroy(),
   };
 }
@@ -140,11 +128,7 @@ describe.each(FORMS)('in %s', (_name, start) => {
 
   it('queues nothing for a slow reader, which then gets the newest state', async () => {
     const { origin, put, responses, heartbeats } = await serve(await start());
-    const [slow, leaving, quick] = [
-      await subscribe(origin),
-      await subscribe(origin),
-      await subscribe(origin),
-    ];
+    const [slow, leaving, quick] = [await subscribe(origin), await subscribe(origin), await subscribe(origin)];
     quick.read();
     const titleOf = (i: number) => `${i} ${'x'.repeat(200_000)}`;
     let count = 0;
@@ -159,8 +143,9 @@ describe.each(FORMS)('in %s', (_name, start) => {
     };
     // The buffers of the operating system fill first. Then ten updates in a row find both connections blocked.
     const stalled = responses.slice(0, 2);
-    for (let blocked = 0; blocked < 10; await update())
+    for (let blocked = 0; blocked < 10; await update()) {
       blocked = stalled.every((response) => response.writableNeedDrain) ? blocked + 1 : 0;
+    }
     for (const response of stalled) expect(response.writableLength).toBeLessThan(2 * 200_000);
 
     leaving.leave();
@@ -172,16 +157,8 @@ describe.each(FORMS)('in %s', (_name, start) => {
 
   it('answers odd requests, and keeps serving', async () => {
     const { origin } = await serve(await start());
-    const paths = [
-      '/events',
-      '/events?assignee=',
-      '//?assignee=bo',
-      '/other?assignee=bo',
-      '/?assignee=%ff%00',
-    ];
-    const statuses = await Promise.all(
-      paths.map(async (path) => (await fetch(origin + path)).status),
-    );
+    const paths = ['/events', '/events?assignee=', '//?assignee=bo', '/other?assignee=bo', '/?assignee=%ff%00'];
+    const statuses = await Promise.all(paths.map(async (path) => (await fetch(origin + path)).status));
     expect(statuses).toEqual([400, 400, 404, 404, 200]);
   });
 });
@@ -189,22 +166,19 @@ describe.each(FORMS)('in %s', (_name, start) => {
 describe.runIf(hasChromium())('in a browser', () => {
   useChromium();
 
-  it.each(FORMS)(
-    'shows titles as text, and catches up after a lost connection, in %s',
-    async (_name, start) => {
-      const { origin, server, put, putElsewhere, heartbeats } = await serve(await start());
-      const page = await visit(`${origin}/?assignee=bo`);
-      const titles = () => page.locator('li').allTextContents();
-      await sees(page, 'Live');
-      await putElsewhere('t1', HOSTILE);
-      await expect.poll(titles).toEqual([HOSTILE]);
-      expect([await page.locator('li *').count(), await page.title()]).toEqual([0, 'Open tickets']);
+  it.each(FORMS)('shows titles as text, and catches up after a lost connection, in %s', async (_name, start) => {
+    const { origin, server, put, putElsewhere, heartbeats } = await serve(await start());
+    const page = await visit(`${origin}/?assignee=bo`);
+    const titles = () => page.locator('li').allTextContents();
+    await sees(page, 'Live');
+    await putElsewhere('t1', HOSTILE);
+    await expect.poll(titles).toEqual([HOSTILE]);
+    expect([await page.locator('li *').count(), await page.title()]).toEqual([0, 'Open tickets']);
 
-      server.closeAllConnections();
-      await Promise.all([sees(page, 'Offline'), put('t2', 'Missed')]);
-      await expect.poll(titles).toEqual(['Missed', HOSTILE]);
-      await page.close();
-      await expect.poll(() => heartbeats.size).toBe(0);
-    },
-  );
+    server.closeAllConnections();
+    await Promise.all([sees(page, 'Offline'), put('t2', 'Missed')]);
+    await expect.poll(titles).toEqual(['Missed', HOSTILE]);
+    await page.close();
+    await expect.poll(() => heartbeats.size).toBe(0);
+  });
 });

@@ -1,4 +1,5 @@
 /** Evaluates the code of a recipe page in this process, on a database that the test supplies. */
+
 import { runInThisContext } from 'node:vm';
 import { transformSync } from 'esbuild';
 import type { Database } from '../../../src/api/database.js';
@@ -13,7 +14,8 @@ export interface Surroundings {
 }
 
 /**
- * Runs the blocks before the heading "Try it", in which `open` resolves to `db`, and returns the declarations with these names.
+ * Runs the blocks before the heading "Try it", in which `open` resolves to `db`, and returns the declarations with
+ * these names.
  * guides.long.built.test.ts runs the whole pages as real programs.
  */
 export function loadRecipe<T>(
@@ -26,8 +28,7 @@ export function loadRecipe<T>(
   const { code } = transformSync(blocks.map((block) => block.code).join(''), { loader: 'ts' });
   const body = code.replaceAll(
     /^import (\{.*\}) from (".*");$/gm,
-    (_, bindings: string, from: string) =>
-      `const ${bindings.replaceAll(' as ', ': ')} = modules[${from}];`,
+    (_, bindings: string, from: string) => `const ${bindings.replaceAll(' as ', ': ')} = modules[${from}];`,
   );
   const run = runInThisContext(
     `async (modules, { ${Object.keys(globals).join()} }) => { ${body}; return { ${names.join()} }; }`,

@@ -1,4 +1,5 @@
 /** Runs the search by words of the docs in each form. One program writes, and another one searches. */
+
 import { describe, expect, it } from 'vitest';
 import type { Database, DefinedCollection } from '../../../src/api/database.js';
 import { startClusterForm, startEmbedded } from '../../conformance/forms.js';
@@ -12,8 +13,7 @@ interface Recipe {
 }
 
 async function programsOf({ db, other }: Form) {
-  const load = (own: Database) =>
-    loadRecipe<Recipe>('word-search', own, ['articles', 'save', 'search']);
+  const load = (own: Database) => loadRecipe<Recipe>('word-search', own, ['articles', 'save', 'search']);
   const [reader, writer] = [await load(db), await load(other)];
   let serial = 0;
   /** Returns the ids on each page of the results. */
@@ -30,8 +30,7 @@ async function programsOf({ db, other }: Form) {
   return {
     pagesOf,
     idsOf: async (query: string) => (await pagesOf(query)).flat(),
-    save: (id: string, body: string, title = '') =>
-      writer.save(id, { title, body, createdAt: new Date(++serial) }),
+    save: (id: string, body: string, title = '') => writer.save(id, { title, body, createdAt: new Date(++serial) }),
     del: (id: string) => writer.articles.del(id),
   };
 }
@@ -43,11 +42,10 @@ describe.each([
   ['several processes', () => startEmbedded('another member')],
   ['a cluster', () => startClusterForm({ cuts, tickMs: 500 })],
 ] as const)('in %s', (_name, start) => {
-  const scenario =
-    (run: (programs: Awaited<ReturnType<typeof programsOf>>) => Promise<void>) => async () => {
-      const form: Form = await start();
-      await form.settled(programsOf(form).then(run));
-    };
+  const scenario = (run: (programs: Awaited<ReturnType<typeof programsOf>>) => Promise<void>) => async () => {
+    const form: Form = await start();
+    await form.settled(programsOf(form).then(run));
+  };
 
   it(
     'finds the articles with all words, and follows edits and deletes',
@@ -70,29 +68,12 @@ describe.each([
       const long = '𐐷'.repeat(5000);
       await save('a', `Crème İzmir ПРИВЕТ किताब ﬁn __proto__ ${long}`);
       await save('empty', '?!');
-      for (const query of [
-        'CREME',
-        'cre\u0300me',
-        'izmir',
-        'привет',
-        'किताब',
-        'fin',
-        '"fin"* (proto)',
-        long,
-      ])
+      for (const query of ['CREME', 'cre\u0300me', 'izmir', 'привет', 'किताब', 'fin', '"fin"* (proto)', long]) {
         expect(await idsOf(query), query.slice(0, 20)).toEqual(['a']);
-      for (const query of [
-        '',
-        ' ',
-        '.*',
-        '\0',
-        '\ud800',
-        'crem',
-        'कताब',
-        'constructor',
-        'x'.repeat(100_000),
-      ])
+      }
+      for (const query of ['', ' ', '.*', '\0', '\ud800', 'crem', 'कताब', 'constructor', 'x'.repeat(100_000)]) {
         expect(await idsOf(query), query.slice(0, 20)).toEqual([]);
+      }
     }),
   );
 
@@ -100,8 +81,9 @@ describe.each([
     'finds a word in capitals, even if its letters have several lower-case forms',
     scenario(async ({ save, idsOf }) => {
       await save('a', 'Straße kapı ΟΔΟΣ:ΑΘΗΝΑΣ');
-      for (const query of ['STRASSE', 'straße', 'STRAẞE', 'KAPI', 'οδός', 'ΟΔΟΣ'])
+      for (const query of ['STRASSE', 'straße', 'STRAẞE', 'KAPI', 'οδός', 'ΟΔΟΣ']) {
         expect(await idsOf(query), query).toEqual(['a']);
+      }
     }),
   );
 

@@ -3,6 +3,7 @@
  *
  *   TEST_DEPTH=100 npx vitest run test/encoding/shaped/differential.long.test.ts
  */
+
 import { deepStrictEqual } from 'node:assert';
 import { Prng } from '../../../src/base/prng.js';
 import { encodeMsgpack, unpackMsgpack } from '../../../src/encoding/msgpack.js';
@@ -15,29 +16,8 @@ import { pick } from '../../../src/sim/pick.js';
 export type Format = 'json' | 'msgpack';
 
 const NAMES = [
-  ...[
-    '',
-    'a',
-    'id',
-    'ida',
-    'name',
-    'names',
-    '0',
-    '7',
-    '-1',
-    '01',
-    '4294967295',
-    'é',
-    '東京',
-    '\uD800',
-  ],
-  ...[
-    'a long name, first',
-    'a long nAme, first',
-    'a long name, firsT',
-    'x'.repeat(77),
-    'x'.repeat(90),
-  ],
+  ...['', 'a', 'id', 'ida', 'name', 'names', '0', '7', '-1', '01', '4294967295', 'é', '東京', '\uD800'],
+  ...['a long name, first', 'a long nAme, first', 'a long name, firsT', 'x'.repeat(77), 'x'.repeat(90)],
   ...['q"\\', '\n', '\u2028', '\uFEFFa', '}),x:(1', '":v[0]};throw 1;({"', '${a}`', '</script>'],
   ...['__proto__', 'constructor', 'toString', 'length', 'then'],
 ];
@@ -52,66 +32,21 @@ const TEXTS = [
     'a text that has more than 32 characters',
     'y'.repeat(300),
   ],
-  ...[
-    'Zürich',
-    '東京',
-    '😀',
-    '"',
-    '\\',
-    '/',
-    '\n',
-    '\0',
-    '\x7f',
-    '\x80',
-    '\uFFFD',
-    '\uFEFF',
-    '\uDC00',
-  ],
+  ...['Zürich', '東京', '😀', '"', '\\', '/', '\n', '\0', '\x7f', '\x80', '\uFFFD', '\uFEFF', '\uDC00'],
 ];
 const NUMBERS = [0, -0, 1, -1, 127, 128, -32, -33, -129, 255, 256, 65_535, 65_536, -32_769];
 const LARGE = [2 ** 31, -(2 ** 31), 2 ** 32, 2 ** 53, 1e15, 1e21, 1e-7, 5e-324, NaN, -Infinity];
 /** JSON that `JSON.stringify` never writes, valid or not. */
 const TOKENS = [
   ...['-0', '-0.0', '0e0', '1E+2', '1e-2', '1e400', '0.1000000000000000055', '999999999999999'],
-  ...[
-    '9007199254740993',
-    '0.000000000000001',
-    '01',
-    '-',
-    '1.',
-    '.5',
-    '1e',
-    '1e+',
-    '+1',
-    '0x1',
-    '-01',
-  ],
-  ...[
-    '"\\u0041\\/"',
-    '"\\ud800"',
-    '"\\x"',
-    '"\\u12"',
-    '"\t"',
-    'tru',
-    'falsy',
-    'nul',
-    ' 1',
-    '[1,]',
-    '{,}',
-  ],
+  ...['9007199254740993', '0.000000000000001', '01', '-', '1.', '.5', '1e', '1e+', '+1', '0x1', '-01'],
+  ...['"\\u0041\\/"', '"\\ud800"', '"\\x"', '"\\u12"', '"\t"', 'tru', 'falsy', 'nul', ' 1', '[1,]', '{,}'],
 ];
 const SYNTAX = Buffer.from('"\\{}[],:.-+eE019 \n\0tfn');
 
 function numberOf(random: Prng): number {
   const decimal = (random.below(2 ** 30) * random.below(2 ** 20)) / 10 ** random.below(17);
-  return pick(
-    random,
-    pick(random, ...NUMBERS),
-    pick(random, ...LARGE),
-    decimal,
-    -decimal,
-    random.fraction(),
-  );
+  return pick(random, pick(random, ...NUMBERS), pick(random, ...LARGE), decimal, -decimal, random.fraction());
 }
 
 function scalarOf(random: Prng, format: Format): unknown {
@@ -123,7 +58,9 @@ function scalarOf(random: Prng, format: Format): unknown {
   return pick<unknown>(random, new Date(ms), new Date(ms), undefined, 7n, Uint8Array.of(1));
 }
 
-/** Returns a function that writes rows of one structure, with other values each time. Some of their fields are optional. */
+/**
+ * Returns a function that writes rows of one structure, with other values each time. Some of their fields are optional.
+ */
 function templateOf(random: Prng, format: Format, depth: number): () => Uint8Array {
   const join = (...parts: (string | Uint8Array | number[])[]) =>
     Buffer.concat(parts.map((part) => Buffer.from(part as string)));
@@ -146,10 +83,8 @@ function templateOf(random: Prng, format: Format, depth: number): () => Uint8Arr
   return () => {
     const items = all.filter(([, , isOptional]) => !isOptional || random.chance(2, 3));
     const { length } = items;
-    const header =
-      length < 16 ? [(isObject ? 0x80 : 0x90) + length] : [isObject ? 0xde : 0xdc, 0, length];
-    if (format === 'msgpack')
-      return join(header, ...items.flatMap(([name, item]) => [name, item()]));
+    const header = length < 16 ? [(isObject ? 0x80 : 0x90) + length] : [isObject ? 0xde : 0xdc, 0, length];
+    if (format === 'msgpack') return join(header, ...items.flatMap(([name, item]) => [name, item()]));
     const parts = items.flatMap(([name, item], i) => [i === 0 ? '' : ',', name, item()]);
     return join(isObject ? '{' : '[', ...parts, isObject ? '}' : ']');
   };
@@ -172,8 +107,7 @@ const namesIn = (value: unknown): unknown =>
 /** Returns the number of inputs that the shaped decoder has accepted: of the whole ones, and of the damaged ones. */
 export function compareDecoders(format: Format, seed: number, rows: number) {
   const random = new Prng(seed);
-  const [shapes, decode] =
-    format === 'json' ? [JSON_SHAPES, shapedJson] : [MSGPACK_SHAPES, shapedMsgpack];
+  const [shapes, decode] = format === 'json' ? [JSON_SHAPES, shapedJson] : [MSGPACK_SHAPES, shapedMsgpack];
   const accepted = { whole: 0, damaged: 0 };
   const check = (row: Uint8Array, kind: keyof typeof accepted): void => {
     // The neighbours of the row would continue it, if the decoder read beyond its end.
@@ -183,8 +117,7 @@ export function compareDecoders(format: Format, seed: number, rows: number) {
     if (value === undefined) return;
     accepted[kind]++;
     try {
-      const expected: unknown =
-        format === 'json' ? JSON.parse(decodeUtf8(row)) : unpackMsgpack(row, 0, row.length);
+      const expected: unknown = format === 'json' ? JSON.parse(decodeUtf8(row)) : unpackMsgpack(row, 0, row.length);
       deepStrictEqual(value, expected);
       deepStrictEqual(namesIn(value), namesIn(expected));
     } catch (cause) {

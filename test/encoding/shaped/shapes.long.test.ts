@@ -1,14 +1,10 @@
 /** What the shaped decoders remember, and when they leave a row to the general decoder. */
+
 import { getHeapStatistics, setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { coderOf } from '../../../src/encoding/encoding.js';
-import {
-  FIRST_PAUSE_ROWS,
-  PAUSE_ROWS_MAX,
-  SIZE_MAX,
-  TRACE_USES,
-} from '../../../src/encoding/shaped/shapes.js';
+import { FIRST_PAUSE_ROWS, PAUSE_ROWS_MAX, SIZE_MAX, TRACE_USES } from '../../../src/encoding/shaped/shapes.js';
 import type { Format } from './differential.js';
 
 const ORDER = { id: 7, price: 1.5, items: [{ sku: 'a' }, { sku: 'é' }], paid: true, note: null };
@@ -20,8 +16,7 @@ async function newDecoder(format: Format) {
     const { JSON_SHAPES, shapedJson } = await import('../../../src/encoding/shaped/shaped-json.js');
     return { shapes: JSON_SHAPES, decode: shapedJson };
   }
-  const { MSGPACK_SHAPES, shapedMsgpack } =
-    await import('../../../src/encoding/shaped/shaped-msgpack.js');
+  const { MSGPACK_SHAPES, shapedMsgpack } = await import('../../../src/encoding/shaped/shaped-msgpack.js');
   return { shapes: MSGPACK_SHAPES, decode: shapedMsgpack };
 }
 
@@ -35,8 +30,7 @@ describe.each<Format>(['json', 'msgpack'])('the shaped decoder of %s', (format) 
     /** Returns the number of attempts that the decoder needs to accept a value. */
     const attemptsFor = (value: unknown, attemptsMax: number): number => {
       const bytes = bytesOf(value);
-      for (let attempts = 1; attempts <= attemptsMax; attempts++)
-        if (read(bytes) !== undefined) return attempts;
+      for (let attempts = 1; attempts <= attemptsMax; attempts++) if (read(bytes) !== undefined) return attempts;
       return Infinity;
     };
     return { shapes, read, attemptsFor };
@@ -52,13 +46,9 @@ describe.each<Format>(['json', 'msgpack'])('the shaped decoder of %s', (format) 
 
   it('is behind the encoding, which returns a new object each time', async () => {
     const { shapes } = await start();
-    const fresh = (await import('../../../src/encoding/encoding.js')).coderOf(
-      format,
-      'valueEncoding',
-    );
+    const fresh = (await import('../../../src/encoding/encoding.js')).coderOf(format, 'valueEncoding');
     const bytes = bytesOf(ORDER);
-    for (let i = 0; i < FIRST_PAUSE_ROWS + 100; i++)
-      (fresh.decode(bytes) as typeof ORDER).items.pop();
+    for (let i = 0; i < FIRST_PAUSE_ROWS + 100; i++) (fresh.decode(bytes) as typeof ORDER).items.pop();
     expect(shapes.size).toBeGreaterThan(0);
     expect(fresh.decode(bytes)).toEqual(ORDER);
   });
@@ -98,9 +88,7 @@ describe.each<Format>(['json', 'msgpack'])('the shaped decoder of %s', (format) 
     for (let i = 0; i < 2000; i++) {
       const before = shapes.size;
       shapes.resume();
-      const row = bytesOf(
-        Object.fromEntries(Array.from({ length: 8 }, (_, j) => [`${j}of${i}`, 1])),
-      );
+      const row = bytesOf(Object.fromEntries(Array.from({ length: 8 }, (_, j) => [`${j}of${i}`, 1])));
       // The first read learns only the first name.
       read(row);
       read(row);
@@ -155,10 +143,7 @@ describe.each<Format>(['json', 'msgpack'])('the shaped decoder of %s', (format) 
     const bytes = bytesOf(row);
     collect();
     const before = getHeapStatistics().used_heap_size;
-    const kept = Array.from(
-      { length: 2000 },
-      () => (shapes.resume(), (read(bytes) as typeof row).kept),
-    );
+    const kept = Array.from({ length: 2000 }, () => (shapes.resume(), (read(bytes) as typeof row).kept));
     collect();
     expect(getHeapStatistics().used_heap_size - before).toBeLessThan(1000 * kept.length);
   });

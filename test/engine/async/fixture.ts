@@ -1,4 +1,5 @@
 /** A database whose rows are all on the disk and in no cache. */
+
 import { onTestFinished } from 'vitest';
 import type { OpenOptions } from '../../../src/engine/options.js';
 import { type OpenedDb, openSim, reopen, TINY } from '../db-fixture.js';
@@ -12,7 +13,10 @@ export const valueOf = (i: number): string => `${i}.`.padEnd(i % 3 === 0 ? 300 :
 export const KEYS = Array.from({ length: ROWS }, (_, i) => keyOf(i));
 export const VALUES = Array.from({ length: ROWS }, (_, i) => valueOf(i));
 
-/** The rows are spread over `tables` overlapping tables. The value-log segment is open already, because opening a file blocks. */
+/**
+ * The rows are spread over `tables` overlapping tables. The value-log segment is open already, because opening a file
+ * blocks.
+ */
 export async function openCold(options: OpenOptions = {}, tables = 4): Promise<OpenedDb> {
   const first = await openSim({ ...COLD, ...options });
   for (let table = 0; table < tables; table++) {

@@ -1,4 +1,5 @@
 /** Holds the asynchronous reads of a simulated disk until a test lets them finish. */
+
 import type { DiskReads } from '../../../src/engine/async/disk-reads.js';
 import type { MemFs } from '../../../src/sim/env/mem-fs.js';
 
@@ -29,7 +30,10 @@ export class HeldReads {
     await nextTurn();
   }
 
-  /** Completes reads until no more are started. Returns the number of steps, each of which stands for one latency of the disk. */
+  /**
+   * Completes reads until no more are started. Returns the number of steps, each of which stands for one latency of the
+   * disk.
+   */
   async finish(): Promise<number> {
     let steps = 0;
     for (await nextTurn(); this.count > 0; steps++) await this.step();

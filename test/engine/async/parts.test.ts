@@ -26,11 +26,7 @@ describe('an asynchronous read', () => {
     const held = new HeldReads(env.fs);
     const parts = reads.newRead(LOOKUP).run(() => [read(800, 100), read(850, 500), read(810, 5)]);
     await held.finish();
-    expect(await parts).toEqual([
-      content.slice(800, 900),
-      content.slice(850),
-      content.slice(810, 815),
-    ]);
+    expect(await parts).toEqual([content.slice(800, 900), content.slice(850), content.slice(810, 815)]);
     expect(held.sizes).toEqual([100, 450]);
   });
 
@@ -57,9 +53,7 @@ describe('an asynchronous read', () => {
   it('waits while other reads hold all memory', async () => {
     const { env, reads, read } = gatedFile(100, 1024);
     const held = new HeldReads(env.fs);
-    const all = Array.from({ length: 20 }, async (_, i) =>
-      reads.newRead(LOOKUP).run(() => read(i, MIB).length),
-    );
+    const all = Array.from({ length: 20 }, async (_, i) => reads.newRead(LOOKUP).run(() => read(i, MIB).length));
     await nextTurn();
     expect(held.count).toBe(FETCHED_BYTES_MAX / MIB);
     await held.finish();

@@ -51,18 +51,15 @@ describe('getAsync and getManyAsync', () => {
     await db.close();
   });
 
-  it.each(['put', 'deleteRange'])(
-    'do not cache a value that a %s has replaced meanwhile',
-    async (how) => {
-      const { db, env } = await openCold();
-      const held = new HeldReads(env.fs);
-      const value = db.getAsync(keyOf(3));
-      await (how === 'put' ? db.put(keyOf(3), 'new') : db.deleteRange(keyOf(3), keyOf(4)));
-      await held.release();
-      expect(text(await value)).toBe(valueOf(3));
-      expect(text(db.get(keyOf(3)))).toBe(how === 'put' ? 'new' : undefined);
-    },
-  );
+  it.each(['put', 'deleteRange'])('do not cache a value that a %s has replaced meanwhile', async (how) => {
+    const { db, env } = await openCold();
+    const held = new HeldReads(env.fs);
+    const value = db.getAsync(keyOf(3));
+    await (how === 'put' ? db.put(keyOf(3), 'new') : db.deleteRange(keyOf(3), keyOf(4)));
+    await held.release();
+    expect(text(await value)).toBe(valueOf(3));
+    expect(text(db.get(keyOf(3)))).toBe(how === 'put' ? 'new' : undefined);
+  });
 
   it('do not cache a value that an ingest replaces, whose table was installed but not visible at the call', async () => {
     const { db, env } = await openCold();
@@ -187,10 +184,7 @@ describe('getAsync and getManyAsync', () => {
     await Promise.all([db.put('a', 0), pets.put('a', 2)]);
     await db.flush();
     expect([await db.getAsync('a'), await pets.getAsync('a')]).toEqual([0, 2]);
-    expect(await pets.getManyAsync(['b', 'a'], { valueEncoding: 'utf8' })).toEqual([
-      undefined,
-      '2',
-    ]);
+    expect(await pets.getManyAsync(['b', 'a'], { valueEncoding: 'utf8' })).toEqual([undefined, '2']);
     expect(await db.view((transaction) => transaction.in(pets).getAsync('a'))).toBe(2);
   });
 });

@@ -27,12 +27,7 @@ describe('an asynchronous scan', () => {
     'returns the rows of a synchronous one without a blocking read, with options %j',
     async (options) => {
       const { db, env } = await openCold(options);
-      const ranges = [
-        {},
-        { reverse: true },
-        { gt: keyOf(7), limit: 50, reuse: true },
-        { keysOnly: true },
-      ];
+      const ranges = [{}, { reverse: true }, { gt: keyOf(7), limit: 50, reuse: true }, { keysOnly: true }];
       const found: string[][] = [];
       for (const range of ranges) found.push(await collect(db.scan(range)));
       expect(env.fs.blockingReads).toBe(0);
@@ -106,11 +101,7 @@ it.each([false, true])('reads a page again from the cache (reverse: %s)', async 
 it('answers overlapping calls of its iterator in order', async () => {
   const { db } = await openCold({ cacheBytes: 0 });
   const iterator = db.scan()[Symbol.asyncIterator]();
-  const calls = [
-    ...KEYS.slice(0, 50).map(() => iterator.next()),
-    iterator.return!(),
-    iterator.next(),
-  ];
+  const calls = [...KEYS.slice(0, 50).map(() => iterator.next()), iterator.return!(), iterator.next()];
   const keys = (await Promise.all(calls)).map(({ value }) => value && text(value.key));
   expect(keys).toEqual([...KEYS.slice(0, 50), undefined, undefined]);
 });
@@ -158,11 +149,7 @@ describe.each([false, true])('a scan over dead keys (reverse: %s)', (reverse) =>
       })),
     );
     if (isFlushed) await db.flush();
-    await db.batch(
-      rows
-        .filter(({ isLive, i }) => !isLive && i % 2 === 0)
-        .map(({ key }) => ({ type: 'del', key })),
-    );
+    await db.batch(rows.filter(({ isLive, i }) => !isLive && i % 2 === 0).map(({ key }) => ({ type: 'del', key })));
     if (isFlushed) await db.flush();
     env.clock.advance(1000);
     env.fs.blockingReads = 0;
@@ -170,20 +157,17 @@ describe.each([false, true])('a scan over dead keys (reverse: %s)', (reverse) =>
     return { db, env, turns };
   }
 
-  it.each([0, 1, 15, 16, 17, 65, 700, 1025])(
-    'yields, and returns each row if every %sth is live',
-    async (gap) => {
-      for (const isFlushed of [false, true]) {
-        const { db, env, turns } = await openWithDeadKeys((i) => i % gap === 0, isFlushed);
-        const rows = await collect(db.scan({ reverse }));
-        expect(turns.mock.calls.length).toBeGreaterThanOrEqual(9);
-        // The second scan skips what the first has found dead.
-        expect(await collect(db.scan({ reverse }))).toEqual(rows);
-        expect(env.fs.blockingReads).toBe(0);
-        expect(rows).toEqual(rowsOf(db.scan({ reverse })));
-      }
-    },
-  );
+  it.each([0, 1, 15, 16, 17, 65, 700, 1025])('yields, and returns each row if every %sth is live', async (gap) => {
+    for (const isFlushed of [false, true]) {
+      const { db, env, turns } = await openWithDeadKeys((i) => i % gap === 0, isFlushed);
+      const rows = await collect(db.scan({ reverse }));
+      expect(turns.mock.calls.length).toBeGreaterThanOrEqual(9);
+      // The second scan skips what the first has found dead.
+      expect(await collect(db.scan({ reverse }))).toEqual(rows);
+      expect(env.fs.blockingReads).toBe(0);
+      expect(rows).toEqual(rowsOf(db.scan({ reverse })));
+    }
+  });
 
   it.each([
     [1, 0],
@@ -191,8 +175,7 @@ describe.each([false, true])('a scan over dead keys (reverse: %s)', (reverse) =>
   ])('passes the newer versions of %s keys without a blocking read', async (keys, turnsMin) => {
     const { db, env, turns } = await openEmpty();
     for (const key of ['0', '05000', '2']) await db.put(key, 'old', { version: 1 });
-    for (let i = 0; i < DEAD; i++)
-      void db.put(nameOf(5000 + (i % keys)), 'new'.repeat(200), { version: 2 + i });
+    for (let i = 0; i < DEAD; i++) void db.put(nameOf(5000 + (i % keys)), 'new'.repeat(200), { version: 2 + i });
     await db.flush();
     turns.mockClear();
     env.fs.blockingReads = 0;
@@ -220,36 +203,35 @@ describe.each([false, true])('a scan over dead keys (reverse: %s)', (reverse) =>
     expect(held.sizes.length).toBeLessThan(4 * runs);
   });
 
-  // The scan passes the keys after the value once while it looks for further values to fetch, and once more after the fetch.
+  // The scan passes the keys after the value once while it looks for further values to fetch, and once more after the
+  // fetch.
   it.each([
     [1010, 1022],
     [1015, 1017],
     [1020, 1012],
-  ])(
-    'fetches a large value between %s and %s expired keys at most twice',
-    async (before, after) => {
-      const { db, env } = await openEmpty();
-      const [at, length] = [reverse ? after : before, before + 1 + after];
-      const keys = Array.from({ length }, (_, i) => nameOf(i));
-      await db.batch(keys.map((key) => ({ type: 'put', key, value: 'v', ttlMs: 1000 })));
-      await db.put(nameOf(at), new Uint8Array(3 << 20));
-      env.clock.advance(1000);
-      const [held, scan] = [new HeldReads(env.fs), db.scan({ reverse })];
-      const rows = collect(scan);
-      const fetchesOfValue = () => held.sizes.filter((bytes) => bytes > 2 << 20).length;
-      let isDone = false;
-      void rows.finally(() => (isDone = true));
-      while (!isDone && fetchesOfValue() <= 2) await held.step();
-      scan.close();
-      await held.release();
-      expect((await rows).map((row) => row.slice(0, 5))).toEqual([nameOf(at)]);
-    },
-  );
+  ])('fetches a large value between %s and %s expired keys at most twice', async (before, after) => {
+    const { db, env } = await openEmpty();
+    const [at, length] = [reverse ? after : before, before + 1 + after];
+    const keys = Array.from({ length }, (_, i) => nameOf(i));
+    await db.batch(keys.map((key) => ({ type: 'put', key, value: 'v', ttlMs: 1000 })));
+    await db.put(nameOf(at), new Uint8Array(3 << 20));
+    env.clock.advance(1000);
+    const [held, scan] = [new HeldReads(env.fs), db.scan({ reverse })];
+    const rows = collect(scan);
+    const fetchesOfValue = () => held.sizes.filter((bytes) => bytes > 2 << 20).length;
+    let isDone = false;
+    void rows.finally(() => (isDone = true));
+    while (!isDone && fetchesOfValue() <= 2) await held.step();
+    scan.close();
+    await held.release();
+    expect((await rows).map((row) => row.slice(0, 5))).toEqual([nameOf(at)]);
+  });
 
   it('yields in a loop over short pages', async () => {
     const { db, turns } = await openWithDeadKeys(() => false);
-    for (let page = 0; page < 20; page++)
+    for (let page = 0; page < 20; page++) {
       await collect(db.scan({ gte: nameOf(500 * page), lt: nameOf(500 * (page + 1)), reverse }));
+    }
     expect(turns.mock.calls.length).toBeGreaterThanOrEqual(3);
   });
 
@@ -264,9 +246,7 @@ describe.each([false, true])('a scan over dead keys (reverse: %s)', (reverse) =>
       return rows;
     };
     expect(await interrupted((scan) => scan.seek('05000'))).toEqual([`${second}=v`]);
-    expect(await interrupted((scan) => expect(text(scan.next()!.key)).toBe(first))).toEqual([
-      `${second}=v`,
-    ]);
+    expect(await interrupted((scan) => expect(text(scan.next()!.key)).toBe(first))).toEqual([`${second}=v`]);
     expect(await interrupted((scan) => scan.close())).toEqual([]);
   });
 });
@@ -289,14 +269,12 @@ it.each([
     const { db, env } = await openSim({ ...sizes, compression: 'none', autoCompaction: false });
     omitSkipChecks(db);
     // The scan steps over the 16 small rows at either end of a range, and then seeks past the blocks of the large ones.
-    const valueAt = (row: number) =>
-      new Uint8Array(row >= 16 && row < rowsPerRange - 16 ? 4096 : 0);
+    const valueAt = (row: number) => new Uint8Array(row >= 16 && row < rowsPerRange - 16 ? 4096 : 0);
     const nameOf = (i: number) => String(i).padStart(5, '0');
     const keys = Array.from({ length: ranges * rowsPerRange }, (_, i) => nameOf(i));
     await db.batch(keys.map((key, i) => ({ type: 'put', key, value: valueAt(i % rowsPerRange) })));
     await db.flush();
-    for (let i = 0; i < keys.length; i += rowsPerRange)
-      await db.deleteRange(nameOf(i), nameOf(i + rowsPerRange));
+    for (let i = 0; i < keys.length; i += rowsPerRange) await db.deleteRange(nameOf(i), nameOf(i + rowsPerRange));
     env.fs.blockingReads = 0;
     expect(await collect(db.scan({ reverse }))).toEqual([]);
     expect(env.fs.blockingReads).toBe(0);

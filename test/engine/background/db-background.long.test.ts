@@ -1,4 +1,5 @@
 /** A caller waits only for the background work that it needs. */
+
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { RUN_MANUALLY, type StepPolicy } from '../../../src/sim/env/sim-executor.js';
 import { FLUSH_MANUALLY, type OpenedDb, openSim, TINY, WORKDIR } from '../db-fixture.js';
@@ -49,15 +50,10 @@ async function fillMemory(opened: OpenedDb): Promise<Outcome> {
 }
 
 /**
- * Starts writers that run until they are stopped. Each yields to the event loop after `putsPerTurn` puts. The simulated disk and workers
- * never yield, so writers that fill one memtable after another would otherwise starve the test.
+ * Starts writers that run until they are stopped. Each yields to the event loop after `putsPerTurn` puts. The simulated
+ * disk and workers never yield, so writers that fill one memtable after another would otherwise starve the test.
  */
-function writeOn(
-  { env }: OpenedDb,
-  count: number,
-  put: (i: number) => Promise<void>,
-  putsPerTurn = Infinity,
-) {
+function writeOn({ env }: OpenedDb, count: number, put: (i: number) => Promise<void>, putsPerTurn = Infinity) {
   let isOver = false;
   let puts = 0;
   // Stop the writers even if the test fails.
@@ -84,10 +80,7 @@ function writeOn(
 
 describe('a write that waits for a memtable', () => {
   it('is not rejected when a compaction fails', async () => {
-    const opened = await openSim(
-      { ...TINY, memtableCount: 2, l0CompactionTrigger: 2 },
-      { policy: RUN_MANUALLY },
-    );
+    const opened = await openSim({ ...TINY, memtableCount: 2, l0CompactionTrigger: 2 }, { policy: RUN_MANUALLY });
     const { db, env } = opened;
     for (let i = 0; i < 3; i++) {
       await db.put('key', ROW);
@@ -197,10 +190,7 @@ describe('a failed compaction', () => {
 
 describe('a failed flush', () => {
   it('delays no compaction, and is retried after its backoff', async () => {
-    await using opened = await openSim(
-      { ...TINY, l0CompactionTrigger: 2 },
-      { policy: COMPACT_MANUALLY },
-    );
+    await using opened = await openSim({ ...TINY, l0CompactionTrigger: 2 }, { policy: COMPACT_MANUALLY });
     const { db, env } = opened;
     for (let i = 0; i < 6; i++) {
       await db.put('a', ROW);
@@ -226,20 +216,17 @@ describe.each(['settle', 'untilUnthrottled'] as const)('Db.%s', (call) => {
     ['os', 4],
     ['disk', 1],
     ['disk', 4],
-  ] as const)(
-    'resolves while others write with durability %s, %i at a time',
-    async (durability, n) => {
-      const opened = await openSim(TINY);
-      const { db } = opened;
-      const writers = writeOn(opened, n, (i) => db.put(`k${i % 100}`, 'v', { durability }));
-      await turns(opened, 10);
-      const outcome = watch(db[call]());
-      await turns(opened, 50);
-      expect(outcome.state).toBe('done');
-      await writers.stop();
-      await db.close();
-    },
-  );
+  ] as const)('resolves while others write with durability %s, %i at a time', async (durability, n) => {
+    const opened = await openSim(TINY);
+    const { db } = opened;
+    const writers = writeOn(opened, n, (i) => db.put(`k${i % 100}`, 'v', { durability }));
+    await turns(opened, 10);
+    const outcome = watch(db[call]());
+    await turns(opened, 50);
+    expect(outcome.state).toBe('done');
+    await writers.stop();
+    await db.close();
+  });
 
   it('resolves while others fill memtables', async () => {
     await using opened = await openSim({ ...TINY, l0CompactionTrigger: 2 });
@@ -269,10 +256,7 @@ describe.each(['settle', 'untilUnthrottled'] as const)('Db.%s', (call) => {
 
 describe('Db.settle', () => {
   it('waits for writes in flight, and for background work that is due', async () => {
-    await using opened = await openSim(
-      { ...TINY, l0CompactionTrigger: 2 },
-      { policy: COMPACT_MANUALLY },
-    );
+    await using opened = await openSim({ ...TINY, l0CompactionTrigger: 2 }, { policy: COMPACT_MANUALLY });
     const { db } = opened;
     for (let i = 0; i < 3; i++) {
       await db.put('key', ROW);
@@ -346,31 +330,28 @@ describe('Db.flush', () => {
 });
 
 describe('a failed write', () => {
-  it.each(['put', 'batch'] as const)(
-    'fills no memtable with values that were undone: %s',
-    async (call) => {
-      const { db, env } = await openSim({ ...TINY, memtableBytes: 1 << 20, valueThreshold: 128 });
-      await db.put('small', 'value');
-      const logs = env.fs.list(WORKDIR).filter((name) => name.endsWith('.wal'));
-      const rule = {
-        op: 'write',
-        path: '.vlog',
-        errno: 'ENOSPC',
-        times: Infinity,
-        nth: 2,
-      } as const;
-      const fault = env.fs.injectFault(rule);
-      const value = Buffer.alloc(20_000);
-      const operations = [0, 1, 2, 3].map((i) => ({ type: 'put', key: `b${i}`, value }) as const);
-      for (let i = 0; i < 200; i++) {
-        const done = call === 'put' ? db.put(`k${i}`, ROW) : db.batch(operations);
-        await done.catch(() => undefined);
-      }
-      expect(fault.hits).toBeGreaterThan(100);
-      expect(env.fs.list(WORKDIR).filter((name) => name.endsWith('.wal'))).toEqual(logs);
-      expect(db.stats().flush.completed).toBe(0);
-      fault.cancel();
-      await db.close();
-    },
-  );
+  it.each(['put', 'batch'] as const)('fills no memtable with values that were undone: %s', async (call) => {
+    const { db, env } = await openSim({ ...TINY, memtableBytes: 1 << 20, valueThreshold: 128 });
+    await db.put('small', 'value');
+    const logs = env.fs.list(WORKDIR).filter((name) => name.endsWith('.wal'));
+    const rule = {
+      op: 'write',
+      path: '.vlog',
+      errno: 'ENOSPC',
+      times: Infinity,
+      nth: 2,
+    } as const;
+    const fault = env.fs.injectFault(rule);
+    const value = Buffer.alloc(20_000);
+    const operations = [0, 1, 2, 3].map((i) => ({ type: 'put', key: `b${i}`, value }) as const);
+    for (let i = 0; i < 200; i++) {
+      const done = call === 'put' ? db.put(`k${i}`, ROW) : db.batch(operations);
+      await done.catch(() => undefined);
+    }
+    expect(fault.hits).toBeGreaterThan(100);
+    expect(env.fs.list(WORKDIR).filter((name) => name.endsWith('.wal'))).toEqual(logs);
+    expect(db.stats().flush.completed).toBe(0);
+    fault.cancel();
+    await db.close();
+  });
 });

@@ -12,8 +12,7 @@ describe('Db.collectValueLog', () => {
 
     env.fs.syncMode = 'manual';
     const first = db.collectValueLog({ ratio: 0.05 });
-    const isWaiting = (): boolean =>
-      env.fs.pendingSyncs.some(({ path }) => path.includes('MANIFEST'));
+    const isWaiting = (): boolean => env.fs.pendingSyncs.some(({ path }) => path.includes('MANIFEST'));
     while (!isWaiting()) await env.clock.nextTurn();
     expect(db.stats().value_log.gc.gc_active).toBe(1);
     const second = db.collectValueLog({ ratio: 0.05 });
@@ -40,10 +39,7 @@ describe('Db.collectValueLog', () => {
     const logged = (): number =>
       env.fs
         .list(`${WORKDIR}/vlog/bucket-000`)
-        .reduce(
-          (sum, name) => sum + env.fs.readFile(`${WORKDIR}/vlog/bucket-000/${name}`).length,
-          0,
-        );
+        .reduce((sum, name) => sum + env.fs.readFile(`${WORKDIR}/vlog/bucket-000/${name}`).length, 0);
     for (let i = 0; i < 100; i++) await db.put(`key${i}`, value(i));
     for (let i = 1; i < 100; i++) await db.del(`key${i}`);
     expect(logged()).toBeGreaterThan(2_000_000);

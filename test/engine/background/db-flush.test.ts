@@ -36,8 +36,7 @@ describe('Db.compact', () => {
   it('finishes while writes continue', async () => {
     // No compaction ends before a flush has put another table into L0.
     const policy = {
-      pause: (lane: string) =>
-        lane === 'compaction' ? ('manual' as const) : ('microtask' as const),
+      pause: (lane: string) => (lane === 'compaction' ? ('manual' as const) : ('microtask' as const)),
       steps: () => Infinity,
     };
     const { db, env } = await openForTest({ ...TINY, l0StopTrigger: 100 }, { policy });

@@ -1,4 +1,5 @@
 /** If the manifest edit of a completed job fails, the job is retried and leaves no files behind meanwhile. */
+
 import { describe, expect, it } from 'vitest';
 import type { Executor } from '../../../src/base/env.js';
 import { NokvError } from '../../../src/base/errors.js';

@@ -92,14 +92,7 @@ describe('flush and compaction', () => {
     expect(db.stats().entries).toBe(5 * KEYS.length);
     for (const key of KEYS) {
       const read = (version: number): string | undefined => text(db.get(key, { version }));
-      expect([5, 15, 25, 35, 45, 55].map(read)).toEqual([
-        undefined,
-        'v10',
-        'v20',
-        undefined,
-        'v40',
-        'v50',
-      ]);
+      expect([5, 15, 25, 35, 45, 55].map(read)).toEqual([undefined, 'v10', 'v20', undefined, 'v40', 'v50']);
     }
   });
 

@@ -1,21 +1,15 @@
 /** A full disk waives the five minutes for which the clock is doubted after an open. */
+
 import { describe, expect, it, vi } from 'vitest';
 import { openDb as openApi } from '../../../src/api/open.js';
 import { KIB, MIB } from '../../../src/base/limits.js';
 import { type Db, openDb } from '../../../src/engine/db.js';
 import type { OpenOptions } from '../../../src/engine/options.js';
-import { randomSteps } from '../../../src/sim/env/sim-executor.js';
 import { MemFs } from '../../../src/sim/env/mem-fs.js';
-import { KEY } from '../../support/encryption.js';
+import { randomSteps } from '../../../src/sim/env/sim-executor.js';
 import { LocalMachine } from '../../members/local-machine.js';
-import {
-  createDbEnv,
-  type OpenedDb,
-  openSim,
-  reopen,
-  UNCOMPRESSED,
-  WORKDIR,
-} from '../db-fixture.js';
+import { KEY } from '../../support/encryption.js';
+import { createDbEnv, type OpenedDb, openSim, reopen, UNCOMPRESSED, WORKDIR } from '../db-fixture.js';
 import { DAY, fill, HOUR, keyOf, MINUTE } from './reclaim-fixture.js';
 
 const NO_SPACE = { code: 'NOKV_NO_SPACE', outcome: 'none' };
@@ -24,9 +18,7 @@ const INLINE = { valueThreshold: MIB };
 const SEPARATED = { valueThreshold: KIB };
 
 const storedRows = ({ db }: OpenedDb, prefix: string) =>
-  [...db.storedEntries()].filter(
-    ({ key, expiresAt }) => expiresAt !== 0 && Buffer.from(key).includes(prefix),
-  ).length;
+  [...db.storedEntries()].filter(({ key, expiresAt }) => expiresAt !== 0 && Buffer.from(key).includes(prefix)).length;
 const sweepsOf = ({ env }: Pick<OpenedDb, 'env'>) =>
   env.log.lines.filter(({ event }) => event.startsWith('disk is full'));
 
@@ -37,11 +29,13 @@ function leaveFree(fs: MemFs, bytes: number): void {
 }
 
 async function cacheRows(db: Pick<Db, 'put'>, prefix: string, count: number): Promise<void> {
-  for (let i = 0; i < count; i++)
-    await db.put(keyOf(prefix, i), new Uint8Array(ROW_BYTES), { ttlMs: HOUR });
+  for (let i = 0; i < count; i++) await db.put(keyOf(prefix, i), new Uint8Array(ROW_BYTES), { ttlMs: HOUR });
 }
 
-/** Opens a database with 1 MB each of rows that expired two days ago, a day ago, and that have half an hour left. The disk is full. */
+/**
+ * Opens a database with 1 MB each of rows that expired two days ago, a day ago, and that have half an hour left. The
+ * disk is full.
+ */
 async function openFull(options: OpenOptions, aheadMs = 0) {
   const first = await openSim(options);
   for (const [prefix, ttlMs] of [
@@ -62,8 +56,7 @@ async function openFull(options: OpenOptions, aheadMs = 0) {
   return opened;
 }
 
-const countsOf = (opened: OpenedDb) =>
-  ['oldest', 'older', 'live'].map((prefix) => storedRows(opened, prefix));
+const countsOf = (opened: OpenedDb) => ['oldest', 'older', 'live'].map((prefix) => storedRows(opened, prefix));
 
 describe.each([
   ['in tables', INLINE],
@@ -128,10 +121,9 @@ it.each([
     const env = createDbEnv(day + 1, fs, { clock: machine.clock, policy: randomSteps(day) });
     const db = await openDb(env, WORKDIR, options);
     // Scattered keys make the runs of L0 overlap.
-    for (let i = 0; i < 200; i++)
-      await machine.settled(
-        db.put(`${(i * 37) % 200}:${day}`, new Uint8Array(ROW_BYTES), { ttlMs: HOUR }),
-      );
+    for (let i = 0; i < 200; i++) {
+      await machine.settled(db.put(`${(i * 37) % 200}:${day}`, new Uint8Array(ROW_BYTES), { ttlMs: HOUR }));
+    }
     expect([...db.scan({ keysOnly: true })]).toHaveLength(200);
     await machine.settled(db.close());
     machine.clock.advance(DAY);
@@ -157,9 +149,7 @@ it('removes no row while a scan keeps the files', async () => {
   await opened.db.put('a', 'b').catch(() => undefined);
   const scan = opened.db.scan();
   scan.next();
-  const refused = expect(opened.db.put('large', new Uint8Array(1200 * KIB))).rejects.toMatchObject(
-    NO_SPACE,
-  );
+  const refused = expect(opened.db.put('large', new Uint8Array(1200 * KIB))).rejects.toMatchObject(NO_SPACE);
   const counts = countsOf(opened);
   for (let i = 0; i < 10; i++) await opened.env.clock.run(500);
   await refused;
@@ -196,7 +186,9 @@ it('serves the only member of a shared database', async () => {
 });
 
 describe('rows and their index entries under a clock that is ahead', () => {
-  /** The sessions expire a minute apart. Their entries lie in another table, beside which the sweep has nothing to gain. */
+  /**
+   * The sessions expire a minute apart. Their entries lie in another table, beside which the sweep has nothing to gain.
+   */
   async function openSessions(freeBytes: number, tokenLength = 0) {
     const options = { ...UNCOMPRESSED, ...INLINE };
     const define = async (env: OpenedDb['env']) => {
@@ -209,12 +201,13 @@ describe('rows and their index entries under a clock that is ahead', () => {
     };
     const index = { fields: ['token'], unique: true } as const;
     const first = await define(createDbEnv());
-    for (let i = 0; i < 100; i++)
+    for (let i = 0; i < 100; i++) {
       await first.sessions.put(
         i,
         { token: `t${i}`.padEnd(tokenLength), data: 'x'.repeat(ROW_BYTES) },
         { ttlMs: HOUR + i * MINUTE },
       );
+    }
     await first.db.compact();
     await first.sessions.index('token', index);
     await first.db.close();
@@ -229,9 +222,7 @@ describe('rows and their index entries under a clock that is ahead', () => {
         if ((await opened.sessions.get(i)) !== undefined) found.rows.push(i);
         if (byToken.get([`t${i}`.padEnd(tokenLength)]) !== undefined) found.entries.push(i);
       }
-      const stored = [...opened.db.storedEntries()].filter(
-        ({ expiresAt }) => expiresAt !== 0,
-      ).length;
+      const stored = [...opened.db.storedEntries()].filter(({ expiresAt }) => expiresAt !== 0).length;
       expect(found.entries).toEqual(found.rows);
       expect(stored).toBe(2 * found.rows.length);
       return found.rows;
@@ -252,12 +243,7 @@ describe('rows and their index entries under a clock that is ahead', () => {
     });
     const apply = db.parts.tree.apply.bind(db.parts.tree);
     vi.spyOn(db.parts.tree, 'apply').mockImplementation((edit) => {
-      if (
-        when === 'during' &&
-        edit.reason === 'compaction expired' &&
-        correct.mock.calls.length === 0
-      )
-        correct();
+      if (when === 'during' && edit.reason === 'compaction expired' && correct.mock.calls.length === 0) correct();
       return apply(edit);
     });
     const result = Promise.allSettled([db.put('large', new Uint8Array(200 * KIB))]);

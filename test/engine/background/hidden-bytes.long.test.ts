@@ -1,9 +1,10 @@
 /** The space that a range delete hides comes back by itself, without further writes. */
+
 import { describe, expect, it } from 'vitest';
 import { KIB, MIB } from '../../../src/base/limits.js';
 import { Prng } from '../../../src/base/prng.js';
-import { storedBytes } from '../../../src/engine/write/reserve.js';
 import type { OpenOptions } from '../../../src/engine/options.js';
+import { storedBytes } from '../../../src/engine/write/reserve.js';
 import { killAndReopen, type OpenedDb, openSim } from '../db-fixture.js';
 
 const IN_TABLES: OpenOptions = { tableBytes: 2 * MIB, valueThreshold: 128 * KIB };

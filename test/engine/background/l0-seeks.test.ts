@@ -23,7 +23,10 @@ async function openRuns(options: OpenOptions = {}) {
   const db = await openDb({ ...env, threads }, WORKDIR, { ...TINY, ...options });
   onTestFinished(() => db.close());
   await addRuns(db);
-  /** Scans, and returns the number of runs that remain after any compaction that this has started. No simulated time passes. */
+  /**
+   * Scans, and returns the number of runs that remain after any compaction that this has started. No simulated time
+   * passes.
+   */
   const runsAfter = async (scans: number, rows: Pick<Db, 'scan'> = db, reverse = false) => {
     for (let i = 0; i < scans; i++) rows.scan({ limit: 1, reverse }).next();
     await env.clock.run(0);
@@ -34,20 +37,17 @@ async function openRuns(options: OpenOptions = {}) {
 }
 
 describe('scans', () => {
-  it.each([false, true])(
-    'start a compaction of L0 once they have paid (reverse: %s)',
-    async (reverse) => {
-      const { db, runsAfter } = await openRuns();
-      const rows = rowsOf(db.scan());
-      expect(await runsAfter(SCANS_TO_PAY - 50, db, reverse)).toBe(RUNS);
-      expect(await runsAfter(50, db, reverse)).toBe(0);
-      expect(db.stats().compaction.by_reason).toEqual({ 'l0-seeks': 1 });
-      expect(rowsOf(db.scan())).toEqual(rows);
-      // The next compaction has to be paid for again.
-      await addRuns(db);
-      expect(await runsAfter(10)).toBe(RUNS);
-    },
-  );
+  it.each([false, true])('start a compaction of L0 once they have paid (reverse: %s)', async (reverse) => {
+    const { db, runsAfter } = await openRuns();
+    const rows = rowsOf(db.scan());
+    expect(await runsAfter(SCANS_TO_PAY - 50, db, reverse)).toBe(RUNS);
+    expect(await runsAfter(50, db, reverse)).toBe(0);
+    expect(db.stats().compaction.by_reason).toEqual({ 'l0-seeks': 1 });
+    expect(rowsOf(db.scan())).toEqual(rows);
+    // The next compaction has to be paid for again.
+    await addRuns(db);
+    expect(await runsAfter(10)).toBe(RUNS);
+  });
 
   it('pay from other threads too', async () => {
     const { db, env, hub, runsAfter } = await openRuns();

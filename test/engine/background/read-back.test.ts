@@ -1,4 +1,5 @@
 /** A new table that cannot be read back is discarded. No stored data is corrupt, so the work is repeated. */
+
 import { expect, it } from 'vitest';
 import { isUnreadable } from '../../../src/engine/compaction/salvage-job.js';
 import { isTransient } from '../../../src/raftstore/fitness/write-stall.js';

@@ -1,4 +1,5 @@
 /** Helpers for the tests of how garbage leaves the disk. */
+
 import type { Db } from '../../../src/engine/db.js';
 import { filesOf, type OpenedDb } from '../db-fixture.js';
 
@@ -10,13 +11,7 @@ export const written = (db: Db) => db.stats().compaction.bytes_written;
 export const sizeOf = (opened: OpenedDb) =>
   filesOf(opened, '').reduce((sum, path) => sum + opened.env.fs.stat(path)!.bytes, 0);
 
-export function fill(
-  db: Db,
-  prefix: string,
-  length: number,
-  bytes: number,
-  ttlOf?: (i: number) => number,
-) {
+export function fill(db: Db, prefix: string, length: number, bytes: number, ttlOf?: (i: number) => number) {
   const value = new Uint8Array(bytes);
   return db.batch(
     Array.from({ length }, (_, i) => ({

@@ -1,4 +1,5 @@
 /** Garbage leaves the disk without a call, at a cost that is in proportion to the garbage and not to the other data. */
+
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { NokvError } from '../../../src/base/errors.js';
 import { KIB, MIB } from '../../../src/base/limits.js';
@@ -6,56 +7,42 @@ import { Prng } from '../../../src/base/prng.js';
 import { ForecastBuilder } from '../../../src/engine/background/garbage-forecast.js';
 import type { Db } from '../../../src/engine/db.js';
 import { seeds } from '../../support/depth.js';
-import {
-  killAndReopen,
-  type OpenedDb,
-  openSim,
-  reopen,
-  rowsOf,
-  text,
-  TINY,
-} from '../db-fixture.js';
+import { killAndReopen, type OpenedDb, openSim, reopen, rowsOf, text, TINY } from '../db-fixture.js';
 import { DAY, fill, HOUR, keyOf, MINUTE, pass, sizeOf, written } from './reclaim-fixture.js';
 
-describe.each([{ bytes: 1500 }, { bytes: 30_000 }])(
-  'a quiet database with values of $bytes bytes',
-  ({ bytes }) => {
-    const rows = 1_500_000 / bytes;
+describe.each([{ bytes: 1500 }, { bytes: 30_000 }])('a quiet database with values of $bytes bytes', ({ bytes }) => {
+  const rows = 1_500_000 / bytes;
 
-    it.each(['memtable', 'L0', 'L6', 'reopened', 'no forecast'])(
-      'frees expired rows: %s',
-      async (place) => {
-        await using first = await openSim();
-        const forecast = vi.spyOn(ForecastBuilder.prototype, 'finish');
-        if (place === 'no forecast') forecast.mockReturnValue(undefined);
-        await fill(first.db, 'k', rows, bytes, (i) => (i === 0 ? 3000 * DAY : 30 * DAY));
-        if (place !== 'memtable') await (place === 'L0' ? first.db.flush() : first.db.compact());
-        forecast.mockRestore();
-        if (place === 'reopened') await first.db.close();
-        await using opened = place === 'reopened' ? await reopen(first) : first;
-        await pass(opened, 30 * DAY - MINUTE);
-        expect(sizeOf(opened)).toBeGreaterThan(rows * bytes);
-        await pass(opened, place === 'no forecast' ? 2 * HOUR : 2 * MINUTE);
-        expect(sizeOf(opened)).toBeLessThan(100 * KIB);
-        expect(rowsOf(opened.db.scan())).toHaveLength(1);
-        await opened.db.close();
-        expect(opened.env.clock.pendingTimers).toBe(0);
-      },
-    );
+  it.each(['memtable', 'L0', 'L6', 'reopened', 'no forecast'])('frees expired rows: %s', async (place) => {
+    await using first = await openSim();
+    const forecast = vi.spyOn(ForecastBuilder.prototype, 'finish');
+    if (place === 'no forecast') forecast.mockReturnValue(undefined);
+    await fill(first.db, 'k', rows, bytes, (i) => (i === 0 ? 3000 * DAY : 30 * DAY));
+    if (place !== 'memtable') await (place === 'L0' ? first.db.flush() : first.db.compact());
+    forecast.mockRestore();
+    if (place === 'reopened') await first.db.close();
+    await using opened = place === 'reopened' ? await reopen(first) : first;
+    await pass(opened, 30 * DAY - MINUTE);
+    expect(sizeOf(opened)).toBeGreaterThan(rows * bytes);
+    await pass(opened, place === 'no forecast' ? 2 * HOUR : 2 * MINUTE);
+    expect(sizeOf(opened)).toBeLessThan(100 * KIB);
+    expect(rowsOf(opened.db.scan())).toHaveLength(1);
+    await opened.db.close();
+    expect(opened.env.clock.pendingTimers).toBe(0);
+  });
 
-    it('waits for a snapshot, and has no timer afterwards', async () => {
-      await using opened = await openSim();
-      await fill(opened.db, 'k', rows, bytes, () => MINUTE);
-      const snapshot = opened.db.snapshot();
-      await pass(opened, HOUR);
-      expect(rowsOf(opened.db.scan({ snapshot }))).toHaveLength(rows);
-      snapshot.close();
-      await pass(opened, 10 * MINUTE);
-      expect(sizeOf(opened)).toBeLessThan(100 * KIB);
-      expect(opened.env.clock.pendingTimers).toBe(0);
-    });
-  },
-);
+  it('waits for a snapshot, and has no timer afterwards', async () => {
+    await using opened = await openSim();
+    await fill(opened.db, 'k', rows, bytes, () => MINUTE);
+    const snapshot = opened.db.snapshot();
+    await pass(opened, HOUR);
+    expect(rowsOf(opened.db.scan({ snapshot }))).toHaveLength(rows);
+    snapshot.close();
+    await pass(opened, 10 * MINUTE);
+    expect(sizeOf(opened)).toBeLessThan(100 * KIB);
+    expect(opened.env.clock.pendingTimers).toBe(0);
+  });
+});
 
 describe('expiry', () => {
   async function openExpiring(ttlOf: (i: number) => number) {
@@ -180,19 +167,16 @@ describe('large values beside many small rows', () => {
     expect(opened.env.clock.pendingTimers).toBe(0);
   });
 
-  it.each([0, 5000])(
-    'are freed under a trickle of writes, after %i other writes',
-    async (others) => {
-      const opened = await openMixed();
-      await fill(opened.db, 'a', others, 20);
-      await drain(opened.db, 'job', 40);
-      for (let i = 0; i < 25; i++) {
-        await opened.db.put('heartbeat', `${i}`);
-        await pass(opened, 400);
-      }
-      expect(sizeOf(opened)).toBeLessThan(2 * MIB);
-    },
-  );
+  it.each([0, 5000])('are freed under a trickle of writes, after %i other writes', async (others) => {
+    const opened = await openMixed();
+    await fill(opened.db, 'a', others, 20);
+    await drain(opened.db, 'job', 40);
+    for (let i = 0; i < 25; i++) {
+      await opened.db.put('heartbeat', `${i}`);
+      await pass(opened, 400);
+    }
+    expect(sizeOf(opened)).toBeLessThan(2 * MIB);
+  });
 
   it.each([
     { place: 'L0', restarts: false },
@@ -224,8 +208,7 @@ describe('large values beside many small rows', () => {
     await using opened = await openSim();
     await fill(opened.db, 'job', 400, 100 * KIB);
     await opened.db.compact();
-    for (let i = 0; i < 400; i++)
-      await opened.db.del(keyOf('job', i)).then(() => pass(opened, 100));
+    for (let i = 0; i < 400; i++) await opened.db.del(keyOf('job', i)).then(() => pass(opened, 100));
     await pass(opened, MINUTE);
     expect(sizeOf(opened)).toBeLessThan(MIB);
     expect(opened.db.parts.background().compactionRunner.counters.valueLogBytesWritten).toBe(0);
@@ -349,8 +332,7 @@ describe('a busy database', () => {
           await remove(15);
         },
         async () => {
-          for (let i = 0; i < 10; i++)
-            await opened.db.put('heartbeat', `${i}`).then(() => pass(opened, 400));
+          for (let i = 0; i < 10; i++) await opened.db.put('heartbeat', `${i}`).then(() => pass(opened, 400));
         },
       ];
       for (let step = 0; step < 20; step++) await steps[random.below(steps.length)]!();
@@ -359,7 +341,8 @@ describe('a busy database', () => {
 
       const liveBytes = USERS * 260 + [...model.values()].reduce((sum, bytes) => sum + bytes, 0);
       const bound = 2 * liveBytes + 2 * OPTIONS.memtableBytes + OPTIONS.valueLogFileBytes;
-      // A pass over the 11 MiB of tables is due within 32 times as many written bytes. The restarts must not start that count again.
+      // A pass over the 11 MiB of tables is due within 32 times as many written bytes. The restarts must not start that
+      // count again.
       const passes = seed % 4 === 0 ? 3 : 1;
       for (let mebibytes = 0; mebibytes < passes * 368 && sizeOf(opened) > bound; mebibytes += 16) {
         await overwrite(opened, 16);
@@ -367,8 +350,7 @@ describe('a busy database', () => {
       }
       expect(sizeOf(opened)).toBeLessThanOrEqual(bound);
       expect(rowsOf(opened.db.scan({ prefix: 'session' }))).toHaveLength(1000);
-      for (let i = 0; i < FILES; i++)
-        expect(opened.db.get(fileOf(i))?.length).toBe(model.get(fileOf(i)));
+      for (let i = 0; i < FILES; i++) expect(opened.db.get(fileOf(i))?.length).toBe(model.get(fileOf(i)));
     },
   );
 });
@@ -442,40 +424,35 @@ describe('cold data', () => {
     expect(rowsOf(db.scan())).toHaveLength(1520);
   });
 
-  it.each([1, 2, 3])(
-    'stays intact among clustered writes, range deletes and snapshots (seed %i)',
-    async (seed) => {
-      await using opened = await openSim({
-        ...TINY,
-        tableBytes: seed * 32 * KIB,
-        l0CompactionTrigger: seed,
-      });
-      const { db, env } = opened;
-      const below = (end: number) => env.random.u32() % end;
-      await fill(db, 'k', 800, 250);
-      const model = new Map(Array.from(db.scan(), ({ key, value }) => [text(key)!, text(value)!]));
-      const rows = () =>
-        [...model]
-          .map(([key, value]) => `${key}=${value}`)
-          .sort()
-          .join();
-      for (let round = 0; round < 25; round++) {
-        using snapshot = below(2) === 0 ? db.snapshot() : undefined;
-        const before = rows();
-        for (let i = 0; i < 3; i++) {
-          const at = below(900);
-          const end = at + below(2) * below(20);
-          await (end === at
-            ? db.put(keyOf('k', at), `${round}`)
-            : db.deleteRange(keyOf('k', at), keyOf('k', end)));
-          model.set(keyOf('k', at), `${round}`);
-          for (let gone = at; gone < end; gone++) model.delete(keyOf('k', gone));
-        }
-        await db.flush();
-        await db.settle();
-        expect(rowsOf(db.scan()).join()).toBe(rows());
-        if (snapshot !== undefined) expect(rowsOf(db.scan({ snapshot })).join()).toBe(before);
+  it.each([1, 2, 3])('stays intact among clustered writes, range deletes and snapshots (seed %i)', async (seed) => {
+    await using opened = await openSim({
+      ...TINY,
+      tableBytes: seed * 32 * KIB,
+      l0CompactionTrigger: seed,
+    });
+    const { db, env } = opened;
+    const below = (end: number) => env.random.u32() % end;
+    await fill(db, 'k', 800, 250);
+    const model = new Map(Array.from(db.scan(), ({ key, value }) => [text(key)!, text(value)!]));
+    const rows = () =>
+      [...model]
+        .map(([key, value]) => `${key}=${value}`)
+        .sort()
+        .join();
+    for (let round = 0; round < 25; round++) {
+      using snapshot = below(2) === 0 ? db.snapshot() : undefined;
+      const before = rows();
+      for (let i = 0; i < 3; i++) {
+        const at = below(900);
+        const end = at + below(2) * below(20);
+        await (end === at ? db.put(keyOf('k', at), `${round}`) : db.deleteRange(keyOf('k', at), keyOf('k', end)));
+        model.set(keyOf('k', at), `${round}`);
+        for (let gone = at; gone < end; gone++) model.delete(keyOf('k', gone));
       }
-    },
-  );
+      await db.flush();
+      await db.settle();
+      expect(rowsOf(db.scan()).join()).toBe(rows());
+      if (snapshot !== undefined) expect(rowsOf(db.scan({ snapshot })).join()).toBe(before);
+    }
+  });
 });

@@ -1,4 +1,5 @@
 /** `nokv compact --rewrite` applies the current compression to files that no compaction would touch. */
+
 import { describe, expect, it } from 'vitest';
 import { rewriteFiles } from '../../../src/engine/background/rewrite-files.js';
 import { type Db, openDb } from '../../../src/engine/db.js';
@@ -21,8 +22,7 @@ async function openFilled(upgradeFormat: boolean): Promise<{ db: Db; env: SimEnv
   return { db: await openDb(createDbEnv(2, env.fs), WORKDIR, { ...OPTIONS, upgradeFormat }), env };
 }
 
-const rowsOf = (db: Db): unknown[] =>
-  [...db.scan()].map(({ key, value }) => [text(key), text(value)]);
+const rowsOf = (db: Db): unknown[] => [...db.scan()].map(({ key, value }) => [text(key), text(value)]);
 
 function filesOf(db: Db): { numbers: number[]; tableBytes: number; valueLogBytes: number } {
   const { levels, valueLog } = db.parts.tree.current.version;

@@ -1,19 +1,12 @@
 /** Background work drops expired rows only by a time that the wall clock has kept for a while. */
+
 import { describe, expect, it } from 'vitest';
 import { openDb } from '../../../src/engine/db.js';
-import {
-  createDbEnv,
-  killAndReopen,
-  type OpenedDb,
-  openSim,
-  reopen,
-  WORKDIR,
-} from '../db-fixture.js';
+import { createDbEnv, killAndReopen, type OpenedDb, openSim, reopen, WORKDIR } from '../db-fixture.js';
 import { DAY, fill, HOUR, MINUTE, pass } from './reclaim-fixture.js';
 
 const ROWS = 100;
-const storedRows = ({ db }: OpenedDb) =>
-  [...db.storedEntries()].filter(({ expiresAt }) => expiresAt !== 0).length;
+const storedRows = ({ db }: OpenedDb) => [...db.storedEntries()].filter(({ expiresAt }) => expiresAt !== 0).length;
 
 async function openExpiring(place = 'table') {
   const opened = await openSim({ l0CompactionTrigger: 2 });
@@ -33,17 +26,14 @@ async function churn(opened: OpenedDb) {
 }
 
 describe.each(['memtable', 'table'])('rows in a %s', (place) => {
-  it.each([HOUR, 8 * HOUR, 3650 * DAY])(
-    'outlive a leap of %i ms that is corrected within an hour',
-    async (leapMs) => {
-      await using opened = await openExpiring(place);
-      opened.env.clock.jumpWall(leapMs);
-      await churn(opened);
-      await pass(opened, 20 * MINUTE);
-      opened.env.clock.jumpWall(-leapMs);
-      expect(storedRows(opened)).toBe(ROWS);
-    },
-  );
+  it.each([HOUR, 8 * HOUR, 3650 * DAY])('outlive a leap of %i ms that is corrected within an hour', async (leapMs) => {
+    await using opened = await openExpiring(place);
+    opened.env.clock.jumpWall(leapMs);
+    await churn(opened);
+    await pass(opened, 20 * MINUTE);
+    opened.env.clock.jumpWall(-leapMs);
+    expect(storedRows(opened)).toBe(ROWS);
+  });
 
   it('outlive starts with a fast clock, also in a crash loop', async () => {
     let opened: OpenedDb = await openExpiring(place);
@@ -66,8 +56,7 @@ describe.each(['memtable', 'table'])('rows in a %s', (place) => {
       opened = await killAndReopen(opened);
       await pass(opened, 3000);
       opened.env.clock.jumpWall(-8 * HOUR);
-      if (boot === 0 || place === 'memtable')
-        await fill(opened.db, `k${boot}`, ROWS, 100, () => HOUR);
+      if (boot === 0 || place === 'memtable') await fill(opened.db, `k${boot}`, ROWS, 100, () => HOUR);
       await pass(opened, 10 * MINUTE);
     }
     expect(storedRows(opened)).toBe(place === 'memtable' ? 3 * ROWS : ROWS);

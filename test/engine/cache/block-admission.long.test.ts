@@ -1,4 +1,5 @@
 /** How point reads divide a full cache between rows and blocks. */
+
 import { expect, it, vi } from 'vitest';
 import { MIB } from '../../../src/base/limits.js';
 import { Prng } from '../../../src/base/prng.js';
@@ -75,8 +76,9 @@ it('caches rows again after scans have taken all memory', async () => {
   // These gets make the cache decide that blocks need more memory. Scans do not revise that decision.
   missRateOf(2500, (i) => live(8000 + 130 * (i % 40) + Math.floor(i / 40)));
   const random = new Prng(2);
-  for (let i = 0; i < 20_000 && db.stats().cache.rows.bytes > 0; i++)
+  for (let i = 0; i < 20_000 && db.stats().cache.rows.bytes > 0; i++) {
     db.scan({ gte: keyOf(random.below(3000)), limit: 1 }).take(1);
+  }
   expect(db.stats().cache.rows.bytes).toBe(0);
   missRateOf(20_000, () => live(skewed()));
   expect(db.stats().cache.rows.bytes).toBeGreaterThan(MIB / 2);

@@ -87,9 +87,7 @@ describe('BlockCache', () => {
           const slot = table.slots[block] as number;
           if (slot >= 0) {
             expect(cache.lengthOf(slot)).toBe(lengths.get(`${table.id}/${block}`));
-            expect(hasPattern(cache, slot, table.id * 1000 + block), `seed ${seed} step ${i}`).toBe(
-              true,
-            );
+            expect(hasPattern(cache, slot, table.id * 1000 + block), `seed ${seed} step ${i}`).toBe(true);
           } else {
             lengths.set(`${table.id}/${block}`, length);
           }
@@ -97,8 +95,7 @@ describe('BlockCache', () => {
         }
       }
       let used = 0;
-      for (const table of tables)
-        for (const slot of table.slots) if (slot >= 0) used += cache.lengthOf(slot);
+      for (const table of tables) for (const slot of table.slots) if (slot >= 0) used += cache.lengthOf(slot);
       const stats = cache.stats();
       expect(stats.usedBytes).toBe(used);
       expect(stats.memoryBytes).toBeLessThanOrEqual(2 * MIB);
@@ -109,19 +106,15 @@ describe('BlockCache', () => {
     },
   );
 
-  it.each([100_000, 1_000_000, 5_000_000, 20_000_000])(
-    'holds a budget of %i bytes and uses most of it',
-    (budget) => {
-      const cache = new BlockCache(budget);
-      const table = owner(cache, 40_000);
-      for (let block = 0; block < 2 * Math.ceil(budget / 4000); block++)
-        read(cache, table, block, 4200);
-      const { memoryBytes, usedBytes } = cache.stats();
-      expect(memoryBytes).toBeLessThanOrEqual(budget);
-      expect(usedBytes).toBeLessThanOrEqual(memoryBytes);
-      expect(usedBytes).toBeGreaterThan(budget * (budget < MIB ? 0.5 : 0.75));
-    },
-  );
+  it.each([100_000, 1_000_000, 5_000_000, 20_000_000])('holds a budget of %i bytes and uses most of it', (budget) => {
+    const cache = new BlockCache(budget);
+    const table = owner(cache, 40_000);
+    for (let block = 0; block < 2 * Math.ceil(budget / 4000); block++) read(cache, table, block, 4200);
+    const { memoryBytes, usedBytes } = cache.stats();
+    expect(memoryBytes).toBeLessThanOrEqual(budget);
+    expect(usedBytes).toBeLessThanOrEqual(memoryBytes);
+    expect(usedBytes).toBeGreaterThan(budget * (budget < MIB ? 0.5 : 0.75));
+  });
 
   it('rejects everything at budget 0, and blocks over a quarter of a chunk', () => {
     const none = new BlockCache(0);
@@ -272,7 +265,8 @@ describe('BlockCache', () => {
   });
 
   it('keeps the blocks that point to large values, while the values fill the rest of the cache', () => {
-    // A block holds 64 pointers and a value has 4000 bytes, so caching values would need 31 times the memory to save as many reads.
+    // A block holds 64 pointers and a value has 4000 bytes, so caching values would need 31 times the memory to save as
+    // many reads.
     const random = new Prng(10);
     const cache = new BlockCache(32 * MIB);
     const table = owner(cache, 400, 1, true);

@@ -124,20 +124,17 @@ describe('ChunkSource', () => {
     expectApart(chunks);
   });
 
-  it.each(seeds(4, 4))(
-    'provides every chunk once, in whatever order preparations complete (seed %i)',
-    (seed) => {
-      const random = new Prng(seed);
-      const chunksMax = 1 + (random.u32() % 200);
-      const memory = new ManualMemory();
-      const source = new ChunkSource(CHUNK, chunksMax, memory);
-      const chunks: Uint8Array[] = [];
-      while (chunks.length < chunksMax) {
-        if (source.hasChunk && random.fraction() < 0.8) take(source, chunks, 1);
-        else memory.finish();
-      }
-      expect(source.hasChunk).toBe(false);
-      expectApart(chunks);
-    },
-  );
+  it.each(seeds(4, 4))('provides every chunk once, in whatever order preparations complete (seed %i)', (seed) => {
+    const random = new Prng(seed);
+    const chunksMax = 1 + (random.u32() % 200);
+    const memory = new ManualMemory();
+    const source = new ChunkSource(CHUNK, chunksMax, memory);
+    const chunks: Uint8Array[] = [];
+    while (chunks.length < chunksMax) {
+      if (source.hasChunk && random.fraction() < 0.8) take(source, chunks, 1);
+      else memory.finish();
+    }
+    expect(source.hasChunk).toBe(false);
+    expectApart(chunks);
+  });
 });

@@ -1,4 +1,5 @@
 /** Reads in a database whose indexes and filters exceed `indexCacheBytes`. */
+
 import { describe, expect, it } from 'vitest';
 import { KIB } from '../../../src/base/limits.js';
 import { Prng } from '../../../src/base/prng.js';
@@ -38,13 +39,10 @@ function getRows({ db }: OpenedDb, count: number): void {
 }
 
 const indexOf = ({ db }: OpenedDb) => db.stats().cache.index;
-const warningsOf = ({ env }: OpenedDb) =>
-  env.log.lines.filter(({ event }) => event.includes('indexCacheBytes'));
+const warningsOf = ({ env }: OpenedDb) => env.log.lines.filter(({ event }) => event.includes('indexCacheBytes'));
 const findingsOf = ({ db, env }: OpenedDb) =>
-  diagnoseProcess(
-    { address: 'a', stats: { ...db.stats() }, healthProblem: '', nowMs: env.clock.nowMs() },
-    alarmTexts,
-  ).findings;
+  diagnoseProcess({ address: 'a', stats: { ...db.stats() }, healthProblem: '', nowMs: env.clock.nowMs() }, alarmTexts)
+    .findings;
 
 describe('a full index cache', () => {
   it('gives up filters, and keeps the indexes', async () => {
@@ -77,9 +75,7 @@ describe('a full index cache', () => {
   it('is named once in the log, and by the doctor while the shortage lasts', async () => {
     const opened = await openLoaded(24 * KIB);
     getRows(opened, 5000);
-    expect(warningsOf(opened)).toMatchObject([
-      { level: 'warn', fields: { indexCacheBytes: 24 * KIB } },
-    ]);
+    expect(warningsOf(opened)).toMatchObject([{ level: 'warn', fields: { indexCacheBytes: 24 * KIB } }]);
     const [finding] = findingsOf(opened);
     expect(finding?.id).toBe('index-cache-small');
     expect(finding?.advice).toContain('indexCacheBytes');

@@ -1,12 +1,7 @@
 import { expect, it } from 'vitest';
 import { RowAdmission } from '../../../src/engine/cache/row-admission.js';
 
-function shareAdmitted(
-  admission: RowAdmission,
-  bytes: number,
-  reads: number,
-  hasRoom = false,
-): number {
+function shareAdmitted(admission: RowAdmission, bytes: number, reads: number, hasRoom = false): number {
   let admitted = 0;
   for (let i = 0; i < reads; i++) if (admission.admits(bytes, hasRoom)) admitted++;
   return admitted / reads;

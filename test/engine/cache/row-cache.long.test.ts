@@ -174,45 +174,41 @@ describe('RowCache', () => {
     },
   );
 
-  it.each(seeds(6, 6))(
-    'never returns a wrong or removed row under random use (seed %i)',
-    (seed) => {
-      const random = new Prng(seed);
-      const rows = cacheOf(1 + random.below(6));
-      const model = new Map<string, { seq: number; value: Uint8Array }>();
-      let hits = 0;
-      for (let step = 0; step < 10_000; step++) {
-        const name = `key ${random.below(400)}`;
-        const action = random.below(1000);
-        if (action === 0) {
-          rows.clear();
-          model.clear();
-        } else if (action < 100) {
-          remove(rows, name);
-          model.delete(name);
+  it.each(seeds(6, 6))('never returns a wrong or removed row under random use (seed %i)', (seed) => {
+    const random = new Prng(seed);
+    const rows = cacheOf(1 + random.below(6));
+    const model = new Map<string, { seq: number; value: Uint8Array }>();
+    let hits = 0;
+    for (let step = 0; step < 10_000; step++) {
+      const name = `key ${random.below(400)}`;
+      const action = random.below(1000);
+      if (action === 0) {
+        rows.clear();
+        model.clear();
+      } else if (action < 100) {
+        remove(rows, name);
+        model.delete(name);
+      } else {
+        const found = get(rows, name);
+        if (found !== undefined) {
+          hits++;
+          expect(found, `seed ${seed} step ${step}`).toEqual(model.get(name));
         } else {
-          const found = get(rows, name);
-          if (found !== undefined) {
-            hits++;
-            expect(found, `seed ${seed} step ${step}`).toEqual(model.get(name));
-          } else {
-            const length = random.below(random.chance(1, 10) ? 9000 : 300);
-            const value = new Uint8Array(length).fill(step);
-            put(rows, name, step, value);
-            model.set(name, { seq: step, value });
-          }
+          const length = random.below(random.chance(1, 10) ? 9000 : 300);
+          const value = new Uint8Array(length).fill(step);
+          put(rows, name, step, value);
+          model.set(name, { seq: step, value });
         }
       }
-      expect(hits).toBeGreaterThan(500);
-      expect(rows.stats().rows).toBeLessThanOrEqual(400);
-    },
-  );
+    }
+    expect(hits).toBeGreaterThan(500);
+    expect(rows.stats().rows).toBeLessThanOrEqual(400);
+  });
 
   it('counts exactly the rows that can be found, however full its buckets are', () => {
     const rows = cacheOf(4);
     const value = new Uint8Array(1);
-    for (let i = 0; i < 20_000; i++)
-      if (get(rows, `k${i}`) === undefined) put(rows, `k${i}`, i, value);
+    for (let i = 0; i < 20_000; i++) if (get(rows, `k${i}`) === undefined) put(rows, `k${i}`, i, value);
     let there = 0;
     for (let i = 0; i < 20_000; i++) if (get(rows, `k${i}`)?.seq === i) there++;
     expect(there).toBe(rows.stats().rows);

@@ -1,4 +1,5 @@
 /** The doctor notes a small cache only if a larger one would serve the gets. */
+
 import { describe, expect, it } from 'vitest';
 import { KIB, MIB } from '../../../src/base/limits.js';
 import { Prng } from '../../../src/base/prng.js';
@@ -35,10 +36,7 @@ function getRandomRows({ db }: OpenedDb, count: number, rows = ROWS): void {
 
 function diagnose({ db, env }: OpenedDb, more: object = {}) {
   const stats = { ...db.stats(), ...more };
-  return diagnoseProcess(
-    { address: 'a', stats, healthProblem: '', nowMs: env.clock.nowMs() },
-    alarmTexts,
-  );
+  return diagnoseProcess({ address: 'a', stats, healthProblem: '', nowMs: env.clock.nowMs() }, alarmTexts);
 }
 
 const repeatedMissesOf = ({ db }: OpenedDb) => db.stats().cache.block.repeatedMisses;

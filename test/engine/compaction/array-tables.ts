@@ -1,15 +1,12 @@
 /** Tables that are sorted arrays in memory: TableAccess without a format, for tests of what jobs decide. */
+
 import { assert } from '../../../src/base/assert.js';
 import { compareArrays } from '../../../src/base/bytes/bytes.js';
 import type { FsFile } from '../../../src/base/env.js';
-import type {
-  TableAccess,
-  TableSink,
-  TableSource,
-} from '../../../src/engine/compaction/table-access.js';
+import { ForecastBuilder } from '../../../src/engine/background/garbage-forecast.js';
+import type { TableAccess, TableSink, TableSource } from '../../../src/engine/compaction/table-access.js';
 import { KIND_DELETE } from '../../../src/engine/entry.js';
 import type { EntryCursor } from '../../../src/engine/iterators/entry-cursor.js';
-import { ForecastBuilder } from '../../../src/engine/background/garbage-forecast.js';
 import { keySuccessor } from '../../../src/engine/key.js';
 import type { RangeTombstone } from '../../../src/engine/range-tombstones.js';
 import type { TableMeta } from '../../../src/engine/table-meta.js';
@@ -62,10 +59,7 @@ class ArraySink implements TableSink {
     const value = viewlessKey(valueBytes, valueStart, valueLength);
     const entry = { key, version, seq, kind, expiresAt, value };
     const last = this.#entries.at(-1);
-    assert(
-      last === undefined || compareEntries(last, entry) < 0,
-      'array table: entries out of order',
-    );
+    assert(last === undefined || compareEntries(last, entry) < 0, 'array table: entries out of order');
     this.#entries.push(entry);
     this.#bytes += keyLength + valueLength;
   }
@@ -140,10 +134,7 @@ export function arrayTable(
   tombstones: readonly RangeTombstone[],
 ): ArrayTable {
   const lowers = [...entries.map((entry) => entry.key), ...tombstones.map((t) => t.lower)];
-  const uppers = [
-    ...entries.map((entry) => keySuccessor(entry.key)),
-    ...tombstones.map((t) => t.upper),
-  ];
+  const uppers = [...entries.map((entry) => keySuccessor(entry.key)), ...tombstones.map((t) => t.upper)];
   const all = [...entries, ...tombstones];
   const expiries = entries.map((entry) => entry.expiresAt).filter((at) => at !== 0);
   const meta = tableMeta({

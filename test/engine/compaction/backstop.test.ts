@@ -6,22 +6,18 @@ import { fill, pass } from '../background/reclaim-fixture.js';
 import { openSim } from '../db-fixture.js';
 
 describe('the backstop', () => {
-  it.each([KIB, MIB, 10 * MIB])(
-    'spends between a 32nd and a 16th of the writes on jobs of %i bytes',
-    (jobBytes) => {
-      const random = new Prng(1);
-      let [afterSeq, jobs] = [0, 0];
-      for (let flush = 0; flush < 20_000; flush++) {
-        const count = 1 + random.below(10_000);
-        if (paysFor({ afterSeq, lastSeq: afterSeq + count, bytes: 100 * count }, jobBytes, MIB))
-          jobs++;
-        afterSeq += count;
-      }
-      const share = (jobs * (jobBytes + MIB / 16)) / (100 * afterSeq);
-      expect(share).toBeGreaterThan(1 / 32);
-      expect(share).toBeLessThanOrEqual(1 / 16);
-    },
-  );
+  it.each([KIB, MIB, 10 * MIB])('spends between a 32nd and a 16th of the writes on jobs of %i bytes', (jobBytes) => {
+    const random = new Prng(1);
+    let [afterSeq, jobs] = [0, 0];
+    for (let flush = 0; flush < 20_000; flush++) {
+      const count = 1 + random.below(10_000);
+      if (paysFor({ afterSeq, lastSeq: afterSeq + count, bytes: 100 * count }, jobBytes, MIB)) jobs++;
+      afterSeq += count;
+    }
+    const share = (jobs * (jobBytes + MIB / 16)) / (100 * afterSeq);
+    expect(share).toBeGreaterThan(1 / 32);
+    expect(share).toBeLessThanOrEqual(1 / 16);
+  });
 
   it.each([
     { freeBytes: undefined, autoCompaction: true, runs: true },

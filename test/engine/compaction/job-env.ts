@@ -1,4 +1,5 @@
 /** The environment of a job under test: a simulated disk with a directory that starts empty. */
+
 import type { JobEnv } from '../../../src/base/env.js';
 import type { MemFs } from '../../../src/sim/env/mem-fs.js';
 import { createSimEnv } from '../../../src/sim/env/sim-env.js';

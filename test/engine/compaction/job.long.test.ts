@@ -1,18 +1,19 @@
 /**
- * Compares whole compactions with a simple model. For any history, snapshots, division into tables and choice of inputs, every reader that
- * the compaction must preserve sees the same before and after it.
+ * Compares whole compactions with a simple model. For any history, snapshots, division into tables and choice of
+ * inputs, every reader that the compaction must preserve sees the same before and after it.
  */
+
 import { describe, expect, it } from 'vitest';
 import { compareArrays } from '../../../src/base/bytes/bytes.js';
 import type { EncodedRange } from '../../../src/base/key-range.js';
 import { SEQ_MAX } from '../../../src/base/limits.js';
 import { Prng } from '../../../src/base/prng.js';
+import { dueOf, HALF, QUARTER } from '../../../src/engine/background/garbage-forecast.js';
 import type { Retention } from '../../../src/engine/compaction/drop-rules.js';
-import { runCompaction } from '../../../src/engine/compaction/job.js';
 import type { CompactionJob } from '../../../src/engine/compaction/job-spec.js';
+import { runCompaction } from '../../../src/engine/compaction/job.js';
 import { joinRanges } from '../../../src/engine/encoded-ranges.js';
 import { KIND_DELETE } from '../../../src/engine/entry.js';
-import { dueOf, HALF, QUARTER } from '../../../src/engine/background/garbage-forecast.js';
 import { type RangeTombstone, RangeTombstones } from '../../../src/engine/range-tombstones.js';
 import { repetitions } from '../../support/depth.js';
 import {
@@ -110,13 +111,10 @@ function randomRetention(random: Prng, scene: Scene, newer: readonly ArrayTable[
   const pinned = new Set<number>();
   for (let i = random.below(4); i > 0; i--) pinned.add(random.below(scene.lastSeq + 1));
   pinned.add(random.chance(2, 3) ? scene.lastSeq : random.below(scene.lastSeq + 1));
-  const versions = newer
-    .flatMap((table) => [...table.entries, ...table.tombstones])
-    .map((one) => one.version);
+  const versions = newer.flatMap((table) => [...table.entries, ...table.tombstones]).map((one) => one.version);
   return {
     pinnedSeqs: [...pinned].sort((a, b) => a - b),
-    keepVersionsFrom:
-      scene.isManaged && random.chance(2, 3) ? random.below(scene.lastSeq + 1) : SEQ_MAX,
+    keepVersionsFrom: scene.isManaged && random.chance(2, 3) ? random.below(scene.lastSeq + 1) : SEQ_MAX,
     tombstoneFloor: scene.isManaged ? Math.min(SEQ_MAX, ...versions) - 1 : SEQ_MAX,
     nowMs: random.below(110),
   };
@@ -142,8 +140,7 @@ function randomJob(random: Prng, scene: Scene): Job {
   const newer: ArrayTable[] = [];
   scene.layers.forEach((layer, i) => {
     for (const table of layer) {
-      if (i >= first && i <= last && isIn(range, table.meta.lower))
-        inputs.push({ level: i, table });
+      if (i >= first && i <= last && isIn(range, table.meta.lower)) inputs.push({ level: i, table });
       else rest.push(table);
       if (i > last) older.push(table);
       if (i < first) newer.push(table);
@@ -167,12 +164,7 @@ function specOf(env: JobTestEnv, job: Job, retention: Retention, random: Prng): 
   };
 }
 
-function rows(
-  tables: readonly ArrayTable[],
-  seqMax: number,
-  versionMax: number,
-  nowMs: number,
-): string[] {
+function rows(tables: readonly ArrayTable[], seqMax: number, versionMax: number, nowMs: number): string[] {
   const entries = tables.flatMap((table) => table.entries);
   const tombstones = tables.flatMap((table) => table.tombstones);
   return visibleEntries(entries, tombstones, { seqMax, versionMax, nowMs }).map(show);
@@ -210,15 +202,12 @@ function expectSameReads(
     for (const version of versions) {
       // A versioned read is guaranteed only for managed entries, because ordinary ones keep no history.
       const isPromised = (row: string): boolean => version === SEQ_MAX || !mixed(row);
-      expect(
-        rows(after, seq, version, nowMs).filter(isPromised),
-        `read at seq ${seq}, version ${version}`,
-      ).toEqual(rows(before, seq, version, nowMs).filter(isPromised));
+      expect(rows(after, seq, version, nowMs).filter(isPromised), `read at seq ${seq}, version ${version}`).toEqual(
+        rows(before, seq, version, nowMs).filter(isPromised),
+      );
     }
   }
-  expect(rows(after, SEQ_MAX, SEQ_MAX, nowMs + 50)).toEqual(
-    rows(before, SEQ_MAX, SEQ_MAX, nowMs + 50),
-  );
+  expect(rows(after, SEQ_MAX, SEQ_MAX, nowMs + 50)).toEqual(rows(before, SEQ_MAX, SEQ_MAX, nowMs + 50));
 }
 
 describe('runCompaction', () => {
@@ -275,9 +264,7 @@ describe('runCompaction', () => {
       const env = createJobEnv();
       const access = new ArrayTables();
       const scene = randomScene(random, access);
-      const inputs = scene.layers.flatMap((layer, level) =>
-        layer.map((table) => ({ level, table })),
-      );
+      const inputs = scene.layers.flatMap((layer, level) => layer.map((table) => ({ level, table })));
       if (inputs.length === 0) return;
       const job = { inputs, rest: [], older: [], newer: [] };
       const retention = {
@@ -340,9 +327,7 @@ describe('runCompaction', () => {
       const env = createJobEnv();
       const access = new ArrayTables();
       const scene = randomScene(random, access);
-      const inputs = scene.layers.flatMap((layer, level) =>
-        layer.map((table) => ({ level, table })),
-      );
+      const inputs = scene.layers.flatMap((layer, level) => layer.map((table) => ({ level, table })));
       if (inputs.length === 0) return;
       const everything = [{ lower: new Uint8Array(0), upper: Uint8Array.of(0xff) }];
       const job = { inputs, rest: [], older: everything, newer: [] };
@@ -448,10 +433,7 @@ describe('runCompaction', () => {
     };
     const random = new Prng(1);
     const kept = finish(runCompaction(specOf(env, job, retention, random), env, access));
-    expect(access.of(kept.outputs[0] as ArrayTable['meta']).entries.map(show)).toEqual([
-      'a@9/9=D',
-      'a@5/5=v',
-    ]);
+    expect(access.of(kept.outputs[0] as ArrayTable['meta']).entries.map(show)).toEqual(['a@9/9=D', 'a@5/5=v']);
     const now = { ...retention, pinnedSeqs: [9] };
     const empty = createJobEnv();
     const emptied = finish(runCompaction(specOf(empty, job, now, random), empty, access));

@@ -6,13 +6,15 @@
  * A table is NUMBER:[LOWER .. UPPER) of one-letter-or-more keys; attributes follow until the next table. Sizes
  * are in MiB. Attributes: bytes (64), seqs=min-max (1-1), entries (100), tombs, rdels, stale (MiB),
  * expiry, created, vlog=FILE,..., values (MiB in each of those files),
- * goes=VERSION,... and gone=MS,... (the forecast), version (the highest); `busy` marks a table that a running job holds.
+ * goes=VERSION,... and gone=MS,... (the forecast), version (the highest); `busy` marks a table that a running job
+ * holds.
  *
  * Commands: `pick` and `manual` (from=, to=, seq-max=) show the plan; `shape` shows base level, targets and scores.
  * Arguments: l0-trigger (4), base (MiB, 2048), table (MiB, 64), policy, pinned=seq,..., keep-from,
  * floor, now, empty=FILE,..., idle, moves (a safe point moves on), seeks (of scans into L0),
  * dead=FILE,SEEKS (the cost of that table's dead keys).
  */
+
 import { describe, expect, it } from 'vitest';
 import { MIB, SEQ_MAX } from '../../../src/base/limits.js';
 import { Claims } from '../../../src/engine/compaction/claims.js';
@@ -42,8 +44,7 @@ function parseTable(text: string): { meta: TableMeta; isBusy: boolean } {
   const values = new Map(words.map((word) => word.split('=') as [string, string]));
   const number = (name: string, initial: number): number => Number(values.get(name) ?? initial);
   const [minSeq, maxSeq] = (values.get('seqs') ?? '1-1').split('-').map(Number) as [number, number];
-  const moments = (name: string): number[] =>
-    (values.get(name) ?? '').split(',').filter(Boolean).map(Number);
+  const moments = (name: string): number[] => (values.get(name) ?? '').split(',').filter(Boolean).map(Number);
   const forecast = { versions: moments('goes'), times: moments('gone') };
   const files = (values.get('vlog') ?? '').split(',').filter((file) => file !== '');
   const meta = tableMeta({
@@ -226,17 +227,9 @@ describe('Claims', () => {
     });
     const first = claims.claim(job(one));
     const second = claims.claim(job(two));
-    expect([claims.hasTable(one), claims.hasRange(6, one), claims.hasRange(5, one)]).toEqual([
-      true,
-      true,
-      false,
-    ]);
+    expect([claims.hasTable(one), claims.hasRange(6, one), claims.hasRange(5, one)]).toEqual([true, true, false]);
     claims.release(first);
-    expect([claims.hasTable(one), claims.hasRange(6, one), claims.hasRange(6, two)]).toEqual([
-      false,
-      false,
-      true,
-    ]);
+    expect([claims.hasTable(one), claims.hasRange(6, one), claims.hasRange(6, two)]).toEqual([false, false, true]);
     claims.release(second);
     expect([claims.count, claims.hasRange(6, two)]).toEqual([0, false]);
     expect(() => claims.release(second)).toThrow('released twice');

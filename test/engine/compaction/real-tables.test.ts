@@ -1,11 +1,13 @@
 /**
- * Runs flush and compaction jobs as the executor does. Memtables, tables and the value log have their real formats, and the simulated disk
- * fails on demand.
+ * Runs flush and compaction jobs as the executor does. Memtables, tables and the value log have their real formats, and
+ * the simulated disk fails on demand.
  */
+
 import { describe, expect, it } from 'vitest';
 import { hasCode } from '../../../src/base/errors.js';
 import { MIB, SEQ_MAX } from '../../../src/base/limits.js';
 import type { Prng } from '../../../src/base/prng.js';
+import { BlockCache } from '../../../src/engine/cache/block-cache.js';
 import type {
   CompactionJob,
   CompactionResult,
@@ -24,15 +26,10 @@ import { jobStarter, startJob } from '../../../src/engine/jobs.js';
 import { filterBytesFor } from '../../../src/engine/memtable/arena-pool.js';
 import { indexBytesFor, Memtable } from '../../../src/engine/memtable/memtable.js';
 import type { RangeTombstone } from '../../../src/engine/range-tombstones.js';
-import { BlockCache } from '../../../src/engine/cache/block-cache.js';
 import { TableReader } from '../../../src/engine/sst/table-reader.js';
 import type { TableMeta, ValueLogReference } from '../../../src/engine/table-meta.js';
 import { ValueLogFile, ValueLogReader } from '../../../src/engine/vlog/reader.js';
-import {
-  encodeValuePointer,
-  pointerFileNumber,
-  VALUE_POINTER_SIZE,
-} from '../../../src/engine/vlog/value-pointer.js';
+import { encodeValuePointer, pointerFileNumber, VALUE_POINTER_SIZE } from '../../../src/engine/vlog/value-pointer.js';
 import { ValueLogWriter } from '../../../src/engine/vlog/writer.js';
 import { repetitions } from '../../support/depth.js';
 import { thrownBy } from '../../support/outcomes.js';
@@ -74,19 +71,8 @@ function memtableOf(kind: 'art' | 'skiplist', { entries, tombstones }: Contents)
     })),
   ];
   let at = ENTRY_HEADER_BYTES;
-  for (const { key, value, kind: entryKind, seq, version, expiresAt } of all.sort(
-    (a, b) => a.seq - b.seq,
-  )) {
-    const start = putEntryHeader(
-      memtable.view,
-      at,
-      entryKind,
-      key.length,
-      value.length,
-      seq,
-      version,
-      expiresAt,
-    );
+  for (const { key, value, kind: entryKind, seq, version, expiresAt } of all.sort((a, b) => a.seq - b.seq)) {
+    const start = putEntryHeader(memtable.view, at, entryKind, key.length, value.length, seq, version, expiresAt);
     memtable.data.set(key, start);
     memtable.data.set(value, start + key.length);
     memtable.insert(at);
@@ -95,12 +81,7 @@ function memtableOf(kind: 'art' | 'skiplist', { entries, tombstones }: Contents)
   return memtable;
 }
 
-function flushJob(
-  env: JobTestEnv,
-  memtable: Memtable,
-  fileNumber: number,
-  lastSeq: number,
-): FlushJob {
+function flushJob(env: JobTestEnv, memtable: Memtable, fileNumber: number, lastSeq: number): FlushJob {
   return {
     kind: 'flush',
     directory: env.directory,
@@ -116,11 +97,7 @@ function retentionAt(...pinnedSeqs: number[]): FlushJob['retention'] {
   return { pinnedSeqs, keepVersionsFrom: SEQ_MAX, tombstoneFloor: SEQ_MAX, nowMs: NOW };
 }
 
-function compactionJob(
-  env: JobTestEnv,
-  metas: readonly TableMeta[],
-  lastSeq: number,
-): CompactionJob {
+function compactionJob(env: JobTestEnv, metas: readonly TableMeta[], lastSeq: number): CompactionJob {
   return {
     kind: 'compaction',
     directory: env.directory,
@@ -208,10 +185,7 @@ describe('flush job', () => {
 
   it('writes no file when nothing is left', () => {
     const env = createJobEnv();
-    const result = flush(
-      env,
-      flushJob(env, memtableOf('art', { entries: [], tombstones: [] }), 7, 0),
-    );
+    const result = flush(env, flushJob(env, memtableOf('art', { entries: [], tombstones: [] }), 7, 0));
     expect(result.table).toBeUndefined();
     expect(env.fileNames()).toEqual([]);
   });
@@ -288,8 +262,7 @@ describe('compaction job', () => {
           value: new Uint8Array(2000).fill(random.below(256)),
         });
       }
-      const run = flush(env, flushJob(env, memtableOf('art', { entries, tombstones: [] }), 7, 200))
-        .table as TableMeta;
+      const run = flush(env, flushJob(env, memtableOf('art', { entries, tombstones: [] }), 7, 200)).table as TableMeta;
       const cancel = new SharedArrayBuffer(4);
       const job = startJob({ ...compactionJob(env, [run], 200), cancel } as CompactionJob, env);
       job.next();

@@ -1,4 +1,5 @@
 /** Fragments in, tombstones out: the same pairs over the same keys, and each once over keys without a gap. */
+
 import { describe, expect, it } from 'vitest';
 import { compareArrays } from '../../../src/base/bytes/bytes.js';
 import type { TableSink } from '../../../src/engine/compaction/table-access.js';
@@ -45,9 +46,7 @@ describe('TombstoneJoiner', () => {
         );
         expect(over.map((one) => one.seq).sort((a, b) => b - a)).toEqual(numbers);
       });
-      const runs = cells.flatMap((numbers, at) =>
-        numbers.filter((number) => !(cells[at - 1] ?? []).includes(number)),
-      );
+      const runs = cells.flatMap((numbers, at) => numbers.filter((number) => !(cells[at - 1] ?? []).includes(number)));
       expect(written.length).toBe(runs.length);
     });
   });

@@ -1,7 +1,9 @@
 /**
- * Tests the picker, claims and jobs together, on a tree with flushes, snapshots and up to three concurrent compactions that finish in any
- * order. Reads never change, older data stays below newer data, and the picker runs out of work once flushes stop.
+ * Tests the picker, claims and jobs together, on a tree with flushes, snapshots and up to three concurrent compactions
+ * that finish in any order. Reads never change, older data stays below newer data, and the picker runs out of work once
+ * flushes stop.
  */
+
 import { describe, expect, it } from 'vitest';
 import { compareArrays } from '../../../src/base/bytes/bytes.js';
 import { SEQ_MAX } from '../../../src/base/limits.js';
@@ -19,14 +21,7 @@ import {
 import type { RangeTombstone } from '../../../src/engine/range-tombstones.js';
 import type { TableMeta } from '../../../src/engine/table-meta.js';
 import { repetitions } from '../../support/depth.js';
-import {
-  compareEntries,
-  forSeeds,
-  type ModelEntry,
-  randomHistory,
-  show,
-  visibleEntries,
-} from '../model-entry.js';
+import { compareEntries, forSeeds, type ModelEntry, randomHistory, show, visibleEntries } from '../model-entry.js';
 import { ARRAY_ENTRY_BYTES, arrayTable, type ArrayTable, ArrayTables } from './array-tables.js';
 import { createJobEnv, finish } from './job-env.js';
 
@@ -58,11 +53,7 @@ class ModelTree {
     this.options = options;
   }
 
-  flush(
-    entries: readonly ModelEntry[],
-    tombstones: readonly RangeTombstone[],
-    lastSeq: number,
-  ): void {
+  flush(entries: readonly ModelEntry[], tombstones: readonly RangeTombstone[], lastSeq: number): void {
     this.visibleSeq = lastSeq;
     if (entries.length + tombstones.length === 0) return;
     this.#all.entries.push(...entries);
@@ -202,13 +193,10 @@ function live(random: Prng, tree: ModelTree): void {
   for (let from = 1; from <= history.lastSeq;) {
     const to = Math.min(history.lastSeq, from + random.below(20));
     const isIn = (one: { readonly seq: number }): boolean => one.seq >= from && one.seq <= to;
-    const isLow = (entry: ModelEntry): boolean =>
-      show(entry) < `k${String(middle).padStart(3, '0')}`;
+    const isLow = (entry: ModelEntry): boolean => show(entry) < `k${String(middle).padStart(3, '0')}`;
     // Some flushes hold a part of the keys only, so that runs do not all overlap.
     const keep = random.below(3);
-    const entries = history.entries
-      .filter(isIn)
-      .filter((entry) => keep === 0 || isLow(entry) === (keep === 1));
+    const entries = history.entries.filter(isIn).filter((entry) => keep === 0 || isLow(entry) === (keep === 1));
     tree.flush(entries, history.tombstones.filter(isIn), to);
     from = to + 1;
     if (random.chance(1, 3)) tree.snapshots.push(tree.visibleSeq);

@@ -1,4 +1,7 @@
-/** The tables that a store reads for a backup hold what a scan at the same snapshot shows, wherever the rows are stored. */
+/**
+ * The tables that a store reads for a backup hold what a scan at the same snapshot shows, wherever the rows are stored.
+ */
+
 import { expect, it } from 'vitest';
 import { crc32Of } from '../../../src/base/bytes/crc32.js';
 import { Prng } from '../../../src/base/prng.js';
@@ -31,8 +34,7 @@ async function readAll(db: ClusterDb, version: number, bytesMax: number, msMax: 
 
 it('reads a snapshot from tables, memtables and the value log, under range deletes', async () => {
   const random = new Prng(1);
-  const valueOf = (): Uint8Array =>
-    new Uint8Array(random.chance(1, 4) ? 600 : 9).fill(random.u32());
+  const valueOf = (): Uint8Array => new Uint8Array(random.chance(1, 4) ? 600 : 9).fill(random.u32());
   const env = createDbEnv();
   const embedded = await openDb(env, WORKDIR, OPTIONS);
   for (let i = 0; i < 200; i++) await embedded.put(keyOf(i), valueOf());

@@ -1,4 +1,8 @@
-/** A cluster of real processes with keys keeps its rows through faults and operations, and stores none of them unencrypted. */
+/**
+ * A cluster of real processes with keys keeps its rows through faults and operations, and stores none of them
+ * unencrypted.
+ */
+
 import { readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Redis } from 'ioredis';
@@ -6,8 +10,8 @@ import { expect, it, onTestFinished } from 'vitest';
 import { Cluster, type Node } from '../../../scripts/lib/cluster.js';
 import { connect } from '../../../src/client/index.js';
 import { nokvAsync, outputOf, type Run } from '../../commands/support/spawn.js';
-import { IS_FULL } from '../../support/depth.js';
 import { temporaryDirectory } from '../../env/temp-directory.js';
+import { IS_FULL } from '../../support/depth.js';
 import { freePorts } from '../../support/port-blocks.js';
 
 const [OLD, NEW, BACKUP] = ['a1', 'b2', 'c3'].map((byte) => byte.repeat(32));
@@ -45,10 +49,10 @@ async function expectRows({ addresses }: Cluster, count: number): Promise<void> 
 it('survives kills, a split, a rejoin, a change of keys and a restore', async () => {
   const [keys, home] = [temporaryDirectory(), temporaryDirectory()];
   const keyFile = join(keys, 'nodes.key');
-  for (const [name, key] of Object.entries({ nodes: OLD, old: OLD, new: NEW, backup: BACKUP }))
+  for (const [name, key] of Object.entries({ nodes: OLD, old: OLD, new: NEW, backup: BACKUP })) {
     writeFileSync(join(keys, `${name}.key`), `${key}\n`);
-  const run = (line: string, ...more: string[]): Promise<Run> =>
-    nokvAsync([...line.split(' '), ...more], {}, keys);
+  }
+  const run = (line: string, ...more: string[]): Promise<Run> => nokvAsync([...line.split(' '), ...more], {}, keys);
   const succeed = async (line: string, ...more: string[]) => outputOf(await run(line, ...more));
 
   const cluster = await started(join(home, 'first'), { keyFile, gateways: 1 });
@@ -57,8 +61,9 @@ it('survives kills, a split, a rejoin, a change of keys and a restore', async ()
   let count = 0;
   const write = async (): Promise<void> => {
     await using db = await connect(cluster.addresses, OPTIONS);
-    for (const end = count + ROWS_PER_STEP; count < end; count += 50)
+    for (const end = count + ROWS_PER_STEP; count < end; count += 50) {
       await db.batch(Array.from({ length: 50 }, (_, i) => ({ type: 'put', ...rowOf(count + i) })));
+    }
   };
 
   // The gateway of a cluster stores nothing itself, so a second one runs on a workdir of its own.
@@ -96,14 +101,14 @@ it('survives kills, a split, a rejoin, a change of keys and a restore', async ()
   await cluster.untilReady();
 
   // The keys change while the processes run. They then restart with only the new key.
-  for (const node of [...cluster.nodes, own])
+  for (const node of [...cluster.nodes, own]) {
     await succeed('key change --from-file old.key --to-file new.key --of', cluster.workdirOf(node));
+  }
   await write();
   writeFileSync(keyFile, `${NEW}\n`);
   await killAndRestart();
   await expectRows(cluster, count);
-  for (const node of gateways)
-    expect(await withRedis(node, (redis) => redis.hget('h', 'f'))).toBe(IN_VALUES);
+  for (const node of gateways) expect(await withRedis(node, (redis) => redis.hget('h', 'f'))).toBe(IN_VALUES);
 
   const target = join(home, 'backups');
   for (const verb of ['create', 'follow']) {

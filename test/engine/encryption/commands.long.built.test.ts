@@ -1,13 +1,6 @@
 /** The commands and adapters that work on a workdir use its key, and leave no row unencrypted. */
-import {
-  copyFileSync,
-  existsSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  statSync,
-  writeFileSync,
-} from 'node:fs';
+
+import { copyFileSync, existsSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import type { SpaceReport } from '../../../src/engine/inspect/space-report.js';
@@ -26,8 +19,7 @@ const filesOf = (directory: string): string[] =>
     .map((name) => join(directory, name))
     .filter((path) => statSync(path).isFile());
 
-const leaksIn = (directory: string): string[] =>
-  filesOf(directory).filter((path) => readFileSync(path).includes(ROW));
+const leaksIn = (directory: string): string[] => filesOf(directory).filter((path) => readFileSync(path).includes(ROW));
 
 async function made(): Promise<string> {
   const workdir = join(temporaryDirectory(), 'db');
@@ -92,9 +84,7 @@ describe('the commands', () => {
     const report = succeed('space', '--workdir', workdir, '--json');
     const space = (JSON.parse(report) as { data: SpaceReport }).data;
     expect([space.total_bytes, sumOfBytes(space.categories)]).toEqual([size, size]);
-    expect(space.categories).toContainEqual(
-      expect.objectContaining({ category: 'foreign', bytes: 5 }),
-    );
+    expect(space.categories).toContainEqual(expect.objectContaining({ category: 'foreign', bytes: 5 }));
     const garbage = { category: 'value_log_garbage', bytes: 0 };
     expect(space.categories).toContainEqual(expect.objectContaining(garbage));
   });
@@ -110,22 +100,9 @@ describe('the commands', () => {
     const workdir = await made();
     // The nodes of a local cluster would store their replicas unencrypted.
     const run = ['migrate', 'run', '--workdir', workdir, '--dry-run'];
-    expect(nokv(run, { NOKV_ENCRYPTION_KEY: encryptionKey }).stderr).toContain(
-      'Cannot use an encryption key',
-    );
+    expect(nokv(run, { NOKV_ENCRYPTION_KEY: encryptionKey }).stderr).toContain('Cannot use an encryption key');
     succeed('migrate', 'plan', '--workdir', workdir);
-    succeed(
-      'migrate',
-      'init',
-      '--workdir',
-      workdir,
-      '--store',
-      '1',
-      '--region',
-      '1',
-      '--peer',
-      '1',
-    );
+    succeed('migrate', 'init', '--workdir', workdir, '--store', '1', '--region', '1', '--peer', '1');
     for (const command of ['check', 'regions', 'doctor']) succeed(command, '--workdir', workdir);
     succeed('migrate', 'rollback', '--workdir', workdir);
     expect(succeed('get', 'logged', '--workdir', workdir)).toContain(ROW);
@@ -155,10 +132,7 @@ describe('the adapters', () => {
     await expect(keyless.get('cached')).rejects.toMatchObject({ code: 'NOKV_DENIED' });
     await store.disconnect();
     expect(leaksIn(workdir)).toEqual([]);
-    const remote = new KeyvNokv('nokv://127.0.0.1:1', { encryptionKey }).on(
-      'error',
-      () => undefined,
-    );
+    const remote = new KeyvNokv('nokv://127.0.0.1:1', { encryptionKey }).on('error', () => undefined);
     await expect(remote.get('cached')).rejects.toThrow('encryptionKey');
   });
 });

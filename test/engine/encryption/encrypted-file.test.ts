@@ -41,13 +41,7 @@ describe('an encrypted file', () => {
       model = Buffer.concat([model, bytes]);
     }
     const stored = disk.readFile('/db/a');
-    const key = hkdfSync(
-      'sha256',
-      KEY.encryptionKey,
-      stored.subarray(128, 160),
-      'nokv file v1',
-      32,
-    );
+    const key = hkdfSync('sha256', KEY.encryptionKey, stored.subarray(128, 160), 'nokv file v1', 32);
     const cipher = createCipheriv('aes-256-ctr', Buffer.from(key), Buffer.alloc(16));
     expect(cipher.update(model).equals(stored.subarray(4352))).toBe(true);
   });
@@ -91,8 +85,9 @@ describe('an encrypting file system', () => {
     const { disk, fs, file } = created();
     put(file, 'abc', 0);
     disk.open('/outside', 'create').close();
-    for (const path of ['/db2', '/x/../db/b'])
+    for (const path of ['/db2', '/x/../db/b']) {
       expect(() => fs.open(path, 'create')).toThrow('writes stay in the workdir');
+    }
     expect(() => fs.link('/outside', '/db/b')).toThrow('EXDEV');
     expect(() => fs.rename('/db/a', '/b')).toThrow('EXDEV');
     expect(() => fs.rename('/db/a', '/db/CURRENT')).toThrow('EXDEV');

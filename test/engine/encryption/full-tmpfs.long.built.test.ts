@@ -1,4 +1,8 @@
-/** An encrypted database needs new files after an open and after a failed write. A real file system without a free block refuses those. */
+/**
+ * An encrypted database needs new files after an open and after a failed write. A real file system without a free block
+ * refuses those.
+ */
+
 import { spawnSync } from 'node:child_process';
 import { expect, it } from 'vitest';
 import { outputOf, ROOT, runAsync } from '../../commands/support/spawn.js';
@@ -11,8 +15,7 @@ const onTmpfs = (directory: string, ...command: string[]): string[] => [
   ...[directory, ...command],
 ];
 
-const hasMounts = (): boolean =>
-  hasOptional('mounts', spawnSync('unshare', onTmpfs('/tmp', 'true')).status === 0);
+const hasMounts = (): boolean => hasOptional('mounts', spawnSync('unshare', onTmpfs('/tmp', 'true')).status === 0);
 
 const PROGRAM = `
   import assert from 'node:assert/strict';

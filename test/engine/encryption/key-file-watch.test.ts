@@ -1,4 +1,5 @@
 /** An open database puts back its lost key files. */
+
 import { mkdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, vi } from 'vitest';
@@ -58,10 +59,7 @@ it('leaves a workdir alone that was emptied, and the key files of another databa
 
 it('a real database does not advise a reopen, and has its key files again when it has closed', async () => {
   const home = temporaryDirectory();
-  const [workdir, options] = [
-    join(home, 'db'),
-    { encryptionKey: A, valueEncoding: 'utf8' } as const,
-  ];
+  const [workdir, options] = [join(home, 'db'), { encryptionKey: A, valueEncoding: 'utf8' } as const];
   const db = await open(workdir, options);
   await db.put('pin', '4711');
   for (const name of NAMES) rmSync(join(workdir, name));

@@ -1,4 +1,5 @@
 /** A mistake with a key has its own error, changes no file, and never gives plain files. */
+
 import { inspect } from 'node:util';
 import { describe, expect, it } from 'vitest';
 import { parseKeys } from '../../../src/base/crypto/secret-key.js';
@@ -13,10 +14,10 @@ import { KEEP_UNSYNCED, LOSE_UNSYNCED } from '../../../src/sim/env/mem-crash.js'
 import { MemFs } from '../../../src/sim/env/mem-fs.js';
 import { findPlainFile } from '../../../src/sim/world/encryption.js';
 import { fingerprint, openOn, WORKDIR } from '../../crash/simulation.js';
+import { LocalMachine } from '../../members/local-machine.js';
 import { expectNothingPlain } from '../../support/encryption.js';
 import { overwrite } from '../../support/files.js';
 import { createDbEnv, filesBelow, flip, text } from '../db-fixture.js';
-import { LocalMachine } from '../../members/local-machine.js';
 
 const [A, B] = ['a1'.repeat(32), 'b2'.repeat(32)];
 const [FIRST, SECOND] = ['/db/NOKV-KEY', '/db/NOKV-KEY.copy'];
@@ -43,12 +44,7 @@ async function rowOn(fs: MemFs, options: OpenOptions): Promise<string | undefine
 }
 
 const change = (fs: MemFs, from: string, to: string): Promise<string> =>
-  changeWorkdirKey(
-    createDbEnv(7, fs),
-    WORKDIR,
-    parseKeys(from, 'from'),
-    parseKeys(to, 'to')[0] as SecretKey,
-  );
+  changeWorkdirKey(createDbEnv(7, fs), WORKDIR, parseKeys(from, 'from'), parseKeys(to, 'to')[0] as SecretKey);
 
 function replace(fs: MemFs, path: string, bytes: Uint8Array): void {
   fs.remove(path);
@@ -71,8 +67,9 @@ describe('the key of a workdir', () => {
     ['not-encrypted', false, { encryptionKey: A }],
   ] as const)('is refused as %s, and nothing changes', async (reason, key, options) => {
     const fs = await made(key);
-    for (const readOnly of [false, true])
+    for (const readOnly of [false, true]) {
       await expect(rowOn(fs, { ...options, readOnly })).rejects.toMatchObject(denied(reason));
+    }
     const env = withKeys(createDbEnv(1, fs), options);
     await expect(checkWorkdir(env, WORKDIR)).rejects.toMatchObject(denied(reason));
     expect(fs.operations()).toEqual([]);
@@ -133,18 +130,14 @@ describe('the key files of a workdir', () => {
   const harms = {
     missing: (fs: MemFs, path: string) => Promise.resolve(fs.remove(path)),
     damaged: (fs: MemFs, path: string) => Promise.resolve(flip(fs, path, 90)),
-    foreign: async (fs: MemFs, path: string) =>
-      replace(fs, path, (await made(A, 2)).readFile(path)),
+    foreign: async (fs: MemFs, path: string) => replace(fs, path, (await made(A, 2)).readFile(path)),
   };
 
   describe.each(Object.entries(harms))('that are %s', (_, harm) => {
     it.each([FIRST, SECOND])('are reported and repaired if only %s is', async (path) => {
       const fs = await made(A);
       await harm(fs, path);
-      const report = await checkWorkdir(
-        withKeys(createDbEnv(1, fs), { encryptionKey: A }),
-        WORKDIR,
-      );
+      const report = await checkWorkdir(withKeys(createDbEnv(1, fs), { encryptionKey: A }), WORKDIR);
       expect(report).toMatchObject({ is_sound: true, findings: [{ kind: 'key' }] });
       expect(await rowOn(fs, { encryptionKey: A })).toBe(ROW);
       expect(fs.readFile(FIRST)).toEqual(fs.readFile(SECOND));
@@ -179,10 +172,7 @@ describe('the key files of a workdir', () => {
 
   it('change while the database is open, but not twice at once', async () => {
     const { db, env } = await openOn(await made(A), { encryptionKey: A });
-    const results = await Promise.allSettled([
-      change(env.fs, A, B),
-      change(env.fs, A, 'c3'.repeat(32)),
-    ]);
+    const results = await Promise.allSettled([change(env.fs, A, B), change(env.fs, A, 'c3'.repeat(32))]);
     expect(results).toMatchObject([{ status: 'fulfilled' }, { reason: { code: 'NOKV_LOCKED' } }]);
     await db.put('logged', 'later');
     await db.compact();

@@ -1,4 +1,5 @@
 /** The writers of an encrypted workdir never use an offset twice, however many writes fail. The file asserts that. */
+
 import { expect, it } from 'vitest';
 import { Prng } from '../../../src/base/prng.js';
 import { MemFs } from '../../../src/sim/env/mem-fs.js';
@@ -24,8 +25,7 @@ it.each(seeds(10, 200))('keeps exactly the acknowledged writes, seed %i', async 
     const check = (): void => {
       const rows = [...db.scan()];
       expect(rows.length).toBe(model.size);
-      for (const { key, value } of rows)
-        expect(text(value) === model.get(text(key)!), text(key)).toBe(true);
+      for (const { key, value } of rows) expect(text(value) === model.get(text(key)!), text(key)).toBe(true);
     };
     const write = async (): Promise<void> => {
       if (random.chance(1, 15)) {
@@ -39,9 +39,7 @@ it.each(seeds(10, 200))('keeps exactly the acknowledged writes, seed %i', async 
       }));
       const options = { durability: random.chance(1, 4) ? 'disk' : 'os' } as const;
       try {
-        await (rows.length > 1
-          ? db.batch(rows, options)
-          : db.put(rows[0]!.key, rows[0]!.value, options));
+        await (rows.length > 1 ? db.batch(rows, options) : db.put(rows[0]!.key, rows[0]!.value, options));
         for (const { key, value } of rows) model.set(key, value);
       } catch (error) {
         expect(error, String(error)).toMatchObject(REFUSED);

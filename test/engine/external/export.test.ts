@@ -1,4 +1,5 @@
 /** Tests the contents of exported tables, and that ingesting them reproduces the data. */
+
 import { describe, expect, it } from 'vitest';
 import { Prng } from '../../../src/base/prng.js';
 import type { Db } from '../../../src/engine/db.js';
@@ -8,7 +9,10 @@ import { repetitions } from '../../support/depth.js';
 import { createFile } from '../../support/files.js';
 import { openSim, rowsOf, text, TINY } from '../db-fixture.js';
 
-/** Lists all stored entries in order. It omits the sequence numbers of ordinary writes, because an ingest reassigns them. */
+/**
+ * Lists all stored entries in order. It omits the sequence numbers of ordinary writes, because an ingest reassigns
+ * them.
+ */
 function stored(db: Db): string[] {
   return [...db.storedEntries()].map(({ family, key, kind, version, seq, expiresAt, value }) => {
     const name = version === seq ? 'ordinary' : `version ${version}`;
@@ -53,8 +57,9 @@ describe('Db.exportTables', () => {
       await db.put('key', 'head');
       await db.put('key', 'locked', { columnFamily: 'lock' });
       await db.deleteRange('a', 'b', { columnFamily: nameOfFamily(FAMILY_ELEMENTS) });
-      for (const family of COLLECTION_FAMILIES)
+      for (const family of COLLECTION_FAMILIES) {
         await db.put('key', `row ${family}`, { columnFamily: nameOfFamily(family) });
+      }
       expect(stored(await copyInto(db, allVersions))).toEqual(stored(db));
       expect(await db.exportTables({ prefix: 'k' }, '/part')).toHaveLength(1);
     },
@@ -156,8 +161,9 @@ describe('Db.exportTables', () => {
     await db.exportTables({}, '/out');
     await db.deleteRange('c', 'd');
     await db.put('cc', 'managed', { version: 2000 });
-    await expect(
-      db.exportTables({ prefix: 'c' }, '/more', { allVersions: true }),
-    ).rejects.toMatchObject({ code: 'NOKV_INVALID', details: { key: 'cc' } });
+    await expect(db.exportTables({ prefix: 'c' }, '/more', { allVersions: true })).rejects.toMatchObject({
+      code: 'NOKV_INVALID',
+      details: { key: 'cc' },
+    });
   });
 });

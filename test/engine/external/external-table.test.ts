@@ -1,4 +1,5 @@
 /** External tables as the table reader sees them: numbers with a base, and what verification finds. */
+
 import { describe, expect, it } from 'vitest';
 import { BlockCache } from '../../../src/engine/cache/block-cache.js';
 import { KIND_PUT, KIND_VALUE_POINTER } from '../../../src/engine/entry.js';
@@ -27,10 +28,7 @@ const ROWS: readonly Row[] = [
   { key: 'b', version: 7, seq: 2 },
 ];
 
-function write(
-  rows: readonly Row[],
-  external?: () => ExternalFacts,
-): { fs: MemFs; meta: TableMeta } {
+function write(rows: readonly Row[], external?: () => ExternalFacts): { fs: MemFs; meta: TableMeta } {
   const { fs } = createSimEnv(1);
   const file = fs.open(PATH, 'create');
   const builder = new TableBuilder(file, {
@@ -68,8 +66,7 @@ const inTree = (meta: TableMeta, seqBase: number): TableMeta => ({
   seqBase,
 });
 
-const open = (fs: MemFs, meta: TableMeta): TableReader =>
-  TableReader.open(fs, PATH, meta, new BlockCache(1 << 20));
+const open = (fs: MemFs, meta: TableMeta): TableReader => TableReader.open(fs, PATH, meta, new BlockCache(1 << 20));
 
 describe('an external table', () => {
   it('shows its entries with their numbers from the base on', () => {
@@ -102,14 +99,12 @@ describe('an external table', () => {
 
   it('is distinguished from an ordinary one, both by the manifest and by its own content', () => {
     const external = write(ROWS, factsOf(ROWS));
-    expect(() => open(external.fs, { ...external.meta, fileNumber: 9 })).toThrow(
-      'table kind differs',
-    );
+    expect(() => open(external.fs, { ...external.meta, fileNumber: 9 })).toThrow('table kind differs');
     const ordinary = write(ROWS);
     expect(() => open(ordinary.fs, inTree(ordinary.meta, 0))).toThrow('table kind differs');
-    expect(() =>
-      open(external.fs, { ...inTree(external.meta, 1), identity: '1123456789abcdef' }),
-    ).toThrow('identity differs');
+    expect(() => open(external.fs, { ...inTree(external.meta, 1), identity: '1123456789abcdef' })).toThrow(
+      'identity differs',
+    );
   });
 
   it('fails verification if its properties are wrong or it holds a value pointer', () => {

@@ -1,7 +1,8 @@
 /**
- * Interrupts an ingest of several tables at every disk operation, with a kill, a power loss or a failing call. The ingest must be atomic,
- * and must not lose its source files.
+ * Interrupts an ingest of several tables at every disk operation, with a kill, a power loss or a failing call. The
+ * ingest must be atomic, and must not lose its source files.
  */
+
 import { describe, expect, it } from 'vitest';
 import { IoError } from '../../../src/base/errors.js';
 import { type Db, openDb } from '../../../src/engine/db.js';
@@ -50,11 +51,12 @@ async function prepare(): Promise<Machine> {
 }
 
 const contents = (fs: MemFs, paths: readonly string[]): (string | undefined)[] =>
-  paths.map((path) =>
-    fs.stat(path) === undefined ? undefined : Buffer.from(fs.readFile(path)).toString('latin1'),
-  );
+  paths.map((path) => (fs.stat(path) === undefined ? undefined : Buffer.from(fs.readFile(path)).toString('latin1')));
 
-/** Opens the crashed disk, and checks that the ingest was atomic, left no stray file, and can be repeated from the remaining files. */
+/**
+ * Opens the crashed disk, and checks that the ingest was atomic, left no stray file, and can be repeated from the
+ * remaining files.
+ */
 async function check(
   fs: MemFs,
   paths: readonly string[],
@@ -68,8 +70,9 @@ async function check(
   expect(rows, what).toEqual(isAfter ? AFTER : BEFORE);
   if (mustBeThere) expect(isAfter, what).toBe(true);
   const left = contents(fs, paths);
-  if (isAfter) left.forEach((one, i) => expect([undefined, sources[i]], what).toContain(one));
-  else {
+  if (isAfter) {
+    left.forEach((one, i) => expect([undefined, sources[i]], what).toContain(one));
+  } else {
     expect(left, what).toEqual(sources);
     await db.ingest(paths, { move: true });
     expect(rowsOf(db.scan()), what).toEqual(AFTER);

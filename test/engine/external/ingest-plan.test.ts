@@ -35,12 +35,8 @@ function metaOf(from: string, to: string, fields: Partial<TableMeta> = {}): Tabl
 }
 
 /** Levels as lists of [from, to]. */
-function versionOf(
-  levels: Readonly<Record<number, readonly (readonly [string, string])[]>>,
-): Version {
-  const tables = EMPTY_VERSION.levels.map((_, level) =>
-    (levels[level] ?? []).map(([from, to]) => metaOf(from, to)),
-  );
+function versionOf(levels: Readonly<Record<number, readonly (readonly [string, string])[]>>): Version {
+  const tables = EMPTY_VERSION.levels.map((_, level) => (levels[level] ?? []).map(([from, to]) => metaOf(from, to)));
   return { ...EMPTY_VERSION, levels: tables };
 }
 
@@ -52,8 +48,7 @@ const placed = (facts: ExternalFacts, meta: Partial<TableMeta> = {}): PlacedTabl
 });
 
 describe('levelFor', () => {
-  const level = (version: Version, claims = new Claims()): number =>
-    levelFor(version, claims, range('m', 'n'));
+  const level = (version: Version, claims = new Claims()): number => levelFor(version, claims, range('m', 'n'));
 
   it('is the last level unless something overlaps in it or above', () => {
     expect(level(versionOf({}))).toBe(6);

@@ -1,4 +1,5 @@
 /** Ingest of a symlink, on the real disk: the simulated one has none. */
+
 import { lstatSync, mkdirSync, readdirSync, rmSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
@@ -6,8 +7,8 @@ import { openDb } from '../../../src/engine/db.js';
 import { TableWriter } from '../../../src/engine/external/table-writer.js';
 import { realDisk } from '../../env/real-disk.js';
 import { temporaryDirectory } from '../../env/temp-directory.js';
-import { rowsOf } from '../db-fixture.js';
 import { hasPosix } from '../../support/requires.js';
+import { rowsOf } from '../db-fixture.js';
 
 describe.runIf(hasPosix('symbolic links'))('an ingest of a symlink', () => {
   it.each([true, false])('ingests the file that it points to, with move %s', async (move) => {

@@ -1,12 +1,13 @@
 /** Tests ingest and export through the database: visibility, ordering and refusals. */
+
 import { describe, expect, it, vi } from 'vitest';
+import type { Env } from '../../../src/base/env.js';
 import { ALL_KEYS } from '../../../src/engine/compaction/job-spec.js';
 import { type Db } from '../../../src/engine/db.js';
-import type { BuiltTable } from '../../../src/engine/external/built-table.js';
-import { TableWriter, type TableWriterOptions } from '../../../src/engine/external/table-writer.js';
-import { INGEST_LANE } from '../../../src/engine/external/ingest.js';
-import type { Env } from '../../../src/base/env.js';
 import { openDb } from '../../../src/engine/db.js';
+import type { BuiltTable } from '../../../src/engine/external/built-table.js';
+import { INGEST_LANE } from '../../../src/engine/external/ingest.js';
+import { TableWriter, type TableWriterOptions } from '../../../src/engine/external/table-writer.js';
 import { SYSTEM_FAMILY } from '../../../src/requests/families.js';
 import { RUN_MANUALLY } from '../../../src/sim/env/sim-executor.js';
 import { createFile } from '../../support/files.js';
@@ -149,9 +150,7 @@ describe('Db.ingest', () => {
     for (const version of [1, 2, 3, 17, 40]) {
       expect(text(db.get('k', { version }))).toBe(`v${version}`);
     }
-    expect([...db.versions('k')].map((one) => one.version)).toEqual(
-      Array.from({ length: 40 }, (_, i) => 40 - i),
-    );
+    expect([...db.versions('k')].map((one) => one.version)).toEqual(Array.from({ length: 40 }, (_, i) => 40 - i));
     await db.compact();
     expect(text(db.get('k', { version: 3 }))).toBe('v3');
   });
@@ -179,11 +178,7 @@ describe('Db.ingest', () => {
     const cases: [string[], string, object][] = [
       [['/in/none.sst'], 'NOKV_NOT_FOUND', { file: '/in/none.sst', offset: 0 }],
       [['/in'], 'NOKV_INVALID', { file: '/in' }],
-      [
-        [write('/in/empty.sst', new Uint8Array(0))],
-        'NOKV_CORRUPTION',
-        { file: '/in/empty.sst', offset: 0 },
-      ],
+      [[write('/in/empty.sst', new Uint8Array(0))], 'NOKV_CORRUPTION', { file: '/in/empty.sst', offset: 0 }],
       [[write('/in/cut.sst', sound.slice(0, -1))], 'NOKV_CORRUPTION', { file: '/in/cut.sst' }],
       [[write('/in/bad.sst', damaged)], 'NOKV_CORRUPTION', { file: '/in/bad.sst', offset: 0 }],
       [[foreign], 'NOKV_INVALID', { file: foreign }],

@@ -1,7 +1,9 @@
 /**
- * A random program of writes, range deletes, ingests, exports, snapshots, compactions, kills and reopens against a sorted map,
- * with background jobs cut into small steps between the writes. Some ingests run at the same time as a manual compaction.
+ * A random program of writes, range deletes, ingests, exports, snapshots, compactions, kills and reopens against a
+ * sorted map, with background jobs cut into small steps between the writes. Some ingests run at the same time as a
+ * manual compaction.
  */
+
 import { describe, expect, it } from 'vitest';
 import { Prng } from '../../../src/base/prng.js';
 import { type Db, openDb } from '../../../src/engine/db.js';
@@ -9,9 +11,9 @@ import { TableWriter } from '../../../src/engine/external/table-writer.js';
 import { startJob } from '../../../src/engine/jobs.js';
 import type { OpenOptions } from '../../../src/engine/options.js';
 import type { Snapshot } from '../../../src/engine/read/snapshot.js';
-import { randomSteps } from '../../../src/sim/env/sim-executor.js';
 import type { MemFs } from '../../../src/sim/env/mem-fs.js';
 import { createSimEnv, type SimEnv } from '../../../src/sim/env/sim-env.js';
+import { randomSteps } from '../../../src/sim/env/sim-executor.js';
 import { repetitions } from '../../support/depth.js';
 import { rowsOf, text, TINY, WORKDIR } from '../db-fixture.js';
 
@@ -117,7 +119,10 @@ class Program {
     for (const path of paths) expect(this.env.fs.stat(path) === undefined).toBe(move);
   }
 
-  /** Compacts again and again while tiny tables are ingested. Their keys are new, so they land in the gaps between the older tables. */
+  /**
+   * Compacts again and again while tiny tables are ingested. Their keys are new, so they land in the gaps between the
+   * older tables.
+   */
   async #ingestBesideCompaction(): Promise<void> {
     const prefix = `m${++this.#tables}.`;
     let left = 12;

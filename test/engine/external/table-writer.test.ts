@@ -1,4 +1,5 @@
 /** The table writer: order, splitting, what it refuses, and what is left on disk. */
+
 import { describe, expect, it } from 'vitest';
 import { BlockCache } from '../../../src/engine/cache/block-cache.js';
 import { TableWriter, type TableWriterOptions } from '../../../src/engine/external/table-writer.js';
@@ -41,9 +42,7 @@ describe('TableWriter', () => {
     writer.put('b', '1');
     expect(() => writer.put('a', '1')).toThrow('Cannot add key a: keys must ascend');
     expect(() => writer.put('b', '1')).toThrow('Cannot add key b: it was added already');
-    expect(() => writer.put('b', '1', { version: 3 })).toThrow(
-      'Cannot add key b: it has writes with',
-    );
+    expect(() => writer.put('b', '1', { version: 3 })).toThrow('Cannot add key b: it has writes with');
     writer.put('c', '1', { version: 3 });
     expect(() => writer.put('c', '1', { version: 3 })).toThrow('was added already');
     expect(() => writer.put('c', '1', { version: 4 })).toThrow('was added already');
@@ -51,9 +50,7 @@ describe('TableWriter', () => {
     expect(() => writer.deleteRange('c', 'd')).toThrow('it begins before what was added');
     writer.deleteRange('m', 'p');
     expect(() => writer.put('d', '1')).toThrow('a range delete behind it was added');
-    expect(() => writer.put('n', '1', { version: 1 })).toThrow(
-      'has writes with an explicit version',
-    );
+    expect(() => writer.put('n', '1', { version: 1 })).toThrow('has writes with an explicit version');
     writer.put('p', '1', { version: 1 });
     expect(() => writer.deleteRange('z', 'y')).toThrow(RangeError);
     expect(await writer.finish()).toMatchObject([{ entries: 4, rangeDeletes: 1 }]);
@@ -73,9 +70,7 @@ describe('TableWriter', () => {
     const tables = await writer.finish();
     expect(tables.length).toBeGreaterThan(2);
     for (let i = 1; i < tables.length; i++) {
-      expect((text(tables[i - 1]?.last) as string) <= (text(tables[i]?.first) as string)).toBe(
-        true,
-      );
+      expect((text(tables[i - 1]?.last) as string) <= (text(tables[i]?.first) as string)).toBe(true);
     }
     await db.ingest(tables.map(({ file }) => file));
     const keys = rowsOf(db.scan({ gte: 'k150', lt: 'k390' })).map((row) => row.slice(0, 4));
@@ -150,16 +145,8 @@ describe('freeBase', () => {
     const sound = { maxOrdinarySeq: 2, managed: { maxVersion: 5, minOffset: -1, maxOffset: 3 } };
     expect(decodeExternalFacts(sound)).toEqual(sound);
     expect(decodeExternalFacts({ maxOrdinarySeq: 2, managed: null })).toBeDefined();
-    const bad: unknown[] = [
-      null,
-      {},
-      { maxOrdinarySeq: 1.5, managed: null },
-      { maxOrdinarySeq: 1 },
-    ];
-    bad.push(
-      { ...sound, managed: {} },
-      { ...sound, managed: { ...sound.managed, maxOffset: 'x' } },
-    );
+    const bad: unknown[] = [null, {}, { maxOrdinarySeq: 1.5, managed: null }, { maxOrdinarySeq: 1 }];
+    bad.push({ ...sound, managed: {} }, { ...sound, managed: { ...sound.managed, maxOffset: 'x' } });
     for (const one of bad) expect(decodeExternalFacts(one)).toBeUndefined();
   });
 });

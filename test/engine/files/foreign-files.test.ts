@@ -1,4 +1,5 @@
 /** Tests foreign entries in a workdir on the real disk: directories, pipes and symbolic links. */
+
 import { execFileSync } from 'node:child_process';
 import { lstatSync, mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -110,8 +111,7 @@ describe.runIf(hasPosix())('a link in a workdir', () => {
 it('the socket that a killed member was preparing is not foreign', async () => {
   const workdir = await makeWorkdir();
   mkdirSync(join(workdir, 'LOCK.draft-x'));
-  for (const name of ['LOCK.draft-x.socket', 'notes'])
-    writeFileSync(join(workdir, 'LOCK.draft-x', name), '');
+  for (const name of ['LOCK.draft-x.socket', 'notes']) writeFileSync(join(workdir, 'LOCK.draft-x', name), '');
   expect(await foreignIn(workdir)).toEqual(['LOCK.draft-x/notes']);
 });
 
@@ -142,15 +142,12 @@ describe('a foreign directory that cannot be read', () => {
     expect(report.findings.map(({ file }) => file)).toEqual(listed);
   });
 
-  it.each(['vlog', 'vlog/bucket-000'])(
-    'is an error if it belongs to the database: %s',
-    async (directory) => {
-      const workdir = await makeWorkdir();
-      mkdirSync(join(workdir, 'vlog/bucket-000'), { recursive: true });
-      const fs = new UnreadableFs(directory, 'EACCES');
-      expect(() => listWorkdir(fs, workdir)).toThrow('EACCES');
-    },
-  );
+  it.each(['vlog', 'vlog/bucket-000'])('is an error if it belongs to the database: %s', async (directory) => {
+    const workdir = await makeWorkdir();
+    mkdirSync(join(workdir, 'vlog/bucket-000'), { recursive: true });
+    const fs = new UnreadableFs(directory, 'EACCES');
+    expect(() => listWorkdir(fs, workdir)).toThrow('EACCES');
+  });
 });
 
 describe('a file number that this database cannot have allocated', () => {

@@ -3,15 +3,7 @@ import { NokvError } from '../../../src/base/errors.js';
 import { FrugalFs } from '../../../src/engine/files/frugal-fs.js';
 import { createSimEnv } from '../../../src/sim/env/sim-env.js';
 import { createFile } from '../../support/files.js';
-import {
-  killAndReopen,
-  openSim,
-  type OpenedDb,
-  reopen,
-  rowsOf,
-  text,
-  TINY,
-} from '../db-fixture.js';
+import { killAndReopen, openSim, type OpenedDb, reopen, rowsOf, text, TINY } from '../db-fixture.js';
 
 const MANY = { ...TINY, autoCompaction: false, valueThreshold: 500 };
 

@@ -1,4 +1,5 @@
 /** `versions` and `storedEntries` pin the state at the time of the call, and release it however they end. */
+
 import { beforeEach, describe, expect, it } from 'vitest';
 import { AssertionError } from '../../../src/base/assert.js';
 import type { Db } from '../../../src/engine/db.js';
@@ -72,9 +73,7 @@ describe.each(LISTINGS)('%s', (_name, list) => {
 
 describe('ReadState.retain', () => {
   it('keeps nothing when one of the sources is gone', () => {
-    const source = (
-      references: number,
-    ): { references: number; retain(): void; release(): void } => ({
+    const source = (references: number): { references: number; retain(): void; release(): void } => ({
       references,
       retain() {
         if (this.references === 0) throw new AssertionError('gone');
@@ -90,9 +89,7 @@ describe('ReadState.retain', () => {
       const sealed = [first, second] as ReadState['sealed'];
       const state = new ReadState(active as ReadState['active'], sealed, tree as ReadState['tree']);
       expect(() => state.retain()).toThrow(AssertionError);
-      expect(sources.map(({ references }) => references)).toEqual(
-        [0, 1, 2, 3].map((i) => (i === gone ? 0 : 1)),
-      );
+      expect(sources.map(({ references }) => references)).toEqual([0, 1, 2, 3].map((i) => (i === gone ? 0 : 1)));
     }
   });
 });

@@ -1,4 +1,5 @@
 /** Discarding the files of a failed step never hides the error of that step. */
+
 import { expect, it, vi } from 'vitest';
 import { discardFiles } from '../../../src/engine/files/new-files.js';
 import { createSimEnv } from '../../../src/sim/env/sim-env.js';

@@ -1,4 +1,7 @@
-/** A workdir may hold the user's files, also in subdirectories whose names NoKV uses itself. No clean-up deletes them. */
+/**
+ * A workdir may hold the user's files, also in subdirectories whose names NoKV uses itself. No clean-up deletes them.
+ */
+
 import { expect, it } from 'vitest';
 import { RUN_NOTE_NAME } from '../../../src/backup/log/run-note.js';
 import { openDb } from '../../../src/engine/db.js';
@@ -24,17 +27,14 @@ it.each([
   ['outgoing', ['rows-000001.sst']],
   ['corrupt', ['00007.sst', '00008.vlog']],
   ['raft', ['00009.rlog']],
-])(
-  'a migration, a store and a rollback delete only their own files from %s/',
-  async (directory, own) => {
-    const env = envOn(1);
-    const newEnv = (): SimEnv => envOn(2, env.fs, env.clock);
-    await (await openDb(env, WORKDIR, {})).close();
-    create(env, directory, ['orders.csv', ...own]);
-    await during(env, initWorkdir(newEnv, WORKDIR, MEMBER));
-    const store = await during(env, serve(newEnv()));
-    await during(env, store.close());
-    await during(env, rollBackWorkdir(newEnv, WORKDIR));
-    expect(env.fs.list(`${WORKDIR}/${directory}`)).toEqual(['orders.csv']);
-  },
-);
+])('a migration, a store and a rollback delete only their own files from %s/', async (directory, own) => {
+  const env = envOn(1);
+  const newEnv = (): SimEnv => envOn(2, env.fs, env.clock);
+  await (await openDb(env, WORKDIR, {})).close();
+  create(env, directory, ['orders.csv', ...own]);
+  await during(env, initWorkdir(newEnv, WORKDIR, MEMBER));
+  const store = await during(env, serve(newEnv()));
+  await during(env, store.close());
+  await during(env, rollBackWorkdir(newEnv, WORKDIR));
+  expect(env.fs.list(`${WORKDIR}/${directory}`)).toEqual(['orders.csv']);
+});

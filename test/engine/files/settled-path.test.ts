@@ -1,22 +1,16 @@
 /**
- * Tests stored paths on the real disk. The working directory changes and symbolic links are retargeted while a database, a table writer, an
- * ingest or a socket uses a path.
+ * Tests stored paths on the real disk. The working directory changes and symbolic links are retargeted while a
+ * database, a table writer, an ingest or a socket uses a path.
  */
-import {
-  existsSync,
-  mkdirSync,
-  readdirSync,
-  symlinkSync,
-  unlinkSync,
-  writeFileSync,
-} from 'node:fs';
+
+import { existsSync, mkdirSync, readdirSync, symlinkSync, unlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
+import { loadOptions } from '../../../src/api/open-workdir.js';
 import { openDb } from '../../../src/engine/db.js';
 import { TableWriter } from '../../../src/engine/external/table-writer.js';
 import { settledFile } from '../../../src/engine/files/settled-path.js';
 import { NodeNet } from '../../../src/env/net/node-net.js';
-import { loadOptions } from '../../../src/api/open-workdir.js';
 import { realDisk } from '../../env/real-disk.js';
 import { temporaryDirectory } from '../../env/temp-directory.js';
 import { hasPosix } from '../../support/requires.js';
@@ -125,27 +119,21 @@ describe('other stored paths', () => {
     expect(await options).toEqual({ cacheBytes: 2 ** 20 });
   });
 
-  it.runIf(hasPosix())(
-    'let a listener remove its own socket file, and no other of that name',
-    async () => {
-      const { base, go } = twoPlaces();
-      const listen = () =>
-        new NodeNet().listen({ path: 'redis.sock' }, undefined, () => {
-          throw new Error('unexpected connection');
-        });
-      go('one');
-      const one = await listen();
-      go('two');
-      const two = await listen();
-      expect([one.address, two.address]).toEqual(['redis.sock', 'redis.sock']);
-      await one.close();
-      expect([existsSync(join(base, 'one', 'redis.sock')), existsSync('redis.sock')]).toEqual([
-        false,
-        true,
-      ]);
-      await two.close();
-    },
-  );
+  it.runIf(hasPosix())('let a listener remove its own socket file, and no other of that name', async () => {
+    const { base, go } = twoPlaces();
+    const listen = () =>
+      new NodeNet().listen({ path: 'redis.sock' }, undefined, () => {
+        throw new Error('unexpected connection');
+      });
+    go('one');
+    const one = await listen();
+    go('two');
+    const two = await listen();
+    expect([one.address, two.address]).toEqual(['redis.sock', 'redis.sock']);
+    await one.close();
+    expect([existsSync(join(base, 'one', 'redis.sock')), existsSync('redis.sock')]).toEqual([false, true]);
+    await two.close();
+  });
 });
 
 describe.runIf(hasPosix('symbolic links'))('settledFile', () => {

@@ -1,12 +1,15 @@
-/** Decrypts a workdir or a backup target as docs/internals/formats/encryption.md describes it. It must use no code of NoKV. */
+/**
+ * Decrypts a workdir or a backup target as docs/internals/formats/encryption.md describes it. It must use no code of
+ * NoKV.
+ */
+
 import { createDecipheriv, createHmac, hkdfSync } from 'node:crypto';
 
 /** Contents by their path within the place. */
 export type Files = Map<string, Buffer>;
 
 const NOTHING = Buffer.alloc(0);
-const PLAIN_NAMES =
-  /^(CURRENT|LOCK|MODE\.json|MIGRATION_PROGRESS\.json|RESTORING|NOKV-KEY|\.gitignore)(\.|$)/;
+const PLAIN_NAMES = /^(CURRENT|LOCK|MODE\.json|MIGRATION_PROGRESS\.json|RESTORING|NOKV-KEY|\.gitignore)(\.|$)/;
 
 const derive = (key: Buffer, info: string, salt: Buffer = NOTHING): Buffer =>
   Buffer.from(hkdfSync('sha256', key, salt, info, 32));

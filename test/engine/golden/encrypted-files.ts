@@ -1,9 +1,11 @@
 /**
- * Describes encrypted-1.json, which release 0.9.0 has written. Never write it again to make a test pass, because users have such bytes.
+ * Describes encrypted-1.json, which release 0.9.0 has written. Never write it again to make a test pass, because users
+ * have such bytes.
  *
- * `/db` is a workdir that was not closed, with a table, a value log, and a WAL that ends with a sync trailer. `/backups` has its full
- * backup and its change log, in which one object has two pieces.
+ * `/db` is a workdir that was not closed, with a table, a value log, and a WAL that ends with a sync trailer.
+ * `/backups` has its full backup and its change log, in which one object has two pieces.
  */
+
 import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import type { Files } from './decrypt.js';
@@ -27,7 +29,5 @@ export function goldenFilesOf(place: 'db' | 'backups'): Files {
   const json = readFileSync(new URL('encrypted-1.json', import.meta.url), 'utf8');
   const all = Object.entries(JSON.parse(json) as Record<string, string>);
   const own = all.filter(([path]) => path.startsWith(`/${place}/`));
-  return new Map(
-    own.map(([path, text]) => [path.slice(place.length + 2), Buffer.from(text, 'base64')]),
-  );
+  return new Map(own.map(([path, text]) => [path.slice(place.length + 2), Buffer.from(text, 'base64')]));
 }

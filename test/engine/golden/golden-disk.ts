@@ -1,4 +1,5 @@
 /** Puts golden files on a simulated disk. */
+
 import { readFileSync } from 'node:fs';
 import type { MemFs } from '../../../src/sim/env/mem-fs.js';
 import type { SimEnv } from '../../../src/sim/env/sim-env.js';

@@ -1,9 +1,10 @@
 /** Workdirs that older builds wrote open with all their data, and accept further writes. */
+
 import { describe, expect, it } from 'vitest';
 import { openDb } from '../../../src/engine/db.js';
 import { TableWriter } from '../../../src/engine/external/table-writer.js';
-import { FORMAT_VERSION_WRITTEN_MIN } from '../../../src/log/format-version.js';
 import { FOOTER_BYTES } from '../../../src/engine/sst/format.js';
+import { FORMAT_VERSION_WRITTEN_MIN } from '../../../src/log/format-version.js';
 import type { SimEnv } from '../../../src/sim/env/sim-env.js';
 import { createDbEnv, rowsOf, text, WORKDIR } from '../db-fixture.js';
 import { diskOf } from './golden-disk.js';
@@ -86,11 +87,7 @@ describe('a workdir of format version 3', () => {
 
 /** The checksum types in the footers of tables and the headers of value-log segments, ascending. */
 function checksumTypesOf(env: SimEnv): { sst: number[]; vlog: number[] } {
-  const typesOf = (
-    directory: string,
-    extension: string,
-    at: (length: number) => number,
-  ): number[] => {
+  const typesOf = (directory: string, extension: string, at: (length: number) => number): number[] => {
     const types = env.fs
       .list(directory)
       .filter((name) => name.endsWith(extension))

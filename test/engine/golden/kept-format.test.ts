@@ -1,16 +1,17 @@
 /** A workdir keeps its format until its owner upgrades it or uses a feature that needs a newer one. */
+
 import { describe, expect, it } from 'vitest';
 import { type Db, openDb } from '../../../src/api/open.js';
 import { restoreWith } from '../../../src/backup/restore/restore-workdir.js';
-import { openClusterDb } from '../../../src/engine/region/cluster-db.js';
 import { openDb as openEngine } from '../../../src/engine/db.js';
 import { TableWriter } from '../../../src/engine/external/table-writer.js';
-import { FOOTER_BYTES } from '../../../src/engine/sst/format.js';
 import { CLUSTER, writeMode } from '../../../src/engine/files/mode-file.js';
-import type { SimEnv } from '../../../src/sim/env/sim-env.js';
+import { openClusterDb } from '../../../src/engine/region/cluster-db.js';
+import { FOOTER_BYTES } from '../../../src/engine/sst/format.js';
+import { openEmbeddedBackend } from '../../../src/redis/backend/embedded/embedded-backend.js';
 import { encodeHead } from '../../../src/redis/keyspace/head.js';
 import { rowKeyOf } from '../../../src/redis/keyspace/row-keys.js';
-import { openEmbeddedBackend } from '../../../src/redis/backend/embedded/embedded-backend.js';
+import type { SimEnv } from '../../../src/sim/env/sim-env.js';
 import { drive } from '../../backup/log/log-fixture.js';
 import { createDbEnv, text, WORKDIR } from '../db-fixture.js';
 import { diskOf } from './golden-disk.js';
@@ -21,13 +22,13 @@ function formatOf({ fs }: SimEnv, workdir = WORKDIR): number {
   return Math.max(...logs.map((name) => fs.readFile(`${workdir}/${name}`)[8] as number));
 }
 
-/** The distinct format versions of the segments of fresh values, and the distinct codecs in the footers of the tables. */
+/**
+ * The distinct format versions of the segments of fresh values, and the distinct codecs in the footers of the tables.
+ */
 function filesOf({ fs }: SimEnv): { segments: number[]; codecs: number[] } {
   const bytesOf = (directory: string, ending: string, at: number): number[] => {
     const names = fs.list(directory).filter((name) => name.endsWith(ending));
-    return [
-      ...new Set(names.map((name) => fs.readFile(`${directory}/${name}`).at(at) as number)),
-    ].sort();
+    return [...new Set(names.map((name) => fs.readFile(`${directory}/${name}`).at(at) as number))].sort();
   };
   return {
     segments: bytesOf(`${WORKDIR}/vlog/bucket-000`, '.vlog', 8),
@@ -143,20 +144,17 @@ describe('a workdir of format 4', () => {
   it.each([
     ['auto', [0]],
     ['lz4', [0, 1]],
-  ] as const)(
-    'keeps its format and its plain values with the compression %s',
-    async (compression, codecs) => {
-      const env = diskOf('version-4');
-      const db = await openDb(env, WORKDIR, { compression, autoCompaction: false });
-      await write(db);
-      await db.backup('/backups');
-      await db.close();
-      await restoreWith(env, '/backups', '/restored');
-      expect([formatOf(env), formatOf(env, '/restored')]).toEqual([4, 4]);
-      expect(filesOf(env)).toEqual({ segments: [2], codecs });
-      expect(recordVersion(env)).toBe('{"version":1,');
-    },
-  );
+  ] as const)('keeps its format and its plain values with the compression %s', async (compression, codecs) => {
+    const env = diskOf('version-4');
+    const db = await openDb(env, WORKDIR, { compression, autoCompaction: false });
+    await write(db);
+    await db.backup('/backups');
+    await db.close();
+    await restoreWith(env, '/backups', '/restored');
+    expect([formatOf(env), formatOf(env, '/restored')]).toEqual([4, 4]);
+    expect(filesOf(env)).toEqual({ segments: [2], codecs });
+    expect(recordVersion(env)).toBe('{"version":1,');
+  });
 
   it('is restored with the format that it had at the chosen time', async () => {
     const env = diskOf('version-4');
@@ -178,9 +176,13 @@ describe('a workdir of format 4', () => {
     const env = diskOf('version-4');
     const db = await openDb(env, WORKDIR, { upgradeFormat: true, autoCompaction: false });
     await write(db);
-    expect(
-      ['', 'key-01', 'large', 'large in the log', 'separated'].map((key) => text(db.get(key))),
-    ).toEqual(['empty', 'value 1', 'L'.repeat(300), 'M'.repeat(300), 's'.repeat(5000)]);
+    expect(['', 'key-01', 'large', 'large in the log', 'separated'].map((key) => text(db.get(key)))).toEqual([
+      'empty',
+      'value 1',
+      'L'.repeat(300),
+      'M'.repeat(300),
+      's'.repeat(5000),
+    ]);
     await db.backup('/backups');
     await db.close();
     await restoreWith(env, '/backups', '/restored');

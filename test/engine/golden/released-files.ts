@@ -1,7 +1,8 @@
 /**
- * Reads and writes the golden files of a release, which scripts/drivers/golden.mjs creates. They are packed into one Brotli stream: a line
- * of JSON with the `Header`, and then the content of each file.
+ * Reads and writes the golden files of a release, which scripts/drivers/golden.mjs creates. They are packed into one
+ * Brotli stream: a line of JSON with the `Header`, and then the content of each file.
  */
+
 import { readFileSync, writeFileSync } from 'node:fs';
 import { brotliCompressSync, brotliDecompressSync, constants } from 'node:zlib';
 import type { Release } from '../../../scripts/lib/releases.mjs';
@@ -13,8 +14,8 @@ export interface Golden {
   readonly token: string | undefined;
   readonly clusterId: string | undefined;
   /**
-   * Pairs of a path and its content. The workdir is `/db`, and its backup target is `/backups`. The cluster has the workdirs `/node-1` to
-   * `/node-3` and `/pd`, and the target `/cluster-backups`.
+   * Pairs of a path and its content. The workdir is `/db`, and its backup target is `/backups`. The cluster has the
+   * workdirs `/node-1` to `/node-3` and `/pd`, and the target `/cluster-backups`.
    */
   readonly files: readonly (readonly [string, Uint8Array])[];
 }

@@ -1,4 +1,8 @@
-/** What each release has stored opens with all its data, and accepts further writes. scripts/drivers/golden.mjs has written the files. */
+/**
+ * What each release has stored opens with all its data, and accepts further writes. scripts/drivers/golden.mjs has
+ * written the files.
+ */
+
 import { describe, expect, it } from 'vitest';
 import { checkLocksResolve } from '../../../scripts/drivers/upgrade/abandoned-locks.js';
 import { checkHistory } from '../../../scripts/drivers/upgrade/change-history.js';
@@ -17,11 +21,11 @@ import { verifyWith } from '../../../src/backup/verify-backups.js';
 import type { Env } from '../../../src/base/env.js';
 import { connectWithEnv } from '../../../src/client/index.js';
 import { reachCluster } from '../../../src/client/reach-cluster.js';
+import { RedisError } from '../../../src/redis/protocol/reply.js';
 import { CLUSTER_VERSION_MAX } from '../../../src/rpc/messages/cluster-record.js';
 import { connectToRedis, serveRedis } from '../../../src/sim/nodes/gateway.js';
 import type { Machine } from '../../../src/sim/world/machine.js';
 import { WORLD_START_MS } from '../../../src/sim/world/world.js';
-import { RedisError } from '../../../src/redis/protocol/reply.js';
 import type { RespReply } from '../../../src/transfer/redis-import/redis-connection.js';
 import { IS_FULL } from '../../support/depth.js';
 import { SimulatedCluster, timesOf } from '../../support/simulated-cluster.js';
@@ -33,11 +37,7 @@ import { type Golden, readGolden } from './released-files.js';
 const DOWNTIME_MS = 600_000;
 
 /** Gives a machine the files below `directories`, and the time after the downtime. */
-function prepare(
-  machine: Machine,
-  { files, writtenMs }: Golden,
-  ...directories: string[]
-): Machine {
+function prepare(machine: Machine, { files, writtenMs }: Golden, ...directories: string[]): Machine {
   const own = files.filter(([path]) => directories.includes(path.split('/')[1]!));
   loadFiles(machine.disk, own);
   machine.jumpClock(writtenMs + DOWNTIME_MS - WORLD_START_MS);
@@ -113,8 +113,9 @@ describe.each(RELEASES)('release $version', (release) => {
   it('has left a backup target that is restored, and that its workdir continues', () =>
     onMachine(readGolden(release), async (newEnv) => {
       await expectRestore(newEnv, release, ['/backups', { id: 1 }], 1);
-      if (isAtLeast(release, '0.5.0'))
+      if (isAtLeast(release, '0.5.0')) {
         await expectRestore(newEnv, release, ['/backups', { at: 'latest' }], GOLDEN_STAGES);
+      }
       await using db = await openDb(newEnv(), '/db', TEXT);
       const follower = await db.followBackup('/backups');
       await follower.checkpoint();

@@ -1,4 +1,8 @@
-/** The exact bytes of the small files. Released builds read them, so a change of an expected value here is a change of a format. */
+/**
+ * The exact bytes of the small files. Released builds read them, so a change of an expected value here is a change of a
+ * format.
+ */
+
 import { expect, it } from 'vitest';
 import { decodeClusterRecord, encodeClusterRecord } from '../../../src/backup/cluster-backup.js';
 import { decodeRecord, encodeMarker, encodeRecord } from '../../../src/backup/format.js';
@@ -42,9 +46,7 @@ it('the mode, progress and retention files', () => {
   expect(textOf(fs.readFile('/db/MIGRATION_PROGRESS.json'))).toBe(
     '{"stage":"rolled-back","store_id":1,"updated_at":"2024-01-01T00:00:00.000Z"}\n',
   );
-  expect(textOf(fs.readFile('/db/changes/retention.json'))).toBe(
-    '{"changeHistoryMs":5,"changeHistoryBytes":6}\n',
-  );
+  expect(textOf(fs.readFile('/db/changes/retention.json'))).toBe('{"changeHistoryMs":5,"changeHistoryBytes":6}\n');
 });
 
 it('the marker of a backup target, and the record of a workdir', () => {
@@ -98,10 +100,7 @@ it('the source and a chunk of a change log', () => {
     '{"version":1,"kind":"database","id":"a","name":"/db"}\n',
   );
   const header = { chain: 'c', number: 1, previous: 2, run: '0', lastMs: 3 };
-  const { bytes, info } = encodeChunk(
-    { ...header, point: undefined, unknown: undefined },
-    Uint8Array.of(1, 3, 4),
-  );
+  const { bytes, info } = encodeChunk({ ...header, point: undefined, unknown: undefined }, Uint8Array.of(1, 3, 4));
   expect(Buffer.from(bytes).toString('latin1')).toBe(
     '{"version":1,"chain":"c","number":1,"previous":2,"run":"0","lastMs":3}\n\x01\x03\x04\xd6\x2a\xfb\x08',
   );

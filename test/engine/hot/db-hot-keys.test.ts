@@ -1,10 +1,11 @@
 /** Hot keys of a database: what its stats say of them, and the limit on writes of one key. */
+
 import { describe, expect, it } from 'vitest';
 import { BusyError } from '../../../src/base/errors.js';
-import type { Db } from '../../../src/engine/db.js';
-import { SYSTEM_FAMILY } from '../../../src/requests/families.js';
 import { statsLines } from '../../../src/cli/reports/stats-text.js';
+import type { Db } from '../../../src/engine/db.js';
 import { prometheusText } from '../../../src/metrics/prometheus.js';
+import { SYSTEM_FAMILY } from '../../../src/requests/families.js';
 import { expectError, rejectionOf } from '../../support/outcomes.js';
 import { openSim, reopen, text, TINY } from '../db-fixture.js';
 import { openForTest } from '../open-for-test.js';
@@ -104,12 +105,8 @@ describe('Db.stats().hot', () => {
       '- key="plain" count=1 error=0 rate=1.0/s',
     ]);
     const text = prometheusText(stats);
-    expect(text).toContain(
-      '# TYPE nokv_hot_write_ring_touches counter\nnokv_hot_write_ring_touches 2\n',
-    );
-    expect(text).toContain(
-      '# TYPE nokv_write_hot_key_limited counter\nnokv_write_hot_key_limited 1\n',
-    );
+    expect(text).toContain('# TYPE nokv_hot_write_ring_touches counter\nnokv_hot_write_ring_touches 2\n');
+    expect(text).toContain('# TYPE nokv_write_hot_key_limited counter\nnokv_write_hot_key_limited 1\n');
   });
 });
 

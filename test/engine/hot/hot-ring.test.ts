@@ -1,4 +1,5 @@
 /** Compares the hot-key tracker with exact counts, using planted keys, Zipfian streams and a manual clock. */
+
 import { describe, expect, it } from 'vitest';
 import { Prng } from '../../../src/base/prng.js';
 import { HotRing, type HotRingInit } from '../../../src/engine/hot/hot-ring.js';
@@ -25,9 +26,7 @@ function newRing(init: Partial<HotRingInit> = {}) {
 }
 
 function counts(ring: HotRing, top = 16): string[] {
-  return ring
-    .top(top)
-    .map(({ key, count }) => `${Buffer.from(userKeyOf(key)).toString()}=${count}`);
+  return ring.top(top).map(({ key, count }) => `${Buffer.from(userKeyOf(key)).toString()}=${count}`);
 }
 
 /** Draws numbers from 0 with the frequencies of a zipfian distribution of exponent 1. */
@@ -130,8 +129,7 @@ describe('HotRing', () => {
       slots.push(exact);
       if (slot < 11) clock.advance(SLOT_MS);
     }
-    const inWindow = (key: number): number =>
-      slots.slice(-8).reduce((sum, exact) => sum + (exact.get(key) ?? 0), 0);
+    const inWindow = (key: number): number => slots.slice(-8).reduce((sum, exact) => sum + (exact.get(key) ?? 0), 0);
     // Check all counters, including those that are constantly reassigned.
     const top = ring.top(1024);
     expect(top.filter(({ error }) => error > 0).length).toBeGreaterThan(100);
@@ -156,9 +154,7 @@ describe('HotRing', () => {
       if (i % 100 === 0) exact.set(planted, (exact.get(planted) ?? 0) + 1);
       touch(name);
     }
-    const top = new Map(
-      ring.top(5).map((found) => [Buffer.from(userKeyOf(found.key)).toString(), found]),
-    );
+    const top = new Map(ring.top(5).map((found) => [Buffer.from(userKeyOf(found.key)).toString(), found]));
     for (const name of ['hot0', 'hot1', 'hot2']) {
       const found = top.get(name);
       const touches = exact.get(name) as number;

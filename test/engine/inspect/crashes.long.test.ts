@@ -1,4 +1,5 @@
 /** An inspection of a crashed workdir agrees with what the next open recovers. */
+
 import { describe, expect, it } from 'vitest';
 import { Prng } from '../../../src/base/prng.js';
 import { openDb } from '../../../src/engine/db.js';
@@ -36,9 +37,7 @@ async function expectAgreement(fs: MemFs, what: string): Promise<void> {
   expect(diskOf(fs, WORKDIR), what).toEqual(before);
   const opened = await rowsAfterOpen(fs);
   expect(read, what).toEqual(opened);
-  expect(report.is_sound, `${what}: ${JSON.stringify(report.findings)}`).toBe(
-    Array.isArray(opened),
-  );
+  expect(report.is_sound, `${what}: ${JSON.stringify(report.findings)}`).toBe(Array.isArray(opened));
 }
 
 describe('a read-only open and a check of a crashed workdir', () => {

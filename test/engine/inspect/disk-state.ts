@@ -1,4 +1,5 @@
 /** Everything that an inspection must leave as it is: names, sizes, times and bytes. */
+
 import type { Fs } from '../../../src/base/env.js';
 
 /** One line per file, below `directory`. */

@@ -1,11 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import type { Env } from '../../../src/base/env.js';
 import { type CheckReport, checkWorkdir } from '../../../src/engine/inspect/check-workdir.js';
-import {
-  type Finding,
-  type ReportedRange,
-  reportedRangeOf,
-} from '../../../src/engine/inspect/findings.js';
+import { type Finding, type ReportedRange, reportedRangeOf } from '../../../src/engine/inspect/findings.js';
 import { manifestReport } from '../../../src/engine/inspect/manifest-report.js';
 import { type Inspection, openInspection } from '../../../src/engine/inspect/open-inspection.js';
 import { spaceReport } from '../../../src/engine/inspect/space-report.js';
@@ -17,16 +13,7 @@ import { encodeKey, FAMILY_DEFAULT, FAMILY_SYSTEM, keySuccessor } from '../../..
 import type { MemFs } from '../../../src/sim/env/mem-fs.js';
 import { createSimEnv } from '../../../src/sim/env/sim-env.js';
 import { createFile } from '../../support/files.js';
-import {
-  createDbEnv,
-  filesBelow,
-  flip,
-  type OpenedDb,
-  openSim,
-  text,
-  TINY,
-  WORKDIR,
-} from '../db-fixture.js';
+import { createDbEnv, filesBelow, flip, type OpenedDb, openSim, text, TINY, WORKDIR } from '../db-fixture.js';
 import { openForTest } from '../open-for-test.js';
 import { diskOf } from './disk-state.js';
 
@@ -62,13 +49,10 @@ function look<T>(fs: MemFs, ask: (inspection: Inspection) => T): T {
   }
 }
 
-const filesOf = (fs: MemFs, ending: RegExp): string[] =>
-  filesBelow(fs, WORKDIR).filter((path) => ending.test(path));
+const filesOf = (fs: MemFs, ending: RegExp): string[] => filesBelow(fs, WORKDIR).filter((path) => ending.test(path));
 
 function damaged(findings: readonly Finding[]): string[] {
-  return findings
-    .filter(({ kind }) => kind === 'damage' || kind === 'missing')
-    .map(({ file }) => file);
+  return findings.filter(({ kind }) => kind === 'damage' || kind === 'missing').map(({ file }) => file);
 }
 
 /** Returns the `path.to.leaf` of every field. */
@@ -144,9 +128,7 @@ describe('checkWorkdir', () => {
       const report = await check(fs);
       const missing = report.findings.filter(({ kind }) => kind === 'missing');
       expect(missing.map(({ file }) => file)).toContain(path.slice(WORKDIR.length + 1));
-      expect(missing.every(({ key_range: range }) => range !== undefined)).toBe(
-        path.endsWith('.sst'),
-      );
+      expect(missing.every(({ key_range: range }) => range !== undefined)).toBe(path.endsWith('.sst'));
     }
   });
 
@@ -298,16 +280,13 @@ describe('spaceReport', () => {
     strange.open(`${WORKDIR}/00999.sst`, 'create').close();
     flip(strange, filesOf(strange, /\.sst$/)[0] ?? '', 300);
     for (const fs of [env.fs, strange]) {
-      const { total_bytes: total, categories } = look(fs, (inspection) =>
-        spaceReport(inspection, 0.5),
-      );
+      const { total_bytes: total, categories } = look(fs, (inspection) => spaceReport(inspection, 0.5));
       const onDisk = filesOf(fs, /./).reduce((sum, path) => sum + (fs.stat(path)?.bytes ?? 0), 0);
       expect(total).toBe(onDisk);
       expect(categories.reduce((sum, { bytes }) => sum + bytes, 0)).toBe(total);
     }
     const { categories } = look(strange, (inspection) => spaceReport(inspection, 0.5));
-    const of = (name: string): number =>
-      categories.find(({ category }) => category === name)?.bytes ?? -1;
+    const of = (name: string): number => categories.find(({ category }) => category === name)?.bytes ?? -1;
     expect(of('foreign')).toBe(123);
     expect(of('unreadable')).toBeGreaterThan(0);
   });
@@ -316,15 +295,11 @@ describe('spaceReport', () => {
     const opened = await openSim({ ...TINY, valueThreshold: 400, autoCompaction: false });
     const { db, env } = opened;
     for (let round = 0; round < 4; round++) {
-      for (let i = 0; i < 400; i++)
-        await db.put(`key${i}`, `${round}`.repeat(i % 4 === 0 ? 700 : 150));
+      for (let i = 0; i < 400; i++) await db.put(`key${i}`, `${round}`.repeat(i % 4 === 0 ? 700 : 150));
       await db.flush();
     }
     const bytes = (): number =>
-      filesOf(env.fs, /\.(sst|vlog)$/).reduce(
-        (sum, path) => sum + (env.fs.stat(path)?.bytes ?? 0),
-        0,
-      );
+      filesOf(env.fs, /\.(sst|vlog)$/).reduce((sum, path) => sum + (env.fs.stat(path)?.bytes ?? 0), 0);
     const before = bytes();
     const promised = look(env.fs, (inspection) => spaceReport(inspection, 0.5)).actions.find(
       ({ action }) => action === 'compact',
@@ -348,9 +323,7 @@ describe('Raft snapshot files', () => {
     const { is_sound: isSound, findings } = await check(env.fs);
     expect(isSound).toBe(true);
     const copies = findings.filter(({ what }) => what.startsWith('part of a copy of a region'));
-    expect(copies.map(({ kind, file }) => `${kind} ${file}`)).toEqual(
-      names.map((name) => `orphan ${name}`),
-    );
+    expect(copies.map(({ kind, file }) => `${kind} ${file}`)).toEqual(names.map((name) => `orphan ${name}`));
     const { categories } = look(env.fs, (inspection) => spaceReport(inspection, 0.5));
     const bytes = new Map(categories.map(({ category, bytes }) => [category, bytes]));
     expect([bytes.get('region_copies'), bytes.get('foreign')]).toEqual([30, 20]);
@@ -367,8 +340,6 @@ describe('valueLogReport', () => {
       expect(segment.reason).not.toBe('');
       expect(segment.live_bytes + segment.garbage_bytes).toBeLessThanOrEqual(segment.bytes);
     }
-    expect(segments.reduce((sum, segment) => sum + segment.live_bytes, 0)).toBeGreaterThan(
-      60 * 500,
-    );
+    expect(segments.reduce((sum, segment) => sum + segment.live_bytes, 0)).toBeGreaterThan(60 * 500);
   });
 });

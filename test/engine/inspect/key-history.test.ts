@@ -110,9 +110,7 @@ describe('the history of a key', () => {
           value === undefined ? 'nothing' : 'value',
         ]);
         const visible = history?.versions.filter(({ state }) => state === 'visible') ?? [];
-        expect(visible.map((one) => one.value_bytes)).toEqual(
-          value === undefined ? [] : [value.length],
-        );
+        expect(visible.map((one) => one.value_bytes)).toEqual(value === undefined ? [] : [value.length]);
         compared++;
       }
     }

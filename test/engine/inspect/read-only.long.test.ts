@@ -3,8 +3,8 @@ import type { Env, FsFile, OpenMode } from '../../../src/base/env.js';
 import { Prng } from '../../../src/base/prng.js';
 import { type Db, openDb } from '../../../src/engine/db.js';
 import type { OpenOptions } from '../../../src/engine/options.js';
-import { RUN_MANUALLY } from '../../../src/sim/env/sim-executor.js';
 import { createSimEnv, type SimEnv } from '../../../src/sim/env/sim-env.js';
+import { RUN_MANUALLY } from '../../../src/sim/env/sim-executor.js';
 import { seeds } from '../../support/depth.js';
 import { overwrite, replaceFile, truncate } from '../../support/files.js';
 import { createDbEnv, openSim, rowsOf, text, TINY, WORKDIR } from '../db-fixture.js';
@@ -149,7 +149,8 @@ describe('refresh', () => {
       expect(reader.refresh()).toBe(true);
       expect(reader.get(`k${i}`)).toHaveLength(1000);
     }
-    // Rereading the log at every refresh would read it about a hundred times. The arena grows by half, so few rereads are needed.
+    // Rereading the log at every refresh would read it about a hundred times. The arena grows by half, so few rereads
+    // are needed.
     expect(counted.readBytes).toBeLessThan(8 * 300 * 1000);
   });
 
@@ -300,9 +301,7 @@ describe('refresh', () => {
       await db.close();
       const next = await recreateDatabase(env, ['b', 'c'], options, kind === 'tables');
       for (let i = 0; i < 2; i++) {
-        expect(() => reader.refresh()).toThrow(
-          expect.objectContaining({ code: 'NOKV_CHANGED', retryable: false }),
-        );
+        expect(() => reader.refresh()).toThrow(expect.objectContaining({ code: 'NOKV_CHANGED', retryable: false }));
         expect(rowsOf(reader.scan())).toEqual(['a=old a', 'b=old b']);
       }
       await reader.close();
@@ -342,7 +341,8 @@ describe('refresh', () => {
     const other = await openSim(TINY, { policy: RUN_MANUALLY });
     await other.db.put('kept', '1');
     await other.db.put('cut', '2');
-    await other.db.parts.writeQueueOrThrow('test').rotateLater(); // This starts another log, but the flush job does not run.
+    // This starts another log, but the flush job does not run.
+    await other.db.parts.writeQueueOrThrow('test').rotateLater();
     for (const name of other.env.fs.list(WORKDIR)) {
       const bytes = other.env.fs.readFile(`${WORKDIR}/${name}`);
       const path = `${WORKDIR}/${name}`;
@@ -365,11 +365,7 @@ describe('refresh', () => {
   it('does not affect snapshots and open scans', async () => {
     const { db, env } = await openForTest({ ...TINY, valueThreshold: 500 });
     const put = (round: number): Promise<void[]> =>
-      Promise.all(
-        Array.from({ length: 200 }, (_, i) =>
-          db.put(`k${i}`, `${round}`.repeat(i % 7 === 0 ? 900 : 50)),
-        ),
-      );
+      Promise.all(Array.from({ length: 200 }, (_, i) => db.put(`k${i}`, `${round}`.repeat(i % 7 === 0 ? 900 : 50))));
     await put(1);
     await db.flush();
     await using reader = await openReader(env);

@@ -1,4 +1,5 @@
 /** The rows that are salvaged from a corrupt workdir are correct, and little more than the corrupt data is missing. */
+
 import { describe, expect, it } from 'vitest';
 import { IoError } from '../../../src/base/errors.js';
 import { BlockCache } from '../../../src/engine/cache/block-cache.js';
@@ -32,18 +33,14 @@ async function build(): Promise<{ disk: SimEnv['fs']; rows: Map<string, string> 
     compression: 'none',
   });
   const all = Array.from({ length: ROWS }, (_, i) => i);
-  await db.batch(
-    all.map((i) => ({ type: 'put', key: keyOf(i), value: `old ${i} ${'.'.repeat(60)}` })),
-  );
+  await db.batch(all.map((i) => ({ type: 'put', key: keyOf(i), value: `old ${i} ${'.'.repeat(60)}` })));
   await db.compact();
   for (let i = 0; i < ROWS; i += 10) await db.put(keyOf(i), `new ${i} ${'-'.repeat(60)}`);
   for (let i = 5; i < ROWS; i += 30) await db.del(keyOf(i));
   for (let i = 7; i < ROWS; i += 500) await db.put(keyOf(i), `${i} `.repeat(200));
   await db.deleteRange(keyOf(1000), keyOf(1100));
   await db.flush();
-  const rows = new Map(
-    [...db.scan()].map(({ key, value }) => [String(Buffer.from(key)), String(Buffer.from(value))]),
-  );
+  const rows = new Map([...db.scan()].map(({ key, value }) => [String(Buffer.from(key)), String(Buffer.from(value))]));
   await db.close();
   return { disk: env.fs, rows };
 }

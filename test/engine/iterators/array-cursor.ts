@@ -1,7 +1,8 @@
 /** A cursor over a sorted array of entries: the obvious implementation, and a source for others. */
+
 import { compareArrays } from '../../../src/base/bytes/bytes.js';
-import { previousKeyAt, viewlessKey, type ModelEntry } from '../model-entry.js';
 import type { EntryCursor } from '../../../src/engine/iterators/entry-cursor.js';
+import { previousKeyAt, viewlessKey, type ModelEntry } from '../model-entry.js';
 
 export class ArrayCursor implements EntryCursor {
   valid = false;
@@ -60,15 +61,13 @@ export class ArrayCursor implements EntryCursor {
     this.#mustBeValid();
     const key = (this.#entries[this.#at] as ModelEntry).key;
     let at = this.#at;
-    while (
-      at < this.#entries.length &&
-      compareArrays((this.#entries[at] as ModelEntry).key, key) === 0
-    )
-      at++;
+    while (at < this.#entries.length && compareArrays((this.#entries[at] as ModelEntry).key, key) === 0) at++;
     this.#show(at);
   }
 
-  /** Returns false at every other position, so that tests cover both the fast path and the fallback of a backward merge. */
+  /**
+   * Returns false at every other position, so that tests cover both the fast path and the fallback of a backward merge.
+   */
   isAtOldest(): boolean {
     const [own, next] = [this.#entries[this.#at] as ModelEntry, this.#entries[this.#at + 1]];
     return this.#at % 2 === 0 && (next === undefined || compareArrays(own.key, next.key) !== 0);

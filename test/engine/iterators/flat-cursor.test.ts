@@ -7,12 +7,7 @@ import { PAYLOAD_SLOTS, READ_SLOTS } from '../../../src/engine/sst/scan-window.j
 import { truncate } from '../../support/files.js';
 import { type OpenedDb, rowsOf, text } from '../db-fixture.js';
 import { openForTest } from '../open-for-test.js';
-import {
-  checkCorruptDatabase,
-  checkSoundDatabase,
-  expectSamePaths,
-  openRandom,
-} from './random-database.js';
+import { checkCorruptDatabase, checkSoundDatabase, expectSamePaths, openRandom } from './random-database.js';
 
 const ROWS = 300;
 const valueAt = (i: number): string => `value ${i}`.padEnd(1000, '.');

@@ -54,10 +54,7 @@ function walk(random: Prng, all: readonly ModelEntry[], parts: readonly ModelEnt
       if (expected === undefined || random.chance(1, 20)) break;
       const move = random.chance(2, 3) ? 'next' : isForward ? 'nextKey' : 'prev';
       cursor[move]();
-      rest =
-        move === 'next'
-          ? rest.slice(1)
-          : rest.filter(({ key }) => compareArrays(key, expected.key) !== 0);
+      rest = move === 'next' ? rest.slice(1) : rest.filter(({ key }) => compareArrays(key, expected.key) !== 0);
     }
   }
 }

@@ -1,4 +1,5 @@
 /** Random databases, on which the flat cursor must show what the general cursor shows. */
+
 import { expect } from 'vitest';
 import { CorruptionError } from '../../../src/base/errors.js';
 import { SEQ_MAX } from '../../../src/base/limits.js';
@@ -32,8 +33,9 @@ function randomWrite(random: Prng, isVersioned: boolean): BatchInput {
   const key = keyAt(at);
   const version = isVersioned ? { version: VERSION_BASE + random.below(VERSIONS) } : {};
   if (random.chance(1, 8)) return { type: 'del', key, ...version };
-  if (random.chance(1, 150))
+  if (random.chance(1, 150)) {
     return { type: 'deleteRange', start: key, end: keyAt(at + 1 + random.below(9)), ...version };
+  }
   // The largest values exceed the windows.
   const length = random.chance(1, 200) ? oneOf(random, 20_000, 70_000) : random.below(300);
   const value = Buffer.alloc(length, `${random.u32()}`);
@@ -42,7 +44,10 @@ function randomWrite(random: Prng, isVersioned: boolean): BatchInput {
   return { type: 'put', key, value, ...version, ...expiry };
 }
 
-/** Opens a database with a deep level, several runs in L0 and a memtable. Snapshots keep some of the overwritten entries. */
+/**
+ * Opens a database with a deep level, several runs in L0 and a memtable. Snapshots keep some of the overwritten
+ * entries.
+ */
 export async function openRandom(random: Prng, cacheBytes?: number): Promise<OpenedDb> {
   const opened = await openSim({
     ...TINY,
@@ -101,11 +106,7 @@ function outcomeOf(cursor: EntryCursor, move: (cursor: EntryCursor) => void): st
   return `${key} ${version} ${seq} ${kind} ${expiresAt} ${value}`;
 }
 
-function randomMove(
-  random: Prng,
-  isValid: boolean,
-  mayTurn: boolean,
-): (cursor: EntryCursor) => void {
+function randomMove(random: Prng, isValid: boolean, mayTurn: boolean): (cursor: EntryCursor) => void {
   const isBackward = mayTurn && random.chance(1, 25);
   if (isValid && !random.chance(1, 30)) return (cursor) => cursor[isBackward ? 'prev' : 'next']();
   if (random.chance(1, 3)) return (cursor) => cursor[isBackward ? 'last' : 'first']();
@@ -115,12 +116,11 @@ function randomMove(
 
 const stateOf = (db: Db): ReadState => db.parts.state() as ReadState;
 
-/** Moves both kinds of cursors in step over random queries. Returns how many moves found a row, and how many found corruption. */
-export function expectSamePaths(
-  opened: OpenedDb,
-  random: Prng,
-  queries: number,
-): { rows: number; failures: number } {
+/**
+ * Moves both kinds of cursors in step over random queries. Returns how many moves found a row, and how many found
+ * corruption.
+ */
+export function expectSamePaths(opened: OpenedDb, random: Prng, queries: number): { rows: number; failures: number } {
   const { db } = opened;
   const found = { rows: 0, failures: 0 };
   for (let i = 0; i < queries; i++) {

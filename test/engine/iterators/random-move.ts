@@ -1,4 +1,5 @@
 /** Moves a cursor at random, and with it an index into the sorted array that the cursor should match. */
+
 import { compareArrays } from '../../../src/base/bytes/bytes.js';
 import type { Prng } from '../../../src/base/prng.js';
 import type { EntryCursor } from '../../../src/engine/iterators/entry-cursor.js';
@@ -7,7 +8,10 @@ import { keyName, keyOf, previousKeyAt } from '../model-entry.js';
 type Cursor = Pick<EntryCursor, 'seek' | 'seekBefore' | 'first' | 'last' | 'next' | 'prev'> &
   Partial<Pick<EntryCursor, 'nextKey'>>;
 
-/** Seeks go to one of the first `keys` key names. The other fields are weights; each of the four absolute moves has weight 1. */
+/**
+ * Seeks go to one of the first `keys` key names. The other fields are weights; each of the four absolute moves has
+ * weight 1.
+ */
 export interface Moves {
   readonly keys: number;
   readonly next: number;
@@ -31,10 +35,7 @@ export function moveAtRandom(
   else if (choice === 1) cursor.seekBefore(key, 0, key.length);
   else if (choice === 2) cursor.first();
   else if (choice === 3) cursor.last();
-  if (choice < 4)
-    return [countBelow, previousKeyAt(rows, countBelow), 0, previousKeyAt(rows, rows.length)][
-      choice
-    ]!;
+  if (choice < 4) return [countBelow, previousKeyAt(rows, countBelow), 0, previousKeyAt(rows, rows.length)][choice]!;
   if (choice < 4 + moves.next) {
     cursor.next();
     return at + 1;

@@ -6,11 +6,7 @@ import type { Prng } from '../../../src/base/prng.js';
 import { KIND_PUT, NO_EXPIRY } from '../../../src/engine/entry.js';
 import { MergingCursor } from '../../../src/engine/iterators/merging.js';
 import { VisibleCursor } from '../../../src/engine/iterators/visible.js';
-import {
-  type RangeTombstone,
-  RangeTombstones,
-  type TombstoneSet,
-} from '../../../src/engine/range-tombstones.js';
+import { type RangeTombstone, RangeTombstones, type TombstoneSet } from '../../../src/engine/range-tombstones.js';
 import { repetitions } from '../../support/depth.js';
 import {
   compareEntries,

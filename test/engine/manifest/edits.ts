@@ -1,20 +1,16 @@
 /** Small tables and edits for the manifest tests. */
+
 import { encodeKey, FAMILY_DEFAULT, keySuccessor } from '../../../src/engine/key.js';
 import type { ManifestInit } from '../../../src/engine/manifest/manifest-log.js';
-import type { Version } from '../../../src/engine/manifest/version.js';
 import type { VersionEdit } from '../../../src/engine/manifest/version-edit.js';
+import type { Version } from '../../../src/engine/manifest/version.js';
 import type { TableMeta } from '../../../src/engine/table-meta.js';
 
 export const WORKDIR = 'w';
 export const INIT: ManifestInit = { fileNumber: 1, identity: '00112233445566aa', bootId: 'boot-a' };
 
 /** A table of the keys [from, to], both included. */
-export function table(
-  fileNumber: number,
-  from: string,
-  to: string,
-  maxSeq = fileNumber * 10,
-): TableMeta {
+export function table(fileNumber: number, from: string, to: string, maxSeq = fileNumber * 10): TableMeta {
   return {
     fileNumber,
     bytes: 1000 + fileNumber,

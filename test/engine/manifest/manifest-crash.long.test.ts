@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
-import { forEachCrash } from '../../../src/sim/env/mem-crash.js';
-import { MemFs } from '../../../src/sim/env/mem-fs.js';
 import { IoError, ReadOnlyError } from '../../../src/base/errors.js';
 import { runBlocking } from '../../../src/base/files/sync-steps.js';
 import { ManifestLog } from '../../../src/engine/manifest/manifest-log.js';
 import { loadManifest, readManifest } from '../../../src/engine/manifest/manifest-reader.js';
+import { forEachCrash } from '../../../src/sim/env/mem-crash.js';
+import { MemFs } from '../../../src/sim/env/mem-fs.js';
 import { repetitions } from '../../support/depth.js';
 import { edit, INIT, WORKDIR } from './edits.js';
 
@@ -103,12 +103,7 @@ describe('ManifestLog on the simulated disk', () => {
       for (const fill of ['zeros', 'garbage'] as const) {
         const done = forEachCrash(
           (policy, round) => {
-            checkCrashed(
-              fs.crashClone(policy),
-              'boot-b',
-              progress,
-              `power ${what} ${fill} round ${round}`,
-            );
+            checkCrashed(fs.crashClone(policy), 'boot-b', progress, `power ${what} ${fill} round ${round}`);
           },
           200,
           fill,
@@ -144,12 +139,7 @@ describe('ManifestLog on the simulated disk', () => {
           }
           const atFault = `${what}: ${fs.operations()[nth - 1]?.op}`;
           checkCrashed(fs.crashClone({ choose: () => 0 }), 'boot-b', progress, atFault);
-          checkCrashed(
-            fs.crashClone({ choose: (piece) => piece.count - 1 }),
-            'boot-b',
-            progress,
-            atFault,
-          );
+          checkCrashed(fs.crashClone({ choose: (piece) => piece.count - 1 }), 'boot-b', progress, atFault);
         }
       }
     }

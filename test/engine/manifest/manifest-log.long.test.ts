@@ -1,5 +1,4 @@
 import { describe, expect, it } from 'vitest';
-import { FORMAT_VERSION } from '../../../src/log/format-version.js';
 import { viewOf } from '../../../src/base/bytes/codec.js';
 import { crc32 } from '../../../src/base/bytes/crc32.js';
 import type { NokvError } from '../../../src/base/errors.js';
@@ -15,10 +14,11 @@ import {
   readOnManifest,
 } from '../../../src/engine/manifest/manifest-reader.js';
 import { ImpossibleEditError, type Version } from '../../../src/engine/manifest/version.js';
+import { FORMAT_VERSION } from '../../../src/log/format-version.js';
 import type { LogHeader, LogPosition } from '../../../src/log/record-log.js';
 import { sampler } from '../../crash/sampler.js';
-import { stride } from '../../support/depth.js';
 import { FakeFs } from '../../log/fake-fs.js';
+import { stride } from '../../support/depth.js';
 import { rejectionOf } from '../../support/outcomes.js';
 import { edit, INIT, plain, PROGRAM, table, WORKDIR } from './edits.js';
 
@@ -64,11 +64,7 @@ function withFile(fs: FakeFs, path: string, bytes: Uint8Array): FakeFs {
 }
 
 /** Returns how many edits recovery and inspection find. Every outcome other than an error must be a correct version. */
-function recover(
-  fs: FakeFs,
-  bootId: string,
-  good: Built,
-): { edits: number; torn: number } | NokvError {
+function recover(fs: FakeFs, bootId: string, good: Built): { edits: number; torn: number } | NokvError {
   const inspection = readManifest(fs, WORKDIR);
   try {
     const loaded = load(fs, bootId);
@@ -88,8 +84,7 @@ function eachDamage(bytes: Uint8Array, visit: (bad: Uint8Array, at: number) => v
   for (let at = 0; at < bytes.length; at++) {
     const byte = bytes[at] as number;
     // Try all masks in the framing and at the start, but only a few inside the JSON, which one checksum covers.
-    const masks =
-      at < 400 ? [1, 2, 4, 8, 16, 32, 64, 128, byte, byte ^ 0xff] : [1 << (at % 8), byte ^ 0xff];
+    const masks = at < 400 ? [1, 2, 4, 8, 16, 32, 64, 128, byte, byte ^ 0xff] : [1 << (at % 8), byte ^ 0xff];
     for (const mask of masks) {
       if (mask === 0 || !isChosen()) continue;
       const bad = bytes.slice();
@@ -141,9 +136,7 @@ describe('ManifestLog', () => {
     const before = fs.bytesOf(MANIFEST).slice();
     expect(() => log.append(edit({ removeValueLog: [8] }))).toThrow(ImpossibleEditError);
     expect(() =>
-      log.append(
-        edit({ addTables: [{ level: 0, meta: { ...table(4, 'a', 'b'), rawBytes: 1.5 } }] }),
-      ),
+      log.append(edit({ addTables: [{ level: 0, meta: { ...table(4, 'a', 'b'), rawBytes: 1.5 } }] })),
     ).toThrow(ImpossibleEditError);
     expect(fs.bytesOf(MANIFEST)).toEqual(before);
     expect(log.version.levels[0]).toEqual([]);
@@ -186,9 +179,7 @@ describe('ManifestLog.rewrite', () => {
     expect(good.fs.afterPowerLoss().list(WORKDIR)).toContain('MANIFEST-000012');
     const loaded = load(good.fs);
     expect(loaded.header.continues).toMatchObject({ fileNumber: 1, bytes });
-    expect(plain(loaded.version)).toEqual(
-      plain({ ...version, nextFileNumber: 13, isCleanClose: false }),
-    );
+    expect(plain(loaded.version)).toEqual(plain({ ...version, nextFileNumber: 13, isCleanClose: false }));
     log.append(edit({ lastSeq: 500 }));
     expect(load(good.fs)).toMatchObject({ edits: 2, version: { lastSeq: 500 } });
   });
@@ -287,10 +278,7 @@ describe('ManifestLog.rewrite', () => {
       fs.fault = () => undefined;
       for (const crashed of [fs.afterProcessCrash(), fs.afterPowerLoss()]) {
         const { version } = load(crashed, 'boot-b');
-        expect(
-          plain({ ...version, isCleanClose: false, nextFileNumber: 0 }),
-          `operation ${crashAt}`,
-        ).toEqual(want);
+        expect(plain({ ...version, isCleanClose: false, nextFileNumber: 0 }), `operation ${crashAt}`).toEqual(want);
       }
       if (!isCrashed) break;
     }
@@ -301,11 +289,7 @@ describe('loadManifest', () => {
   it('after a process crash cuts an incomplete last edit at every length and refuses a file without snapshot', () => {
     const good = built(true);
     for (let length = 0; length <= good.bytes.length; length++) {
-      const result = recover(
-        withFile(good.fs, MANIFEST, good.bytes.subarray(0, length)),
-        'boot-a',
-        good,
-      );
+      const result = recover(withFile(good.fs, MANIFEST, good.bytes.subarray(0, length)), 'boot-a', good);
       const edits = good.ends.filter((end) => end <= length).length;
       if (edits === 0) expect(result).toBeInstanceOf(CorruptionError);
       else expect(result).toEqual({ edits, torn: length - (good.ends[edits - 1] as number) });
@@ -315,10 +299,7 @@ describe('loadManifest', () => {
   it('after a process crash refuses every changed byte', () => {
     const good = built(true);
     eachDamage(good.bytes, (bad, at) => {
-      expect(
-        recover(withFile(good.fs, MANIFEST, bad), 'boot-a', good),
-        `byte ${at}`,
-      ).toBeInstanceOf(CorruptionError);
+      expect(recover(withFile(good.fs, MANIFEST, bad), 'boot-a', good), `byte ${at}`).toBeInstanceOf(CorruptionError);
     });
   });
 
@@ -342,9 +323,7 @@ describe('loadManifest', () => {
   it('names the manifest when it is missing', () => {
     const good = built(true);
     good.fs.files.delete(MANIFEST);
-    expect(() => load(good.fs)).toThrow(
-      expect.objectContaining({ code: 'NOKV_CORRUPTION', file: MANIFEST }),
-    );
+    expect(() => load(good.fs)).toThrow(expect.objectContaining({ code: 'NOKV_CORRUPTION', file: MANIFEST }));
     expect(readManifest(good.fs, WORKDIR).findings).toEqual([
       { kind: 'damage', file: MANIFEST, offset: 0, what: 'file named by CURRENT is missing' },
     ]);
@@ -357,9 +336,7 @@ describe('loadManifest', () => {
     viewOf(newer).setUint32(124, crc32(newer, 0, 124), true);
     const fs = withFile(good.fs, MANIFEST, newer);
     expect(() => load(fs)).toThrow(FormatError);
-    expect(readManifest(fs, WORKDIR).findings).toMatchObject([
-      { kind: 'format', file: MANIFEST, offset: 0 },
-    ]);
+    expect(readManifest(fs, WORKDIR).findings).toMatchObject([{ kind: 'format', file: MANIFEST, offset: 0 }]);
   });
 
   it('refuses a manifest under another number', () => {
@@ -408,9 +385,7 @@ describe('readOnManifest', () => {
   it('does not mistake another file of the same name and length for the known one', () => {
     const { fs } = created();
     const other = new FakeFs();
-    runBlocking(
-      ManifestLog.createSteps(other, WORKDIR, { ...INIT, identity: 'ffffffffffffffff' }, 1000),
-    ).close();
+    runBlocking(ManifestLog.createSteps(other, WORKDIR, { ...INIT, identity: 'ffffffffffffffff' }, 1000)).close();
     expect(other.bytesOf(MANIFEST)).toHaveLength(fs.bytesOf(MANIFEST).length);
     expect(readOnManifest(other, WORKDIR, load(fs))).toBeUndefined();
   });
@@ -422,9 +397,9 @@ describe('CURRENT', () => {
     const bytes = good.fs.bytesOf(CURRENT);
     expect(new TextDecoder().decode(bytes)).toBe('MANIFEST-000001 5a055f23\n');
     for (let length = 0; length < bytes.length; length++) {
-      expect(() =>
-        readCurrent(withFile(good.fs, CURRENT, bytes.subarray(0, length)), WORKDIR),
-      ).toThrow(CorruptionError);
+      expect(() => readCurrent(withFile(good.fs, CURRENT, bytes.subarray(0, length)), WORKDIR)).toThrow(
+        CorruptionError,
+      );
     }
     const longer = new Uint8Array(bytes.length + 1);
     longer.set(bytes);
@@ -457,9 +432,7 @@ describe('readManifest', () => {
       findings: [],
     });
     expect(inspection.edits.slice(1).map((record) => record.edit)).toEqual(PROGRAM);
-    expect(inspection.edits.slice(1).map((record) => record.offset)).toEqual(
-      good.ends.slice(0, -1),
-    );
+    expect(inspection.edits.slice(1).map((record) => record.offset)).toEqual(good.ends.slice(0, -1));
   });
 
   it('reads up to the corruption, reports its offset, and finds a manifest without CURRENT', () => {
@@ -503,12 +476,8 @@ describe('checkManifestContinues', () => {
     const loaded = load(fs);
     for (const place of places) {
       checkManifestContinues(loaded, seen(place));
-      expect(() =>
-        checkManifestContinues(loaded, seen({ ...place, chain: place.chain ^ 1 })),
-      ).toThrow(CorruptionError);
-      expect(() =>
-        checkManifestContinues(loaded, seen({ ...place, bytes: place.bytes + 1 })),
-      ).toThrow(CorruptionError);
+      expect(() => checkManifestContinues(loaded, seen({ ...place, chain: place.chain ^ 1 }))).toThrow(CorruptionError);
+      expect(() => checkManifestContinues(loaded, seen({ ...place, bytes: place.bytes + 1 }))).toThrow(CorruptionError);
     }
     const short = load(withFile(fs, MANIFEST, fs.bytesOf(MANIFEST).subarray(0, places[2]?.bytes)));
     checkManifestContinues(short, seen(places[2]));
@@ -525,12 +494,8 @@ describe('checkManifestContinues', () => {
     checkManifestContinues(loaded, seen(old));
     checkManifestContinues(loaded, seen({ ...old, bytes: 128 }));
     checkManifestContinues(loaded, seen(log.syncedPosition()));
-    expect(() => checkManifestContinues(loaded, seen({ ...old, bytes: old.bytes + 1 }))).toThrow(
-      'shorter',
-    );
-    expect(() => checkManifestContinues(loaded, seen({ ...old, fileNumber: 5 }))).toThrow(
-      'not rewritten from',
-    );
+    expect(() => checkManifestContinues(loaded, seen({ ...old, bytes: old.bytes + 1 }))).toThrow('shorter');
+    expect(() => checkManifestContinues(loaded, seen({ ...old, fileNumber: 5 }))).toThrow('not rewritten from');
     expect(() => checkManifestContinues(loaded, seen({ ...old, fileNumber: 21 }))).toThrow('older');
     await log.rewrite({ ...INIT, fileNumber: 22 }, 7);
     checkManifestContinues(load(good.fs), seen(old));

@@ -1,9 +1,9 @@
 import { expect, it } from 'vitest';
+import { runBlocking } from '../../../src/base/files/sync-steps.js';
 import { ManifestLog } from '../../../src/engine/manifest/manifest-log.js';
 import { loadManifest, readManifest } from '../../../src/engine/manifest/manifest-reader.js';
 import { MemFs } from '../../../src/sim/env/mem-fs.js';
 import { INIT, WORKDIR } from './edits.js';
-import { runBlocking } from '../../../src/base/files/sync-steps.js';
 
 /** A disk on which a writer acts right after the first look at CURRENT. */
 class BusyFs extends MemFs {

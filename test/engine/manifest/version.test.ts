@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { CorruptionError } from '../../../src/base/errors.js';
 import { Prng } from '../../../src/base/prng.js';
+import { decodeEdit, encodeEdit, type VersionEdit } from '../../../src/engine/manifest/version-edit.js';
 import {
   applyEdit,
   EMPTY_VERSION,
@@ -8,11 +9,6 @@ import {
   snapshotEdit,
   type Version,
 } from '../../../src/engine/manifest/version.js';
-import {
-  decodeEdit,
-  encodeEdit,
-  type VersionEdit,
-} from '../../../src/engine/manifest/version-edit.js';
 import { repetitions } from '../../support/depth.js';
 import { edit, plain, PROGRAM, table } from './edits.js';
 
@@ -42,13 +38,8 @@ describe('encodeEdit', () => {
 
 describe('decodeEdit', () => {
   it('refuses every shape that encodeEdit does not write', () => {
-    const good = JSON.parse(
-      new TextDecoder().decode(encodeEdit(PROGRAM[1] as VersionEdit)),
-    ) as Record<string, unknown>;
-    const meta = (good['addTables'] as { meta: Record<string, unknown> }[])[0]?.meta as Record<
-      string,
-      unknown
-    >;
+    const good = JSON.parse(new TextDecoder().decode(encodeEdit(PROGRAM[1] as VersionEdit))) as Record<string, unknown>;
+    const meta = (good['addTables'] as { meta: Record<string, unknown> }[])[0]?.meta as Record<string, unknown>;
     const withMeta = (change: Record<string, unknown>): unknown => ({
       ...good,
       addTables: [{ level: 0, meta: { ...meta, ...change } }],
@@ -107,13 +98,9 @@ describe('decodeEdit', () => {
       expect(() => decodeText(text), text).toThrow(CorruptionError);
     }
     for (const text of ['', '{', '\ufeff{}', '{"timeMs":1,"reason":"x"} x']) {
-      expect(() => decodeText(text), text).toThrow(
-        expect.objectContaining({ offset: 42, file: 'f' }),
-      );
+      expect(() => decodeText(text), text).toThrow(expect.objectContaining({ offset: 42, file: 'f' }));
     }
-    expect(() => decodeEdit(new Uint8Array([0x22, 0xff, 0x22]), 0, 3, 'f', 0)).toThrow(
-      CorruptionError,
-    );
+    expect(() => decodeEdit(new Uint8Array([0x22, 0xff, 0x22]), 0, 3, 'f', 0)).toThrow(CorruptionError);
   });
 });
 
@@ -228,9 +215,7 @@ describe('applyEdit', () => {
     for (const [name, one] of Object.entries(impossible)) {
       expect(() => applyEdit(version, one), name).toThrow(ImpossibleEditError);
     }
-    expect(
-      applyEdit(version, edit({ nextFileNumber: 9, lastSeq: 70, minWalNumber: 5 })).lastSeq,
-    ).toBe(70);
+    expect(applyEdit(version, edit({ nextFileNumber: 9, lastSeq: 70, minWalNumber: 5 })).lastSeq).toBe(70);
   });
 
   it('lets ranges of a level touch: upper bounds are exclusive', () => {
@@ -289,9 +274,7 @@ function randomEdit(random: Prng, version: Version): VersionEdit {
       return victim === undefined ? edit({}) : edit({ removeTables: [victim] });
     case 2:
       return edit({
-        addValueLog: [
-          { fileNumber: number, bucket: random.below(3), identity: 'abcdefabcdefabcd' },
-        ],
+        addValueLog: [{ fileNumber: number, bucket: random.below(3), identity: 'abcdefabcdefabcd' }],
       });
     case 3:
       return file === undefined
@@ -303,12 +286,11 @@ function randomEdit(random: Prng, version: Version): VersionEdit {
         minWalNumber: version.minWalNumber + random.below(4),
       });
     default: {
-      if (file === undefined || random.chance(1, 3))
+      if (file === undefined || random.chance(1, 3)) {
         return edit({ nextFileNumber: number + 3, lastSeq: version.lastSeq + 7 });
+      }
       const isSealed = version.valueLog.get(file)?.sealedBytes !== undefined;
-      return isSealed
-        ? edit({ removeValueLog: [file] })
-        : edit({ sealValueLog: [{ fileNumber: file, bytes: 100 }] });
+      return isSealed ? edit({ removeValueLog: [file] }) : edit({ sealValueLog: [{ fileNumber: file, bytes: 100 }] });
     }
   }
 }

@@ -2,6 +2,7 @@
  * A memtable with what the write queue does for it (entries encoded one after another in the data
  * arena), beside a model: all entries in one array, in internal order.
  */
+
 import { compareArrays } from '../../../src/base/bytes/bytes.js';
 import { viewOf } from '../../../src/base/bytes/codec.js';
 import { Prng } from '../../../src/base/prng.js';
@@ -15,8 +16,8 @@ import {
 } from '../../../src/engine/entry.js';
 import { encodeKey, FAMILY_DEFAULT, FAMILY_SYSTEM } from '../../../src/engine/key.js';
 import { type Arena, filterBytesFor } from '../../../src/engine/memtable/arena-pool.js';
-import { indexBytesFor, Memtable } from '../../../src/engine/memtable/memtable.js';
 import type { MemtableCursor } from '../../../src/engine/memtable/memtable-cursor.js';
+import { indexBytesFor, Memtable } from '../../../src/engine/memtable/memtable.js';
 import type { MemtableKind } from '../../../src/engine/options.js';
 
 export const KINDS: readonly MemtableKind[] = ['art', 'skiplist'];
@@ -65,16 +66,7 @@ export class EntryWriter {
     const at = this.#end;
     const size = entrySize(key.length, value.length, version !== seq, expiresAt !== NO_EXPIRY);
     if (at + size > this.#bytes.length) throw new RangeError('fixture: data arena is full');
-    const keyAt = putEntryHeader(
-      this.#view,
-      at,
-      kind,
-      key.length,
-      value.length,
-      seq,
-      version,
-      expiresAt,
-    );
+    const keyAt = putEntryHeader(this.#view, at, kind, key.length, value.length, seq, version, expiresAt);
     this.#bytes.set(key, keyAt);
     this.#bytes.set(value, keyAt + key.length);
     this.#end = at + size;
@@ -95,13 +87,7 @@ export class Fixture {
     this.model = [];
   }
 
-  insert(
-    key: Uint8Array,
-    seq: number,
-    version = seq,
-    kind = KIND_PUT,
-    expiresAt = NO_EXPIRY,
-  ): number {
+  insert(key: Uint8Array, seq: number, version = seq, kind = KIND_PUT, expiresAt = NO_EXPIRY): number {
     const at = this.writer.put(key, seq, version, kind, expiresAt);
     this.memtable.insert(at);
     if (kind === KIND_RANGE_DELETE) return at;
@@ -149,11 +135,7 @@ const ALPHABETS: readonly (readonly number[])[] = [
   [0x61, 0x62],
   Array.from({ length: 256 }, (_, i) => i),
 ];
-const PREFIXES = [
-  new Uint8Array(0),
-  new TextEncoder().encode('user/'),
-  new Uint8Array(40).fill(0xff),
-];
+const PREFIXES = [new Uint8Array(0), new TextEncoder().encode('user/'), new Uint8Array(40).fill(0xff)];
 
 /** Encoded keys that share prefixes, nest, branch widely, and hold the bytes 0, 1 and 0xff; 1 to 300 bytes. */
 export function randomKey(random: Prng): Uint8Array {
@@ -162,15 +144,13 @@ export function randomKey(random: Prng): Uint8Array {
   const length = random.chance(1, 20) ? 1 + random.below(260) : 1 + random.below(4);
   const key = new Uint8Array(prefix.length + length);
   key.set(prefix);
-  for (let i = prefix.length; i < key.length; i++)
-    key[i] = alphabet[random.below(alphabet.length)] as number;
+  for (let i = prefix.length; i < key.length; i++) key[i] = alphabet[random.below(alphabet.length)] as number;
   return encodeKey(random.chance(1, 10) ? FAMILY_SYSTEM : FAMILY_DEFAULT, key);
 }
 
 /** A seek target: a key, a key cut or extended or with one byte changed, or arbitrary bytes. */
 export function randomTarget(random: Prng, model: readonly ModelEntry[]): Uint8Array {
-  const source =
-    model.length > 0 && random.chance(3, 4) ? model[random.below(model.length)] : undefined;
+  const source = model.length > 0 && random.chance(3, 4) ? model[random.below(model.length)] : undefined;
   const key = source?.key ?? randomKey(random);
   switch (random.below(5)) {
     case 0:
@@ -180,8 +160,7 @@ export function randomTarget(random: Prng, model: readonly ModelEntry[]): Uint8A
     case 2: {
       const longer = new Uint8Array(key.length + 1 + random.below(3));
       longer.set(key);
-      for (let i = key.length; i < longer.length; i++)
-        longer[i] = random.chance(1, 2) ? 0 : random.below(256);
+      for (let i = key.length; i < longer.length; i++) longer[i] = random.chance(1, 2) ? 0 : random.below(256);
       return longer;
     }
     case 3: {

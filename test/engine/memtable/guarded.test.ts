@@ -67,8 +67,7 @@ describe.each(KINDS)('a memtable beside a busy writer (%s)', (kind) => {
     for (cursor.first(); cursor.valid; cursor.next()) forward.push(cursor.seq);
     const back: number[] = [];
     for (cursor.last(); cursor.valid; cursor.prev()) back.push(cursor.seq);
-    const ascending = (from: number, to: number): number[] =>
-      Array.from({ length: to - from + 1 }, (_, i) => from + i);
+    const ascending = (from: number, to: number): number[] => Array.from({ length: to - from + 1 }, (_, i) => from + i);
     const hot = ascending(3, VERSIONS + 2);
     const last = VERSIONS + 3;
     expect(forward).toEqual([2, 1, ...hot.toReversed(), last]);

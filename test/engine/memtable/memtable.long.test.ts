@@ -4,9 +4,10 @@ import { KEY_BYTES_MAX, SEQ_MAX } from '../../../src/base/limits.js';
 import { Prng } from '../../../src/base/prng.js';
 import { KIND_DELETE, KIND_PUT, KIND_RANGE_DELETE, NO_EXPIRY } from '../../../src/engine/entry.js';
 import { encodeKey, FAMILY_DEFAULT, hashEncodedKey, KeyBuffer } from '../../../src/engine/key.js';
-import { indexBytesFor, Memtable } from '../../../src/engine/memtable/memtable.js';
 import type { MemtableCursor } from '../../../src/engine/memtable/memtable-cursor.js';
+import { indexBytesFor, Memtable } from '../../../src/engine/memtable/memtable.js';
 import { seeds } from '../../support/depth.js';
+import { newestBackwards, previousKeyAt } from '../model-entry.js';
 import {
   compareEntries,
   dirtyArena,
@@ -20,22 +21,14 @@ import {
   restBackwards,
   restForwards,
 } from './fixture.js';
-import { newestBackwards, previousKeyAt } from '../model-entry.js';
 
 const SEEDS = seeds(2, 8);
 const key = (text: string): Uint8Array => encodeKey(FAMILY_DEFAULT, text);
-const find = (memtable: Memtable, bytes: Uint8Array): number =>
-  memtable.find(bytes, 0, bytes.length);
+const find = (memtable: Memtable, bytes: Uint8Array): number => memtable.find(bytes, 0, bytes.length);
 
-function visibleInModel(
-  model: readonly ModelEntry[],
-  bytes: Uint8Array,
-  seqMax: number,
-  versionMax: number,
-): number {
+function visibleInModel(model: readonly ModelEntry[], bytes: Uint8Array, seqMax: number, versionMax: number): number {
   const entry = model.find(
-    (each) =>
-      compareArrays(each.key, bytes) === 0 && each.seq <= seqMax && each.version <= versionMax,
+    (each) => compareArrays(each.key, bytes) === 0 && each.seq <= seqMax && each.version <= versionMax,
   );
   return entry?.at ?? 0;
 }
@@ -108,9 +101,7 @@ describe.each(KINDS)('Memtable (%s)', (kind) => {
     const buffer = new KeyBuffer();
     for (let i = 0; i < 1500; i++) {
       const target = randomTarget(random, model);
-      expect(find(memtable, target), `seed ${seed}`).toBe(
-        visibleInModel(model, target, SEQ_MAX, SEQ_MAX),
-      );
+      expect(find(memtable, target), `seed ${seed}`).toBe(visibleInModel(model, target, SEQ_MAX, SEQ_MAX));
       const wanted = (model[random.below(model.length)] as ModelEntry).key;
       buffer.bytes = wanted;
       buffer.length = wanted.length;
@@ -130,9 +121,7 @@ describe.each(KINDS)('Memtable (%s)', (kind) => {
     cursor.first();
     expect(restForwards(cursor), `seed ${seed}`).toEqual(offsets);
     cursor.last();
-    expect(restBackwards(cursor), `seed ${seed}`).toEqual(
-      newestBackwards(model).map(({ at }) => at),
-    );
+    expect(restBackwards(cursor), `seed ${seed}`).toEqual(newestBackwards(model).map(({ at }) => at));
   });
 
   it.each(SEEDS)('moves a cursor as an index in a sorted array moves (seed %i)', (seed) => {
@@ -149,55 +138,43 @@ describe.each(KINDS)('Memtable (%s)', (kind) => {
     }
   });
 
-  it.each(SEEDS)(
-    'keeps cursors in order and skips nothing while entries are inserted (seed %i)',
-    (seed) => {
-      const fixture = filled(kind, seed, 100);
-      const random = new Prng(3000 + seed);
-      let seq = 100;
-      for (let round = 0; round < 60; round++) {
-        const isForward = random.chance(1, 2);
-        const target = randomTarget(random, fixture.model);
-        const cursor = fixture.memtable.newCursor();
-        const from = fixture.indexFrom(target);
-        if (isForward) cursor.seek(target, 0, target.length);
-        else cursor.seekBefore(target, 0, target.length);
-        const there = isForward
-          ? fixture.model.slice(from)
-          : newestBackwards(fixture.model.slice(0, from));
-        const seen: number[] = [];
-        while (cursor.valid) {
-          seen.push(cursor.at);
-          for (let i = random.below(3); i > 0; i--) insertRandom(fixture, random, ++seq);
-          if (isForward) cursor.next();
-          else cursor.prev();
-          if (seen.length > 400) break;
-        }
-        const byOffset = new Map(fixture.model.map((entry) => [entry.at, entry]));
-        for (let i = 1; i < seen.length; i++) {
-          const a = byOffset.get(seen[i - 1] as number) as ModelEntry;
-          const b = byOffset.get(seen[i] as number) as ModelEntry;
-          expect(Math.sign(compareEntries(a, b)), `seed ${seed}, round ${round}`).toBe(
-            isForward ? -1 : 1,
-          );
-        }
-        const isSeen = new Set(seen);
-        const last =
-          seen.length > 400 ? (byOffset.get(seen.at(-1) as number) as ModelEntry) : undefined;
-        for (const entry of there) {
-          if (last !== undefined && compareEntries(last, entry) * (isForward ? 1 : -1) < 0) break;
-          // A backward move stops at the newest entry of a key, which may have been inserted meanwhile.
-          const isKeySeen = (at: number): boolean =>
-            compareArrays(byOffset.get(at)!.key, entry.key) === 0;
-          expect(
-            isForward ? isSeen.has(entry.at) : seen.some(isKeySeen),
-            `seed ${seed}, round ${round}`,
-          ).toBe(true);
-        }
-        if (seq > 2500) break;
+  it.each(SEEDS)('keeps cursors in order and skips nothing while entries are inserted (seed %i)', (seed) => {
+    const fixture = filled(kind, seed, 100);
+    const random = new Prng(3000 + seed);
+    let seq = 100;
+    for (let round = 0; round < 60; round++) {
+      const isForward = random.chance(1, 2);
+      const target = randomTarget(random, fixture.model);
+      const cursor = fixture.memtable.newCursor();
+      const from = fixture.indexFrom(target);
+      if (isForward) cursor.seek(target, 0, target.length);
+      else cursor.seekBefore(target, 0, target.length);
+      const there = isForward ? fixture.model.slice(from) : newestBackwards(fixture.model.slice(0, from));
+      const seen: number[] = [];
+      while (cursor.valid) {
+        seen.push(cursor.at);
+        for (let i = random.below(3); i > 0; i--) insertRandom(fixture, random, ++seq);
+        if (isForward) cursor.next();
+        else cursor.prev();
+        if (seen.length > 400) break;
       }
-    },
-  );
+      const byOffset = new Map(fixture.model.map((entry) => [entry.at, entry]));
+      for (let i = 1; i < seen.length; i++) {
+        const a = byOffset.get(seen[i - 1] as number) as ModelEntry;
+        const b = byOffset.get(seen[i] as number) as ModelEntry;
+        expect(Math.sign(compareEntries(a, b)), `seed ${seed}, round ${round}`).toBe(isForward ? -1 : 1);
+      }
+      const isSeen = new Set(seen);
+      const last = seen.length > 400 ? (byOffset.get(seen.at(-1) as number) as ModelEntry) : undefined;
+      for (const entry of there) {
+        if (last !== undefined && compareEntries(last, entry) * (isForward ? 1 : -1) < 0) break;
+        // A backward move stops at the newest entry of a key, which may have been inserted meanwhile.
+        const isKeySeen = (at: number): boolean => compareArrays(byOffset.get(at)!.key, entry.key) === 0;
+        expect(isForward ? isSeen.has(entry.at) : seen.some(isKeySeen), `seed ${seed}, round ${round}`).toBe(true);
+      }
+      if (seq > 2500) break;
+    }
+  });
 
   it('turns a cursor around inside a chain that changes', () => {
     const fixture = new Fixture(kind);
@@ -231,9 +208,7 @@ describe.each(KINDS)('Memtable (%s)', (kind) => {
       [5, 5],
       [4, 20],
     ] as const;
-    const offsets = new Map<number, number>(
-      arrivals.map(([seq, version]) => [seq, fixture.insert(k, seq, version)]),
-    );
+    const offsets = new Map<number, number>(arrivals.map(([seq, version]) => [seq, fixture.insert(k, seq, version)]));
     const cursor = fixture.memtable.newCursor();
     cursor.first();
     expect(restForwards(cursor)).toEqual([3, 6, 4, 1, 2, 5].map((seq) => offsets.get(seq)));
@@ -262,9 +237,7 @@ describe.each(KINDS)('Memtable (%s)', (kind) => {
       expiresAt: 1_700_000_000_123,
     });
     expect(cursor.keyBytes.slice(cursor.keyStart, cursor.keyStart + cursor.keyLength)).toEqual(k);
-    expect(
-      cursor.valueBytes.slice(cursor.valueStart, cursor.valueStart + cursor.valueLength),
-    ).toEqual(value);
+    expect(cursor.valueBytes.slice(cursor.valueStart, cursor.valueStart + cursor.valueLength)).toEqual(value);
     cursor.close();
     cursor.close();
     expect(cursor.valid).toBe(false);
@@ -338,9 +311,7 @@ describe.each(KINDS)('Memtable (%s)', (kind) => {
     early[0] = 0x60;
     const escaped = new Uint8Array(KEY_BYTES_MAX);
     const shorter = plain.slice(1);
-    const keys = [plain, late, early, escaped, shorter].map((each) =>
-      encodeKey(FAMILY_DEFAULT, each),
-    );
+    const keys = [plain, late, early, escaped, shorter].map((each) => encodeKey(FAMILY_DEFAULT, each));
     keys.forEach((each, i) => fixture.insert(each, i + 1));
     for (const entry of fixture.model) expect(find(fixture.memtable, entry.key)).toBe(entry.at);
     const cursor = fixture.memtable.newCursor();
@@ -351,8 +322,7 @@ describe.each(KINDS)('Memtable (%s)', (kind) => {
   it('accepts keys that nest deeper than any preallocated stack', () => {
     const fixture = new Fixture(kind, 4 << 20);
     const deep = 'a'.repeat(700);
-    for (let length = 1; length <= 700; length++)
-      fixture.insert(key(deep.slice(0, length)), length);
+    for (let length = 1; length <= 700; length++) fixture.insert(key(deep.slice(0, length)), length);
     const cursor = fixture.memtable.newCursor();
     cursor.last();
     expect(restBackwards(cursor)).toEqual(newestBackwards(fixture.model).map(({ at }) => at));
@@ -374,18 +344,15 @@ describe.each(KINDS)('Memtable (%s)', (kind) => {
 /** Streams of new keys that make an index pay the most for each. */
 const ADVERSARIES: Readonly<Record<string, (i: number) => Uint8Array>> = {
   // Every node gets one child after the other, all nodes in step: each outgrows every type.
-  'nodes growing in step': (i) =>
-    keyOf([(i % 61) + 2, 0x61, ((i / 61) % 250) + 2, i / (61 * 250) + 2]),
+  'nodes growing in step': (i) => keyOf([(i % 61) + 2, 0x61, ((i / 61) % 250) + 2, i / (61 * 250) + 2]),
   // With 117 groups and 2000 keys, every group has just outgrown its second node, and no node was reused.
   'seventeen children each, in step': (i) => keyOf([(i % 117) + 2, i / 117 + 2]),
-  'seventeen children each': (i) =>
-    keyOf([((i / 17 / 200) % 200) + 2, ((i / 17) % 200) + 2, (i % 17) + 2]),
+  'seventeen children each': (i) => keyOf([((i / 17 / 200) % 200) + 2, ((i / 17) % 200) + 2, (i % 17) + 2]),
   'five children each': (i) => keyOf([((i / 5 / 200) % 200) + 2, ((i / 5) % 200) + 2, (i % 5) + 2]),
   pairs: (i) => keyOf([((i / 2 / 200) % 200) + 2, ((i / 2) % 200) + 2, (i % 2) + 2]),
   'forty-nine children each': (i) => keyOf([((i / 49) % 200) + 2, (i % 49) + 2]),
   ascending: (i) => key(String(i).padStart(9, '0')),
-  nesting: (i) =>
-    keyOf(new Array<number>((i % 300) + 1).fill(0x61).concat([((i / 300) % 200) + 3])),
+  nesting: (i) => keyOf(new Array<number>((i % 300) + 1).fill(0x61).concat([((i / 300) % 200) + 3])),
 };
 
 function keyOf(bytes: readonly number[]): Uint8Array {
@@ -453,9 +420,7 @@ describe('Memtable.hasRoomFor (art)', () => {
   /** Fills `groups` nodes with `size` children each, in step; returns the next sequence number. */
   function fillNodes(fixture: Fixture, groups: number, size: number): number {
     for (let i = 0; i < groups * size; i++) {
-      fixture.memtable.insert(
-        fixture.writer.put(keyOf([(i % groups) + 2, Math.floor(i / groups) + 2]), i + 1),
-      );
+      fixture.memtable.insert(fixture.writer.put(keyOf([(i % groups) + 2, Math.floor(i / groups) + 2]), i + 1));
     }
     return groups * size + 1;
   }

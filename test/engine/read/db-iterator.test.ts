@@ -111,10 +111,7 @@ describe('valuePolicies', () => {
     await db.put('other', 'x'.repeat(999));
     await db.put('other2', 'x'.repeat(1000));
     await db.put('big/2', 'x'.repeat(2000), { columnFamily: 'lock' });
-    const separated = Array.from(db.storedEntries(), (entry) => [
-      text(entry.key),
-      entry.isSeparated,
-    ]);
+    const separated = Array.from(db.storedEntries(), (entry) => [text(entry.key), entry.isSeparated]);
     expect(separated).toEqual([
       ['big/1', true],
       ['mid/1', false],

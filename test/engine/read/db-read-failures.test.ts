@@ -1,4 +1,5 @@
 /** Tests how scans and iterators behave when they reach a table that cannot be read. */
+
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { ClosedError, CorruptionError } from '../../../src/base/errors.js';
 import type { Db } from '../../../src/engine/db.js';
@@ -12,8 +13,7 @@ import { type OpenedDb, openSim, text, TINY, WORKDIR } from '../db-fixture.js';
 const ROWS = 600;
 const DAMAGED = 300;
 const name = (i: number): string => `key${String(i).padStart(4, '0')}`;
-const names = (from: number, to: number): string[] =>
-  Array.from({ length: to - from }, (_, i) => name(from + i));
+const names = (from: number, to: number): string[] => Array.from({ length: to - from }, (_, i) => name(from + i));
 const keysOf = (rows: readonly Row[]): (string | undefined)[] => rows.map((row) => text(row.key));
 
 function fileWith(opened: OpenedDb, needle: string): { path: string; at: number } {

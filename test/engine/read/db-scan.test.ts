@@ -86,21 +86,14 @@ describe('Db.scan held open', () => {
     await db.compact();
     await db.collectValueLog({ ratio: 0.01 });
     expect(db.stats().value_log.segments).toBeLessThan(3);
-    expect(rowsOf(scan).map((row) => row.slice(0, 6))).toEqual([
-      'key3=3',
-      'key2=2',
-      'key1=1',
-      'key0=0',
-    ]);
+    expect(rowsOf(scan).map((row) => row.slice(0, 6))).toEqual(['key3=3', 'key2=2', 'key1=1', 'key0=0']);
   });
 });
 
 it('does not read the older versions of a key in a reverse scan', async () => {
   const { db, env } = await openSim({ cacheBytes: 0, blockBytes: 256, memtableBytes: 8 << 20 });
   for (const key of ['a', 'z']) await db.put(key, key, { version: 1 });
-  await Promise.all(
-    Array.from({ length: 20_000 }, (_, i) => db.put('hot', `${i}`, { version: i + 1 })),
-  );
+  await Promise.all(Array.from({ length: 20_000 }, (_, i) => db.put('hot', `${i}`, { version: i + 1 })));
   await db.flush();
   env.fs.blockingReads = 0;
   expect(rowsOf(db.scan({ reverse: true }))).toEqual(['z=z', 'hot=19999', 'a=a']);

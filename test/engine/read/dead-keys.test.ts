@@ -1,4 +1,8 @@
-/** Scans skip cleared ranges and pass invisible keys cheaply. The dead keys that they cannot skip cause a flush and a compaction. */
+/**
+ * Scans skip cleared ranges and pass invisible keys cheaply. The dead keys that they cannot skip cause a flush and a
+ * compaction.
+ */
+
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import type { Db } from '../../../src/engine/db.js';
 import { MemtableCursor } from '../../../src/engine/memtable/memtable-cursor.js';
@@ -9,7 +13,10 @@ import { TableCursor } from '../../../src/engine/sst/table-cursor.js';
 import { openSim, rowsOf } from '../db-fixture.js';
 
 const KEYS = Array.from({ length: 2100 }, (_, i) => `k${String(i).padStart(4, '0')}`);
-/** Each scan is charged 64 seeks. They are reported in units of 1,024, and a small job costs a little more than one unit. */
+/**
+ * Each scan is charged 64 seeks. They are reported in units of 1,024, and a small job costs a little more than one
+ * unit.
+ */
 const SCANS_TO_PAY = 32;
 
 async function openFilled(options?: OpenOptions) {
@@ -52,19 +59,16 @@ describe.each([false, true])('a scan (reverse: %s)', (reverse) => {
     expect(scan(reverse, { snapshot }).rows).toHaveLength(KEYS.length + 2);
   });
 
-  it.each([false, true])(
-    'finds rows that are newer than the clear (flushed before: %s)',
-    async (isFlushed) => {
-      const { db, scan } = await openFilled();
-      if (isFlushed) await db.flush();
-      await db.deleteRange('k', 'l');
-      await db.put('k1500', '2');
-      expect(scan(reverse)).toEqual({
-        rows: ['a=1', 'k1500=2', 'z=1'],
-        steps: isFlushed ? 2 : KEYS.length - 1,
-      });
-    },
-  );
+  it.each([false, true])('finds rows that are newer than the clear (flushed before: %s)', async (isFlushed) => {
+    const { db, scan } = await openFilled();
+    if (isFlushed) await db.flush();
+    await db.deleteRange('k', 'l');
+    await db.put('k1500', '2');
+    expect(scan(reverse)).toEqual({
+      rows: ['a=1', 'k1500=2', 'z=1'],
+      steps: isFlushed ? 2 : KEYS.length - 1,
+    });
+  });
 
   it('finds an earlier row whose version is above that of the clear', async () => {
     const { db, scan } = await openFilled();
@@ -99,23 +103,20 @@ it.each([{ autoCompaction: false }, { compactionPolicy: 'tiered' }] as const)(
 );
 
 describe.each([false, true])('a reverse scan of a snapshot (flushed: %s)', (isFlushed) => {
-  it.each([1, 3])(
-    'passes newer keys with %i versions without a seek for each',
-    async (versions) => {
-      const { db, scan } = await openFilled();
-      using snapshot = db.snapshot();
-      for (let i = 0; i < versions; i++) {
-        await db.batch(KEYS.map((key) => ({ type: 'put', key: `m${key}`, value: '2' })));
-        // A snapshot keeps the flush from dropping the version.
-        const keeper = db.snapshot();
-        onTestFinished(() => keeper[Symbol.dispose]());
-      }
-      await db.put('z', '2');
-      if (isFlushed) await db.flush();
-      const seeks = vi.spyOn((isFlushed ? TableCursor : MemtableCursor).prototype, 'seekBefore');
-      onTestFinished(() => seeks.mockRestore());
-      expect(scan(true, { snapshot, gte: 'k2099' }).rows).toEqual(['k2099=1', 'z=1']);
-      expect(seeks).toHaveBeenCalledTimes(1);
-    },
-  );
+  it.each([1, 3])('passes newer keys with %i versions without a seek for each', async (versions) => {
+    const { db, scan } = await openFilled();
+    using snapshot = db.snapshot();
+    for (let i = 0; i < versions; i++) {
+      await db.batch(KEYS.map((key) => ({ type: 'put', key: `m${key}`, value: '2' })));
+      // A snapshot keeps the flush from dropping the version.
+      const keeper = db.snapshot();
+      onTestFinished(() => keeper[Symbol.dispose]());
+    }
+    await db.put('z', '2');
+    if (isFlushed) await db.flush();
+    const seeks = vi.spyOn((isFlushed ? TableCursor : MemtableCursor).prototype, 'seekBefore');
+    onTestFinished(() => seeks.mockRestore());
+    expect(scan(true, { snapshot, gte: 'k2099' }).rows).toEqual(['k2099=1', 'z=1']);
+    expect(seeks).toHaveBeenCalledTimes(1);
+  });
 });

@@ -1,4 +1,8 @@
-/** Random programs in which most keys are dead. Every scan must agree with point reads, which know nothing of dead ranges. */
+/**
+ * Random programs in which most keys are dead. Every scan must agree with point reads, which know nothing of dead
+ * ranges.
+ */
+
 import { expect, it } from 'vitest';
 import { Prng } from '../../../src/base/prng.js';
 import { type Db, openDb } from '../../../src/engine/db.js';
@@ -6,10 +10,10 @@ import { TableWriter } from '../../../src/engine/external/table-writer.js';
 import { encodeKey, FAMILY_DEFAULT } from '../../../src/engine/key.js';
 import { hasNewerEntry } from '../../../src/engine/read/newer-entries.js';
 import type { ReadOptions } from '../../../src/engine/requests.js';
-import type { BatchInput } from '../../../src/requests/types.js';
 import { attachWith, type Reader } from '../../../src/engine/shared/reader.js';
-import { randomSteps } from '../../../src/sim/env/sim-executor.js';
+import type { BatchInput } from '../../../src/requests/types.js';
 import type { SimEnv } from '../../../src/sim/env/sim-env.js';
+import { randomSteps } from '../../../src/sim/env/sim-executor.js';
 import { seeds } from '../../support/depth.js';
 import { createDbEnv, text, TINY, WORKDIR } from '../db-fixture.js';
 import { ThreadHub, WRITER } from '../shared/thread-hub.js';
@@ -98,8 +102,7 @@ class Program {
     const kind = random.below(100);
     if (kind < 35) write([{ type: 'put', key: start, value: 'v' }]);
     else if (kind < 50) write(keys.map((key) => ({ type: 'del', key })));
-    else if (kind < 55)
-      write(keys.map((key) => ({ type: 'put', key, value: 'v', ttlMs: 1 + random.below(20) })));
+    else if (kind < 55) write(keys.map((key) => ({ type: 'put', key, value: 'v', ttlMs: 1 + random.below(20) })));
     else if (kind < 58) write([{ type: 'deleteRange', start, end }]);
     else if (kind < 78) this.#env.clock.jumpWall(random.below(70) - 25);
     else if (kind < 86) this.#replaceSnapshot();
@@ -111,8 +114,7 @@ class Program {
   #replaceSnapshot(): void {
     const { source } = this.#oneOf(this.#newest);
     this.#snapshots.unshift({ source, options: { snapshot: source.snapshot() } });
-    for (const { options } of this.#snapshots.splice(this.#random.below(4)))
-      options.snapshot?.close();
+    for (const { options } of this.#snapshots.splice(this.#random.below(4))) options.snapshot?.close();
   }
 
   /** Ingests a row. Like a Raft snapshot, it may replace a whole range. */
@@ -163,31 +165,20 @@ class Program {
   }
 }
 
-it.each(seeds(2, 40))(
-  'scans that skip dead ranges agree with point reads, seed %i',
-  async (seed) => {
-    const env = createDbEnv(seed, undefined, { policy: randomSteps(seed) });
-    const hub = new ThreadHub();
-    const hooks = [0, 1, 2].map(() => new SkipHooks([1, 2, 4][seed % 3]));
-    const options = { ...TINY, memtable: seed % 2 === 0 ? 'art' : 'skiplist' } as const;
-    await using db = await openDb(
-      { ...env, threads: hub.thread(WRITER), simulation: hooks[0]! },
-      WORKDIR,
-      options,
-    );
-    const followerEnv = {
-      ...createDbEnv(seed + 1, env.fs, { clock: env.clock }),
-      simulation: hooks[1]!,
-    };
-    await using follower = await openDb(followerEnv, WORKDIR, { ...options, readOnly: true });
-    using reader = attachWith(
-      { ...env, threads: hub.thread(2), simulation: hooks[2]! },
-      db.handle,
-      { cacheBytes: 0 },
-    );
-    const program = new Program(new Prng(seed), env, db, follower, reader);
-    for (let i = 0; i < STEPS; i++) await program.step();
-    await program.finishWrites();
-    for (const { skips } of hooks) expect(skips).toBeGreaterThan(0);
-  },
-);
+it.each(seeds(2, 40))('scans that skip dead ranges agree with point reads, seed %i', async (seed) => {
+  const env = createDbEnv(seed, undefined, { policy: randomSteps(seed) });
+  const hub = new ThreadHub();
+  const hooks = [0, 1, 2].map(() => new SkipHooks([1, 2, 4][seed % 3]));
+  const options = { ...TINY, memtable: seed % 2 === 0 ? 'art' : 'skiplist' } as const;
+  await using db = await openDb({ ...env, threads: hub.thread(WRITER), simulation: hooks[0]! }, WORKDIR, options);
+  const followerEnv = {
+    ...createDbEnv(seed + 1, env.fs, { clock: env.clock }),
+    simulation: hooks[1]!,
+  };
+  await using follower = await openDb(followerEnv, WORKDIR, { ...options, readOnly: true });
+  using reader = attachWith({ ...env, threads: hub.thread(2), simulation: hooks[2]! }, db.handle, { cacheBytes: 0 });
+  const program = new Program(new Prng(seed), env, db, follower, reader);
+  for (let i = 0; i < STEPS; i++) await program.step();
+  await program.finishWrites();
+  for (const { skips } of hooks) expect(skips).toBeGreaterThan(0);
+});

@@ -1,4 +1,5 @@
 /** A scan skips the dead keys that an earlier scan has passed, but no row that has appeared among them since. */
+
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { IoError } from '../../../src/base/errors.js';
 import { type Db, openDb } from '../../../src/engine/db.js';
@@ -14,8 +15,7 @@ import type { SimEnvOptions } from '../../../src/sim/env/sim-env.js';
 import { createDbEnv, openSim, text, TINY, WORKDIR } from '../db-fixture.js';
 import { ThreadHub, WRITER } from '../shared/thread-hub.js';
 
-const keysOf = (prefix: string, length = 200): string[] =>
-  Array.from({ length }, (_, i) => `${prefix}${1000 + i}`);
+const keysOf = (prefix: string, length = 200): string[] => Array.from({ length }, (_, i) => `${prefix}${1000 + i}`);
 const KEYS = keysOf('k');
 /** The steps at both ends of a known range. */
 const FEW = 12;
@@ -38,15 +38,9 @@ describe.each([false, true])('a scan (reverse: %s)', (reverse) => {
       return db.close().catch(() => undefined);
     });
     /** Expects these keys, and returns the number of dead keys that the scan has stepped over. */
-    const scan = (
-      expected: string[],
-      options: ScanOptions = {},
-      source: Pick<Db, 'scan'> = db,
-    ): number => {
+    const scan = (expected: string[], options: ScanOptions = {}, source: Pick<Db, 'scan'> = db): number => {
       passed.mockClear();
-      expect(
-        Array.from(source.scan({ reverse, ...options }), ({ key }) => text(key)).sort(),
-      ).toEqual(expected);
+      expect(Array.from(source.scan({ reverse, ...options }), ({ key }) => text(key)).sort()).toEqual(expected);
       return passed.mock.calls.length;
     };
     return { db, env, hub, scan };
@@ -165,8 +159,7 @@ describe.each([false, true])('a scan (reverse: %s)', (reverse) => {
     await db.put('k1100', '2');
     expect(scan([], {}, follower)).toBeLessThan(FEW);
     follower.refresh();
-    for (const source of [db, reader, follower])
-      expect(scan(['k1100'], {}, source)).toBeLessThan(2 * FEW);
+    for (const source of [db, reader, follower]) expect(scan(['k1100'], {}, source)).toBeLessThan(2 * FEW);
   });
 
   it('reads the head of a queue in a few steps, also at a snapshot that lags behind', async () => {
@@ -234,12 +227,7 @@ it('the search for newer entries skips the dead ranges that are old enough', asy
   await deleteAll(db, KEYS);
   expect([...db.scan()]).toEqual([]);
   const hasNewer = (since: number): boolean =>
-    hasNewerEntry(
-      db.parts.state()!,
-      encodeKey(FAMILY_DEFAULT, 'k'),
-      encodeKey(FAMILY_DEFAULT, 'k1150'),
-      since,
-    );
+    hasNewerEntry(db.parts.state()!, encodeKey(FAMILY_DEFAULT, 'k'), encodeKey(FAMILY_DEFAULT, 'k1150'), since);
   const seq = db.parts.visibleSeq();
   expect(hasNewer(seq - 100)).toBe(true);
   await db.put('z', '1');
@@ -263,9 +251,7 @@ it('a read state does not inherit the ranges of a table that is gone', async () 
   const key = encodeKey(FAMILY_DEFAULT, 'k1100');
   const reader = { seqMax: Infinity, versionMax: Infinity, nowMs: Infinity };
   const isKnown = [tree, emptyTree].map(
-    (next) =>
-      new DeadRanges([active.memtable], next, deadRanges).find(key, 0, key.length, reader) !==
-      undefined,
+    (next) => new DeadRanges([active.memtable], next, deadRanges).find(key, 0, key.length, reader) !== undefined,
   );
   expect(isKnown).toEqual([true, false]);
 });

@@ -1,4 +1,5 @@
 /** Every read API returns buffers that the caller owns: each has its own memory, of exactly its length. */
+
 import { describe, expect, it } from 'vitest';
 import type { Db } from '../../../src/engine/db.js';
 import { openForTest } from '../open-for-test.js';
@@ -6,8 +7,7 @@ import { openForTest } from '../open-for-test.js';
 /** These lengths cover values on V8's heap, small values, values with their own block, and values in the value log. */
 const LENGTHS = [0, 8, 64, 72, 400, 1536, 5000, 70_000];
 const longKey = (length: number): string => `row:${length}:${'k'.repeat(length % 100)}`;
-const valueOf = (length: number): Uint8Array =>
-  Uint8Array.from({ length }, (_, i) => (i * 31 + length) % 251);
+const valueOf = (length: number): Uint8Array => Uint8Array.from({ length }, (_, i) => (i * 31 + length) % 251);
 
 /** Every API that returns keys or values. */
 const WAYS: Readonly<Record<string, (db: Db, key: string) => unknown[]>> = {
@@ -64,8 +64,7 @@ describe.each([
       }
       expect(buffers.size).toBe(found.filter((bytes) => bytes.length > 0).length);
       // Detaching or overwriting the returned buffers must not affect later reads.
-      for (const { buffer } of found.slice(0, 1))
-        structuredClone(buffer, { transfer: [buffer] as [ArrayBuffer] });
+      for (const { buffer } of found.slice(0, 1)) structuredClone(buffer, { transfer: [buffer] as [ArrayBuffer] });
       for (const bytes of found.slice(1)) if (bytes.length > 0) bytes.fill(0xff);
       for (const one of LENGTHS) {
         const value = db.get(longKey(one)) as Uint8Array;

@@ -1,18 +1,15 @@
 /** Tests prefix filters: which part of a key they index, which ranges can use them, and that they change no result. */
+
 import { describe, expect, it } from 'vitest';
 import { compareArrays } from '../../../src/base/bytes/bytes.js';
 import { Prng } from '../../../src/base/prng.js';
 import type { Db } from '../../../src/engine/db.js';
 import { encodeKey, FAMILY_DEFAULT, FAMILY_LOCK, hashEncodedKey } from '../../../src/engine/key.js';
-import {
-  type OpenOptions,
-  type PrefixFilter,
-  resolveOptions,
-} from '../../../src/engine/options.js';
+import { type OpenOptions, type PrefixFilter, resolveOptions } from '../../../src/engine/options.js';
 import { prefixRulesFor } from '../../../src/engine/read/prefix-filters.js';
+import { NO_HASH, ScanSpan } from '../../../src/engine/read/scan-span.js';
 import { rangeOf } from '../../../src/engine/requests.js';
 import type { ScanOptions } from '../../../src/engine/requests.js';
-import { NO_HASH, ScanSpan } from '../../../src/engine/read/scan-span.js';
 import { repetitions } from '../../support/depth.js';
 import { openSim, reopen, rowsOf, TINY } from '../db-fixture.js';
 import { openForTest } from '../open-for-test.js';
@@ -101,8 +98,7 @@ describe('the option prefixFilters', () => {
       { prefix: 'ab', length: 2 },
       { prefix: 'a', delimiter: ':' },
     ];
-    const apart =
-      '"prefixFilters[1].prefix" must be a prefix that does not overlap the prefix of another rule';
+    const apart = '"prefixFilters[1].prefix" must be a prefix that does not overlap the prefix of another rule';
     expect(refusal(nested)).toBe(apart);
     expect(refusal([...nested].reverse())).toBe(apart);
     expect(refusal([{ length: 2 }, { columnFamily: 'lock', length: 2 }])).toBe(apart);
@@ -110,9 +106,7 @@ describe('the option prefixFilters', () => {
     const length = '"prefixFilters[0].length" must be';
     expect(refusal([{}])).toBe(`${length} an integer from 1 to 255`);
     expect(refusal([{ prefix: 'abc', length: 2 }])).toBe(`${length} an integer from 3 to 255`);
-    expect(refusal([{ length: 2, delimiter: ':' }])).toBe(
-      `${length} omitted when a delimiter is given`,
-    );
+    expect(refusal([{ length: 2, delimiter: ':' }])).toBe(`${length} omitted when a delimiter is given`);
     expect(refusal([{ delimiter: '::' }])).toContain('one printable ASCII character');
     expect(refusal([{ delimeter: ':' }])).toContain('did you mean "delimiter"?');
   });
@@ -241,11 +235,7 @@ describe('Db.scan with prefixFilters', () => {
     await db.put('k15', 'overlaps the first table');
     await db.put('k45', 'and the last');
     await db.flush();
-    expect(rowsOf(db.scan({ gte: 'k14', lte: 'k16' }))).toEqual([
-      'k14=0',
-      'k15=overlaps the first table',
-      'k16=0',
-    ]);
+    expect(rowsOf(db.scan({ gte: 'k14', lte: 'k16' }))).toEqual(['k14=0', 'k15=overlaps the first table', 'k16=0']);
     expect(rowsOf(db.scan())).toHaveLength(expected.length);
   });
 
@@ -306,29 +296,29 @@ async function compareRuns(seed: number): Promise<void> {
     const [one, other] = [key(), key()].sort() as [string, string];
     const value = `${step}`.padEnd(random.below(300), '.');
     const what = random.below(20);
-    if (what < 9) await both((db) => db.put(one, value));
-    else if (what < 11) await both((db) => db.del(one));
-    else if (what === 11 && one !== other) await both((db) => db.deleteRange(one, other));
-    else if (what === 12) await both((db) => db.flush());
-    else if (what === 13 && random.chance(1, 4)) await both((db) => db.compact());
-    else if (what === 14 && random.chance(1, 6)) {
+    if (what < 9) {
+      await both((db) => db.put(one, value));
+    } else if (what < 11) {
+      await both((db) => db.del(one));
+    } else if (what === 11 && one !== other) {
+      await both((db) => db.deleteRange(one, other));
+    } else if (what === 12) {
+      await both((db) => db.flush());
+    } else if (what === 13 && random.chance(1, 4)) {
+      await both((db) => db.compact());
+    } else if (what === 14 && random.chance(1, 6)) {
       await filtered.db.close();
       const rules = random.chance(1, 2) ? (FILTERS.prefixFilters ?? []) : [{ length: 2 }];
       filtered = await reopen(filtered, { ...FILTERS, prefixFilters: rules });
-    } else compareScans(seed, step, random, key, filtered.db, plain.db);
+    } else {
+      compareScans(seed, step, random, key, filtered.db, plain.db);
+    }
   }
   await filtered.db.close();
   await plain.db.close();
 }
 
-function compareScans(
-  seed: number,
-  step: number,
-  random: Prng,
-  key: () => string,
-  filtered: Db,
-  plain: Db,
-): void {
+function compareScans(seed: number, step: number, random: Prng, key: () => string, filtered: Db, plain: Db): void {
   const prefix = key();
   const cut = prefix.slice(0, 1 + random.below(prefix.length));
   const [from, to] = [key(), key()].sort() as [string, string];

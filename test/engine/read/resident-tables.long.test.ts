@@ -1,4 +1,8 @@
-/** Whole databases with resident tables: their answers against the general search, and their memory against `cacheBytes`. */
+/**
+ * Whole databases with resident tables: their answers against the general search, and their memory against
+ * `cacheBytes`.
+ */
+
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { describe, expect, it } from 'vitest';
@@ -29,8 +33,7 @@ function randomWrite(random: Prng, isVersioned: boolean): BatchInput {
   const i = random.below(random.chance(1, 4) ? 4 : KEYS);
   const key = keyOf(i);
   const version = isVersioned ? { version: 1 + random.below(VERSIONS) } : {};
-  if (random.chance(1, 200))
-    return { type: 'deleteRange', start: key, end: keyOf(i + 3), ...version };
+  if (random.chance(1, 200)) return { type: 'deleteRange', start: key, end: keyOf(i + 3), ...version };
   if (random.chance(1, 10)) return { type: 'del', key, ...version };
   const value = `${random.u32()}`.padEnd(random.chance(1, 8) ? 300 : random.below(60), '.');
   const ttl = random.chance(1, 8) ? { ttlMs: random.chance(1, 2) ? 1 : 1e9 } : {};
@@ -47,47 +50,43 @@ function answerOf(db: Db, key: string, options: GetOptions): string | undefined 
 }
 
 describe('resident tables', () => {
-  it.each([1, 2, 3, 4, 5, 6, 7, 8])(
-    'answer as tables without a cache do (seed %i)',
-    async (seed) => {
-      const random = new Prng(seed);
-      const [isVersioned, isCompressed, isCorrupt] = [1, 2, 4].map((bit) => (seed & bit) !== 0);
-      const { db, env } = await openSim({
-        compression: isCompressed === true ? 'lz4' : 'none',
-        memtableBytes: 256 * KIB,
-        blockBytes: 1024,
-        valueThreshold: 200,
-        autoCompaction: false,
-      });
-      for (let run = 0; run < 4; run++) {
-        await db.batch(
-          Array.from({ length: 400 }, () => randomWrite(random, isVersioned === true)),
-        );
-        await (run === 1 ? db.compact() : db.flush());
-      }
-      await db.close();
-      env.clock.advance(10);
-      for (const name of isCorrupt === true ? env.fs.list(WORKDIR) : [])
-        if (name.endsWith('.sst')) env.fs.rot(`${WORKDIR}/${name}`, random.below(4000), 1);
+  it.each([1, 2, 3, 4, 5, 6, 7, 8])('answer as tables without a cache do (seed %i)', async (seed) => {
+    const random = new Prng(seed);
+    const [isVersioned, isCompressed, isCorrupt] = [1, 2, 4].map((bit) => (seed & bit) !== 0);
+    const { db, env } = await openSim({
+      compression: isCompressed === true ? 'lz4' : 'none',
+      memtableBytes: 256 * KIB,
+      blockBytes: 1024,
+      valueThreshold: 200,
+      autoCompaction: false,
+    });
+    for (let run = 0; run < 4; run++) {
+      await db.batch(Array.from({ length: 400 }, () => randomWrite(random, isVersioned === true)));
+      await (run === 1 ? db.compact() : db.flush());
+    }
+    await db.close();
+    env.clock.advance(10);
+    for (const name of isCorrupt === true ? env.fs.list(WORKDIR) : []) {
+      if (name.endsWith('.sst')) env.fs.rot(`${WORKDIR}/${name}`, random.below(4000), 1);
+    }
 
-      await using general = await openDb(env, WORKDIR, { readOnly: true, cacheBytes: 0 });
-      // In the small cache, rows, blocks and the pages of hash indexes evict each other.
-      for (const cacheBytes of [280 * KIB, 4 * MIB]) {
-        await using resident = await openDb(env, WORKDIR, { readOnly: true, cacheBytes });
-        let failures = 0;
-        for (let i = 0; i < 2500; i++) {
-          const key = keyOf(random.below(KEYS + 10));
-          const at = random.chance(1, 2) ? { version: 1 + random.below(2 * VERSIONS) } : {};
-          const found = answerOf(resident, key, { ...at, reuse: random.chance(1, 2) });
-          const expected = answerOf(general, key, at);
-          if (found !== expected) expect(found, `read ${i} of ${key}`).toBe(expected);
-          if (found?.startsWith('corrupt') === true) failures++;
-        }
-        expect(failures > 0).toBe(isCorrupt);
-        expect(resident.stats().cache.block.resident.hashHits).toBeGreaterThan(0);
+    await using general = await openDb(env, WORKDIR, { readOnly: true, cacheBytes: 0 });
+    // In the small cache, rows, blocks and the pages of hash indexes evict each other.
+    for (const cacheBytes of [280 * KIB, 4 * MIB]) {
+      await using resident = await openDb(env, WORKDIR, { readOnly: true, cacheBytes });
+      let failures = 0;
+      for (let i = 0; i < 2500; i++) {
+        const key = keyOf(random.below(KEYS + 10));
+        const at = random.chance(1, 2) ? { version: 1 + random.below(2 * VERSIONS) } : {};
+        const found = answerOf(resident, key, { ...at, reuse: random.chance(1, 2) });
+        const expected = answerOf(general, key, at);
+        if (found !== expected) expect(found, `read ${i} of ${key}`).toBe(expected);
+        if (found?.startsWith('corrupt') === true) failures++;
       }
-    },
-  );
+      expect(failures > 0).toBe(isCorrupt);
+      expect(resident.stats().cache.block.resident.hashHits).toBeGreaterThan(0);
+    }
+  });
 
   it('stay within cacheBytes, and follow the reads when not all of them fit', async () => {
     const [cacheBytes, tables, rows] = [2 * MIB, 8, 3000];

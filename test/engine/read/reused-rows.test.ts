@@ -12,8 +12,7 @@ async function openRows(): Promise<Db> {
   }
   await db.flush();
   // Neighbours come from two tables, some of them one by one.
-  for (let i = 102; i < 500; i += i < 300 ? 3 : 1 + (i % 9))
-    await db.put(`key${i}`, `new ${i}`.padEnd(i, '-'));
+  for (let i = 102; i < 500; i += i < 300 ? 3 : 1 + (i % 9)) await db.put(`key${i}`, `new ${i}`.padEnd(i, '-'));
   await db.flush();
   await db.put('key300', 'newer');
   return db;
@@ -100,8 +99,7 @@ describe('rows with reused memory', () => {
     for (let i = 0; i < 250; i++) {
       const row = scan.next();
       expect((row?.value.byteOffset as number) % 8).toBe(0);
-      for (const bytes of [row?.key, row?.value])
-        new Uint8Array(bytes?.buffer as ArrayBuffer).fill(7);
+      for (const bytes of [row?.key, row?.value]) new Uint8Array(bytes?.buffer as ArrayBuffer).fill(7);
     }
     scan.seek('');
     expect(rowsOf(scan)).toEqual(expected);

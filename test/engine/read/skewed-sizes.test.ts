@@ -1,4 +1,7 @@
-/** The sizes of ranges whose rows differ greatly in size and in how well they compress, in a memtable and in a table. */
+/**
+ * The sizes of ranges whose rows differ greatly in size and in how well they compress, in a memtable and in a table.
+ */
+
 import { expect, it } from 'vitest';
 import { KIB } from '../../../src/base/limits.js';
 import { Prng } from '../../../src/base/prng.js';
@@ -49,10 +52,9 @@ it.each(seeds(1, 20))('are within a quarter, seed %i', async (seed) => {
         region: sizes.bytesIn(start, end),
         estimate: estimateRange(state, span).bytes,
       };
-      for (const [name, size] of Object.entries(found))
-        expect
-          .soft(Math.abs(size / bytes - 1), `${name} of ${prefix} in a ${place}`)
-          .toBeLessThan(0.25);
+      for (const [name, size] of Object.entries(found)) {
+        expect.soft(Math.abs(size / bytes - 1), `${name} of ${prefix} in a ${place}`).toBeLessThan(0.25);
+      }
     }
     await db.flush();
   }
@@ -70,7 +72,5 @@ it('count the long key of a separated value once', async () => {
   }
   await db.flush();
   const all = { lower: Uint8Array.of(FAMILY_DEFAULT), upper: Uint8Array.of(FAMILY_DEFAULT + 1) };
-  expect(
-    estimateRange(db.parts.state()!, all).bytes / (rows * (keyBytes + valueBytes)),
-  ).toBeCloseTo(1, 2);
+  expect(estimateRange(db.parts.state()!, all).bytes / (rows * (keyBytes + valueBytes))).toBeCloseTo(1, 2);
 });

@@ -11,8 +11,7 @@ export class SkipHooks implements SimulationHooks {
 
   readonly buggify = (): boolean => false;
   readonly hit = (): void => undefined;
-  readonly knob: SimulationHooks['knob'] = (name, usual) =>
-    name === 'deadStrideKeys' ? this.#strideKeys : usual;
+  readonly knob: SimulationHooks['knob'] = (name, usual) => (name === 'deadStrideKeys' ? this.#strideKeys : usual);
   readonly reach: SimulationHooks['reach'] = (branch) => {
     if (branch === 'scan skips a dead range') this.skips++;
   };

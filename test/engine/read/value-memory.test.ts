@@ -12,17 +12,14 @@ function ballastOf(length: number, words?: number): number {
 }
 
 describe('ValueMemory', () => {
-  it.each([0, 1, 16, 17, 64, 65, 1000, 5000])(
-    'copies %i bytes into memory of their own',
-    (length) => {
-      const source = Uint8Array.from({ length: length + 20 }, (_, i) => i % 251);
-      const copy = new ValueMemory().copyOf(source, 10, length);
-      expect(copy).toEqual(source.subarray(10, 10 + length));
-      expect(copy.buffer.byteLength).toBe(length);
-      source.fill(0xff);
-      expect(copy.every((byte, i) => byte === (i + 10) % 251)).toBe(true);
-    },
-  );
+  it.each([0, 1, 16, 17, 64, 65, 1000, 5000])('copies %i bytes into memory of their own', (length) => {
+    const source = Uint8Array.from({ length: length + 20 }, (_, i) => i % 251);
+    const copy = new ValueMemory().copyOf(source, 10, length);
+    expect(copy).toEqual(source.subarray(10, 10 + length));
+    expect(copy.buffer.byteLength).toBe(length);
+    source.fill(0xff);
+    expect(copy.every((byte, i) => byte === (i + 10) % 251)).toBe(true);
+  });
 
   it('copies out of shared memory into memory that is not', () => {
     const source = new Uint8Array(new SharedArrayBuffer(5000)).fill(7);

@@ -1,4 +1,7 @@
-/** A close that can not keep its promise says so: what was acknowledged is not durable when the manifest takes no more. */
+/**
+ * A close that can not keep its promise says so: what was acknowledged is not durable when the manifest takes no more.
+ */
+
 import { expect, it } from 'vitest';
 import { LOSE_UNSYNCED } from '../../../src/sim/env/mem-crash.js';
 import { MemFs } from '../../../src/sim/env/mem-fs.js';

@@ -1,13 +1,16 @@
-/** An append that is reported as failed may have written its whole record. A power loss must not bring that record back. */
+/**
+ * An append that is reported as failed may have written its whole record. A power loss must not bring that record back.
+ */
+
 import { describe, expect, it } from 'vitest';
+import type { Env } from '../../../src/base/env.js';
 import { HardState } from '../../../src/raft/core/index.js';
 import { RaftLogStore } from '../../../src/raft/log/raft-log-store.js';
 import { MemFs } from '../../../src/sim/env/mem-fs.js';
 import { readContent } from '../../crash/history.js';
 import { openOn, SMALL, WORKDIR } from '../../crash/simulation.js';
-import { createDbEnv } from '../db-fixture.js';
 import { encrypting, keyIf } from '../../support/encryption.js';
-import type { Env } from '../../../src/base/env.js';
+import { createDbEnv } from '../db-fixture.js';
 
 const WRITTEN_AND_FAILED = { op: 'write', errno: 'ENOSPC', applied: true } as const;
 

@@ -1,12 +1,15 @@
-/** Recovery cannot always tell a power loss from corruption. It then opens the database, and keeps whatever it drops. */
+/**
+ * Recovery cannot always tell a power loss from corruption. It then opens the database, and keeps whatever it drops.
+ */
+
 import { describe, expect, it } from 'vitest';
+import { openDb } from '../../../src/engine/db.js';
 import { checkWorkdir } from '../../../src/engine/inspect/check-workdir.js';
 import { openInspection } from '../../../src/engine/inspect/open-inspection.js';
 import { Salvage } from '../../../src/engine/inspect/salvage.js';
 import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
-import { rangeOf } from '../../../src/engine/requests.js';
 import { type LoadedManifest, loadManifest } from '../../../src/engine/manifest/manifest-reader.js';
-import { openDb } from '../../../src/engine/db.js';
+import { rangeOf } from '../../../src/engine/requests.js';
 import { LOSE_UNSYNCED } from '../../../src/sim/env/mem-crash.js';
 import { MemFs } from '../../../src/sim/env/mem-fs.js';
 import { readContent } from '../../crash/history.js';
@@ -19,8 +22,7 @@ const READ_ONLY = { ...SMALL, readOnly: true };
 
 const filesOf = (fs: MemFs, ending: string): string[] =>
   filesBelow(fs, WORKDIR).filter((path) => path.endsWith(ending));
-const contentOf = (fs: MemFs, path: string, start = 0): string =>
-  Buffer.from(fs.readFile(path)).toString('hex', start);
+const contentOf = (fs: MemFs, path: string, start = 0): string => Buffer.from(fs.readFile(path)).toString('hex', start);
 const keptOn = (fs: MemFs): string[] =>
   filesOf(fs, '.set-aside')
     .map((path) => contentOf(fs, path))
@@ -28,10 +30,7 @@ const keptOn = (fs: MemFs): string[] =>
 const manifestOf = (fs: MemFs): LoadedManifest => loadManifest(fs, WORKDIR, '') as LoadedManifest;
 
 /** Returns a disk with the synced row `a` and three unsynced rows, which begin at `end` in the WAL. */
-async function killedWriter(
-  hasBootId = false,
-  value = 'small',
-): Promise<{ fs: MemFs; wal: string; end: number }> {
+async function killedWriter(hasBootId = false, value = 'small'): Promise<{ fs: MemFs; wal: string; end: number }> {
   const { db, env } = await openOn(new MemFs({ hasBootId }), SMALL);
   await db.put('a', 'synced', { durability: 'disk' });
   const [wal = ''] = filesOf(env.fs, '.wal');
@@ -40,13 +39,15 @@ async function killedWriter(
   return { fs: env.fs.killClone(), wal, end };
 }
 
-/** Interrupts the open before each of its steps. Later opens must always end with the row `a`, and with exactly these bytes set aside. */
+/**
+ * Interrupts the open before each of its steps. Later opens must always end with the row `a`, and with exactly these
+ * bytes set aside.
+ */
 async function expectKept(fs: MemFs, kept: readonly string[]): Promise<void> {
   fs.syncAll();
   const disks = new Map<string, MemFs>();
   fs.onOperation = () => {
-    for (const disk of [fs.killClone(), fs.crashClone(LOSE_UNSYNCED)])
-      disks.set(fingerprint(disk), disk);
+    for (const disk of [fs.killClone(), fs.crashClone(LOSE_UNSYNCED)]) disks.set(fingerprint(disk), disk);
   };
   await (await openOn(fs, SMALL)).db.close();
   for (const disk of disks.values()) {
@@ -64,25 +65,20 @@ describe('a bad record in the WAL', () => {
     await expectKept(fs, [contentOf(fs, wal, end)]);
   });
 
-  it.each([true, false])(
-    'is kept and reported if only one side has a boot id, the writer: %s',
-    async (hasBootId) => {
-      const { fs, wal, end } = await killedWriter(hasBootId);
-      overwrite(fs, wal, end + 22, OLD_BYTES);
-      const env = {
-        ...createDbEnv(1, fs),
-        host: { bootId: hasBootId ? '' : 'boot', pid: 1, name: 'other' },
-      };
-      await (await openDb(env, WORKDIR, SMALL)).close();
-      const [copy] = filesOf(fs, '.set-aside');
-      expect(env.log.lines.filter(({ level }) => level === 'warn')).toMatchObject([
-        { fields: { file: wal, offset: end, copy } },
-      ]);
-      expect(JSON.stringify((await checkWorkdir(env, WORKDIR)).findings)).toContain(
-        'the end of a log',
-      );
-    },
-  );
+  it.each([true, false])('is kept and reported if only one side has a boot id, the writer: %s', async (hasBootId) => {
+    const { fs, wal, end } = await killedWriter(hasBootId);
+    overwrite(fs, wal, end + 22, OLD_BYTES);
+    const env = {
+      ...createDbEnv(1, fs),
+      host: { bootId: hasBootId ? '' : 'boot', pid: 1, name: 'other' },
+    };
+    await (await openDb(env, WORKDIR, SMALL)).close();
+    const [copy] = filesOf(fs, '.set-aside');
+    expect(env.log.lines.filter(({ level }) => level === 'warn')).toMatchObject([
+      { fields: { file: wal, offset: end, copy } },
+    ]);
+    expect(JSON.stringify((await checkWorkdir(env, WORKDIR)).findings)).toContain('the end of a log');
+  });
 
   it.each([
     ['a later record says that it was synced', false, -10],
@@ -123,19 +119,14 @@ describe('after a known reboot', () => {
     return { fs: fs.crashClone(LOSE_UNSYNCED), wal, end };
   }
 
-  it.each(['.wal', '.vlog'])(
-    'the records after a bad bit in a %s file are kept',
-    async (ending) => {
-      const { fs, wal, end } = await rebooted(ending);
-      const { env: reader } = await openOn(fs.clone(), READ_ONLY);
-      expect(reader.log.lines).toMatchObject([{ level: 'warn', fields: { file: wal } }]);
-      const { env: writer } = await openOn(fs.clone(), SMALL);
-      expect(writer.log.lines).toMatchObject([
-        { level: 'warn', fields: { file: wal, offset: end } },
-      ]);
-      await expectKept(fs, [contentOf(fs, wal, end)]);
-    },
-  );
+  it.each(['.wal', '.vlog'])('the records after a bad bit in a %s file are kept', async (ending) => {
+    const { fs, wal, end } = await rebooted(ending);
+    const { env: reader } = await openOn(fs.clone(), READ_ONLY);
+    expect(reader.log.lines).toMatchObject([{ level: 'warn', fields: { file: wal } }]);
+    const { env: writer } = await openOn(fs.clone(), SMALL);
+    expect(writer.log.lines).toMatchObject([{ level: 'warn', fields: { file: wal, offset: end } }]);
+    await expectKept(fs, [contentOf(fs, wal, end)]);
+  });
 
   it('a copy that does not fit is skipped with a warning', async () => {
     const { fs, wal, end } = await rebooted();
@@ -174,10 +165,11 @@ describe('a manifest that loses the edit of a WAL segment', () => {
     salvage.close();
     inspection.close();
     const before = fingerprint(fs);
-    for (const options of [READ_ONLY, SMALL])
+    for (const options of [READ_ONLY, SMALL]) {
       await expect(openOn(fs, options).then(() => 'opened')).rejects.toMatchObject({
         code: 'NOKV_CORRUPTION',
       });
+    }
     expect(fingerprint(fs)).toBe(before);
   });
 
@@ -190,9 +182,7 @@ describe('a manifest that loses the edit of a WAL segment', () => {
     fs.syncAll();
     const rebooted = fs.crashClone(LOSE_UNSYNCED);
     await (await openOn(rebooted, SMALL)).db.close();
-    expect(keptOn(rebooted)).toEqual(
-      [contentOf(fs, wal), contentOf(fs, path, lastRecordAt)].sort(),
-    );
+    expect(keptOn(rebooted)).toEqual([contentOf(fs, wal), contentOf(fs, path, lastRecordAt)].sort());
   });
 
   it.each(['torn', 'cut'])('keeps that segment if the edit is %s', async (how) => {
@@ -231,8 +221,7 @@ describe('a reader beside a writer', () => {
     for (const key of ['a', 'b']) await db.put(key, 'synced', { durability: 'disk' });
     const { db: reader } = await openOn(env.fs, READ_ONLY);
     // A refresh that read these bytes would fail.
-    for (const path of [manifestOf(env.fs).path, ...filesOf(env.fs, '.wal')])
-      overwrite(env.fs, path, 150, OLD_BYTES);
+    for (const path of [manifestOf(env.fs).path, ...filesOf(env.fs, '.wal')]) overwrite(env.fs, path, 150, OLD_BYTES);
     await db.put('c', 'new');
     reader.refresh();
     expect([...readContent(reader).keys()]).toEqual(['a', 'b', 'c']);

@@ -1,4 +1,5 @@
 /** A database whose manifest refuses all edits does not leave a file behind for each refused write. */
+
 import { expect, it } from 'vitest';
 import { MemFs } from '../../../src/sim/env/mem-fs.js';
 import { openOn, SMALL, WORKDIR } from '../../crash/simulation.js';
@@ -13,8 +14,7 @@ it.each([
   await db.put('b', Buffer.alloc(ending === '.wal' ? 40_000 : 4, '1'));
   fs.injectFault({ op: 'sync', path: 'MANIFEST', errno: 'EIO' });
   await expect(db.flush()).rejects.toThrow();
-  const count = (): number =>
-    filesBelow(fs, WORKDIR).filter((path) => path.endsWith(ending)).length;
+  const count = (): number => filesBelow(fs, WORKDIR).filter((path) => path.endsWith(ending)).length;
   const before = count();
   let refused = 0;
   for (let i = 0; i < 50; i++) {

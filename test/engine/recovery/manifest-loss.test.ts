@@ -1,14 +1,15 @@
 /**
- * Corruption can truncate a manifest so that the remainder is still valid. A reader that trusted it would miss data, and a writer would
- * delete all newer files. The logs beside the manifest reveal the loss.
+ * Corruption can truncate a manifest so that the remainder is still valid. A reader that trusted it would miss data,
+ * and a writer would delete all newer files. The logs beside the manifest reveal the loss.
  */
+
 import { beforeAll, describe, expect, it } from 'vitest';
 import type { Env } from '../../../src/base/env.js';
 import { CorruptionError } from '../../../src/base/errors.js';
 import { openDb } from '../../../src/engine/db.js';
 import { checkWorkdir } from '../../../src/engine/inspect/check-workdir.js';
-import { checkLeftOverLogs } from '../../../src/engine/recovery/left-over-logs.js';
 import { type LoadedManifest, loadManifest } from '../../../src/engine/manifest/manifest-reader.js';
+import { checkLeftOverLogs } from '../../../src/engine/recovery/left-over-logs.js';
 import { LOSE_UNSYNCED } from '../../../src/sim/env/mem-crash.js';
 import type { MemFs } from '../../../src/sim/env/mem-fs.js';
 import { truncate } from '../../support/files.js';
@@ -149,28 +150,25 @@ describe.each([1, 2])('a truncated manifest, %i flushes', (rounds) => {
 });
 
 describe('a log that a live writer adds meanwhile', () => {
-  it.each([4096, 1_000_000])(
-    'is not mistaken for a loss, with a manifest rewrite above %i bytes',
-    async (limit) => {
-      const { db, env } = await openForTest({ ...TINY, manifestRewriteBytes: limit });
-      await db.put('a', '1');
+  it.each([4096, 1_000_000])('is not mistaken for a loss, with a manifest rewrite above %i bytes', async (limit) => {
+    const { db, env } = await openForTest({ ...TINY, manifestRewriteBytes: limit });
+    await db.put('a', '1');
+    await db.flush();
+    const before = env.fs.clone();
+    for (let i = 0; i < 12; i++) {
+      await db.put('a', '2');
       await db.flush();
-      const before = env.fs.clone();
-      for (let i = 0; i < 12; i++) {
-        await db.put('a', '2');
-        await db.flush();
-        await db.put('a', '3');
-        const after = env.fs.clone();
-        // This imitates a reader that is delayed between reading the manifest and listing the logs.
-        const report = await checkWorkdir(movingOn(before.clone(), after.clone()), WORKDIR);
-        expect(report.findings.filter(({ kind }) => kind === 'damage')).toEqual([]);
-        await using reader = await openDb(movingOn(before.clone(), after.clone()), WORKDIR, {
-          readOnly: true,
-        });
-        expect(rowsOf(reader.scan())[0]).toMatch(/^a=[123]$/);
-      }
-    },
-  );
+      await db.put('a', '3');
+      const after = env.fs.clone();
+      // This imitates a reader that is delayed between reading the manifest and listing the logs.
+      const report = await checkWorkdir(movingOn(before.clone(), after.clone()), WORKDIR);
+      expect(report.findings.filter(({ kind }) => kind === 'damage')).toEqual([]);
+      await using reader = await openDb(movingOn(before.clone(), after.clone()), WORKDIR, {
+        readOnly: true,
+      });
+      expect(rowsOf(reader.scan())[0]).toMatch(/^a=[123]$/);
+    }
+  });
 
   it('does not match the old manifest, but matches the current one', async () => {
     const { db, env } = await openForTest(TINY);

@@ -1,4 +1,8 @@
-/** An open deletes only the files that a crash has provably left over, and sets aside the other tables and value-log segments. */
+/**
+ * An open deletes only the files that a crash has provably left over, and sets aside the other tables and value-log
+ * segments.
+ */
+
 import { expect, it } from 'vitest';
 import { openDb } from '../../../src/engine/db.js';
 import { TableWriter } from '../../../src/engine/external/table-writer.js';

@@ -1,10 +1,13 @@
-/** Tests the order in which values, logs and directories are synced, and what a power loss between the syncs may leave. */
+/**
+ * Tests the order in which values, logs and directories are synced, and what a power loss between the syncs may leave.
+ */
+
 import { describe, expect, it } from 'vitest';
 import { openDb } from '../../../src/engine/db.js';
 import type { OpenOptions } from '../../../src/engine/options.js';
-import { RUN_MANUALLY } from '../../../src/sim/env/sim-executor.js';
 import { LOSE_UNSYNCED } from '../../../src/sim/env/mem-crash.js';
 import type { MemFs } from '../../../src/sim/env/mem-fs.js';
+import { RUN_MANUALLY } from '../../../src/sim/env/sim-executor.js';
 import { createDbEnv, type OpenedDb, openSim, text, TINY, WORKDIR } from '../db-fixture.js';
 
 const SEPARATED: OpenOptions = { valueThreshold: 100 };
@@ -108,20 +111,17 @@ describe('a record whose value is not durable is not marked as durable', () => {
 });
 
 describe('while a power loss is recovered', () => {
-  it.each(['read', 'open'] as const)(
-    'a value that could not be %s is not mistaken for a lost one',
-    async (op) => {
-      const { db, env } = await openSim();
-      await db.put('a', value('x', 5000), { durability: 'disk' });
-      const crashed = env.fs.crashClone(LOSE_UNSYNCED);
-      const fault = crashed.injectFault({ op, path: '.vlog', errno: 'EIO' });
-      await expect(openOn(crashed)).rejects.toMatchObject({ code: 'NOKV_IO' });
-      expect(fault.hits).toBe(1);
-      fault.cancel();
-      const again = await openOn(crashed);
-      expect(again.db.get('a')).toHaveLength(5000);
-    },
-  );
+  it.each(['read', 'open'] as const)('a value that could not be %s is not mistaken for a lost one', async (op) => {
+    const { db, env } = await openSim();
+    await db.put('a', value('x', 5000), { durability: 'disk' });
+    const crashed = env.fs.crashClone(LOSE_UNSYNCED);
+    const fault = crashed.injectFault({ op, path: '.vlog', errno: 'EIO' });
+    await expect(openOn(crashed)).rejects.toMatchObject({ code: 'NOKV_IO' });
+    expect(fault.hits).toBe(1);
+    fault.cancel();
+    const again = await openOn(crashed);
+    expect(again.db.get('a')).toHaveLength(5000);
+  });
 
   it('the value of a refused write is not mistaken for that of the write that replaced it', async () => {
     const { db, env } = await openSim(SEPARATED);
@@ -131,8 +131,7 @@ describe('while a power loss is recovered', () => {
     fault.cancel();
     await db.put('kB', value('B'));
     const crashed = env.fs.crashClone({
-      choose: ({ kind, path, count }) =>
-        kind === 'sector' && path.endsWith('.vlog') ? 1 : count - 1,
+      choose: ({ kind, path, count }) => (kind === 'sector' && path.endsWith('.vlog') ? 1 : count - 1),
     });
     const again = await openOn(crashed, SEPARATED);
     expect(again.db.get('kB')).toBeUndefined();
@@ -165,15 +164,12 @@ describe('the directory entry of the workdir is as durable as its writes', () =>
     expect(text(again.db.get('a'))).toBe('1');
   });
 
-  it.each([WORKDIR, '/new/sub/db'])(
-    'if an open was killed just after creating it: %s',
-    async (workdir) => {
-      const env = createDbEnv();
-      env.fs.makeDirectory(workdir);
-      const { db, env: second } = await openOn(env.fs.killClone(), {}, workdir);
-      await db.put('a', '1', { durability: 'disk' });
-      const again = await openOn(second.fs.crashClone(LOSE_UNSYNCED), {}, workdir);
-      expect(text(again.db.get('a'))).toBe('1');
-    },
-  );
+  it.each([WORKDIR, '/new/sub/db'])('if an open was killed just after creating it: %s', async (workdir) => {
+    const env = createDbEnv();
+    env.fs.makeDirectory(workdir);
+    const { db, env: second } = await openOn(env.fs.killClone(), {}, workdir);
+    await db.put('a', '1', { durability: 'disk' });
+    const again = await openOn(second.fs.crashClone(LOSE_UNSYNCED), {}, workdir);
+    expect(text(again.db.get('a'))).toBe('1');
+  });
 });

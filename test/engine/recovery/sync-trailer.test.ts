@@ -1,13 +1,17 @@
-/** The trailer of the WAL proves the last sync, so that recovery does not mistake corruption of synced writes for a torn tail. */
+/**
+ * The trailer of the WAL proves the last sync, so that recovery does not mistake corruption of synced writes for a torn
+ * tail.
+ */
+
 import { describe, expect, it, vi } from 'vitest';
 import { checkWorkdir } from '../../../src/engine/inspect/check-workdir.js';
 import { checkWalFile } from '../../../src/engine/inspect/wal-report.js';
 import { loadManifest } from '../../../src/engine/manifest/manifest-reader.js';
 import { LOG_HEADER_BYTES } from '../../../src/log/record-log.js';
 import { encodeSyncTrailer, SYNC_TRAILER_BYTES } from '../../../src/log/sync-trailer.js';
-import { RUN_MANUALLY } from '../../../src/sim/env/sim-executor.js';
 import { KEEP_UNSYNCED, LOSE_UNSYNCED } from '../../../src/sim/env/mem-crash.js';
 import { MemFs } from '../../../src/sim/env/mem-fs.js';
+import { RUN_MANUALLY } from '../../../src/sim/env/sim-executor.js';
 import { readContent } from '../../crash/history.js';
 import { type Opened, openOn, SMALL, WORKDIR } from '../../crash/simulation.js';
 import { overwrite } from '../../support/files.js';
@@ -44,38 +48,32 @@ async function keysOn(fs: MemFs): Promise<string[]> {
 }
 
 it('encodes the magic, the offset and their checksum', () => {
-  expect(Buffer.from(encodeSyncTrailer(201, 0x45f917)).toString('hex')).toBe(
-    '53594e43c9000000c6b38ff1',
-  );
+  expect(Buffer.from(encodeSyncTrailer(201, 0x45f917)).toString('hex')).toBe('53594e43c9000000c6b38ff1');
 });
 
-describe.each([true, false])(
-  'after the last sync and a reboot, with a boot id: %s',
-  (hasBootId) => {
-    it.each([
-      ['.wal', 'inline'],
-      ['.vlog', 'separated'],
-      ['MANIFEST', 'addValueLog'],
-      ['MANIFEST', 'addWal'],
-    ])('a flipped bit in %s, in "%s", fails the open and the check', async (file, text) => {
-      const disk = rotten((await syncedWriter(hasBootId)).fs, file, text);
-      expect((await checkWorkdir(createDbEnv(2, disk), WORKDIR)).is_sound).toBe(false);
-      await expect(keysOn(disk)).rejects.toMatchObject(CORRUPT);
-    });
+describe.each([true, false])('after the last sync and a reboot, with a boot id: %s', (hasBootId) => {
+  it.each([
+    ['.wal', 'inline'],
+    ['.vlog', 'separated'],
+    ['MANIFEST', 'addValueLog'],
+    ['MANIFEST', 'addWal'],
+  ])('a flipped bit in %s, in "%s", fails the open and the check', async (file, text) => {
+    const disk = rotten((await syncedWriter(hasBootId)).fs, file, text);
+    expect((await checkWorkdir(createDbEnv(2, disk), WORKDIR)).is_sound).toBe(false);
+    await expect(keysOn(disk)).rejects.toMatchObject(CORRUPT);
+  });
 
-    it('a flipped bit in the WAL fails the open, unless it is in the trailer', async () => {
-      const { fs, wal } = await syncedWriter(hasBootId);
-      const { length } = fs.readFile(wal);
-      for (let at = 128; at < length; at += 3) {
-        const disk = fs.crashClone(KEEP_UNSYNCED);
-        flip(disk, wal, at);
-        if (at < length - SYNC_TRAILER_BYTES)
-          await expect(keysOn(disk)).rejects.toMatchObject(CORRUPT);
-        else expect(await keysOn(disk)).toEqual(['a', 'x']);
-      }
-    });
-  },
-);
+  it('a flipped bit in the WAL fails the open, unless it is in the trailer', async () => {
+    const { fs, wal } = await syncedWriter(hasBootId);
+    const { length } = fs.readFile(wal);
+    for (let at = 128; at < length; at += 3) {
+      const disk = fs.crashClone(KEEP_UNSYNCED);
+      flip(disk, wal, at);
+      if (at < length - SYNC_TRAILER_BYTES) await expect(keysOn(disk)).rejects.toMatchObject(CORRUPT);
+      else expect(await keysOn(disk)).toEqual(['a', 'x']);
+    }
+  });
+});
 
 describe('the trailer', () => {
   it('is written once, after the syncs, and is not synced', async () => {
@@ -187,22 +185,19 @@ describe('the trailer', () => {
     expect(firstFile(copy, '.set-aside')).toContain(wal);
   });
 
-  it.each([0, 1])(
-    'is no corruption if it crosses a block, and part %i misses the next write',
-    async (part) => {
-      const { db, env } = await openOn(new MemFs(), SMALL);
-      const wal = firstFile(env.fs, '.wal');
-      await db.put('b', '', { durability: 'disk' });
-      const recordBytes = db.parts.core.active.usedBytes;
-      await db.put('b', Buffer.alloc(512 - 5 - 128 - 2 * recordBytes), { durability: 'disk' });
-      await env.clock.nextTurn();
-      const blocks = Buffer.alloc(1024);
-      blocks.set(env.fs.readFile(wal));
-      expect(blocks.indexOf('SYNC')).toBe(512 - 5);
-      await db.put('b2', Buffer.alloc(900, 1));
-      const disk = env.fs.killClone();
-      overwrite(disk, wal, 512 * part, blocks.subarray(512 * part, 512 * (part + 1)));
-      expect(await keysOn(disk)).toEqual(['b']);
-    },
-  );
+  it.each([0, 1])('is no corruption if it crosses a block, and part %i misses the next write', async (part) => {
+    const { db, env } = await openOn(new MemFs(), SMALL);
+    const wal = firstFile(env.fs, '.wal');
+    await db.put('b', '', { durability: 'disk' });
+    const recordBytes = db.parts.core.active.usedBytes;
+    await db.put('b', Buffer.alloc(512 - 5 - 128 - 2 * recordBytes), { durability: 'disk' });
+    await env.clock.nextTurn();
+    const blocks = Buffer.alloc(1024);
+    blocks.set(env.fs.readFile(wal));
+    expect(blocks.indexOf('SYNC')).toBe(512 - 5);
+    await db.put('b2', Buffer.alloc(900, 1));
+    const disk = env.fs.killClone();
+    overwrite(disk, wal, 512 * part, blocks.subarray(512 * part, 512 * (part + 1)));
+    expect(await keysOn(disk)).toEqual(['b']);
+  });
 });

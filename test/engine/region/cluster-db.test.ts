@@ -1,20 +1,19 @@
-/** The rows of a database that joined a cluster are transferred to another replica, where every read returns the same result. */
+/**
+ * The rows of a database that joined a cluster are transferred to another replica, where every read returns the same
+ * result.
+ */
+
 import { describe, expect, it } from 'vitest';
 import { ClosedError } from '../../../src/base/errors.js';
-import { Prng } from '../../../src/base/prng.js';
 import { SEQ_MAX } from '../../../src/base/limits.js';
+import { Prng } from '../../../src/base/prng.js';
 import type { BatchOperation } from '../../../src/engine/batch.js';
-import { type ClusterDb, openClusterDb } from '../../../src/engine/region/cluster-db.js';
-import type { RegionExport } from '../../../src/engine/region/region-export.js';
 import { openDb } from '../../../src/engine/db.js';
 import { KIND_DELETE, KIND_PUT } from '../../../src/engine/entry.js';
-import {
-  FAMILY_DEFAULT,
-  FAMILY_SYSTEM,
-  FAMILY_WRITE,
-  REGION_FAMILIES,
-} from '../../../src/engine/key.js';
 import { writeMode } from '../../../src/engine/files/mode-file.js';
+import { FAMILY_DEFAULT, FAMILY_SYSTEM, FAMILY_WRITE, REGION_FAMILIES } from '../../../src/engine/key.js';
+import { type ClusterDb, openClusterDb } from '../../../src/engine/region/cluster-db.js';
+import type { RegionExport } from '../../../src/engine/region/region-export.js';
 import type { SimEnv } from '../../../src/sim/env/sim-env.js';
 import { tableOf } from '../../cluster-backup/plain-tables.js';
 import { repetitions } from '../../support/depth.js';
@@ -123,14 +122,12 @@ describe('rows of a replica', () => {
       return db;
     };
     const [from, to] = [await replicaWith(here, ['m']), await replicaWith(there, ['a', 'z'])];
-    const tables = (): number[] =>
-      to.reader.state.tree.version.levels.flat().map(({ fileNumber }) => fileNumber);
+    const tables = (): number[] => to.reader.state.tree.version.levels.flat().map(({ fileNumber }) => fileNumber);
     const [start, end, before] = [utf8('b'), utf8('n'), tables()];
     const paths = await carry(await from.beginExport(start, end, 0), here, there);
     await to.installRows(start, end, paths, []);
     expect(tables()).toEqual(expect.arrayContaining(before));
-    for (const key of ['a', 'm', 'z'])
-      expect(text(to.reader.get(FAMILY_DEFAULT, utf8(key), 0))).toBe(key);
+    for (const key of ['a', 'm', 'z']) expect(text(to.reader.get(FAMILY_DEFAULT, utf8(key), 0))).toBe(key);
     await from.db.close();
     await to.db.close();
   });
@@ -193,9 +190,7 @@ describe('rows of a replica', () => {
       const start = Math.max(safePoint, FIRST_VERSION - 1);
       const versions = [start, start + 20, FIRST_VERSION + 100, SEQ_MAX].filter((v) => v >= start);
       const wanted = new Map([0, EVER].map((atMs) => [atMs, readAll(from, versions, atMs)]));
-      const exporting = from
-        .beginExport(undefined, end, safePoint)
-        .then((rows) => carry(rows, here, there));
+      const exporting = from.beginExport(undefined, end, safePoint).then((rows) => carry(rows, here, there));
       // Later writes are not part of the export.
       await writeVersions(from, random, 30);
       await from.db.compact();

@@ -1,4 +1,5 @@
 /** Carries an export from one replica to another, as the transfer of a Raft snapshot does. */
+
 import type { RegionExport } from '../../../src/engine/region/region-export.js';
 import type { SimEnv } from '../../../src/sim/env/sim-env.js';
 

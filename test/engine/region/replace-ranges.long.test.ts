@@ -1,14 +1,18 @@
-/** Replaces key ranges with the rows of tables. Random runs are compared with a map, and a crash is injected before every operation. */
+/**
+ * Replaces key ranges with the rows of tables. Random runs are compared with a map, and a crash is injected before
+ * every operation.
+ */
+
 import { describe, expect, it } from 'vitest';
 import { Prng } from '../../../src/base/prng.js';
 import { type Db, openDb } from '../../../src/engine/db.js';
 import { TableWriter } from '../../../src/engine/external/table-writer.js';
 import { encodeKey, FAMILY_DEFAULT } from '../../../src/engine/key.js';
 import type { OpenOptions } from '../../../src/engine/options.js';
-import { randomSteps } from '../../../src/sim/env/sim-executor.js';
 import { KEEP_UNSYNCED, LOSE_UNSYNCED } from '../../../src/sim/env/mem-crash.js';
 import type { MemFs } from '../../../src/sim/env/mem-fs.js';
 import type { SimEnv } from '../../../src/sim/env/sim-env.js';
+import { randomSteps } from '../../../src/sim/env/sim-executor.js';
 import { namedFiles } from '../../crash/simulation.js';
 import { repetitions } from '../../support/depth.js';
 import { createDbEnv, filesBelow, rowsOf, text, TINY, WORKDIR } from '../db-fixture.js';
@@ -171,8 +175,7 @@ describe('a replaced range', () => {
       expect([before, after], what).toContainEqual(found);
       ends.add(found.length);
       await reopened.close();
-      const tables = (names: string[]): string[] =>
-        names.filter((path) => path.endsWith('.sst')).sort();
+      const tables = (names: string[]): string[] => names.filter((path) => path.endsWith('.sst')).sort();
       expect(tables(filesBelow(fs, WORKDIR)), what).toEqual(tables(namedFiles(fs)));
     }
     expect(ends.size).toBe(2);
@@ -184,11 +187,7 @@ describe('a replaced range', () => {
     for (const key of ['a', 'k1', 'l1', 'm1', 'z']) await db.put(key, 'old');
     await db.compact();
     const paths = await tablesOf(env, 'new', [['l2', 'new']]);
-    await Promise.all([
-      replace(db, 'k', 'l', []),
-      replace(db, 'l', 'm', paths),
-      replace(db, 'm', 'n', []),
-    ]);
+    await Promise.all([replace(db, 'k', 'l', []), replace(db, 'l', 'm', paths), replace(db, 'm', 'n', [])]);
     expect(rowsOf(db.scan())).toEqual(['a=old', 'l2=new', 'z=old']);
   });
 

@@ -1,4 +1,5 @@
 /** The tables of earlier releases get their size samples in the background. */
+
 import { expect, it, vi } from 'vitest';
 import { KIB } from '../../../src/base/limits.js';
 import { KIND_PUT } from '../../../src/engine/entry.js';
@@ -36,7 +37,10 @@ async function start() {
     await db.db.flush();
   };
   const jobs = () => run.mock.results.filter((_, i) => run.mock.calls[i]?.[0] === 'scrub');
-  /** Requests the sizes, waits for the job that this starts, and returns the located bytes of the files in tables' worth. */
+  /**
+   * Requests the sizes, waits for the job that this starts, and returns the located bytes of the files in tables'
+   * worth.
+   */
   const located = async (): Promise<number> => {
     db.sizes();
     await Promise.allSettled(jobs().map(({ value }) => value as unknown));

@@ -1,14 +1,11 @@
 /** The scrub of logs and value-log segments that are many times longer than the window through which it reads them. */
+
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { viewOf } from '../../../src/base/bytes/codec.js';
 import { CorruptionError, errorFromPlain } from '../../../src/base/errors.js';
 import { KIB } from '../../../src/base/limits.js';
 import { BlockCache } from '../../../src/engine/cache/block-cache.js';
-import {
-  runScrub,
-  type ScrubResult,
-  type ScrubTarget,
-} from '../../../src/engine/scrub/scrub-job.js';
+import { runScrub, type ScrubResult, type ScrubTarget } from '../../../src/engine/scrub/scrub-job.js';
 import { ValueLogWriter } from '../../../src/engine/vlog/writer.js';
 import { createLogFile, RecordLogWriter } from '../../../src/log/record-log-writer.js';
 import { MAGIC_RAFT, RECORD_HEADER_BYTES } from '../../../src/log/record-log.js';
@@ -32,9 +29,7 @@ interface Written {
 
 function writeLog(): Written {
   const fs = new MemFs();
-  const log = new RecordLogWriter(
-    createLogFile(fs, PLACE.path, MAGIC_RAFT, { ...PLACE, bootId: '' }),
-  );
+  const log = new RecordLogWriter(createLogFile(fs, PLACE.path, MAGIC_RAFT, { ...PLACE, bootId: '' }));
   const record = new Uint8Array(RECORD_HEADER_BYTES + LONG_BYTES);
   const starts = LENGTHS.map((length) => {
     const start = log.bytes;
@@ -63,8 +58,7 @@ function writeSegment(): Written {
 /** Runs jobs as FileScrub does, and returns the offset of the first bad record. */
 function firstBad(fs: MemFs, target: ScrubTarget): number | undefined {
   const job = { kind: 'scrub', target, cancel: new SharedArrayBuffer(4) } as const;
-  const { errors, next, isInvalid } = runScrub(job, fs, new BlockCache(0)).next()
-    .value as ScrubResult;
+  const { errors, next, isInvalid } = runScrub(job, fs, new BlockCache(0)).next().value as ScrubResult;
   const [error] = errors.map(errorFromPlain).filter((one) => one instanceof CorruptionError);
   if (target.type !== 'records') return error?.offset;
   return next === undefined || isInvalid ? next : firstBad(fs, { ...target, from: next });

@@ -31,27 +31,35 @@ function attachTo({ db, env, hub }: Opened, thread = 2, cacheBytes = 256 * 1024)
   return attachWith({ ...env, threads: hub.thread(thread) }, db.handle, { cacheBytes });
 }
 
-const tables = (env: SimEnv): number =>
-  env.fs.list(WORKDIR).filter((name) => name.endsWith('.sst')).length;
+const tables = (env: SimEnv): number => env.fs.list(WORKDIR).filter((name) => name.endsWith('.sst')).length;
 
 /** Performs a random kind of write on one of 60 keys. */
 async function writeAny(db: Db, prng: Prng): Promise<void> {
   const key = `key${prng.below(60) + 10}`;
   const value = `${prng.u32()}`.padEnd(prng.below(20) === 0 ? 3000 : prng.below(200), '.');
   const kind = prng.below(100);
-  if (kind < 60) await db.put(key, value);
-  else if (kind < 75) await db.del(key);
-  else if (kind < 78) await db.deleteRange(key, `${key}~`);
-  else if (kind < 80) await db.deleteRange('key3', 'key5');
-  else if (kind < 85) await db.put(key, value, { version: prng.below(1000) + 1 });
-  else if (kind < 90) await db.put(key, value, { ttlMs: 1 + prng.below(50) });
-  else if (kind < 95)
+  if (kind < 60) {
+    await db.put(key, value);
+  } else if (kind < 75) {
+    await db.del(key);
+  } else if (kind < 78) {
+    await db.deleteRange(key, `${key}~`);
+  } else if (kind < 80) {
+    await db.deleteRange('key3', 'key5');
+  } else if (kind < 85) {
+    await db.put(key, value, { version: prng.below(1000) + 1 });
+  } else if (kind < 90) {
+    await db.put(key, value, { ttlMs: 1 + prng.below(50) });
+  } else if (kind < 95) {
     await db.batch([
       { type: 'put', key, value },
       { type: 'del', key: 'key20' },
     ]);
-  else if (kind < 98) await db.flush();
-  else await db.compact();
+  } else if (kind < 98) {
+    await db.flush();
+  } else {
+    await db.compact();
+  }
 }
 
 function expectSame(reader: Reader, db: Db, prng: Prng): void {
@@ -164,8 +172,7 @@ describe('a reader in another thread', () => {
     const fs = new Proxy(env.fs, {
       get(target, name) {
         const value: unknown = Reflect.get(target, name);
-        if (name !== 'open')
-          return typeof value === 'function' ? (value.bind(target) as unknown) : value;
+        if (name !== 'open') return typeof value === 'function' ? (value.bind(target) as unknown) : value;
         return (...args: Parameters<typeof target.open>) => {
           close();
           return target.open(...args);

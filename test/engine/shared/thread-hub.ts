@@ -1,4 +1,7 @@
-/** Simulates threads within one thread. The first receives messages at once, the others when they poll or at a `turn`. */
+/**
+ * Simulates threads within one thread. The first receives messages at once, the others when they poll or at a `turn`.
+ */
+
 import type { ThreadChannel, Threads } from '../../../src/base/env.js';
 
 interface Member {

@@ -1,4 +1,5 @@
 /** Readers in real threads beside a writer: what only happens when two of them run at once. From the build. */
+
 import { once } from 'node:events';
 import { pathToFileURL } from 'node:url';
 import { Worker } from 'node:worker_threads';
@@ -9,8 +10,9 @@ import { temporaryDirectory } from '../../env/temp-directory.js';
 const LIBRARY = pathToFileURL(`${ROOT}/dist/index.js`).href;
 
 /**
- * Each batch gives all rows of a group one value, and increments the counter. A snapshot of a group must therefore have equal values, and
- * the counter never decreases. Two threads make READS calls each, and one thread is terminated midway.
+ * Each batch gives all rows of a group one value, and increments the counter. A snapshot of a group must therefore have
+ * equal values, and the counter never decreases. Two threads make READS calls each, and one thread is terminated
+ * midway.
  */
 const READER = `
   Promise.all([import('node:worker_threads')]).then(async ([{ workerData, parentPort }]) => {

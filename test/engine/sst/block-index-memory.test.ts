@@ -12,8 +12,7 @@ it('BlockIndex.decode leaves no garbage beside the memory that it is given', () 
   }
   const payload = builder.finish();
   const memory = new ArrayBuffer(32 * BLOCKS);
-  const decode = (): BlockIndex =>
-    BlockIndex.decode(payload, BLOCKS * BLOCK_BYTES, BLOCKS, 'x', 0, () => memory);
+  const decode = (): BlockIndex => BlockIndex.decode(payload, BLOCKS * BLOCK_BYTES, BLOCKS, 'x', 0, () => memory);
   decode();
   let grownBytes = 0;
   for (let i = 0; i < 10; i++) {

@@ -7,8 +7,7 @@ import { seeds } from '../../support/depth.js';
 function randomBytes(random: Prng, prefix: Uint8Array, lengthMax: number): Uint8Array {
   const bytes = new Uint8Array(prefix.length + random.below(lengthMax + 1));
   bytes.set(prefix);
-  for (let i = prefix.length; i < bytes.length; i++)
-    bytes[i] = [0, 1, 0x61, 0xff][random.below(4)] as number;
+  for (let i = prefix.length; i < bytes.length; i++) bytes[i] = [0, 1, 0x61, 0xff][random.below(4)] as number;
   return bytes;
 }
 
@@ -32,9 +31,7 @@ describe('BlockIndex.find', () => {
         const embedded = Uint8Array.from([0xee, ...target, 0xee]);
         const expected = separators.findIndex((s) => compareArrays(s, target) >= 0);
         const found = index.find(embedded, 1, target.length);
-        expect(found, `seed ${seed}, target ${target.join()}`).toBe(
-          expected < 0 ? separators.length : expected,
-        );
+        expect(found, `seed ${seed}, target ${target.join()}`).toBe(expected < 0 ? separators.length : expected);
       }
       separators.forEach((s, i) => {
         expect(index.separator(i)).toEqual(s);

@@ -1,4 +1,8 @@
-/** A count multiplies the restart points that it skips by RESTART_INTERVAL, so it must notice a valid block that has them elsewhere. */
+/**
+ * A count multiplies the restart points that it skips by RESTART_INTERVAL, so it must notice a valid block that has
+ * them elsewhere.
+ */
+
 import { expect, it } from 'vitest';
 import { KIND_PUT, NO_EXPIRY } from '../../../src/engine/entry.js';
 import { BlockBuilder } from '../../../src/engine/sst/block-builder.js';
@@ -30,9 +34,7 @@ function blockWith(restarts: readonly number[]): Uint8Array {
   builder.finishPayload();
   const { bytes, at } = builder;
   const list = at - 4 - RESTARTS * RESTART_BYTES;
-  const points = restarts.map((i) =>
-    bytes.subarray(list + i * RESTART_BYTES).slice(0, RESTART_BYTES),
-  );
+  const points = restarts.map((i) => bytes.subarray(list + i * RESTART_BYTES).slice(0, RESTART_BYTES));
   const count = Uint8Array.of(restarts.length, 0, 0, 0);
   return Buffer.concat([bytes.subarray(0, list), ...points, count]);
 }

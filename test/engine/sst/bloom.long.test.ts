@@ -1,12 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { Prng } from '../../../src/base/prng.js';
 import { encodeKey, FAMILY_DEFAULT, hashEncodedKey } from '../../../src/engine/key.js';
-import {
-  buildFilter,
-  FILTER_LINE_BYTES,
-  filterMayContain,
-  isFilter,
-} from '../../../src/engine/sst/bloom.js';
+import { buildFilter, FILTER_LINE_BYTES, filterMayContain, isFilter } from '../../../src/engine/sst/bloom.js';
 
 function hashOf(text: string): number {
   const key = encodeKey(FAMILY_DEFAULT, text);
@@ -25,23 +20,19 @@ describe('filter', () => {
     [10, 60_000, 0.012],
     [16, 60_000, 0.0018],
     [6, 60_000, 0.07],
-  ])(
-    'at %d bits a key and %d keys has no false negative and few false positives',
-    (bits, count, rateMax) => {
-      const hashes = new Uint32Array(count);
-      for (let i = 0; i < count; i++) hashes[i] = hashOf(`user${String(i).padStart(12, '0')}`);
-      const payload = buildFilter(hashes, count, bits);
-      expect(isFilter(payload)).toBe(true);
-      expect(payload.length).toBeLessThan((count * bits) / 8 + 66);
-      expect(hashes.filter((hash) => !contains(payload, hash))).toHaveLength(0);
-      let wrong = 0;
-      const asked = 100_000;
-      for (let i = 0; i < asked; i++)
-        if (contains(payload, hashOf(`user${count + i * 7}x`))) wrong++;
-      expect(wrong / asked).toBeLessThan(rateMax);
-      expect(wrong / asked).toBeGreaterThan(rateMax / 20);
-    },
-  );
+  ])('at %d bits a key and %d keys has no false negative and few false positives', (bits, count, rateMax) => {
+    const hashes = new Uint32Array(count);
+    for (let i = 0; i < count; i++) hashes[i] = hashOf(`user${String(i).padStart(12, '0')}`);
+    const payload = buildFilter(hashes, count, bits);
+    expect(isFilter(payload)).toBe(true);
+    expect(payload.length).toBeLessThan((count * bits) / 8 + 66);
+    expect(hashes.filter((hash) => !contains(payload, hash))).toHaveLength(0);
+    let wrong = 0;
+    const asked = 100_000;
+    for (let i = 0; i < asked; i++) if (contains(payload, hashOf(`user${count + i * 7}x`))) wrong++;
+    expect(wrong / asked).toBeLessThan(rateMax);
+    expect(wrong / asked).toBeGreaterThan(rateMax / 20);
+  });
 
   it('spreads sequential and random hashes alike', () => {
     const random = new Prng(1);

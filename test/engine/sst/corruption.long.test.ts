@@ -17,21 +17,11 @@ import { sampler } from '../../crash/sampler.js';
 import { repetitions, stride } from '../../support/depth.js';
 import { thrownBy } from '../../support/outcomes.js';
 import { entryAt, type ModelEntry } from '../model-entry.js';
-import {
-  addAll,
-  build,
-  type Built,
-  openBuilt,
-  OPTIONS,
-  PATH,
-  put,
-  randomEntries,
-} from './table-model.js';
+import { addAll, build, type Built, openBuilt, OPTIONS, PATH, put, randomEntries } from './table-model.js';
 import { TinyFile, tinyFs } from './tiny-fs.js';
 
 const MAX = Number.MAX_SAFE_INTEGER;
-const isDamage = (error: unknown): boolean =>
-  error instanceof CorruptionError || error instanceof FormatError;
+const isDamage = (error: unknown): boolean => error instanceof CorruptionError || error instanceof FormatError;
 
 interface Small extends Built {
   entries: ModelEntry[];
@@ -57,8 +47,7 @@ function readAll(table: Small, what: string): void {
     key.length = entry.key.length;
     key.hash = hashEncodedKey(entry.key, 0, entry.key.length);
     const found = reader.get(key, entry.seq, entry.version, out);
-    if (!found || out.version > entry.version || out.seq > entry.seq)
-      throw new Error(`${what}: wrong answer`);
+    if (!found || out.version > entry.version || out.seq > entry.seq) throw new Error(`${what}: wrong answer`);
   }
   const cursor = reader.newCursor({ fillCache: false });
   const seen: (ModelEntry | undefined)[] = [];
@@ -83,10 +72,7 @@ describe.each([
   ['compressed', { blockBytes: 300, codec: LZ4 }],
 ])('a corrupt table (%s)', (_name, options: Partial<TableBuilderOptions>) => {
   const small = buildSmall(options);
-  const propertiesAt = new DataView(small.content.buffer).getUint32(
-    small.content.length - FOOTER_BYTES + 56,
-    true,
-  );
+  const propertiesAt = new DataView(small.content.buffer).getUint32(small.content.length - FOOTER_BYTES + 56, true);
 
   it('is intact before the corruption', () => {
     readAll(small, 'sound');
@@ -116,14 +102,10 @@ describe.each([
       const what = `length ${length}`;
       expect(meetsDamage({ ...small, content }, what), what).toBe(true);
       const fs = tinyFs(new Map([[PATH, content]]));
-      expect(() => TableReader.openAlone(fs, PATH, new BlockCache(0)), what).toThrow(
-        CorruptionError,
-      );
+      expect(() => TableReader.openAlone(fs, PATH, new BlockCache(0)), what).toThrow(CorruptionError);
       expect(fs.opened.every((file) => file.isClosed)).toBe(true);
     }
-    expect(
-      meetsDamage({ ...small, content: Uint8Array.from([...small.content, 0]) }, 'longer'),
-    ).toBe(true);
+    expect(meetsDamage({ ...small, content: Uint8Array.from([...small.content, 0]) }, 'longer')).toBe(true);
   });
 });
 
@@ -131,20 +113,14 @@ describe('TableReader.open', () => {
   it('refuses a table of another identity, number or length', () => {
     const built = build([put(encodeKey(FAMILY_DEFAULT, 'a'), 1, new Uint8Array(3))]);
     const { meta } = built;
-    for (const wrong of [
-      { identity: 'ffffffffffffffff' },
-      { fileNumber: 8 },
-      { bytes: meta.bytes + 1 },
-    ]) {
+    for (const wrong of [{ identity: 'ffffffffffffffff' }, { fileNumber: 8 }, { bytes: meta.bytes + 1 }]) {
       expect(() => openBuilt({ ...built, meta: { ...meta, ...wrong } })).toThrow(CorruptionError);
     }
   });
 
   it('names file and offset of a block whose content was swapped with another block', () => {
     const value = new Uint8Array(100);
-    const entries = ['a', 'b', 'c'].map((name, i) =>
-      put(encodeKey(FAMILY_DEFAULT, name), i + 1, value),
-    );
+    const entries = ['a', 'b', 'c'].map((name, i) => put(encodeKey(FAMILY_DEFAULT, name), i + 1, value));
     const built = build(entries, { blockBytes: 1 });
     const reader = openBuilt(built);
     const sizes = [...reader.blocks()].map((block) => block.size);
@@ -195,8 +171,7 @@ class BareCursor extends BlockCursor {
 /** Returns a copy with a few bytes changed, which is sometimes truncated. */
 function mutated(random: Prng, bytes: Uint8Array): Uint8Array {
   const copy = bytes.slice(0, random.chance(1, 4) ? random.below(bytes.length) : bytes.length);
-  for (let i = 1 + random.below(4); i > 0 && copy.length > 0; i--)
-    copy[random.below(copy.length)] = random.u32();
+  for (let i = 1 + random.below(4); i > 0 && copy.length > 0; i--) copy[random.below(copy.length)] = random.u32();
   return copy;
 }
 
@@ -216,11 +191,7 @@ describe('the decoders that run after the checksum', () => {
   it('either return a result or throw CorruptionError for mutated bytes', () => {
     const cursor = new BareCursor();
     const decoders: [string, Uint8Array, (bytes: Uint8Array) => unknown][] = [
-      [
-        'index',
-        part(40),
-        (bytes) => BlockIndex.decode(bytes, dataEnd, 1, PATH, 0).find(key.bytes, 0, key.length),
-      ],
+      ['index', part(40), (bytes) => BlockIndex.decode(bytes, dataEnd, 1, PATH, 0).find(key.bytes, 0, key.length)],
       ['tombstones', part(48), (bytes) => decodeRangeTombstones(bytes, PATH, 0)],
       ['properties', part(56), (bytes) => decodeProperties(bytes, 1, PATH, 0)],
       ['footer', small.content.slice(footerAt), (bytes) => decodeFooter(bytes, PATH, footerAt)],

@@ -1,12 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { encodeKey, FAMILY_DEFAULT } from '../../../src/engine/key.js';
 import { CorruptionError } from '../../../src/base/errors.js';
-import {
-  blockSeed,
-  decodeFooter,
-  encodeFooter,
-  type Footer,
-} from '../../../src/engine/sst/format.js';
+import { encodeKey, FAMILY_DEFAULT } from '../../../src/engine/key.js';
+import { blockSeed, decodeFooter, encodeFooter, type Footer } from '../../../src/engine/sst/format.js';
 import { build, put } from './table-model.js';
 
 const text = new TextEncoder();
@@ -17,8 +12,7 @@ describe('the table format', () => {
       put(encodeKey(FAMILY_DEFAULT, 'ant'), 5, text.encode('hi')),
       put(encodeKey(FAMILY_DEFAULT, 'ape'), 3, text.encode('you'), 4),
     ]);
-    const hex = (start: number, end: number): string =>
-      Buffer.from(content.slice(start, end)).toString('hex');
+    const hex = (start: number, end: number): string => Buffer.from(content.slice(start, end)).toString('hex');
     expect(hex(0, 41)).toBe(
       '6869' +
         '796f75' + // values

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { Prng } from '../../../src/base/prng.js';
 import { WASM, WINDOWS_BYTES, WINDOWS_START } from '../../../src/base/bytes/wasm.js';
+import { Prng } from '../../../src/base/prng.js';
 import { compressLz4InJs, decompressLz4InJs, sequenceAt } from '../../../src/engine/sst/lz4-js.js';
 import { compressLz4, decompressLz4 } from '../../../src/engine/sst/lz4.js';
 import { repetitions } from '../../support/depth.js';
@@ -27,8 +27,7 @@ function shortSequences(random: Prng, length: number): Uint8Array {
   const bytes = [0];
   while (bytes.length < length) {
     for (let n = random.below(71); n > 0; n--) bytes.push(random.below(256));
-    const offset =
-      1 + random.below(random.chance(1, 4) ? Math.min(16, bytes.length) : bytes.length);
+    const offset = 1 + random.below(random.chance(1, 4) ? Math.min(16, bytes.length) : bytes.length);
     for (let n = random.below(71); n > 0; n--) bytes.push(bytes.at(-offset)!);
   }
   return Uint8Array.from(bytes.slice(0, length));
@@ -117,10 +116,7 @@ describe('LZ4', () => {
   it('writes the same bytes whatever it compressed before', () => {
     const pack = (seed: number): Uint8Array => {
       const packed = new Uint8Array(4000);
-      return packed.subarray(
-        0,
-        compressLz4(sample(new Prng(seed), 3000), 0, 3000, packed, 0, 4000),
-      );
+      return packed.subarray(0, compressLz4(sample(new Prng(seed), 3000), 0, 3000, packed, 0, 4000));
     };
     const first = pack(1);
     pack(2);
@@ -132,10 +128,12 @@ describe('LZ4 in the memory of the module', () => {
   const memory = WASM?.bytes as Uint8Array;
   const GUARD = 32;
   const TARGET = WINDOWS_START + GUARD;
-  const isGuard = (start: number): boolean =>
-    memory.subarray(start, start + GUARD).every((byte) => byte === 0x55);
+  const isGuard = (start: number): boolean => memory.subarray(start, start + GUARD).every((byte) => byte === 0x55);
 
-  /** Puts a source at the very end of the memory, where a read beyond it traps, and guards a target. Returns the source's address. */
+  /**
+   * Puts a source at the very end of the memory, where a read beyond it traps, and guards a target. Returns the
+   * source's address.
+   */
   function place(source: Uint8Array, targetLength: number): number {
     const at = WINDOWS_START + WINDOWS_BYTES - source.length;
     memory.set(source, at);
@@ -149,10 +147,7 @@ describe('LZ4 in the memory of the module', () => {
       const bytes = sample(random, random.below(600));
       const room = random.below(random.chance(1, 2) ? 60 : 700);
       const size = compressLz4(memory, place(bytes, room), bytes.length, memory, TARGET, room);
-      expect(
-        size <= room && isGuard(TARGET - GUARD) && isGuard(TARGET + room),
-        `seed ${seed}`,
-      ).toBe(true);
+      expect(size <= room && isGuard(TARGET - GUARD) && isGuard(TARGET + room), `seed ${seed}`).toBe(true);
       if (size === 0) continue;
       const restored = new Uint8Array(bytes.length);
       decompressLz4(memory, TARGET, size, restored, 0, bytes.length);
@@ -173,9 +168,7 @@ describe('LZ4 in the memory of the module', () => {
         position = WASM!.decompressPart(at, size, TARGET, 2000, from, enough);
         const reached = position >>> 16;
         expect(reached, `seed ${seed}`).toBeGreaterThanOrEqual(Math.min(enough, 2000));
-        expect(
-          Buffer.compare(memory.subarray(TARGET, TARGET + reached), bytes.subarray(0, reached)),
-        ).toBe(0);
+        expect(Buffer.compare(memory.subarray(TARGET, TARGET + reached), bytes.subarray(0, reached))).toBe(0);
         if (reached < 2000) expect(sequenceAt(memory, at, size, from, reached)).toBe(position);
       }
       expect(isGuard(TARGET - GUARD) && isGuard(TARGET + 2000), `seed ${seed}`).toBe(true);
@@ -192,14 +185,7 @@ describe('LZ4 in the memory of the module', () => {
       const source = packed.subarray(0, random.chance(2, 3) ? size : random.below(size));
       const length = random.chance(2, 3) ? bytes.length : random.below(bytes.length + 20);
       const [inWasm, inJs] = [decompressLz4, decompressLz4InJs].map((decompress) => {
-        const isWhole = decompress(
-          memory,
-          place(source, length),
-          source.length,
-          memory,
-          TARGET,
-          length,
-        );
+        const isWhole = decompress(memory, place(source, length), source.length, memory, TARGET, length);
         expect(isGuard(TARGET - GUARD) && isGuard(TARGET + length), `seed ${seed}`).toBe(true);
         return isWhole && Buffer.from(memory.subarray(TARGET, TARGET + length)).toString('hex');
       });

@@ -1,4 +1,5 @@
 /** Lookups in uncached LZ4 blocks, which decompress only a part of a block from its second read on. */
+
 import { describe, expect, it } from 'vitest';
 import { OUTPUT_START, WASM } from '../../../src/base/bytes/wasm.js';
 import { SEQ_MAX } from '../../../src/base/limits.js';
@@ -19,17 +20,12 @@ const OUTPUT = WASM!.bytes.subarray(OUTPUT_START, OUTPUT_START + 0x2_0000);
 /** The encoder of releases that know no fence. */
 const WITHOUT_FENCE: Codec = {
   ...LZ4,
-  compress: (source, start, length, target, at, room) =>
-    LZ4.compress(source, start, length, target, at, room),
+  compress: (source, start, length, target, at, room) => LZ4.compress(source, start, length, target, at, room),
 };
 const key = new KeyBuffer();
 
 /** Looks a key up after overwriting what the previous lookup has decompressed. */
-function lookUp(
-  reader: TableReader,
-  encoded: Uint8Array,
-  seqMax = SEQ_MAX,
-): Omit<ModelEntry, 'key'> | undefined {
+function lookUp(reader: TableReader, encoded: Uint8Array, seqMax = SEQ_MAX): Omit<ModelEntry, 'key'> | undefined {
   OUTPUT.fill(UNTOUCHED);
   Object.assign(key, {
     bytes: encoded,
@@ -53,11 +49,7 @@ function rows(idOf: (i: number, random: Prng) => string): ModelEntry[] {
       token: `${random.u32()}${random.u32()}`,
       note: 'a row of a usual size',
     };
-    return put(
-      encodeKey(FAMILY_DEFAULT, `user:${id}`),
-      i + 1,
-      new TextEncoder().encode(JSON.stringify(row)),
-    );
+    return put(encodeKey(FAMILY_DEFAULT, `user:${id}`), i + 1, new TextEncoder().encode(JSON.stringify(row)));
   });
   return entries.sort(compareEntries);
 }
@@ -83,17 +75,13 @@ describe('a lookup in an uncached block', () => {
     expect(decompressedBytes(NUMBERED, LZ4)).toBeLessThan(0.62 * 8192);
     // Without the fence, the keys at the restart points refer to the ids in the values.
     expect(decompressedBytes(NUMBERED, WITHOUT_FENCE)).toBeGreaterThan(0.9 * 8192);
-    const [fenced, free] = [LZ4, WITHOUT_FENCE].map(
-      (codec) => build(NUMBERED, { codec }).meta.bytes,
-    );
+    const [fenced, free] = [LZ4, WITHOUT_FENCE].map((codec) => build(NUMBERED, { codec }).meta.bytes);
     expect(fenced).toBeLessThan(1.01 * free!);
   });
 
   it('decompresses all of it if long keys repeat the values, which keeps the file small', () => {
     expect(decompressedBytes(RANDOM_IDS, LZ4)).toBeGreaterThan(0.9 * 8192);
-    const [fenced, free] = [LZ4, WITHOUT_FENCE].map(
-      (codec) => build(RANDOM_IDS, { codec }).meta.bytes,
-    );
+    const [fenced, free] = [LZ4, WITHOUT_FENCE].map((codec) => build(RANDOM_IDS, { codec }).meta.bytes);
     expect(fenced).toBeLessThan(1.02 * free!);
   });
 
@@ -105,9 +93,7 @@ describe('a lookup in an uncached block', () => {
         random.fill(value.subarray(0, value.length - zeros));
         return put(encodeKey(FAMILY_DEFAULT, value.subarray(0, 8)), i + 1, value);
       }).sort(compareEntries);
-      const [fenced, free] = [LZ4, WITHOUT_FENCE].map(
-        (codec) => build(entries, { codec }).meta.bytes,
-      );
+      const [fenced, free] = [LZ4, WITHOUT_FENCE].map((codec) => build(entries, { codec }).meta.bytes);
       expect(fenced, `${zeros} zeros`).toBeLessThan(1.02 * free!);
     }
   });
@@ -119,28 +105,17 @@ describe('a lookup in an uncached block', () => {
   ])('finds what the model finds in the tables of %s', (_, codec) => {
     for (let seed = 1; seed <= repetitions(10, 20); seed++) {
       const random = new Prng(seed);
-      const entries = randomEntries(
-        random,
-        300,
-        1 + random.below(8),
-        [20, 200, 3000, 200][seed % 4]!,
-      );
+      const entries = randomEntries(random, 300, 1 + random.below(8), [20, 200, 3000, 200][seed % 4]!);
       for (const { kind, value } of entries) {
         if (kind !== KIND_PUT) continue;
         const period = 1 + random.below(40);
-        for (let i = period + random.below(40); i < value.length; i++)
-          value[i] = value[i - period]!;
+        for (let i = period + random.below(40); i < value.length; i++) value[i] = value[i - period]!;
       }
       // The two largest sizes give blocks just below and above the limit of the partial decoder.
       const blockBytes = [256, 1024, 4096, 31_000, 33_000][seed % 5]!;
-      const reader = openBuilt(
-        build(entries, { codec, blockBytes, filterBitsPerKey: 0 }),
-        new BlockCache(0),
-      );
+      const reader = openBuilt(build(entries, { codec, blockBytes, filterBitsPerKey: 0 }), new BlockCache(0));
       for (let step = 0; step < 200; step++) {
-        const wanted = random.chance(1, 5)
-          ? randomKey(random)
-          : entries[random.below(entries.length)]!.key;
+        const wanted = random.chance(1, 5) ? randomKey(random) : entries[random.below(entries.length)]!.key;
         const seqMax = random.chance(1, 2) ? SEQ_MAX : random.below(5000);
         const found = lookUp(reader, wanted, seqMax);
         const expected = modelGet(entries, wanted, seqMax, SEQ_MAX);
@@ -155,7 +130,8 @@ describe('a lookup in an uncached block', () => {
   it('reports a malformed block with a valid checksum at every read', () => {
     const cutting: Codec = { ...LZ4, compress: (...args) => LZ4.compress(...args) - 1 };
     const reader = openBuilt(build(NUMBERED, { codec: cutting }), new BlockCache(0));
-    for (const i of [0, 0, 1, 700, 700])
+    for (const i of [0, 0, 1, 700, 700]) {
       expect(() => lookUp(reader, NUMBERED[i]!.key)).toThrow('compressed block is malformed');
+    }
   });
 });

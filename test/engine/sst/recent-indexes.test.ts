@@ -4,7 +4,10 @@ import { BlockIndex } from '../../../src/engine/sst/block-index.js';
 import { RecentIndexes } from '../../../src/engine/sst/recent-indexes.js';
 import { build, lowerBound, openBuilt, randomEntries } from './table-model.js';
 
-/** Three tables with the same path. `read` checks a table's entries through a new reader, and returns the number of decoded indexes. */
+/**
+ * Three tables with the same path. `read` checks a table's entries through a new reader, and returns the number of
+ * decoded indexes.
+ */
 function tables() {
   const decode = vi.spyOn(BlockIndex, 'decode');
   onTestFinished(() => decode.mockRestore());

@@ -30,26 +30,20 @@ const rowsOf = (prefix: string, count: number, bytes: number, family?: number): 
 const sumOf = (samples: readonly SizeSample[], isWanted: (one: SizeSample) => boolean): number =>
   samples.filter(isWanted).reduce((sum, { bytes }) => sum + bytes, 0);
 
-it.each(seeds(3, 50))(
-  'the bytes before any key are within a 64th of the table, seed %i',
-  (seed) => {
-    const random = new Prng(seed);
-    const rows = Array.from({ length: 5000 }, (_, i): Row => [
-      keyOf(i),
-      2 ** (4 + random.below(14)),
-    ]);
-    const samples = samplesOf(rows);
-    const total = rows.reduce((sum, [, bytes]) => sum + bytes, 0);
-    expect(sumOf(samples, () => true)).toBe(total);
-    expect(samples.length).toBeLessThanOrEqual(4 * 128);
-    let [before, worst] = [0, 0];
-    for (const [key, bytes] of rows) {
-      worst = Math.max(worst, Math.abs(sumOf(samples, (one) => one.key < key) - before));
-      before += bytes;
-    }
-    expect(worst).toBeLessThan(total / 64 + 4 * TABLE_STEP_MIN);
-  },
-);
+it.each(seeds(3, 50))('the bytes before any key are within a 64th of the table, seed %i', (seed) => {
+  const random = new Prng(seed);
+  const rows = Array.from({ length: 5000 }, (_, i): Row => [keyOf(i), 2 ** (4 + random.below(14))]);
+  const samples = samplesOf(rows);
+  const total = rows.reduce((sum, [, bytes]) => sum + bytes, 0);
+  expect(sumOf(samples, () => true)).toBe(total);
+  expect(samples.length).toBeLessThanOrEqual(4 * 128);
+  let [before, worst] = [0, 0];
+  for (const [key, bytes] of rows) {
+    worst = Math.max(worst, Math.abs(sumOf(samples, (one) => one.key < key) - before));
+    before += bytes;
+  }
+  expect(worst).toBeLessThan(total / 64 + 4 * TABLE_STEP_MIN);
+});
 
 it('small rows between large ones keep their own size', () => {
   const rows = [...rowsOf('a', 999, MIB / 3), ...rowsOf('b', 500, 40), ...rowsOf('c', 999, 1000)];
@@ -85,9 +79,7 @@ it('stores long keys only as far as they differ', () => {
   const samples = samplesOf(Array.from('abc', (letter) => [shared + letter + tail, 200_000]));
   const text = encodeSizeSamples(samples);
   expect(text.length).toBeLessThan(4100);
-  expect(decodeSizeSamples(text)?.map(({ key }) => key)).toEqual(
-    Array.from('abc', (letter) => shared + letter),
-  );
+  expect(decodeSizeSamples(text)?.map(({ key }) => key)).toEqual(Array.from('abc', (letter) => shared + letter));
 });
 
 it('adds little to a table whose keys are long and differ late', () => {

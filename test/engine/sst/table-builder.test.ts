@@ -60,11 +60,7 @@ describe('TableBuilder.finish', () => {
       ],
       createdMs: OPTIONS.createdMs,
     });
-    const reader = TableReader.openAlone(
-      tinyFs(new Map([[PATH, file.content]])),
-      PATH,
-      new BlockCache(0),
-    );
+    const reader = TableReader.openAlone(tinyFs(new Map([[PATH, file.content]])), PATH, new BlockCache(0));
     expect(reader.meta).toEqual(meta);
     expect(reader.properties().options).toEqual({
       blockBytes: 4096,
@@ -162,11 +158,7 @@ describe('TableBuilder.add', () => {
   it('stores blocks compressed only where that saves an eighth', () => {
     const noise = new Uint8Array(3000);
     new Prng(1).fill(noise);
-    const entries = [
-      put(key('a'), 1, noise),
-      put(key('b'), 1, new Uint8Array(3000)),
-      put(key('c'), 1, noise),
-    ];
+    const entries = [put(key('a'), 1, noise), put(key('b'), 1, new Uint8Array(3000)), put(key('c'), 1, noise)];
     const built = build(entries, { codec: LZ4, blockBytes: 1 });
     const codecs = [...openBuilt(built).blocks()].map((block) => block.codec);
     expect(codecs).toEqual([0, 1, 0]);
@@ -204,13 +196,7 @@ describe('TableReader.verify', () => {
 
   it('detects a manifest entry that disagrees with the table', () => {
     const built = build(randomEntries(new Prng(8), 50, 1, 10));
-    const wrong = [
-      { entries: 49 },
-      { tombstones: 1000 },
-      { lower: key('zz') },
-      { maxSeq: 0 },
-      { rangeTombstones: 1 },
-    ];
+    const wrong = [{ entries: 49 }, { tombstones: 1000 }, { lower: key('zz') }, { maxSeq: 0 }, { rangeTombstones: 1 }];
     for (const change of wrong) {
       const damage = openBuilt({ ...built, meta: { ...built.meta, ...change } }).verify();
       expect(damage.length, JSON.stringify(change)).toBeGreaterThan(0);
@@ -229,9 +215,7 @@ describe('TableReader.verify', () => {
       }
     }
     const damage = openBuilt(build(entries, { prefixRules: new Forgetful(rules) })).verify();
-    expect(damage.map(({ message }) => message.split(': ')[1])).toEqual([
-      'table filter misses a part of a key',
-    ]);
+    expect(damage.map(({ message }) => message.split(': ')[1])).toEqual(['table filter misses a part of a key']);
   });
 
   it('notices rules of a filter that can not be any', () => {

@@ -1,4 +1,5 @@
 /** Lookups in a resident table, compared with the general search in the same table without a cache. */
+
 import { describe, expect, it } from 'vitest';
 import { CorruptionError, IoError } from '../../../src/base/errors.js';
 import { KIB, MIB, SEQ_MAX } from '../../../src/base/limits.js';
@@ -130,8 +131,7 @@ describe.each([
         const reader = openBuilt({ ...built, content }, new BlockCache(cacheBytes));
         reader.mayContain(0);
         const error = new IoError({ op: 'read', path: reader.path, errno: 'EIO' });
-        if (fault === 'a bad sector')
-          inject(reader, (from, to) => from <= offset && offset < to && error);
+        if (fault === 'a bad sector') inject(reader, (from, to) => from <= offset && offset < to && error);
         if (fault === 'a truncation') reader.file.truncate(offset);
         const answers = readSample(reader);
         expect(reader.isResident).toBe(cacheBytes > 0);

@@ -9,15 +9,7 @@ import type { TableBuilderOptions } from '../../../src/engine/sst/table-builder.
 import type { TableReader } from '../../../src/engine/sst/table-reader.js';
 import { seeds } from '../../support/depth.js';
 import { entryAt, type ModelEntry, newestBackwards, previousKeyAt } from '../model-entry.js';
-import {
-  build,
-  lowerBound,
-  modelGet,
-  openBuilt,
-  put,
-  randomEntries,
-  randomKey,
-} from './table-model.js';
+import { build, lowerBound, modelGet, openBuilt, put, randomEntries, randomKey } from './table-model.js';
 
 const SEEDS = seeds(3, 8);
 const MAX = Number.MAX_SAFE_INTEGER;
@@ -31,12 +23,7 @@ function keyBufferOf(encoded: Uint8Array): KeyBuffer {
   return key;
 }
 
-function getEntry(
-  reader: TableReader,
-  key: Uint8Array,
-  seqMax = MAX,
-  versionMax = MAX,
-): ModelEntry | undefined {
+function getEntry(reader: TableReader, key: Uint8Array, seqMax = MAX, versionMax = MAX): ModelEntry | undefined {
   const out = new LookupResult();
   if (!reader.get(keyBufferOf(key), seqMax, versionMax, out)) return undefined;
   const value = out.bytes.slice(out.start, out.start + out.length);
@@ -127,16 +114,12 @@ describe.each(SHAPES)('TableReader, $name', (shape) => {
     const entries = randomEntries(random, 400, shape.versionsMax, shape.valueMax);
     const reader = openBuilt(build(entries, shape.options), new BlockCache(shape.cacheBytes));
     for (let i = 0; i < 1500; i++) {
-      const key = random.chance(3, 4)
-        ? (entries[random.below(entries.length)] as ModelEntry).key
-        : randomKey(random);
+      const key = random.chance(3, 4) ? (entries[random.below(entries.length)] as ModelEntry).key : randomKey(random);
       // Half of the limits are those of an entry of the table, so that equality is met too.
       const bounds = entries[random.below(entries.length)] as ModelEntry;
       const seqMax = [MAX, bounds.seq, random.below(5000)][random.below(3)] as number;
       const versionMax = [MAX, bounds.version, random.below(5000)][random.below(3)] as number;
-      expect(getEntry(reader, key, seqMax, versionMax)).toEqual(
-        modelGet(entries, key, seqMax, versionMax),
-      );
+      expect(getEntry(reader, key, seqMax, versionMax)).toEqual(modelGet(entries, key, seqMax, versionMax));
     }
   });
 
@@ -175,8 +158,7 @@ describe.each(SHAPES)('TableReader, $name', (shape) => {
       } else if (step === 9) {
         const { key } = entries[at] as ModelEntry;
         cursor.nextKey();
-        while (at < entries.length && compareArrays((entries[at] as ModelEntry).key, key) === 0)
-          at++;
+        while (at < entries.length && compareArrays((entries[at] as ModelEntry).key, key) === 0) at++;
       }
       expect(entryAt(cursor), `seed ${seed} step ${i}`).toEqual(entries[at]);
     }
@@ -200,9 +182,7 @@ describe.each(SHAPES)('TableReader, $name', (shape) => {
 describe('TableReader.get', () => {
   it('sees an entry at exactly its sequence number and version, and not below', () => {
     const key = encodeKey(FAMILY_DEFAULT, 'a');
-    const reader = openBuilt(
-      build([put(key, 20, new Uint8Array(1), 30), put(key, 10, new Uint8Array(1), 5)]),
-    );
+    const reader = openBuilt(build([put(key, 20, new Uint8Array(1), 30), put(key, 10, new Uint8Array(1), 5)]));
     expect(getEntry(reader, key, 20, 30)?.seq).toBe(20);
     expect(getEntry(reader, key, 19, 30)?.seq).toBe(10);
     expect(getEntry(reader, key, 20, 29)?.seq).toBe(10);
@@ -247,8 +227,9 @@ describe('TableReader.get', () => {
       for (const entry of entries) expectSame(getEntry(reader, entry.key), entry);
       const cursor = reader.newCursor();
       cursor.last();
-      for (let i = entries.length - 1; i >= 0; i--, cursor.prev())
+      for (let i = entries.length - 1; i >= 0; i--, cursor.prev()) {
         expectSame(entryAt(cursor), entries[i] as ModelEntry);
+      }
       expect(reader.verify()).toEqual([]);
     }
   });
@@ -354,8 +335,7 @@ describe('TableCursor', () => {
     const a = reader.newCursor({ readaheadBytes: 0 });
     a.first();
     for (const entry of entries) {
-      for (let i = 0; i < 30; i++)
-        getEntry(reader, (entries[(i * 211 + a.seq) % entries.length] as ModelEntry).key);
+      for (let i = 0; i < 30; i++) getEntry(reader, (entries[(i * 211 + a.seq) % entries.length] as ModelEntry).key);
       expect(entryAt(a)).toEqual(entry);
       a.next();
     }
@@ -365,13 +345,7 @@ describe('TableCursor', () => {
   it('reads ahead in growing steps and leaves the cache alone on a long scan', () => {
     const entries: ModelEntry[] = [];
     for (let i = 0; i < 3000; i++) {
-      entries.push(
-        put(
-          encodeKey(FAMILY_DEFAULT, `key ${String(i).padStart(5, '0')}`),
-          1,
-          new Uint8Array(1000),
-        ),
-      );
+      entries.push(put(encodeKey(FAMILY_DEFAULT, `key ${String(i).padStart(5, '0')}`), 1, new Uint8Array(1000)));
     }
     const cache = new BlockCache(16 << 20);
     const reader = openBuilt(build(entries), cache);

@@ -1,4 +1,5 @@
 /** Just enough of a disk for table tests: named byte arrays, no crashes, no faults. */
+
 import type { Fs, FsFile } from '../../../src/base/env.js';
 import { IoError } from '../../../src/base/errors.js';
 

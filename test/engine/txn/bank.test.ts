@@ -1,14 +1,15 @@
 /**
- * Concurrent transactions transfer money between accounts, on machines that are repeatedly killed or lose power at random disk operations.
- * Each transfer writes a receipt in the same transaction. After every crash the total must be unchanged, the receipts must explain the
- * balances, and no acknowledged transfer may be missing.
+ * Concurrent transactions transfer money between accounts, on machines that are repeatedly killed or lose power at
+ * random disk operations. Each transfer writes a receipt in the same transaction. After every crash the total must be
+ * unchanged, the receipts must explain the balances, and no acknowledged transfer may be missing.
  */
+
 import { describe, expect, it } from 'vitest';
 import { NokvError } from '../../../src/base/errors.js';
 import { Prng } from '../../../src/base/prng.js';
 import type { Db } from '../../../src/engine/db.js';
-import { randomSteps } from '../../../src/sim/env/sim-executor.js';
 import { MemFs } from '../../../src/sim/env/mem-fs.js';
+import { randomSteps } from '../../../src/sim/env/sim-executor.js';
 import { abandon, openOn, SMALL } from '../../crash/simulation.js';
 import { IS_REPLAY, seeds } from '../../support/depth.js';
 import { text } from '../db-fixture.js';
@@ -102,8 +103,7 @@ class Life {
         if (!(error instanceof NokvError) || error.code !== 'NOKV_CONFLICT') throw error;
         continue;
       }
-      if (this.#crash === undefined && (this.#isKill || durability === 'disk'))
-        this.#promised.add(receipt);
+      if (this.#crash === undefined && (this.#isKill || durability === 'disk')) this.#promised.add(receipt);
     }
   }
 }
@@ -113,11 +113,7 @@ function checkBank(db: Db, promised: ReadonlySet<string>, what: string): void {
   const receipts = new Set<string>();
   for (const { key, value } of db.scan({ prefix: 'receipt' })) {
     receipts.add(text(key) as string);
-    const [from, to, amount] = (text(value) as string).split(' ').map(Number) as [
-      number,
-      number,
-      number,
-    ];
+    const [from, to, amount] = (text(value) as string).split(' ').map(Number) as [number, number, number];
     balances[from] = (balances[from] as number) - amount;
     balances[to] = (balances[to] as number) + amount;
   }
@@ -144,7 +140,8 @@ async function runSeed(seed: number): Promise<number> {
     const { db } = await openOn(fs.clone(), SMALL);
     checkBank(db, promised, crash.what);
     await db.close();
-    // Unsynced data that survived a kill could still be lost in a power loss, so the next run starts with everything synced.
+    // Unsynced data that survived a kill could still be lost in a power loss, so the next run starts with everything
+    // synced.
     fs.syncAll();
   }
   return promised.size;

@@ -73,11 +73,7 @@ describe('managed versions', () => {
         () => 'fine',
         (error: unknown) => (error as ConflictError).details['reason'],
       );
-      expect([one.at, one.does, await outcome]).toEqual([
-        one.at,
-        one.does,
-        one.fails ? 'version' : 'fine',
-      ]);
+      expect([one.at, one.does, await outcome]).toEqual([one.at, one.does, one.fails ? 'version' : 'fine']);
     }
   });
 

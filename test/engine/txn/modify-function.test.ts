@@ -1,4 +1,8 @@
-/** The search for assignments in the source of a function of `modify`. Each assignment here stores the value that its field has already. */
+/**
+ * The search for assignments in the source of a function of `modify`. Each assignment here stores the value that its
+ * field has already.
+ */
+
 import { expect, it } from 'vitest';
 import { type Modifier, resultOf } from '../../../src/engine/txn/modify-function.js';
 

@@ -1,4 +1,5 @@
 /** Tests commits under full memtables, a full disk and a failed sync. */
+
 import { describe, expect, it } from 'vitest';
 import { hasCode } from '../../../src/base/errors.js';
 import type { Db } from '../../../src/engine/db.js';
@@ -17,11 +18,7 @@ describe('a commit', () => {
     written.push(db.put('k', 'first'));
     expect(db.stats().write.queue_depth).toBeGreaterThan(0);
     const outcomes = await Promise.allSettled([loser.commit(), winner.commit(), ...written]);
-    expect(outcomes.map(({ status }) => status).slice(0, 3)).toEqual([
-      'rejected',
-      'fulfilled',
-      'fulfilled',
-    ]);
+    expect(outcomes.map(({ status }) => status).slice(0, 3)).toEqual(['rejected', 'fulfilled', 'fulfilled']);
     expect([text(db.get('k')), text(db.get('other'))]).toEqual(['first', 'winner']);
     expect(db.stats()).toMatchObject({ txns_active: 0, txns_conflicts: 1 });
   });
@@ -34,9 +31,7 @@ describe('a commit', () => {
     txn.onRollback((reason) => reasons.push(reason));
     env.fs.injectFault({ op: 'write', errno: 'ENOSPC' });
     await expect(txn.commit()).rejects.toMatchObject({ code: 'NOKV_NO_SPACE', outcome: 'none' });
-    expect(reasons.map(({ end, error }) => [end, hasCode(error, 'NOKV_NO_SPACE')])).toEqual([
-      ['failed', true],
-    ]);
+    expect(reasons.map(({ end, error }) => [end, hasCode(error, 'NOKV_NO_SPACE')])).toEqual([['failed', true]]);
     expect(txn.commitSeq).toBe(0);
     await db.update((again) => again.put('k', 'there'));
     expect(text(db.get('k'))).toBe('there');
@@ -63,10 +58,7 @@ describe('a commit', () => {
 });
 
 describe('a commit without writes', () => {
-  const syncs = async (
-    options: OpenOptions,
-    commit: (db: Db) => Promise<unknown>,
-  ): Promise<number> => {
+  const syncs = async (options: OpenOptions, commit: (db: Db) => Promise<unknown>): Promise<number> => {
     const { db } = await openSim({ ...TINY, ...options });
     await db.put('k', '1', { durability: 'os' });
     const before = db.stats().write.sync_count;
@@ -85,8 +77,7 @@ describe('a commit without writes', () => {
   it('syncs nothing by the default of the database, nor when it is read-only', async () => {
     expect(await syncs({ durability: 'disk' }, (db) => db.begin().commit())).toBe(0);
     expect(await syncs({ durability: 'disk' }, (db) => db.update(() => 1))).toBe(0);
-    const commit = (db: Db): Promise<void> =>
-      db.begin({ readOnly: true }).commit({ durability: 'disk' });
+    const commit = (db: Db): Promise<void> => db.begin({ readOnly: true }).commit({ durability: 'disk' });
     expect(await syncs({}, commit)).toBe(0);
   });
 });

@@ -1,13 +1,15 @@
 /**
  * Runs random transactions of several clients against the engine, and checks the history of their reads.
- * The checker must also detect bugs that are planted in the engine's validation. Further histories bound the waits of managed transactions.
+ * The checker must also detect bugs that are planted in the engine's validation. Further histories bound the waits of
+ * managed transactions.
  */
+
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { Prng } from '../../../src/base/prng.js';
 import { RecentWrites } from '../../../src/engine/txn/recent-writes.js';
 import type { Isolation } from '../../../src/engine/txn/transaction.js';
-import { WriteQueue } from '../../../src/engine/write/write-queue.js';
 import { WriteGroup } from '../../../src/engine/write/write-group.js';
+import { WriteQueue } from '../../../src/engine/write/write-queue.js';
 import { judge, type Verdict } from '../../../src/sim/check/transactions.js';
 import { checkWaits } from '../../../src/sim/workloads/waiting.js';
 import { startClusterForm, startEmbedded } from '../../conformance/forms.js';
@@ -71,9 +73,7 @@ describe.each([
       pause: (ms: number) => form.block(db, ms),
     }));
     const observer = { nowMs: form.nowMs, sleep: form.advance };
-    await expect(form.settled(checkWaits(programs, observer, new Prng(seed)))).resolves.toBe(
-      undefined,
-    );
+    await expect(form.settled(checkWaits(programs, observer, new Prng(seed)))).resolves.toBe(undefined);
   });
 });
 

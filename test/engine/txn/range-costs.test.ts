@@ -1,15 +1,12 @@
 /** Range deletes of others beside a commit: which one is found, and by how many comparisons. */
+
 import { beforeEach, describe, expect, it, vi } from 'vitest';
 import type { EncodedRange } from '../../../src/base/key-range.js';
 import { MIB } from '../../../src/base/limits.js';
 import { Prng } from '../../../src/base/prng.js';
-import { encodeKey, FAMILY_DEFAULT, hashEncodedKey } from '../../../src/engine/key.js';
 import { meetsSpans, mergeSpans } from '../../../src/engine/encoded-ranges.js';
-import {
-  NewestRanges,
-  type RangeWrite,
-  RecentWrites,
-} from '../../../src/engine/txn/recent-writes.js';
+import { encodeKey, FAMILY_DEFAULT, hashEncodedKey } from '../../../src/engine/key.js';
+import { NewestRanges, type RangeWrite, RecentWrites } from '../../../src/engine/txn/recent-writes.js';
 import { seeds } from '../../support/depth.js';
 
 const calls = vi.hoisted(() => ({ compares: 0 }));
@@ -53,8 +50,7 @@ describe('NewestRanges', () => {
       list.push({ from, to, seq: range.seq });
       const key = random.below(320);
       const holding = list.filter((one) => one.from <= key && key < one.to);
-      const expected =
-        holding.length === 0 ? undefined : Math.max(...holding.map((one) => one.seq));
+      const expected = holding.length === 0 ? undefined : Math.max(...holding.map((one) => one.seq));
       expect(newest.find(encoded(nameOf(key)))?.seq, `range ${seq}`).toBe(expected);
     }
     expect(newest.count).toBe(400);
@@ -97,9 +93,7 @@ describe('RecentWrites', () => {
 
 describe('meetsSpans', () => {
   it('says what a walk through the spans does, by one search', () => {
-    const spans = mergeSpans(
-      Array.from({ length: 5000 }, (_, i) => spanOfNumbers(4 * i, 4 * i + 2)),
-    );
+    const spans = mergeSpans(Array.from({ length: 5000 }, (_, i) => spanOfNumbers(4 * i, 4 * i + 2)));
     const random = new Prng(1);
     calls.compares = 0;
     for (let i = 0; i < 500; i++) {

@@ -1,15 +1,9 @@
 import { describe, expect, it } from 'vitest';
 import { MIB } from '../../../src/base/limits.js';
 import { Prng } from '../../../src/base/prng.js';
-import {
-  entrySize,
-  KIND_PUT,
-  KIND_RANGE_DELETE,
-  NO_EXPIRY,
-  putEntryHeader,
-} from '../../../src/engine/entry.js';
-import { encodeKey, hashEncodedKey } from '../../../src/engine/key.js';
 import { mergeSpans } from '../../../src/engine/encoded-ranges.js';
+import { entrySize, KIND_PUT, KIND_RANGE_DELETE, NO_EXPIRY, putEntryHeader } from '../../../src/engine/entry.js';
+import { encodeKey, hashEncodedKey } from '../../../src/engine/key.js';
 import { RecentWrites } from '../../../src/engine/txn/recent-writes.js';
 import { seeds } from '../../support/depth.js';
 
@@ -62,9 +56,7 @@ describe('RecentWrites', () => {
         const what = `SEED=${seed} ${since} ${from} ${to}`;
         expect(seqOf(recent, from, since) !== undefined, what).toBe(hits.length > 0);
         const isMet = late.some((one) =>
-          one.end === undefined
-            ? from <= one.key && one.key < to
-            : from < one.end && one.key < to && from < to,
+          one.end === undefined ? from <= one.key && one.key < to : from < one.end && one.key < to && from < to,
         );
         expect(isInSpan(recent, from, to, since), what).toBe(isMet);
       }
@@ -86,8 +78,7 @@ describe('RecentWrites', () => {
     recent.forget(15_000);
     const after = recent.inspect();
     expect(after.bytes).toBeLessThan(before.bytes);
-    for (let seq = 15_001; seq <= 20_000; seq++)
-      expect(seqOf(recent, `key${seq}`, 15_000)).toBe(seq);
+    for (let seq = 15_001; seq <= 20_000; seq++) expect(seqOf(recent, `key${seq}`, 15_000)).toBe(seq);
     expect(after.floor).toBe(0);
   });
 
@@ -102,8 +93,7 @@ describe('RecentWrites', () => {
     const { floor } = recent.inspect();
     expect(floor).toBeGreaterThan(40_000);
     expect(floor).toBeLessThan(50_000);
-    for (let seq = floor + 1; seq <= 50_000; seq++)
-      expect(seqOf(recent, `key${seq}`, floor)).toBe(seq);
+    for (let seq = floor + 1; seq <= 50_000; seq++) expect(seqOf(recent, `key${seq}`, floor)).toBe(seq);
   });
 
   it('is empty after clear, whether it was small or large', () => {
@@ -113,8 +103,7 @@ describe('RecentWrites', () => {
         for (let seq = 1; seq <= writes; seq++) note(recent, seq, `key${seq}`);
         note(recent, writes + 1, 'a', 'b');
         recent.clear();
-        for (let seq = 1; seq <= writes; seq++)
-          expect(seqOf(recent, `key${seq}`, 0)).toBeUndefined();
+        for (let seq = 1; seq <= writes; seq++) expect(seqOf(recent, `key${seq}`, 0)).toBeUndefined();
         expect(seqOf(recent, 'aa', 0)).toBeUndefined();
         expect(recent.inspect()).toMatchObject({ rows: 0, floor: 0 });
       }

@@ -1,17 +1,18 @@
 /**
  * Runs random transactions of several clients on a simulated machine, and records their history for the checker
- * (src/sim/check/transactions.ts). Each value identifies its write as "writer.write". Clients yield at random points and syncs complete at
- * random times, so that commits are encoded, synced and made visible in every order.
+ * (src/sim/check/transactions.ts). Each value identifies its write as "writer.write". Clients yield at random points
+ * and syncs complete at random times, so that commits are encoded, synced and made visible in every order.
  */
+
 import { ConflictError } from '../../../src/base/errors.js';
 import { Prng } from '../../../src/base/prng.js';
 import { type Db, openDb } from '../../../src/engine/db.js';
 import type { OpenOptions } from '../../../src/engine/options.js';
 import type { Isolation, Transaction } from '../../../src/engine/txn/transaction.js';
-import { randomSteps } from '../../../src/sim/env/sim-executor.js';
-import type { SimEnv } from '../../../src/sim/env/sim-env.js';
-import { createDbEnv, text, TINY, WORKDIR } from '../db-fixture.js';
 import type { Found, Op, Txn } from '../../../src/sim/check/transactions.js';
+import type { SimEnv } from '../../../src/sim/env/sim-env.js';
+import { randomSteps } from '../../../src/sim/env/sim-executor.js';
+import { createDbEnv, text, TINY, WORKDIR } from '../db-fixture.js';
 
 const KEYS = ['a', 'b', 'c', 'd', 'e', 'f', 'g', 'h'];
 const CLIENTS = 5;
@@ -89,8 +90,7 @@ class Run {
   async #pump(): Promise<void> {
     while (this.#isPumping) {
       await this.#env.clock.nextTurn();
-      for (const pending of [...this.#env.fs.pendingSyncs])
-        if (this.#random.chance(1, 3)) pending.complete();
+      for (const pending of [...this.#env.fs.pendingSyncs]) if (this.#random.chance(1, 3)) pending.complete();
     }
   }
 
@@ -123,7 +123,10 @@ class Run {
     return txn;
   }
 
-  /** Writes a batch or a put through a transaction without conflict checks, which takes the same path and reports the sequence number. */
+  /**
+   * Writes a batch or a put through a transaction without conflict checks, which takes the same path and reports the
+   * sequence number.
+   */
   async #writeBlindly(): Promise<void> {
     const txn = this.#begin();
     const inner = this.#db.begin({ detectConflicts: false });
@@ -179,8 +182,7 @@ class Run {
     } else {
       const at = this.#random.below(KEYS.length - 1);
       inner.deleteRange(KEYS[at] as string, KEYS[at + 2] ?? 'z');
-      for (const one of KEYS.slice(at, at + 2))
-        txn.ops.push({ type: 'write', key: one, write, isDelete: true });
+      for (const one of KEYS.slice(at, at + 2)) txn.ops.push({ type: 'write', key: one, write, isDelete: true });
     }
   }
 

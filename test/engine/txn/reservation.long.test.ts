@@ -1,4 +1,8 @@
-/** Managed transactions that await I/O reserve their keys against writers that do not wait in line. All times are simulated. */
+/**
+ * Managed transactions that await I/O reserve their keys against writers that do not wait in line. All times are
+ * simulated.
+ */
+
 import { describe, expect, it, vi } from 'vitest';
 import { Prng } from '../../../src/base/prng.js';
 import type { Db } from '../../../src/engine/db.js';
@@ -6,22 +10,13 @@ import { TableWriter } from '../../../src/engine/external/table-writer.js';
 import type { Transaction } from '../../../src/engine/txn/transaction.js';
 import { patiently } from '../../crash/patience.js';
 import { seeds } from '../../support/depth.js';
-import {
-  killAndReopen,
-  type OpenedDb,
-  openSim,
-  reopen,
-  rowsOf,
-  text,
-  TINY,
-} from '../db-fixture.js';
+import { killAndReopen, type OpenedDb, openSim, reopen, rowsOf, text, TINY } from '../db-fixture.js';
 
 const IO_MS = 100;
 const turn = (): Promise<void> => new Promise(setImmediate);
 const times = <T>(count: number, run: (i: number) => Promise<T>): Promise<T[]> =>
   Promise.all(Array.from({ length: count }, (_, i) => run(i)));
-const numberAt = (reads: Db | Transaction, key: string): number =>
-  Number(text(reads.get(key)) ?? 0);
+const numberAt = (reads: Db | Transaction, key: string): number => Number(text(reads.get(key)) ?? 0);
 const jobKey = (i: number): string => `job:${String(i).padStart(3, '0')}`;
 
 /** Runs `work` while `write` is called every 10 ms, and returns the longest time that a write took. */
@@ -49,7 +44,10 @@ interface Holder {
   finish(): Promise<void>;
 }
 
-/** Makes a transaction lose once on `key`, and resolves while its last attempt holds the reservation. `body` runs in both attempts. */
+/**
+ * Makes a transaction lose once on `key`, and resolves while its last attempt holds the reservation. `body` runs in
+ * both attempts.
+ */
 async function hold(
   db: Db,
   key: string,
@@ -185,8 +183,7 @@ it('stalls no write of another key for conflicts that no reservation can prevent
     txn.put('n', String(numberAt(txn, 'n') + 1));
     await env.clock.sleep(3 * IO_MS);
   };
-  const failing = (): Promise<void> =>
-    expect(db.transaction(stale, { readVersion: 50 })).rejects.toThrow('version');
+  const failing = (): Promise<void> => expect(db.transaction(stale, { readVersion: 50 })).rejects.toThrow('version');
   expect(await beside(opened, () => db.put('other', ''), failing)).toBeLessThan(IO_MS);
 });
 
@@ -237,38 +234,35 @@ it('commits holders whose atomic operations change what the other has read', asy
   expect(['a', 'b'].map((key) => numberAt(db, key))).toEqual([3, 3]);
 });
 
-it.each(seeds(4, 4))(
-  'keeps order and makes progress while memtables fill up (seed %i)',
-  async (seed) => {
-    const opened = await openSim({ ...TINY, durability: seed % 2 ? 'os' : 'disk' });
-    const { db, env } = opened;
-    const random = new Prng(seed);
-    const counters = ['c0', 'c1', 'c2', 'c3'];
-    const pick = (): string => counters[random.below(counters.length)] as string;
-    let [added, calls] = [0, 0];
-    const writes: Promise<unknown>[] = [];
-    // No write is awaited, and each condition holds only if the previous write of `last` has taken effect.
-    const burst = async (): Promise<void> => {
-      for (let i = 0; i < 10; i++, added++) {
-        const ifValue = calls === 0 ? undefined : String(calls);
-        writes.push(db.add(pick(), 1), db.put('last', String(++calls), { ifValue }));
-        writes.push(db.put(`filler:${random.below(50)}`, 'x'.repeat(900)));
-      }
-      if (random.chance(1, 10)) writes.push(random.chance(1, 2) ? db.sync() : db.flush());
-      await Promise.resolve();
-    };
-    const slow = async (txn: Transaction): Promise<void> => {
-      const key = pick();
-      const seen = numberAt(txn, key);
-      await env.clock.sleep(IO_MS + random.below(IO_MS));
-      txn.put(key, String(seen + 1));
-    };
-    await beside(opened, burst, () => times(12, () => db.transaction(slow)));
-    await patiently(env.clock, 'the writes', Promise.all(writes));
-    expect(counters.reduce((sum, key) => sum + numberAt(db, key), 0)).toBe(added + 12);
-    expect(numberAt(db, 'last')).toBe(calls);
-  },
-);
+it.each(seeds(4, 4))('keeps order and makes progress while memtables fill up (seed %i)', async (seed) => {
+  const opened = await openSim({ ...TINY, durability: seed % 2 ? 'os' : 'disk' });
+  const { db, env } = opened;
+  const random = new Prng(seed);
+  const counters = ['c0', 'c1', 'c2', 'c3'];
+  const pick = (): string => counters[random.below(counters.length)] as string;
+  let [added, calls] = [0, 0];
+  const writes: Promise<unknown>[] = [];
+  // No write is awaited, and each condition holds only if the previous write of `last` has taken effect.
+  const burst = async (): Promise<void> => {
+    for (let i = 0; i < 10; i++, added++) {
+      const ifValue = calls === 0 ? undefined : String(calls);
+      writes.push(db.add(pick(), 1), db.put('last', String(++calls), { ifValue }));
+      writes.push(db.put(`filler:${random.below(50)}`, 'x'.repeat(900)));
+    }
+    if (random.chance(1, 10)) writes.push(random.chance(1, 2) ? db.sync() : db.flush());
+    await Promise.resolve();
+  };
+  const slow = async (txn: Transaction): Promise<void> => {
+    const key = pick();
+    const seen = numberAt(txn, key);
+    await env.clock.sleep(IO_MS + random.below(IO_MS));
+    txn.put(key, String(seen + 1));
+  };
+  await beside(opened, burst, () => times(12, () => db.transaction(slow)));
+  await patiently(env.clock, 'the writes', Promise.all(writes));
+  expect(counters.reduce((sum, key) => sum + numberAt(db, key), 0)).toBe(added + 12);
+  expect(numberAt(db, 'last')).toBe(calls);
+});
 
 describe('a reservation', () => {
   it('holds up neither writes nor transactions on other keys', async () => {
@@ -298,24 +292,21 @@ describe('a reservation', () => {
     writes: (txn) => txn.del('x:1'),
     clears: (txn) => txn.clear({ prefix: 'x:' }),
   };
-  it.each(Object.entries(writes))(
-    'stalls a %s of what any attempt has touched',
-    async (_, write) => {
-      for (const [name, touch] of Object.entries(touches)) {
-        for (const inRetry of [false, true]) {
-          const { db } = await openSim();
-          const holder = await hold(db, 'k', (txn, isRetry) => {
-            txn.put('k', 'holder');
-            if (isRetry === inRetry) touch(txn);
-          });
-          const written = write(db, 'x:1');
-          expect(await isPending(written), `${name}, in the retry: ${inRetry}`).toBe(true);
-          await holder.finish();
-          await written;
-        }
+  it.each(Object.entries(writes))('stalls a %s of what any attempt has touched', async (_, write) => {
+    for (const [name, touch] of Object.entries(touches)) {
+      for (const inRetry of [false, true]) {
+        const { db } = await openSim();
+        const holder = await hold(db, 'k', (txn, isRetry) => {
+          txn.put('k', 'holder');
+          if (isRetry === inRetry) touch(txn);
+        });
+        const written = write(db, 'x:1');
+        expect(await isPending(written), `${name}, in the retry: ${inRetry}`).toBe(true);
+        await holder.finish();
+        await written;
       }
-    },
-  );
+    }
+  });
 
   it('keeps the order of writes that are not awaited, also across keys and after a crash', async () => {
     const opened = await openSim();
@@ -476,7 +467,10 @@ describe('a reservation', () => {
 describe('beside a hot counter', () => {
   type Body = (opened: OpenedDb, attempt: number) => Promise<unknown>;
 
-  /** Runs transactions that read the counter and await `body`. Returns their outcomes, and the longest wait of another write. */
+  /**
+   * Runs transactions that read the counter and await `body`. Returns their outcomes, and the longest wait of another
+   * write.
+   */
   async function run(body: Body, { retries = 10, count = 1, apartMs = 0 } = {}) {
     const opened = await openSim();
     const { db, env } = opened;
@@ -545,16 +539,11 @@ describe('beside a hot counter', () => {
     sync: (db) => db.sync(),
     transaction: (db) => db.transaction((txn) => txn.add('last order', 1)),
   };
-  it.each(Object.entries(awaited))(
-    'a function that awaits its own %s stalls writes briefly',
-    async (_, write) => {
-      const { outcomes, longestMs } = await run(({ db, env }) =>
-        env.clock.sleep(200).then(() => write(db)),
-      );
-      expect(outcomes).toMatchObject([conflict('write of its own')]);
-      expect(longestMs).toBeLessThanOrEqual(300);
-    },
-  );
+  it.each(Object.entries(awaited))('a function that awaits its own %s stalls writes briefly', async (_, write) => {
+    const { outcomes, longestMs } = await run(({ db, env }) => env.clock.sleep(200).then(() => write(db)));
+    expect(outcomes).toMatchObject([conflict('write of its own')]);
+    expect(longestMs).toBeLessThanOrEqual(300);
+  });
 
   it('a function that awaits a refused write of its own stalls writes briefly', async () => {
     const refused = (db: Db) => db.del('absent', { ifValue: 'other' }).catch(() => undefined);
@@ -574,20 +563,17 @@ describe('beside a hot counter', () => {
     ['grows', [20, 20, 300, 300]],
     ['varies', [20, 20, 250, 600, 20, 20]],
     ['exceeds the lease once', [20, 20, 6000, 300]],
-  ])(
-    'a function commits if it does not await its write, and its duration %s',
-    async (_, durations) => {
-      let attempts = 0;
-      const body: Body = async ({ db, env }, attempt) => {
-        attempts++;
-        await env.clock.sleep(IO_MS);
-        void db.put('audit', '');
-        await env.clock.sleep(durations[attempt] as number);
-      };
-      expect((await run(body, { retries: durations.length - 1 })).outcomes).toEqual(['committed']);
-      expect(attempts).toBe(Math.min(4, durations.length));
-    },
-  );
+  ])('a function commits if it does not await its write, and its duration %s', async (_, durations) => {
+    let attempts = 0;
+    const body: Body = async ({ db, env }, attempt) => {
+      attempts++;
+      await env.clock.sleep(IO_MS);
+      void db.put('audit', '');
+      await env.clock.sleep(durations[attempt] as number);
+    };
+    expect((await run(body, { retries: durations.length - 1 })).outcomes).toEqual(['committed']);
+    expect(attempts).toBe(Math.min(4, durations.length));
+  });
 
   it('a function without a write of its own keeps its whole lease', async () => {
     const body: Body = ({ env }, attempt) => env.clock.sleep(attempt < 2 ? 100 : 700);

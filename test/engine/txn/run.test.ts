@@ -1,4 +1,5 @@
 /** Db.transaction and update: what they resolve and reject with, whatever becomes of their transaction. */
+
 import { beforeEach, describe, expect, it } from 'vitest';
 import { ConflictError } from '../../../src/base/errors.js';
 import type { Db } from '../../../src/engine/db.js';
@@ -117,11 +118,7 @@ describe('a run', () => {
       void txn.commit({ durability: 'disk' });
       throw new Error('mine');
     });
-    const outcome = run.catch((error: unknown) => [
-      String(error),
-      get('k'),
-      db.stats().txns_active,
-    ]);
+    const outcome = run.catch((error: unknown) => [String(error), get('k'), db.stats().txns_active]);
     expect(await outcome).toEqual(['Error: mine', '1', 0]);
   });
 

@@ -17,8 +17,7 @@ beforeEach(async () => {
 
 const get = (key: string): string | undefined => text(db.get(key));
 
-const conflictOf = async (work: Promise<unknown>) =>
-  expectError(await rejectionOf(work), ConflictError);
+const conflictOf = async (work: Promise<unknown>) => expectError(await rejectionOf(work), ConflictError);
 
 /** Returns the code of the error that a call throws. */
 function codeOf(call: () => unknown): string | undefined {
@@ -293,11 +292,7 @@ describe('conflicts', () => {
       other.put('Z', '1');
       await db.put(inside, 'x');
       const error = await conflictOf(other.commit().then(() => expect.fail(name)));
-      expect([name, error.details['reason'], error.details['key']]).toEqual([
-        name,
-        'range',
-        inside,
-      ]);
+      expect([name, error.details['reason'], error.details['key']]).toEqual([name, 'range', inside]);
       await db.del(inside);
     }
   });
@@ -426,9 +421,7 @@ describe('the end of a transaction', () => {
     await expect(txn.commit()).rejects.toMatchObject({ code: 'NOKV_TXN_EXPIRED' });
     expect(patient.isOpen).toBe(true);
     const { txns_active, txns_started, txn: figures, readers } = db.stats();
-    expect([txns_active, txns_started, figures.expired, figures.active_read_only]).toEqual([
-      1, 2, 1, 1,
-    ]);
+    expect([txns_active, txns_started, figures.expired, figures.active_read_only]).toEqual([1, 2, 1, 1]);
     expect(readers.snapshots).toBe(1);
   });
 
@@ -460,8 +453,7 @@ describe('the end of a transaction', () => {
 
   it('a read-only database has read-only transactions', async () => {
     await db.put('a', '1');
-    const reader = (await openSim({ readOnly: true }, { clock: env.clock }).catch(() => undefined))
-      ?.db;
+    const reader = (await openSim({ readOnly: true }, { clock: env.clock }).catch(() => undefined))?.db;
     expect(reader).toBeUndefined();
     await db.close();
     const { openDb } = await import('../../../src/engine/db.js');

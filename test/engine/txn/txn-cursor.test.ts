@@ -1,4 +1,5 @@
 /** Random writes, savepoints, reads and iterator moves of one transaction, against a map. */
+
 import { expect, it } from 'vitest';
 import { Prng } from '../../../src/base/prng.js';
 import type { Transaction } from '../../../src/engine/txn/transaction.js';
@@ -82,9 +83,11 @@ class Twin {
     for (let i = 0; i < 15; i++) {
       const target = this.key();
       const move = this.#random.below(6);
-      if (move === 0) at = iterator.first() ? 0 : -1;
-      else if (move === 1) at = iterator.last() ? keys.length - 1 : -1;
-      else if (move === 2) {
+      if (move === 0) {
+        at = iterator.first() ? 0 : -1;
+      } else if (move === 1) {
+        at = iterator.last() ? keys.length - 1 : -1;
+      } else if (move === 2) {
         iterator.seek(target);
         at = keys.findIndex((key) => key >= target);
       } else if (move === 3) {
@@ -97,8 +100,9 @@ class Twin {
       }
       const key = keys[at];
       expect(iterator.valid, `${what} move ${i}`).toBe(key !== undefined);
-      if (key === undefined) at = -1;
-      else {
+      if (key === undefined) {
+        at = -1;
+      } else {
         expect([text(iterator.key), text(iterator.value)], what).toEqual([key, rows.get(key)]);
       }
       // An open iterator does not see later writes.

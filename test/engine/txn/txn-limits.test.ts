@@ -11,8 +11,7 @@ const keyOf = (key: string): KeyBuffer => {
   return buffer;
 };
 const encoded = (key: string): Uint8Array => encodeKey(FAMILY_DEFAULT, key);
-const put = (writes: WriteSet, key: string, bytes = 0): void =>
-  writes.put(keyOf(key), new Uint8Array(bytes), 0, 0);
+const put = (writes: WriteSet, key: string, bytes = 0): void => writes.put(keyOf(key), new Uint8Array(bytes), 0, 0);
 
 describe('WriteSet', () => {
   it('refuses one entry too many and stays unchanged; a rewritten key is not a new entry', () => {
@@ -20,9 +19,7 @@ describe('WriteSet', () => {
     for (const key of ['a', 'b', 'a', 'c']) put(writes, key);
     expect(() => put(writes, 'd')).toThrow(TransactionTooLargeError);
     expect(() => writes.del(keyOf('d'), 0)).toThrow(TransactionTooLargeError);
-    expect(() => writes.deleteRange(encoded('x'), encoded('y'), 0)).toThrow(
-      TransactionTooLargeError,
-    );
+    expect(() => writes.deleteRange(encoded('x'), encoded('y'), 0)).toThrow(TransactionTooLargeError);
     expect(writes.count).toBe(3);
     put(writes, 'c', 10);
   });
@@ -157,8 +154,7 @@ describe('ReadSet', () => {
     const reads = new ReadSet();
     reads.addPoint(keyOf('k'.repeat(28)));
     expect(reads.bytes).toBe(126);
-    for (let i = 0; i < 1025; i++)
-      reads.addSpan({ lower: encoded('a'), upper: encoded('b'), isGrowing: false });
+    for (let i = 0; i < 1025; i++) reads.addSpan({ lower: encoded('a'), upper: encoded('b'), isGrowing: false });
     expect([reads.count, reads.bytes]).toEqual([3, 126 + 2 * 486]);
   });
 
@@ -166,8 +162,7 @@ describe('ReadSet', () => {
     const reads = new ReadSet();
     const growing = { lower: encoded('m'), upper: encoded('m'), isGrowing: true };
     reads.addSpan(growing);
-    for (let i = 0; i < 5000; i++)
-      reads.addSpan({ lower: encoded('a'), upper: encoded('b'), isGrowing: false });
+    for (let i = 0; i < 5000; i++) reads.addSpan({ lower: encoded('a'), upper: encoded('b'), isGrowing: false });
     expect(reads.count).toBeLessThan(1100);
     growing.upper = encoded('z');
     expect(reads.spans()).toMatchObject([

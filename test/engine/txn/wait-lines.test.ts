@@ -1,4 +1,8 @@
-/** Managed transactions on hot keys wait in line. The simulated clock stands still here, so a test that needs a backoff hangs. */
+/**
+ * Managed transactions on hot keys wait in line. The simulated clock stands still here, so a test that needs a backoff
+ * hangs.
+ */
+
 import { expect, it } from 'vitest';
 import { TimeoutError } from '../../../src/base/errors.js';
 import type { Transaction } from '../../../src/engine/txn/transaction.js';
@@ -30,16 +34,13 @@ it.each<[string, (txn: Transaction, i: number) => void]>([
   [
     'scans the range that its rivals write',
     (txn, i) => {
-      for (let team = 0; team < 30; team++)
-        if (team !== i) Array.from(txn.scan({ prefix: `team ${team}:` }));
+      for (let team = 0; team < 30; team++) if (team !== i) Array.from(txn.scan({ prefix: `team ${team}:` }));
       txn.put(`team ${i}:`, '');
     },
   ],
 ])('commits 30 concurrent transactions if each %s', async (_, fn) => {
   const { db, env } = await openSim({});
-  const calls = times(30, (i) =>
-    db.transaction((txn) => env.clock.nextTurn().then(() => fn(txn, i))),
-  );
+  const calls = times(30, (i) => db.transaction((txn) => env.clock.nextTurn().then(() => fn(txn, i))));
   expect(await patiently(env.clock, 'transactions', calls)).toHaveLength(30);
 });
 

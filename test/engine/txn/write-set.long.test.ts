@@ -1,9 +1,10 @@
 /** Compares WriteSet with a simple model, including savepoints, and measures the cost of a range delete. */
+
 import { beforeEach, describe, expect, it, vi } from 'vitest';
 import type { EncodedRange } from '../../../src/base/key-range.js';
 import { Prng } from '../../../src/base/prng.js';
-import { encodeKey, FAMILY_DEFAULT, KeyBuffer } from '../../../src/engine/key.js';
 import { mergeSpans } from '../../../src/engine/encoded-ranges.js';
+import { encodeKey, FAMILY_DEFAULT, KeyBuffer } from '../../../src/engine/key.js';
 import { type PendingWrite, type Savepoint, WriteSet } from '../../../src/engine/txn/write-set.js';
 import { repetitions } from '../../support/depth.js';
 
@@ -54,8 +55,9 @@ function modelOf(steps: readonly Step[]): { keys: string[]; spans: EncodedRange[
   const keys = new Set<string>();
   const spans: EncodedRange[] = [];
   for (const step of steps) {
-    if ('key' in step) keys.add(step.key);
-    else {
+    if ('key' in step) {
+      keys.add(step.key);
+    } else {
       for (const key of keys) if (step.from <= key && key < step.to) keys.delete(key);
       spans.push({ lower: encoded(step.from), upper: encoded(step.to) });
     }
@@ -130,29 +132,25 @@ describe('WriteSet', () => {
     ['ascend', (i: number) => i],
     ['descend', (i: number) => 10_000 - i],
     ['come in any order', (i: number) => (i * 7919) % 10_007],
-  ])(
-    'needs few comparisons and size computations for each of many ranges that %s',
-    (_how, numberOf) => {
-      const writes = new WriteSet();
-      writes.savepoint();
-      for (let i = 0; i < 5000; i++) {
-        const name = nameOf(numberOf(i));
-        writes.deleteRange(encoded(`${name}a`), encoded(`${name}b`), 0);
-      }
-      expect(writes.deleted).toHaveLength(5000);
-      // Each range needs two binary searches of 13 steps.
-      expect(calls.compares).toBeLessThan(5000 * 30);
-      expect(calls.sizes).toBeLessThan(5000 * 4);
-    },
-  );
+  ])('needs few comparisons and size computations for each of many ranges that %s', (_how, numberOf) => {
+    const writes = new WriteSet();
+    writes.savepoint();
+    for (let i = 0; i < 5000; i++) {
+      const name = nameOf(numberOf(i));
+      writes.deleteRange(encoded(`${name}a`), encoded(`${name}b`), 0);
+    }
+    expect(writes.deleted).toHaveLength(5000);
+    // Each range needs two binary searches of 13 steps.
+    expect(calls.compares).toBeLessThan(5000 * 30);
+    expect(calls.sizes).toBeLessThan(5000 * 4);
+  });
 
   it('copies the list of ranges only if a caller holds a reference to it', () => {
     const writes = new WriteSet();
     const slice = vi.spyOn(Array.prototype, 'slice');
     const copies = (): number => slice.mock.results.filter(isLong).length;
     const isLong = ({ value }: { value: unknown }): boolean => (value as unknown[]).length > 10;
-    const deleteRange = (i: number): void =>
-      writes.deleteRange(encoded(`${nameOf(i)}a`), encoded(`${nameOf(i)}b`), 0);
+    const deleteRange = (i: number): void => writes.deleteRange(encoded(`${nameOf(i)}a`), encoded(`${nameOf(i)}b`), 0);
     for (let i = 0; i < 100; i++) deleteRange(i);
     expect(copies()).toBe(0);
     const before = writes.deleted;

@@ -54,11 +54,7 @@ describe('a value in the value log', () => {
     ['one piece and one byte', valueOf(PIECE + 1), true],
     ['a piece of noise between pieces of text', valueOf(2 * PIECE + 500, PIECE, 2 * PIECE), true],
     ['a first piece of noise', valueOf(2 * PIECE, 0, PIECE), false],
-    [
-      'a first piece that saves too little for the noise after it',
-      valueOf(2 * PIECE, 20_000, 2 * PIECE),
-      false,
-    ],
+    ['a first piece that saves too little for the noise after it', valueOf(2 * PIECE, 20_000, 2 * PIECE), false],
   ])('is read back after it was written: %s', (_name, value, isCompressed) => {
     const { pointer, reader, read } = written(value);
     expect(pointer.length).toBe(isCompressed ? 16 : 12);

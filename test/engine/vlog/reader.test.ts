@@ -1,4 +1,5 @@
 /** Reads of the value log through a database: joined reads of `getMany`, and direct reads of very large values. */
+
 import { describe, expect, it } from 'vitest';
 import { CorruptionError, IoError } from '../../../src/base/errors.js';
 import { Prng } from '../../../src/base/prng.js';

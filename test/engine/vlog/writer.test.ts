@@ -20,28 +20,25 @@ function openWriter() {
 }
 
 describe('ValueLogWriter', () => {
-  it.each(['after the sync', 'while it runs'])(
-    'syncs again what was written after a rewind, %s',
-    async (when) => {
-      const { fs, writer, append } = openWriter();
-      const mark = append();
-      await writer.sync();
-      append();
-      fs.syncMode = 'manual';
-      const first = writer.sync();
-      if (when === 'while it runs') writer.rewind(mark);
-      fs.completeSyncs();
-      await first;
-      if (when !== 'while it runs') writer.rewind(mark);
-      expect(writer.syncedBytes).toBe(mark);
-      const end = append();
-      const second = writer.sync();
-      expect(fs.pendingSyncs.map(({ path }) => path)).toEqual(['/1']);
-      fs.completeSyncs();
-      await second;
-      expect(writer.syncedBytes).toBe(end);
-    },
-  );
+  it.each(['after the sync', 'while it runs'])('syncs again what was written after a rewind, %s', async (when) => {
+    const { fs, writer, append } = openWriter();
+    const mark = append();
+    await writer.sync();
+    append();
+    fs.syncMode = 'manual';
+    const first = writer.sync();
+    if (when === 'while it runs') writer.rewind(mark);
+    fs.completeSyncs();
+    await first;
+    if (when !== 'while it runs') writer.rewind(mark);
+    expect(writer.syncedBytes).toBe(mark);
+    const end = append();
+    const second = writer.sync();
+    expect(fs.pendingSyncs.map(({ path }) => path)).toEqual(['/1']);
+    fs.completeSyncs();
+    await second;
+    expect(writer.syncedBytes).toBe(end);
+  });
 
   it('syncs again after a rewind to the end of the durable data', async () => {
     const { fs, writer, append } = openWriter();

@@ -1,4 +1,5 @@
 /** The WAL segment of the next memtable is prepared in the background, and a full memtable costs no blocking sync. */
+
 import { describe, expect, it } from 'vitest';
 import { createBackup } from '../../../src/backup/create-backup.js';
 import { type Db, openDb } from '../../../src/engine/db.js';

@@ -1,4 +1,5 @@
 /** Builds small write-ahead log segments for the tests, and reads them back as plain rows. */
+
 import { viewOf } from '../../../src/base/bytes/codec.js';
 import {
   entryBytes,
@@ -14,14 +15,9 @@ import {
   putEntryHeader,
 } from '../../../src/engine/entry.js';
 import { encodeKey, FAMILY_DEFAULT } from '../../../src/engine/key.js';
-import { type LogHeaderInit, RECORD_HEADER_BYTES } from '../../../src/log/record-log.js';
-import {
-  loadWal,
-  replayWal,
-  type WalContext,
-  type WalReplay,
-} from '../../../src/engine/wal/reader.js';
+import { loadWal, replayWal, type WalContext, type WalReplay } from '../../../src/engine/wal/reader.js';
 import type { WalWriter } from '../../../src/engine/wal/writer.js';
+import { type LogHeaderInit, RECORD_HEADER_BYTES } from '../../../src/log/record-log.js';
 
 export const WAL_PATH = 'w/00009.wal';
 export const WAL_INIT: LogHeaderInit = {
@@ -52,16 +48,7 @@ export function appendBatch(wal: WalWriter, rows: readonly Row[]): void {
     const key = encodeKey(FAMILY_DEFAULT, row.key);
     const value = new TextEncoder().encode(row.value);
     const version = row.version ?? row.seq;
-    at = putEntryHeader(
-      view,
-      at,
-      row.kind ?? KIND_PUT,
-      key.length,
-      value.length,
-      row.seq,
-      version,
-      row.expiresAt ?? 0,
-    );
+    at = putEntryHeader(view, at, row.kind ?? KIND_PUT, key.length, value.length, row.seq, version, row.expiresAt ?? 0);
     arena.set(key, at);
     arena.set(value, at + key.length);
     at += key.length + value.length;
@@ -75,11 +62,7 @@ export interface Read {
 }
 
 /** Everything a recovery would put into the memtable. */
-export function readRows(
-  fs: Parameters<typeof loadWal>[0],
-  context: WalContext,
-  wasSynced = false,
-): Read {
+export function readRows(fs: Parameters<typeof loadWal>[0], context: WalContext, wasSynced = false): Read {
   const loaded = loadWal(fs, WAL_PATH, 9, wasSynced, (bytes) => new Uint8Array(bytes));
   const rows: string[] = [];
   const text = new TextDecoder();

@@ -1,23 +1,18 @@
 import { describe, expect, it } from 'vitest';
-import type { Fs } from '../../../src/base/env.js';
-import { FORMAT_VERSION } from '../../../src/log/format-version.js';
 import { viewOf } from '../../../src/base/bytes/codec.js';
 import { crc32 } from '../../../src/base/bytes/crc32.js';
+import type { Fs } from '../../../src/base/env.js';
 import { CorruptionError, FormatError, NokvError } from '../../../src/base/errors.js';
 import { Prng } from '../../../src/base/prng.js';
 import { entryFault } from '../../../src/engine/entry.js';
+import { BatchScanner, RecordCounts } from '../../../src/engine/wal/format.js';
+import { loadWal, readWalHeader, replayWal, type WalContext } from '../../../src/engine/wal/reader.js';
+import { WalWriter } from '../../../src/engine/wal/writer.js';
+import { FORMAT_VERSION } from '../../../src/log/format-version.js';
 import type { Tail } from '../../../src/log/record-log-tail.js';
 import { type LogPosition, RECORD_HEADER_BYTES } from '../../../src/log/record-log.js';
-import { BatchScanner, RecordCounts } from '../../../src/engine/wal/format.js';
-import {
-  loadWal,
-  readWalHeader,
-  replayWal,
-  type WalContext,
-} from '../../../src/engine/wal/reader.js';
-import { WalWriter } from '../../../src/engine/wal/writer.js';
-import { seeds } from '../../support/depth.js';
 import { FakeFs } from '../../log/fake-fs.js';
+import { seeds } from '../../support/depth.js';
 import { appendBatch, readRows, type Row, WAL_INIT, WAL_PATH } from './wal-files.js';
 
 const SAME_BOOT: WalContext = { bootId: 'boot-a' };
@@ -90,11 +85,7 @@ function recover(
 function eachDamage(bytes: Uint8Array, visit: (bad: Uint8Array, at: number) => void): void {
   for (let at = 0; at < bytes.length; at++) {
     const byte = bytes[at] as number;
-    const values = new Set([
-      0x00,
-      0xff,
-      ...[0, 1, 2, 3, 4, 5, 6, 7].map((bit) => byte ^ (1 << bit)),
-    ]);
+    const values = new Set([0x00, 0xff, ...[0, 1, 2, 3, 4, 5, 6, 7].map((bit) => byte ^ (1 << bit))]);
     values.delete(byte);
     for (const value of values) {
       const bad = bytes.slice();
@@ -116,9 +107,7 @@ describe('replayWal', () => {
     ]);
     expect(replay.entries).toBe(5);
     expect(replay.tail.tornBytes).toBe(0);
-    expect(replay.counts.toRows()).toEqual([
-      { type: 'batch', records: 4, bytes: segment().bytes.length - 128 },
-    ]);
+    expect(replay.counts.toRows()).toEqual([{ type: 'batch', records: 4, bytes: segment().bytes.length - 128 }]);
   });
 
   it('passes Raft records on unparsed and refuses unknown types', () => {
@@ -152,9 +141,7 @@ describe('replayWal', () => {
         records: 0,
         torn: length,
       });
-      expect(recover(good.bytes.subarray(0, length), SAME_BOOT, good, true)).toBeInstanceOf(
-        CorruptionError,
-      );
+      expect(recover(good.bytes.subarray(0, length), SAME_BOOT, good, true)).toBeInstanceOf(CorruptionError);
     }
     expect(recover(new Uint8Array(500), OTHER_BOOT, good, false)).toEqual({
       records: 0,
@@ -169,8 +156,7 @@ describe('replayWal', () => {
     const never = segment().bytes;
     const synced = segment([1]).bytes;
     const load = (bytes: Uint8Array, wasSynced: boolean, isPowerLoss: boolean): boolean =>
-      loadWal(disk(bytes), WAL_PATH, 9, wasSynced, (n) => new Uint8Array(n), isPowerLoss).header ===
-      undefined;
+      loadWal(disk(bytes), WAL_PATH, 9, wasSynced, (n) => new Uint8Array(n), isPowerLoss).header === undefined;
     for (const fill of [0, 0x5a]) {
       for (const end of [128, 400]) {
         const lost = never.slice().fill(fill, 0, end);
@@ -204,22 +190,16 @@ describe('replayWal', () => {
     for (const context of [sealed, { ...OTHER_BOOT, sealed: good.seal }]) {
       for (const wasSynced of [true, false]) {
         for (let length = 0; length < good.bytes.length; length++) {
-          expect(recover(good.bytes.subarray(0, length), context, good, wasSynced)).toBeInstanceOf(
-            CorruptionError,
-          );
+          expect(recover(good.bytes.subarray(0, length), context, good, wasSynced)).toBeInstanceOf(CorruptionError);
         }
       }
-      eachDamage(good.bytes, (bad) =>
-        expect(recover(bad, context, good)).toBeInstanceOf(CorruptionError),
-      );
+      eachDamage(good.bytes, (bad) => expect(recover(bad, context, good)).toBeInstanceOf(CorruptionError));
       const longer = new Uint8Array(good.bytes.length + 1);
       longer.set(good.bytes);
       expect(recover(longer, context, good)).toBeInstanceOf(CorruptionError);
     }
     const other = { bytes: good.seal.bytes, chain: good.seal.chain ^ 1 };
-    expect(recover(good.bytes, { ...SAME_BOOT, sealed: other }, good)).toBeInstanceOf(
-      CorruptionError,
-    );
+    expect(recover(good.bytes, { ...SAME_BOOT, sealed: other }, good)).toBeInstanceOf(CorruptionError);
   });
 
   it('after a power loss refuses corruption before an offset that a later record marks as synced, and truncates the rest', () => {
@@ -271,8 +251,7 @@ describe('replayWal', () => {
     eachDamage(good.bytes.slice(), (bad, at) => {
       const result = recover(bad, OTHER_BOOT, good);
       if (at < 128) expect(result).toBeInstanceOf(CorruptionError);
-      else
-        expect(result).toMatchObject({ records: good.ends.filter((end) => end <= at).length - 1 });
+      else expect(result).toMatchObject({ records: good.ends.filter((end) => end <= at).length - 1 });
     });
   });
 
@@ -293,9 +272,7 @@ describe('replayWal', () => {
         records: 2,
         torn: 0,
       });
-      expect(recover(cut, { bootId, syncedAtLeast: good.ends[3] }, good)).toBeInstanceOf(
-        CorruptionError,
-      );
+      expect(recover(cut, { bootId, syncedAtLeast: good.ends[3] }, good)).toBeInstanceOf(CorruptionError);
     }
   });
 
@@ -357,20 +334,14 @@ describe('loadWal', () => {
 
   it('refuses a segment that carries another number than its name, and a newer format', () => {
     const good = segment();
-    expect(() => loadWal(disk(good.bytes), WAL_PATH, 8, true, (n) => new Uint8Array(n))).toThrow(
-      CorruptionError,
-    );
+    expect(() => loadWal(disk(good.bytes), WAL_PATH, 8, true, (n) => new Uint8Array(n))).toThrow(CorruptionError);
     expect(() => readWalHeader(disk(good.bytes), WAL_PATH, 8)).toThrow('file number');
     expect(readWalHeader(disk(good.bytes), WAL_PATH, 9)).toMatchObject(WAL_INIT);
-    expect(() => readWalHeader(disk(good.bytes.subarray(0, 100)), WAL_PATH, 9)).toThrow(
-      CorruptionError,
-    );
+    expect(() => readWalHeader(disk(good.bytes.subarray(0, 100)), WAL_PATH, 9)).toThrow(CorruptionError);
     const newer = good.bytes.slice();
     newer[8] = FORMAT_VERSION + 1;
     viewOf(newer).setUint32(124, crc32(newer, 0, 124), true);
-    expect(() => loadWal(disk(newer), WAL_PATH, 9, true, (n) => new Uint8Array(n))).toThrow(
-      FormatError,
-    );
+    expect(() => loadWal(disk(newer), WAL_PATH, 9, true, (n) => new Uint8Array(n))).toThrow(FormatError);
     expect(() => readWalHeader(disk(newer), WAL_PATH, 9)).toThrow(FormatError);
   });
 });
@@ -402,9 +373,7 @@ describe('WalWriter', () => {
     const fs = new FakeFs();
     const wal = WalWriter.create(fs, WAL_PATH, WAL_INIT);
     fs.fault = (op) => (op === 'write' ? 'ENOSPC' : undefined);
-    expect(() => appendBatch(wal, BATCHES[0] as Row[])).toThrow(
-      expect.objectContaining({ retryable: true }),
-    );
+    expect(() => appendBatch(wal, BATCHES[0] as Row[])).toThrow(expect.objectContaining({ retryable: true }));
     fs.fault = () => undefined;
     expect(wal.counts.toRows()).toEqual([]);
     appendBatch(wal, BATCHES[1] as Row[]);

@@ -1,12 +1,14 @@
 /**
- * Builds copies of a database from its change feed alone. Whatever happens to the database and its watchers, after each complete batch a
- * copy equals a state that the database had. That state never goes backwards, and in the end is the current one.
+ * Builds copies of a database from its change feed alone. Whatever happens to the database and its watchers, after each
+ * complete batch a copy equals a state that the database had. That state never goes backwards, and in the end is the
+ * current one.
  */
+
 import { describe, expect, it } from 'vitest';
 import type { Db } from '../../../src/api/open.js';
-import type { Change, Watch } from '../../../src/base/rows/change.js';
 import { hasCode } from '../../../src/base/errors.js';
 import { Prng } from '../../../src/base/prng.js';
+import type { Change, Watch } from '../../../src/base/rows/change.js';
 import { TableWriter } from '../../../src/engine/external/table-writer.js';
 import type { BatchInput } from '../../../src/requests/types.js';
 import { repetitions } from '../../support/depth.js';
@@ -20,12 +22,15 @@ const OPTIONS = { ...TINY, valueThreshold: 600 };
 
 function apply(rows: Rows, change: Change | BatchInput): void {
   const nameOf = (key: Uint8Array | string): string => text(Buffer.from(key)) as string;
-  if (change.type === 'put') rows.set(nameOf(change.key), nameOf(change.value));
-  else if (change.type === 'del') rows.delete(nameOf(change.key));
-  else if (change.type === 'deleteRange') {
+  if (change.type === 'put') {
+    rows.set(nameOf(change.key), nameOf(change.value));
+  } else if (change.type === 'del') {
+    rows.delete(nameOf(change.key));
+  } else if (change.type === 'deleteRange') {
     const end = change.end === undefined ? undefined : nameOf(change.end);
-    for (const key of [...rows.keys()])
+    for (const key of [...rows.keys()]) {
       if (key >= nameOf(change.start) && (end === undefined || key < end)) rows.delete(key);
+    }
   }
 }
 
@@ -38,9 +43,7 @@ function stateOf(rows: Rows, prefix: string): string {
 }
 
 function rowsIn(db: Db): Rows {
-  return new Map(
-    Array.from(db.scan(), (row) => [text(row.key) as string, text(row.value) as string]),
-  );
+  return new Map(Array.from(db.scan(), (row) => [text(row.key) as string, text(row.value) as string]));
 }
 
 class Copy {
@@ -81,11 +84,7 @@ class Copy {
     apply(this.rows, change);
     if (change.isWhole) {
       const now = stateOf(this.rows, this.prefix);
-      while (
-        this.at < this.states.length &&
-        stateOf(this.states[this.at] as Rows, this.prefix) !== now
-      )
-        this.at++;
+      while (this.at < this.states.length && stateOf(this.states[this.at] as Rows, this.prefix) !== now) this.at++;
       expect(this.at, `a state with ${now}`).toBeLessThan(this.states.length);
     }
     // Resuming in the middle of a batch is safe too.
@@ -122,9 +121,7 @@ class Life {
 
   #write(): Promise<void> {
     const { random } = this;
-    const operations = Array.from({ length: random.chance(1, 3) ? 1 + random.below(5) : 1 }, () =>
-      this.#operation(),
-    );
+    const operations = Array.from({ length: random.chance(1, 3) ? 1 + random.below(5) : 1 }, () => this.#operation());
     const next = new Map(this.states.at(-1));
     for (const operation of operations) apply(next, operation);
     this.states.push(next);

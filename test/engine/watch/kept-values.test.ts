@@ -1,4 +1,5 @@
 /** Tests how the space reports account for large values that are kept for watchers. */
+
 import { expect, it } from 'vitest';
 import { openInspection } from '../../../src/engine/inspect/open-inspection.js';
 import { spaceReport } from '../../../src/engine/inspect/space-report.js';

@@ -1,4 +1,5 @@
 /** The retention settings of the change history belong to the workdir. */
+
 import { describe, expect, it } from 'vitest';
 import type { OpenOptions } from '../../../src/engine/options.js';
 import { WORKDIR } from '../db-fixture.js';
@@ -90,9 +91,7 @@ describe('an idle watch whose last segment has expired', () => {
     await env.clock.run(2 * HOUR_MS);
     expect(db.parts.core.history.bytes).toBe(0);
     if (how === 'is resumed') watch = db.watch({ after: watch.token as string });
-    await db.batch(
-      Array.from({ length: 1100 }, (_, i) => ({ type: 'put', key: `k${i}`, value: '' })),
-    );
+    await db.batch(Array.from({ length: 1100 }, (_, i) => ({ type: 'put', key: `k${i}`, value: '' })));
     expect(await take(watch, 2)).toEqual(['k0=', 'k1=']);
     await db.close();
   });

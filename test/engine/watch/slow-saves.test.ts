@@ -1,12 +1,13 @@
 /** The change history syncs off the thread, so other calls arrive while it is being saved. */
+
 import { describe, expect, it } from 'vitest';
-import type { OpenOptions } from '../../../src/engine/options.js';
 import { TableWriter } from '../../../src/engine/external/table-writer.js';
+import type { OpenOptions } from '../../../src/engine/options.js';
 import { decodeIndex } from '../../../src/engine/watch/index-file.js';
+import { LOSE_UNSYNCED } from '../../../src/sim/env/mem-crash.js';
+import { MemFs } from '../../../src/sim/env/mem-fs.js';
 import type { PendingSync } from '../../../src/sim/env/mem-operation.js';
 import type { SimEnvOptions } from '../../../src/sim/env/sim-env.js';
-import { MemFs } from '../../../src/sim/env/mem-fs.js';
-import { LOSE_UNSYNCED } from '../../../src/sim/env/mem-crash.js';
 import { TINY, WORKDIR } from '../db-fixture.js';
 import { openWatched, reopened, take, type Watched } from './watch-fixture.js';
 
@@ -22,11 +23,7 @@ interface Site extends Watched {
   holdIndex(): Promise<PendingSync>;
 }
 
-async function openSite(
-  options: OpenOptions = TINY,
-  disk = new MemFs(),
-  envOptions?: SimEnvOptions,
-): Promise<Site> {
+async function openSite(options: OpenOptions = TINY, disk = new MemFs(), envOptions?: SimEnvOptions): Promise<Site> {
   const blocked: string[] = [];
   let hold: ((sync: PendingSync) => void) | undefined;
   disk.syncMode = 'manual';
@@ -60,8 +57,7 @@ async function afterPowerLoss({ env }: Watched, token: string, count: number): P
 }
 
 const indexOf = ({ env }: Watched) => decodeIndex(env.fs.readFile(`${CHANGES}/index.json`));
-const segmentsOf = ({ env }: Watched) =>
-  env.fs.list(CHANGES).filter((name) => name.endsWith('.wal'));
+const segmentsOf = ({ env }: Watched) => env.fs.list(CHANGES).filter((name) => name.endsWith('.wal'));
 
 async function isPending({ env }: Watched, promise: Promise<unknown>): Promise<boolean> {
   let isSettled = false;
@@ -94,29 +90,26 @@ async function tablesOf({ env }: Watched): Promise<string[]> {
   return (await writer.finish()).map(({ file }) => file);
 }
 
-it.each([true, false])(
-  'never blocks in the life of a watched database (hard links: %s)',
-  async (hasHardLinks) => {
-    const site = await openSite({ ...TINY, changeHistoryMs: HOUR_MS }, new MemFs({ hasHardLinks }));
-    const { db, env } = site;
-    const [watch, decoded] = [db.watch(), db.watch({ valueEncoding: 'utf8' } as object)];
-    await db.put('a', '1');
-    await db.flush();
-    await db.ingest(await tablesOf(site));
-    await db.flush();
-    expect(await take(watch, 2)).toEqual(['a=1', 'ingested=1']);
-    await decoded.return();
-    await env.clock.run(2 * HOUR_MS);
-    await db.close();
-    const next = await openSite(TINY, env.fs, { clock: env.clock });
-    await env.clock.run(2 * HOUR_MS);
-    await next.db.put('b', '2');
-    await next.db.flush();
-    await next.db.close();
-    expect(env.fs.list(CHANGES)).toEqual(['retention.json']);
-    expect([...site.blocked, ...next.blocked]).toEqual([]);
-  },
-);
+it.each([true, false])('never blocks in the life of a watched database (hard links: %s)', async (hasHardLinks) => {
+  const site = await openSite({ ...TINY, changeHistoryMs: HOUR_MS }, new MemFs({ hasHardLinks }));
+  const { db, env } = site;
+  const [watch, decoded] = [db.watch(), db.watch({ valueEncoding: 'utf8' } as object)];
+  await db.put('a', '1');
+  await db.flush();
+  await db.ingest(await tablesOf(site));
+  await db.flush();
+  expect(await take(watch, 2)).toEqual(['a=1', 'ingested=1']);
+  await decoded.return();
+  await env.clock.run(2 * HOUR_MS);
+  await db.close();
+  const next = await openSite(TINY, env.fs, { clock: env.clock });
+  await env.clock.run(2 * HOUR_MS);
+  await next.db.put('b', '2');
+  await next.db.flush();
+  await next.db.close();
+  expect(env.fs.list(CHANGES)).toEqual(['retention.json']);
+  expect([...site.blocked, ...next.blocked]).toEqual([]);
+});
 
 describe('the start of a watch', () => {
   it('delivers no change before its token would survive a power loss', async () => {
@@ -205,11 +198,7 @@ describe('during the save of a trim', () => {
     const { site, token, segment, minValueLog, sync } = await trimming();
     const { history } = site.db.parts.core;
     expect(minValueLog).toBeLessThan(Infinity);
-    expect([history.bytes, history.minValueLog, segmentsOf(site)]).toEqual([
-      0,
-      minValueLog,
-      [segment],
-    ]);
+    expect([history.bytes, history.minValueLog, segmentsOf(site)]).toEqual([0, minValueLog, [segment]]);
     expect(await afterPowerLoss(site, token, 1)).toEqual([`large=${LARGE}`]);
     sync.complete();
     await site.env.clock.run(0);
@@ -248,21 +237,18 @@ describe('during the save of a trim', () => {
     await site.db.close();
   });
 
-  it.each(['succeeds', 'fails'])(
-    'close waits, and the watch resumes if the save %s',
-    async (outcome) => {
-      const { site, watch, sync } = await trimming();
-      const token = watch.token as string;
-      const closing = site.db.close();
-      expect(await isPending(site, closing)).toBe(true);
-      if (outcome === 'fails') sync.fail('EIO');
-      else sync.complete();
-      await closing;
-      const { db } = await reopened(site);
-      await db.put('a', '1');
-      expect(await take(db.watch({ after: token }), 1)).toEqual(['a=1']);
-      expect(site.blocked).toEqual([]);
-      await db.close();
-    },
-  );
+  it.each(['succeeds', 'fails'])('close waits, and the watch resumes if the save %s', async (outcome) => {
+    const { site, watch, sync } = await trimming();
+    const token = watch.token as string;
+    const closing = site.db.close();
+    expect(await isPending(site, closing)).toBe(true);
+    if (outcome === 'fails') sync.fail('EIO');
+    else sync.complete();
+    await closing;
+    const { db } = await reopened(site);
+    await db.put('a', '1');
+    expect(await take(db.watch({ after: token }), 1)).toEqual(['a=1']);
+    expect(site.blocked).toEqual([]);
+    await db.close();
+  });
 });

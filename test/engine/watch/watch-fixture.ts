@@ -1,4 +1,5 @@
 /** Databases of the public class on a simulated machine, and watchers of them. */
+
 import { type Db, openDb } from '../../../src/api/open.js';
 import type { Change, Watch } from '../../../src/base/rows/change.js';
 import type { OpenOptions } from '../../../src/engine/options.js';
@@ -21,10 +22,7 @@ export async function openWatched(
 }
 
 /** The same disk, by a new process, after an orderly close. */
-export async function reopened(
-  { db, env }: Watched,
-  options: OpenOptions = TINY,
-): Promise<Watched> {
+export async function reopened({ db, env }: Watched, options: OpenOptions = TINY): Promise<Watched> {
   await db.close();
   return openWatched(options, env.fs, { clock: env.clock });
 }
@@ -41,8 +39,9 @@ export async function take(watch: Watch, count: number): Promise<string[]> {
 }
 
 export function shown(change: Change): string {
-  if (change.type === 'deleteRange')
+  if (change.type === 'deleteRange') {
     return `clear ${text(change.start)}..${change.end === undefined ? '' : text(change.end)}`;
+  }
   const key = text(change.key);
   return change.type === 'put' ? `${key}=${text(change.value)}` : `del ${key}`;
 }

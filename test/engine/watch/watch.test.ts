@@ -43,9 +43,7 @@ describe('watch', () => {
     await watched.db.compact();
     watched = await reopened(watched);
     const taken = await take(watched.db.watch({ prefix: 'k', after: token }), 299);
-    expect(taken.map((line) => line.split('=')[0])).toEqual(
-      Array.from({ length: 299 }, (_, i) => `k${i + 1}`),
-    );
+    expect(taken.map((line) => line.split('=')[0])).toEqual(Array.from({ length: 299 }, (_, i) => `k${i + 1}`));
     await watched.db.close();
   });
 
@@ -172,8 +170,9 @@ describe('a token', () => {
     await other.db.put('b', '2');
     await other.db.put('b', '3');
     const { token } = await nextOf(watch);
-    for (const after of [token, '', 'x', '1.2.3.4', `${token}.1`])
+    for (const after of [token, '', 'x', '1.2.3.4', `${token}.1`]) {
       await expect(nextOf(other.db.watch({ after }))).rejects.toMatchObject(CODE.invalid);
+    }
     expect(() => other.db.watch({ after: 1 as never })).toThrow(TypeError);
     await Promise.all([one.db.close(), other.db.close()]);
   });

@@ -1,4 +1,5 @@
 /** If a log rotation fails halfway, no acknowledged write may later be mistaken for corruption. */
+
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { MIB } from '../../../src/base/limits.js';
 import { succeeds } from '../../support/outcomes.js';

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { openDb } from '../../../src/engine/db.js';
-import { RUN_MANUALLY } from '../../../src/sim/env/sim-executor.js';
 import { LOSE_UNSYNCED } from '../../../src/sim/env/mem-crash.js';
+import { RUN_MANUALLY } from '../../../src/sim/env/sim-executor.js';
 import { createDbEnv, openSim, text, TINY, WORKDIR } from '../db-fixture.js';
 import { openForTest } from '../open-for-test.js';
 
@@ -26,10 +26,7 @@ describe('Db.put', () => {
 
 describe('Db.sync', () => {
   it('is right about a log that is written to and sealed while it is synced', async () => {
-    const { db, env } = await openSim(
-      { ...TINY, valueThreshold: 100_000 },
-      { policy: RUN_MANUALLY },
-    );
+    const { db, env } = await openSim({ ...TINY, valueThreshold: 100_000 }, { policy: RUN_MANUALLY });
     env.fs.syncMode = 'manual';
     await db.put('first', '1');
     const synced = db.sync();
@@ -41,13 +38,7 @@ describe('Db.sync', () => {
     await db.put('last', '1', { durability: 'disk' });
     const after = createDbEnv(2, env.fs.crashClone(LOSE_UNSYNCED));
     const reopened = await openDb(after, WORKDIR, TINY);
-    expect([...reopened.scan()].map(({ key }) => text(key))).toEqual([
-      'first',
-      'key1',
-      'key2',
-      'key3',
-      'last',
-    ]);
+    expect([...reopened.scan()].map(({ key }) => text(key))).toEqual(['first', 'key1', 'key2', 'key3', 'last']);
     await reopened.close();
     env.executor.abandon();
   });

@@ -1,7 +1,8 @@
 /**
- * Full disks. A database that has filled its own can be opened, emptied and written to again; one whose disk others have filled can
- * be opened and read, and writes resume by themselves.
+ * Full disks. A database that has filled its own can be opened, emptied and written to again; one whose disk others
+ * have filled can be opened and read, and writes resume by themselves.
  */
+
 import { describe, expect, it } from 'vitest';
 import type { OpenOptions } from '../../../src/engine/options.js';
 import { MemFs } from '../../../src/sim/env/mem-fs.js';
@@ -61,8 +62,9 @@ describe.each([
     const rows = await fill(first);
     expect(rows * 900).toBeGreaterThan(CAPACITY * 0.6);
     let disk = fs;
-    if (end === 'closed') await first.db.close();
-    else {
+    if (end === 'closed') {
+      await first.db.close();
+    } else {
       disk = fs.killClone();
       abandon(first);
     }
@@ -129,8 +131,9 @@ describe.each([false, true])('a disk that others have filled, encrypted %s', (is
     for (let i = 0; i < 100; i++) await first.db.put(keyOf(i), Buffer.alloc(900, `${i}.`));
     fs.setCapacity(fs.usedBytes);
     let disk = fs;
-    if (end === 'closed') await first.db.close();
-    else {
+    if (end === 'closed') {
+      await first.db.close();
+    } else {
       disk = fs.killClone();
       abandon(first);
     }

@@ -1,4 +1,7 @@
-/** If a log write fails and cannot be truncated away, the file's content is unknown, so nothing may be written after it. */
+/**
+ * If a log write fails and cannot be truncated away, the file's content is unknown, so nothing may be written after it.
+ */
+
 import { describe, expect, it } from 'vitest';
 import { RUN_MANUALLY } from '../../../src/sim/env/sim-executor.js';
 import { killAndReopen, type OpenedDb, openSim, text, TINY } from '../db-fixture.js';

@@ -1,10 +1,14 @@
-/** Writes, flushes and opens wait for their syncs without blocking the thread, and stay correct while other calls arrive meanwhile. */
+/**
+ * Writes, flushes and opens wait for their syncs without blocking the thread, and stay correct while other calls arrive
+ * meanwhile.
+ */
+
 import { describe, expect, it } from 'vitest';
+import { runBlocking } from '../../../src/base/files/sync-steps.js';
 import { type Db, openDb } from '../../../src/engine/db.js';
 import { ManifestLog } from '../../../src/engine/manifest/manifest-log.js';
 import type { OpenOptions } from '../../../src/engine/options.js';
 import { manifestInit } from '../../../src/engine/tree.js';
-import { runBlocking } from '../../../src/base/files/sync-steps.js';
 import { KEEP_UNSYNCED, LOSE_UNSYNCED } from '../../../src/sim/env/mem-crash.js';
 import { MemFs } from '../../../src/sim/env/mem-fs.js';
 import { abandon, namedFiles, openOn, SMALL, WORKDIR } from '../../crash/simulation.js';
@@ -51,8 +55,7 @@ function diskOfFormat(formatVersion: number): MemFs {
 /** Three of these values fill a segment, and with it a memtable. */
 const putMany = (db: Db, count: number): Promise<void>[] =>
   Array.from({ length: count }, (_, i) => db.put(`k${i}`, large('v', 30_000)));
-const manyRows = (count: number) =>
-  Object.fromEntries(Array.from({ length: count }, (_, i) => [`k${i}`, 'v']));
+const manyRows = (count: number) => Object.fromEntries(Array.from({ length: count }, (_, i) => [`k${i}`, 'v']));
 
 describe('a write that begins a value-log segment', () => {
   it('is neither visible nor in the WAL before the manifest durably names the segment', async () => {
@@ -61,10 +64,7 @@ describe('a write that begins a value-log segment', () => {
     for (const file of ['.vlog', 'MANIFEST']) {
       await turn();
       expect(fs.pendingSyncs.map(({ path }) => path)).toEqual([expect.stringContaining(file)]);
-      expect([db.get('a'), db.parts.writeQueueOrThrow('test').active.wal?.bytes]).toEqual([
-        undefined,
-        128,
-      ]);
+      expect([db.get('a'), db.parts.writeQueueOrThrow('test').active.wal?.bytes]).toEqual([undefined, 128]);
       fs.completeSyncs();
     }
     await write;
@@ -171,9 +171,7 @@ describe('writes that wait for segments', () => {
       const disks = [fs.killClone(), fs.crashClone(LOSE_UNSYNCED), fs.crashClone(KEEP_UNSYNCED)];
       for (const disk of disks) crashes.push({ disk, rows: { ...acknowledged } });
     };
-    const writes = putMany(db, 7).map((write, i) =>
-      write.then(() => (acknowledged[`k${i}`] = 'v')),
-    );
+    const writes = putMany(db, 7).map((write, i) => write.then(() => (acknowledged[`k${i}`] = 'v')));
     await Promise.all([...writes, db.collectValueLog({ ratio: 0.01 })]);
     fs.onOperation = undefined;
     for (const { disk, rows } of crashes) expect(await rowsIn(disk)).toMatchObject(rows);
@@ -258,21 +256,18 @@ describe('open', () => {
     }
   });
 
-  it.each([false, true])(
-    'gives the event loop turns while it replays: readOnly %s',
-    async (readOnly) => {
-      const options = { memtableBytes: 16 << 20 };
-      const { db, env } = await openOn(new MemFs(), options);
-      const rows = 50_000;
-      await Promise.all(Array.from({ length: rows }, (_, i) => db.put(`row${i}`, 'x'.repeat(100))));
-      const next = createDbEnv(2, env.fs.killClone());
-      const nextTurn = next.clock.nextTurn.bind(next.clock);
-      let turns = 0;
-      next.clock.nextTurn = () => (turns++, nextTurn());
-      const again = await openDb(next, WORKDIR, { ...options, readOnly });
-      expect(turns).toBeGreaterThan(rows / 4096);
-      expect(again.has(`row${rows - 1}`)).toBe(true);
-      await again.close();
-    },
-  );
+  it.each([false, true])('gives the event loop turns while it replays: readOnly %s', async (readOnly) => {
+    const options = { memtableBytes: 16 << 20 };
+    const { db, env } = await openOn(new MemFs(), options);
+    const rows = 50_000;
+    await Promise.all(Array.from({ length: rows }, (_, i) => db.put(`row${i}`, 'x'.repeat(100))));
+    const next = createDbEnv(2, env.fs.killClone());
+    const nextTurn = next.clock.nextTurn.bind(next.clock);
+    let turns = 0;
+    next.clock.nextTurn = () => (turns++, nextTurn());
+    const again = await openDb(next, WORKDIR, { ...options, readOnly });
+    expect(turns).toBeGreaterThan(rows / 4096);
+    expect(again.has(`row${rows - 1}`)).toBe(true);
+    await again.close();
+  });
 });

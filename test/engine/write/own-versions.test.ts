@@ -1,7 +1,8 @@
 /** hasOwnVersions distinguishes versions that an application chose, however low, from sequence numbers. */
+
 import { describe, expect, it } from 'vitest';
-import { openDb } from '../../../src/engine/db.js';
 import { runWhole } from '../../../src/base/time/sliced-work.js';
+import { openDb } from '../../../src/engine/db.js';
 import { hasOwnVersions } from '../../../src/engine/write/own-versions.js';
 import { createDbEnv } from '../db-fixture.js';
 

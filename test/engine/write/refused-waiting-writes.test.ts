@@ -1,4 +1,5 @@
 /** A stalled write that is refused was never written, whatever the outcome of the job that it waited for. */
+
 import { describe, expect, it } from 'vitest';
 import type { Executor } from '../../../src/base/env.js';
 import { NokvError } from '../../../src/base/errors.js';
@@ -51,9 +52,7 @@ describe('a write that waits', () => {
     await db.put('first', ROW.subarray(0, 10_000));
     env.fs.syncMode = 'manual';
     const writes = Array.from({ length: 12 }, (_, i) => db.put(`k${i}`, ROW));
-    const outcomes = writes.map((write) =>
-      write.catch((error: unknown) => (error as NokvError).outcome),
-    );
+    const outcomes = writes.map((write) => write.catch((error: unknown) => (error as NokvError).outcome));
     await env.clock.nextTurn();
     env.fs.syncMode = 'microtask';
     for (const sync of env.fs.pendingSyncs.slice()) sync.fail('EIO');

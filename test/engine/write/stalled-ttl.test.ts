@@ -1,4 +1,5 @@
 /** A TTL starts, and expiry is judged, when a write leaves the queue. All times are simulated. */
+
 import { describe, expect, it } from 'vitest';
 import type { Db } from '../../../src/engine/db.js';
 import { batchOperation } from '../../../src/level/batch.js';
@@ -41,7 +42,10 @@ const stalls: Record<string, () => Promise<OpenedDb & { end: () => void }>> = {
 };
 
 describe.each(Object.entries(stalls))('after a long stall for %s', (_, stall) => {
-  /** Starts `work` during a stall of three TTLs, and returns its result with the wall times of the call and of the stall's end. */
+  /**
+   * Starts `work` during a stall of three TTLs, and returns its result with the wall times of the call and of the
+   * stall's end.
+   */
   async function stalled<T>(work: (db: Db, nowMs: number) => Promise<T>) {
     const { db, env, end } = await stall();
     const calledMs = env.clock.nowMs();
@@ -70,9 +74,7 @@ describe.each(Object.entries(stalls))('after a long stall for %s', (_, stall) =>
   });
 
   it('a counter with a TTL counts every call', async () => {
-    const { result, endMs, expiryOf } = await stalled((db) =>
-      times(3, () => db.add('k', 1, { ttlMs })),
-    );
+    const { result, endMs, expiryOf } = await stalled((db) => times(3, () => db.add('k', 1, { ttlMs })));
     expect([result, expiryOf('k')]).toEqual([[1, 2, 3], endMs + ttlMs]);
   });
 

@@ -1,21 +1,19 @@
 /** A put encodes a string into memory that the next put reuses. */
+
 import { describe, expect, it } from 'vitest';
 import { REUSED_CHARS_MAX, ValueBuffer } from '../../../src/engine/write/value-buffer.js';
 import { patiently } from '../../crash/patience.js';
 import { openSim, text } from '../db-fixture.js';
 
 describe('ValueBuffer', () => {
-  it.each(['a', 'ü', '東', '😀'])(
-    'encodes strings of %s whole, as they grow and shrink',
-    (char) => {
-      const buffer = new ValueBuffer();
-      const most = REUSED_CHARS_MAX / char.length;
-      for (const count of [0, 1, 2, 3, 6, 7, 1000, most - 1, most, most + 1, 5, 0]) {
-        const value = char.repeat(count);
-        expect(Buffer.compare(buffer.encode(value), Buffer.from(value)), `${count}`).toBe(0);
-      }
-    },
-  );
+  it.each(['a', 'ü', '東', '😀'])('encodes strings of %s whole, as they grow and shrink', (char) => {
+    const buffer = new ValueBuffer();
+    const most = REUSED_CHARS_MAX / char.length;
+    for (const count of [0, 1, 2, 3, 6, 7, 1000, most - 1, most, most + 1, 5, 0]) {
+      const value = char.repeat(count);
+      expect(Buffer.compare(buffer.encode(value), Buffer.from(value)), `${count}`).toBe(0);
+    }
+  });
 
   it('reuses its memory, except for a very long string', () => {
     const buffer = new ValueBuffer();

@@ -1,14 +1,9 @@
-/** A database on the real disk whose files are deleted or replaced while it is open. The tests move its clock instead of waiting. */
-import {
-  copyFileSync,
-  cpSync,
-  linkSync,
-  readdirSync,
-  renameSync,
-  rmSync,
-  truncateSync,
-  writeFileSync,
-} from 'node:fs';
+/**
+ * A database on the real disk whose files are deleted or replaced while it is open. The tests move its clock instead of
+ * waiting.
+ */
+
+import { copyFileSync, cpSync, linkSync, readdirSync, renameSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
 import { dirname, join, posix } from 'node:path';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { openDb } from '../../../src/api/open.js';
@@ -73,8 +68,7 @@ function replace(path: string): void {
   renameSync(`${path}.new`, path);
 }
 
-const keepLink = (path: string, workdir: string): void =>
-  linkSync(path, join(dirname(workdir), 'link'));
+const keepLink = (path: string, workdir: string): void => linkSync(path, join(dirname(workdir), 'link'));
 
 const LOSSES: Record<string, (started: Started) => void> = {
   'the workdir is deleted': ({ workdir }) => rmSync(workdir, { recursive: true }),
@@ -160,29 +154,22 @@ describe.runIf(hasPosix('deleting open files'))('an open database', () => {
     });
   });
 
-  it.each(['its timer', 'flush', 'close'])(
-    'saves the rows of a deleted WAL at %s',
-    async (when) => {
-      const { db, workdir, clock, file } = await start();
-      rmSync(file(/wal$/));
-      if (when !== 'close') {
-        await db.put('unnoticed', 'x');
-        const unsynced = db.put('unsynced', 'x', { durability: 'disk' });
-        db.parts.writeQueueOrThrow('test').pending.writeOpen();
-        clock.fire();
-        await expect(unsynced).rejects.toMatchObject({ outcome: 'unknown' });
-        await (when === 'flush' ? db.flush() : db.settle());
-        expect(db.parts.tree.current.runs).toHaveLength(1);
-        await expect(db.put('late', 'x')).rejects.toMatchObject({ code: 'NOKV_READ_ONLY' });
-      }
-      await db.close();
-      expect(await keysIn(workdir)).toEqual([
-        'first',
-        'small',
-        ...(when === 'close' ? [] : ['unnoticed']),
-      ]);
-    },
-  );
+  it.each(['its timer', 'flush', 'close'])('saves the rows of a deleted WAL at %s', async (when) => {
+    const { db, workdir, clock, file } = await start();
+    rmSync(file(/wal$/));
+    if (when !== 'close') {
+      await db.put('unnoticed', 'x');
+      const unsynced = db.put('unsynced', 'x', { durability: 'disk' });
+      db.parts.writeQueueOrThrow('test').pending.writeOpen();
+      clock.fire();
+      await expect(unsynced).rejects.toMatchObject({ outcome: 'unknown' });
+      await (when === 'flush' ? db.flush() : db.settle());
+      expect(db.parts.tree.current.runs).toHaveLength(1);
+      await expect(db.put('late', 'x')).rejects.toMatchObject({ code: 'NOKV_READ_ONLY' });
+    }
+    await db.close();
+    expect(await keysIn(workdir)).toEqual(['first', 'small', ...(when === 'close' ? [] : ['unnoticed'])]);
+  });
 
   it('saves its rows if the prepared next segment was deleted with the WAL', async () => {
     const { db, workdir } = await start();
@@ -249,24 +236,22 @@ describe.runIf(hasPosix('deleting open files'))('an open database', () => {
     },
   );
 
-  it.each([
-    'the workdir is deleted',
-    'the WAL is deleted',
-    'the manifest is replaced',
-    'CURRENT is deleted',
-  ])('saves its rows in a backup after %s', async (name) => {
-    // A backup cannot read a deleted value log.
-    const started = await start(false, name.includes('workdir') ? 'x' : LARGE);
-    const { db, clock } = started;
-    const [backups, restored] = [temporaryDirectory(), join(temporaryDirectory(), 'data')];
-    await db.flush();
-    await db.put('last', 'x');
-    LOSSES[name]?.(started);
-    clock.fire();
-    await db.backup(backups);
-    await restoreBackup(backups, restored);
-    expect(await keysIn(restored)).toEqual(['first', 'last', 'small']);
-  });
+  it.each(['the workdir is deleted', 'the WAL is deleted', 'the manifest is replaced', 'CURRENT is deleted'])(
+    'saves its rows in a backup after %s',
+    async (name) => {
+      // A backup cannot read a deleted value log.
+      const started = await start(false, name.includes('workdir') ? 'x' : LARGE);
+      const { db, clock } = started;
+      const [backups, restored] = [temporaryDirectory(), join(temporaryDirectory(), 'data')];
+      await db.flush();
+      await db.put('last', 'x');
+      LOSSES[name]?.(started);
+      clock.fire();
+      await db.backup(backups);
+      await restoreBackup(backups, restored);
+      expect(await keysIn(restored)).toEqual(['first', 'last', 'small']);
+    },
+  );
 
   it('does not retry its jobs after its manifest is lost', async () => {
     const { db, clock, errors, file } = await start();

@@ -1,4 +1,5 @@
 /** A loop of awaited writes yields to the event loop by the work that it has done, even if its calls write nothing. */
+
 import { expect, it } from 'vitest';
 import type { Db } from '../../../src/engine/db.js';
 import { openSim } from '../db-fixture.js';
@@ -58,8 +59,7 @@ it('resolves later calls after the large write that made the queue yield', async
 
 it('lets the writes of separate callbacks share a group while it yields', async () => {
   const { db } = await openSim();
-  const putLater = (key: string) =>
-    new Promise((resolve) => setImmediate(() => resolve(db.put(key, ''))));
+  const putLater = (key: string) => new Promise((resolve) => setImmediate(() => resolve(db.put(key, ''))));
   await Promise.all(Array.from({ length: 200 }, (_, i) => putLater(`k${i}`)));
   expect(db.stats().write).toMatchObject({ entries_total: 200, batches_total: 33 });
 });

@@ -2,27 +2,20 @@
  * The lock of a workdir, with real processes. The cases between processes run with the native
  * package and without, with all mechanisms and with the LOCK file alone: each must do by itself.
  */
+
 import { spawn } from 'node:child_process';
 import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
-import {
-  existsSync,
-  mkdirSync,
-  readFileSync,
-  readdirSync,
-  symlinkSync,
-  utimesSync,
-  writeFileSync,
-} from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, readdirSync, symlinkSync, utimesSync, writeFileSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { LockedError } from '../../../src/base/errors.js';
 import { readLockRecord } from '../../../src/env/lock/lock-file.js';
 import { holderState, ownLockRecord, processStartTime } from '../../../src/env/lock/lock-record.js';
-import { createNodeHost } from '../../../src/env/node-host.js';
-import { NodeFs } from '../../../src/env/node-fs.js';
 import { trySocketLock } from '../../../src/env/lock/socket-lock.js';
+import { NodeFs } from '../../../src/env/node-fs.js';
+import { createNodeHost } from '../../../src/env/node-host.js';
 import { expectError, thrownBy } from '../../support/outcomes.js';
 import { hasLinux } from '../../support/requires.js';
 import { bundleFixture } from '../fixtures/bundle.js';
@@ -80,9 +73,7 @@ describe('NodeFs.lockDirectory', () => {
   });
 
   it('reports a directory that is not there as an I/O error', () => {
-    expect(() => new NodeFs().lockDirectory('/nonexistent/db')).toThrow(
-      'Cannot lock /nonexistent/db: ENOENT',
-    );
+    expect(() => new NodeFs().lockDirectory('/nonexistent/db')).toThrow('Cannot lock /nonexistent/db: ENOENT');
   });
 });
 
@@ -93,71 +84,66 @@ const VARIANTS = [
   { mechanisms: 'file', native: false },
 ] as const;
 
-describe.each(VARIANTS)(
-  'The lock between processes ($mechanisms, native $native)',
-  ({ mechanisms, native }) => {
-    const bundle = (): string => bundleFixture('lock-holder', temporaryDirectory(), native);
+describe.each(VARIANTS)('The lock between processes ($mechanisms, native $native)', ({ mechanisms, native }) => {
+  const bundle = (): string => bundleFixture('lock-holder', temporaryDirectory(), native);
 
-    /** Takes the lock in this process by the same mechanisms, except that the native package is always loaded. */
-    function take(directory: string): { release(): void } {
-      if (mechanisms === 'all') return new NodeFs().lockDirectory(directory);
-      return takeLockFile(join(directory, 'LOCK'), directory, lockSite());
-    }
+  /** Takes the lock in this process by the same mechanisms, except that the native package is always loaded. */
+  function take(directory: string): { release(): void } {
+    if (mechanisms === 'all') return new NodeFs().lockDirectory(directory);
+    return takeLockFile(join(directory, 'LOCK'), directory, lockSite());
+  }
 
-    it('refuses while another process holds it, names that process, and works once it was released', async () => {
-      const directory = temporaryDirectory();
-      const { child, said } = await startHolder(directory, bundle(), mechanisms);
+  it('refuses while another process holds it, names that process, and works once it was released', async () => {
+    const directory = temporaryDirectory();
+    const { child, said } = await startHolder(directory, bundle(), mechanisms);
+    expect(said).toBe('locked');
+    expect(holderOf(directory)['kernelLock']).toBe(native);
+    const error = lockError(() => take(directory));
+    expect(error.details['holder']).toMatch(
+      new RegExp(`^pid ${child.pid} \\(.*lock-holder.*\\) on ${hostname()} since \\d{4}-`),
+    );
+    const exited = once(child, 'exit');
+    child.stdin?.write('release');
+    await exited;
+    expect(existsSync(join(directory, 'LOCK'))).toBe(false);
+    take(directory).release();
+  });
+
+  it('refuses another process while this one holds it', async () => {
+    const directory = temporaryDirectory();
+    const lock = take(directory);
+    const { said } = await startHolder(directory, bundle(), mechanisms);
+    expect(said).toContain('refused NOKV_LOCKED');
+    expect(said).toContain(`pid ${process.pid} `);
+    lock.release();
+  });
+
+  it('is free at once after kill -9 of the holder, twice in a row', async () => {
+    const directory = temporaryDirectory();
+    const module = bundle();
+    for (let round = 0; round < 2; round++) {
+      const { child, said } = await startHolder(directory, module, mechanisms);
       expect(said).toBe('locked');
-      expect(holderOf(directory)['kernelLock']).toBe(native);
-      const error = lockError(() => take(directory));
-      expect(error.details['holder']).toMatch(
-        new RegExp(`^pid ${child.pid} \\(.*lock-holder.*\\) on ${hostname()} since \\d{4}-`),
-      );
-      const exited = once(child, 'exit');
-      child.stdin?.write('release');
-      await exited;
-      expect(existsSync(join(directory, 'LOCK'))).toBe(false);
-      take(directory).release();
-    });
+      await kill(child, 'SIGKILL');
+      expect(existsSync(join(directory, 'LOCK'))).toBe(true);
+    }
+    const lock = take(directory);
+    expect(readdirSync(directory)).toEqual(['LOCK']);
+    lock.release();
+  });
 
-    it('refuses another process while this one holds it', async () => {
-      const directory = temporaryDirectory();
-      const lock = take(directory);
-      const { said } = await startHolder(directory, bundle(), mechanisms);
-      expect(said).toContain('refused NOKV_LOCKED');
-      expect(said).toContain(`pid ${process.pid} `);
-      lock.release();
-    });
-
-    it('is free at once after kill -9 of the holder, twice in a row', async () => {
-      const directory = temporaryDirectory();
-      const module = bundle();
-      for (let round = 0; round < 2; round++) {
-        const { child, said } = await startHolder(directory, module, mechanisms);
-        expect(said).toBe('locked');
-        await kill(child, 'SIGKILL');
-        expect(existsSync(join(directory, 'LOCK'))).toBe(true);
-      }
-      const lock = take(directory);
-      expect(readdirSync(directory)).toEqual(['LOCK']);
-      lock.release();
-    });
-
-    it('is given to exactly one of several processes that start together on a dead lock', async () => {
-      const directory = temporaryDirectory();
-      const module = bundle();
-      const first = await startHolder(directory, module, mechanisms);
-      await kill(first.child, 'SIGKILL');
-      const started = await Promise.all(
-        [1, 2, 3].map(() => startHolder(directory, module, mechanisms)),
-      );
-      const winners = started.filter(({ said }) => said === 'locked');
-      expect(winners.length).toBe(1);
-      expect(holderOf(directory)['pid']).toBe(winners[0]?.child.pid);
-      for (const { said } of started) expect(said).toMatch(/^locked$|^refused NOKV_LOCKED/);
-    });
-  },
-);
+  it('is given to exactly one of several processes that start together on a dead lock', async () => {
+    const directory = temporaryDirectory();
+    const module = bundle();
+    const first = await startHolder(directory, module, mechanisms);
+    await kill(first.child, 'SIGKILL');
+    const started = await Promise.all([1, 2, 3].map(() => startHolder(directory, module, mechanisms)));
+    const winners = started.filter(({ said }) => said === 'locked');
+    expect(winners.length).toBe(1);
+    expect(holderOf(directory)['pid']).toBe(winners[0]?.child.pid);
+    for (const { said } of started) expect(said).toMatch(/^locked$|^refused NOKV_LOCKED/);
+  });
+});
 
 describe('holderState', () => {
   it.runIf(hasLinux())('considers a zombie process dead', async () => {
@@ -214,7 +200,10 @@ describe('takeLockFile', () => {
     return path;
   }
 
-  /** Checks that taking the lock replaces a stale record with that of this process, and that the release removes the file. */
+  /**
+   * Checks that taking the lock replaces a stale record with that of this process, and that the release removes the
+   * file.
+   */
   function expectReplaced(change: Record<string, unknown>): void {
     const since = '2001-02-03T04:05:06.000Z';
     const path = withRecord({ ...change, since });
@@ -265,16 +254,13 @@ describe('takeLockFile', () => {
     expect(error.details['holder']).toContain(`pid ${process.pid}`);
   });
 
-  it.each(['', '{"pid": 12', '\0'.repeat(300)])(
-    'replaces a file that a power loss has torn at once: %j',
-    (left) => {
-      const path = withRecord({});
-      writeFileSync(path, left);
-      writeFileSync(`${path}.takeover`, left);
-      takeLockFile(path, 'db', lockSite()).release();
-      expect(readdirSync(join(path, '..'))).toEqual([]);
-    },
-  );
+  it.each(['', '{"pid": 12', '\0'.repeat(300)])('replaces a file that a power loss has torn at once: %j', (left) => {
+    const path = withRecord({});
+    writeFileSync(path, left);
+    writeFileSync(`${path}.takeover`, left);
+    takeLockFile(path, 'db', lockSite()).release();
+    expect(readdirSync(join(path, '..'))).toEqual([]);
+  });
 
   it('waits for a torn file that another machine may be writing, unless it is old', () => {
     const path = withRecord({});

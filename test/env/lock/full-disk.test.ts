@@ -1,4 +1,8 @@
-/** The lock of a directory in which no file can be created. A prune relies on its error to show that the lock has no holder. */
+/**
+ * The lock of a directory in which no file can be created. A prune relies on its error to show that the lock has no
+ * holder.
+ */
+
 import type * as NodeFs from 'node:fs';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -11,8 +15,9 @@ const disk = vi.hoisted(() => ({ isFull: false }));
 vi.mock('node:fs', async (original) => {
   const fs = await original<typeof NodeFs>();
   const openSync: typeof fs.openSync = (path, ...rest) => {
-    if (disk.isFull && String(path).includes('.new-'))
+    if (disk.isFull && String(path).includes('.new-')) {
       throw Object.assign(new Error('full'), { code: 'ENOSPC', errno: -28 });
+    }
     return fs.openSync(path, ...rest);
   };
   return { ...fs, openSync };

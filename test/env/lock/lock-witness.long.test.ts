@@ -1,7 +1,8 @@
 /**
- * Tests locks whose holder cannot be checked by pid, because it runs in another container or on another machine. Containers are imitated by
- * editing the LOCK file, but the processes and their exits are real.
+ * Tests locks whose holder cannot be checked by pid, because it runs in another container or on another machine.
+ * Containers are imitated by editing the LOCK file, but the processes and their exits are real.
  */
+
 import { spawn, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import {
@@ -23,20 +24,16 @@ import { lockPatiently } from '../../../src/base/files/patient-lock.js';
 import { HolderWitness } from '../../../src/env/lock/holder-witness.js';
 import type { LockSite } from '../../../src/env/lock/lock-file.js';
 import { LockLease } from '../../../src/env/lock/lock-lease.js';
+import { WorkdirSocket } from '../../../src/env/lock/workdir-socket.js';
 import { NodeClock } from '../../../src/env/node-clock.js';
 import { NodeFs } from '../../../src/env/node-fs.js';
-import { WorkdirSocket } from '../../../src/env/lock/workdir-socket.js';
 import { hasLinux } from '../../support/requires.js';
 import { bundleFixture } from '../fixtures/bundle.js';
 import { lockSite, takeLockFile } from '../fixtures/lock-site.js';
 import { temporaryDirectory } from '../temp-directory.js';
 
 /** Starts a holder in its own process, without the native package unless `flags` say otherwise. */
-async function startHolder(
-  directory: string,
-  how = 'all',
-  flags: readonly string[] = [],
-): Promise<ChildProcess> {
+async function startHolder(directory: string, how = 'all', flags: readonly string[] = []): Promise<ChildProcess> {
   const module = bundleFixture('lock-holder', temporaryDirectory(), flags.length > 0);
   const child = spawn(process.execPath, [...flags, module, directory, how], {
     stdio: ['pipe', 'pipe', 'inherit'],
@@ -67,11 +64,7 @@ function changeRecord(directory: string, change: Record<string, unknown>): void 
 function take(directory: string, changes: Partial<LockSite> = {}): Promise<DirectoryLock> {
   const clock = new NodeClock();
   const site = lockSite({ witness: new HolderWitness(() => clock.monotonicMs()), ...changes });
-  return lockPatiently(
-    () => takeLockFile(join(directory, 'LOCK'), directory, site),
-    clock,
-    SILENT_LOG,
-  );
+  return lockPatiently(() => takeLockFile(join(directory, 'LOCK'), directory, site), clock, SILENT_LOG);
 }
 
 describe.runIf(hasLinux())('a holder in another container of the machine', () => {
@@ -176,7 +169,8 @@ describe('a holder on another machine', () => {
     const child = await startHolder(directory, 'elsewhere');
     const site = { isShared: true, beatMs: 10 };
     await expect(take(directory, site)).rejects.toMatchObject({ code: 'NOKV_LOCKED' });
-    // This also holds for a process to which the disk is local, such as the file server or the host of a virtual machine.
+    // This also holds for a process to which the disk is local, such as the file server or the host of a virtual
+    // machine.
     await expect(take(directory)).rejects.toMatchObject({ code: 'NOKV_LOCKED' });
     await end(child, 'SIGKILL');
     (await take(directory, site)).release();
@@ -265,19 +259,16 @@ describe('LockLease', () => {
     expect(beatIn(path)).toBe('0000000001');
   });
 
-  it.each(['beat', 'change'])(
-    'refuses all writes once a %s finds that the lease is lost',
-    async (by) => {
-      const { path, lease: one, pass } = lease();
-      unlinkSync(path);
-      if (by === 'beat') await one.beat();
-      else pass(400);
-      expect(() => {
-        one.mustHold('/db/1.wal');
-      }).toThrow('Cannot write /db/1.wal: ESTALE');
-      expect(readdirSync(join(path, '..'))).toEqual([]);
-    },
-  );
+  it.each(['beat', 'change'])('refuses all writes once a %s finds that the lease is lost', async (by) => {
+    const { path, lease: one, pass } = lease();
+    unlinkSync(path);
+    if (by === 'beat') await one.beat();
+    else pass(400);
+    expect(() => {
+      one.mustHold('/db/1.wal');
+    }).toThrow('Cannot write /db/1.wal: ESTALE');
+    expect(readdirSync(join(path, '..'))).toEqual([]);
+  });
 });
 
 describe('NodeFs on a disk that other machines may have open', () => {

@@ -1,12 +1,6 @@
 /** On a shared disk, the asynchronous calls of a lock make their syncs off the thread. */
-import {
-  fdatasyncSync,
-  fsyncSync,
-  readdirSync,
-  readFileSync,
-  unlinkSync,
-  writeFileSync,
-} from 'node:fs';
+
+import { fdatasyncSync, fsyncSync, readdirSync, readFileSync, unlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, expect, it, onTestFinished, vi } from 'vitest';
 import type { DirectoryLock, Fs } from '../../../src/base/env.js';
@@ -26,8 +20,7 @@ afterEach(() => {
 
 const BEAT_MS = 3_600_000;
 const sharedFs = (): NodeFs => new NodeFs({ lock: { isShared: true, beatMs: BEAT_MS } });
-const blockingSyncs = (): number =>
-  vi.mocked(fsyncSync).mock.calls.length + vi.mocked(fdatasyncSync).mock.calls.length;
+const blockingSyncs = (): number => vi.mocked(fsyncSync).mock.calls.length + vi.mocked(fdatasyncSync).mock.calls.length;
 const passMs = (ms: number): unknown => vi.spyOn(Date, 'now').mockReturnValue(Date.now() + ms);
 
 async function lock(fs: Fs, directory: string): Promise<DirectoryLock> {
@@ -47,10 +40,7 @@ it('takes over a torn lock file under a guard', async () => {
 
 it('gives the lock to one of two overlapping attempts', async () => {
   const directory = temporaryDirectory();
-  const results = await Promise.allSettled([
-    lock(sharedFs(), directory),
-    lock(sharedFs(), directory),
-  ]);
+  const results = await Promise.allSettled([lock(sharedFs(), directory), lock(sharedFs(), directory)]);
   expect(results.map(({ status }) => status).sort()).toEqual(['fulfilled', 'rejected']);
   await expect(lock(sharedFs(), directory)).rejects.toMatchObject({ code: 'NOKV_LOCKED' });
 });

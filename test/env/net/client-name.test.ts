@@ -22,15 +22,10 @@ it.each([
     return handler;
   });
   onTestFinished(() => listener.close());
-  await net.dial(
-    { host: '127.0.0.1', port: listener.port },
-    { cert, key, ca: cert },
-    60_000,
-    (one) => {
-      onTestFinished(() => one.destroy());
-      return handler;
-    },
-  );
+  await net.dial({ host: '127.0.0.1', port: listener.port }, { cert, key, ca: cert }, 60_000, (one) => {
+    onTestFinished(() => one.destroy());
+    return handler;
+  });
   const connection = await accepted;
   connection.destroy();
   expect(connection.clientName).toBe(expected);

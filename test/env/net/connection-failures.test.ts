@@ -12,8 +12,7 @@ import { FakeService } from '../../rpc/rpc-world.js';
 const pem = (name: string): Buffer => readFileSync(`test/support/tls/${name}.pem`);
 const [cert, key, expired] = [pem('cert'), pem('key'), pem('expired')];
 
-const netOf = (lookup: Lookup): NodeNet =>
-  new NodeNet(SILENT_LOG, new NameResolver(new LookupQueue(lookup)));
+const netOf = (lookup: Lookup): NodeNet => new NodeNet(SILENT_LOG, new NameResolver(new LookupQueue(lookup)));
 const toLoopback: Lookup = () => Promise.resolve([{ address: '127.0.0.1', family: 4 }]);
 const ignore = (): void => undefined;
 const handler = { onData: ignore, onDrain: ignore, onEnd: ignore, onClose: ignore };
@@ -23,16 +22,10 @@ async function serve(tls: TlsMaterial): Promise<{ port: number; reasons: string[
   const reasons: string[] = [];
   const env = createNodeEnv({
     log: {
-      write: (_, event, fields) =>
-        reasons.push(`${event} ${fields?.['address']}: ${fields?.['reason']}`),
+      write: (_, event, fields) => reasons.push(`${event} ${fields?.['address']}: ${fields?.['reason']}`),
     },
   });
-  const server = await serveRpc(
-    env,
-    { host: '127.0.0.1', port: 0 },
-    { storeId: 1, tls },
-    new FakeService(),
-  );
+  const server = await serveRpc(env, { host: '127.0.0.1', port: 0 }, { storeId: 1, tls }, new FakeService());
   onTestFinished(() => server.close());
   return { port: server.port, reasons };
 }
@@ -43,22 +36,17 @@ function connect(address: string, tls?: ClientTls): Promise<unknown> {
 }
 
 describe('a failed dial', () => {
-  it.each(['ENOTFOUND', 'EAI_AGAIN', 'EAI_FAIL', 'ETIMEDOUT'])(
-    'blames DNS for %s in a lookup',
-    async (code) => {
-      const net = netOf(() =>
-        code === 'ETIMEDOUT'
-          ? new Promise(ignore)
-          : Promise.reject(Object.assign(new Error(code), { code })),
-      );
-      for (const tls of [undefined, { ca: cert }]) {
-        const timeoutMs = code === 'ETIMEDOUT' ? 10 : 60_000;
-        const dial = net.dial({ host: 'node.invalid', port: 1 }, tls, timeoutMs, () => handler);
-        const message = expect.stringMatching(/^Cannot connect node\.invalid:1: \w+ \(.*DNS.*\)$/);
-        await expect(dial).rejects.toMatchObject({ code: 'NOKV_IO', errno: code, message });
-      }
-    },
-  );
+  it.each(['ENOTFOUND', 'EAI_AGAIN', 'EAI_FAIL', 'ETIMEDOUT'])('blames DNS for %s in a lookup', async (code) => {
+    const net = netOf(() =>
+      code === 'ETIMEDOUT' ? new Promise(ignore) : Promise.reject(Object.assign(new Error(code), { code })),
+    );
+    for (const tls of [undefined, { ca: cert }]) {
+      const timeoutMs = code === 'ETIMEDOUT' ? 10 : 60_000;
+      const dial = net.dial({ host: 'node.invalid', port: 1 }, tls, timeoutMs, () => handler);
+      const message = expect.stringMatching(/^Cannot connect node\.invalid:1: \w+ \(.*DNS.*\)$/);
+      await expect(dial).rejects.toMatchObject({ code: 'NOKV_IO', errno: code, message });
+    }
+  });
 
   const mutual = { cert, key, ca: cert };
   it.each([
@@ -94,37 +82,20 @@ describe('a failed dial', () => {
       /rejects the certificate/,
       /not signed by a trusted CA/,
     ],
-    [
-      'no client certificate',
-      mutual,
-      'localhost',
-      { ca: cert },
-      /asks for a certificate/,
-      /has sent no certificate/,
-    ],
-    [
-      'a client without TLS',
-      mutual,
-      'localhost',
-      undefined,
-      /speaks TLS only/,
-      /does not speak TLS/,
-    ],
-  ])(
-    'names %s on both sides, and is logged once',
-    async (_, material, host, tls, atClient, atServer) => {
-      const { port, reasons } = await serve(material);
-      for (let i = 0; i < 3; i++) {
-        const error = (await connect(`${host}:${port}`, tls).catch(
-          (reason: unknown) => reason,
-        )) as Error & { hint: string };
-        expect(`${error.message} ${error.hint}`).toMatch(atClient);
-      }
-      await vi.waitUntil(() => reasons.length > 0, { timeout: 60_000, interval: 5 });
-      expect(reasons).toEqual([expect.stringMatching(atServer)]);
-      expect(reasons[0]).toContain('a TLS handshake failed 127.0.0.1: ');
-    },
-  );
+    ['no client certificate', mutual, 'localhost', { ca: cert }, /asks for a certificate/, /has sent no certificate/],
+    ['a client without TLS', mutual, 'localhost', undefined, /speaks TLS only/, /does not speak TLS/],
+  ])('names %s on both sides, and is logged once', async (_, material, host, tls, atClient, atServer) => {
+    const { port, reasons } = await serve(material);
+    for (let i = 0; i < 3; i++) {
+      const error = (await connect(`${host}:${port}`, tls).catch((reason: unknown) => reason)) as Error & {
+        hint: string;
+      };
+      expect(`${error.message} ${error.hint}`).toMatch(atClient);
+    }
+    await vi.waitUntil(() => reasons.length > 0, { timeout: 60_000, interval: 5 });
+    expect(reasons).toEqual([expect.stringMatching(atServer)]);
+    expect(reasons[0]).toContain('a TLS handshake failed 127.0.0.1: ');
+  });
 });
 
 it("turns off Nagle's algorithm on a TLS connection", async () => {

@@ -28,10 +28,9 @@ it('closes the connections that would take the reserve of descriptors, across al
   const listeners = [await listen(), await listen()];
   const isAdmitted = async (i: number): Promise<boolean> => {
     const socket = connect(listeners[i % 2]?.port ?? 0, '127.0.0.1');
-    return Promise.race([
-      once(socket, 'data').then(() => true),
-      once(socket, 'end').then(() => false),
-    ]).catch(() => false);
+    return Promise.race([once(socket, 'data').then(() => true), once(socket, 'end').then(() => false)]).catch(
+      () => false,
+    );
   };
   expect(net.isShortOfDescriptors).toBe(false);
   const admitted = await Promise.all(Array.from({ length: 30 }, (_, i) => isAdmitted(i)));

@@ -1,4 +1,5 @@
 /** The network that loads its code on first use. */
+
 import { expect, it } from 'vitest';
 import { type Connection, type ConnectionHandler, SILENT_LOG } from '../../../src/base/env.js';
 import { LazyNet } from '../../../src/env/net/lazy-net.js';

@@ -13,9 +13,7 @@ class FakeDns {
   readonly queue = new LookupQueue((name) => {
     this.started.push(name);
     return new Promise((resolve, reject) => {
-      this.running.set(name, (result) =>
-        result instanceof Error ? reject(result) : resolve(result),
-      );
+      this.running.set(name, (result) => (result instanceof Error ? reject(result) : resolve(result)));
     });
   }, SLOW_MS);
   readonly resolver = new NameResolver(this.queue, SLOW_MS);

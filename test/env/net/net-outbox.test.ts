@@ -1,7 +1,10 @@
 import { describe, expect, it } from 'vitest';
 import { NetOutbox, type OutboxSocket } from '../../../src/env/net/net-outbox.js';
 
-/** Returns a socket that accepts all data, or retains it if it is slow. All sockets record their writes in `log`, in order. */
+/**
+ * Returns a socket that accepts all data, or retains it if it is slow. All sockets record their writes in `log`, in
+ * order.
+ */
 function socketOf(name: string, log: string[], isSlow = false): OutboxSocket & { held: number } {
   const socket = {
     held: 0,
@@ -88,9 +91,7 @@ describe('NetOutbox', () => {
     });
     expect(log.length).toBeGreaterThan(60);
     endTurn();
-    expect(log.map((line) => line.slice(0, 3))).toEqual(
-      Array.from({ length: 100 }, (_, i) => `a:${i % 10}`),
-    );
+    expect(log.map((line) => line.slice(0, 3))).toEqual(Array.from({ length: 100 }, (_, i) => `a:${i % 10}`));
   });
 
   it('does not overwrite the bytes that a slow socket retains, and sends it nothing out of order', () => {

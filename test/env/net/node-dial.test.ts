@@ -15,8 +15,7 @@ const pem = (name: string): Buffer => readFileSync(`test/support/tls/${name}.pem
 async function serve(tls?: TlsMaterial, address = LOOPBACK): Promise<Listener> {
   const listener = await new NodeNet().listen(address, tls, (connection) => {
     const end = new RecordedEnd(connection);
-    end.onData = (bytes) =>
-      void connection.write(Buffer.from(bytes.toString('latin1').toUpperCase()));
+    end.onData = (bytes) => void connection.write(Buffer.from(bytes.toString('latin1').toUpperCase()));
     end.onEnd = () => connection.end();
     return end;
   });
@@ -86,9 +85,7 @@ describe('NodeNet.dial', () => {
     });
     // The certificate is for another name.
     const { port } = await serve({ cert, key: pem('key') });
-    const names = new NameResolver(
-      new LookupQueue(async () => [{ address: '127.0.0.1', family: 4 }]),
-    );
+    const names = new NameResolver(new LookupQueue(async () => [{ address: '127.0.0.1', family: 4 }]));
     const wrongName = dial({ host: 'other.invalid', port }, { ca: cert }, 5_000, names);
     await expect(wrongName).rejects.toMatchObject({ code: 'NOKV_REFUSED' });
     const plain = await serve();

@@ -1,6 +1,6 @@
 import { once } from 'node:events';
-import { connect, type Socket } from 'node:net';
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { connect, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it, onTestFinished } from 'vitest';
 import type { Connection, ListenAddress, Listener, TlsMaterial } from '../../../src/base/env.js';
@@ -172,25 +172,22 @@ describe('NodeNet', () => {
     await peer.until(() => peer.events.includes('close'));
   });
 
-  it.runIf(hasPosix('Unix sockets'))(
-    'refuses an unsuitable socket path, and changes nothing there',
-    async () => {
-      const directory = temporaryDirectory();
-      writeFileSync(join(directory, 'file'), 'mine');
-      const long = join(directory, 'x'.repeat(108));
-      for (const [path, code, message] of [
-        [join(directory, 'file'), 'NOKV_INVALID', /it is no socket/],
-        [directory, 'NOKV_INVALID', /it is no socket/],
-        [join(directory, 'none', 'socket'), 'NOKV_NOT_FOUND', /no such directory/],
-        [long, 'NOKV_INVALID', /too long/],
-      ] as const) {
-        const error: unknown = await serve({ path }).catch((one: unknown) => one);
-        expect(error).toMatchObject({ code, message: expect.stringMatching(message) as string });
-      }
-      expect(readdirSync(directory)).toEqual(['file']);
-      expect(readFileSync(join(directory, 'file'), 'utf8')).toBe('mine');
-    },
-  );
+  it.runIf(hasPosix('Unix sockets'))('refuses an unsuitable socket path, and changes nothing there', async () => {
+    const directory = temporaryDirectory();
+    writeFileSync(join(directory, 'file'), 'mine');
+    const long = join(directory, 'x'.repeat(108));
+    for (const [path, code, message] of [
+      [join(directory, 'file'), 'NOKV_INVALID', /it is no socket/],
+      [directory, 'NOKV_INVALID', /it is no socket/],
+      [join(directory, 'none', 'socket'), 'NOKV_NOT_FOUND', /no such directory/],
+      [long, 'NOKV_INVALID', /too long/],
+    ] as const) {
+      const error: unknown = await serve({ path }).catch((one: unknown) => one);
+      expect(error).toMatchObject({ code, message: expect.stringMatching(message) as string });
+    }
+    expect(readdirSync(directory)).toEqual(['file']);
+    expect(readFileSync(join(directory, 'file'), 'utf8')).toBe('mine');
+  });
 
   it('reports what is wrong with the TLS files', async () => {
     const read = (name: string): Buffer => readFileSync(`test/support/tls/${name}.pem`);
@@ -209,8 +206,7 @@ describe('NodeNet', () => {
     const probe = await open();
     type Handle = Record<string, unknown>;
     let holder = (probe.client as unknown as { _handle: Handle })._handle;
-    while (!Object.hasOwn(holder, 'useUserBuffer'))
-      holder = Object.getPrototypeOf(holder) as Handle;
+    while (!Object.hasOwn(holder, 'useUserBuffer')) holder = Object.getPrototypeOf(holder) as Handle;
     const { useUserBuffer } = holder;
     delete holder['useUserBuffer'];
     onTestFinished(() => {

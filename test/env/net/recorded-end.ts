@@ -1,4 +1,5 @@
 /** One end of a connection, which records its events in order. */
+
 import type { Connection, ConnectionHandler } from '../../../src/base/env.js';
 
 export class RecordedEnd implements ConnectionHandler {

@@ -1,4 +1,5 @@
 /** The boot id on imitated platforms, and what the lock concludes from it. */
+
 import childProcess from 'node:child_process';
 import { setEnvironmentData } from 'node:worker_threads';
 import { afterEach, expect, it, vi } from 'vitest';
@@ -59,12 +60,9 @@ it.each([
   ['darwin', '', 'laptop', 'alive'],
   ['darwin', '', 'renamed', 'unknown'],
   ['linux', 'SESSION', 'renamed', 'unknown'],
-])(
-  'on %s, a holder with the boot id "%s" on the host %s is %s',
-  (platform, bootId, name, state) => {
-    const host = { bootId: 'SESSION', pid: process.pid, name: 'laptop' };
-    const record = { ...ownLockRecord({ ...host, bootId, name }), pidSpace: '' };
-    imitate(platform);
-    expect(holderState(record, host)).toBe(state);
-  },
-);
+])('on %s, a holder with the boot id "%s" on the host %s is %s', (platform, bootId, name, state) => {
+  const host = { bootId: 'SESSION', pid: process.pid, name: 'laptop' };
+  const record = { ...ownLockRecord({ ...host, bootId, name }), pidSpace: '' };
+  imitate(platform);
+  expect(holderState(record, host)).toBe(state);
+});

@@ -1,4 +1,5 @@
 /** The real file system and the lock, with system calls that fail as they do on Windows. */
+
 import type * as Calls from 'node:fs';
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -26,11 +27,9 @@ vi.mock('node:fs', async (original) => {
   return {
     ...fs,
     fsync: () => fail('EPERM'),
-    linkSync: (from: string, to: string) =>
-      disk.hasLinks ? fs.linkSync(from, to) : fail('EISDIR'),
+    linkSync: (from: string, to: string) => (disk.hasLinks ? fs.linkSync(from, to) : fail('EISDIR')),
     realpathSync: Object.assign((path: string) => fs.realpathSync(path), {
-      native: (path: string) =>
-        disk.realPathError === '' ? fs.realpathSync.native(path) : fail(disk.realPathError),
+      native: (path: string) => (disk.realPathError === '' ? fs.realpathSync.native(path) : fail(disk.realPathError)),
     }),
     renameSync: (from: string, to: string) =>
       fs.existsSync(to) && disk.refusedRenames-- > 0 ? fail('EPERM') : fs.renameSync(from, to),
@@ -62,17 +61,14 @@ it.each([true, false])(
   },
 );
 
-it.each(['EISDIR', 'UNKNOWN'])(
-  'locks a directory on a drive whose realpath fails with %s',
-  (code) => {
-    disk.realPathError = code;
-    const lock = () => takeDirectoryLock(directory, lockSite().host);
-    const held = lock();
-    expect(lock).toThrow(expect.objectContaining({ code: 'NOKV_LOCKED' }));
-    held.release();
-    expect(readdirSync(directory)).toEqual([]);
-  },
-);
+it.each(['EISDIR', 'UNKNOWN'])('locks a directory on a drive whose realpath fails with %s', (code) => {
+  disk.realPathError = code;
+  const lock = () => takeDirectoryLock(directory, lockSite().host);
+  const held = lock();
+  expect(lock).toThrow(expect.objectContaining({ code: 'NOKV_LOCKED' }));
+  held.release();
+  expect(readdirSync(directory)).toEqual([]);
+});
 
 it('waits briefly for the reader of a stale lock file, and then reports a held lock', () => {
   writeFileSync(at('LOCK'), '');
@@ -89,9 +85,7 @@ it('repeats a rename over a file that is in use, but not forever', () => {
   const fs = new NodeFs();
   for (const name of ['new', 'old']) writeFileSync(at(name), name);
   disk.refusedRenames = Infinity;
-  expect(() => fs.rename(at('new'), at('old'))).toThrow(
-    expect.objectContaining({ errno: 'EPERM' }),
-  );
+  expect(() => fs.rename(at('new'), at('old'))).toThrow(expect.objectContaining({ errno: 'EPERM' }));
   disk.refusedRenames = 3;
   fs.rename(at('new'), at('old'));
   expect(readFileSync(at('old'), 'utf8')).toBe('new');

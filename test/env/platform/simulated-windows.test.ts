@@ -1,4 +1,5 @@
 /** What a database does with its files, under the rules of Windows and beside the files that macOS adds. */
+
 import { describe, expect, it, vi } from 'vitest';
 import { IoError } from '../../../src/base/errors.js';
 import { runBlocking } from '../../../src/base/files/sync-steps.js';
@@ -67,8 +68,7 @@ it('copies a table into a backup if it may not open the link for a sync', async 
   await using opened = await openWithTable('Linux');
   const { fs, db } = opened;
   fs.onOperation = ({ op, to }, when) => {
-    if (op === 'link' && when === 'after')
-      fs.injectFault({ op: 'open', path: to, errno: 'EACCES' });
+    if (op === 'link' && when === 'after') fs.injectFault({ op: 'open', path: to, errno: 'EACCES' });
   };
   await db.backup(BACKUPS);
   expect(await restoredRows(fs)).toEqual(rowsOf(db));

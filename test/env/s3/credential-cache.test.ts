@@ -1,12 +1,9 @@
 /** The renewal of S3 credentials, in simulated time. */
+
 import { inspect } from 'node:util';
 import { expect, it } from 'vitest';
 import { SILENT_LOG } from '../../../src/base/env.js';
-import {
-  CredentialCache,
-  functionProvider,
-  PROVIDER_TIMEOUT_MS,
-} from '../../../src/env/s3/credential-cache.js';
+import { CredentialCache, functionProvider, PROVIDER_TIMEOUT_MS } from '../../../src/env/s3/credential-cache.js';
 import { SimClock } from '../../../src/sim/env/sim-clock.js';
 import { drive } from '../../backup/log/log-fixture.js';
 
@@ -27,12 +24,7 @@ function world(skewMs = 0) {
   });
   const provider = { calls: 0, answer: (_?: object): unknown => issue() };
   const counted = functionProvider((options) => (provider.calls++, provider.answer(options)));
-  const cache = new CredentialCache(
-    { clock, log },
-    counted,
-    's3://b',
-    () => clock.nowMs() + skewMs,
-  );
+  const cache = new CredentialCache({ clock, log }, counted, 's3://b', () => clock.nowMs() + skewMs);
   /** Sends a request every ten seconds. The server must accept each one. */
   const work = async (ms: number): Promise<void> => {
     for (let done = 0; done < ms; done += 10_000) {
@@ -57,14 +49,8 @@ it.each<[string, () => unknown]>([
   ['gave no answer within 30 s', hang],
   ['returned no valid access key id', () => 'hunter2'],
   ['returned no valid secret access key', () => ({ accessKeyId: 'a', secretAccessKey: '' })],
-  [
-    'returned no valid session token',
-    () => ({ accessKeyId: 'a', secretAccessKey: 'b', sessionToken: 'hunter2 x' }),
-  ],
-  [
-    'returned no valid expiration',
-    () => ({ accessKeyId: 'a', secretAccessKey: 'b', expiration: 5 }),
-  ],
+  ['returned no valid session token', () => ({ accessKeyId: 'a', secretAccessKey: 'b', sessionToken: 'hunter2 x' })],
+  ['returned no valid expiration', () => ({ accessKeyId: 'a', secretAccessKey: 'b', expiration: 5 })],
   [
     'returned credentials that expired at 1970',
     () => ({ accessKeyId: 'a', secretAccessKey: 'hunter2', expiration: new Date(0) }),
@@ -134,8 +120,7 @@ it('forces one call at once for each set of refused credentials', async () => {
 it('calls a provider that caches until the expiry again at the expiry', async () => {
   const { clock, issue, provider, work } = world();
   let cached = issue(95_000);
-  provider.answer = () =>
-    cached.expiration.getTime() > clock.nowMs() ? cached : (cached = issue(95_000));
+  provider.answer = () => (cached.expiration.getTime() > clock.nowMs() ? cached : (cached = issue(95_000)));
   await work(10 * MINUTE);
   expect(provider.calls).toBeLessThan(40);
 });

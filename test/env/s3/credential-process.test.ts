@@ -1,4 +1,5 @@
 /** The program that prints S3 credentials. Node itself is that program. */
+
 import { once } from 'node:events';
 import { type AddressInfo, createServer, type Socket } from 'node:net';
 import { expect, it } from 'vitest';
@@ -58,9 +59,7 @@ it('splits a command without expanding anything', () => {
 });
 
 it('quotes the command of a batch file for cmd.exe, and refuses what quotes cannot protect', () => {
-  expect(launchOf(['C:\\a b\\c.CMD', '--x', 'd&e'], true)?.args.at(-1)).toBe(
-    '""C:\\a b\\c.CMD" --x "d&e""',
-  );
+  expect(launchOf(['C:\\a b\\c.CMD', '--x', 'd&e'], true)?.args.at(-1)).toBe('""C:\\a b\\c.CMD" --x "d&e""');
   expect(launchOf(['c.bat', '%PATH%'], true)).toBeUndefined();
   expect(launchOf(['c.exe', '%PATH%'], true)).toEqual({
     file: 'c.exe',

@@ -1,4 +1,8 @@
-/** The lease lock admits one holder, in simulated time, whatever the delays of requests and the clocks of the processes are. */
+/**
+ * The lease lock admits one holder, in simulated time, whatever the delays of requests and the clocks of the processes
+ * are.
+ */
+
 import { expect, it } from 'vitest';
 import { hasCode } from '../../../src/base/errors.js';
 import { LEASE_MS, LeaseLock, type LockObjects, RENEW_MS } from '../../../src/env/s3/lease-lock.js';
@@ -21,10 +25,8 @@ class Client implements LockObjects {
 
   take = (): Promise<LeaseLock> => LeaseLock.take(this.env, this);
   names = (): Promise<string[]> => this.#request(() => [...this.#objects.keys()]);
-  read = (name: string): Promise<string | undefined> =>
-    this.#request(() => this.#objects.get(name));
-  write = (name: string, text: string): Promise<void> =>
-    this.#request(() => void this.#objects.set(name, text));
+  read = (name: string): Promise<string | undefined> => this.#request(() => this.#objects.get(name));
+  write = (name: string, text: string): Promise<void> => this.#request(() => void this.#objects.set(name, text));
   remove = (name: string): Promise<void> => this.#request(() => void this.#objects.delete(name));
 
   async #request<T>(effect: () => T): Promise<T> {
@@ -38,10 +40,7 @@ class Client implements LockObjects {
 
 function world(count: number, seed = 0) {
   const [objects, clock] = [new Map<string, string>(), new SimClock()];
-  const clients = Array.from(
-    { length: count },
-    (_, i) => new Client(objects, clock, 10 * seed + i),
-  );
+  const clients = Array.from({ length: count }, (_, i) => new Client(objects, clock, 10 * seed + i));
   /** Moves time on until the promise is settled. */
   const drive = async <T>(promise: Promise<T>): Promise<T> => {
     let isSettled = false;

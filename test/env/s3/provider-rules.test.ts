@@ -1,4 +1,8 @@
-/** Servers that demand the bucket in the host name, or a header for server-side encryption. Every name resolves to a mock on loopback. */
+/**
+ * Servers that demand the bucket in the host name, or a header for server-side encryption. Every name resolves to a
+ * mock on loopback.
+ */
+
 import dns from 'node:dns';
 import { once } from 'node:events';
 import { createServer, type IncomingMessage } from 'node:http';
@@ -14,8 +18,7 @@ import { type Answer, CREDENTIALS, s3Error } from './s3-server.js';
 
 const SSE = 'x-amz-server-side-encryption';
 const BYTES = new Uint8Array(6);
-const UPLOAD =
-  '<InitiateMultipartUploadResult><UploadId>u</UploadId></InitiateMultipartUploadResult>';
+const UPLOAD = '<InitiateMultipartUploadResult><UploadId>u</UploadId></InitiateMultipartUploadResult>';
 const DONE = '<CompleteMultipartUploadResult><ETag>e</ETag></CompleteMultipartUploadResult>';
 
 const requests: IncomingMessage[] = [];
@@ -40,8 +43,7 @@ type Resolved = (error: Error | null, address?: unknown, family?: number) => voi
 
 function lookUp(name: string, { all }: dns.LookupOptions, done: Resolved): void {
   const address = '127.0.0.1';
-  if (name.startsWith('unknown.'))
-    process.nextTick(done, Object.assign(new Error(name), { code: 'ENOTFOUND' }));
+  if (name.startsWith('unknown.')) process.nextTick(done, Object.assign(new Error(name), { code: 'ENOTFOUND' }));
   else process.nextTick(done, null, all === true ? [{ address, family: 4 }] : address, 4);
 }
 
@@ -68,9 +70,7 @@ it.each<[S3Options['addressingStyle'], string]>([
   ['virtual', 'backups.s3.test/app/a'],
 ])('sends the addressing style %s to %s', async (addressingStyle, expected) => {
   await open({ addressingStyle }).put('a', BYTES);
-  const places = requests.map(({ headers, url }) =>
-    `${headers.host}${url}`.replace(/:\d+|\?.*/g, ''),
-  );
+  const places = requests.map(({ headers, url }) => `${headers.host}${url}`.replace(/:\d+|\?.*/g, ''));
   expect(places).toEqual([expected]);
 });
 
@@ -93,36 +93,21 @@ describe('the hint', () => {
   it.each<[Answer, S3Options, string]>([
     [s3Error(403, 'SecondLevelDomainForbidden'), {}, '--s3-addressing-style virtual'],
     [s3Error(403, 'PathStyleDomainForbidden'), {}, '--s3-addressing-style virtual'],
-    [
-      s3Error(400, 'InvalidRequest', 'Use virtual-hosted style'),
-      {},
-      '--s3-addressing-style virtual',
-    ],
-    [
-      s3Error(404, 'NoSuchBucket'),
-      { addressingStyle: 'virtual' },
-      'Requests go to backups.s3.test',
-    ],
+    [s3Error(400, 'InvalidRequest', 'Use virtual-hosted style'), {}, '--s3-addressing-style virtual'],
+    [s3Error(404, 'NoSuchBucket'), { addressingStyle: 'virtual' }, 'Requests go to backups.s3.test'],
     [denied, {}, 'demands a header for server-side encryption, set it with --s3-sse'],
     [denied, { sse: 'AES256' }, 'another encryption than AES256'],
     [s3Error(400, 'KMS.NotFoundException'), { sse: 'aws:kms' }, 'that its key is usable'],
-    [
-      s3Error(501, 'NotImplemented', 'Server side encryption is off'),
-      { sse: 'AES256' },
-      'the bucket accepts',
-    ],
-    [
-      s3Error(403, 'AccessDenied', 'Not authorized to perform kms:GenerateDataKey'),
-      {},
-      'Allow kms:Decrypt',
-    ],
+    [s3Error(501, 'NotImplemented', 'Server side encryption is off'), { sse: 'AES256' }, 'the bucket accepts'],
+    [s3Error(403, 'AccessDenied', 'Not authorized to perform kms:GenerateDataKey'), {}, 'Allow kms:Decrypt'],
     [s3Error(403, 'SignatureDoesNotMatch'), { sse: 'AES256' }, 'Check AWS_ACCESS_KEY_ID'],
   ])('for refused upload %# names the cause', async (answer, options, hint) => {
     refusal = answer;
-    for (const bytes of [BYTES, new Uint8Array(BYTES.length + 1)])
+    for (const bytes of [BYTES, new Uint8Array(BYTES.length + 1)]) {
       await expect(open(options).put('a', bytes)).rejects.toMatchObject({
         hint: expect.stringContaining(hint),
       });
+    }
   });
 
   it('for a denied read names the credentials', async () => {
@@ -144,11 +129,7 @@ it.each<[string, object, string]>([
   ['backups', { addressingStyle: 'dns' }, 'addressing style is not valid'],
   ['backups', { addressingStyle: 'virtual', endpoint: 'http://127.0.0.1:1' }, 'not an IP address'],
   ['backups', { addressingStyle: 'virtual', endpoint: 'http://[::1]:1' }, 'not an IP address'],
-  [
-    'my.backups',
-    { addressingStyle: 'virtual', endpoint: 'https://s3.test' },
-    'part of a host name',
-  ],
+  ['my.backups', { addressingStyle: 'virtual', endpoint: 'https://s3.test' }, 'part of a host name'],
   ['My_Backups', { addressingStyle: 'virtual' }, 'part of a host name'],
   ['backups', { sse: 'aes' }, 'encryption is not valid'],
   ['backups', { sse: 'AES256', sseKmsKeyId: 'k' }, 'without server-side encryption by KMS'],

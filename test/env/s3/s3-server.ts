@@ -1,4 +1,8 @@
-/** A real S3 server on loopback (`rclone serve s3` over a temporary directory), and a proxy in front of it that injects faults. */
+/**
+ * A real S3 server on loopback (`rclone serve s3` over a temporary directory), and a proxy in front of it that injects
+ * faults.
+ */
+
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
@@ -92,7 +96,10 @@ export class FaultyProxy {
     return `http://127.0.0.1:${(this.#server.address() as AddressInfo).port}`;
   }
 
-  /** Applies a fault to the next `times` requests whose line matches. Faults apply in the order in which they were added. */
+  /**
+   * Applies a fault to the next `times` requests whose line matches. Faults apply in the order in which they were
+   * added.
+   */
   inject(pattern: RegExp, fault: Fault, times = 1): void {
     this.#faults.push({ pattern, fault, times });
   }

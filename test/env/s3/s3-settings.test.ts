@@ -1,4 +1,5 @@
 /** The URL, the options and the AWS variables of an S3 target. No request is sent. */
+
 import { inspect } from 'node:util';
 import { expect, it } from 'vitest';
 import type { S3Credentials, S3Options } from '../../../src/base/object-store.js';
@@ -43,9 +44,7 @@ it('prefers a provider or a program to the variables', () => {
   const of = (options: S3Options): unknown => s3SettingsOf('s3://bucket', options, ALL).credentials;
   expect(of({ credentials: provide })).toEqual({ provide });
   expect(of({ credentialProcess: 'a "b c"' })).toEqual({ command: ['a', 'b c'] });
-  expect(() => of({ credentials: provide() as never })).toThrow(
-    's3.credentials must be a function',
-  );
+  expect(() => of({ credentials: provide() as never })).toThrow('s3.credentials must be a function');
 });
 
 it.each<[string, S3Options, Record<string, string>, string]>([
@@ -59,18 +58,8 @@ it.each<[string, S3Options, Record<string, string>, string]>([
   ['s3://bucket', { endpoint: 'http://id:hunter2@127.0.0.1' }, KEYS, 'the endpoint is not'],
   ['s3://bucket', { region: 'a/b' }, KEYS, 'the region is not valid'],
   ['s3://bucket', { sessionToken: 'hunter2\nx' }, KEYS, 'invalid character'],
-  [
-    's3://bucket',
-    { credentials: provide, secretAccessKey: 'hunter2' },
-    {},
-    'both a credential provider and fixed',
-  ],
-  [
-    's3://bucket',
-    { credentialProcess: 'a hunter2', accessKeyId: 'id' },
-    {},
-    'both a credential program and fixed',
-  ],
+  ['s3://bucket', { credentials: provide, secretAccessKey: 'hunter2' }, {}, 'both a credential provider and fixed'],
+  ['s3://bucket', { credentialProcess: 'a hunter2', accessKeyId: 'id' }, {}, 'both a credential program and fixed'],
   ['s3://bucket', { credentialProcess: 'a "hunter2' }, {}, 'an unclosed quote'],
   ['s3://bucket', { credentialProcess: 'TOKEN=hunter2 a' }, {}, 'begins with a variable'],
 ])('refuses %s with %j', (url, options, variables, reason) => {
@@ -82,7 +71,5 @@ it.each<[string, S3Options, Record<string, string>, string]>([
 it('treats the secret access key as a secret wherever arguments are shown', () => {
   const argv = ['--s3-secret-access-key', 'one', '--s3-secret-access-key=two'];
   expect(hideSecrets(argv).join(' ')).not.toMatch(/one|two/);
-  expect(findSecrets([], { NOKV_S3_SECRET_ACCESS_KEY: 'three' })).toMatchObject([
-    { value: 'three' },
-  ]);
+  expect(findSecrets([], { NOKV_S3_SECRET_ACCESS_KEY: 'three' })).toMatchObject([{ value: 'three' }]);
 });

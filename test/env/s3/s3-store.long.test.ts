@@ -1,12 +1,13 @@
 /** The S3 store against a real server, with the faults that S3's documentation tells a client to expect. */
+
 import { inspect } from 'node:util';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { RestorePin } from '../../../src/backup/restore-pin.js';
+import { checkTarget, claimTarget } from '../../../src/backup/target/target.js';
 import { SILENT_LOG } from '../../../src/base/env.js';
 import { MIB } from '../../../src/base/limits.js';
 import type { S3Options } from '../../../src/base/object-store.js';
 import { Prng } from '../../../src/base/prng.js';
-import { checkTarget, claimTarget } from '../../../src/backup/target/target.js';
 import { createNodeEnv } from '../../../src/env/node-env.js';
 import { s3SettingsOf } from '../../../src/env/s3/s3-settings.js';
 import { S3Store, type S3Tuning } from '../../../src/env/s3/s3-store.js';
@@ -34,11 +35,8 @@ const env = createNodeEnv({
 const SMALL = Uint8Array.from([1, 2, 3, 4, 5, 6, 7, 8]);
 const random = new Prng(1);
 /** Three parts of 5 MiB at most. */
-const LARGE = new Uint8Array(
-  Uint32Array.from({ length: (11 * MIB) / 4 }, () => random.u32()).buffer,
-);
-const isLarge = (bytes: Uint8Array | undefined): boolean =>
-  Buffer.compare(bytes ?? SMALL, LARGE) === 0;
+const LARGE = new Uint8Array(Uint32Array.from({ length: (11 * MIB) / 4 }, () => random.u32()).buffer);
+const isLarge = (bytes: Uint8Array | undefined): boolean => Buffer.compare(bytes ?? SMALL, LARGE) === 0;
 
 const reset: Fault = ({ response }) => void response.destroy();
 const stall: Fault = () => undefined;
@@ -91,9 +89,7 @@ describe.runIf(hasS3Server())('an S3 store', () => {
     const names = ['a', 'd/0+5', 'd/1', 'd/2', 'd/e/3', 'z'];
     for (const name of names) await store.put(name, SMALL);
     await store.put('z', new Uint8Array(0));
-    expect(await store.list('')).toEqual(
-      names.map((name) => ({ name, bytes: name === 'z' ? 0 : 8 })),
-    );
+    expect(await store.list('')).toEqual(names.map((name) => ({ name, bytes: name === 'z' ? 0 : 8 })));
     expect(proxy.count(/continuation-token/)).toBeGreaterThanOrEqual(2);
     expect((await store.listDirect('d/')).map(({ name }) => name)).toEqual(names.slice(1, 4));
     expect(await store.list('none/')).toEqual([]);
@@ -108,8 +104,7 @@ describe.runIf(hasS3Server())('an S3 store', () => {
   it('retries after throttling, server errors, resets, stalls and bodies that are cut off', async () => {
     const store = open({ stallMs: 300, attemptsMax: 20 });
     const faults = [() => s3Error(503, 'SlowDown'), () => s3Error(500, 'InternalError'), reset];
-    for (const fault of [...faults, () => s3Error(400, 'RequestTimeout'), stall])
-      proxy.inject(/^PUT/, fault);
+    for (const fault of [...faults, () => s3Error(400, 'RequestTimeout'), stall]) proxy.inject(/^PUT/, fault);
     await store.put('a', SMALL);
     expect(proxy.count(/^PUT/)).toBeGreaterThanOrEqual(6);
     for (const fault of [...faults, halfOf(true), halfOf(false)]) proxy.inject(/GetObject/, fault);
@@ -183,9 +178,7 @@ describe.runIf(hasS3Server())('an S3 store', () => {
   it('discards only its own uploads on a server that, like MinIO, lists none for a folder', async () => {
     const keys = ['t/tables/0a/000001.sst', 't/tables/report.csv', 'other/tables/0a/000001.sst'];
     const listing = (found: readonly string[]): Answer => {
-      const uploads = found.map(
-        (key) => `<Upload><Key>${key}</Key><UploadId>1</UploadId></Upload>`,
-      );
+      const uploads = found.map((key) => `<Upload><Key>${key}</Key><UploadId>1</UploadId></Upload>`);
       return {
         status: 200,
         body: `<ListMultipartUploadsResult>${uploads.join('')}</ListMultipartUploadsResult>`,
@@ -203,8 +196,7 @@ describe.runIf(hasS3Server())('an S3 store', () => {
 
   it('names wrong credentials, a missing bucket and a wrong region at once, without any secret', async () => {
     const secrets = { secretAccessKey: 'wrong-secret', sessionToken: 'my-session-token' };
-    const failureOf = (store: S3Store): Promise<unknown> =>
-      checkTarget(store).catch((error: unknown) => error);
+    const failureOf = (store: S3Store): Promise<unknown> => checkTarget(store).catch((error: unknown) => error);
     const refused = await failureOf(open({}, secrets));
     proxy.inject(/./, () => s3Error(400, 'InvalidToken', 'my-session-token is not wrong-secret'));
     const quoted = await failureOf(open({}, secrets));
@@ -229,10 +221,7 @@ describe.runIf(hasS3Server())('an S3 store', () => {
 
   it('signs with the next credentials of a provider once the server refuses the last ones', async () => {
     const secrets = ['wrong-secret', CREDENTIALS.secretAccessKey];
-    const store = open(
-      {},
-      { credentials: () => ({ ...CREDENTIALS, secretAccessKey: secrets.shift()! }) },
-    );
+    const store = open({}, { credentials: () => ({ ...CREDENTIALS, secretAccessKey: secrets.shift()! }) });
     await store.put('a', SMALL);
     expect([await store.get('a'), secrets, proxy.count(/^PUT/)]).toEqual([SMALL, [], 2]);
   });

@@ -1,4 +1,5 @@
 /** Tests the output of the diagnostic commands for a user who lacks the role monitor. */
+
 import { expect, it } from 'vitest';
 import { diagnoseCluster } from '../../../src/diagnose/checks/cluster-checks.js';
 import { ClusterSurveyor } from '../../../src/diagnose/cluster-surveyor.js';

@@ -1,10 +1,15 @@
-/** Every RPC and every HTTP route, against every kind of identity. The expectations are written down apart from the product's tables. */
+/**
+ * Every RPC and every HTTP route, against every kind of identity. The expectations are written down apart from the
+ * product's tables.
+ */
+
 import { beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { AuditLog } from '../../../src/auth/audit-log.js';
 import { Authenticator } from '../../../src/auth/authenticator.js';
-import { type Catalog, EMPTY_CATALOG } from '../../../src/auth/catalog.js';
 import { CATALOG_KEY } from '../../../src/auth/catalog-codec.js';
+import { type Catalog, EMPTY_CATALOG } from '../../../src/auth/catalog.js';
 import { PEER_PERMISSIONS } from '../../../src/auth/permissions.js';
+import { ANY_READER, markerPut, noncePut } from '../../../src/cluster-backup/follow/log-marker.js';
 import { FAMILY_DEFAULT, FAMILY_REPLICATED_SYSTEM } from '../../../src/engine/key.js';
 import { createNodeEnv } from '../../../src/env/node-env.js';
 import { sharedSecretOf } from '../../../src/env/shared-secret.js';
@@ -17,7 +22,6 @@ import { MEASURES } from '../../../src/pd/dashboard/traffic-history.js';
 import { WAITS_TO_BE_ADDED } from '../../../src/raftstore/region/bootstrap-agreement.js';
 import type { Call, Request } from '../../../src/rpc/messages/calls.js';
 import { BLANK_RECORD } from '../../../src/rpc/messages/cluster-record.js';
-import { ANY_READER, markerPut, noncePut } from '../../../src/cluster-backup/follow/log-marker.js';
 import { ClientConnection } from '../../../src/rpc/net/client-connection.js';
 import { serveRpc } from '../../../src/rpc/net/server.js';
 import { TurnOutbox } from '../../../src/rpc/net/turn-outbox.js';
@@ -106,18 +110,12 @@ async function expectAllowed(call: Call, expected: readonly Identity[], restoreR
   const sent = [...connections.values()].map((one) => ask(one, { ...requestOf(call), restoreRun }));
   const responses = await world.settled(Promise.all(sent));
   const allowed = EVERYBODY.filter((_, i) => responses[i]?.failure?.code !== 'NOKV_DENIED');
-  expect(allowed, JSON.stringify(call).slice(0, 300)).toEqual(
-    EVERYBODY.filter((name) => expected.includes(name)),
-  );
+  expect(allowed, JSON.stringify(call).slice(0, 300)).toEqual(EVERYBODY.filter((name) => expected.includes(name)));
   expect(served - before).toBe(call.kind === 'access' ? 0 : allowed.length);
 }
 
 /** Yields copies of a value, in each of which one field that `isChosen` accepts is replaced. */
-function* withOneField<T>(
-  value: T,
-  isChosen: (name: string, parent: object) => boolean,
-  by: unknown,
-): Iterable<T> {
+function* withOneField<T>(value: T, isChosen: (name: string, parent: object) => boolean, by: unknown): Iterable<T> {
   if (typeof value !== 'object' || value === null || value instanceof Uint8Array) return;
   for (const [name, field] of Object.entries(value) as [string, unknown][]) {
     const others = isChosen(name, value) ? [by] : withOneField(field, isChosen, by);
@@ -133,10 +131,7 @@ describe('an RPC', () => {
   const samples = Object.values(samplesAt(1, 1000)).flat();
   const ofRows = samples.filter(({ kind }) => [READERS, WRITERS].includes(ALLOWED[kind]));
   const ofAllKeys = ({ kind }: Call) => (ALLOWED[kind] === READERS ? ALL_READERS : ALL_WRITERS);
-  const [key, range] = [
-    Buffer.from('d'),
-    { family: FAMILY_DEFAULT, start: undefined, end: undefined },
-  ];
+  const [key, range] = [Buffer.from('d'), { family: FAMILY_DEFAULT, start: undefined, end: undefined }];
 
   it('is served for exactly the identities that may make it', async () => {
     for (const call of samples) {
@@ -148,10 +143,7 @@ describe('an RPC', () => {
     const noted = { ...record, lastBackup: { value: 5, revision: 1 } };
     await expectAllowed({ kind: 'record', merge: noted }, ALL_READERS);
     await expectAllowed({ kind: 'record', merge: { ...noted, bannedStores: [9] } }, ADMINS);
-    await expectAllowed(
-      { kind: 'record', merge: { ...record, lastBackup: { value: 5, revision: 2 ** 32 } } },
-      ADMINS,
-    );
+    await expectAllowed({ kind: 'record', merge: { ...record, lastBackup: { value: 5, revision: 2 ** 32 } } }, ADMINS);
     await expectAllowed({ kind: 'access', offer: undefined }, ADMINS);
     await expectAllowed({ kind: 'status' }, ADMINS, 7);
     await expectAllowed({ kind: 'timestamp', count: 257, above: 0, oldest: 0 }, ALL_WRITERS);
@@ -170,8 +162,7 @@ describe('an RPC', () => {
         // The key of a feed's position and the routing key of a resolution give access to no row.
         const isChosen = (name: string, parent: object): boolean =>
           (names as readonly string[]).includes(name) && !('version' in parent || 'step' in parent);
-        for (const variant of withOneField(call, isChosen, by))
-          await expectAllowed(variant, ofAllKeys(call));
+        for (const variant of withOneField(call, isChosen, by)) await expectAllowed(variant, ofAllKeys(call));
       }
     }
   });
@@ -179,10 +170,8 @@ describe('an RPC', () => {
   it('needs all keys for a hidden column family, and an administrator for the internal ones', async () => {
     const isFamily = (name: string): boolean => name === 'family';
     for (const call of ofRows) {
-      for (const variant of withOneField(call, isFamily, 0x60))
-        await expectAllowed(variant, ofAllKeys(call));
-      for (const variant of withOneField(call, isFamily, 0x11))
-        await expectAllowed(variant, ADMINS);
+      for (const variant of withOneField(call, isFamily, 0x60)) await expectAllowed(variant, ofAllKeys(call));
+      for (const variant of withOneField(call, isFamily, 0x11)) await expectAllowed(variant, ADMINS);
     }
   });
 
@@ -195,14 +184,12 @@ describe('an RPC', () => {
     const nonce = noncePut({ nonce: '0123456789abcdef', marks: '1:2:3:4:5,'.repeat(99) });
     await expectAllowed({ ...write, operations: [nonce] }, ALL_READERS);
     await expectAllowed({ ...write, operations: [{ ...nonce, key: put.key }] }, ALL_WRITERS);
-    for (const owner of ['', 'reader', 'readsAll2'])
+    for (const owner of ['', 'reader', 'readsAll2']) {
       await expectAllowed({ ...write, operations: [putOf(owner)] }, ALL_WRITERS);
-    for (const other of [
-      { key },
-      { value: key },
-      { family: FAMILY_DEFAULT, key: Buffer.from('z') },
-    ])
+    }
+    for (const other of [{ key }, { value: key }, { family: FAMILY_DEFAULT, key: Buffer.from('z') }]) {
       await expectAllowed({ ...write, operations: [{ ...put, ...other }] }, ALL_WRITERS);
+    }
     await expectAllowed({ ...write, clears: [range] }, ALL_WRITERS);
   });
 
@@ -226,9 +213,7 @@ describe('an RPC', () => {
   });
 
   it('is denied to every identity if the table does not list it', () => {
-    expect(
-      needOf(requestOf({ kind: 'new' } as unknown as Call), PEER_PERMISSIONS, BLANK_RECORD),
-    ).toBeDefined();
+    expect(needOf(requestOf({ kind: 'new' } as unknown as Call), PEER_PERMISSIONS, BLANK_RECORD)).toBeDefined();
   });
 });
 
@@ -259,9 +244,7 @@ describe('an HTTP route', () => {
     '/',
     '/page.js',
     '/page.css',
-    ...['cluster', 'page/cluster', 'member-alarms', ...OVERVIEWS, ...MEASURES].map(
-      (name) => `/api/${name}`,
-    ),
+    ...['cluster', 'page/cluster', 'member-alarms', ...OVERVIEWS, ...MEASURES].map((name) => `/api/${name}`),
   ];
   const ROUTES = {
     store: { ...OF_NODES, '/tso': ADMINS, '/api/cluster': ADMINS },
@@ -275,11 +258,7 @@ describe('an HTTP route', () => {
   /** Returns a function that lists the callers that pass the gate. */
   async function serve(node: 'store' | 'pd', catalog: Catalog, isUnknown = false) {
     const env = createNodeEnv();
-    const authenticator = new Authenticator(
-      env,
-      { catalog, isUnknown },
-      new AuditLog(new KeptLog(), env.clock),
-    );
+    const authenticator = new Authenticator(env, { catalog, isUnknown }, new AuditLog(new KeptLog(), env.clock));
     // The throttle has tests of its own.
     authenticator.throttle.waitMs = () => 0;
     authenticator.awaitCatalog = () => Promise.resolve(!isUnknown);
@@ -305,30 +284,18 @@ describe('an HTTP route', () => {
     };
   }
 
-  it.each(['store', 'pd'] as const)(
-    'of %s admits exactly the identities that may use it',
-    async (node) => {
-      const passedBy = await serve(node, world.catalogs[0]!);
-      for (const [path, expected] of Object.entries(ROUTES[node]) as [
-        string,
-        readonly string[],
-      ][]) {
-        expect(await passedBy(path), path).toEqual(
-          ANYBODY.filter((name) => expected.includes(name)),
-        );
-      }
-    },
-  );
+  it.each(['store', 'pd'] as const)('of %s admits exactly the identities that may use it', async (node) => {
+    const passedBy = await serve(node, world.catalogs[0]!);
+    for (const [path, expected] of Object.entries(ROUTES[node]) as [string, readonly string[]][]) {
+      expect(await passedBy(path), path).toEqual(ANYBODY.filter((name) => expected.includes(name)));
+    }
+  });
 
   it('gives the page the bounds of regions only for a caller who may read all keys', async () => {
     expect(await (await serve('pd', EMPTY_CATALOG))('/api/cluster', 'session:1')).toEqual(PEERS);
     const passedBy = await serve('pd', world.catalogs[0]!);
-    expect(await passedBy('/api/cluster', 'session:1')).toEqual(
-      EVERYBODY.filter((name) => MONITORS.includes(name)),
-    );
-    expect(await passedBy('/api/page/cluster', 'session:1')).toEqual(
-      EVERYBODY.filter((name) => ADMINS.includes(name)),
-    );
+    expect(await passedBy('/api/cluster', 'session:1')).toEqual(EVERYBODY.filter((name) => MONITORS.includes(name)));
+    expect(await passedBy('/api/page/cluster', 'session:1')).toEqual(EVERYBODY.filter((name) => ADMINS.includes(name)));
     expect(await passedBy('/api/page/cluster', '(hidden)')).toEqual(
       EVERYBODY.filter((name) => MONITORS.includes(name) && !ADMINS.includes(name)),
     );
@@ -337,23 +304,18 @@ describe('an HTTP route', () => {
   it('names a hot key only to a caller who may read all keys', async () => {
     expect(await (await serve('store', EMPTY_CATALOG))('/debug/vars', 'session:1')).toEqual(PEERS);
     const passedBy = await serve('store', world.catalogs[0]!);
-    expect(await passedBy('/debug/vars', 'session:1')).toEqual(
-      EVERYBODY.filter((name) => ADMINS.includes(name)),
-    );
+    expect(await passedBy('/debug/vars', 'session:1')).toEqual(EVERYBODY.filter((name) => ADMINS.includes(name)));
   });
 
   it('needs the secret for all but the probes, while the node does not know the users', async () => {
     const passedBy = await serve('pd', EMPTY_CATALOG, true);
-    for (const path of ['/metrics', '/debug/vars', '/tso'])
-      expect(await passedBy(path)).toEqual(PEERS);
-    for (const path of ['/health', '/livez', '/readyz'])
-      expect(await passedBy(path)).toEqual(ANYBODY);
+    for (const path of ['/metrics', '/debug/vars', '/tso']) expect(await passedBy(path)).toEqual(PEERS);
+    for (const path of ['/health', '/livez', '/readyz']) expect(await passedBy(path)).toEqual(ANYBODY);
   });
 
   it('needs the secret only for the page and for profiles, while there are no users', async () => {
     const passedBy = await serve('pd', EMPTY_CATALOG);
-    for (const path of ['/metrics', '/debug/vars', '/tso'])
-      expect(await passedBy(path)).toEqual(ANYBODY);
+    for (const path of ['/metrics', '/debug/vars', '/tso']) expect(await passedBy(path)).toEqual(ANYBODY);
     for (const path of ['/', '/api/cluster', '/debug/pprof/profile?seconds=0']) {
       expect(await passedBy(path)).toEqual(PEERS);
     }

@@ -1,4 +1,5 @@
 /** A simulated cluster whose nodes have a secret. Each node has its own copy of it, and all write to one audit log. */
+
 import type { Catalog } from '../../../src/auth/catalog.js';
 import { Login } from '../../../src/auth/login.js';
 import type { AdminOptions, ClusterAdmin } from '../../../src/client/admin/cluster-admin.js';

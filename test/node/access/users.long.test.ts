@@ -1,25 +1,26 @@
 /** Users on whole simulated clusters: what they can do, what they cannot reach indirectly, and how changes spread. */
+
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { CATALOG_KEY, encodeCatalog } from '../../../src/auth/catalog-codec.js';
 import * as edits from '../../../src/auth/catalog-edits.js';
-import { followCluster } from '../../../src/cluster-backup/follow/follow-cluster.js';
-import { Prng } from '../../../src/base/prng.js';
-import type { ClusterClient } from '../../../src/client/index.js';
-import { CallQueue } from '../../../src/client/routing/call-queue.js';
-import { resultOf } from '../../../src/client/cluster-calls.js';
-import type { ReachedCluster } from '../../../src/client/reach-cluster.js';
 import { openTarget } from '../../../src/backup/target/target.js';
+import { Prng } from '../../../src/base/prng.js';
+import { timestampOf, wallMsOf } from '../../../src/base/time/timestamp.js';
+import { resultOf } from '../../../src/client/cluster-calls.js';
+import type { ClusterClient } from '../../../src/client/index.js';
+import type { ReachedCluster } from '../../../src/client/reach-cluster.js';
+import { CallQueue } from '../../../src/client/routing/call-queue.js';
+import { followCluster } from '../../../src/cluster-backup/follow/follow-cluster.js';
 import { FAMILY_DEFAULT, FAMILY_REPLICATED_SYSTEM } from '../../../src/engine/key.js';
 import { decideLocks } from '../../../src/engine/region/stored-locks.js';
 import { findEvidence } from '../../../src/raftstore/recovery/txn-evidence.js';
-import { timestampOf, wallMsOf } from '../../../src/base/time/timestamp.js';
 import type { Call } from '../../../src/rpc/messages/calls.js';
 import type { TransactionId } from '../../../src/rpc/messages/txn.js';
-import { repetitions } from '../../support/depth.js';
 import { passwordOf } from '../../auth/catalogs.js';
 import { temporaryDirectory } from '../../env/temp-directory.js';
+import { repetitions } from '../../support/depth.js';
 import { text } from '../../support/utf8.js';
 import { credentialsOf, SECRET, SecuredWorld } from './secured-world.js';
 
@@ -107,15 +108,12 @@ describe('a user with prefixes', () => {
     const [app, other] = [await world.connectAs('app'), await world.connectAs('other')];
     const watch = app.watch({ prefix: 'x/' });
     await world.settled(other.put('b/1', 'hidden'));
-    await world.settled(
-      app.batch(['a/1', 'a/2', 'x/1'].map((key) => ({ type: 'put', key, value: 'v' }))),
-    );
+    await world.settled(app.batch(['a/1', 'a/2', 'x/1'].map((key) => ({ type: 'put', key, value: 'v' }))));
     const { value: change } = await world.settled(watch.next());
     expect(change?.type === 'put' && text(change.key)).toBe('x/1');
     await world.settled(
       app.transaction(async (txn) => {
-        for await (const { key } of txn.scan({ prefix: 'a/', reverse: true }))
-          txn.put(`x/${text(key)}`, 'v');
+        for await (const { key } of txn.scan({ prefix: 'a/', reverse: true })) txn.put(`x/${text(key)}`, 'v');
       }),
     );
     expect(await world.settled(app.count({ prefix: 'x/' }))).toBe(3);
@@ -140,8 +138,7 @@ describe('a user with prefixes', () => {
       () => app.watch({ prefix: 'b/' }).next(),
       () => app.batch(['a/3', 'y/1'].map((key) => ({ type: 'put', key, value: 'v' }))),
     ];
-    for (const call of denied)
-      await expect(world.settled<unknown>(call())).rejects.toMatchObject(DENIED);
+    for (const call of denied) await expect(world.settled<unknown>(call())).rejects.toMatchObject(DENIED);
     expect(await world.settled(app.count({ prefix: 'a/' }))).toBe(0);
     expect(world.audit.of('audit: denied')[0]).toMatchObject({ user: 'app', action: 'get' });
     const logged = JSON.stringify(world.audit.lines);
@@ -163,16 +160,11 @@ describe('a user with prefixes', () => {
 
   it('gets a lock resolved without learning or reaching its primary key', async () => {
     const world = await started();
-    const [owner, reader] = [
-      new Steps(world, await world.reachAs('other')),
-      await world.connectAs('reader'),
-    ];
+    const [owner, reader] = [new Steps(world, await world.reachAs('other')), await world.connectAs('reader')];
     const transaction = { startTs: await owner.timestamp(), primary: rowOf('b/primary') };
     for (const key of ['b/primary', 'y/1']) await owner.lock(transaction, key, 'new');
     const peeking = new Steps(world, await world.reachAs('reader'));
-    const unchanged = [
-      { family: FAMILY_DEFAULT, rows: { key: Buffer.from('y/1') }, since: 1, expiresAt: 0 },
-    ];
+    const unchanged = [{ family: FAMILY_DEFAULT, rows: { key: Buffer.from('y/1') }, since: 1, expiresAt: 0 }];
     const [startTs, commitTs] = [await peeking.timestamp(), await peeking.timestamp()];
     const { calls } = peeking.cluster;
     const check = { kind: 'validate', unchanged, startTs, commitTs } as const;
@@ -210,18 +202,14 @@ describe('a user with prefixes', () => {
     await app.settle(forged, 'y/1', 0);
     const commitTs = await owner.timestamp();
     // The forged rollback is not applied yet when the leader evaluates the commit.
-    const { store } = [...world.nodes.values()].find(
-      (node) => node.regions.peers.get(1)?.isLeader,
-    )!;
+    const { store } = [...world.nodes.values()].find((node) => node.regions.peers.get(1)?.isLeader)!;
     const request = { leftMs: 1000, regionId: 1, rangeVersion: 0, term: 0, requestId: undefined };
     const step = { kind: 'resolve', key: Buffer.from('b/1'), isExpired: false } as const;
     const calls: Call[] = [
       { ...step, transaction: forged, step: 'roll-back', commitTs: 0 },
       { ...step, transaction: real, step: 'commit', commitTs },
     ];
-    await world.settled(
-      Promise.all(calls.map((call) => store.handle({ ...request, call }, () => false))),
-    );
+    await world.settled(Promise.all(calls.map((call) => store.handle({ ...request, call }, () => false))));
     const values = await world.settled((await world.connectAs('other')).getMany(['b/1', 'y/1']));
     expect(values.map(text)).toEqual(['new', 'new']);
   });
@@ -252,19 +240,16 @@ describe('a user with prefixes', () => {
       const call = { kind: 'timestamp', count, above: 0, oldest: 0 } as const;
       const { calls } = app.cluster;
       for (let round = 0; round < 5; round++) {
-        const requests = Array.from({ length: count > 256 ? 1 : 400 }, () =>
-          calls.run('test', call, 0),
-        );
+        const requests = Array.from({ length: count > 256 ? 1 : 400 }, () => calls.run('test', call, 0));
         await world.settled(Promise.allSettled(requests));
         // PD's time follows the versions of the regions.
-        for (const key of ['a/1', 'a/2'])
+        for (const key of ['a/1', 'a/2']) {
           await app.send({ kind: 'write', conditions: [], operations: [putOf(key, 'v')] });
+        }
       }
       const endMs = wallMsOf(await app.timestamp());
       expect(endMs - beganMs - (world.world.nowUs - beganUs) / 1000).toBeLessThan(10);
-      const many = Array.from({ length: 3_000 }, () =>
-        calls.timestamps.next(0, calls.nowMs() + 1000),
-      );
+      const many = Array.from({ length: 3_000 }, () => calls.timestamps.next(0, calls.nowMs() + 1000));
       expect(new Set(await world.settled(Promise.all(many))).size).toBe(3_000);
     },
   );
@@ -297,9 +282,7 @@ it('a user who may read all keys can take and follow backups', async () => {
   const env = world.clientEnv();
   const target = await world.settled(openTarget(env, '/backups'));
   const credentials = credentialsOf('backup');
-  const follower = await world.settled(
-    followCluster(env, world.addresses, target, { credentials }),
-  );
+  const follower = await world.settled(followCluster(env, world.addresses, target, { credentials }));
   // The log cannot advance until the lock of this dead client is resolved.
   await owner.lock({ startTs: await owner.timestamp(), primary: rowOf('b/1') }, 'b/1', 'lost');
   await world.settled((await world.connectAs('app')).put('x/1', 'v'));
@@ -321,19 +304,13 @@ describe('a revocation', () => {
     );
     await world.change((catalog) => edits.revokePrefix(catalog, 'reader', Buffer.from('y/')));
     await world.settled(other.put('y/1', 'after the revocation'));
-    expect(await world.settled(waiting)).toMatchObject([
-      { reason: DENIED },
-      { value: { value: { rows: [{}] } } },
-    ]);
+    expect(await world.settled(waiting)).toMatchObject([{ reason: DENIED }, { value: { value: { rows: [{}] } } }]);
   });
 
   it('reaches open connections and waiting watches', async () => {
     const world = await started();
     const [reader, other] = [await world.connectAs('reader'), await world.connectAs('other')];
-    const [revoked, removed] = [
-      reader.watch({ prefix: 'y/' }).next(),
-      other.watch({ prefix: 'b/' }).next(),
-    ];
+    const [revoked, removed] = [reader.watch({ prefix: 'y/' }).next(), other.watch({ prefix: 'b/' }).next()];
     for (const waiting of [revoked, removed]) waiting.catch(() => undefined);
     await world.pass(500);
     await world.change((catalog) => edits.revokeRole(catalog, 'reader', 'reader'));
@@ -347,17 +324,15 @@ describe('a revocation', () => {
 
   it('of the administrator who makes it is confirmed by all nodes', async () => {
     const world = await started();
-    const removing = world
-      .admin(credentialsOf('root'))
-      .changeCatalog((catalog) => edits.removeUser(catalog, 'root'));
+    const removing = world.admin(credentialsOf('root')).changeCatalog((catalog) => edits.removeUser(catalog, 'root'));
     expect((await world.settled(removing)).unconfirmed).toEqual([]);
     expect(world.audit.of('audit: admin request').at(-1)).toMatchObject({
       user: 'root',
       action: 'access',
     });
-    expect(
-      world.audit.of('audit: users changed').filter(({ change }) => change === 'remove user root'),
-    ).toHaveLength(4);
+    expect(world.audit.of('audit: users changed').filter(({ change }) => change === 'remove user root')).toHaveLength(
+      4,
+    );
   });
 });
 
@@ -365,9 +340,7 @@ it('does not take a denial for a confirmation from a node that has missed earlie
   const world = await started();
   world.nodes.get(3)!.cluster.access.adopt = () => Promise.resolve();
   await world.change((catalog) => edits.grantRole(catalog, 'app', 'admin'));
-  const removing = world
-    .admin(credentialsOf('app'))
-    .changeCatalog((catalog) => edits.removeUser(catalog, 'other'));
+  const removing = world.admin(credentialsOf('app')).changeCatalog((catalog) => edits.removeUser(catalog, 'other'));
   expect((await world.settled(removing)).unconfirmed).toEqual(['store 3']);
 });
 
@@ -404,10 +377,7 @@ describe('the catalog', () => {
       operations,
     });
     await world.restart(3);
-    await world.until(
-      () => world.catalogs.every(({ revision }) => revision === after.revision),
-      4_000,
-    );
+    await world.until(() => world.catalogs.every(({ revision }) => revision === after.revision), 4_000);
   });
 
   it('lets users log in at a node that has restarted alone after a power loss', async () => {
@@ -421,9 +391,7 @@ describe('the catalog', () => {
 
   it('survives the loss of its row', async () => {
     const world = await started();
-    const operations = [
-      { type: 'del', family: FAMILY_REPLICATED_SYSTEM, key: CATALOG_KEY } as const,
-    ];
+    const operations = [{ type: 'del', family: FAMILY_REPLICATED_SYSTEM, key: CATALOG_KEY } as const];
     await new Steps(world, await world.reachAs('root')).send({
       kind: 'write',
       conditions: [],

@@ -1,4 +1,7 @@
-/** Members of PD run the repairs of a store, although a plain status call makes them answer with the routes of the data. */
+/**
+ * Members of PD run the repairs of a store, although a plain status call makes them answer with the routes of the data.
+ */
+
 import { expect, it } from 'vitest';
 import { storeCalls } from '../../../src/node/store/store-calls.js';
 import { PD_REGION, pdStoreId } from '../../../src/rpc/pd-region.js';

@@ -1,4 +1,5 @@
 /** Drives PD's cluster page with Playwright, in a Chromium that is installed on the machine. */
+
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -9,17 +10,17 @@ import { SILENT_LOG } from '../../../src/base/env.js';
 import { ClusterAdmin } from '../../../src/client/admin/cluster-admin.js';
 import { createNodeEnv } from '../../../src/env/node-env.js';
 import { sharedSecretOf } from '../../../src/env/shared-secret.js';
+import { type MetricsServer, startMetricsServer } from '../../../src/metrics/metrics-server.js';
 import { gateOf } from '../../../src/node/access/http-gate.js';
+import { type PdMember, startPdMember } from '../../../src/node/pd/member.js';
+import { pageFiles } from '../../../src/node/pd/page-files.js';
+import { MEMBER_ALARMS_VIEW, PdSite } from '../../../src/node/pd/pd-site.js';
 import { memberAlarms } from '../../../src/node/pd/serve-pd.js';
 import type { FindingView, NodesView, TrafficView } from '../../../src/pd/dashboard/view-types.js';
 import { PdLink } from '../../../src/pd/link/pd-link.js';
 import type { RegionStatus } from '../../../src/rpc/messages/status.js';
-import { type MetricsServer, startMetricsServer } from '../../../src/metrics/metrics-server.js';
-import { type PdMember, startPdMember } from '../../../src/node/pd/member.js';
-import { pageFiles } from '../../../src/node/pd/page-files.js';
-import { MEMBER_ALARMS_VIEW, PdSite } from '../../../src/node/pd/pd-site.js';
-import { succeeds } from '../../support/outcomes.js';
 import { regionOf, statusOf } from '../../pd/reports.js';
+import { succeeds } from '../../support/outcomes.js';
 import { freePort } from '../../support/ports.js';
 import { findProgram, has } from '../../support/requires.js';
 
@@ -126,8 +127,7 @@ async function closePage(): Promise<void> {
   rmSync(workdir, { recursive: true, force: true });
 }
 
-const textOf = (selector: string): Promise<string | null> =>
-  page.locator(selector).first().textContent();
+const textOf = (selector: string): Promise<string | null> => page.locator(selector).first().textContent();
 
 /** The red, green, blue and alpha of each pixel in the first row of a canvas. */
 async function pixelsOf(from: Page, id: string): Promise<number[][]> {
@@ -182,23 +182,17 @@ describe.runIf(has('Chromium', executablePath !== undefined))('the page in a bro
     async (colorScheme) => {
       const httpCredentials = { username: 'me', password: SECRET };
       await using fresh = await (browser as Browser).newPage({ httpCredentials, colorScheme });
-      await fresh.route('**/api/page/writtenBytes', (route) =>
-        route.fulfill({ json: FIRST_MINUTE }),
-      );
+      await fresh.route('**/api/page/writtenBytes', (route) => route.fulfill({ json: FIRST_MINUTE }));
       await fresh.goto((http as MetricsServer).url);
       await fresh.locator('#keys li').waitFor();
       const pixels = await pixelsOf(fresh, 'map');
       // Only the last of ten minutes is known, and the others are transparent.
       expect(pixels.map(([, , , alpha]) => alpha)).toEqual([0, 0, 0, 0, 0, 0, 0, 0, 0, 255]);
       const ramp = await pixelsOf(fresh, 'ramp');
-      const [cell = 0, least = 0, most = 0] = [pixels.at(-1), ramp[0], ramp.at(-1)].map(
-        (pixel) => pixel?.[1],
-      );
+      const [cell = 0, least = 0, most = 0] = [pixels.at(-1), ramp[0], ramp.at(-1)].map((pixel) => pixel?.[1]);
       expect((cell - least) / (most - least)).toBeLessThan(0.25);
       expect((await fresh.locator('#map').boundingBox())?.height).toBeLessThan(100);
-      expect(await fresh.locator('#empty').innerText()).toMatch(
-        /^The history begins at \d\d:\d\d\./,
-      );
+      expect(await fresh.locator('#empty').innerText()).toMatch(/^The history begins at \d\d:\d\d\./);
     },
   );
 
@@ -238,18 +232,14 @@ describe.runIf(has('Chromium', executablePath !== undefined))('the page in a bro
       live.setDefaultTimeout(0);
       await live.goto(`http://${address}`);
       for (const name of ['create', 'follow']) {
-        const command = new RegExp(
-          `^nokv backup ${name} --cluster [\\d.]+:\\d+ --to\\s+\\./backups$`,
-        );
+        const command = new RegExp(`^nokv backup ${name} --cluster [\\d.]+:\\d+ --to\\s+\\./backups$`);
         await live.locator('#no-backup').getByText(command).waitFor();
       }
       const lineOf = (id: number) => live.locator(`.diskBytes path[data-store="${id}"]`);
       const victim = await cluster.busiest(cluster.stores);
       const { storeId } = victim;
       await lineOf(storeId).waitFor({ state: 'attached' });
-      expect(await live.locator('#load-note').innerText()).toMatch(
-        /^The history begins at \d\d:\d\d, when PD elected/,
-      );
+      expect(await live.locator('#load-note').innerText()).toMatch(/^The history begins at \d\d:\d\d, when PD elected/);
       expect(await live.locator('#load-times span').count()).toBeGreaterThan(3);
       await cluster.end(victim, 'SIGKILL');
       const row = live.locator('#values tr', { hasText: `store ${storeId}` });

@@ -5,11 +5,7 @@ import { PdSite } from '../../../src/node/pd/pd-site.js';
 const files = { html: '<html>', style: 'a{}', script: 'go()' };
 const view = (name: string): Promise<string> => Promise.resolve(JSON.stringify({ name }));
 
-async function statusOf(
-  site: PdSite,
-  headers: IncomingHttpHeaders,
-  path = '/api/cluster',
-): Promise<unknown> {
+async function statusOf(site: PdSite, headers: IncomingHttpHeaders, path = '/api/cluster'): Promise<unknown> {
   return (await site.answer(path, headers))?.status;
 }
 

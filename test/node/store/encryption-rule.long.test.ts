@@ -1,4 +1,5 @@
 /** A cluster remembers that its stores have keys, and then refuses a new store without one. */
+
 import { describe, expect, it } from 'vitest';
 import { encryptionRuleOf, withEncryptionRule } from '../../../src/rpc/messages/key-rule.js';
 import { type ClusterOptions, SimulatedCluster } from '../../support/simulated-cluster.js';
@@ -8,15 +9,11 @@ const rulesOf = ({ nodes }: SimulatedCluster): string[] => [
 ];
 const untilRule = (cluster: SimulatedCluster, rule: string) =>
   cluster.until(() => rulesOf(cluster).join() === rule, 60_000);
-const failureOf = (cluster: SimulatedCluster, storeId: number) =>
-  cluster.nodes.get(storeId)?.store.failure;
+const failureOf = (cluster: SimulatedCluster, storeId: number) => cluster.nodes.get(storeId)?.store.failure;
 const isVoter = (cluster: SimulatedCluster, storeId: number): boolean =>
   (cluster.peer(storeId)?.region.applied ?? 0) > 0;
 
-async function start(
-  isEncrypted: boolean,
-  options: ClusterOptions = {},
-): Promise<SimulatedCluster> {
+async function start(isEncrypted: boolean, options: ClusterOptions = {}): Promise<SimulatedCluster> {
   const cluster = new SimulatedCluster(options);
   cluster.world.isEncrypted = isEncrypted;
   await cluster.start();
@@ -25,11 +22,7 @@ async function start(
 }
 
 /** Lets a store join again on an empty disk, with a key, with none, or with an explicit "none". */
-async function replaceDisk(
-  cluster: SimulatedCluster,
-  storeId: number,
-  key: boolean | 'none',
-): Promise<void> {
+async function replaceDisk(cluster: SimulatedCluster, storeId: number, key: boolean | 'none'): Promise<void> {
   cluster.kill(storeId);
   const machine = cluster.machine(storeId);
   machine.replaceDisk();
@@ -38,9 +31,7 @@ async function replaceDisk(
     address: machine.address,
     start: () => ({ env: { ...machine.start().env, keys: { encryptionKey: [] } } }),
   } as unknown as typeof machine;
-  await cluster.settled(
-    cluster.startStore(storeId, { isJoining: true }, key === 'none' ? withNone : machine),
-  );
+  await cluster.settled(cluster.startStore(storeId, { isJoining: true }, key === 'none' ? withNone : machine));
 }
 
 describe('an encrypted cluster', () => {
@@ -60,9 +51,7 @@ describe('an encrypted cluster', () => {
         .list('/store')
         .map((name) => `/store/${name}`)
         .filter((path) => fs.stat(path)?.isFile);
-    expect(
-      paths().filter((path) => Buffer.from(fs.readFile(path)).includes('a secret row')),
-    ).toEqual([]);
+    expect(paths().filter((path) => Buffer.from(fs.readFile(path)).includes('a secret row'))).toEqual([]);
   });
 
   it('admits a store with "none", which later restarts without it', async () => {
@@ -192,9 +181,7 @@ it('a refused store that gets a key is told to empty its workdir', async () => {
     address: machine.address,
     start: () => ({ env: { ...machine.start().env, keys: cluster.storeEnvs.get(1)!.keys } }),
   } as unknown as typeof machine;
-  await expect(
-    cluster.settled(cluster.startStore(3, { isJoining: true }, withKey)),
-  ).rejects.toMatchObject({
+  await expect(cluster.settled(cluster.startStore(3, { isJoining: true }, withKey))).rejects.toMatchObject({
     details: { reason: 'not-encrypted' },
     hint: expect.stringMatching(/empty the workdir.*do not trust it/) as string,
   });

@@ -1,21 +1,25 @@
 /** `nokv stores rejoin`, and the refusal of a second process under one store id. */
+
 import { describe, expect, it } from 'vitest';
 import { NokvError } from '../../../src/base/errors.js';
+import { WORKDIR_KEY_NAMES } from '../../../src/base/files/marker-names.js';
 import { replaceTextSteps } from '../../../src/base/files/replace-file.js';
 import { runBlocking } from '../../../src/base/files/sync-steps.js';
 import { ClusterAdmin } from '../../../src/client/admin/cluster-admin.js';
-import { WORKDIR_KEY_NAMES } from '../../../src/base/files/marker-names.js';
-import { setAsideSteps } from '../../../src/raftstore/lifecycle/set-aside.js';
 import { type Rejoined, rejoinStore } from '../../../src/node/store/rejoin.js';
-import { expectError, rejectionOf } from '../../support/outcomes.js';
-import { RepairWorld, WORKDIR } from '../../raftstore/repair-world.js';
-import { regionsCutAt } from '../../support/simulated-world.js';
+import { setAsideSteps } from '../../../src/raftstore/lifecycle/set-aside.js';
 import { fingerprint } from '../../crash/simulation.js';
+import { RepairWorld, WORKDIR } from '../../raftstore/repair-world.js';
+import { expectError, rejectionOf } from '../../support/outcomes.js';
+import { regionsCutAt } from '../../support/simulated-world.js';
 
 const ALL = [1, 2, 3];
 const REPAIR_MS = 10_000;
 
-/** Runs the command on the machine of store 3. With `calls`, it is killed at that disk call, and the result is undefined. */
+/**
+ * Runs the command on the machine of store 3. With `calls`, it is killed at that disk call, and the result is
+ * undefined.
+ */
 async function rejoin(world: RepairWorld, calls = 0): Promise<Rejoined | undefined> {
   const machine = world.machine(3);
   const { env } = machine.start();
@@ -47,9 +51,7 @@ describe('rejoinStore', () => {
     await expect(world.restart(3)).rejects.toMatchObject({ code: 'NOKV_CORRUPTION', hint });
     world.kill(3);
     expect(await rejoin(world)).toEqual({ storeId: 3, oldFiles: '/store/set-aside-1' });
-    expect(world.machine(3).disk.list(folder.replace(WORKDIR, '/store/set-aside-1'))).toContain(
-      name,
-    );
+    expect(world.machine(3).disk.list(folder.replace(WORKDIR, '/store/set-aside-1'))).toContain(name);
     await world.restart(3);
     await world.until(() => world.isWhole(ALL), REPAIR_MS);
     expect(await world.getFrom(3, 'k')).toBe('v');
@@ -118,12 +120,7 @@ describe('rejoinStore', () => {
     expect(code).toBe('NOKV_MODE');
     world.kill(3);
     runBlocking(
-      replaceTextSteps(
-        world.machine(3).disk,
-        WORKDIR,
-        'MODE.json',
-        /\{.*\}/.exec(hint)![0].replace('N', '3'),
-      ),
+      replaceTextSteps(world.machine(3).disk, WORKDIR, 'MODE.json', /\{.*\}/.exec(hint)![0].replace('N', '3')),
     );
     await world.restart(3);
     expect(await world.getFrom(3, 'k')).toBe('v');
@@ -162,10 +159,7 @@ describe('rejoinStore', () => {
     const before = world.machine(3).disk.list(WORKDIR);
     const refused = rejoin(world);
     await expect(refused).rejects.toThrow(reason);
-    await expect(refused).rejects.toHaveProperty(
-      'hint',
-      expect.stringContaining('nokv recover plan'),
-    );
+    await expect(refused).rejects.toHaveProperty('hint', expect.stringContaining('nokv recover plan'));
     expect(world.machine(3).disk.list(WORKDIR)).toEqual(
       expect.arrayContaining(before.filter((name) => name !== 'LOCK')),
     );
@@ -196,8 +190,7 @@ describe('a second process under one store id', () => {
     for (const id of ALL) world.net.link(clone.address, world.machine(id).address).cut();
     await world.startElsewhere(3, CLONE);
     world.net.healAll();
-    const hasAlarm = (): boolean =>
-      world.nodes.get(1)?.regions.alarms.has('duplicate-store') === true;
+    const hasAlarm = (): boolean => world.nodes.get(1)?.regions.alarms.has('duplicate-store') === true;
     await world.until(hasAlarm, REPAIR_MS);
     clone.die({ kind: 'kill' });
     await world.until(() => !hasAlarm(), REPAIR_MS);

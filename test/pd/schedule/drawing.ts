@@ -3,21 +3,18 @@
  *
  *     store 1 host=a silent=40m drained free=1000
  *     region 7 20 on 1* 2 3! 4?       20 MiB; store 1 leads and gets no response from store 3; store 4 is a learner
- *                                     (3x: store 3 runs, and has lost its replica); young=10s when its members changed 10 s ago
- *                                     rows=900 a second, for clients; split=10m when its range changed 10 min ago
- *                                     3+: store 3 is silent towards PD, but answers the leader; stale: no current leader reports
+ *                                     (3x: store 3 runs, and has lost its replica); young=10s when its members changed
+ *                                     10 s ago rows=900 a second, for clients; split=10m when its range changed 10 min
+ *                                     ago 3+: store 3 is silent towards PD, but answers the leader; stale: no current
+ *                                     leader reports
  *     store 3 unfit                   the store has an alarm for its disk
  *     store 2 unheard                 the store has not reported to this leader of PD
  */
+
 import { MIB } from '../../../src/base/limits.js';
 import type { Operator, Refusal } from '../../../src/pd/schedule/operator.js';
 import { placeText } from '../../../src/pd/schedule/operator.js';
-import {
-  type ClusterSnapshot,
-  type RegionInfo,
-  type StoreInfo,
-  SILENT_MS,
-} from '../../../src/pd/schedule/snapshot.js';
+import { type ClusterSnapshot, type RegionInfo, type StoreInfo, SILENT_MS } from '../../../src/pd/schedule/snapshot.js';
 
 const LONG_MS = 3_600_000;
 const UNITS: Readonly<Record<string, number>> = { s: 1000, m: 60_000, h: 3_600_000 };

@@ -2,15 +2,15 @@ import { describe, expect, it } from 'vitest';
 import { MIB } from '../../../src/base/limits.js';
 import { Prng } from '../../../src/base/prng.js';
 import type { Operator } from '../../../src/pd/schedule/operator.js';
+import { schedule } from '../../../src/pd/schedule/schedule.js';
 import {
   DEFAULT_SCHEDULE,
   type ClusterSnapshot,
   type RegionInfo,
   weightOf,
 } from '../../../src/pd/schedule/snapshot.js';
-import { schedule } from '../../../src/pd/schedule/schedule.js';
-import { repetitions } from '../../support/depth.js';
 import { runDataDriven } from '../../support/datadriven.js';
+import { repetitions } from '../../support/depth.js';
 import { operatorText, readDrawing, readMs, refusalText } from './drawing.js';
 
 describe('schedule', () => {
@@ -46,9 +46,7 @@ describe('schedule', () => {
         expect(Math.max(...shares) / Math.min(...shares)).toBeLessThanOrEqual(1.1);
       }
       // No region is moved twice.
-      const moved = steps
-        .filter(({ kind }) => kind === 'move')
-        .map(({ regionId, from }) => `${regionId} ${from}`);
+      const moved = steps.filter(({ kind }) => kind === 'move').map(({ regionId, from }) => `${regionId} ${from}`);
       expect(new Set(moved).size).toBe(moved.length);
     },
   );
@@ -58,23 +56,21 @@ describe('schedule', () => {
     [100, 4, 0],
     [3000, 4, 24],
     [3000, 60, 4],
-  ])(
-    'with %i regions and %i running transfers to an empty store, starts %i more',
-    (regions, count, more) => {
-      const view = randomView(new Prng(1), 3, regions);
-      const running = view.regions.slice(0, count).map(({ regionId, leader }): Operator => ({
-        kind: 'lead',
-        regionId,
-        from: leader,
-        to: 3,
-        reason: '',
-      }));
-      const { operators } = schedule(view, DEFAULT_SCHEDULE, running);
-      expect(operators.filter(({ to }) => to === 3)).toHaveLength(more);
-    },
-  );
+  ])('with %i regions and %i running transfers to an empty store, starts %i more', (regions, count, more) => {
+    const view = randomView(new Prng(1), 3, regions);
+    const running = view.regions.slice(0, count).map(({ regionId, leader }): Operator => ({
+      kind: 'lead',
+      regionId,
+      from: leader,
+      to: 3,
+      reason: '',
+    }));
+    const { operators } = schedule(view, DEFAULT_SCHEDULE, running);
+    expect(operators.filter(({ to }) => to === 3)).toHaveLength(more);
+  });
 
-  // The seeds are fixed, because a busy region has a load of up to 4,000, and other seeds leave a difference of almost that much.
+  // The seeds are fixed, because a busy region has a load of up to 4,000, and other seeds leave a difference of almost
+  // that much.
   it.each([1, 2, 3])('spreads the load of busy regions: seed %i', (seed) => {
     const random = new Prng(seed);
     const { view: still } = settle(randomView(random, 3, 100));
@@ -157,9 +153,7 @@ function after(region: RegionInfo, operator: Operator | undefined): RegionInfo {
 }
 
 const sharesOf = (view: ClusterSnapshot, share: (region: RegionInfo, id: number) => number) =>
-  view.stores.map(({ storeId }) =>
-    view.regions.reduce((sum, region) => sum + share(region, storeId), 0),
-  );
+  view.stores.map(({ storeId }) => view.regions.reduce((sum, region) => sum + share(region, storeId), 0));
 const sizesOf = (view: ClusterSnapshot): readonly number[] =>
   sharesOf(view, (region, id) => (region.voters.includes(id) ? weightOf(region) : 0));
 const leadersOf = (view: ClusterSnapshot): readonly number[] =>

@@ -2,11 +2,10 @@
  * Input that cannot be right: refused with a typed error or ignored as docs/internals/raft-core.md says, never
  * a TypeError, never a log that changed.
  */
+
 import { describe, expect, it } from 'vitest';
 import { NokvError, RaftError } from '../../../src/base/errors.js';
 import { Prng } from '../../../src/base/prng.js';
-import { expectError, thrownBy } from '../../support/outcomes.js';
-import { describeEntries } from '../harness/describe.js';
 import {
   ConfState,
   ENTRY_CONF_CHANGE_V2,
@@ -33,6 +32,8 @@ import {
   type RaftStorage,
 } from '../../../src/raft/core/index.js';
 import { seeds } from '../../support/depth.js';
+import { expectError, thrownBy } from '../../support/outcomes.js';
+import { describeEntries } from '../harness/describe.js';
 import { MemoryStorage } from '../harness/memory-storage.js';
 import { Cluster, newNode, RANDOM, type Member } from './cluster.js';
 
@@ -79,11 +80,7 @@ describe('step refuses', () => {
       message(MSG_APP, 2, { index: 3, logTerm: 1, entries: [entry(1, 4), entry(1, 6)] }),
       'invalid',
     ],
-    [
-      'decreasing terms',
-      message(MSG_APP, 2, { index: 3, logTerm: 2, entries: [entry(1, 4)] }),
-      'invalid',
-    ],
+    ['decreasing terms', message(MSG_APP, 2, { index: 3, logTerm: 2, entries: [entry(1, 4)] }), 'invalid'],
     ['entries of a future term', message(MSG_APP, 2, { entries: [entry(9, 1)] }), 'invalid'],
     ['a previous entry of a future term', message(MSG_APP, 2, { logTerm: 3 }), 'invalid'],
     ['a proposal without entries', message(MSG_PROP, 2, { term: 0 }), 'invalid'],
@@ -99,17 +96,9 @@ describe('step refuses', () => {
     ['a local message', message(0, 2), 'local-message'],
     ['a storage response from another peer', message(MSG_STORAGE_APPEND_RESP, 2), 'local-message'],
     ['a response from an unknown peer', message(MSG_APP_RESP, 9), 'unknown-peer'],
-    [
-      'values of other types',
-      message(MSG_APP, 2, { entries: 'x' as unknown as Entry[] }),
-      'invalid',
-    ],
+    ['values of other types', message(MSG_APP, 2, { entries: 'x' as unknown as Entry[] }), 'invalid'],
     ['malformed entries', message(MSG_APP, 2, { entries: [{} as unknown as Entry] }), 'invalid'],
-    [
-      'a malformed snapshot',
-      message(MSG_SNAP, 2, { snapshot: {} as unknown as Snapshot }),
-      'invalid',
-    ],
+    ['a malformed snapshot', message(MSG_SNAP, 2, { snapshot: {} as unknown as Snapshot }), 'invalid'],
   ];
 
   it.each(cases)('%s', (_name, m, reason) => {
@@ -290,10 +279,7 @@ describe('random messages', () => {
     const small = (): number => (random.chance(1, 8) ? number() : random.below(6));
     let member = newNode(1, [1, 2, 3], { preVote: random.chance(1, 2) });
     for (let i = 0; i < 4000; i++) {
-      const m = new Message(
-        small() % 2 === 0 ? MSG_APP : random.below(MESSAGE_TYPE_NAMES.length),
-        1,
-      );
+      const m = new Message(small() % 2 === 0 ? MSG_APP : random.below(MESSAGE_TYPE_NAMES.length), 1);
       m.from = small();
       m.term = small();
       m.logTerm = small();

@@ -2,6 +2,7 @@
  * A few replicas in memory, moved to a standstill: for tests of what scripts cannot say. Deterministic;
  * messages are delivered in order, unless a filter drops them.
  */
+
 import {
   ConfState,
   decodeEntryChange,

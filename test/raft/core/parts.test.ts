@@ -1,15 +1,11 @@
 /** The parts of the core against obvious models: quorums, windows, codecs, text, the stored log. */
+
 import { describe, expect, it } from 'vitest';
 import { RaftError } from '../../../src/base/errors.js';
 import { Prng } from '../../../src/base/prng.js';
-import {
-  decodeConfChangeV1,
-  decodeConfChangeV2,
-  encodeConfChange,
-} from '../../../src/raft/core/conf-change-codec.js';
+import { decodeConfChangeV1, decodeConfChangeV2, encodeConfChange } from '../../../src/raft/core/conf-change-codec.js';
 import { confChange, confChangeV2 } from '../../../src/raft/core/conf-change.js';
 import { ConfChanger, restoreMembership } from '../../../src/raft/core/conf-changer.js';
-import { confChangesText } from '../harness/describe.js';
 import {
   countWithin,
   EMPTY_DATA,
@@ -23,11 +19,12 @@ import {
 import { quoteBytes } from '../../../src/raft/core/go-text.js';
 import { INDEX_MAX, NODE_ID_MAX, NO_LIMIT, TERM_MAX } from '../../../src/raft/core/ids.js';
 import { Inflights } from '../../../src/raft/core/inflights.js';
-import { MemoryStorage } from '../harness/memory-storage.js';
 import { JointConfig, MajorityConfig } from '../../../src/raft/core/quorum.js';
 import { ConfState, equalConfStates, Snapshot } from '../../../src/raft/core/state.js';
 import { ProgressTracker } from '../../../src/raft/core/tracker.js';
 import { seeds } from '../../support/depth.js';
+import { confChangesText } from '../harness/describe.js';
+import { MemoryStorage } from '../harness/memory-storage.js';
 
 /** Runs with a fresh generator per round; a failure names the seed of its round. */
 function rounds(run: (random: Prng) => void): void {
@@ -184,9 +181,9 @@ describe('entrySize', () => {
   it('limits a run of entries, but never below one', () => {
     const entries = [1, 2, 3].map((index) => new Entry(ENTRY_NORMAL, 1, index, data(10)));
     const size = entriesSize(entries);
-    expect(
-      [0, 1, 31, 32, size - 1, size, NO_LIMIT].map((max) => countWithin(entries, max)),
-    ).toEqual([1, 1, 1, 2, 2, 3, 3]);
+    expect([0, 1, 31, 32, size - 1, size, NO_LIMIT].map((max) => countWithin(entries, max))).toEqual([
+      1, 1, 1, 2, 2, 3, 3,
+    ]);
     expect(countWithin([], 5)).toBe(0);
   });
 });
@@ -212,10 +209,7 @@ describe('quoteBytes', () => {
 
 describe('MemoryStorage', () => {
   const run = (from: number, to: number, term: number): Entry[] =>
-    Array.from(
-      { length: to - from + 1 },
-      (_, i) => new Entry(ENTRY_NORMAL, term, from + i, NO_DATA),
-    );
+    Array.from({ length: to - from + 1 }, (_, i) => new Entry(ENTRY_NORMAL, term, from + i, NO_DATA));
   const filled = (): MemoryStorage => {
     const storage = new MemoryStorage();
     storage.applySnapshot(new Snapshot(3, 3, new ConfState([1]), NO_DATA));

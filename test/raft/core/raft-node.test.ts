@@ -1,4 +1,7 @@
-/** Covers what the interaction scripts cannot express: reads, byte limits, forwarding, bootstrap and duplicate messages. */
+/**
+ * Covers what the interaction scripts cannot express: reads, byte limits, forwarding, bootstrap and duplicate messages.
+ */
+
 import { describe, expect, it } from 'vitest';
 import { ProposalDroppedError, RaftError } from '../../../src/base/errors.js';
 import {
@@ -41,12 +44,7 @@ describe('readIndex', () => {
     cluster.node(1).readIndex(utf8('r2'));
     cluster.settle();
     expect(
-      cluster
-        .member(1)
-        .reads.map(({ index, requestContext }) => [
-          index,
-          new TextDecoder().decode(requestContext),
-        ]),
+      cluster.member(1).reads.map(({ index, requestContext }) => [index, new TextDecoder().decode(requestContext)]),
     ).toEqual([
       [commit, 'r1'],
       [commit, 'r2'],
@@ -149,12 +147,7 @@ describe('an unacknowledged append under constant reads', () => {
     cluster.node(1).readIndex(utf8('c'));
     cluster.node(1).tick();
     cluster.settle();
-    expect(sent(MSG_HEARTBEAT).map(({ context }) => context.length > 0)).toEqual([
-      true,
-      true,
-      true,
-      true,
-    ]);
+    expect(sent(MSG_HEARTBEAT).map(({ context }) => context.length > 0)).toEqual([true, true, true, true]);
     expect(texts(cluster.member(3).applied)).toEqual(['lost']);
   });
 
@@ -317,9 +310,7 @@ describe('conf changes', () => {
     expect(() => cluster.node(1).applyConfChange(leave)).toThrow("can't leave a non-joint config");
     const wrong = confChangeV2([{ type: 9, nodeId: 2 }]);
     expect(() => cluster.node(1).applyConfChange(wrong)).toThrow(RaftError);
-    expect(() => cluster.node(1).applyConfChange(confChange(CONF_ADD_LEARNER, 2 ** 53))).toThrow(
-      RaftError,
-    );
+    expect(() => cluster.node(1).applyConfChange(confChange(CONF_ADD_LEARNER, 2 ** 53))).toThrow(RaftError);
     expect(String(cluster.node(1).status().config)).toBe(before);
     expect(cluster.node(1).failure).toBeUndefined();
   });

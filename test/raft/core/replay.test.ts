@@ -2,6 +2,7 @@
  * The scripts of test/raft/testdata, text for text, and what the replay says of scripts that differ.
  * REWRITE=1 writes actual outputs into the files; the difference is reviewed like code.
  */
+
 import { readFileSync, writeFileSync } from 'node:fs';
 import { relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -38,8 +39,7 @@ describe('replayText', () => {
   });
 
   it('names the first line that differs', () => {
-    const text =
-      '# a group\nadd-nodes 1\n----\nINFO 1 switched to configuration voters=()\nother\n';
+    const text = '# a group\nadd-nodes 1\n----\nINFO 1 switched to configuration voters=()\nother\n';
     expect(replayText(text).difference).toEqual({
       line: 5,
       command: 'add-nodes',
@@ -56,8 +56,7 @@ describe('replayText', () => {
   });
 
   it('reads blank lines between doubled separators, continued lines and lists', () => {
-    const text =
-      'committed cfg=(1, 2) \\\n  idx=(4, 5)\n----\n----\n\nx\n----\n----\n\nvote\n----\nVoteWon\n';
+    const text = 'committed cfg=(1, 2) \\\n  idx=(4, 5)\n----\n----\n\nx\n----\n----\n\nvote\n----\nVoteWon\n';
     const { difference, cases } = replayText(text);
     expect(cases).toBe(2);
     expect(difference).toMatchObject({ line: 5, expected: '' });

@@ -1,4 +1,5 @@
 /** Minimal reproductions of the bugs that the random simulation (test/raft/sim) found in the core. */
+
 import { describe, expect, it } from 'vitest';
 import {
   CONF_ADD_LEARNER,

@@ -4,6 +4,7 @@
  *
  *   simple            enter-joint [autoleave=B]            leave-joint
  */
+
 import { ConfChanger, type ChangeResult } from '../../../src/raft/core/conf-changer.js';
 import { ProgressTracker } from '../../../src/raft/core/tracker.js';
 import type { ScriptCase } from '../../support/datadriven-file.js';
@@ -36,10 +37,7 @@ function apply(changer: ConfChanger, run: ScriptCase): ChangeResult {
     case 'simple':
       return changer.simple(changes);
     case 'enter-joint':
-      return changer.enterJoint(
-        run.args.length > 0 && mustScan(parseBool, valueOf(run, 'autoleave')),
-        changes,
-      );
+      return changer.enterJoint(run.args.length > 0 && mustScan(parseBool, valueOf(run, 'autoleave')), changes);
     case 'leave-joint':
       return changes.length > 0 ? 'this command takes no input' : changer.leaveJoint();
     default:

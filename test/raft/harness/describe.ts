@@ -1,4 +1,5 @@
 /** Values of the Raft core as text, in the format of etcd's raft. The scripted tests compare this text. */
+
 import { decodeEntryChange } from '../../../src/raft/core/conf-change-codec.js';
 import {
   asV2,
@@ -86,8 +87,9 @@ function describeIndented(indent: string, m: Message, format: EntryFormatter): s
   if (m.commit !== 0) text += ` Commit:${m.commit}`;
   if (m.vote !== NONE) text += ` Vote:${m.vote}`;
   const entries = m.entries.map((entry) => describeEntry(entry, format));
-  if (entries.length === 1) text += ` Entries:[${entries[0] ?? ''}]`;
-  else if (entries.length > 1) {
+  if (entries.length === 1) {
+    text += ` Entries:[${entries[0] ?? ''}]`;
+  } else if (entries.length > 1) {
     text += ` Entries:[${entries.map((entry) => `\n${indent}  ${entry}`).join('')}\n${indent}]`;
   }
   if (m.snapshot !== undefined && m.snapshot.index !== 0) {

@@ -2,6 +2,7 @@
  * The output of an interaction script: what its commands print and what the replicas log, in order,
  * filtered by the log level. NONE silences both, all but errors.
  */
+
 import type { RaftLogger } from '../../../src/raft/core/index.js';
 import { ReportedError } from './go-parse.js';
 

@@ -1,4 +1,5 @@
 /** Words of a script as Go's strconv reads them, with its error texts where a script can print them. */
+
 import { quoteBytes } from '../../../src/raft/core/go-text.js';
 import type { ScriptArg, ScriptCase } from '../../support/datadriven-file.js';
 

@@ -1,9 +1,9 @@
 /**
- * The replicas, storage and messages that interaction scripts drive step by step. Every event is written to `log`. Nodes are numbered from
- * 1, as in the scripts.
+ * The replicas, storage and messages that interaction scripts drive step by step. Every event is written to `log`.
+ * Nodes are numbered from 1, as in the scripts.
  */
+
 import { NokvError } from '../../../src/base/errors.js';
-import { describeEntries, describeMessage, describeReady } from './describe.js';
 import {
   ConfState,
   decodeEntryChange,
@@ -23,9 +23,10 @@ import {
   type Entry,
   type RaftConfig,
 } from '../../../src/raft/core/index.js';
-import { MemoryStorage } from './memory-storage.js';
+import { describeEntries, describeMessage, describeReady } from './describe.js';
 import { EnvLog } from './env-log.js';
 import { ReportedError, ScriptError } from './go-parse.js';
+import { MemoryStorage } from './memory-storage.js';
 
 /** Options of a node, without what the environment decides. */
 export type NodeOptions = Omit<Partial<RaftConfig>, 'id' | 'storage' | 'random' | 'logger'>;
@@ -134,8 +135,7 @@ export class InteractionEnv {
       const { id, config, softState, hardState } = raft.status();
       const role = config.voters.has(id) ? '(Voter)' : '(Non-Voter)';
       this.log.write(
-        `${id}: ${stateName(softState.raftState)} ${role} ` +
-          `Term:${hardState.term} Lead:${softState.lead}\n`,
+        `${id}: ${stateName(softState.raftState)} ${role} ` + `Term:${hardState.term} Lead:${softState.lead}\n`,
       );
     }
   }

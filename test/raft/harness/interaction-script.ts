@@ -16,6 +16,7 @@
  *   send-snapshot ID ID                propose ID DATA
  *   propose-conf-change ID [v1=B] [transition=auto|explicit|implicit]   with changes as input: v1 l2 r3 u4
  */
+
 import {
   CONF_ADD_LEARNER,
   CONF_ADD_NODE,
@@ -45,13 +46,7 @@ import {
   ScriptError,
   valueOf,
 } from './go-parse.js';
-import {
-  EMPTY_SNAPSHOT,
-  InteractionEnv,
-  isRefusal,
-  type NodeOptions,
-  type Recipient,
-} from './interaction-env.js';
+import { EMPTY_SNAPSHOT, InteractionEnv, isRefusal, type NodeOptions, type Recipient } from './interaction-env.js';
 
 type Mutable<T> = { -readonly [K in keyof T]: T[K] };
 type Handler = (env: InteractionEnv, run: ScriptCase) => void;
@@ -62,8 +57,7 @@ const HANDLERS: Readonly<Record<string, Handler>> = {
   campaign: (env, run) => env.node(firstId(run)).raft.campaign(),
   compact: (env, run) => env.compact(firstId(run), parseUint(argAt(run, 1).key)),
   'deliver-msgs': deliverMessages,
-  'process-ready': (env, run) =>
-    forEachNode(env, run, 'handling Ready', (id) => env.processReady(id)),
+  'process-ready': (env, run) => forEachNode(env, run, 'handling Ready', (id) => env.processReady(id)),
   'process-append-thread': (env, run) =>
     forEachNode(env, run, 'processing append thread', (id) => env.processAppendThread(id)),
   'process-apply-thread': (env, run) =>
@@ -113,9 +107,7 @@ const HANDLERS: Readonly<Record<string, Handler>> = {
   'report-unreachable': (env, run) => {
     const [on, about, ...more] = idsOf(run);
     if (on === undefined || about === undefined || more.length > 0) {
-      throw new ReportedError(
-        'must specify exactly two node indexes: node on which to report, and reported node',
-      );
+      throw new ReportedError('must specify exactly two node indexes: node on which to report, and reported node');
     }
     env.node(about);
     env.node(on).raft.reportUnreachable(about);
@@ -158,17 +150,10 @@ function firstId(run: ScriptCase): number {
 
 /** Returns the node ids, which are the arguments without a `=value`. */
 function idsOf(run: ScriptCase): number[] {
-  return run.args
-    .filter(({ values }) => values.length === 0)
-    .map(({ key }) => mustScan(parseInteger, key));
+  return run.args.filter(({ values }) => values.length === 0).map(({ key }) => mustScan(parseInteger, key));
 }
 
-function forEachNode(
-  env: InteractionEnv,
-  run: ScriptCase,
-  what: string,
-  handle: (id: number) => void,
-): void {
+function forEachNode(env: InteractionEnv, run: ScriptCase, what: string, handle: (id: number) => void): void {
   const ids = idsOf(run);
   for (const id of ids) {
     if (ids.length === 1) {
@@ -196,8 +181,7 @@ function addNodes(env: InteractionEnv, run: ScriptCase): void {
   }
   const data = new TextEncoder().encode(args.content);
   const members = new ConfState(args.voters, args.learners);
-  const isBootstrapped =
-    args.voters.length > 0 || args.learners.length > 0 || args.index > 0 || data.length > 0;
+  const isBootstrapped = args.voters.length > 0 || args.learners.length > 0 || args.index > 0 || data.length > 0;
   const snapshot = isBootstrapped ? new Snapshot(args.index, 0, members, data) : EMPTY_SNAPSHOT;
   env.addNodes(count, args.options, snapshot, isBootstrapped);
 }

@@ -5,20 +5,10 @@
  * Invariant: #entries[0] stands for the last entry of the snapshot (its data is not there), and
  * #entries[i] has index #entries[0].index + i.
  */
+
 import { RaftError } from '../../../src/base/errors.js';
-import {
-  countWithin,
-  Entry,
-  ENTRY_NORMAL,
-  NO_DATA,
-  type Entries,
-} from '../../../src/raft/core/entry.js';
-import {
-  ConfState,
-  EMPTY_HARD_STATE,
-  Snapshot,
-  type HardState,
-} from '../../../src/raft/core/state.js';
+import { countWithin, Entry, ENTRY_NORMAL, NO_DATA, type Entries } from '../../../src/raft/core/entry.js';
+import { ConfState, EMPTY_HARD_STATE, Snapshot, type HardState } from '../../../src/raft/core/state.js';
 import type { InitialState, RaftStorage } from '../../../src/raft/core/storage.js';
 
 export class MemoryStorage implements RaftStorage {
@@ -38,10 +28,7 @@ export class MemoryStorage implements RaftStorage {
     const offset = this.#offset;
     if (lo <= offset) throw compacted();
     if (hi > this.lastIndex() + 1) {
-      throw new RaftError(
-        'failed',
-        `entries' hi(${hi}) is out of bound lastindex(${this.lastIndex()})`,
-      );
+      throw new RaftError('failed', `entries' hi(${hi}) is out of bound lastindex(${this.lastIndex()})`);
     }
     if (this.#entries.length === 1) throw unavailable();
     const found = this.#entries.slice(lo - offset, hi - offset);
@@ -84,10 +71,7 @@ export class MemoryStorage implements RaftStorage {
   createSnapshot(index: number, confState: ConfState | undefined, data: Uint8Array): Snapshot {
     if (index <= this.#snapshot.index) throw outOfDate();
     if (index > this.lastIndex()) {
-      throw new RaftError(
-        'failed',
-        `snapshot ${index} is out of bound lastindex(${this.lastIndex()})`,
-      );
+      throw new RaftError('failed', `snapshot ${index} is out of bound lastindex(${this.lastIndex()})`);
     }
     const members = confState ?? this.#snapshot.confState;
     this.#snapshot = new Snapshot(index, this.term(index), members, data);
@@ -98,10 +82,7 @@ export class MemoryStorage implements RaftStorage {
   compact(index: number): void {
     if (index <= this.#offset) throw compacted();
     if (index > this.lastIndex()) {
-      throw new RaftError(
-        'failed',
-        `compact ${index} is out of bound lastindex(${this.lastIndex()})`,
-      );
+      throw new RaftError('failed', `compact ${index} is out of bound lastindex(${this.lastIndex()})`);
     }
     const kept = this.#entries.slice(index - this.#offset);
     kept[0] = placeholder(this.term(index), index);
@@ -113,10 +94,7 @@ export class MemoryStorage implements RaftStorage {
     const first = entries[0];
     if (first === undefined) return;
     if (first.index > this.lastIndex() + 1) {
-      throw new RaftError(
-        'failed',
-        `missing log entry [last: ${this.lastIndex()}, append at: ${first.index}]`,
-      );
+      throw new RaftError('failed', `missing log entry [last: ${this.lastIndex()}, append at: ${first.index}]`);
     }
     const skip = Math.max(0, this.firstIndex() - first.index);
     if (skip >= entries.length) return;
@@ -143,8 +121,5 @@ function unavailable(): RaftError {
 }
 
 function outOfDate(): RaftError {
-  return new RaftError(
-    'snapshot-out-of-date',
-    'requested index is older than the existing snapshot',
-  );
+  return new RaftError('snapshot-out-of-date', 'requested index is older than the existing snapshot');
 }

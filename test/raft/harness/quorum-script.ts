@@ -7,6 +7,7 @@
  * Values belong to the voters of both halves in order of appearance, each once; `_` is no answer. Every
  * result is computed in other ways, too; one that differs is printed.
  */
+
 import {
   INDEX_INFINITE,
   indexText,
@@ -57,9 +58,7 @@ export function runQuorum(run: ScriptCase): string {
   if (run.command === 'vote') return runVote(args.isJoint, incoming, outgoing, answers);
   if (run.command !== 'committed') throw new ScriptError(`unknown command: ${run.command}`);
   const acks = new Acks(answers);
-  return args.isJoint
-    ? runJointCommitted(incoming, outgoing, acks)
-    : runMajorityCommitted(incoming, answers);
+  return args.isJoint ? runJointCommitted(incoming, outgoing, acks) : runMajorityCommitted(incoming, answers);
 }
 
 function parseArgs(run: ScriptCase): QuorumArgs {
@@ -116,11 +115,7 @@ function runVote(
   return `${symmetry}${VOTE_NAMES[result]}\n`;
 }
 
-function runJointCommitted(
-  incoming: MajorityConfig,
-  outgoing: MajorityConfig,
-  acks: AckedIndexer,
-): string {
+function runJointCommitted(incoming: MajorityConfig, outgoing: MajorityConfig, acks: AckedIndexer): string {
   const joint = new JointConfig(incoming, outgoing);
   const index = joint.committedIndex(acks);
   const swapped = new JointConfig(outgoing, incoming).committedIndex(acks);
@@ -128,10 +123,7 @@ function runJointCommitted(
   return `${joint.describe(acks)}${symmetry}${indexText(index)}\n`;
 }
 
-function runMajorityCommitted(
-  voters: MajorityConfig,
-  answers: ReadonlyMap<number, number>,
-): string {
+function runMajorityCommitted(voters: MajorityConfig, answers: ReadonlyMap<number, number>): string {
   const acks = new Acks(answers);
   const index = voters.committedIndex(acks);
   let text = voters.describe(acks);

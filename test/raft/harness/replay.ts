@@ -1,18 +1,14 @@
 /**
- * Replays scripts: `npm run raft:replay -- DIR ...`. It searches the folders for *.txt, recognizes the kind of each script by its commands,
- * and prints a verdict per file with the first difference. The exit status is 1 for any difference, for a file that is not a script, or if
- * there are no scripts.
+ * Replays scripts: `npm run raft:replay -- DIR ...`. It searches the folders for *.txt, recognizes the kind of each
+ * script by its commands, and prints a verdict per file with the first difference. The exit status is 1 for any
+ * difference, for a file that is not a script, or if there are no scripts.
  *
  * `--rewrite` writes the actual outputs into the files instead. Review the resulting diff like code.
  */
+
 import { readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import {
-  endLine,
-  formatScript,
-  parseScript,
-  type ScriptCase,
-} from '../../support/datadriven-file.js';
+import { endLine, formatScript, parseScript, type ScriptCase } from '../../support/datadriven-file.js';
 import { CONFCHANGE_COMMANDS, confchangeRunner } from './confchange-script.js';
 import { interactionRunner } from './interaction-script.js';
 import { QUORUM_COMMANDS, runQuorum } from './quorum-script.js';
@@ -47,12 +43,7 @@ export function replayText(text: string): Replayed {
   const cases = parseScript(text);
   if (cases.length === 0) throw new Error('no commands');
   const kind = kindOf(cases);
-  const run =
-    kind === 'interaction'
-      ? interactionRunner()
-      : kind === 'confchange'
-        ? confchangeRunner()
-        : runQuorum;
+  const run = kind === 'interaction' ? interactionRunner() : kind === 'confchange' ? confchangeRunner() : runQuorum;
   let difference: Difference | undefined;
   const outputs: string[] = [];
   for (const one of cases) {

@@ -1,4 +1,8 @@
-/** A Raft log takes entries, votes and truncations while it rotates. The tests cut the power and fail a call at each operation. */
+/**
+ * A Raft log takes entries, votes and truncations while it rotates. The tests cut the power and fail a call at each
+ * operation.
+ */
+
 import { describe, expect, it } from 'vitest';
 import { IoError } from '../../../src/base/errors.js';
 import type { LogPosition } from '../../../src/log/record-log.js';
@@ -69,7 +73,10 @@ class Driver {
     }
   }
 
-  /** Adds every kind of part. Each call replaces the last entry of the previous one, which may still be in the held record. */
+  /**
+   * Adds every kind of part. Each call replaces the last entry of the previous one, which may still be in the held
+   * record.
+   */
   iterate(): void {
     const { log } = this;
     const term = ++this.#term;
@@ -93,12 +100,12 @@ class Driver {
     expect(stateOf(log)).toBe(state);
   }
 
-  /** Ends one round of syncs at a time until `work` settles, and calls `between` before each. Returns the error, if any. */
+  /**
+   * Ends one round of syncs at a time until `work` settles, and calls `between` before each. Returns the error, if any.
+   */
   async settle(work: Promise<void>, between = (): void => undefined): Promise<unknown> {
     const outcome: { isSettled: boolean; error?: unknown } = { isSettled: false };
-    void work
-      .catch((error: unknown) => (outcome.error = error))
-      .then(() => (outcome.isSettled = true));
+    void work.catch((error: unknown) => (outcome.error = error)).then(() => (outcome.isSettled = true));
     while (!outcome.isSettled) {
       between();
       this.env.fs.completeSyncs();
@@ -108,7 +115,9 @@ class Driver {
     return outcome.error;
   }
 
-  /** Rotates with an iteration during each sync. `recordError` fails the step in which the engine records the segment. */
+  /**
+   * Rotates with an iteration during each sync. `recordError` fails the step in which the engine records the segment.
+   */
   rotate(recordError?: IoError): Promise<unknown> {
     const { log } = this;
     const { written } = log;
@@ -163,9 +172,7 @@ describe('the rotation of a RaftLogStore', () => {
     disk.syncMode = 'microtask';
     disk.remove('/raft/00001.rlog');
     const log = await RaftLogStore.open(createSimEnv(2, disk), '/', driver.recorded, OPTIONS);
-    expect([log.region(1).hardState.term, log.region(1).offset, log.region(2).offset]).toEqual([
-      1, 0, 10,
-    ]);
+    expect([log.region(1).hardState.term, log.region(1).offset, log.region(2).offset]).toEqual([1, 0, 10]);
   });
 
   const NEW = '00002.rlog';
@@ -233,8 +240,7 @@ describe('the rotation of a RaftLogStore', () => {
       path: '00001.rlog',
       times: Infinity,
     });
-    for (let i = 0; i < 2; i++)
-      expect(await driver.settle(driver.log.free())).toBeInstanceOf(IoError);
+    for (let i = 0; i < 2; i++) expect(await driver.settle(driver.log.free())).toBeInstanceOf(IoError);
     expect(driver.env.fs.list('/raft')).toHaveLength(3);
     fault.cancel();
     expect(await driver.settle(driver.log.free())).toBeUndefined();

@@ -1,4 +1,5 @@
 /** Implements each kind of simulation step. Every choice is drawn from the step's own generator. */
+
 import type { Prng } from '../../../src/base/prng.js';
 import {
   CONF_ADD_LEARNER,
@@ -47,9 +48,7 @@ export const ACTIONS: Readonly<Record<Op, Action>> = {
 
   propose(sim, random) {
     const node = leaderOrAny(sim, random);
-    const datas = Array.from({ length: 1 + random.below(PROPOSALS_MAX) }, () =>
-      sim.content(random),
-    );
+    const datas = Array.from({ length: 1 + random.below(PROPOSALS_MAX) }, () => sim.content(random));
     node.call((raft) => raft.proposeAll(datas));
   },
 

@@ -1,4 +1,5 @@
 /** Runs many seeds, sums their event counts, and describes the first violation with a shrunk trace. */
+
 import { Counts } from './counts.js';
 import { runSteps, stepsOf, type Failure } from './run-seed.js';
 import { shrinkSteps } from './shrink-steps.js';

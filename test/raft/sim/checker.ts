@@ -1,11 +1,12 @@
 /**
- * Checks the invariants of a simulated Raft group after every event. The checker records who led, what was committed and what was applied.
- * It inspects only the output and the disk of a replica, never its internal state. The cost of a check depends on the size of the change,
- * not of the state.
+ * Checks the invariants of a simulated Raft group after every event. The checker records who led, what was committed
+ * and what was applied. It inspects only the output and the disk of a replica, never its internal state. The cost of a
+ * check depends on the size of the change, not of the state.
  *
- * A failed check throws Violation, and INVARIANTS in violation.ts explains each name. A node calls `observe` after every call into its
- * replica, and the other methods as it does its work.
+ * A failed check throws Violation, and INVARIANTS in violation.ts explains each name. A node calls `observe` after
+ * every call into its replica, and the other methods as it does its work.
  */
+
 import {
   ENTRY_NORMAL,
   MSG_APP,
@@ -102,12 +103,7 @@ export class Checker {
   readonly #confs = new Map<number, string>();
 
   /** The group starts with `firstIndex` committed entries: either `entries`, or those of a snapshot without a hash. */
-  constructor(
-    nodes: readonly Watched[],
-    counts: Counts,
-    firstIndex: number,
-    entries: readonly Entry[],
-  ) {
+  constructor(nodes: readonly Watched[], counts: Counts, firstIndex: number, entries: readonly Entry[]) {
     this.#nodes = nodes;
     this.#counts = counts;
     this.reads = new ReadChecks(counts);
@@ -140,8 +136,9 @@ export class Checker {
     }
     if (isLeader && (!ghost.isLeader || term !== ghost.term)) this.#elect(node, term);
     if (commit > ghost.commit) {
-      if (isLeader) this.#leaderCommits(node, term, commit);
-      else if (commit > this.commitMax) {
+      if (isLeader) {
+        this.#leaderCommits(node, term, commit);
+      } else if (commit > this.commitMax) {
         fail('commit-truth', node, `holds ${commit} to be committed, which no leader committed`);
       }
     }
@@ -384,11 +381,7 @@ export class Checker {
     }
     if (this.#committed[index] !== term) {
       const actual = this.#committed[index] ?? 'none';
-      fail(
-        'state-machine-safety',
-        node,
-        `applies ${index} of term ${term}; committed is ${actual}`,
-      );
+      fail('state-machine-safety', node, `applies ${index} of term ${term}; committed is ${actual}`);
     }
     const seen = this.#seen.get(keyOf(index, term));
     if (seen === undefined || !isSame(seen.entry, entry)) {
@@ -407,13 +400,11 @@ export class Checker {
     }
   }
 
-  /** Called after a configuration change was applied. `result` is the new configuration, or undefined if the core rejected it. */
-  changed(
-    node: Watched,
-    index: number,
-    change: AnyConfChange,
-    result: ConfState | undefined,
-  ): void {
+  /**
+   * Called after a configuration change was applied. `result` is the new configuration, or undefined if the core
+   * rejected it.
+   */
+  changed(node: Watched, index: number, change: AnyConfChange, result: ConfState | undefined): void {
     if (index <= this.#firstIndex) return;
     const expected = changed(node.app.conf, change);
     const text = result === undefined ? 'rejected' : confText(result);

@@ -1,7 +1,8 @@
 /**
- * The checker's model of configuration changes, written from the rules independently of the core. All functions are pure functions over
- * ConfState.
+ * The checker's model of configuration changes, written from the rules independently of the core. All functions are
+ * pure functions over ConfState.
  */
+
 import {
   CONF_ADD_LEARNER,
   CONF_ADD_NODE,
@@ -106,8 +107,7 @@ export function isMember(conf: ConfState, id: number): boolean {
 
 /** Formats a configuration as one line. Equal configurations give equal lines. */
 export function confText(conf: ConfState): string {
-  const part = (name: string, ids: readonly number[]): string =>
-    ids.length === 0 ? '' : ` ${name}=${ids.join(',')}`;
+  const part = (name: string, ids: readonly number[]): string => (ids.length === 0 ? '' : ` ${name}=${ids.join(',')}`);
   return (
     `voters=${conf.voters.join(',')}${part('outgoing', conf.votersOutgoing)}` +
     `${part('learners', conf.learners)}${part('next', conf.learnersNext)}` +

@@ -1,4 +1,5 @@
 /** Scripted schedules for situations that random schedules rarely reach. The same checker verifies them. */
+
 import { describe, expect, it } from 'vitest';
 import { Prng } from '../../../src/base/prng.js';
 import { MSG_APP_RESP, NO_LIMIT, type Message } from '../../../src/raft/core/index.js';

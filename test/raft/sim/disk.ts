@@ -1,9 +1,11 @@
 /**
- * The storage of a simulated node, which distinguishes written from synced data. A crash keeps the synced state and a random prefix of the
- * later writes. Each write is atomic.
+ * The storage of a simulated node, which distinguishes written from synced data. A crash keeps the synced state and a
+ * random prefix of the later writes. Each write is atomic.
  *
  * Invariant: `visible` is `durable` plus `pending`, in order.
  */
+
+import { RaftError } from '../../../src/base/errors.js';
 import type { Prng } from '../../../src/base/prng.js';
 import {
   ConfState,
@@ -16,7 +18,6 @@ import {
   type InitialState,
   type RaftStorage,
 } from '../../../src/raft/core/index.js';
-import { RaftError } from '../../../src/base/errors.js';
 
 /** An atomic write. */
 export interface DiskWrite {
@@ -91,7 +92,9 @@ export class Disk implements RaftStorage {
   initial: InitialState = { hardState: this.visible.hardState, confState: new ConfState() };
   /** True while snapshots are temporarily unavailable. */
   isSnapshotBusy = false;
-  /** Takes a snapshot of the applied state. It must be current, because its configuration has to include the receiver. */
+  /**
+   * Takes a snapshot of the applied state. It must be current, because its configuration has to include the receiver.
+   */
   snapshotNow: () => Snapshot = () => this.visible.snapshot;
 
   write(write: DiskWrite): void {

@@ -2,12 +2,16 @@
  * The end of a run: all faults stop, clocks tick together, messages arrive in order. Then a leader
  * must be elected and commit a proposal within a bounded number of ticks.
  */
+
 import type { Prng } from '../../../src/base/prng.js';
 import type { SimNode } from './sim-node.js';
 import type { Simulation } from './simulation.js';
 import { Violation } from './violation.js';
 
-/** A proposal must commit within this many election timeouts plus some extra ticks, because short timeouts often collide. */
+/**
+ * A proposal must commit within this many election timeouts plus some extra ticks, because short timeouts often
+ * collide.
+ */
 const TIMEOUTS_MAX = 60;
 const EXTRA_TICKS = 400;
 /** The most messages that one tick may deliver. More indicate a message storm. */
@@ -32,10 +36,12 @@ export function heal(sim: Simulation, random: Prng): void {
       sim.counts.healTicksMax = ticks;
       return;
     }
-    // A leader that was removed from the group keeps leading until it is stopped. By then the others know of the removal.
+    // A leader that was removed from the group keeps leading until it is stopped. By then the others know of the
+    // removal.
     ticksStrange = leader?.isStranger === true ? ticksStrange + 1 : 0;
-    if (ticksStrange > 2 * electionTicks) leader?.crash(random);
-    else if (leader !== undefined && proposed(sim, leader, random)) {
+    if (ticksStrange > 2 * electionTicks) {
+      leader?.crash(random);
+    } else if (leader !== undefined && proposed(sim, leader, random)) {
       // The goal is one more committed entry than before the first proposal after healing.
       target ??= sim.checker.commitMax + 1;
     }

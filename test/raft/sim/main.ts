@@ -1,12 +1,7 @@
 /** `npm run test:raft`: random groups of replicas, as many as wanted. Run by scripts/drivers/raft-sim.mjs. */
+
 import { parseArgs } from 'node:util';
-import {
-  averages,
-  checkSeeds,
-  coverageProblems,
-  violationText,
-  type SimSettings,
-} from './check-seeds.js';
+import { averages, checkSeeds, coverageProblems, violationText, type SimSettings } from './check-seeds.js';
 
 const PROGRESS_EVERY_MS = 5000;
 

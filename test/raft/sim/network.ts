@@ -1,7 +1,8 @@
 /**
- * Holds the messages between simulated nodes in send order, and delivers them in any order. Links are one-way and may be cut. A lost
- * snapshot is reported to `onSnapshotLost`, as a real transport must do.
+ * Holds the messages between simulated nodes in send order, and delivers them in any order. Links are one-way and may
+ * be cut. A lost snapshot is reported to `onSnapshotLost`, as a real transport must do.
  */
+
 import type { Prng } from '../../../src/base/prng.js';
 import { Message, MSG_SNAP } from '../../../src/raft/core/index.js';
 

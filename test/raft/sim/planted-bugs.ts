@@ -1,7 +1,9 @@
 /**
- * Bugs that the simulation must find. Each one temporarily patches a method of the Raft core or of the simulated disk, so src contains no
- * trace of them. Each breaks a rule on which the safety of Raft depends, and thereby tests the checker.
+ * Bugs that the simulation must find. Each one temporarily patches a method of the Raft core or of the simulated disk,
+ * so src contains no trace of them. Each breaks a rule on which the safety of Raft depends, and thereby tests the
+ * checker.
  */
+
 import {
   decodeEntryChange,
   HardState,
@@ -138,28 +140,20 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
     name: 'a follower does not check the previous term',
     breaks: ['log-matching', 'commit-truth', 'refused'],
     plant: () =>
-      wrapMethod(
-        RaftLog.prototype,
-        'maybeAppend',
-        function (original, index, _term, entries, committed) {
-          return original.call(this, index, this.termOrZero(index), entries, committed);
-        },
-      ),
+      wrapMethod(RaftLog.prototype, 'maybeAppend', function (original, index, _term, entries, committed) {
+        return original.call(this, index, this.termOrZero(index), entries, committed);
+      }),
   },
   {
     name: 'a follower cuts its log behind every append, conflict or not',
     breaks: ['commit-quorum', 'commit-truth', 'durable-before-told', 'refused'],
     plant: () =>
-      wrapMethod(
-        RaftLog.prototype,
-        'maybeAppend',
-        function (original, index, term, entries, committed) {
-          const last = original.call(this, index, term, entries, committed);
-          const at = entries.findIndex((entry) => entry.index > this.committed);
-          if (last !== -1 && at !== -1) this.append(entries, at);
-          return last;
-        },
-      ),
+      wrapMethod(RaftLog.prototype, 'maybeAppend', function (original, index, term, entries, committed) {
+        const last = original.call(this, index, term, entries, committed);
+        const at = entries.findIndex((entry) => entry.index > this.committed);
+        if (last !== -1 && at !== -1) this.append(entries, at);
+        return last;
+      }),
   },
   {
     name: 'a heartbeat tells followers a commit index beyond what they are known to hold',

@@ -1,8 +1,9 @@
 /**
- * Checks ReadIndex results: the index must cover everything that any node knew to be committed when the read was requested. A lease-based
- * read has a weaker guarantee (docs/internals/raft-core.md, "Reads by lease"): it must cover what was known two election timeouts plus the
- * maximum age of a message earlier.
+ * Checks ReadIndex results: the index must cover everything that any node knew to be committed when the read was
+ * requested. A lease-based read has a weaker guarantee (docs/internals/raft-core.md, "Reads by lease"): it must cover
+ * what was known two election timeouts plus the maximum age of a message earlier.
  */
+
 import type { Counts } from './counts.js';
 import { Violation } from './violation.js';
 
@@ -22,7 +23,9 @@ export class ReadChecks {
     this.#history[now] = commitMax;
   }
 
-  /** Registers a read and returns its context. `ticks` is how stale a lease-based read may be, and 0 for other reads. */
+  /**
+   * Registers a read and returns its context. `ticks` is how stale a lease-based read may be, and 0 for other reads.
+   */
   asked(now: number, commitMax: number, ticks: number): Uint8Array {
     this.#floors.push(ticks === 0 ? commitMax : (this.#history[Math.max(0, now - ticks)] ?? 0));
     const context = new Uint8Array(4);

@@ -1,4 +1,5 @@
 /** Runs one seed from its first step through the final healing, and reports the result. */
+
 import { Prng } from '../../../src/base/prng.js';
 import { ACTIONS } from './actions.js';
 import type { Counts } from './counts.js';

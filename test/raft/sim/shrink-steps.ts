@@ -2,6 +2,7 @@
  * Makes a failing run short: leaves out runs of steps, long ones first, as long as what is left still
  * breaks the same invariant.
  */
+
 import type { Failure } from './run-seed.js';
 import type { Step } from './steps.js';
 

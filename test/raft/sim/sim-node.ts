@@ -1,7 +1,8 @@
 /**
- * A simulated node: a replica with its disk, its state machine and its pending work. It performs the duties of an embedder in stages, and
- * may pause or crash between any two. The checker runs after every call into the replica.
+ * A simulated node: a replica with its disk, its state machine and its pending work. It performs the duties of an
+ * embedder in stages, and may pause or crash between any two. The checker runs after every call into the replica.
  */
+
 import { RaftError } from '../../../src/base/errors.js';
 import { Prng } from '../../../src/base/prng.js';
 import {
@@ -166,9 +167,7 @@ export class SimNode implements Watched {
   }
 
   get #hasThreadWork(): boolean {
-    return (
-      this.#appendWork.length > 0 || this.#writtenWork.length > 0 || this.#applyWork.length > 0
-    );
+    return this.#appendWork.length > 0 || this.#writtenWork.length > 0 || this.#applyWork.length > 0;
   }
 
   /** Does the pending work, and may randomly pause before any part. If `isUrgent` is set, slow disks work too. */

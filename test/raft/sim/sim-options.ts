@@ -1,4 +1,5 @@
 /** The settings that a seed determines before the first step: members, core options, clocks, disks and network. */
+
 import type { Prng } from '../../../src/base/prng.js';
 import { NO_LIMIT, READ_ONLY_LEASE_BASED, type RaftConfig } from '../../../src/raft/core/index.js';
 
@@ -44,9 +45,7 @@ export const NODES_MAX = 7;
 
 export function drawOptions(random: Prng): SimOptions {
   const nodeCount = NODES_MIN + random.below(NODES_MAX - NODES_MIN + 1);
-  const voterCount = random.chance(1, 8)
-    ? 1 + random.below(2)
-    : Math.min(nodeCount, pick(random, 3, 3, 3, 4, 5, 5));
+  const voterCount = random.chance(1, 8) ? 1 + random.below(2) : Math.min(nodeCount, pick(random, 3, 3, 3, 4, 5, 5));
   const ids = Array.from({ length: nodeCount }, (_, i) => i + 1);
   const isBootstrapped = random.chance(1, 4);
   const hasLearner = !isBootstrapped && voterCount < nodeCount && random.chance(1, 3);

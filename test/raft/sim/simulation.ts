@@ -1,9 +1,9 @@
 /**
- * Simulates a group of replicas in memory, step by step. The same seed and steps always produce the same history, and a violation at the
- * same step. actions.ts implements the steps.
+ * Simulates a group of replicas in memory, step by step. The same seed and steps always produce the same history, and a
+ * violation at the same step. actions.ts implements the steps.
  */
+
 import { Prng } from '../../../src/base/prng.js';
-import { describeMessage } from '../harness/describe.js';
 import {
   CONF_ADD_NODE,
   confChange,
@@ -16,6 +16,7 @@ import {
   Snapshot,
   type Message,
 } from '../../../src/raft/core/index.js';
+import { describeMessage } from '../harness/describe.js';
 import { Checker, FIRST_TERM } from './checker.js';
 import { Counts } from './counts.js';
 import { Network } from './network.js';
@@ -42,9 +43,7 @@ export class Simulation {
     this.trace = trace;
     this.options = options;
     this.isLease = options.core.readOnly === READ_ONLY_LEASE_BASED;
-    this.network = new Network(options.messageAgeMax, options.isCutHolding, (m) =>
-      this.reportSnapshot(m, false),
-    );
+    this.network = new Network(options.messageAgeMax, options.isCutHolding, (m) => this.reportSnapshot(m, false));
     const { voters, isBootstrapped } = options;
     const first = isBootstrapped ? voters.map(bootstrapEntry) : [];
     const firstIndex = isBootstrapped ? voters.length : SNAPSHOT_INDEX;
@@ -92,7 +91,9 @@ export class Simulation {
     node.work(random, pausePercent, false);
   }
 
-  /** Delivers the message at this position in the network. Returns the receiver, or undefined if the message was lost. */
+  /**
+   * Delivers the message at this position in the network. Returns the receiver, or undefined if the message was lost.
+   */
   deliver(at: number): SimNode | undefined {
     const m = this.network.take(at);
     const to = m === undefined ? undefined : this.node(m.to);

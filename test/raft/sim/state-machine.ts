@@ -2,6 +2,7 @@
  * The application of a simulated node: a hash over everything applied, and the members. A snapshot
  * carries the hash, so two state machines at one index are equal when their hashes are.
  */
+
 import { Snapshot, type ConfState, type Entry } from '../../../src/raft/core/index.js';
 
 export class StateMachine {

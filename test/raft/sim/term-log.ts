@@ -1,7 +1,8 @@
 /**
- * The checker's record of the term of every entry that a node was asked to write. It is never compacted, so old indexes can still be looked
- * up. A snapshot resets it.
+ * The checker's record of the term of every entry that a node was asked to write. It is never compacted, so old indexes
+ * can still be looked up. A snapshot resets it.
  */
+
 import type { Entry } from '../../../src/raft/core/index.js';
 
 export class TermLog {

@@ -1,10 +1,6 @@
 import { expect, it, vi } from 'vitest';
 import type { ClusterDb } from '../../../src/engine/region/cluster-db.js';
-import {
-  AutoSplitter,
-  type AutoSplitterHost,
-  SPLITS_PER_CHECK,
-} from '../../../src/raftstore/admin/split.js';
+import { AutoSplitter, type AutoSplitterHost, SPLITS_PER_CHECK } from '../../../src/raftstore/admin/split.js';
 import type { Peer } from '../../../src/raftstore/peer.js';
 import { found, OVERLOADED } from '../../../src/raftstore/responses.js';
 import type { NodeStatus } from '../../../src/rpc/messages/status.js';
@@ -22,7 +18,10 @@ it('a node that is slow to stop does not ask its closed database for sizes', asy
   expect(sizes).not.toHaveBeenCalled();
 });
 
-/** Runs one check on store 1, which leads three large regions on stores 1 and 2. Returns the requests and the log events. */
+/**
+ * Runs one check on store 1, which leads three large regions on stores 1 and 2. Returns the requests and the log
+ * events.
+ */
 async function checkOnce(
   host: Partial<AutoSplitterHost>,
   refuses: (storeId: number, kind: string) => boolean = () => false,
@@ -78,10 +77,7 @@ it.each([
   ['join', 2, ['forget 101 on 1']],
   ['split', 1, ['split 1 on 1', 'forget 101 on 1', 'forget 101 on 2']],
 ])('destroys the new replicas when %s is refused', async (refused, refuser, rest) => {
-  const { requests, events } = await checkOnce(
-    {},
-    (id, kind) => id === refuser && kind === refused,
-  );
+  const { requests, events } = await checkOnce({}, (id, kind) => id === refuser && kind === refused);
   const expected = ['join 101 on 1', 'join 101 on 2', ...rest, 'join 102 on 1'];
   expect(requests.slice(0, expected.length)).toEqual(expected);
   expect(events).toEqual(THREE_FAILURES);
@@ -153,10 +149,7 @@ it('the sizes that an upgrade corrects cause a few splits at a time, and no spli
   };
   const world = await startCluster(options);
   const put = (prefix: string, length: number, bytes: number) =>
-    Array.from(
-      { length },
-      (_, i) => ({ type: 'put', key: `${prefix}${i}`, value: 'x'.repeat(bytes) }) as const,
-    );
+    Array.from({ length }, (_, i) => ({ type: 'put', key: `${prefix}${i}`, value: 'x'.repeat(bytes) }) as const);
   await withUnsampledTables(async () => {
     const db = await world.connect();
     for (const prefix of prefixes) await world.settled(db.batch(put(prefix, 30, 10_000)));
@@ -182,13 +175,11 @@ it('values that transactions wrote across regions count once', async () => {
   const world = await startCluster({ stores: [1], cuts: ['m'] });
   const db = await world.connect();
   const value = 'x'.repeat(10_000);
-  for (let i = 0; i < 40; i++)
-    await world.settled(
-      db.batch(['a', 'z'].map((prefix) => ({ type: 'put', key: `${prefix}${i}`, value }))),
-    );
+  for (let i = 0; i < 40; i++) {
+    await world.settled(db.batch(['a', 'z'].map((prefix) => ({ type: 'put', key: `${prefix}${i}`, value }))));
+  }
   await world.settled(db.close());
   await world.pass(1000);
   const sizes = world.nodes.get(1)!.db.sizes();
-  for (const { region } of world.peers)
-    expect(sizes.bytesIn(region.start, region.end) / 400_000).toBeCloseTo(1, 1);
+  for (const { region } of world.peers) expect(sizes.bytesIn(region.start, region.end) / 400_000).toBeCloseTo(1, 1);
 });

@@ -1,10 +1,11 @@
 /** The leader refuses a membership change that would make its region less safe, whether PD or a user requests it. */
+
 import { describe, expect, it } from 'vitest';
+import type { OpenedStore } from '../../../src/raftstore/lifecycle/open-store.js';
 import type { Peer } from '../../../src/raftstore/peer.js';
 import type { ChangePeerCall } from '../../../src/rpc/messages/admin.js';
 import type { Failure } from '../../../src/rpc/messages/calls.js';
 import type { ReportedOperator, ReportedStore } from '../../../src/rpc/messages/pd.js';
-import type { OpenedStore } from '../../../src/raftstore/lifecycle/open-store.js';
 import { addressOf, type GroupOptions, IDS, StoreGroup } from '../store-group.js';
 import { TestPd } from '../two-regions.js';
 
@@ -77,29 +78,26 @@ describe('the guard of membership changes', () => {
   it.each([
     ['an awake', 0],
     ['a hibernating', 5],
-  ])(
-    'does not count a connected store with an empty disk in %s region',
-    async (_, hibernateTicks) => {
-      const scene = await new Scene({ hibernateTicks }).start();
-      const { group } = scene;
-      const [lost, healthy] = scene.followers;
-      await group.pass(3000);
-      group.kill(lost);
-      group.disks.delete(lost);
-      await group.join(lost);
-      expect(await scene.remove(healthy)).toMatchObject({
-        code: 'NOKV_INVALID',
-        message: 'Cannot change the members: too few of the others answer',
-      });
-      const { result } = await group.do({ kind: 'status' });
-      const progress = result?.kind === 'status' ? result.status.regions[0]?.progress : [];
-      expect(progress?.filter(({ isActive }) => !isActive)).toMatchObject([{ storeId: lost }]);
-      expect(await scene.remove(lost, scene.peerIdOn(lost))).toBeUndefined();
-      await group.until(() => !scene.voters.includes(lost));
-      expect((await group.put('a', '2')).outcome).toBe('done');
-      await group.closeAll();
-    },
-  );
+  ])('does not count a connected store with an empty disk in %s region', async (_, hibernateTicks) => {
+    const scene = await new Scene({ hibernateTicks }).start();
+    const { group } = scene;
+    const [lost, healthy] = scene.followers;
+    await group.pass(3000);
+    group.kill(lost);
+    group.disks.delete(lost);
+    await group.join(lost);
+    expect(await scene.remove(healthy)).toMatchObject({
+      code: 'NOKV_INVALID',
+      message: 'Cannot change the members: too few of the others answer',
+    });
+    const { result } = await group.do({ kind: 'status' });
+    const progress = result?.kind === 'status' ? result.status.regions[0]?.progress : [];
+    expect(progress?.filter(({ isActive }) => !isActive)).toMatchObject([{ storeId: lost }]);
+    expect(await scene.remove(lost, scene.peerIdOn(lost))).toBeUndefined();
+    await group.until(() => !scene.voters.includes(lost));
+    expect((await group.put('a', '2')).outcome).toBe('done');
+    await group.closeAll();
+  });
 
   it('waits for a replica that answers but has not caught up', async () => {
     const scene = await new Scene().start();
@@ -107,9 +105,7 @@ describe('the guard of membership changes', () => {
     const [slow, other] = scene.followers;
     const slowPeer = scene.peerIdOn(slow);
     group.isLost = (note) =>
-      note.kind === 'raft' &&
-      note.envelope.message.to === slowPeer &&
-      note.envelope.message.entries.length > 0;
+      note.kind === 'raft' && note.envelope.message.to === slowPeer && note.envelope.message.entries.length > 0;
     expect(await scene.remove(other)).toMatchObject({ code: 'NOKV_BUSY', isRetryable: true });
     group.isLost = () => false;
     expect(await scene.remove(other)).toBeUndefined();

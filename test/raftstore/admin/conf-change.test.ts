@@ -1,8 +1,9 @@
 /** Tests how a leader rejects a configuration change that cannot succeed. */
+
 import { describe, expect, it } from 'vitest';
 import { ConfState } from '../../../src/raft/core/index.js';
-import { NONE_REFUSED, type RegionMeta } from '../../../src/raftstore/region/metadata.js';
 import { memberChangeOf } from '../../../src/raftstore/admin/conf-change.js';
+import { NONE_REFUSED, type RegionMeta } from '../../../src/raftstore/region/metadata.js';
 
 const rowOf = (stores: ReadonlyMap<number, number>): RegionMeta => ({
   regionId: 1,
@@ -39,12 +40,8 @@ describe('a leader', () => {
   it('adds no replica if the address of either store is unreachable for the other', () => {
     const alone = rowOf(new Map([[101, 1]]));
     const refused = (...addresses: string[]) => memberChangeOf(alone, added, knownAt(...addresses));
-    expect(refused('0.0.0.0:1', '10.0.0.2:1')).toMatch(
-      /^other stores cannot connect to 0.0.0.0:1; .* store 1 /,
-    );
-    expect(refused('10.0.0.1:1', '[::]:1')).toMatch(
-      /^other stores cannot connect to \[::\]:1; .* store 2 /,
-    );
+    expect(refused('0.0.0.0:1', '10.0.0.2:1')).toMatch(/^other stores cannot connect to 0.0.0.0:1; .* store 1 /);
+    expect(refused('10.0.0.1:1', '[::]:1')).toMatch(/^other stores cannot connect to \[::\]:1; .* store 2 /);
     expect(refused('10.0.0.1:1', '10.0.0.2:1')).toBeTypeOf('object');
   });
 
@@ -55,9 +52,7 @@ describe('a leader', () => {
         [202, 2],
       ]),
     );
-    expect(memberChangeOf(both, removed, knownAt())).toContain(
-      'transfer-leader --region 1 --store 2',
-    );
+    expect(memberChangeOf(both, removed, knownAt())).toContain('transfer-leader --region 1 --store 2');
     const alone = rowOf(new Map([[101, 1]]));
     expect(memberChangeOf(alone, removed, knownAt())).toBe('store 1 is the only member');
   });

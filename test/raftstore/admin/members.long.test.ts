@@ -1,11 +1,12 @@
 /** Replicas leave and join a region while it keeps serving. */
+
 import { describe, expect, it } from 'vitest';
 import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
+import type { OpenedStore } from '../../../src/raftstore/lifecycle/open-store.js';
+import type { RegionMeta } from '../../../src/raftstore/region/metadata.js';
 import type { ChangePeerCall } from '../../../src/rpc/messages/admin.js';
 import type { Call, RpcResponse } from '../../../src/rpc/messages/calls.js';
 import type { NodeStatus } from '../../../src/rpc/messages/status.js';
-import type { RegionMeta } from '../../../src/raftstore/region/metadata.js';
-import type { OpenedStore } from '../../../src/raftstore/lifecycle/open-store.js';
 import { repetitions } from '../../support/depth.js';
 import { utf8 } from '../../support/utf8.js';
 import { addressOf, IDS, putCall, startGroup, type StoreGroup } from '../store-group.js';
@@ -204,9 +205,7 @@ describe('the replicas of a region', () => {
       });
       const peerId = await peerIdOf(group, 4);
       await askOne(group, 4, { kind: 'join', clusterId: 'test' });
-      await expect(askOne(group, 4, { kind: 'join', clusterId: 'other' })).rejects.toThrow(
-        /belongs to cluster "test"/,
-      );
+      await expect(askOne(group, 4, { kind: 'join', clusterId: 'other' })).rejects.toThrow(/belongs to cluster "test"/);
       group.kill(4, seed);
       await group.join(4);
       await change(group, { isAdded: true, storeId: 4, peerId }, addressOf(4));
@@ -239,8 +238,7 @@ describe('the replicas of a region', () => {
       await group.pass(5000);
       if (seed === 41) group.cutOff.delete(gone);
       else await group.start(gone);
-      const roleOf = async (): Promise<string | undefined> =>
-        (await statusOf(group, gone)).regions[0]?.role;
+      const roleOf = async (): Promise<string | undefined> => (await statusOf(group, gone)).regions[0]?.role;
       for (let i = 0; i < 50 && (await roleOf()) !== 'removed'; i++) await group.pass();
       group.kill(gone, seed);
       group.cutOff.add(gone);
@@ -298,8 +296,7 @@ describe('the replicas of a region', () => {
     group.isLost = (note) => note.kind === 'snapshot-chunk';
     await change(group, { isAdded: true, storeId: 4, peerId, replaces }, addressOf(4));
     const stores = (): number =>
-      [...(group.leader()?.store.peers ?? [])].find(({ isLeader }) => isLeader)?.region.stores
-        .size ?? 0;
+      [...(group.leader()?.store.peers ?? [])].find(({ isLeader }) => isLeader)?.region.stores.size ?? 0;
     await group.until(() => stores() === 4);
     await change(group, { isAdded: false, storeId: 4, peerId: 0 });
     await group.until(() => stores() === 3);
@@ -336,12 +333,8 @@ describe('the replicas of a region', () => {
     expect(await messageOf(stranger)).toMatch(/the address of store 9 is unknown/);
     expect(await messageOf(stranger, 'nowhere')).toMatch(/"nowhere" is not a valid address/);
     expect(await messageOf({ isAdded: false, storeId: 9, peerId: 0 })).toMatch(/is not a member/);
-    expect(await messageOf({ isAdded: true, storeId: one, peerId: 5 })).toMatch(
-      /is already a member/,
-    );
-    expect(await messageOf({ isAdded: false, storeId: leader, peerId: 0 })).toMatch(
-      /is the leader/,
-    );
+    expect(await messageOf({ isAdded: true, storeId: one, peerId: 5 })).toMatch(/is already a member/);
+    expect(await messageOf({ isAdded: false, storeId: leader, peerId: 0 })).toMatch(/is the leader/);
     group.kill(one);
     await group.pass(3000);
     expect(await messageOf({ isAdded: false, storeId: other, peerId: 0 })).toMatch(/too few/);

@@ -1,19 +1,21 @@
 /**
- * The rules on which the safety of a merge depends. Each rule has a scenario in which it matters, and a patch that disables the rule so
- * that the scenario ends differently. Breaking these rules has lost data in other systems: cockroach#36611, tikv#6460, #8301, #8468, #8589.
+ * The rules on which the safety of a merge depends. Each rule has a scenario in which it matters, and a patch that
+ * disables the rule so that the scenario ends differently. Breaking these rules has lost data in other systems:
+ * cockroach#36611, tikv#6460, #8301, #8468, #8589.
  */
+
 import { ClusterDb } from '../../../src/engine/region/cluster-db.js';
-import type { RegionDependency } from '../../../src/raftstore/region/metadata.js';
 import { Merges, proposeMergeStep } from '../../../src/raftstore/admin/merge.js';
 import { Destroyer } from '../../../src/raftstore/lifecycle/destroy.js';
 import type { Peer } from '../../../src/raftstore/peer.js';
+import type { RegionDependency } from '../../../src/raftstore/region/metadata.js';
 import { Regions } from '../../../src/raftstore/regions.js';
 import type { PeerMessage } from '../../../src/rpc/messages/peer.js';
 import { all, patch, type Undo, wrapMethod } from '../../support/patch.js';
 import { utf8 } from '../../support/utf8.js';
 import { IDS } from '../store-group.js';
-import { skipTimestampRequest, type Rule } from '../txn/transaction-rules.js';
 import { type TwoRegions } from '../two-regions.js';
+import { skipTimestampRequest, type Rule } from '../txn/transaction-rules.js';
 
 /** Makes the target commit the merge without waiting for all replicas of the source. */
 export const countAllAsReady = (): Undo =>
@@ -38,8 +40,7 @@ const acceptAnyPreparedMerge = (): Undo => {
   let latest: RegionDependency | undefined;
   return wrapMethod(Merges.prototype, 'report', function (original, peer) {
     const { regionId, region: row, isLeader } = peer;
-    if (row.dependsOn !== undefined && row.dependsOn.index > (latest?.index ?? 0))
-      latest = row.dependsOn;
+    if (row.dependsOn !== undefined && row.dependsOn.index > (latest?.index ?? 0)) latest = row.dependsOn;
     const spoken = {
       regionId,
       isLeader,
@@ -64,16 +65,14 @@ const clearFirst = (): Undo => {
       original.call(this, peer);
     }),
     wrapMethod(Regions.prototype, 'mergeSourcesOf', function (original, target) {
-      for (const peer of original.call(this, target))
-        destroyers.get(peer)?.destroyMerged(peer, false);
+      for (const peer of original.call(this, target)) destroyers.get(peer)?.destroyMerged(peer, false);
       return [];
     }),
   );
 };
 
 /** Installs a snapshot even if another replica overlaps its range. */
-export const ignoreOverlaps = (): Undo =>
-  patch(Regions.prototype, 'findOverlap', () => () => undefined);
+export const ignoreOverlaps = (): Undo => patch(Regions.prototype, 'findOverlap', () => () => undefined);
 
 /** The id of a region that is split off. */
 const UPPER = 9;
@@ -84,17 +83,18 @@ const isRaftOf = (note: PeerMessage, regionId: number): boolean =>
 /** Drops the Raft messages of a region that are addressed to this store. */
 function lose(two: TwoRegions, regionId: number, storeId: number): void {
   const id = two.peerOn(storeId, regionId)?.region.peerId;
-  two.group.isLost = (note) =>
-    isRaftOf(note, regionId) && note.kind === 'raft' && note.envelope.message.to === id;
+  two.group.isLost = (note) => isRaftOf(note, regionId) && note.kind === 'raft' && note.envelope.message.to === id;
 }
 
-/** Lists the stores that have stopped, that have dropped their replica of the target, or on which two regions share a key. */
+/**
+ * Lists the stores that have stopped, that have dropped their replica of the target, or on which two regions share a
+ * key.
+ */
 function problemsOf(two: TwoRegions): string[] {
   return IDS.flatMap((id) => {
     const isDouble = two.peerOn(id, 2) !== undefined && two.peerOn(id, 1)?.region.end === undefined;
     const { failure = '' } = two.group.stores.get(id)?.store ?? {};
-    if (failure === '' && two.peerOn(id, 1) === undefined)
-      return [`store ${id} has lost the target`];
+    if (failure === '' && two.peerOn(id, 1) === undefined) return [`store ${id} has lost the target`];
     return [...(failure === '' ? [] : [failure]), ...(isDouble ? [`store ${id} has both`] : [])];
   });
 }
@@ -114,8 +114,7 @@ async function leaveBehind(two: TwoRegions, late: number): Promise<void> {
   const isReady = (): boolean => two.peerOn(late, 2)?.region.dependsOn !== undefined;
   const id = two.peerOn(late, 1)?.region.peerId;
   // The late store reports that it is ready, and then receives no more messages of the target.
-  group.isLost = (note) =>
-    isReady() && isRaftOf(note, 1) && note.kind === 'raft' && note.envelope.message.to === id;
+  group.isLost = (note) => isReady() && isRaftOf(note, 1) && note.kind === 'raft' && note.envelope.message.to === id;
   await two.merge();
   await group.until(() => IDS.every((one) => one === late || two.peerOn(one, 2) === undefined));
   two.regionOf = () => 1;
@@ -181,8 +180,7 @@ export const MERGE_RULES: readonly Rule[] = [
       };
       await two.merge();
       await group.until(isOld);
-      group.isLost = (note) =>
-        isRaftOf(note, 2) && note.kind === 'raft' && note.envelope.message.to === ids[0];
+      group.isLost = (note) => isRaftOf(note, 2) && note.kind === 'raft' && note.envelope.message.to === ids[0];
       // The target rolls the merge back.
       const target = two.peerOn(await two.leaderOf(1), 1);
       proposeMergeStep(target as Peer, { kind: 'rollback' });
@@ -228,9 +226,7 @@ export const MERGE_RULES: readonly Rule[] = [
       undo();
       two.group.kill(late);
       await two.group.start(late);
-      const regions = IDS.filter((id) => id === late).map(
-        (id) => two.peerOn(id, 2)?.region.dependsOn,
-      );
+      const regions = IDS.filter((id) => id === late).map((id) => two.peerOn(id, 2)?.region.dependsOn);
       await two.lead(1, other);
       await two.group.pass(8_000);
       return [String(regions[0] !== undefined), String(two.isOne), ...problemsOf(two)];

@@ -1,9 +1,10 @@
 /** Drives a merge step by step, as an admin client does. merge-rules.ts tests the rules that keep a merge safe. */
+
 import { describe, expect, it } from 'vitest';
 import { FAMILY_DEFAULT, FAMILY_SYSTEM } from '../../../src/engine/key.js';
+import type { OpenedStore } from '../../../src/raftstore/lifecycle/open-store.js';
 import { decodeStoreRow, regionKey, STORE_KEY } from '../../../src/raftstore/region/store-rows.js';
 import { problemOf } from '../../../src/raftstore/status/store-status.js';
-import type { OpenedStore } from '../../../src/raftstore/lifecycle/open-store.js';
 import type { Call, RequestId, RpcResponse } from '../../../src/rpc/messages/calls.js';
 import { repetitions } from '../../support/depth.js';
 import { utf8 } from '../../support/utf8.js';
@@ -29,9 +30,7 @@ describe('a region that merges into its neighbour', () => {
     const before = await two.timestamp();
     await two.write('z', 'z2');
     await mergeAll(two);
-    expect([await two.read('a'), await two.read('m'), await two.read('z')]).toEqual([
-      ...['a1', 'm1', 'z2'],
-    ]);
+    expect([await two.read('a'), await two.read('m'), await two.read('z')]).toEqual([...['a1', 'm1', 'z2']]);
     expect(await two.read('z', before)).toBe('z1');
     expect(await two.write('z', 'z3')).toBe('done');
     expect(await two.read('z')).toBe('z3');
@@ -82,19 +81,14 @@ describe('a region that merges into its neighbour', () => {
 
   it('transfers the locks and commit records of transactions', async () => {
     await using two = await new TwoRegions(14).start();
-    const [first, second] = [
-      two.transaction(await two.timestamp(), 'a'),
-      two.transaction(await two.timestamp(), 'z'),
-    ];
+    const [first, second] = [two.transaction(await two.timestamp(), 'a'), two.transaction(await two.timestamp(), 'z')];
     await two.lock(first, 'a', 'new');
     await two.lock(first, 'x', 'new');
     await two.lock(second, 'z', 'never');
     await two.lock(second, 'b', 'never');
     expect(await two.settle(second, 'z', 'roll-back')).toBe('rolled-back');
     await mergeAll(two);
-    expect([await two.read('x'), await two.read('b')]).toEqual([
-      ...['NOKV_KEY_LOCKED', 'NOKV_KEY_LOCKED'],
-    ]);
+    expect([await two.read('x'), await two.read('b')]).toEqual([...['NOKV_KEY_LOCKED', 'NOKV_KEY_LOCKED']]);
     const version = await two.timestamp();
     expect(await two.settle(first, 'a', 'commit', version)).toBe('committed');
     // The primary key is in the same region now.

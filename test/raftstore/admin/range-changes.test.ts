@@ -1,4 +1,5 @@
 /** The decisions of one store about a split or a merge, for each state in which its replicas can be. */
+
 import { describe, expect, it, vi } from 'vitest';
 import { Merges, type MergesHost } from '../../../src/raftstore/admin/merge.js';
 import { parentOfJoin, proposeSplit } from '../../../src/raftstore/admin/split.js';
@@ -33,9 +34,7 @@ function storeWith(replicas: readonly RegionMeta[], waiting: readonly RegionMeta
       setMergeStalled: vi.fn(),
     };
   };
-  const peers = new Map(
-    replicas.map((region) => [region.regionId, peerOf(region) as unknown as Peer]),
-  );
+  const peers = new Map(replicas.map((region) => [region.regionId, peerOf(region) as unknown as Peer]));
   const [clock, destroyMerged, forget] = [new SimClock(), vi.fn(), vi.fn(() => Promise.resolve())];
   const send = (to: number, { payload }: { payload: MergeMessage }): void => {
     if (to === 2) sent.push(payload.state);
@@ -81,12 +80,7 @@ describe('a split', () => {
 
   it('closes a version above every snapshot of the parent, and leaves keys in both regions', () => {
     const closed = LAST_VERSION + 1;
-    expect(['c', 'c\0', 'l', 'm'].map((key) => split(key))).toEqual([
-      'NOKV_EPOCH',
-      closed,
-      closed,
-      'NOKV_EPOCH',
-    ]);
+    expect(['c', 'c\0', 'l', 'm'].map((key) => split(key))).toEqual(['NOKV_EPOCH', closed, closed, 'NOKV_EPOCH']);
   });
 
   it('needs a distinct uninitialized replica on every store, and no other change in progress', () => {
@@ -95,8 +89,9 @@ describe('a split', () => {
       [90, 92, 93],
       [91, 92, 92],
       [91, 92, 0],
-    ])
+    ]) {
       expect(split('g', {}, peerIds)).toBe('NOKV_INVALID');
+    }
     expect(split('g', { dependsOn: { regionId: 2, version: 4, index: 21 } })).toBe('NOKV_BUSY');
     expect(split('g', { leaving: new Map([[13, 13]]) })).toBe('NOKV_BUSY');
   });
@@ -134,10 +129,14 @@ describe('a prepared merge', () => {
     dependsOn: { regionId: 1, version: 4, index: 21 },
   });
   const targetWith = (fields: Partial<RegionMeta> = {}): RegionMeta => metaOf(1, '', 'm', fields);
-  const message = (
-    state: MergeMessage['state'],
-    fields: Partial<MergeMessage> = {},
-  ): MergeMessage => ({ regionId: 2, into: 1, version: 4, index: 21, state, ...fields });
+  const message = (state: MergeMessage['state'], fields: Partial<MergeMessage> = {}): MergeMessage => ({
+    regionId: 2,
+    into: 1,
+    version: 4,
+    index: 21,
+    state,
+    ...fields,
+  });
 
   it.each([
     ['is missing', [], ['waiting'], []],
@@ -167,18 +166,16 @@ describe('a prepared merge', () => {
       message('ready', { index: 15 }),
       message('ready', { version: 3 }),
       message('over', { version: 5 }),
-    ])
+    ]) {
       merges.receive(3, other);
+    }
     expect(proposed).toEqual([]);
     merges.receive(3, message('ready'));
     expect(proposed).toEqual(['commit in 1']);
   });
 
   it('is not decided by a target that is itself a merge source', () => {
-    const { merges, proposed } = storeWith([
-      SOURCE,
-      targetWith({ dependsOn: { regionId: 7, version: 4, index: 21 } }),
-    ]);
+    const { merges, proposed } = storeWith([SOURCE, targetWith({ dependsOn: { regionId: 7, version: 4, index: 21 } })]);
     for (const storeId of [1, 2, 3]) merges.receive(storeId, message('ready'));
     merges.receive(2, message('over'));
     expect(proposed).toEqual([]);
@@ -186,8 +183,7 @@ describe('a prepared merge', () => {
 
   it('ignores the rollback of another attempt', () => {
     const { merges, proposed } = storeWith([SOURCE]);
-    for (const fields of [{ into: 7 }, { version: 3 }, { index: 15 }])
-      merges.receive(2, message('free', fields));
+    for (const fields of [{ into: 7 }, { version: 3 }, { index: 15 }]) merges.receive(2, message('free', fields));
     expect(proposed).toEqual([]);
     merges.receive(2, message('free'));
     expect(proposed).toEqual(['rollback in 2']);

@@ -1,17 +1,19 @@
 /**
- * The rules that keep a region intact after a split, the removal of a replica, or a snapshot. They are tested like those in merge-rules.ts.
- * Breaking these rules has lost data in other systems: cockroach#2944, #7600, #16749, tikv#866, #1262, #7475, #19870.
+ * The rules that keep a region intact after a split, the removal of a replica, or a snapshot. They are tested like
+ * those in merge-rules.ts. Breaking these rules has lost data in other systems: cockroach#2944, #7600, #16749,
+ * tikv#866, #1262, #7475, #19870.
  */
-import type { OpenedStore } from '../../../src/raftstore/lifecycle/open-store.js';
+
 import { Joiner } from '../../../src/raftstore/lifecycle/join.js';
+import type { OpenedStore } from '../../../src/raftstore/lifecycle/open-store.js';
 import { Regions } from '../../../src/raftstore/regions.js';
 import type { PeerMessage } from '../../../src/rpc/messages/peer.js';
 import { patch, type Undo, wrapMethod } from '../../support/patch.js';
 import { utf8 } from '../../support/utf8.js';
-import { ignoreOverlaps } from './merge-rules.js';
 import { IDS } from '../store-group.js';
-import type { Rule } from '../txn/transaction-rules.js';
 import { type TwoRegions } from '../two-regions.js';
+import type { Rule } from '../txn/transaction-rules.js';
+import { ignoreOverlaps } from './merge-rules.js';
 
 /** The id of a region that is split off. */
 const UPPER = 9;
@@ -32,8 +34,7 @@ const createPeerForAnyMessage = (): Undo =>
   });
 
 /** Keeps only the newest version of each row, regardless of the region's safe point. */
-const keepNothing = (): Undo =>
-  patch(Regions.prototype, 'gcSafePointOf', () => () => Number.MAX_SAFE_INTEGER);
+const keepNothing = (): Undo => patch(Regions.prototype, 'gcSafePointOf', () => () => Number.MAX_SAFE_INTEGER);
 
 interface Late {
   readonly storeId: number;
@@ -41,7 +42,10 @@ interface Late {
   readonly peerId: number;
 }
 
-/** Splits the first region at "d" while one store is cut off. `before` runs after the new peers exist and before the split is proposed. */
+/**
+ * Splits the first region at "d" while one store is cut off. `before` runs after the new peers exist and before the
+ * split is proposed.
+ */
 async function splitWithout(
   two: TwoRegions,
   before: (late: Late) => Promise<void> = () => Promise.resolve(),
@@ -52,8 +56,7 @@ async function splitWithout(
   const late = { storeId, peerId: peers.find((one) => one.storeId === storeId)?.peerId ?? 0 };
   await before(late);
   const own = two.peerOn(storeId, 1)?.region.peerId;
-  two.group.isLost = (note) =>
-    note.kind === 'raft' && note.envelope.regionId === 1 && note.envelope.message.to === own;
+  two.group.isLost = (note) => note.kind === 'raft' && note.envelope.regionId === 1 && note.envelope.message.to === own;
   await two.group.do({ kind: 'split', key: utf8('d'), regionId: UPPER, peers }, undefined, 1);
   two.regionOf = (key) => (key < 'd' ? 1 : key < 'm' ? UPPER : 2);
   return late;
@@ -75,9 +78,7 @@ export const SPLIT_RULES: readonly Rule[] = [
         const opened = group.stores.get(storeId) as OpenedStore;
         let isForgotten = false;
         // Forgetting the replica also discards any vote that it has cast.
-        void group
-          .ask(opened, { kind: 'forget', peerId }, undefined, 2000, 0, UPPER)
-          .then(() => (isForgotten = true));
+        void group.ask(opened, { kind: 'forget', peerId }, undefined, 2000, 0, UPPER).then(() => (isForgotten = true));
         await group.until(() => isForgotten);
       });
       group.isLost = () => false;

@@ -1,11 +1,12 @@
 /** Drives a split step by step, as an admin client does. */
+
 import { describe, expect, it } from 'vitest';
 import { FAMILY_DEFAULT, FAMILY_SYSTEM } from '../../../src/engine/key.js';
-import { regionKey } from '../../../src/raftstore/region/store-rows.js';
 import type { OpenedStore } from '../../../src/raftstore/lifecycle/open-store.js';
+import type { Peer } from '../../../src/raftstore/peer.js';
+import { regionKey } from '../../../src/raftstore/region/store-rows.js';
 import type { Call, RpcResponse } from '../../../src/rpc/messages/calls.js';
 import type { NodeStatus } from '../../../src/rpc/messages/status.js';
-import type { Peer } from '../../../src/raftstore/peer.js';
 import { requestFor } from '../../rpc/request-for.js';
 import { utf8 } from '../../support/utf8.js';
 import { addressOf, IDS } from '../store-group.js';
@@ -53,9 +54,7 @@ describe('a region that splits', () => {
     // The new region has a leader at once, not after an election timeout.
     expect(two.group.clock.monotonicMs() - startMs).toBeLessThan(600);
     expect(await two.write('d', 'd2')).toBe('done');
-    expect([await two.read('a'), await two.read('d'), await two.read('z')]).toEqual([
-      ...['a1', 'd2', 'z1'],
-    ]);
+    expect([await two.read('a'), await two.read('d'), await two.read('z')]).toEqual([...['a1', 'd2', 'z1']]);
     expect(await two.read('d', before)).toBe('d1');
     two.regionOf = () => 1;
     expect(await two.write('f', 'x')).toBe('NOKV_EPOCH');
@@ -120,18 +119,12 @@ describe('a region that splits', () => {
     const opened = two.group.stores.get(1) as OpenedStore;
     two.group.disks.get(1)?.injectFault({ op: 'write', path: '.wal', errno: 'ENOSPC' });
     const join = (regionId: number): Promise<NodeStatus> =>
-      statusIn(
-        two,
-        two.group.ask(opened, { kind: 'join', clusterId: 'test' }, undefined, 2000, 0, regionId),
-      );
+      statusIn(two, two.group.ask(opened, { kind: 'join', clusterId: 'test' }, undefined, 2000, 0, regionId));
     await expect(join(11)).rejects.toThrow('no space left');
     await join(12);
     two.group.kill(1);
     await two.group.start(1);
-    const status = await statusIn(
-      two,
-      two.group.ask(two.group.stores.get(1) as OpenedStore, STATUS),
-    );
+    const status = await statusIn(two, two.group.ask(two.group.stores.get(1) as OpenedStore, STATUS));
     expect(status.regions.map(({ regionId }) => regionId)).toEqual([1, 2, 12]);
   });
 
@@ -189,9 +182,7 @@ describe('a region that splits', () => {
     const peers = [];
     for (const storeId of IDS) peers.push({ storeId, peerId: await two.join(storeId, NEW, from) });
     const isWaiting = (): boolean =>
-      [...group.stores.values()].some(
-        ({ db }) => db.reader.get(FAMILY_SYSTEM, regionKey(NEW), 1) !== undefined,
-      );
+      [...group.stores.values()].some(({ db }) => db.reader.get(FAMILY_SYSTEM, regionKey(NEW), 1) !== undefined);
     await group.pass(50_000);
     expect(isWaiting()).toBe(true);
     await group.until(() => !isWaiting());

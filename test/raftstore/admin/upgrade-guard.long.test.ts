@@ -1,4 +1,5 @@
 /** During an upgrade, a leader logs nothing that an older member cannot apply. */
+
 import { expect, it, vi } from 'vitest';
 import type * as Records from '../../../src/rpc/messages/cluster-record.js';
 import type * as Greeting from '../../../src/rpc/net/handshake.js';

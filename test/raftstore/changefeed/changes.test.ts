@@ -1,12 +1,9 @@
 /** Tests the change feed of a region, one request at a time. */
+
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
 import { StoredChanges } from '../../../src/raftstore/changefeed/stored-changes.js';
-import type {
-  ChangePosition,
-  ChangesCall,
-  ChangesResult,
-} from '../../../src/rpc/messages/changes.js';
+import type { ChangePosition, ChangesCall, ChangesResult } from '../../../src/rpc/messages/changes.js';
 import { wrapMethod } from '../../support/patch.js';
 import { utf8 } from '../../support/utf8.js';
 import type { StoreGroup } from '../store-group.js';
@@ -121,9 +118,7 @@ describe('changes of a region', () => {
     await group.until(() => queued.length > 0);
     await world.lead(1, 2);
     await group.do({ kind: 'members', isAdded: false, storeId: 1, peerId: 0, address: '' });
-    await group.until(() =>
-      group.logs.get(1)!.lines.some(({ event }) => event === 'orphaned data deleted'),
-    );
+    await group.until(() => group.logs.get(1)!.lines.some(({ event }) => event === 'orphaned data deleted'));
     queued[0]?.();
     await group.pass(500);
     const { result, failure } = await asked;

@@ -18,30 +18,16 @@ const RUNNING: RestoreState = {
 const FINISHED: RestoreState = { ...RUNNING, value: 0, finishedId: 5, finishedTs: 100 };
 const PUT = putCall('a', '1');
 
-function answerOf(
-  restore: RestoreState,
-  call: Call,
-  restoreRun = 0,
-  isBehindRestore = false,
-): string {
+function answerOf(restore: RestoreState, call: Call, restoreRun = 0, isBehindRestore = false): string {
   return (
-    restoreRefusal({ restore, isBehindRestore }, requestFor(call, { restoreRun }), false)?.failure
-      ?.code ?? 'served'
+    restoreRefusal({ restore, isBehindRestore }, requestFor(call, { restoreRun }), false)?.failure?.code ?? 'served'
   );
 }
 
 describe('the gate of a restore', () => {
   it.each([
-    [
-      'only the current run while it is closed',
-      RUNNING,
-      ['NOKV_REFUSED', 'NOKV_REFUSED', 'served', 'NOKV_BUSY'],
-    ],
-    [
-      'only ordinary clients afterwards',
-      FINISHED,
-      ['served', 'NOKV_REFUSED', 'NOKV_REFUSED', 'NOKV_BUSY'],
-    ],
+    ['only the current run while it is closed', RUNNING, ['NOKV_REFUSED', 'NOKV_REFUSED', 'served', 'NOKV_BUSY']],
+    ['only ordinary clients afterwards', FINISHED, ['served', 'NOKV_REFUSED', 'NOKV_REFUSED', 'NOKV_BUSY']],
   ])('serves %s', (_, restore, answers) => {
     expect([0, 19, 20, 21].map((run) => answerOf(restore, PUT, run))).toEqual(answers);
   });
@@ -53,16 +39,11 @@ describe('the gate of a restore', () => {
   it('lets a write pass only if it touches no rows', () => {
     const probe = { kind: 'write', conditions: [], operations: [] } as const;
     const clears = [{ family: 0, start: undefined, end: undefined }];
-    expect([answerOf(RUNNING, probe), answerOf(RUNNING, { ...probe, clears })]).toEqual([
-      'served',
-      'NOKV_REFUSED',
-    ]);
+    expect([answerOf(RUNNING, probe), answerOf(RUNNING, { ...probe, clears })]).toEqual(['served', 'NOKV_REFUSED']);
   });
 
   it('resumes no watch from before the end of the restore', () => {
-    const answers = [99, 100].map((version) =>
-      answerOf(FINISHED, { kind: 'changes', after: { version } } as Call),
-    );
+    const answers = [99, 100].map((version) => answerOf(FINISHED, { kind: 'changes', after: { version } } as Call));
     expect(answers).toEqual(['NOKV_HISTORY_GONE', 'served']);
   });
 });

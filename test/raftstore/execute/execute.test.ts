@@ -1,4 +1,5 @@
 /** The store's side of `execute` calls and of reservations, with an evaluator that increments a counter. */
+
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
 import { type Evaluator, RESERVED } from '../../../src/raftstore/execute/evaluator.js';
@@ -58,12 +59,7 @@ async function started() {
   await group.put('ready', '');
   /** The responses in the order of their arrival. */
   const responses: string[] = [];
-  const send = (
-    name: string,
-    call: Call,
-    requestId: RequestId = group.name(),
-    rangeVersion = 1,
-  ) => {
+  const send = (name: string, call: Call, requestId: RequestId = group.name(), rangeVersion = 1) => {
     const request = requestFor(call, { leftMs: 60_000, rangeVersion, requestId });
     void (group.leader() as OpenedStore).store
       .handle(request, () => false)
@@ -81,10 +77,7 @@ describe('an execute call', () => {
     const { send, take } = await started();
     send('put', putCall('a', '10'));
     send('first', increment('a'));
-    send(
-      'swap',
-      putCall('a', '20', 0, [{ family, key: Buffer.from('a'), value: Buffer.from('11') }]),
-    );
+    send('swap', putCall('a', '20', 0, [{ family, key: Buffer.from('a'), value: Buffer.from('11') }]));
     send('second', increment('a'));
     expect(await take()).toBe('put done, first 11, swap done, second 21');
   });
@@ -117,9 +110,7 @@ describe('an execute call', () => {
     send('no epoch', increment('a'), group.name(), 0);
     send('other epoch', increment('a'), group.name(), 2);
     send('unknown', increment('a', 8));
-    expect(await take()).toBe(
-      'no epoch NOKV_INVALID, other epoch NOKV_EPOCH, unknown NOKV_REFUSED',
-    );
+    expect(await take()).toBe('no epoch NOKV_INVALID, other epoch NOKV_EPOCH, unknown NOKV_REFUSED');
   });
 });
 
@@ -238,9 +229,7 @@ describe('a reservation', () => {
     send('first', ingest);
     send('swap', putCall('a', '1', 0, [{ family, key, value: NOTHING }]));
     send('second', ingest);
-    expect([await take(), await take()].filter(Boolean).join(', ')).toBe(
-      'first done, swap done, second done',
-    );
+    expect([await take(), await take()].filter(Boolean).join(', ')).toBe('first done, swap done, second done');
   });
 
   it('lets the transaction whose locks it waits for prewrite further rows', async () => {

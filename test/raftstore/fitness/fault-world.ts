@@ -1,10 +1,11 @@
 /** Three stores with two regions and three PD members on simulated machines, with the timeouts of production. */
+
 import type { ClusterClient } from '../../../src/client/index.js';
 import { type ClusterNode, DEFAULT_TIMES } from '../../../src/node/store/node.js';
 import type { Peer } from '../../../src/raftstore/peer.js';
 import type { RpcResponse } from '../../../src/rpc/messages/calls.js';
-import { succeeds } from '../../support/outcomes.js';
 import { requestFor } from '../../rpc/request-for.js';
+import { succeeds } from '../../support/outcomes.js';
 import { type ClusterOptions, SimulatedCluster } from '../../support/simulated-cluster.js';
 
 export const IDS = [1, 2, 3];
@@ -35,9 +36,7 @@ export class FaultWorld extends SimulatedCluster {
   }
 
   pdLeaders(): number[] {
-    return IDS.filter((id) =>
-      [...(this.members.get(id)?.store.peers ?? [])].some((peer) => peer.isLeader),
-    );
+    return IDS.filter((id) => [...(this.members.get(id)?.store.peers ?? [])].some((peer) => peer.isLeader));
   }
 
   alarms(id: number): string[] {

@@ -21,9 +21,7 @@ function leaveRoom(world: FaultWorld, id: number, bytes: number): void {
 /** Writes rows until a write is refused, and returns their number and the error. */
 async function fill(world: FaultWorld, client: ClusterClient): Promise<[number, unknown]> {
   for (let rows = 0; rows < 1000; rows++) {
-    const error = await world.settled(
-      client.put(`row/${rows}`, VALUE).catch((failure: unknown) => failure),
-    );
+    const error = await world.settled(client.put(`row/${rows}`, VALUE).catch((failure: unknown) => failure));
     if (error !== undefined) return [rows, error];
   }
   throw new Error('no write was refused');
@@ -40,9 +38,7 @@ describe('one full disk', () => {
     expect(world.leader()).not.toBe(old);
     expect(world.alarms(old)).toEqual(['disk-full']);
     world.machine(old).disk.setCapacity(undefined);
-    await world.until(
-      () => world.peer(old).region.applied === world.peer(world.leader()).region.applied,
-    );
+    await world.until(() => world.peer(old).region.applied === world.peer(world.leader()).region.applied);
     await world.until(() => world.alarms(old).length === 0, 1000);
   });
 
@@ -64,7 +60,9 @@ describe('one full disk', () => {
   });
 });
 
-/** Starts a cluster in which one follower has used up its space, and the other stores have written as much again since. */
+/**
+ * Starts a cluster in which one follower has used up its space, and the other stores have written as much again since.
+ */
 async function withFullFollower(world: FaultWorld): Promise<[ClusterClient, number]> {
   world.world.simulation = new SeedHooks({ historyMs: 5000 }, random);
   const client = await world.begin();
@@ -86,19 +84,14 @@ describe('a follower with a full disk', () => {
     const world = new FaultWorld(8, 0, SMALL_LOG);
     const [client, follower] = await withFullFollower(world);
     for (let i = 3; i < 80; i++) await world.settled(client.del(`row/${i}`));
-    await world.until(
-      () => world.alarms(follower).length === 0 && hasCaughtUp(world, follower),
-      90_000,
-    );
+    await world.until(() => world.alarms(follower).length === 0 && hasCaughtUp(world, follower), 90_000);
   });
 
   it('is sent no snapshot until it has room for one', async () => {
     const world = new FaultWorld(9, 0, { ...SMALL_LOG, limits: SHORT_LOG });
     const [, follower] = await withFullFollower(world);
     const { disk } = world.machine(follower);
-    expect(world.peer(world.leader()).log.offset).toBeGreaterThan(
-      world.peer(follower).log.lastIndex(),
-    );
+    expect(world.peer(world.leader()).log.offset).toBeGreaterThan(world.peer(follower).log.lastIndex());
     // A transfer may have begun while the region was smaller.
     await world.pass(5000);
     const { snapshotFailure } = world.peer(follower);
@@ -134,10 +127,7 @@ describe('full disks on all stores', () => {
     await world.restart(...IDS);
     expect(await world.settled(client.get('row/0'))).toHaveLength(20 * KIB);
     for (let i = 0; i < rows; i++) await world.settled(client.del(`row/${i}`));
-    await world.until(
-      () => IDS.every((id) => (world.machine(id).disk.freeBytes('/store') ?? 0) > 1.5 * MIB),
-      60_000,
-    );
+    await world.until(() => IDS.every((id) => (world.machine(id).disk.freeBytes('/store') ?? 0) > 1.5 * MIB), 60_000);
     await world.settled(client.put('again', VALUE));
     expect(IDS.flatMap((id) => world.alarms(id))).toEqual([]);
   });
@@ -191,10 +181,9 @@ describe('a store whose applies fail', () => {
   it('answers a confirmed read at its deadline', async () => {
     const world = new FaultWorld(5, 0);
     await world.begin();
-    for (const id of IDS)
-      world
-        .machine(id)
-        .disk.injectFault({ op: 'write', path: '.wal', errno: 'ENOSPC', times: Infinity });
+    for (const id of IDS) {
+      world.machine(id).disk.injectFault({ op: 'write', path: '.wal', errno: 'ENOSPC', times: Infinity });
+    }
     const { store } = world.node(world.leader());
     const request = { leftMs: 1000, regionId: 1, rangeVersion: 0, term: 0, requestId: undefined };
     void store.handle({ ...request, call: putCall('a', 'y') }, () => false);
@@ -228,11 +217,7 @@ describe('a lack of file descriptors', () => {
     const world = new FaultWorld(6, 0, SMALL_LOG);
     const client = await world.begin(2000);
     const starve = () =>
-      IDS.map((id) =>
-        world
-          .machine(id)
-          .disk.injectFault({ op: ['open', 'create'], errno: 'EMFILE', times: Infinity }),
-      );
+      IDS.map((id) => world.machine(id).disk.injectFault({ op: ['open', 'create'], errno: 'EMFILE', times: Infinity }));
     const faults = starve();
     await fill(world, client);
     expect(world.alarms(world.leader())).toContain('disk-error');
@@ -242,9 +227,6 @@ describe('a lack of file descriptors', () => {
     expect(IDS.map((id) => world.node(id).store.failure)).toEqual(['', '', '']);
     starve();
     await fill(world, client);
-    await world.until(
-      () => IDS.some((id) => world.node(id).store.failure.includes('EMFILE')),
-      70_000,
-    );
+    await world.until(() => IDS.some((id) => world.node(id).store.failure.includes('EMFILE')), 70_000);
   });
 });

@@ -1,4 +1,5 @@
 /** A store finishes the destruction of a replica, so that the keys of that replica can return to the store. */
+
 import { expect, it, onTestFinished } from 'vitest';
 import { NokvError } from '../../../src/base/errors.js';
 import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
@@ -23,8 +24,9 @@ it('frees the keys of a merged region although the first write of its metadata f
         if (peer !== target) original.call(this, peer, ...rest);
       }),
       wrapMethod(Regions.prototype, 'saveMetadata', async function (original, region) {
-        if (this === store.regions && region.regionId === 2 && failures++ === 0)
+        if (this === store.regions && region.regionId === 2 && failures++ === 0) {
           throw new NokvError('NOKV_BUSY', 'Cannot write: no space', { retryable: true });
+        }
         await original.call(this, region);
       }),
     ),

@@ -1,4 +1,5 @@
 /** Idle regions hibernate, and wake up at once when a request arrives or a store dies. */
+
 import { describe, expect, it, vi } from 'vitest';
 import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
 import { MSG_PRE_VOTE, MSG_PRE_VOTE_RESP } from '../../../src/raft/core/index.js';
@@ -22,8 +23,7 @@ const appliedIn = (two: TwoRegions, regionId: number): ReadonlySet<number> =>
   new Set(peersOf(two, regionId).map(({ region }) => region.applied));
 
 /** A store that follows in the first region. */
-const followerOf = async (two: TwoRegions): Promise<number> =>
-  ((await two.leaderOf(1)) % IDS.length) + 1;
+const followerOf = async (two: TwoRegions): Promise<number> => ((await two.leaderOf(1)) % IDS.length) + 1;
 
 async function rested(seed: number): Promise<TwoRegions> {
   const two = await new TwoRegions(seed, { hibernateTicks: REST_TICKS }).start();
@@ -46,33 +46,26 @@ describe('an idle region', () => {
     expect(raftMessages).toBe(0);
     expect(hibernatingIn(two, 1)).toBe(3);
     expect(peersOf(two, 1).map(({ term }) => term)).toEqual(terms);
-    expect([await two.read('a'), await two.write('a', '2'), await two.read('a')]).toEqual([
-      ...['1', 'done', '2'],
-    ]);
+    expect([await two.read('a'), await two.write('a', '2'), await two.read('a')]).toEqual([...['1', 'done', '2']]);
     expect(hibernatingIn(two, 1)).toBe(0);
     expect(hibernatingIn(two, 2)).toBe(3);
   });
 
-  it.each(['dies', 'is cut off'])(
-    'elects a new leader if the store of its leader %s',
-    async (how) => {
-      await using two = await rested(2);
-      const leader = two.group.leader(1)?.store.options.storeId ?? 0;
-      if (how === 'dies') two.group.kill(leader);
-      else two.group.cutOff.add(leader);
-      const isLed = (): boolean =>
-        peersOf(two, 1).some(
-          (peer) => peer.isLeader && peer.storeOf(peer.region.peerId) !== leader,
-        );
-      await two.group.until(isLed, 30);
-      two.group.cutOff.clear();
-      if (how === 'dies') await two.group.start(leader);
-      // The old leader refuses writes once it learns of the new term.
-      await two.group.until(() => peersOf(two, 1).filter(({ isLeader }) => isLeader).length === 1);
-      expect(await two.write('a', '2')).toBe('done');
-      await two.group.until(() => hibernatingIn(two, 1) === 3);
-    },
-  );
+  it.each(['dies', 'is cut off'])('elects a new leader if the store of its leader %s', async (how) => {
+    await using two = await rested(2);
+    const leader = two.group.leader(1)?.store.options.storeId ?? 0;
+    if (how === 'dies') two.group.kill(leader);
+    else two.group.cutOff.add(leader);
+    const isLed = (): boolean =>
+      peersOf(two, 1).some((peer) => peer.isLeader && peer.storeOf(peer.region.peerId) !== leader);
+    await two.group.until(isLed, 30);
+    two.group.cutOff.clear();
+    if (how === 'dies') await two.group.start(leader);
+    // The old leader refuses writes once it learns of the new term.
+    await two.group.until(() => peersOf(two, 1).filter(({ isLeader }) => isLeader).length === 1);
+    expect(await two.write('a', '2')).toBe('done');
+    await two.group.until(() => hibernatingIn(two, 1) === 3);
+  });
 
   it('hibernates without a disconnected follower, and brings it up to date when it returns', async () => {
     await using two = await new TwoRegions(3, { hibernateTicks: REST_TICKS }).start();

@@ -3,8 +3,8 @@ import { MIB } from '../../../src/base/limits.js';
 import { Entry, ENTRY_NORMAL } from '../../../src/raft/core/index.js';
 import { RaftLogStore } from '../../../src/raft/log/raft-log-store.js';
 import { type RegionLog, SLOT_BYTES } from '../../../src/raft/log/region-log.js';
-import { createSimEnv } from '../../../src/sim/env/sim-env.js';
 import { LogBudget, logLimitsFor } from '../../../src/raftstore/lifecycle/log-budget.js';
+import { createSimEnv } from '../../../src/sim/env/sim-env.js';
 
 /** Returns a fake log whose entries have one byte each. */
 const logOf = (dataBytes: number): RegionLog =>
@@ -51,10 +51,7 @@ describe('a log of small entries', () => {
   async function logWith(count: number): Promise<RegionLog> {
     const log = await RaftLogStore.open(createSimEnv(1), '/', undefined);
     for (let first = 1; first <= count; first += 100) {
-      const entries = Array.from(
-        { length: 100 },
-        (_, i) => new Entry(ENTRY_NORMAL, 1, first + i, data),
-      );
+      const entries = Array.from({ length: 100 }, (_, i) => new Entry(ENTRY_NORMAL, 1, first + i, data));
       log.append(1, entries, undefined);
       log.write();
     }

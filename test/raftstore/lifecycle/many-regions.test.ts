@@ -1,11 +1,13 @@
-/** The work of a store with many regions follows its load, also while another store is down and when that store returns. */
+/**
+ * The work of a store with many regions follows its load, also while another store is down and when that store returns.
+ */
+
 import { afterEach, expect, it, vi } from 'vitest';
 import { MSG_PRE_VOTE } from '../../../src/raft/core/index.js';
 import { Peer } from '../../../src/raftstore/peer.js';
 import { type SimulatedCluster, startCluster, timesOf } from '../../support/simulated-cluster.js';
 
-const keysOf = (regions: number): string[] =>
-  Array.from({ length: regions }, (_, i) => `k${100 + i}`);
+const keysOf = (regions: number): string[] => Array.from({ length: regions }, (_, i) => `k${100 + i}`);
 
 const awakeLeaders = ({ peers }: SimulatedCluster): number =>
   peers.filter((peer) => peer.isLeader && peer.hibernateUntilMs === 0).length;
@@ -22,18 +24,15 @@ afterEach(() => vi.restoreAllMocks());
 it.each([
   [4, 4],
   [40, 0],
-])(
-  'with %i regions, %i leaders are awake a second after a read of each',
-  async (regions, awake) => {
-    const keys = keysOf(regions);
-    const world = await start(keys);
-    const db = await world.connect();
-    await world.settled(db.getMany(keys));
-    await world.pass(1_000);
-    expect(awakeLeaders(world)).toBe(awake);
-    await world.settled(db.close());
-  },
-);
+])('with %i regions, %i leaders are awake a second after a read of each', async (regions, awake) => {
+  const keys = keysOf(regions);
+  const world = await start(keys);
+  const db = await world.connect();
+  await world.settled(db.getMany(keys));
+  await world.pass(1_000);
+  expect(awakeLeaders(world)).toBe(awake);
+  await world.settled(db.close());
+});
 
 it('wakes the regions for a returning store a few at a time, and its replicas do not campaign', async () => {
   const keys = keysOf(100);
@@ -55,12 +54,9 @@ it('wakes the regions for a returning store a few at a time, and its replicas do
   }
   expect(counts.find((count) => count > 0)).toBeLessThanOrEqual(2 * 32);
   expect(step.mock.calls.filter(([{ type }]) => type === MSG_PRE_VOTE)).toEqual([]);
-  const appliedOn = (storeId: number): unknown[] =>
-    keys.map((_, i) => world.peer(storeId, i + 1)?.region.applied);
+  const appliedOn = (storeId: number): unknown[] => keys.map((_, i) => world.peer(storeId, i + 1)?.region.applied);
   expect(appliedOn(3)).toEqual(appliedOn(1));
-  expect(
-    world.peers.filter((peer) => peer.leader === 0 || peer.hibernateUntilMs === 0),
-  ).toHaveLength(0);
+  expect(world.peers.filter((peer) => peer.leader === 0 || peer.hibernateUntilMs === 0)).toHaveLength(0);
 });
 
 it('answers the first read at a timestamp in each region without waiting for a tick', async () => {

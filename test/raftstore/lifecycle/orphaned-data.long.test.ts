@@ -28,11 +28,7 @@ it('the rows of a replica that was removed go, and no others', async () => {
   const waiting = await group.ask(group.stores.get(gone)!, { kind: 'status' });
   const status = waiting.result?.kind === 'status' ? waiting.result.status : undefined;
   const peerId = status?.regions.find(({ regionId }) => regionId === 2)?.peerId ?? 0;
-  await group.do(
-    { kind: 'members', isAdded: true, storeId: gone, peerId, address: '' },
-    undefined,
-    2,
-  );
+  await group.do({ kind: 'members', isAdded: true, storeId: gone, peerId, address: '' }, undefined, 2);
   await group.until(() => has('z7'), 1000);
   for (let i = 0; i < 100; i++) expect(has(`z${i}`) && has(`a${i}`)).toBe(true);
   await group.closeAll();

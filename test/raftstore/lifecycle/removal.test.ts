@@ -1,16 +1,14 @@
 /** A replica is destroyed only on proof that it was removed. */
+
 import { expect, it, vi } from 'vitest';
 import { Destroyer, type DestroyerHost } from '../../../src/raftstore/lifecycle/destroy.js';
 import type { RegionMeta } from '../../../src/raftstore/region/metadata.js';
 import { metaOf } from '../region-meta.js';
 
-/** Delivers a removal message to a store whose peer 11 of region 1 has the conf version 5. Returns what the store does. */
-function receive(
-  peerId: number,
-  confVersion: number,
-  isRemoved: boolean,
-  fields: Partial<RegionMeta> = {},
-): string {
+/**
+ * Delivers a removal message to a store whose peer 11 of region 1 has the conf version 5. Returns what the store does.
+ */
+function receive(peerId: number, confVersion: number, isRemoved: boolean, fields: Partial<RegionMeta> = {}): string {
   let action = 'nothing';
   const peers = new Map([[1, { region: metaOf(1, '', 'm', { confVersion: 5, ...fields }) }]]);
   const host = {
@@ -42,7 +40,8 @@ it('accepts a confirmation only for its own peer id, and from a later configurat
 
 it('keeps a prepared merge source, although another store has applied the merge', () => {
   const prepared = { dependsOn: { regionId: 2, version: 4, index: 21 } };
-  expect(
-    [{}, prepared].map((fields) => receive(11, Number.MAX_SAFE_INTEGER, true, fields)),
-  ).toEqual(['destroys', 'nothing']);
+  expect([{}, prepared].map((fields) => receive(11, Number.MAX_SAFE_INTEGER, true, fields))).toEqual([
+    'destroys',
+    'nothing',
+  ]);
 });

@@ -1,4 +1,5 @@
 /** A store keeps running its Raft loop while the log rotates. The tests hold the sync of the log's directory. */
+
 import { describe, expect, it } from 'vitest';
 import { DISK_SILENT } from '../../../src/raftstore/fitness/write-stall.js';
 import type { OpenedStore } from '../../../src/raftstore/lifecycle/open-store.js';
@@ -20,9 +21,9 @@ async function startLed() {
 async function holdRotations(group: StoreGroup, ids: readonly number[]): Promise<() => void> {
   const held: (() => void)[] = [];
   const disks = ids.map((id) => group.disks.get(id) as MemFs);
-  for (const disk of disks)
-    disk.onDirectorySync = (complete, path) =>
-      path.endsWith('/raft') ? void held.push(complete) : complete();
+  for (const disk of disks) {
+    disk.onDirectorySync = (complete, path) => (path.endsWith('/raft') ? void held.push(complete) : complete());
+  }
   await group.put('large', LARGE);
   await group.until(() => held.length === ids.length);
   expect(ids.every((id) => group.stores.get(id)?.log.isRotating)).toBe(true);

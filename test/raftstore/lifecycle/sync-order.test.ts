@@ -1,4 +1,8 @@
-/** A store acknowledges, truncates or deletes only after the sync that makes this safe. The tests decide when each sync ends. */
+/**
+ * A store acknowledges, truncates or deletes only after the sync that makes this safe. The tests decide when each sync
+ * ends.
+ */
+
 import { describe, expect, it, vi } from 'vitest';
 import type { ClusterDb } from '../../../src/engine/region/cluster-db.js';
 import { Entry, ENTRY_NORMAL, type Message } from '../../../src/raft/core/index.js';
@@ -16,11 +20,7 @@ async function openLog() {
   const env = createSimEnv(1);
   const log = await RaftLogStore.open(env, '/', undefined);
   const append = (): void =>
-    log.append(
-      1,
-      [new Entry(ENTRY_NORMAL, 1, log.region(1).lastIndex() + 1, new Uint8Array(1))],
-      undefined,
-    );
+    log.append(1, [new Entry(ENTRY_NORMAL, 1, log.region(1).lastIndex() + 1, new Uint8Array(1))], undefined);
   for (let i = 0; i < 100; i++) append();
   log.write();
   await log.sync();
@@ -50,12 +50,7 @@ describe('the truncation of a log', () => {
       duringSync(peer, log);
     });
     const budget = new LogBudget({ keptBytes: 10, keptBytesMax: 1000 });
-    await new LogTruncator(
-      { db: { sync } } as unknown as ClusterDb,
-      log,
-      budget,
-      () => limit,
-    ).truncate([peer]);
+    await new LogTruncator({ db: { sync } } as unknown as ClusterDb, log, budget, () => limit).truncate([peer]);
     expect(sync).toHaveBeenCalledOnce();
     return log.knows(1) ? log.region(1).offset : undefined;
   }
@@ -68,15 +63,12 @@ describe('the truncation of a log', () => {
   });
 
   it("keeps the entries that were applied during the engine's sync", async () => {
-    const apply = (peer: Peer): void =>
-      void Object.assign(peer, { region: { ...peer.region, applied: 80 } });
+    const apply = (peer: Peer): void => void Object.assign(peer, { region: { ...peer.region, applied: 80 } });
     expect(await truncate({ applied: 50, keepFrom: 101 }, Infinity, apply)).toBe(50);
   });
 
   it('does not bring back a region that was merged away during that sync', async () => {
-    expect(
-      await truncate({ applied: 50, keepFrom: 101 }, Infinity, (_, log) => log.forget(1)),
-    ).toBeUndefined();
+    expect(await truncate({ applied: 50, keepFrom: 101 }, Infinity, (_, log) => log.forget(1))).toBeUndefined();
   });
 });
 
@@ -148,9 +140,7 @@ it('deletes the metadata of a merged region only when its log is dropped durably
   const deleteMetadata = vi.fn();
   const regions = { deleteMetadata, cluster: { serialize: (work: () => void) => work() } };
   const destroyer = new Destroyer({ raftLog: log, regions } as unknown as DestroyerHost);
-  destroyer.resume(
-    metaOf(1, 'm', '', { state: 'gone', dependsOn: { regionId: 2, version: 4, index: 21 } }),
-  );
+  destroyer.resume(metaOf(1, 'm', '', { state: 'gone', dependsOn: { regionId: 2, version: 4, index: 21 } }));
   destroyer.tick();
   await endSyncs();
   log.write();

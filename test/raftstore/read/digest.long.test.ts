@@ -1,11 +1,12 @@
 /** Each replica computes a digest of its own rows at a given snapshot. */
+
 import { describe, expect, it } from 'vitest';
 import { REDIS_EMPTY_KEY } from '../../../src/engine/digest/empty-key.js';
-import { FAMILY_DEFAULT, FAMILY_REPLICATED_SYSTEM, FAMILY_WRITE } from '../../../src/engine/key.js';
 import { NO_ROWS, type RowTotals, sumOf } from '../../../src/engine/digest/row-digest.js';
+import { FAMILY_DEFAULT, FAMILY_REPLICATED_SYSTEM, FAMILY_WRITE } from '../../../src/engine/key.js';
+import type { OpenedStore } from '../../../src/raftstore/lifecycle/open-store.js';
 import type { DigestCall } from '../../../src/rpc/messages/admin.js';
 import type { RpcResponse } from '../../../src/rpc/messages/calls.js';
-import type { OpenedStore } from '../../../src/raftstore/lifecycle/open-store.js';
 import { requestFor } from '../../rpc/request-for.js';
 import { IDS, startGroup, type StoreGroup } from '../store-group.js';
 import { put, TwoRegions } from '../two-regions.js';
@@ -106,9 +107,7 @@ describe('digests of replicas', () => {
   it('count the empty Redis key in the region that stores it, once no older release can be asked', async () => {
     await using two = await new TwoRegions(5).start();
     const { group } = two;
-    const operations = [
-      { ...put('', 'value'), family: FAMILY_REPLICATED_SYSTEM, key: REDIS_EMPTY_KEY },
-    ];
+    const operations = [{ ...put('', 'value'), family: FAMILY_REPLICATED_SYSTEM, key: REDIS_EMPTY_KEY }];
     await two.ask('redis/empty', { kind: 'write', conditions: [], operations });
     const opened = group.stores.get(await two.leaderOf(2)) as OpenedStore;
     const at = { version: await two.timestamp(), timeMs: group.clock.nowMs(), regionId: 0 };
@@ -118,9 +117,7 @@ describe('digests of replicas', () => {
       const { result } = await group.ask(opened, call, undefined, 2000, 0, regionId);
       return result?.kind === 'digest' ? result.totals.rows : undefined;
     };
-    expect([await rowsOf(1), await rowsOf(2), await rowsOf(2, Buffer.from('n'))]).toEqual([
-      0, 1, 0,
-    ]);
+    expect([await rowsOf(1), await rowsOf(2), await rowsOf(2, Buffer.from('n'))]).toEqual([0, 1, 0]);
     opened.cluster.allows = (version) => version <= 1;
     expect([await rowsOf(1), await rowsOf(2)]).toEqual([1, 0]);
   });

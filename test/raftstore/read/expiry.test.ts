@@ -1,4 +1,5 @@
 /** A row that one read has found expired stays expired for all later reads. */
+
 import { expect, it } from 'vitest';
 import { put, TwoRegions } from '../two-regions.js';
 

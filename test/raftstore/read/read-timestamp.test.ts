@@ -1,10 +1,11 @@
 /** A read returns the timestamp of its snapshot, also if the engine is ahead of the region's applied state. */
+
 import { expect, it } from 'vitest';
-import { openClusterDb } from '../../../src/engine/region/cluster-db.js';
 import { openDb } from '../../../src/engine/db.js';
 import { KIND_DELETE, KIND_PUT } from '../../../src/engine/entry.js';
-import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
 import { writeMode } from '../../../src/engine/files/mode-file.js';
+import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
+import { openClusterDb } from '../../../src/engine/region/cluster-db.js';
 import { RegionReader, TIME_UNKNOWN } from '../../../src/raftstore/read/region-reader.js';
 import { createDbEnv } from '../../engine/db-fixture.js';
 import { utf8 } from '../../support/utf8.js';

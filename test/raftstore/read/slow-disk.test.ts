@@ -1,4 +1,5 @@
 /** Reads of a store whose disk is slow. */
+
 import { describe, expect, it } from 'vitest';
 import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
 import type { OpenedStore } from '../../../src/raftstore/lifecycle/open-store.js';
@@ -27,9 +28,10 @@ async function start(isLeader = true, names = NAMES) {
   await group.pass();
   await group.put('z', 'later');
   await group.pass();
-  const [id, store] = [...group.stores].find(
-    ([, one]) => (one === group.leader()) === isLeader,
-  ) as [number, OpenedStore];
+  const [id, store] = [...group.stores].find(([, one]) => (one === group.leader()) === isLeader) as [
+    number,
+    OpenedStore,
+  ];
   const fs = group.disks.get(id) as MemFs;
   await store.db.db.flush();
   slowDown(fs, store.db.diskReads, () => store.db.db.get('a'));
@@ -51,9 +53,7 @@ describe('a store with a slow disk', () => {
 
   it('lets a waiting read expire, and refuses one after it has lost the leadership', async () => {
     const { group, id, store, held } = await start();
-    const [brief, patient] = [200, 60_000].map((leftMs) =>
-      group.ask(store, GET, undefined, leftMs),
-    );
+    const [brief, patient] = [200, 60_000].map((leftMs) => group.ask(store, GET, undefined, leftMs));
     await group.until(() => held.count > 0);
     group.cutOff.add(id);
     await group.until(() => [...store.store.peers].every((peer) => !peer.isLeader));

@@ -1,4 +1,5 @@
 /** Tests historical reads. */
+
 import { describe, expect, it } from 'vitest';
 import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
 import type { RpcResponse } from '../../../src/rpc/messages/calls.js';

@@ -1,4 +1,5 @@
 /** What a recovery takes from the entries that a replica has not applied. */
+
 import { expect, it } from 'vitest';
 import { KIND_PUT } from '../../../src/engine/entry.js';
 import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
@@ -67,9 +68,7 @@ it('ignores one that may never have been committed, or that had no effect', () =
   expect(copiesAfter([put(1), SPLIT])).toEqual(['1: a-m v1 @3']);
   expect(copiesAfter([MERGE], SOURCE)).toEqual(['1: a-m v1 @2']);
   expect(copiesAfter([SPLIT, { merge: { kind: 'rollback' } }, put(2)])).toEqual(['1: a-m v2 @4']);
-  expect(copiesAfter([{ merge: { ...MERGE.merge, confVersion: 9 } }, put(2)], SOURCE)).toEqual([
-    '1: a-m v2 @3',
-  ]);
+  expect(copiesAfter([{ merge: { ...MERGE.merge, confVersion: 9 } }, put(2)], SOURCE)).toEqual(['1: a-m v2 @3']);
 });
 
 it('ends at a merge whose source the store has lost', () => {

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { createSimEnv } from '../../../src/sim/env/sim-env.js';
 import { nextAgreementStep } from '../../../src/raftstore/region/cluster-identity.js';
+import { createSimEnv } from '../../../src/sim/env/sim-env.js';
 import { seeds } from '../../support/depth.js';
 
 it('all members decide on one identity, however their messages are delayed or repeated', () => {

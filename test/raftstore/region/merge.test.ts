@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { decodeRegionEntry, encodeRegionEntry } from '../../../src/raftstore/region/entry.js';
 import {
   mergeOutcomeIn,
   MERGED_MAX,
@@ -6,7 +7,6 @@ import {
   applyMergeStep,
   spannedSeveralRegions,
 } from '../../../src/raftstore/region/merge.js';
-import { decodeRegionEntry, encodeRegionEntry } from '../../../src/raftstore/region/entry.js';
 import {
   decodeRegionMeta,
   encodeRegionMeta,
@@ -59,10 +59,7 @@ describe('merging the metadata of two regions', () => {
         epochVersion: 10,
         parents: [{ regionId: 2, version: 300 }],
       });
-      expect([300, 301].map((version) => spannedSeveralRegions(one, version))).toEqual([
-        true,
-        false,
-      ]);
+      expect([300, 301].map((version) => spannedSeveralRegions(one, version))).toEqual([true, false]);
     }
   });
 
@@ -89,10 +86,7 @@ describe('merging the metadata of two regions', () => {
       [a, b],
       [b, a],
     ] as const) {
-      const one = take(
-        metaOf(1, '', 'm', { refused: target }),
-        metaOf(2, 'm', '', { refused: source }),
-      );
+      const one = take(metaOf(1, '', 'm', { refused: target }), metaOf(2, 'm', '', { refused: source }));
       expect(one.refused).toEqual(both);
     }
   });
@@ -116,11 +110,11 @@ describe('merging the metadata of two regions', () => {
       });
     };
     // The commit would have listed the source at version 5, together with the regions that the source had absorbed.
-    expect([
-      outcomeWith(MERGED_MAX - 1, 5),
-      outcomeWith(MERGED_MAX, 4),
-      outcomeWith(MERGED_MAX, 5),
-    ]).toEqual(['free', 'free', undefined]);
+    expect([outcomeWith(MERGED_MAX - 1, 5), outcomeWith(MERGED_MAX, 4), outcomeWith(MERGED_MAX, 5)]).toEqual([
+      'free',
+      'free',
+      undefined,
+    ]);
   });
 
   it('also merges the lower region into the upper one', () => {
@@ -153,9 +147,7 @@ describe('merging the metadata of two regions', () => {
     expect(mergeRefusal(metaOf(2, 'm', '', { stores }), metaOf(1, '', 'm'))).toBe(
       'region 2 is on stores 1, 2, 4, region 1 on 1, 2, 3',
     );
-    expect(mergeRefusal(metaOf(3, 'n', ''), metaOf(1, '', 'm'))).toBe(
-      'region 1 is not adjacent to region 3',
-    );
+    expect(mergeRefusal(metaOf(3, 'n', ''), metaOf(1, '', 'm'))).toBe('region 1 is not adjacent to region 3');
     expect(mergeRefusal(metaOf(1, '', 'm'), metaOf(2, 'm', ''))).toBe(
       'region 1 cannot be merged away, because it is the default region of commands. Merge region 2 into it',
     );
@@ -178,9 +170,7 @@ describe('merging the metadata of two regions', () => {
       version: 50,
     }));
     expect(mergeOutcomeIn({ ...target, epochVersion: 60, merged }, source)).toBeUndefined();
-    expect(
-      mergeOutcomeIn({ ...target, epochVersion: 60, merged }, { ...source, version: 50 }),
-    ).toBe('free');
+    expect(mergeOutcomeIn({ ...target, epochVersion: 60, merged }, { ...source, version: 50 })).toBe('free');
   });
 
   it('round-trips metadata and entries, and keeps the encoding of metadata without merges', () => {

@@ -1,13 +1,12 @@
 import { describe, expect, it } from 'vitest';
-import { Prng } from '../../../src/base/prng.js';
 import { containsKey, type UserRange } from '../../../src/base/key-range.js';
+import { Prng } from '../../../src/base/prng.js';
 import { chooseSplitKey } from '../../../src/raftstore/region/split-key.js';
 import { KeySamples } from '../../../src/raftstore/status/traffic-meter.js';
 
 const WHOLE: UserRange = { start: undefined, end: undefined };
 const bytesOf = (text: string): Buffer => Buffer.from(text, 'latin1');
-const textOf = (key: Uint8Array | undefined): string | undefined =>
-  key && Buffer.from(key).toString('latin1');
+const textOf = (key: Uint8Array | undefined): string | undefined => key && Buffer.from(key).toString('latin1');
 const numbered = (prefix: string, count: number): string[] =>
   Array.from({ length: count }, (_, i) => `${prefix}${String(i).padStart(4, '0')}`);
 
@@ -96,8 +95,7 @@ describe('a split by size', () => {
 describe('a split by load', () => {
   function sampled(keys: readonly string[], needsLocality: boolean): KeySamples {
     const samples = new KeySamples();
-    for (let i = 0; i < 16 * 256; i++)
-      samples.record(bytesOf(keys[i % keys.length]!), needsLocality);
+    for (let i = 0; i < 16 * 256; i++) samples.record(bytesOf(keys[i % keys.length]!), needsLocality);
     return samples;
   }
 

@@ -48,11 +48,7 @@ describe('splitting the metadata of a region', () => {
   });
 
   it('has no effect without a peer for every store, or in a joint configuration', () => {
-    expect(
-      applySplit(metaOf(1, '', 'm'), { ...SPLIT, peers: new Map([...peers].slice(1)) }),
-    ).toBeUndefined();
-    expect(
-      applySplit(metaOf(1, '', 'm', { members: new ConfState([11, 12], [], [11, 13]) }), SPLIT),
-    ).toBeUndefined();
+    expect(applySplit(metaOf(1, '', 'm'), { ...SPLIT, peers: new Map([...peers].slice(1)) })).toBeUndefined();
+    expect(applySplit(metaOf(1, '', 'm', { members: new ConfState([11, 12], [], [11, 13]) }), SPLIT)).toBeUndefined();
   });
 });

@@ -1,4 +1,5 @@
 /** Two regions on three stores, whose rows are in one table per store, and helpers that corrupt that table. */
+
 import { expect } from 'vitest';
 import { CorruptionError } from '../../../src/base/errors.js';
 import { encodeKey, FAMILY_DEFAULT } from '../../../src/engine/key.js';
@@ -71,9 +72,7 @@ export class CorruptGroup extends TwoRegions {
   corruptBlock(storeId: number, key: string, family = FAMILY_DEFAULT): CorruptionError {
     const table = this.table(storeId);
     const target = encodeKey(family, key);
-    const block = [...table.blocks()].find(
-      ({ separator }) => Buffer.compare(separator, target) >= 0,
-    );
+    const block = [...table.blocks()].find(({ separator }) => Buffer.compare(separator, target) >= 0);
     return this.corrupt(storeId, table.path, block?.offset ?? 0);
   }
 
@@ -90,12 +89,14 @@ export class CorruptGroup extends TwoRegions {
     return new CorruptionError('block checksum mismatch', { file, offset });
   }
 
-  /** Leaves a follower with a lost range in region 2: the repair of region 1 drops a block that both share. Repair requests stay cut off. */
+  /**
+   * Leaves a follower with a lost range in region 2: the repair of region 1 drops a block that both share. Repair
+   * requests stay cut off.
+   */
   async loseSharedBlock(storeId: number): Promise<void> {
     const { group } = this;
     const onlyFor = (regionId: number): void => {
-      group.isLost = (message) =>
-        message.kind === 'repair' && message.payload.regionId !== regionId;
+      group.isLost = (message) => message.kind === 'repair' && message.payload.regionId !== regionId;
     };
     onlyFor(2);
     this.store(storeId).store.repair.onCorruption(this.corruptBlock(storeId, 'x00'));

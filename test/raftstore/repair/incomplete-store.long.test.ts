@@ -1,4 +1,7 @@
-/** Nothing reads a store with lost ranges as if it were complete, and a file that the disk cannot read is repaired too. */
+/**
+ * Nothing reads a store with lost ranges as if it were complete, and a file that the disk cannot read is repaired too.
+ */
+
 import { describe, expect, it } from 'vitest';
 import { CorruptionError } from '../../../src/base/errors.js';
 import { openDb } from '../../../src/engine/db.js';
@@ -27,10 +30,7 @@ describe('the workdir of a store with lost ranges', () => {
     const losses = findings.filter(({ kind }) => kind === 'damage');
     expect(losses.map(({ what }) => LOST.test(what))).toEqual([true]);
     const { lower = [], upper = [] } = losses[0]?.key_range ?? {};
-    expect([String(Buffer.from(lower)) <= 'x00', String(Buffer.from(upper)) >= 'x00']).toEqual([
-      true,
-      true,
-    ]);
+    expect([String(Buffer.from(lower)) <= 'x00', String(Buffer.from(upper)) >= 'x00']).toEqual([true, true]);
 
     world.group.isLost = () => false;
     await world.untilRepaired();
@@ -87,9 +87,7 @@ describe('a corrupt header of the active value-log segment', () => {
     const [key, value] = [utf8('cluster/large'), utf8('row'.repeat(100))];
     await world.finish(world.store(2).db.db.commit([systemPut(key, value)], 'disk'));
     const [name] = world.disk(2).list('/store/vlog/bucket-000');
-    world
-      .store(2)
-      .store.repair.onCorruption(world.corrupt(2, `/store/vlog/bucket-000/${name}`, 10));
+    world.store(2).store.repair.onCorruption(world.corrupt(2, `/store/vlog/bucket-000/${name}`, 10));
     await world.untilRepaired();
     expect(world.store(2).db.reader.get(FAMILY_SYSTEM, key, 1)).toEqual(value);
   });

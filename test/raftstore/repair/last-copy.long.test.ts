@@ -1,4 +1,8 @@
-/** A store keeps a table that it cannot read until another replica has proved that it has the rows, and tries the table again meanwhile. */
+/**
+ * A store keeps a table that it cannot read until another replica has proved that it has the rows, and tries the table
+ * again meanwhile.
+ */
+
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { FAMILY_DEFAULT, locksOf } from '../../../src/engine/key.js';
 import { utf8 } from '../../support/utf8.js';
@@ -13,9 +17,7 @@ describe('read errors on all stores', () => {
   ])('cost no row of %s', async (_, path, valueThreshold, isRestarted) => {
     await using world = await new CorruptGroup(1, { engine: { valueThreshold } }).start();
     const { group } = world;
-    const faults = IDS.map((id) =>
-      world.disk(id).injectFault({ op: 'read', path, errno: 'EIO', times: Infinity }),
-    );
+    const faults = IDS.map((id) => world.disk(id).injectFault({ op: 'read', path, errno: 'EIO', times: Infinity }));
     await world.readAtLeader('a20');
     await group.until(() => IDS.every((id) => world.store(id).db.salvager.files.size > 0));
     await group.pass(20_000);
@@ -96,8 +98,9 @@ describe('a table whose footer is corrupt', () => {
     const splits = [await world.prepareSplit(1, 'a20', 3), await world.prepareSplit(2, 'x20', 4)];
     group.cutOff.add(2);
     for (const split of splits) await split();
-    for (let i = 0; i < 30; i++)
+    for (let i = 0; i < 30; i++) {
       for (const key of ['a', 'x']) expect(await world.write(key, '.'.repeat(300))).toBe('done');
+    }
     await group.pass(2_000);
     world.store(2).store.repair.onCorruption(world.corruptPart(2, 'footer'));
     group.cutOff.clear();
@@ -113,16 +116,15 @@ describe('a table whose footer is corrupt', () => {
     for (const split of splits) await split();
     await group.pass(2_000);
     // Store 2 reports that it is ready for the merges, but gets no entry of their targets.
-    group.isLost = (message, to) =>
-      to === 2 && message.kind === 'raft' && message.envelope.regionId <= 2;
-    for (const into of [1, 2])
-      expect(
-        (await group.do({ kind: 'merge', into }, undefined, into + 2)).failure,
-      ).toBeUndefined();
+    group.isLost = (message, to) => to === 2 && message.kind === 'raft' && message.envelope.regionId <= 2;
+    for (const into of [1, 2]) {
+      expect((await group.do({ kind: 'merge', into }, undefined, into + 2)).failure).toBeUndefined();
+    }
     await group.until(() => [3, 4].every((id) => world.peerOn(1, id) === undefined));
     group.cutOff.add(2);
-    for (let i = 0; i < 30; i++)
+    for (let i = 0; i < 30; i++) {
       for (const key of ['a', 'x']) expect(await world.write(key, '.'.repeat(300))).toBe('done');
+    }
     await group.pass(2_000);
     expect([3, 4].map((id) => world.peerOn(2, id)?.region.dependsOn?.regionId)).toEqual([1, 2]);
     world.store(2).store.repair.onCorruption(world.corruptPart(2, 'footer'));
@@ -180,7 +182,10 @@ describe('a large value whose pieces cannot be read', () => {
     return () => group.ask(world.store(1), call, group.name());
   }
 
-  /** Stores a piece in the value log, makes the segments of these stores unreadable, and asks the leader to assemble the value. */
+  /**
+   * Stores a piece in the value log, makes the segments of these stores unreadable, and asks the leader to assemble the
+   * value.
+   */
   async function assembleOn(failing: readonly number[], strike = failReads) {
     const limits = { keptBytes: 2000, keptBytesMax: 4000 };
     const world = await new CorruptGroup(7, { engine: { valueThreshold: 400 }, limits }).start();

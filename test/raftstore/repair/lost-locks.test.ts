@@ -1,4 +1,5 @@
 /** A replica that cannot read its locks when it starts. */
+
 import { expect, it, onTestFinished } from 'vitest';
 import { FAMILY_DEFAULT, locksOf } from '../../../src/engine/key.js';
 import { Salvager } from '../../../src/engine/region/salvager.js';
@@ -14,12 +15,8 @@ const LARGE = 'locked'.repeat(3000);
 /** Lets PD release as much of its safe point as the last reports of the leaders allow. */
 async function release({ pd, group }: CorruptGroup): Promise<void> {
   await group.pass(8_000);
-  const leaders = pd.reports
-    .flatMap(({ regions }) => regions)
-    .filter(({ role }) => role === 'leader');
-  const routes = [1, 2].map(
-    (id) => ({ status: leaders.findLast(({ regionId }) => regionId === id) }) as KnownRoute,
-  );
+  const leaders = pd.reports.flatMap(({ regions }) => regions).filter(({ role }) => role === 'leader');
+  const routes = [1, 2].map((id) => ({ status: leaders.findLast(({ regionId }) => regionId === id) }) as KnownRoute);
   const facts = { nowMs: group.clock.nowMs(), oldestRead: 0, routes, isComplete: true };
   pd.points = nextSafePoints(pd.points, facts);
   await group.pass(3_000);
@@ -78,10 +75,7 @@ it('serves the only copy of a region after one bad read', async () => {
   await world.finish(group.start(1));
   await group.pass(10_000);
   expect(isBad).toBe(false);
-  expect([await world.read('a01'), await world.read('b')]).toEqual([
-    valueOf('a01'),
-    'NOKV_KEY_LOCKED',
-  ]);
+  expect([await world.read('a01'), await world.read('b')]).toEqual([valueOf('a01'), 'NOKV_KEY_LOCKED']);
 });
 
 it('reads no locks of other regions for an uninitialized peer, which a failed read would make vanish', async () => {
@@ -89,9 +83,7 @@ it('reads no locks of other regions for an uninitialized peer, which a failed re
   await world.lock(world.transaction(await world.timestamp(), 'b'), 'b', LARGE);
   const { db, regions } = world.store(1);
   await world.finish(db.db.flush());
-  const fault = world
-    .disk(1)
-    .injectFault({ op: 'read', path: '.sst', errno: 'EMFILE', times: Infinity });
+  const fault = world.disk(1).injectFault({ op: 'read', path: '.sst', errno: 'EMFILE', times: Infinity });
   expect(regions.startPeer(emptyRegion(77, 7, new Map())).locks.isEmpty).toBe(true);
   fault.cancel();
 });

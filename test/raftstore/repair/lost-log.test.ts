@@ -1,4 +1,5 @@
 /** What a follower concludes from the messages of its leader about entries that it has acknowledged. */
+
 import { describe, expect, it } from 'vitest';
 import { HardState, Message, MSG_APP, MSG_HEARTBEAT } from '../../../src/raft/core/index.js';
 import type { RegionLog } from '../../../src/raft/log/region-log.js';
@@ -16,8 +17,7 @@ function follower(term: number, terms: readonly number[]) {
   return { term, log: log as unknown as RegionLog };
 }
 
-const message = (type: number, fields: Partial<Message>): Message =>
-  Object.assign(new Message(type, 1), fields);
+const message = (type: number, fields: Partial<Message>): Message => Object.assign(new Message(type, 1), fields);
 
 describe('LostLogDetector', () => {
   it.each([

@@ -1,4 +1,5 @@
 /** Leaders replace the replicas that a store has lost, and stores drop the replicas of regions that no longer exist. */
+
 import { describe, expect, it, vi } from 'vitest';
 import { MERGED_MAX } from '../../../src/raftstore/region/merge.js';
 import { regionsCutAt } from '../../support/simulated-world.js';
@@ -63,8 +64,7 @@ describe('a lost disk', () => {
     await world.put('k', 'v');
     await world.until(() => world.leaderPeer()?.hibernateUntilMs !== 0);
     await world.loseDisk(3);
-    const hasAlarm = (): boolean =>
-      world.nodes.get(1)?.regions.alarms.has('lost-replica', 1) === true;
+    const hasAlarm = (): boolean => world.nodes.get(1)?.regions.alarms.has('lost-replica', 1) === true;
     await world.until(hasAlarm, REPAIR_MS);
     await world.until(() => world.isWhole(ALL) && !hasAlarm(), REPAIR_MS);
     expect(await world.getFrom(3, 'k')).toBe('v');
@@ -98,9 +98,7 @@ describe('a lost disk', () => {
     await world.loseDisk(3);
     let most = 0;
     await world.until(() => {
-      const learning = regions.filter(
-        ({ regionId }) => world.peer(1, regionId)?.region.members.learners.length,
-      );
+      const learning = regions.filter(({ regionId }) => world.peer(1, regionId)?.region.members.learners.length);
       most = Math.max(most, learning.length);
       return regions.every(({ regionId }) => world.isWhole(ALL, regionId));
     }, 6 * REPAIR_MS);
@@ -141,15 +139,11 @@ describe('a rebuilt PD', () => {
 describe('a replica of a region that was merged away', () => {
   it('is dropped although no store remembers the merge, and no longer blocks a snapshot', async () => {
     const cuts = Array.from({ length: MERGED_MAX + 1 }, (_, i) => `k${10 + i}`);
-    const regions = regionsCutAt(cuts, [1]).map((one) =>
-      one.regionId === 2 ? { ...one, members: ALL } : one,
-    );
+    const regions = regionsCutAt(cuts, [1]).map((one) => (one.regionId === 2 ? { ...one, members: ALL } : one));
     const world = await new RepairWorld({ pdSize: 1, regions }).start();
     world.kill(3);
-    for (const store of [3, 2])
-      await world.run((admin) => admin.removePeer({ region: 2, store, wait: REPAIR_MS }));
-    for (const { regionId } of regions.slice(1))
-      await world.run((admin) => admin.merge(regionId, 1));
+    for (const store of [3, 2]) await world.run((admin) => admin.removePeer({ region: 2, store, wait: REPAIR_MS }));
+    for (const { regionId } of regions.slice(1)) await world.run((admin) => admin.merge(regionId, 1));
     expect(world.leaderPeer()?.region.merged.map(({ regionId }) => regionId)).not.toContain(2);
     await world.restart(3);
     expect(world.peer(3, 2)?.region.state).toBe('live');

@@ -1,4 +1,5 @@
 /** A store that detects corruption gives up its leaderships, and fetches the affected replicas again. */
+
 import { describe, expect, it } from 'vitest';
 import { CorruptionError, IoError } from '../../../src/base/errors.js';
 import { FAMILY_DEFAULT, FAMILY_SYSTEM, locksOf } from '../../../src/engine/key.js';
@@ -143,10 +144,7 @@ describe('a repair', () => {
     for (let i = 0; i < 30; i++) expect(await world.write(`b${i}`, '.'.repeat(300))).toBe('done');
     group.isLost = () => false;
     await world.untilRepaired();
-    expect([
-      world.count(2, 'snapshot installed'),
-      world.count(2, 'snapshot no longer needed'),
-    ]).toEqual([1, 0]);
+    expect([world.count(2, 'snapshot installed'), world.count(2, 'snapshot no longer needed')]).toEqual([1, 0]);
     group.kill(1);
     group.cutOff.clear();
     expect(await world.readAtLeader('b29')).toBe('.'.repeat(300));
@@ -179,9 +177,7 @@ describe('a repair', () => {
     const commits: (() => void)[] = [];
     db.db.commit = (operations, durability) => {
       if (world.peerOn(2, 1) === before) return commit(operations, durability);
-      return new Promise<void>((resolve) => commits.push(resolve)).then(() =>
-        commit(operations, durability),
-      );
+      return new Promise<void>((resolve) => commits.push(resolve)).then(() => commit(operations, durability));
     };
     offers[0]?.();
     await group.until(() => world.count(2, 'snapshot installed') === 1);
@@ -208,18 +204,15 @@ describe('a repair', () => {
     ['filter', 0],
     ['index', 2],
     ['footer', 2],
-  ] as const)(
-    'of a corrupt %s takes %i snapshots, and keeps the system rows',
-    async (part, count) => {
-      await using world = await new CorruptGroup(7).start();
-      world.store(1).store.repair.onCorruption(world.corruptPart(1, part));
-      await world.untilRepaired();
-      expect(world.count(1, 'snapshot installed')).toBe(count);
-      world.group.kill(1, 1);
-      await world.group.start(1);
-      await world.untilRepaired();
-    },
-  );
+  ] as const)('of a corrupt %s takes %i snapshots, and keeps the system rows', async (part, count) => {
+    await using world = await new CorruptGroup(7).start();
+    world.store(1).store.repair.onCorruption(world.corruptPart(1, part));
+    await world.untilRepaired();
+    expect(world.count(1, 'snapshot installed')).toBe(count);
+    world.group.kill(1, 1);
+    await world.group.start(1);
+    await world.untilRepaired();
+  });
 
   it('removes a corrupt value-log segment', async () => {
     await using world = await new CorruptGroup(8, { engine: { valueThreshold: 100 } }).start();
@@ -308,8 +301,7 @@ describe('a corrupt replica', () => {
   it('drops no row if every replica has lost other keys, and serves each from a leader that has it', async () => {
     await using world = await new CorruptGroup(13).start();
     const lostKeys = ['a02', 'a20', 'a33'];
-    for (const id of IDS)
-      world.store(id).store.repair.onCorruption(world.corruptBlock(id, lostKeys[id - 1] as string));
+    for (const id of IDS) world.store(id).store.repair.onCorruption(world.corruptBlock(id, lostKeys[id - 1] as string));
     await world.group.pass(5_000);
     const readable = new Set<string>();
     for (const id of IDS) {

@@ -1,4 +1,5 @@
 /** The scrub of one store on a simulated disk. */
+
 import { describe, expect, it } from 'vitest';
 import { SILENT_LOG } from '../../../src/base/env.js';
 import type { CorruptionError } from '../../../src/base/errors.js';
@@ -22,8 +23,7 @@ async function started() {
   await group.put('later', 'v');
   await group.pass();
   const disk = group.disks.get(1) as MemFs;
-  const pathOf = (part: string): string =>
-    filesBelow(disk, '/store').find((path) => path.includes(part)) as string;
+  const pathOf = (part: string): string => filesBelow(disk, '/store').find((path) => path.includes(part)) as string;
   const scrub = async () => {
     const found: CorruptionError[] = [];
     const env = { clock: group.clock, log: SILENT_LOG };
@@ -49,9 +49,7 @@ describe('the scrub', () => {
     const before = db.db.stats().cache;
     const { found, metrics } = await scrub();
     expect([found, metrics['corrupt_files'], metrics['errors']]).toEqual([[], 0, 0]);
-    const sizes = ['.sst', '.vlog', '.wal', '.rlog', 'MANIFEST'].map(
-      (part) => disk.stat(pathOf(part))?.bytes ?? 0,
-    );
+    const sizes = ['.sst', '.vlog', '.wal', '.rlog', 'MANIFEST'].map((part) => disk.stat(pathOf(part))?.bytes ?? 0);
     expect(metrics['bytes']).toBeGreaterThan(0.9 * sizes.reduce((a, b) => a + b));
     expect(db.db.stats().cache).toEqual(before);
   });
@@ -119,16 +117,13 @@ describe('the scrub', () => {
     ['MANIFEST', 160],
     ['CURRENT', 3],
     ['.wal', 160],
-  ])(
-    'writes a corrupt %s file again from memory, so that the store can restart',
-    async (part, offset) => {
-      const { group, disk, pathOf, scrub } = await started();
-      disk.rot(pathOf(part), offset, 4);
-      const { found, metrics } = await scrub();
-      expect([found, metrics['corrupt_files']]).toEqual([[], 1]);
-      group.kill(1);
-      await group.start(1);
-      expect(group.stores.get(1)?.store.failure).toBe('');
-    },
-  );
+  ])('writes a corrupt %s file again from memory, so that the store can restart', async (part, offset) => {
+    const { group, disk, pathOf, scrub } = await started();
+    disk.rot(pathOf(part), offset, 4);
+    const { found, metrics } = await scrub();
+    expect([found, metrics['corrupt_files']]).toEqual([[], 1]);
+    group.kill(1);
+    await group.start(1);
+    expect(group.stores.get(1)?.store.failure).toBe('');
+  });
 });

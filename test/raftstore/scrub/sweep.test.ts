@@ -1,16 +1,12 @@
 /** The schedule that the scrub and the comparison of replicas share. */
+
 import { describe, expect, it } from 'vitest';
 import { Sweep } from '../../../src/raftstore/scrub/sweep.js';
 import { SimClock } from '../../../src/sim/env/sim-clock.js';
 
 const IDS = Array.from({ length: 100 }, (_, i) => i);
 
-function start(
-  clock: SimClock,
-  visited: number[],
-  intervalMs = 6_400,
-  bytesPerSecond = 1e9,
-): Sweep {
+function start(clock: SimClock, visited: number[], intervalMs = 6_400, bytesPerSecond = 1e9): Sweep {
   const sweep = new Sweep(clock, { intervalMs, bytesPerSecond });
   void sweep.run(async (isDue) => {
     for (const id of IDS.filter(isDue)) {

@@ -1,4 +1,5 @@
 /** A replica that needs truncated log entries receives a Raft snapshot, while the others keep serving. */
+
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { IoError } from '../../../src/base/errors.js';
 import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
@@ -12,8 +13,7 @@ const LIMITS = { limits: { keptBytes: 2000, keptBytesMax: 4000 } };
 const KEYS = Array.from({ length: 60 }, (_, i) => `k${i}`);
 
 async function fill(group: StoreGroup, round: string): Promise<void> {
-  for (const key of KEYS)
-    expect((await group.put(key, round.padEnd(200, '.'))).outcome).toBe('done');
+  for (const key of KEYS) expect((await group.put(key, round.padEnd(200, '.'))).outcome).toBe('done');
 }
 
 /** Reads the rows directly from the engine of one store. */

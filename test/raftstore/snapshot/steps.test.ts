@@ -1,19 +1,17 @@
-/** The steps of a Raft snapshot, without a Raft group. The tests choose the order of the messages, and what happens during each wait. */
+/**
+ * The steps of a Raft snapshot, without a Raft group. The tests choose the order of the messages, and what happens
+ * during each wait.
+ */
+
 import { describe, expect, it, vi } from 'vitest';
 import type { NokvError } from '../../../src/base/errors.js';
 import type { Message } from '../../../src/raft/core/index.js';
 import type { Peer } from '../../../src/raftstore/peer.js';
 import type { RegionMeta } from '../../../src/raftstore/region/metadata.js';
 import { type CatchUpHost, CatchUps } from '../../../src/raftstore/snapshot/catch-up.js';
-import {
-  SnapshotInstaller,
-  type SnapshotInstallerHost,
-} from '../../../src/raftstore/snapshot/install.js';
+import { SnapshotInstaller, type SnapshotInstallerHost } from '../../../src/raftstore/snapshot/install.js';
 import { CHUNK_BYTES } from '../../../src/raftstore/snapshot/pull-window.js';
-import {
-  SnapshotReceiver,
-  type SnapshotReceiverHost,
-} from '../../../src/raftstore/snapshot/receive.js';
+import { SnapshotReceiver, type SnapshotReceiverHost } from '../../../src/raftstore/snapshot/receive.js';
 import { SnapshotSender, type SnapshotSenderHost } from '../../../src/raftstore/snapshot/send.js';
 import type { PeerMessage, SnapshotChunk } from '../../../src/rpc/messages/peer.js';
 import { createSimEnv } from '../../../src/sim/env/sim-env.js';
@@ -28,11 +26,11 @@ describe('the transfer of a snapshot', () => {
   );
   const FLOOR = 70;
 
-  /** Transfers the files from store 1 to store 2, and returns the receiver's steps. `withEchoes` repeats all earlier chunks before each. */
-  async function transfer(
-    withEchoes: boolean,
-    raiseFloor = (): Promise<void> => Promise.resolve(),
-  ) {
+  /**
+   * Transfers the files from store 1 to store 2, and returns the receiver's steps. `withEchoes` repeats all earlier
+   * chunks before each.
+   */
+  async function transfer(withEchoes: boolean, raiseFloor = (): Promise<void> => Promise.resolve()) {
     const env = createSimEnv(1);
     const steps: unknown[] = [];
     const messages: PeerMessage[] = [];
@@ -98,8 +96,7 @@ describe('the transfer of a snapshot', () => {
         const { payload } = message;
         const foreign = { ...payload, data: new Uint8Array(payload.data.length) };
         if (withEchoes) {
-          for (const chunk of [...earlier, { ...foreign, ticket: payload.ticket + 1 }])
-            receiver.receiveChunk(1, chunk);
+          for (const chunk of [...earlier, { ...foreign, ticket: payload.ticket + 1 }]) receiver.receiveChunk(1, chunk);
           receiver.receiveChunk(3, foreign);
         }
         receiver.receiveChunk(1, payload);
@@ -164,8 +161,7 @@ describe('the installation of a snapshot', () => {
       ...{ pieceWaitOf: vi.fn(), onVerified: vi.fn(), onEnd: vi.fn(), onFailure: vi.fn() },
     };
     const installer = new SnapshotInstaller(host as unknown as SnapshotInstallerHost);
-    const install = () =>
-      installer.install(peer as unknown as Peer, SNAPSHOT, [], { store: 2, term: 2 });
+    const install = () => installer.install(peer as unknown as Peer, SNAPSHOT, [], { store: 2, term: 2 });
     return { steps, peer, host, install };
   }
   type Scene = ReturnType<typeof setUp>;
@@ -175,12 +171,7 @@ describe('the installation of a snapshot', () => {
   it('drains the replica and its merge sources, and then replaces them in one step', async () => {
     const { steps, install } = setUp();
     expect(await install()).toBe('installed');
-    expect(steps).toEqual([
-      ...DRAINED,
-      'install with 2 regions',
-      'start 1 at 50 from 50',
-      'destroy 2',
-    ]);
+    expect(steps).toEqual([...DRAINED, 'install with 2 regions', 'start 1 at 50 from 50', 'destroy 2']);
   });
 
   it('restarts all of them as they were after a failure', async () => {
@@ -195,12 +186,7 @@ describe('the installation of a snapshot', () => {
     const installing = install();
     host.regions.mergeSourcesOf.mockReturnValue([]);
     await installing;
-    expect(steps).toEqual([
-      'pause 1',
-      'drained 1',
-      'install with 1 regions',
-      'start 1 at 50 from 50',
-    ]);
+    expect(steps).toEqual(['pause 1', 'drained 1', 'install with 1 regions', 'start 1 at 50 from 50']);
   });
 
   it('is skipped if those entries have reached the snapshot', async () => {
@@ -213,37 +199,19 @@ describe('the installation of a snapshot', () => {
   });
 
   it.each<[string, (scene: Scene) => unknown, string]>([
-    [
-      'the log has received its entries',
-      ({ peer }) => peer.coversSnapshot.mockReturnValue(true),
-      'no longer needed',
-    ],
-    [
-      'the replica was removed',
-      ({ host }) => host.regions.isCurrent.mockReturnValue(false),
-      'no longer needed',
-    ],
+    ['the log has received its entries', ({ peer }) => peer.coversSnapshot.mockReturnValue(true), 'no longer needed'],
+    ['the replica was removed', ({ host }) => host.regions.isCurrent.mockReturnValue(false), 'no longer needed'],
     [
       'another region has some of its keys',
       ({ host }) => host.regions.findOverlap.mockReturnValue(metaOf(3, 'w', '')),
       'NOKV_BUSY',
     ],
-    [
-      'its keys are being deleted',
-      ({ host }) => host.orphanedData.isDeleting.mockReturnValue(true),
-      'NOKV_BUSY',
-    ],
-    [
-      'a recovery is writing regions',
-      ({ host }) => host.isRebuilding.mockReturnValue(true),
-      'NOKV_BUSY',
-    ],
+    ['its keys are being deleted', ({ host }) => host.orphanedData.isDeleting.mockReturnValue(true), 'NOKV_BUSY'],
+    ['a recovery is writing regions', ({ host }) => host.isRebuilding.mockReturnValue(true), 'NOKV_BUSY'],
   ])('changes nothing if %s', async (_, prepare, outcome) => {
     const scene = setUp();
     prepare(scene);
-    expect(await scene.install().catch((error: unknown) => (error as NokvError).code)).toBe(
-      outcome,
-    );
+    expect(await scene.install().catch((error: unknown) => (error as NokvError).code)).toBe(outcome);
     expect(scene.steps).toEqual([]);
   });
 
@@ -274,11 +242,7 @@ it('keeps the log for the slowest follower that catches up, until it has caught 
     return catchUps.truncationLimitOf(peer);
   };
   expect(catchUps.truncationLimitOf({} as unknown as Peer)).toBe(Infinity);
-  expect([
-    limitAfter(12, 0),
-    limitAfter(12, 70),
-    limitAfter(13, 99),
-    limitAfter(12, 100),
-    limitAfter(13, 100),
-  ]).toEqual([50, 60, 70, 99, Infinity]);
+  expect([limitAfter(12, 0), limitAfter(12, 70), limitAfter(13, 99), limitAfter(12, 100), limitAfter(13, 100)]).toEqual(
+    [50, 60, 70, 99, Infinity],
+  );
 });

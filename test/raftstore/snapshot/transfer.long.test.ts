@@ -1,18 +1,12 @@
 /** The transfer of a Raft snapshot: its speed, pauses of the sender, and the log that the follower needs afterwards. */
+
 import { describe, expect, it, vi } from 'vitest';
 import { IoError } from '../../../src/base/errors.js';
 import { KIB, MIB } from '../../../src/base/limits.js';
 import { Prng } from '../../../src/base/prng.js';
 import type { Peer } from '../../../src/raftstore/peer.js';
 import type { PeerMessage } from '../../../src/rpc/messages/peer.js';
-import {
-  addressOf,
-  type GroupOptions,
-  IDS,
-  startGroup,
-  type StoreGroup,
-  TICK_MS,
-} from '../store-group.js';
+import { addressOf, type GroupOptions, IDS, startGroup, type StoreGroup, TICK_MS } from '../store-group.js';
 
 const NEW = 4;
 const LIMITS = { keptBytes: 2000, keptBytesMax: 4000 };
@@ -22,8 +16,7 @@ const peerOn = (group: StoreGroup, storeId: number): Peer | undefined =>
 const leaderOf = (group: StoreGroup): number => group.leader()?.store.options.storeId ?? 0;
 const countOf = (group: StoreGroup, storeId: number, event: string): number =>
   (group.logs.get(storeId)?.lines ?? []).filter((line) => line.event === event).length;
-const isVoter = (group: StoreGroup): boolean =>
-  peerOn(group, NEW)?.region.members.voters.length === 4;
+const isVoter = (group: StoreGroup): boolean => peerOn(group, NEW)?.region.members.voters.length === 4;
 
 /** Starts a region with `kib` KiB of incompressible data, and a store without replicas. */
 async function filled(kib: number, options: GroupOptions = {}): Promise<StoreGroup> {
@@ -41,10 +34,7 @@ async function filled(kib: number, options: GroupOptions = {}): Promise<StoreGro
 async function addReplica(group: StoreGroup): Promise<void> {
   const { store, regions } = group.stores.get(NEW)!;
   const request = { leftMs: 2000, regionId: 1, rangeVersion: 0, term: 0, requestId: undefined };
-  const joined = store.handle(
-    { ...request, call: { kind: 'join', clusterId: 'test' } },
-    () => false,
-  );
+  const joined = store.handle({ ...request, call: { kind: 'join', clusterId: 'test' } }, () => false);
   await group.pass();
   await joined;
   const peerId = regions.pending.get(1)?.peerId ?? 0;
@@ -59,15 +49,13 @@ async function stallAfter(group: StoreGroup, count: number): Promise<void> {
   await group.until(() => chunks > count);
 }
 
-const isChunk = (message: PeerMessage): boolean =>
-  message.kind === 'snapshot-chunk' && message.payload.data.length > 0;
+const isChunk = (message: PeerMessage): boolean => message.kind === 'snapshot-chunk' && message.payload.data.length > 0;
 
 /** Counts the first chunks of snapshots from now on, and loses nothing. */
 function countRestarts(group: StoreGroup): () => number {
   let restarts = 0;
   group.isLost = (message) => {
-    if (message.kind === 'snapshot-chunk' && isChunk(message) && message.payload.at === 0)
-      restarts++;
+    if (message.kind === 'snapshot-chunk' && isChunk(message) && message.payload.at === 0) restarts++;
     return false;
   };
   return () => restarts;
@@ -82,11 +70,9 @@ describe('a snapshot transfer', () => {
 
   it('is repeated if the receiver cannot create its scratch directory', async () => {
     await using group = await filled(0);
-    const mkdir = vi
-      .spyOn(group.disks.get(NEW)!, 'makeDirectory')
-      .mockImplementationOnce((path) => {
-        throw new IoError({ op: 'mkdir', path, errno: 'ENOSPC' });
-      });
+    const mkdir = vi.spyOn(group.disks.get(NEW)!, 'makeDirectory').mockImplementationOnce((path) => {
+      throw new IoError({ op: 'mkdir', path, errno: 'ENOSPC' });
+    });
     await addReplica(group);
     await group.until(() => isVoter(group), 400);
     expect(mkdir.mock.results[0]?.type).toBe('throw');
@@ -97,8 +83,7 @@ describe('a snapshot transfer', () => {
     const group = await filled(2048, { snapshotRate: MIB });
     let [pending, pendingMax] = [0, 0];
     group.isLost = (message) => {
-      if (message.kind === 'pull' && message.payload.at > 0)
-        pendingMax = Math.max(pendingMax, ++pending);
+      if (message.kind === 'pull' && message.payload.at > 0) pendingMax = Math.max(pendingMax, ++pending);
       if (message.kind === 'snapshot-chunk' && message.payload.at > 0) pending--;
       return false;
     };
@@ -187,8 +172,7 @@ describe('the log after a snapshot', () => {
     await using group = await writeDuringTransfer(8);
     expect(countOf(group, NEW, 'snapshot installed')).toBe(1);
     await group.pass(1000);
-    for (const id of IDS)
-      expect(peerOn(group, id)?.log.dataBytes).toBeLessThan(LIMITS.keptBytesMax);
+    for (const id of IDS) expect(peerOn(group, id)?.log.dataBytes).toBeLessThan(LIMITS.keptBytesMax);
   });
 
   it('is truncated at three times that budget', async () => {

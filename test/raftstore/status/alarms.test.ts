@@ -1,4 +1,5 @@
 /** The alarm registry of a node, and how alarms travel in its status. */
+
 import { describe, expect, it } from 'vitest';
 import { Alarms } from '../../../src/raftstore/status/alarms.js';
 import { ruleOf } from '../../../src/rpc/messages/alarms.js';
@@ -17,9 +18,7 @@ describe('the alarms of a node', () => {
     alarms.raise('disk-full', 'first');
     clock.advance(1_500);
     alarms.raise('disk-full', 'second');
-    expect(alarms.list).toEqual([
-      { kind: 'disk-full', regionId: 0, detail: 'second', ageMs: 1_500 },
-    ]);
+    expect(alarms.list).toEqual([{ kind: 'disk-full', regionId: 0, detail: 'second', ageMs: 1_500 }]);
     expect(lines).toEqual(['alarm raised']);
   });
 

@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest';
-import { SimClock } from '../../../src/sim/env/sim-clock.js';
 import { StoreTimestamps } from '../../../src/raftstore/time/store-timestamps.js';
 import type { Pd } from '../../../src/rpc/messages/pd.js';
 import type { NodeStatus } from '../../../src/rpc/messages/status.js';
+import { SimClock } from '../../../src/sim/env/sim-clock.js';
 import { regionOf, statusOf } from '../../pd/reports.js';
 
 /** Counts the reports that a store with this many regions sends within twelve seconds. */

@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest';
-import { createSimEnv } from '../../../src/sim/env/sim-env.js';
 import { emptyRegion } from '../../../src/raftstore/lifecycle/initial-metadata.js';
-import { StoreSizes } from '../../../src/raftstore/status/store-sizes.js';
 import { type OpenedStore } from '../../../src/raftstore/lifecycle/open-store.js';
+import { StoreSizes } from '../../../src/raftstore/status/store-sizes.js';
+import { createSimEnv } from '../../../src/sim/env/sim-env.js';
 import { startGroup } from '../store-group.js';
 
 it("a replica that waits for its first snapshot counts none of its store's data as its size", async () => {

@@ -1,10 +1,13 @@
 import { describe, expect, it } from 'vitest';
-import { SIM_START_MS, SimClock } from '../../../src/sim/env/sim-clock.js';
 import { NodeClocks } from '../../../src/raftstore/time/node-clocks.js';
+import { SIM_START_MS, SimClock } from '../../../src/sim/env/sim-clock.js';
 
 const DAY_MS = 86_400_000;
 
-/** How far the confirmed time is from the true one, for node 1 of `size`. `skews`: of nodes 1, 2 and so on; the others are silent. */
+/**
+ * How far the confirmed time is from the true one, for node 1 of `size`. `skews`: of nodes 1, 2 and so on; the others
+ * are silent.
+ */
 function confirmedSkew(size: number, [own = 0, ...others]: readonly number[]): number | undefined {
   const clock = new SimClock();
   clock.jumpWall(own);

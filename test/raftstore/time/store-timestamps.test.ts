@@ -1,10 +1,12 @@
 import { expect, it } from 'vitest';
-import { SIM_START_MS, SimClock } from '../../../src/sim/env/sim-clock.js';
 import { timestampOf } from '../../../src/base/time/timestamp.js';
 import { StoreTimestamps } from '../../../src/raftstore/time/store-timestamps.js';
 import type { Pd } from '../../../src/rpc/messages/pd.js';
+import { SIM_START_MS, SimClock } from '../../../src/sim/env/sim-clock.js';
 
-/** Returns a store's view of PD, and a function that gets a timestamp of the time `pdMs` whose reply takes `delayMs`. */
+/**
+ * Returns a store's view of PD, and a function that gets a timestamp of the time `pdMs` whose reply takes `delayMs`.
+ */
 function storeOn(clock: SimClock) {
   let reply: (timestamp: number) => void = () => undefined;
   const pd = { timestamps: () => new Promise<number>((resolve) => (reply = resolve)) };

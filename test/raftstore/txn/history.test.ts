@@ -1,4 +1,5 @@
 /** Tests which old versions the regions of a cluster with PD keep, and for how long. */
+
 import { describe, expect, it } from 'vitest';
 import { FAMILY_DEFAULT, commitRecordsOf } from '../../../src/engine/key.js';
 import type { OpenedStore } from '../../../src/raftstore/lifecycle/open-store.js';

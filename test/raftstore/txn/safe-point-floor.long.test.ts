@@ -1,8 +1,9 @@
 /** The safe point passes hibernating regions without waking them. */
+
 import { describe, expect, it, onTestFinished } from 'vitest';
+import { wallMsOf } from '../../../src/base/time/timestamp.js';
 import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
 import { MSG_APP } from '../../../src/raft/core/index.js';
-import { wallMsOf } from '../../../src/base/time/timestamp.js';
 import { CLUSTER_VERSION_OF_PROTOCOL_4 } from '../../../src/rpc/messages/cluster-record.js';
 import type { PeerMessage } from '../../../src/rpc/messages/peer.js';
 import { utf8 } from '../../support/utf8.js';
@@ -28,9 +29,7 @@ async function passedBySafePoint(version = CLUSTER_VERSION_OF_PROTOCOL_4): Promi
   const old = await two.timestamp();
   await two.write('a', '2');
   await two.write('z', '1');
-  await group.until(() =>
-    IDS.every((id) => [1, 2].every((region) => two.peerOn(id, region)!.hibernateUntilMs > 0)),
-  );
+  await group.until(() => IDS.every((id) => [1, 2].every((region) => two.peerOn(id, region)!.hibernateUntilMs > 0)));
   await group.pass(500);
   let messages = 0;
   group.isLost = ({ kind }) => {
@@ -44,9 +43,8 @@ async function passedBySafePoint(version = CLUSTER_VERSION_OF_PROTOCOL_4): Promi
 
 /** The safe point in the last report of the leader of region 1. */
 const reported = ({ pd }: TwoRegions): number | undefined =>
-  pd.reports
-    .flatMap(({ regions }) => regions)
-    .findLast(({ regionId, role }) => regionId === 1 && role === 'leader')?.safePoint;
+  pd.reports.flatMap(({ regions }) => regions).findLast(({ regionId, role }) => regionId === 1 && role === 'leader')
+    ?.safePoint;
 
 describe('a hibernating region', () => {
   it('reports the safe point and loses its history without a Raft message', async () => {
@@ -115,8 +113,7 @@ async function withStoreBehind(): Promise<TwoRegions> {
   return two;
 }
 
-const isAppend = (note: PeerMessage): boolean =>
-  note.kind === 'raft' && note.envelope.message.type === MSG_APP;
+const isAppend = (note: PeerMessage): boolean => note.kind === 'raft' && note.envelope.message.type === MSG_APP;
 
 describe('a leader that cannot record the floor without a follower', () => {
   it('sends that voter its snapshot first', async () => {
@@ -169,8 +166,7 @@ describe('a leader that cannot record the floor without a follower', () => {
     // Store 2 acknowledges the safe point, but never learns that the entry is committed.
     const hasRecorded = (): boolean => two.peerOn(1, 1)?.region.safePoint === safePoint;
     const index = two.peerOn(1, 1)!.log.lastIndex();
-    group.isLost = (note) =>
-      note.kind === 'raft' && (note.envelope.message.commit > index || hasRecorded());
+    group.isLost = (note) => note.kind === 'raft' && (note.envelope.message.commit > index || hasRecorded());
     pd.points = { safePoint, released: 0 };
     await group.until(hasRecorded);
     // A report of store 1 at this point lets PD release the safe point.
@@ -200,7 +196,10 @@ describe('a leader that cannot record the floor without a follower', () => {
 
 const TTL_MS = 20_000;
 
-/** Lets the rows expire, and passes their expiry with the floor. The stores in `killed` die before they can compact, and store 3 compacts. */
+/**
+ * Lets the rows expire, and passes their expiry with the floor. The stores in `killed` die before they can compact, and
+ * store 3 compacts.
+ */
 async function collectOnStore3(two: TwoRegions, killed: readonly number[] = []): Promise<void> {
   const { group, pd } = two;
   await group.pass(TTL_MS + 1_000);
@@ -233,11 +232,7 @@ describe('a replica that has collected a row which is live at its applied index'
     await collectOnStore3(two);
     two.group.cutOff.clear();
     await two.lead(1, 3);
-    expect([await two.leaderOf(1), await two.read('a'), await two.read('b')]).toEqual([
-      3,
-      '-',
-      'lasting',
-    ]);
+    expect([await two.leaderOf(1), await two.read('a'), await two.read('b')]).toEqual([3, '-', 'lasting']);
   });
 
   it('makes the row expire for the others, also without PD and with clocks that are behind', async () => {

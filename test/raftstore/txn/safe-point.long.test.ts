@@ -1,4 +1,5 @@
 /** How long old versions stay readable, and that no read is cut off before its time. */
+
 import { describe, expect, it } from 'vitest';
 import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
 import type { RpcResponse } from '../../../src/rpc/messages/calls.js';

@@ -1,4 +1,5 @@
 /** The steps of the two-phase commit at the leader of one region. Each boundary is tested from both sides. */
+
 import { describe, expect, it } from 'vitest';
 import { timestampOf } from '../../../src/base/time/timestamp.js';
 import { commitRecordsOf, FAMILY_DEFAULT, locksOf } from '../../../src/engine/key.js';
@@ -11,15 +12,7 @@ import { rollback } from '../../../src/raftstore/txn/rollback.js';
 import type { Write } from '../../../src/raftstore/write/write-evaluator.js';
 import type { PrewriteCall } from '../../../src/rpc/messages/txn.js';
 import { text, utf8 } from '../../support/utf8.js';
-import {
-  type LeaderState,
-  NOW_MS,
-  openLeader,
-  resultOrCode,
-  stepOf,
-  transactionOf,
-  TS,
-} from '../leader-state.js';
+import { type LeaderState, NOW_MS, openLeader, resultOrCode, stepOf, transactionOf, TS } from '../leader-state.js';
 import { put } from '../two-regions.js';
 
 const family = FAMILY_DEFAULT;
@@ -34,18 +27,14 @@ const nextVersion = ({ proposals, region }: LeaderState): number =>
 
 /** Proposes a step, and returns the state of its transaction or an error code. */
 function run(leader: LeaderState, step: typeof commit, call = stepOf(ID)): string {
-  return resultOrCode(
-    () => leader.propose(nextVersion(leader), (context) => step(context, call)).state,
-  );
+  return resultOrCode(() => leader.propose(nextVersion(leader), (context) => step(context, call)).state);
 }
 
 /** Proposes a write of the key "k", and returns the index of its unmet condition, -1 or an error code. */
 function write(leader: LeaderState, fields: Partial<Write>): number | string {
   const call = { conditions: [], operations: [put('k', 'v')], ...fields };
   return resultOrCode(() =>
-    leader.propose(nextVersion(leader), ({ writes, draft, region }) =>
-      writes.evaluate(call, draft, region),
-    ),
+    leader.propose(nextVersion(leader), ({ writes, draft, region }) => writes.evaluate(call, draft, region)),
   );
 }
 
@@ -100,10 +89,7 @@ describe('a transaction near the safe point', () => {
       leader.change({ safePoint: START });
       expect([run(leader, step, call), recordOf(leader)]).toEqual([state, undefined]);
       leader.change({ safePoint: START - 1 });
-      expect([run(leader, step, call), recordOf(leader)]).toEqual([
-        'rolled-back',
-        { startTs: START, commitTs: 0 },
-      ]);
+      expect([run(leader, step, call), recordOf(leader)]).toEqual(['rolled-back', { startTs: START, commitTs: 0 }]);
     },
   );
 
@@ -147,10 +133,7 @@ describe.each([
     );
     expect(states).toEqual([state, state, state, state]);
     expect(resultOrCode(() => leader.lock(START + 20, ID, 'a'))).toBe('NOKV_CONFLICT');
-    expect([await valueOf(leader, 'a', START + 1), await valueOf(leader, 'a', START + 2)]).toEqual([
-      '-',
-      value,
-    ]);
+    expect([await valueOf(leader, 'a', START + 1), await valueOf(leader, 'a', START + 2)]).toEqual(['-', value]);
   });
 
   it('a transaction takes neither the record nor the lock of another one for its own', async () => {
@@ -169,17 +152,14 @@ describe.each([
     [START + 4, 'new'],
     [START + 5, 'other'],
     [START + 6, 'other'],
-  ])(
-    'a secondary lock writes nothing if its key has a version at or above commitTs (%#)',
-    async (version, value) => {
-      await using leader = await openLeader();
-      leader.write(version, put('a', 'other'));
-      leader.lock(START + 7, SECONDARY, 'a');
-      await settle(leader);
-      expect(run(leader, commit, stepOf(SECONDARY, START + 5))).toBe('committed');
-      expect([await valueOf(leader), leader.locks.size]).toEqual([value, 0]);
-    },
-  );
+  ])('a secondary lock writes nothing if its key has a version at or above commitTs (%#)', async (version, value) => {
+    await using leader = await openLeader();
+    leader.write(version, put('a', 'other'));
+    leader.lock(START + 7, SECONDARY, 'a');
+    await settle(leader);
+    expect(run(leader, commit, stepOf(SECONDARY, START + 5))).toBe('committed');
+    expect([await valueOf(leader), leader.locks.size]).toEqual([value, 0]);
+  });
 
   it('a secondary lock writes nothing if its own version and that of its key equal commitTs', async () => {
     await using leader = await openLeader();
@@ -257,11 +237,7 @@ describe.each([
       { clears: [{ family, ...rangeOf('c', 'd') }] },
       { operations: [put('c', 'v')] },
     ];
-    const beside = [
-      readOf(rangeOf('b', 'c')),
-      readOf(rangeOf('c\0', 'd')),
-      { operations: [put('b', 'v')] },
-    ];
+    const beside = [readOf(rangeOf('b', 'c')), readOf(rangeOf('c\0', 'd')), { operations: [put('b', 'v')] }];
     expect(touching.map((fields) => write(leader, fields))).toEqual(touching.map(() => LOCKED));
     expect(beside.map((fields) => write(leader, fields))).toEqual(beside.map(() => -1));
     run(leader, rollback, stepOf(SECONDARY));
@@ -270,15 +246,10 @@ describe.each([
 
   it('a read is unmet after a later write, below the safe point and at its expiry time', async () => {
     await using leader = await openLeader();
-    const check = (since: number, expiresAt = 0) =>
-      write(leader, readOf({ key }, since, expiresAt));
+    const check = (since: number, expiresAt = 0) => write(leader, readOf({ key }, since, expiresAt));
     leader.write(TS + 5, put('c', 'v'));
     await settle(leader);
-    expect([
-      check(TS + 4),
-      check(TS + 5),
-      write(leader, readOf(rangeOf('c', 'd'), TS + 4)),
-    ]).toEqual([0, -1, 0]);
+    expect([check(TS + 4), check(TS + 5), write(leader, readOf(rangeOf('c', 'd'), TS + 4))]).toEqual([0, -1, 0]);
     leader.change({ safePoint: TS + 7 });
     expect([check(TS + 6), check(TS + 7)]).toEqual([0, -1]);
     expect([check(TS + 7, NOW_MS), check(TS + 7, NOW_MS + 1)]).toEqual([0, -1]);
@@ -304,9 +275,7 @@ it('finds locks and commit records in flight without indexing their rows', async
   await using leader = await openLeader();
   const { proposals } = leader;
   const indexed = () =>
-    [family, locksOf(family), commitRecordsOf(family)].map(
-      (one) => proposals.row(one, utf8('a')) !== undefined,
-    );
+    [family, locksOf(family), commitRecordsOf(family)].map((one) => proposals.row(one, utf8('a')) !== undefined);
   leader.lock(START + 1, ID, 'a');
   expect(indexed()).toEqual([false, false, false]);
   run(leader, commit, stepOf(ID, START + 2));
@@ -354,8 +323,7 @@ it('tracks the oldest lock, and finds locks in any key order, through a split', 
   leader.lock(START + 3, SECONDARY, 'g');
   await leader.apply();
   const { locks } = leader;
-  const startIn = (start: string, end: string) =>
-    locks.oldestIn({ family, start: utf8(start), end: utf8(end) })?.start;
+  const startIn = (start: string, end: string) => locks.oldestIn({ family, start: utf8(start), end: utf8(end) })?.start;
   expect([startIn('a', 'b'), startIn('b', 'c'), startIn('f', 'g'), startIn('a', 'm')]).toEqual([
     undefined,
     START + 1,

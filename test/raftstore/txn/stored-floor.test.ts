@@ -1,9 +1,10 @@
-/** What a store may conclude from its safe point floor. safe-point-floor.long.test.ts has the scenarios with running stores. */
+/**
+ * What a store may conclude from its safe point floor. safe-point-floor.long.test.ts has the scenarios with running
+ * stores.
+ */
+
 import { expect, it, vi } from 'vitest';
-import {
-  SafePointFloor,
-  type SafePointFloorHost,
-} from '../../../src/raftstore/txn/safe-point-floor.js';
+import { SafePointFloor, type SafePointFloorHost } from '../../../src/raftstore/txn/safe-point-floor.js';
 import type { HibernateMessage } from '../../../src/rpc/messages/peer.js';
 import { type LeaderState, openLeader } from '../leader-state.js';
 
@@ -18,17 +19,11 @@ function floorOf({ env, db }: LeaderState): SafePointFloor {
 it('counts only once it is synced, and never falls', async () => {
   await using leader = await openLeader();
   const floor = floorOf(leader);
-  const commit = vi
-    .spyOn(leader.db.db, 'commit')
-    .mockRejectedValueOnce(new Error('the disk is full'));
+  const commit = vi.spyOn(leader.db.db, 'commit').mockRejectedValueOnce(new Error('the disk is full'));
   await expect(floor.raiseTo(100)).rejects.toMatchObject({ code: 'NOKV_BUSY' });
   expect(floor.value).toBe(0);
   await Promise.all([floor.raiseTo(100), floor.raiseTo(90)]);
-  expect([floor.value, floorOf(leader).value, commit.mock.lastCall?.[1]]).toEqual([
-    100,
-    100,
-    'disk',
-  ]);
+  expect([floor.value, floorOf(leader).value, commit.mock.lastCall?.[1]]).toEqual([100, 100, 'disk']);
   const regions = [99, 100].map((safePoint) => ({ ...leader.region, safePoint }));
   expect(regions.map((region) => [floor.isAbove(region), floor.unrecordedBy(region)])).toEqual([
     [true, 100],
@@ -52,8 +47,9 @@ it('is reported for a hibernating region only as far as all followers have confi
     return floor.reportedFor(peer);
   };
   expect(reportAfter(2, {})).toBe(region.safePoint);
-  for (const fields of [{ term: 1 }, { index: region.applied - 1 }])
+  for (const fields of [{ term: 1 }, { index: region.applied - 1 }]) {
     expect(reportAfter(3, fields)).toBe(region.safePoint);
+  }
   expect([reportAfter(3, { floor: 80 }), reportAfter(3, {})]).toEqual([80, 100]);
 });
 

@@ -1,4 +1,5 @@
 /** Shows that each safety rule of transactions over several regions is necessary. */
+
 import { describeRules } from '../describe-rules.js';
 import { RULES } from './transaction-rules.js';
 

@@ -1,16 +1,17 @@
 /**
- * The rules on which transactions over several regions depend. Each rule has a scenario in which it matters, and a patch that disables the
- * rule so that the scenario ends differently.
+ * The rules on which transactions over several regions depend. Each rule has a scenario in which it matters, and a
+ * patch that disables the rule so that the scenario ends differently.
  */
-import { EntryReader } from '../../../src/engine/read/entry-reader.js';
-import { FAMILY_DEFAULT, commitRecordsOf } from '../../../src/engine/key.js';
+
 import { timestampOf } from '../../../src/base/time/timestamp.js';
+import { FAMILY_DEFAULT, commitRecordsOf } from '../../../src/engine/key.js';
+import { EntryReader } from '../../../src/engine/read/entry-reader.js';
 import { ReadRules } from '../../../src/raftstore/read/read-rules.js';
-import { TimestampAssigner } from '../../../src/raftstore/write/timestamp-assignment.js';
 import { RegionReader } from '../../../src/raftstore/read/region-reader.js';
 import { Regions } from '../../../src/raftstore/regions.js';
 import { StoreTimestamps } from '../../../src/raftstore/time/store-timestamps.js';
 import { RegionWriteQueue } from '../../../src/raftstore/write/region-write-queue.js';
+import { TimestampAssigner } from '../../../src/raftstore/write/timestamp-assignment.js';
 import { WriteEvaluator } from '../../../src/raftstore/write/write-evaluator.js';
 import { patch, type Undo, wrapMethod } from '../../support/patch.js';
 import type { TwoRegions } from '../two-regions.js';
@@ -67,8 +68,7 @@ export const RULES: readonly Rule[] = [
     switchOff: skipTimestampRequest,
   },
   {
-    story:
-      'an old moment is refused when a region has written on its own since, under another leader',
+    story: 'an old moment is refused when a region has written on its own since, under another leader',
     run: async (two) => {
       await two.write('a', '1');
       // The clocks of the stores lag behind that of PD.
@@ -137,12 +137,7 @@ export const RULES: readonly Rule[] = [
       await two.lock(id, 'z', 'late');
       const end = await two.settle(id, 'a', 'commit', await two.timestamp());
       await two.settle(id, 'z', 'roll-back');
-      return [
-        typeof late === 'string' ? late : 'locked',
-        end,
-        await two.read('a'),
-        await two.read('z'),
-      ];
+      return [typeof late === 'string' ? late : 'locked', end, await two.read('a'), await two.read('z')];
     },
     expected: ['NOKV_CONFLICT', 'rolled-back', '-', '-'],
     switchOff: forgetOutcomes,
@@ -177,8 +172,7 @@ export const RULES: readonly Rule[] = [
       }),
   },
   {
-    story:
-      'a power cut between the primary and the secondary commits leaves the transaction atomic',
+    story: 'a power cut between the primary and the secondary commits leaves the transaction atomic',
     run: async (two) => {
       const id = two.transaction(await two.timestamp(), 'a');
       await two.lock(id, 'a', 'new');

@@ -1,7 +1,11 @@
-/** Tests how a region responds about a transaction of which it has no record, and about a timestamp that it has not seen. */
+/**
+ * Tests how a region responds about a transaction of which it has no record, and about a timestamp that it has not
+ * seen.
+ */
+
 import { expect, it, vi } from 'vitest';
-import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
 import { timestampOf, wallMsOf } from '../../../src/base/time/timestamp.js';
+import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
 import { PeerRequests } from '../../../src/raftstore/peer-requests.js';
 import type { Call, RpcResponse } from '../../../src/rpc/messages/calls.js';
 import { requestFor } from '../../rpc/request-for.js';
@@ -47,11 +51,7 @@ it.each(['commit', 'commit-above'] as const)(
     two.pd.isAway = true;
     const step = { key: utf8('a'), step: name, commitTs: version, isExpired: false } as const;
     const { outcome, failure } = await two.ask('a', { kind: 'resolve', transaction, ...step });
-    expect([outcome, failure?.code, await two.read('a')]).toEqual([
-      'unknown',
-      'NOKV_TIMEOUT',
-      'new',
-    ]);
+    expect([outcome, failure?.code, await two.read('a')]).toEqual(['unknown', 'NOKV_TIMEOUT', 'new']);
   },
 );
 
@@ -98,17 +98,14 @@ async function reserveLockedRow(two: TwoRegions, ageMs: number) {
   return { transaction, send, reserving };
 }
 
-it.each(['commit-above', 'roll-back'] as const)(
-  'answers a reservation of a locked row at the %s',
-  async (step) => {
-    await using two = await new TwoRegions(1).start();
-    const { transaction, send, reserving } = await reserveLockedRow(two, 0);
-    expect(reserving.response).toBeUndefined();
-    const commitTs = step === 'roll-back' ? 0 : transaction.startTs;
-    await send({ kind: 'resolve', transaction, key: utf8('a'), step, commitTs, isExpired: false });
-    expect(reserving.response?.result).toEqual({ kind: 'write', unmet: -1 });
-  },
-);
+it.each(['commit-above', 'roll-back'] as const)('answers a reservation of a locked row at the %s', async (step) => {
+  await using two = await new TwoRegions(1).start();
+  const { transaction, send, reserving } = await reserveLockedRow(two, 0);
+  expect(reserving.response).toBeUndefined();
+  const commitTs = step === 'roll-back' ? 0 : transaction.startTs;
+  await send({ kind: 'resolve', transaction, key: utf8('a'), step, commitTs, isExpired: false });
+  expect(reserving.response?.result).toEqual({ kind: 'write', unmet: -1 });
+});
 
 it.each([
   [0, 300],
@@ -124,9 +121,7 @@ it('does not pass the version of a commit to PD if it lies in the future, or on 
   await using two = await new TwoRegions(1).start();
   const transaction = two.transaction(await two.timestamp(), 'a');
   const nowMs = two.group.clock.nowMs();
-  expect(
-    await two.settle(transaction, 'a', 'commit-above', timestampOf(nowMs + 3_600_000)),
-  ).not.toBe('committed');
+  expect(await two.settle(transaction, 'a', 'commit-above', timestampOf(nowMs + 3_600_000))).not.toBe('committed');
   const follower = [...two.group.stores.values()].find((one) => one !== two.group.leader(1))!;
   const step = {
     step: 'commit-above',
@@ -145,9 +140,7 @@ it("does not pass a version to PD that only the leader's wall clock has reached"
   const nowMs = two.group.clock.nowMs();
   const asked = vi.spyOn(two.pd, 'timestamps').mockResolvedValue(transaction.startTs + 1);
   vi.spyOn(two.group.clock, 'nowMs').mockReturnValue(nowMs + 3_600_000);
-  expect(await two.settle(transaction, 'a', 'commit-above', timestampOf(nowMs + 3_600_000))).toBe(
-    'rolled-back',
-  );
+  expect(await two.settle(transaction, 'a', 'commit-above', timestampOf(nowMs + 3_600_000))).toBe('rolled-back');
   expect(asked.mock.calls.filter(([, above]) => wallMsOf(above) > nowMs + 60_000)).toEqual([]);
 });
 
@@ -157,10 +150,7 @@ it('records its decision although the caller has left', async () => {
   await two.lock(transaction, 'a', 'new');
   two.pd.isAway = true;
   const step = { step: 'commit-above', commitTs: transaction.startTs, isExpired: false } as const;
-  const request = requestFor(
-    { kind: 'resolve', transaction, key: utf8('a'), ...step },
-    { regionId: 1, leftMs: 2000 },
-  );
+  const request = requestFor({ kind: 'resolve', transaction, key: utf8('a'), ...step }, { regionId: 1, leftMs: 2000 });
   await two.group.settled(two.group.leader(1)!.store.handle(request, () => true));
   expect(two.isLocked('a')).toBe(false);
 });
@@ -207,10 +197,7 @@ it('validates a read of the newest state that follows an outage of PD', async ()
   for (const since of [await snapshot(), during]) {
     const unchanged = [{ family: FAMILY_DEFAULT, rows: { key: utf8('a') }, since, expiresAt: 0 }];
     const [start, version] = [await two.timestamp(), await two.timestamp()];
-    results.push(
-      (await two.ask('a', { kind: 'validate', unchanged, startTs: start, commitTs: version }))
-        .result,
-    );
+    results.push((await two.ask('a', { kind: 'validate', unchanged, startTs: start, commitTs: version })).result);
   }
   // A conflict would make the Redis gateway repeat EXEC with the same WATCH until its time is over.
   expect(results).toEqual([-1, 0].map((unmet) => ({ kind: 'write', unmet })));
@@ -224,10 +211,7 @@ it('asks PD before it refuses a timestamp as invented', async () => {
   two.pd.last = aheadBy(60_000);
   const valid = two.pd.last;
   two.pd.isAway = true;
-  expect([await two.read('a', valid), await two.read('a', valid)]).toEqual([
-    'NOKV_BUSY',
-    'NOKV_BUSY',
-  ]);
+  expect([await two.read('a', valid), await two.read('a', valid)]).toEqual(['NOKV_BUSY', 'NOKV_BUSY']);
   two.pd.isAway = false;
   await two.group.pass(2_000);
   expect(await two.read('a', valid)).toBe('old');

@@ -1,4 +1,5 @@
 /** Drives transactions over two regions step by step, as a client does. */
+
 import { describe, expect, it } from 'vitest';
 import { TwoRegions } from '../two-regions.js';
 
@@ -13,10 +14,7 @@ describe('a transaction over two regions', () => {
     expect(await two.lock(id, 'z', 'new')).toMatchObject({ kind: 'prewrite', unmet: -1 });
     // The locks do not block a read at an earlier timestamp.
     expect([await two.read('a', before), await two.read('z', before)]).toEqual(['old', 'old']);
-    expect([await two.read('a'), await two.write('z', 'x')]).toEqual([
-      'NOKV_KEY_LOCKED',
-      'NOKV_KEY_LOCKED',
-    ]);
+    expect([await two.read('a'), await two.write('z', 'x')]).toEqual(['NOKV_KEY_LOCKED', 'NOKV_KEY_LOCKED']);
     const version = await two.timestamp();
     expect(await two.settle(id, 'a', 'commit', version)).toBe('committed');
     // The secondary key is still locked, but a status check at the primary key reports the commit.

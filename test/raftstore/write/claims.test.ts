@@ -1,4 +1,5 @@
 /** The claims by which plain writes keep new locks off their rows (docs/internals/waiting.md). */
+
 import { expect, it } from 'vitest';
 import { type Needs, Reservations } from '../../../src/raftstore/write/reservations.js';
 
@@ -13,8 +14,7 @@ it('keeps a row claimed until its last claim has ended', () => {
     holder: 0,
     rows: { names: new Set<string>(), spans: [{ start: 'b', end: 'c' }] },
   };
-  const blocked = (): boolean[] =>
-    [needs(0, 'a'), needs(0, 'b'), range].map((one) => queue.blocksPrewrite(one));
+  const blocked = (): boolean[] => [needs(0, 'a'), needs(0, 'b'), range].map((one) => queue.blocksPrewrite(one));
   queue.claim(needs(1, 'ab'), 0);
   queue.claim(needs(1, 'ab'), 0);
   queue.claim(needs(2, 'a'), 0);

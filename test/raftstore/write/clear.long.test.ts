@@ -1,4 +1,5 @@
 /** A write clears key ranges atomically. */
+
 import { expect, it } from 'vitest';
 import type { RowRange } from '../../../src/base/key-range.js';
 import { FAMILY_DEFAULT } from '../../../src/engine/key.js';

@@ -1,4 +1,5 @@
 /** When followers learn that an entry is committed. */
+
 import { expect, it, onTestFinished } from 'vitest';
 import { MSG_APP } from '../../../src/raft/core/index.js';
 import type { OpenedStore } from '../../../src/raftstore/lifecycle/open-store.js';

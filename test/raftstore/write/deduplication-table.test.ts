@@ -1,14 +1,12 @@
 /** A replica may call a write new only if its table would have the id of every earlier attempt. */
+
 import { describe, expect, it } from 'vitest';
 import { KIB, MIB } from '../../../src/base/limits.js';
 import { Entry, ENTRY_NORMAL } from '../../../src/raft/core/index.js';
 import { RaftLogStore } from '../../../src/raft/log/raft-log-store.js';
 import { encodeRegionEntry } from '../../../src/raftstore/region/entry.js';
 import type { RegionMeta } from '../../../src/raftstore/region/metadata.js';
-import {
-  DeduplicationTable,
-  loadDeduplicationTable,
-} from '../../../src/raftstore/write/deduplication.js';
+import { DeduplicationTable, loadDeduplicationTable } from '../../../src/raftstore/write/deduplication.js';
 import { Proposals, type Waiter } from '../../../src/raftstore/write/proposals.js';
 import { RequestIds, StoredOutputs } from '../../../src/raftstore/write/request-ids.js';
 import { createSimEnv } from '../../../src/sim/env/sim-env.js';
@@ -16,10 +14,7 @@ import { metaOf } from '../region-meta.js';
 
 const LIFETIME_MS = 300_000;
 const newIds = (): RequestIds => new RequestIds({ host: { bootId: '', pid: 1, name: 'test' } });
-const coversAround = (table: DeduplicationTable, ms: number): boolean[] => [
-  table.covers(ms),
-  table.covers(ms + 1),
-];
+const coversAround = (table: DeduplicationTable, ms: number): boolean[] => [table.covers(ms), table.covers(ms + 1)];
 
 describe('a deduplication table', () => {
   it('covers only the writes that were sent after its newest evicted id was applied', () => {
@@ -46,14 +41,9 @@ describe('a deduplication table', () => {
     const ids = newIds();
     // Each output fills a chunk.
     const outputs = [0, 1, 2].map((number) => new Uint8Array(64 * KIB).fill(number));
-    for (const [number, output] of outputs.entries())
-      ids.add({ client: 7, number, unmet: -1, output }, number);
+    for (const [number, output] of outputs.entries()) ids.add({ client: 7, number, unmet: -1, output }, number);
     ids.expire(LIFETIME_MS);
-    expect([0, 1, 2].map((number) => ids.find(7, number))).toEqual([
-      undefined,
-      outputs[1],
-      outputs[2],
-    ]);
+    expect([0, 1, 2].map((number) => ids.find(7, number))).toEqual([undefined, outputs[1], outputs[2]]);
   });
 
   it('never returns the output of another id for one that was dropped', async () => {
@@ -68,22 +58,17 @@ it('finds every write in flight by its id, in whatever order the ids have arrive
   const waiters = [2, 3, 1].map((number) => ({ client: 7, number }) as Waiter);
   for (const waiter of waiters) proposals.remember(waiter);
   proposals.forget(waiters[0]!);
-  expect([1, 2, 3, 4].map((number) => proposals.find(7, number)?.number)).toEqual([
-    1,
-    undefined,
-    3,
-    undefined,
-  ]);
+  expect([1, 2, 3, 4].map((number) => proposals.find(7, number)?.number)).toEqual([1, undefined, 3, undefined]);
 });
 
 describe('the deduplication table after a restart', () => {
   const START_MS = 500;
 
-  /** The log has the entries after `offset` up to 6, each with its index as request number. The entries up to 5 are applied. */
-  async function load(
-    offset: number,
-    fields: Partial<RegionMeta> = {},
-  ): Promise<DeduplicationTable> {
+  /**
+   * The log has the entries after `offset` up to 6, each with its index as request number. The entries up to 5 are
+   * applied.
+   */
+  async function load(offset: number, fields: Partial<RegionMeta> = {}): Promise<DeduplicationTable> {
     const env = createSimEnv(1);
     const log = await RaftLogStore.open(env, '/', undefined);
     const head = {
@@ -100,19 +85,12 @@ describe('the deduplication table after a restart', () => {
     }
     log.truncate(1, offset);
     env.clock.advance(START_MS - env.clock.monotonicMs());
-    return loadDeduplicationTable(
-      newIds(),
-      log.region(1),
-      metaOf(1, '', '', { applied: 5, ...fields }),
-      env.clock,
-    );
+    return loadDeduplicationTable(newIds(), log.region(1), metaOf(1, '', '', { applied: 5, ...fields }), env.clock);
   }
 
   it('has the ids of exactly the applied entries', async () => {
     const table = await load(1);
-    expect([1, 2, 3, 4, 5, 6].filter((number) => table.find(7, number) !== undefined)).toEqual([
-      2, 3, 4, 5,
-    ]);
+    expect([1, 2, 3, 4, 5, 6].filter((number) => table.find(7, number) !== undefined)).toEqual([2, 3, 4, 5]);
     expect(table.covers(0)).toBe(true);
   });
 

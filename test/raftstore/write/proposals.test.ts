@@ -94,18 +94,13 @@ describe('Proposals', () => {
     ['was overwritten', 3, {}, 0],
     ['follows an entry that is not applied', 2, { applied: 2 }, 0],
     ['has another epoch', 2, { epochVersion: 2 }, 0],
-  ])(
-    'answers at the commit only if the effect is certain: the proposal %s',
-    (_, term, fields, count) => {
-      const proposals = new Proposals();
-      const proposal = propose(proposals, 'new');
-      place(proposals, proposal, 4, 2);
-      const region = metaOf(1, '', '', { applied: 3, epochVersion: 1, ...fields });
-      expect(
-        proposals.answer([new Entry(ENTRY_NORMAL, term, 4, proposal.data)], region),
-      ).toHaveLength(count);
-    },
-  );
+  ])('answers at the commit only if the effect is certain: the proposal %s', (_, term, fields, count) => {
+    const proposals = new Proposals();
+    const proposal = propose(proposals, 'new');
+    place(proposals, proposal, 4, 2);
+    const region = metaOf(1, '', '', { applied: 3, epochVersion: 1, ...fields });
+    expect(proposals.answer([new Entry(ENTRY_NORMAL, term, 4, proposal.data)], region)).toHaveLength(count);
+  });
 
   it('forgets rows that are in the engine, while others are in flight', () => {
     const proposals = new Proposals();

@@ -1,4 +1,5 @@
 /** Which writes share a round, when the leader answers them, and when it applies them. */
+
 import { expect, it, onTestFinished } from 'vitest';
 import { FAMILY_DEFAULT, FAMILY_LOCK } from '../../../src/engine/key.js';
 import { Message, MSG_APP_RESP, MSG_TIMEOUT_NOW } from '../../../src/raft/core/index.js';
@@ -252,8 +253,7 @@ it.each<Call>([
   const { send, isApplied } = await withDeferredApply();
   const { response } = await send(call);
   expect([response?.outcome, isApplied()]).toEqual(['done', true]);
-  if (call.kind === 'get')
-    expect(response?.result).toMatchObject({ values: [{ value: utf8('1') }] });
+  if (call.kind === 'get') expect(response?.result).toMatchObject({ values: [{ value: utf8('1') }] });
 });
 
 it('a write that is repeated before its apply does not run again', async () => {
@@ -272,9 +272,7 @@ it.each(['write', 'prewrite'] as const)(
     const unchanged = [{ family, rows: { key: utf8('a') }, since: startTs, expiresAt: 0 }];
     const write = { conditions: [], unchanged, operations: [put('a', '2')], startTs };
     const transaction = world.transaction(startTs, 'a');
-    const commit = await send(
-      kind === 'prewrite' ? { kind, transaction, ...write } : { kind, ...write },
-    );
+    const commit = await send(kind === 'prewrite' ? { kind, transaction, ...write } : { kind, ...write });
     for (let i = 0; i < 2; i++) await acknowledge();
     expect(commit.response?.result).toMatchObject({ unmet: -1 });
   },

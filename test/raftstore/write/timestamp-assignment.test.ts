@@ -4,7 +4,10 @@ import { NONE_REFUSED, type RegionMeta } from '../../../src/raftstore/region/met
 import { RegionClock } from '../../../src/raftstore/time/region-clock.js';
 import { TimestampAssigner } from '../../../src/raftstore/write/timestamp-assignment.js';
 
-/** The last write of the region, and the last timestamp that the store has received. The clock has stopped at the former. */
+/**
+ * The last write of the region, and the last timestamp that the store has received. The clock has stopped at the
+ * former.
+ */
 const NOW_MS = Date.UTC(2026, 0);
 const [WRITTEN, ISSUED] = [timestampOf(NOW_MS), timestampOf(NOW_MS + 60_000) + 7];
 
@@ -41,31 +44,23 @@ describe('local order', () => {
     const { order, region } = leaderOf({ from: WRITTEN, to: 0 });
     order.proposed(ISSUED, NOW_MS);
     expect([order.acceptFromPd(ISSUED, region), order.isLocalOrder]).toEqual([false, true]);
-    expect([order.acceptFromPd(ISSUED + 1, region), order.refused]).toEqual([
-      true,
-      { from: WRITTEN, to: ISSUED + 1 },
-    ]);
+    expect([order.acceptFromPd(ISSUED + 1, region), order.refused]).toEqual([true, { from: WRITTEN, to: ISSUED + 1 }]);
   });
 
   it.each([
     [WRITTEN - 1, WRITTEN - 5],
     [WRITTEN, ISSUED + 1],
-  ])(
-    'covers the previous interval until the safe point has reached its end (%#)',
-    (safePoint, from) => {
-      const { order, region } = leaderOf({ from: WRITTEN - 5, to: WRITTEN });
-      order.switchToLocalOrder({ ...region, safePoint }, ISSUED);
-      expect(order.refused).toEqual({ from, to: 0 });
-    },
-  );
+  ])('covers the previous interval until the safe point has reached its end (%#)', (safePoint, from) => {
+    const { order, region } = leaderOf({ from: WRITTEN - 5, to: WRITTEN });
+    order.switchToLocalOrder({ ...region, safePoint }, ISSUED);
+    expect(order.refused).toEqual({ from, to: 0 });
+  });
 });
 
 describe('the order of PD', () => {
   it("begins only when PD has reached the region's versions, and again after each reset", () => {
     const { order, region } = leaderOf();
-    expect(
-      [WRITTEN - 1, WRITTEN].map((timestamp) => order.acceptFromPd(timestamp, region)),
-    ).toEqual([false, true]);
+    expect([WRITTEN - 1, WRITTEN].map((timestamp) => order.acceptFromPd(timestamp, region))).toEqual([false, true]);
     order.reset(region);
     expect(order.isSyncedWithPd).toBe(false);
   });

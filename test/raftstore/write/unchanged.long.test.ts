@@ -1,4 +1,5 @@
 /** A write that depends on earlier reads is refused if the rows have been written since. */
+
 import { describe, expect, it } from 'vitest';
 import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
 import type { RpcResponse } from '../../../src/rpc/messages/calls.js';
@@ -26,10 +27,7 @@ const row = (key: string, { version: since }: ReadSnapshot, expiresAt = NEVER): 
 
 /** Writes `d` if the rows that were read are unchanged. Returns the index of the first changed read, or -1. */
 async function write(stores: StoreGroup, ...unchanged: Unchanged[]): Promise<number> {
-  const { operations } = putCall('d', 'last') as Extract<
-    ReturnType<typeof putCall>,
-    { kind: 'write' }
-  >;
+  const { operations } = putCall('d', 'last') as Extract<ReturnType<typeof putCall>, { kind: 'write' }>;
   const call = { kind: 'write', conditions: [], unchanged, operations } as const;
   const { result } = await stores.do(call, stores.name());
   if (result?.kind !== 'write') throw new Error('no answer');
@@ -79,10 +77,7 @@ describe('a write that depends on earlier reads', () => {
     const answers: RpcResponse[] = [];
     const leader = stores.leader();
     if (leader === undefined) throw new Error('no leader');
-    const { operations } = putCall('a', 'mine') as Extract<
-      ReturnType<typeof putCall>,
-      { kind: 'write' }
-    >;
+    const { operations } = putCall('a', 'mine') as Extract<ReturnType<typeof putCall>, { kind: 'write' }>;
     for (let i = 0; i < 50; i++) {
       const call = {
         kind: 'write',
@@ -168,7 +163,8 @@ describe('a write that depends on a set of keys', () => {
       { kind: 'write', conditions: [], unchanged, operations: [put('d')] },
       stores.name(),
     );
-    for (const { failure, result } of [validated, written])
+    for (const { failure, result } of [validated, written]) {
       expect(failure?.code ?? result).toEqual(code ?? { kind: 'write', unmet: -1 });
+    }
   });
 });

@@ -1,7 +1,9 @@
 /** The largest write that a client may send, including its read set, is accepted and fits in a message. */
+
 import { describe, expect, it } from 'vitest';
 import { FAMILY_DEFAULT as family } from '../../../src/engine/key.js';
 import { checkWrite } from '../../../src/raftstore/write/write-evaluator.js';
+import { FRAME_BYTES_MAX_CALL } from '../../../src/rpc/format.js';
 import {
   type RowOperation,
   type Unchanged,
@@ -10,7 +12,6 @@ import {
   WRITE_OPERATIONS_MAX,
 } from '../../../src/rpc/messages/kv.js';
 import { writeRequest } from '../../../src/rpc/messages/request-codec.js';
-import { FRAME_BYTES_MAX_CALL } from '../../../src/rpc/format.js';
 import { FrameWriter } from '../../../src/rpc/net/frame-writer.js';
 
 /** Builds the write of a transaction whose timestamps have the longest encoding. */

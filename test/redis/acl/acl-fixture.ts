@@ -1,4 +1,5 @@
 /** A gateway on a simulated workdir that has users. */
+
 import type { Catalog } from '../../../src/auth/catalog.js';
 import { NODE_HASHES } from '../../../src/env/node-hashes.js';
 import { WorkdirUsers } from '../../../src/node/access/workdir-users.js';

@@ -1,4 +1,5 @@
 /** The users of a simulated cluster, through gateways on machines of their own. */
+
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { NO_CATALOG } from '../../../src/auth/catalog-codec.js';
 import { grantRole, removeUser, revokeRole } from '../../../src/auth/catalog-edits.js';
@@ -8,14 +9,14 @@ import type { Credentials } from '../../../src/client/credentials.js';
 import { reachCluster } from '../../../src/client/reach-cluster.js';
 import { SCRIPT_TOOLS } from '../../../src/env/script-tools.js';
 import { type LocalCatalog, openClusterUsers } from '../../../src/node/redis/cluster-users.js';
-import { RecordExchange } from '../../../src/rpc/net/record-exchange.js';
 import { ClusterBackend } from '../../../src/redis/backend/cluster/cluster-backend.js';
 import { DATA_COMMANDS } from '../../../src/redis/commands/data-commands.js';
 import { GatewayConfig } from '../../../src/redis/config.js';
 import { Gateway } from '../../../src/redis/gateway.js';
-import { MemClient } from '../mem-net.js';
+import { RecordExchange } from '../../../src/rpc/net/record-exchange.js';
 import { credentialsOf, SECRET, SecuredWorld } from '../../node/access/secured-world.js';
 import { FACTS } from '../gateway-fixture.js';
+import { MemClient } from '../mem-net.js';
 import { Peer } from '../push/peers.js';
 import { call, logIn } from './acl-fixture.js';
 
@@ -39,9 +40,7 @@ async function startGateway(
 ): Promise<() => Peer> {
   const { env } = world.machineAt(`10.0.3.${n}`).start();
   const cluster = await world.settled(reachCluster(env, addresses, credentials));
-  const store = await world.settled(
-    openClusterUsers(env, { nodes: cluster.nodes, credentials, local }),
-  );
+  const store = await world.settled(openClusterUsers(env, { nodes: cluster.nodes, credentials, local }));
   const gateway = new Gateway({
     ...env,
     backend: new ClusterBackend(env, cluster),
@@ -53,10 +52,7 @@ async function startGateway(
     onShutdown: () => undefined,
   });
   gateway.start();
-  return () =>
-    new Peer(new MemClient('127.0.0.1:1', 'server', (one) => gateway.accept(one)), () =>
-      world.pass(2),
-    );
+  return () => new Peer(new MemClient('127.0.0.1:1', 'server', (one) => gateway.accept(one)), () => world.pass(2));
 }
 
 it('only an administrator changes the users, and a change reaches the other gateways', async () => {
@@ -66,9 +62,7 @@ it('only an administrator changes the users, and a change reaches the other gate
     await startGateway(world, 2, credentialsOf('gateway')),
   ];
   const boss = await logIn(one(), 'boss');
-  expect(
-    await boss.ask('ACL SETUSER redis on nopass ~* &* +@all', 'ACL SETUSER all nopass +@all ~*'),
-  ).toBe('OK, OK');
+  expect(await boss.ask('ACL SETUSER redis on nopass ~* &* +@all', 'ACL SETUSER all nopass +@all ~*')).toBe('OK, OK');
   for (const user of ['default', 'redis', 'all']) {
     const replies = await one().ask(
       `AUTH ${user} any`,
@@ -99,21 +93,11 @@ it('a script has the rights of its caller at the leader', async () => {
   // The first call of a script runs in the gateway.
   for (let round = 0; round < 3; round++) {
     expect(
-      await call(
-        app,
-        'EVAL',
-        "return {redis.acl_check_cmd('get','b'),redis.call('get',KEYS[1])}",
-        '1',
-        'a:1',
-      ),
+      await call(app, 'EVAL', "return {redis.acl_check_cmd('get','b'),redis.call('get',KEYS[1])}", '1', 'a:1'),
     ).toBe('[nil 1]');
-    expect(await call(app, 'EVAL', "return redis.pcall('incr','b')", '1', 'a:1')).toMatch(
-      /^ERR ACL failure in script/,
-    );
+    expect(await call(app, 'EVAL', "return redis.pcall('incr','b')", '1', 'a:1')).toMatch(/^ERR ACL failure in script/);
   }
-  expect(await root.ask('GET b', 'ACL LOG')).toMatch(
-    /^2, \[\[count 3 reason key context lua object b /,
-  );
+  expect(await root.ask('GET b', 'ACL LOG')).toMatch(/^2, \[\[count 3 reason key context lua object b /);
 });
 
 it('a gateway that may not read the users does not start, and one that loses that right admits no client', async () => {
@@ -126,21 +110,18 @@ it('a gateway that may not read the users does not start, and one that loses tha
   const app = await logIn(demoted(), 'app');
   await world.change((catalog) => revokeRole(catalog, 'gateway', 'admin'));
   await world.pass(5000);
-  expect([app.socket.isClosed, await demoted().ask('SET b 2')]).toEqual([
-    true,
-    expect.stringMatching(/^NOAUTH/),
-  ]);
+  expect([app.socket.isClosed, await demoted().ask('SET b 2')]).toEqual([true, expect.stringMatching(/^NOAUTH/)]);
   await world.change((catalog) => grantRole(catalog, 'gateway', 'admin'));
   await world.pass(2000);
   expect(await demoted().ask('SET b 2')).toBe('OK');
 });
 
-/** Makes the stores answer the request for the users as stores without a secret do. Returns a function that ends this. */
+/**
+ * Makes the stores answer the request for the users as stores without a secret do. Returns a function that ends this.
+ */
 function hideSecret(): () => void {
   const call = vi.spyOn(AdminSession.prototype, 'call');
-  call.mockRejectedValue(
-    new NokvError('NOKV_INVALID', 'Cannot manage users: the cluster has no secret'),
-  );
+  call.mockRejectedValue(new NokvError('NOKV_INVALID', 'Cannot manage users: the cluster has no secret'));
   onTestFinished(() => call.mockRestore());
   return () => call.mockRestore();
 }
@@ -155,10 +136,7 @@ it('a gateway that has started on a cluster without a secret enforces the users 
   expect(await early.ask('SET b 1')).toBe('OK');
   showSecret();
   await world.pass(2000);
-  expect([early.socket.isClosed, await connect().ask('GET b')]).toEqual([
-    true,
-    expect.stringMatching(/^NOAUTH/),
-  ]);
+  expect([early.socket.isClosed, await connect().ask('GET b')]).toEqual([true, expect.stringMatching(/^NOAUTH/)]);
   // A node without a secret does not take back the users.
   hideSecret();
   await world.pass(5000);
@@ -186,8 +164,7 @@ it('a gateway starts with the newest users, although most nodes have missed them
   for (const copy of behind) {
     Object.assign(copy, { encoded: NO_CATALOG, learn: () => undefined });
   }
-  for (let n = 1; n <= 6; n++)
-    await logIn((await startGateway(world, n, { secret: SECRET }))(), 'app');
+  for (let n = 1; n <= 6; n++) await logIn((await startGateway(world, n, { secret: SECRET }))(), 'app');
 });
 
 /** Starts or restarts store 4 without a cluster id and without PD. `peers` are the stores that it knows. */
@@ -201,8 +178,7 @@ async function startSpare(world: SecuredWorld, peers: readonly number[]) {
 it('the gateway of a spare store serves only while that store knows the users', async () => {
   const world = await new SecuredWorld({ cuts: ['m'] }).start();
   let gateways = 0;
-  const gatewayOf = (local: LocalCatalog) =>
-    startGateway(world, ++gateways, { secret: SECRET }, { local });
+  const gatewayOf = (local: LocalCatalog) => startGateway(world, ++gateways, { secret: SECRET }, { local });
   expect(await (await gatewayOf(await startSpare(world, [])))().ask('SET b 1')).toMatch(/^LOADING/);
   // The client connects before the store has received a message from its peer, and is held until then.
   expect(await (await gatewayOf(await startSpare(world, [1])))().ask('SET b 1')).toBe('OK');
@@ -219,12 +195,7 @@ it('the gateway of a spare store serves only while that store knows the users', 
 it('a separate gateway admits no client while its only node does not know the users', async () => {
   const world = await startWorld();
   await startSpare(world, []);
-  const connect = await startGateway(
-    world,
-    1,
-    { secret: SECRET },
-    { addresses: ['10.0.0.4:20170'] },
-  );
+  const connect = await startGateway(world, 1, { secret: SECRET }, { addresses: ['10.0.0.4:20170'] });
   expect(await connect().ask('GET b')).toMatch(/^LOADING/);
 });
 
@@ -243,9 +214,7 @@ it('the client of a store that reaches no node at its start serves once a node a
   const world = new SecuredWorld({ cuts: ['m'] });
   const errors: unknown[] = [];
   const { env } = world.machineAt('10.0.3.1').start();
-  const reaching = reachCluster(env, world.addresses, { secret: SECRET }, undefined, (error) =>
-    errors.push(error),
-  );
+  const reaching = reachCluster(env, world.addresses, { secret: SECRET }, undefined, (error) => errors.push(error));
   const { nodes } = await world.settled(reaching);
   await world.start();
   // A status request skips a node whose last dial has failed, until the backoff has passed.

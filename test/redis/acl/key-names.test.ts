@@ -1,4 +1,5 @@
 /** Which callers of a gateway's metrics port may learn the names of its keys. */
+
 import { expect, it } from 'vitest';
 import { passwordOf } from '../../auth/catalogs.js';
 import { withUsers } from './acl-fixture.js';
@@ -8,14 +9,8 @@ it('only a caller who could read every key over Redis may see their names', asyn
   const { acl } = peers.gateway;
   const mayRead = (user: string, password = passwordOf(user)): Promise<boolean> =>
     acl.mayReadAllKeys('127.0.0.1:1', { user, password: Buffer.from(password) });
-  expect([await acl.mayReadAllKeys('127.0.0.1:1'), await acl.mayReadAllKeys('10.0.0.1:1')]).toEqual(
-    [true, false],
-  );
+  expect([await acl.mayReadAllKeys('127.0.0.1:1'), await acl.mayReadAllKeys('10.0.0.1:1')]).toEqual([true, false]);
   await root.ask('ACL SETUSER default off');
   expect(await acl.mayReadAllKeys('127.0.0.1:1')).toBe(false);
-  expect([await mayRead('all'), await mayRead('app'), await mayRead('all', 'wrong')]).toEqual([
-    true,
-    false,
-    false,
-  ]);
+  expect([await mayRead('all'), await mayRead('app'), await mayRead('all', 'wrong')]).toEqual([true, false, false]);
 });

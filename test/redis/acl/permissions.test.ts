@@ -1,4 +1,8 @@
-/** Sends every command and subcommand as every kind of identity. The expectations use the command table, and not the code that checks. */
+/**
+ * Sends every command and subcommand as every kind of identity. The expectations use the command table, and not the
+ * code that checks.
+ */
+
 import { expect, it } from 'vitest';
 import { Prng } from '../../../src/base/prng.js';
 import { CATEGORIES, categoriesOf } from '../../../src/redis/acl/categories.js';
@@ -58,17 +62,14 @@ const SAMPLES = commandTable(DATA_COMMANDS).entries.flatMap(({ command }): Sampl
 const isIn = (category: string, { id }: Sample): boolean => categoriesOf(id).includes(category);
 const isAmong = (ids: string, { id }: Sample): boolean => ids.split(' ').includes(id);
 const needsNoLogin = (sample: Sample): boolean => isAmong('auth hello quit reset', sample);
-const hasChannels = (sample: Sample): boolean =>
-  isAmong('publish spublish subscribe psubscribe ssubscribe', sample);
+const hasChannels = (sample: Sample): boolean => isAmong('publish spublish subscribe psubscribe ssubscribe', sample);
 const writesKeys = ({ command, hasKeys }: Sample): boolean =>
   hasKeys && (command.flags.includes('write') || /^(eval|evalsha|fcall)$/.test(command.name));
 const readsAll = (sample: Sample): boolean =>
   isAmong('keys scan randomkey dbsize function|dump function|list function|stats', sample);
 const changesAll = (sample: Sample): boolean =>
-  isAmong(
-    'flushall flushdb swapdb script|flush script|kill pubsub|channels pubsub|shardchannels',
-    sample,
-  ) || /^function\|(load|delete|flush|restore|kill)$/.test(sample.id);
+  isAmong('flushall flushdb swapdb script|flush script|kill pubsub|channels pubsub|shardchannels', sample) ||
+  /^function\|(load|delete|flush|restore|kill)$/.test(sample.id);
 const isOrdinary = (sample: Sample): boolean =>
   !isIn('dangerous', sample) || isAmong('info role sort sort_ro restore', sample);
 const isForPrefixes = (sample: Sample): boolean =>
@@ -80,8 +81,7 @@ const ROLES: Readonly<Record<string, (sample: Sample, isOwn: boolean) => boolean
   watcher: (sample) =>
     (isIn('connection', sample) && !isIn('dangerous', sample)) ||
     isAmong('info role acl|whoami lastsave slowlog|len latency|histogram', sample),
-  reader: (sample, isOwn) =>
-    isForPrefixes(sample) && !writesKeys(sample) && (isOwn || !sample.hasKeys),
+  reader: (sample, isOwn) => isForPrefixes(sample) && !writesKeys(sample) && (isOwn || !sample.hasKeys),
   writer: (sample, isOwn) => isForPrefixes(sample) && (isOwn || !sample.hasKeys),
   'reader-of-all': (sample) => readsAll(sample) || (isForPrefixes(sample) && !writesKeys(sample)),
   'writer-of-all': (sample) => isOrdinary(sample) || readsAll(sample) || changesAll(sample),
@@ -89,11 +89,7 @@ const ROLES: Readonly<Record<string, (sample: Sample, isOwn: boolean) => boolean
 };
 
 /** Returns the ids of the calls that are not refused with `code`. A call is only queued, so it has no effect. */
-async function allowedIds(
-  connect: () => Promise<Peer>,
-  key: string,
-  code = 'NOPERM',
-): Promise<string[]> {
+async function allowedIds(connect: () => Promise<Peer>, key: string, code = 'NOPERM'): Promise<string[]> {
   const allowed: string[] = [];
   let peer = await connect();
   for (const { id, line } of SAMPLES) {
@@ -110,13 +106,10 @@ it('every command and subcommand has categories, which agree with its flags', ()
   for (const sample of SAMPLES) {
     const { id, command } = sample;
     expect(isIn('fast', sample) !== isIn('slow', sample), id).toBe(true);
-    if (command.flags.includes('write') && !id.endsWith('|help'))
-      expect(isIn('write', sample), id).toBe(true);
+    if (command.flags.includes('write') && !id.endsWith('|help')) expect(isIn('write', sample), id).toBe(true);
     const isQuery = /^(acl\|(cat|genpass|whoami)|sentinel\|(?!failover).*|.*\|help)$/.test(id);
-    if (command.flags.includes('admin') && !isQuery)
-      expect(isIn('dangerous', sample), id).toBe(true);
-    if (command.findKeys !== undefined && command.group !== 'pubsub')
-      expect(sample.hasKeys, id).toBe(true);
+    if (command.flags.includes('admin') && !isQuery) expect(isIn('dangerous', sample), id).toBe(true);
+    if (command.findKeys !== undefined && command.group !== 'pubsub') expect(sample.hasKeys, id).toBe(true);
   }
 });
 
@@ -149,9 +142,7 @@ it('roles and categories allow what their tables say, and nothing else', async (
         queueing(() => as(user)),
         key,
       );
-      expect(allowed, `${user} on ${key}`).toEqual(
-        idsWhere((sample) => isAllowed(sample, key === 'a:1')),
-      );
+      expect(allowed, `${user} on ${key}`).toEqual(idsWhere((sample) => isAllowed(sample, key === 'a:1')));
     }
   }
   for (const category of CATEGORIES.keys()) {
@@ -177,13 +168,12 @@ it('no command changes a key that its user may not write', async () => {
   for (let i = 0; i < 800; i++) {
     const peer = i % 2 === 0 ? root : app;
     // A transaction keeps the command from blocking.
-    peer.socket.send(
-      Buffer.concat([request('MULTI'), request(...randomCommand(random)), request('EXEC')]),
-    );
+    peer.socket.send(Buffer.concat([request('MULTI'), request(...randomCommand(random)), request('EXEC')]));
     await peer.read(3);
     root.send('ECHO end');
-    for (let reply = await root.read(); reply !== 'end'; reply = await root.read())
+    for (let reply = await root.read(); reply !== 'end'; reply = await root.read()) {
       if (peer === app) changed.add(reply);
+    }
   }
   expect([...changed]).toEqual(['>[invalidate [a]]']);
 });

@@ -1,4 +1,5 @@
 /** Logins, the ACL commands and revocations on a workdir. */
+
 import { describe, expect, it } from 'vitest';
 import { addPassword, dropOldPasswords, revokePrefix } from '../../../src/auth/catalog-edits.js';
 import { passwordOf } from '../../auth/catalogs.js';
@@ -15,18 +16,12 @@ describe('a login', () => {
     const { peers } = await withUsers(APP, { password: 'secret' });
     const peer = peers.connect();
     peer.socket.send(
-      Buffer.concat([
-        request('HELLO', '3', 'AUTH', 'app', passwordOf('app')),
-        request('ACL', 'WHOAMI'),
-      ]),
+      Buffer.concat([request('HELLO', '3', 'AUTH', 'app', passwordOf('app')), request('ACL', 'WHOAMI')]),
     );
     let text = '';
-    for (; !text.endsWith('app\r\n'); await peer.step())
-      text += peer.socket.takeReceived().toString();
+    for (; !text.endsWith('app\r\n'); await peer.step()) text += peer.socket.takeReceived().toString();
     expect(text).toMatch(/^%7/);
-    expect(await peer.ask('AUTH app wrong', 'ACL WHOAMI', 'RESET', 'PING')).toMatch(
-      /^WRONGPASS.*, app, RESET, NOAUTH/,
-    );
+    expect(await peer.ask('AUTH app wrong', 'ACL WHOAMI', 'RESET', 'PING')).toMatch(/^WRONGPASS.*, app, RESET, NOAUTH/);
     expect(await peer.ask('AUTH app secret', 'AUTH secret\0', 'AUTH secret', 'SET b 1')).toMatch(
       /^WRONGPASS.*, WRONGPASS.*, OK, OK$/,
     );
@@ -87,17 +82,11 @@ describe('a restricted user', () => {
     expect(await app.ask('SORT a:l BY nosort', 'SORT a:l LIMIT 0 1 GET r:*')).toMatch(
       /^\[1\], ERR GET option of SORT denied/,
     );
-    expect(await app.ask('CLIENT TRACKING ON BCAST', 'CLIENT TRACKING ON BCAST PREFIX r:')).toBe(
-      `${NO_KEY}, OK`,
-    );
+    expect(await app.ask('CLIENT TRACKING ON BCAST', 'CLIENT TRACKING ON BCAST PREFIX r:')).toBe(`${NO_KEY}, OK`);
     const script = "return {redis.acl_check_cmd('get',ARGV[1]),redis.pcall('get',ARGV[1])}";
     expect(await call(app, 'EVAL', script, '0', 'r:1')).toBe('[1 1]');
-    expect(await call(app, 'EVAL', script, '0', 'b')).toMatch(
-      /^\[nil ERR ACL failure in script: .* 'b' key\]$/,
-    );
-    expect(await app.ask('MULTI', 'FCALL f 0 r:1', 'FCALL f 0 b', 'EXEC')).toMatch(
-      /\[1 ERR ACL failure in script/,
-    );
+    expect(await call(app, 'EVAL', script, '0', 'b')).toMatch(/^\[nil ERR ACL failure in script: .* 'b' key\]$/);
+    expect(await app.ask('MULTI', 'FCALL f 0 r:1', 'FCALL f 0 b', 'EXEC')).toMatch(/\[1 ERR ACL failure in script/);
     expect(await root.ask('FCALL f 0 b', 'ACL LOG 1')).toMatch(
       /^2, .*count 2 reason key context lua object b username app/,
     );
@@ -106,12 +95,7 @@ describe('a restricted user', () => {
   it('loses its queued, blocked and subscribed commands with its rights', async () => {
     const { peers, store, root, as } = await withUsers(APP);
     await root.ask('ACL SETUSER app &news +monitor');
-    const [queued, blocked, subscriber, monitor] = [
-      await as('app'),
-      await as('app'),
-      await as('app'),
-      await as('app'),
-    ];
+    const [queued, blocked, subscriber, monitor] = [await as('app'), await as('app'), await as('app'), await as('app')];
     await Promise.all([queued.ask('MULTI', 'SET a:1 1'), subscriber.ask('SUBSCRIBE news')]);
     blocked.send('BLPOP a:l 0');
     while (peers.gateway.blocked.awaitedKeys().length === 0) await blocked.step();
@@ -121,14 +105,9 @@ describe('a restricted user', () => {
     await store.change((catalog) => revokePrefix(catalog, 'app', Buffer.from('a:')));
     expect(await blocked.read()).toBe(NO_KEY);
     expect(await queued.ask('EXEC')).toMatch(/^NOPERM ACLs rules changed/);
-    expect(
-      await root.ask(
-        'PUBLISH news 1',
-        'ACL SETUSER app resetchannels',
-        'PUBLISH news 2',
-        'EXISTS a:1',
-      ),
-    ).toBe('1, OK, 0, 0');
+    expect(await root.ask('PUBLISH news 1', 'ACL SETUSER app resetchannels', 'PUBLISH news 2', 'EXISTS a:1')).toBe(
+      '1, OK, 0, 0',
+    );
     expect(await root.ask('ACL DELUSER app absent')).toBe('1');
     expect(await queued.read()).toBe('closed');
   });
@@ -136,20 +115,12 @@ describe('a restricted user', () => {
 
 it('ACL SETUSER applies all of its rules or none', async () => {
   const { root } = await withUsers();
-  expect(await root.ask('ACL SETUSER app on nopass %R~r:* &news +@read -keys (+set ~a:*)')).toBe(
-    'OK',
-  );
+  expect(await root.ask('ACL SETUSER app on nopass %R~r:* &news +@read -keys (+set ~a:*)')).toBe('OK');
   const listed = await root.ask('ACL LIST');
   expect(listed).toContain(
     'user app on nopass sanitize-payload %R~r:* resetchannels &news -@all +@read -keys (~a:* resetchannels -@all +set)',
   );
-  const bad = [
-    'app off +nothing',
-    'app off (+get',
-    'app off #abc',
-    'a:b on',
-    `app off ~${'x'.repeat(70_000)}`,
-  ];
+  const bad = ['app off +nothing', 'app off (+get', 'app off #abc', 'a:b on', `app off ~${'x'.repeat(70_000)}`];
   for (const rules of bad) expect(await root.ask(`ACL SETUSER ${rules}`)).toMatch(/^ERR /);
   expect(await root.ask('ACL LIST')).toBe(listed);
   expect(await root.ask('ACL DRYRUN app set a:1 1', 'ACL DRYRUN app set r:1 1')).toMatch(
@@ -167,13 +138,7 @@ it('no log holds a password, and the audit log holds no key', async () => {
     'AUTH app hidden2',
     'HELLO 2 AUTH app hidden2',
   );
-  await root.ask(
-    'CONFIG SET requirepass hidden',
-    'MULTI',
-    'ACL SETUSER app <hidden',
-    'EXEC',
-    'ECHO last',
-  );
+  await root.ask('CONFIG SET requirepass hidden', 'MULTI', 'ACL SETUSER app <hidden', 'EXEC', 'ECHO last');
   let shown = await root.ask('SLOWLOG GET 100', 'ACL LIST');
   while (!shown.endsWith('"last"')) shown += await monitor.read();
   expect(shown + JSON.stringify(audit.lines)).not.toContain('hidden');

@@ -1,4 +1,5 @@
 /** Which commands get the worker threads of a gateway. */
+
 import { expect, it } from 'vitest';
 import { GIB } from '../../../src/base/limits.js';
 import {
@@ -27,8 +28,7 @@ function submit(...names: string[]) {
     started.get(name)?.(new Error(name));
     await clock.nextTurn();
   };
-  const use = (name: string, gib: number): void =>
-    reportMemory(places.get(name) as Slot, gib * GIB, 9 * GIB);
+  const use = (name: string, gib: number): void => reportMemory(places.get(name) as Slot, gib * GIB, 9 * GIB);
   return { clock, errors, end, use, started: () => [...started.keys()] };
 }
 
@@ -46,13 +46,7 @@ it('large writes leave a thread for slow commands', () => {
 });
 
 it('a slow command that gets no thread fails at its deadline, and never runs', async () => {
-  const { clock, started, errors, end } = submit(
-    'slow 1',
-    'slow 2',
-    'slow 3',
-    'write 1',
-    'write 2',
-  );
+  const { clock, started, errors, end } = submit('slow 1', 'slow 2', 'slow 3', 'write 1', 'write 2');
   await clock.run(SLOW_WAIT_MS_MAX);
   expect([...errors]).toMatchObject([['slow 3', { code: 'NOKV_BUSY', outcome: 'none' }]]);
   await end('slow 1');

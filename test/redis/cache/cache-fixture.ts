@@ -1,4 +1,5 @@
 /** Short words for tests of the size limit. */
+
 import type { Peer, Peers } from '../push/peers.js';
 
 /** With a key of four bytes, this value makes a key of 1,000 bytes. */
@@ -23,10 +24,6 @@ export async function infoField(client: Peer, name: string): Promise<string | un
 }
 
 /** Lets the gateway work until it has measured a size that `isRight` accepts. */
-export async function untilUsed(
-  { gateway, step }: Peers,
-  isRight: (bytes: number) => boolean,
-): Promise<void> {
-  while (gateway.sizeLimit?.isMeasuring !== false || !isRight(gateway.sizeLimit.usedBytes))
-    await step();
+export async function untilUsed({ gateway, step }: Peers, isRight: (bytes: number) => boolean): Promise<void> {
+  while (gateway.sizeLimit?.isMeasuring !== false || !isRight(gateway.sizeLimit.usedBytes)) await step();
 }

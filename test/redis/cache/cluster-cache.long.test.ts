@@ -1,4 +1,5 @@
 /** maxmemory on a cluster with several gateways, and on more keys than the size sample holds. */
+
 import { describe, expect, it } from 'vitest';
 import { SILENT_LOG } from '../../../src/base/env.js';
 import { createNodeEnv } from '../../../src/env/node-env.js';
@@ -46,10 +47,7 @@ describe.each([
     expect(await subscriber.read()).toMatch(/^\[message __keyevent@0__:evicted k02\d\]$/);
     while (first.gateway.counters.evictedKeys < 30) await first.step();
     await untilUsed(second, (bytes) => bytes === 100_000);
-    expect([await existing(client, keys('k', 20)), await client.ask('DBSIZE')]).toEqual([
-      20,
-      '100',
-    ]);
+    expect([await existing(client, keys('k', 20)), await client.ask('DBSIZE')]).toEqual([20, '100']);
     expect(second.gateway.counters.evictedKeys).toBe(0);
     expect(await client.ask('OBJECT FREQ k000')).toMatch(/^ERR An LFU/);
     await client.ask('CONFIG SET maxmemory-policy allkeys-lfu');
@@ -62,16 +60,13 @@ describe('a size limit on more keys than the sample holds', () => {
     const keyBytes = 64 + 8 + 1;
     const bytesMax = 80_000 * keyBytes;
     const { client, peers } = await embedded({ cache: { bytesMax, policy: 'allkeys-lru' } });
-    const batch = (at: number): string[] =>
-      Array.from({ length: 1000 }, (_, i) => `k${1e6 + 1000 * at + i}`);
+    const batch = (at: number): string[] => Array.from({ length: 1000 }, (_, i) => `k${1e6 + 1000 * at + i}`);
     for (let at = 0; at < 130; at++) {
       await client.ask(`MSET ${batch(at).join(' 1 ')} 1`);
       if (at % 5 === 0) await client.ask(`TOUCH ${batch(0).join(' ')}`);
     }
     await untilUsed(peers, (bytes) => bytes <= bytesMax);
     expect(Math.abs(Number(await client.ask('DBSIZE')) / 80_000 - 1)).toBeLessThan(0.02);
-    expect([await existing(client, batch(0)), await existing(client, batch(129))]).toEqual([
-      1000, 1000,
-    ]);
+    expect([await existing(client, batch(0)), await existing(client, batch(129))]).toEqual([1000, 1000]);
   });
 });

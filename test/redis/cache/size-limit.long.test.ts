@@ -1,4 +1,5 @@
 /** maxmemory on a workdir. */
+
 import { describe, expect, it } from 'vitest';
 import { cacheOptionsOf } from '../../../src/node/redis/cache-options.js';
 import type { EvictionPolicy } from '../../../src/redis/cache/settings.js';
@@ -16,9 +17,7 @@ describe('the settings of the size limit', () => {
   it('cannot be set by clients unless the operator has asked for a cache', async () => {
     const { client, peers } = await embedded();
     for (const pair of ['maxmemory 1', 'maxmemory-policy allkeys-lru']) {
-      expect(await client.ask(`CONFIG SET ${pair}`)).toMatch(
-        /immutable config: start the gateway with --maxmemory/,
-      );
+      expect(await client.ask(`CONFIG SET ${pair}`)).toMatch(/immutable config: start the gateway with --maxmemory/);
     }
     expect(await client.ask('CONFIG SET maxmemory 0 maxmemory-policy noeviction')).toBe('OK');
     expect(peers.gateway.sizeLimit).toBeUndefined();
@@ -30,12 +29,9 @@ describe('the settings of the size limit', () => {
       /one of the following: volatile-lru, /,
     );
     expect(await client.ask('CONFIG SET maxmemory -1')).toMatch(/^ERR /);
-    expect(
-      await client.ask(
-        'CONFIG SET maxmemory 2mb maxmemory-policy ALLKEYS-LFU',
-        'CONFIG GET maxmemory*',
-      ),
-    ).toBe('OK, [maxmemory 2097152 maxmemory-policy allkeys-lfu maxmemory-samples 5]');
+    expect(await client.ask('CONFIG SET maxmemory 2mb maxmemory-policy ALLKEYS-LFU', 'CONFIG GET maxmemory*')).toBe(
+      'OK, [maxmemory 2097152 maxmemory-policy allkeys-lfu maxmemory-samples 5]',
+    );
     await setAll(client, keys('k', 3));
     expect(await client.ask('INFO memory')).toMatch(
       /used_memory:3000\r.*maxmemory_human:2.00M\r\nmaxmemory_policy:allkeys-lfu/s,
@@ -50,11 +46,11 @@ describe('the settings of the size limit', () => {
   });
 
   it('are read from flags in the units of Redis', () => {
-    const bytesOf = (maxmemory: string): number | undefined =>
-      cacheOptionsOf({ maxmemory })?.bytesMax;
+    const bytesOf = (maxmemory: string): number | undefined => cacheOptionsOf({ maxmemory })?.bytesMax;
     expect(['0', '1k', '1kb', '1.5KiB'].map(bytesOf)).toEqual([0, 1000, 1024, 1536]);
-    for (const text of ['', '-1', '1.5gb', 'much', '9999999999999999gb'])
+    for (const text of ['', '-1', '1.5gb', 'much', '9999999999999999gb']) {
       expect(() => bytesOf(text)).toThrow(/not a size/);
+    }
     expect(() => cacheOptionsOf({ 'maxmemory-policy': 'lru' })).toThrow(/not an eviction policy/);
     expect(cacheOptionsOf({})).toBeUndefined();
   });
@@ -79,17 +75,10 @@ describe('the size of the data', () => {
       'SET old2 1',
       'RENAME l list',
     );
-    await client.ask(
-      'SELECT 3',
-      `SET other ${VALUE}`,
-      'SELECT 4',
-      ...keys('f', 1001).map((key) => `SET ${key} 1`),
-    );
+    await client.ask('SELECT 3', `SET other ${VALUE}`, 'SELECT 4', ...keys('f', 1001).map((key) => `SET ${key} 1`));
     await client.ask('FLUSHDB', 'SELECT 0');
     await env.clock.run(200);
-    const usages = await client.ask(
-      ...['', 'large', 'h', 'list', 'x', 'old2'].map((key) => `MEMORY USAGE ${key}`),
-    );
+    const usages = await client.ask(...['', 'large', 'h', 'list', 'x', 'old2'].map((key) => `MEMORY USAGE ${key}`));
     const sum = usages.split(', ').reduce((total, bytes) => total + Number(bytes), 1001);
     expect(peers.gateway.sizeLimit?.usedBytes).toBe(sum);
     await client.ask('CONFIG SET maxmemory 0', 'CONFIG SET maxmemory 1gb');
@@ -110,9 +99,7 @@ describe('a full gateway that may not evict', () => {
     async (policy) => {
       const { client } = await cache(policy);
       await setAll(client, keys('k', 101));
-      expect(await client.ask('SET a 1', 'LPUSH l 1', 'STRLEN k000', 'DEL k000')).toBe(
-        `${OOM}, ${OOM}, 932, 1`,
-      );
+      expect(await client.ask('SET a 1', 'LPUSH l 1', 'STRLEN k000', 'DEL k000')).toBe(`${OOM}, ${OOM}, 932, 1`);
       expect(await client.ask('SET a 1', 'DBSIZE')).toBe('OK, 101');
     },
   );
@@ -151,14 +138,8 @@ describe('eviction', () => {
     await client.ask('CLIENT NO-TOUCH ON', 'GET k022', 'STRLEN k023', 'CLIENT NO-TOUCH OFF');
     await setAll(client, keys('n', 50));
     await evicted();
-    expect([
-      await existing(client, keys('k', 20)),
-      await existing(client, keys('k', 50, 20)),
-    ]).toEqual([20, 0]);
-    expect([await client.ask('DBSIZE'), await infoField(client, 'evicted_keys')]).toEqual([
-      '100',
-      '50',
-    ]);
+    expect([await existing(client, keys('k', 20)), await existing(client, keys('k', 50, 20))]).toEqual([20, 0]);
+    expect([await client.ask('DBSIZE'), await infoField(client, 'evicted_keys')]).toEqual(['100', '50']);
   });
 
   it('keeps frequently used keys through a scan under LFU, and lets their counters decay', async () => {
@@ -167,10 +148,7 @@ describe('eviction', () => {
     await client.ask(...keys('h', 10).map((key) => `STRLEN ${key}`));
     await setAll(client, keys('k', 300));
     await evicted();
-    expect([await existing(client, keys('h', 10)), await client.ask('OBJECT FREQ h000')]).toEqual([
-      10,
-      '6',
-    ]);
+    expect([await existing(client, keys('h', 10)), await client.ask('OBJECT FREQ h000')]).toEqual([10, '6']);
     env.clock.jumpWall(120_000);
     expect(await client.ask('OBJECT FREQ h000', 'OBJECT IDLETIME h000')).toBe('4, 120');
   });
@@ -182,10 +160,7 @@ describe('eviction', () => {
       await setAll(client, keys('p', 50));
       await setAll(client, keys('k', 200), ' EX 1000');
       await evicted();
-      expect([await existing(client, keys('p', 50)), await client.ask('DBSIZE')]).toEqual([
-        50,
-        '100',
-      ]);
+      expect([await existing(client, keys('p', 50)), await client.ask('DBSIZE')]).toEqual([50, '100']);
     },
   );
 
@@ -199,8 +174,7 @@ describe('eviction', () => {
 
   it('finds keys that the sample does not know by name, in every database', async () => {
     const { client, evicted } = await cache('allkeys-lru');
-    const long = (letter: string, count: number): string[] =>
-      keys(letter, count).map((key) => key.padEnd(1004, '.'));
+    const long = (letter: string, count: number): string[] => keys(letter, count).map((key) => key.padEnd(1004, '.'));
     await client.ask('SELECT 9');
     await setAll(client, long('o', 25));
     await client.ask('SELECT 0');
@@ -250,10 +224,7 @@ describe('eviction', () => {
     expect(await client.ask(`SET a ${VALUE.repeat(20_000)}`)).toMatch(/^MISCONF /);
     await client.ask('CONFIG SET maxmemory 50000');
     await env.clock.run(500);
-    expect([await client.ask('DBSIZE'), peers.gateway.sizeLimit?.usedBytes]).toEqual([
-      '100',
-      100_000,
-    ]);
+    expect([await client.ask('DBSIZE'), peers.gateway.sizeLimit?.usedBytes]).toEqual(['100', 100_000]);
     env.fs.setCapacity(undefined);
     await env.clock.run(2000);
     await untilUsed(peers, (bytes) => bytes <= 50_000);

@@ -1,4 +1,5 @@
 /** The estimate of the data size. */
+
 import { describe, expect, it } from 'vitest';
 import { keyId } from '../../../src/redis/cache/key-id.js';
 import { SizeSample } from '../../../src/redis/cache/size-sample.js';
@@ -38,11 +39,7 @@ describe('a size sample', () => {
     // Only the keys that stand for themselves may be chosen from the sample.
     expect([...sample.keys.values()].filter(({ name }) => name !== undefined)).toHaveLength(10);
     sample.deleteDatabases(1);
-    expect([sample.bytes, sample.isTooCoarseFor(1e6), sample.isTooCoarseFor(1e9)]).toEqual([
-      0,
-      true,
-      false,
-    ]);
+    expect([sample.bytes, sample.isTooCoarseFor(1e6), sample.isTooCoarseFor(1e9)]).toEqual([0, true, false]);
   });
 });
 

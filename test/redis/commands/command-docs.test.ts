@@ -1,4 +1,5 @@
 /** The table from which commands get their group, version and summary. */
+
 import { expect, it } from 'vitest';
 import { commandTable } from '../../../src/redis/commands/all-commands.js';
 import { docsOf } from '../../../src/redis/commands/command-docs.js';

@@ -1,4 +1,5 @@
 /** Runs commands on a backend without a server, and formats the replies as lines of text. */
+
 import { type Backend, type View } from '../../../src/redis/backend.js';
 import { type DataCommand, runData } from '../../../src/redis/command.js';
 import { DATA_COMMANDS } from '../../../src/redis/commands/data-commands.js';
@@ -29,11 +30,7 @@ export type Answer =
   | null
   | readonly Answer[];
 
-export async function runCommand(
-  backend: Backend,
-  args: readonly Buffer[],
-  db = 0,
-): Promise<Answer> {
+export async function runCommand(backend: Backend, args: readonly Buffer[], db = 0): Promise<Answer> {
   const command = COMMANDS.get((args[0] as Buffer).toString('latin1').toLowerCase());
   if (command === undefined) throw new Error(`no such command: ${String(args[0])}`);
   const { arity, name } = command;
@@ -49,12 +46,7 @@ export async function runCommand(
   }
 }
 
-function call(
-  backend: Backend,
-  command: DataCommand,
-  args: readonly Buffer[],
-  db: number,
-): Reply | Promise<Reply> {
+function call(backend: Backend, command: DataCommand, args: readonly Buffer[], db: number): Reply | Promise<Reply> {
   const body = (view: View): Reply => kept(runData(command, new Keyspace(view, db, 2), args));
   const keys = keysOf(command, args, db);
   // Run the command as a transaction, so that later commands cannot overtake it.

@@ -1,4 +1,5 @@
 /** An answer as text that is equal for nokv and Redis: what has no order in Redis is sorted. */
+
 import { createHash } from 'node:crypto';
 import { type Answer, answerLines } from './command-runner.js';
 import { withoutStreamTimes } from './random-stream-command.js';

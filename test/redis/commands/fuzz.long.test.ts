@@ -1,4 +1,5 @@
 /** Sends the same random commands to each backend and to a real redis-server, and compares every reply. */
+
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Prng } from '../../../src/base/prng.js';
 import type { Backend } from '../../../src/redis/backend.js';

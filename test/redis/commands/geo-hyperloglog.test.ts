@@ -1,14 +1,10 @@
 /** Compares large geo sets and HyperLogLogs with simple models and a real redis-server. */
+
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Prng } from '../../../src/base/prng.js';
 import { coveringRanges, distanceWithin } from '../../../src/redis/commands/geo/area.js';
 import { decodePosition, encodePosition } from '../../../src/redis/commands/geo/geohash.js';
-import {
-  decodeUnion,
-  encodeCompact,
-  RANK_MAX,
-  REGISTERS,
-} from '../../../src/redis/commands/hyperloglog/format.js';
+import { decodeUnion, encodeCompact, RANK_MAX, REGISTERS } from '../../../src/redis/commands/hyperloglog/format.js';
 import { estimate } from '../../../src/redis/commands/hyperloglog/hyperloglog-commands.js';
 import { seeds } from '../../support/depth.js';
 import { serve } from '../backend/embedded/backend-fixture.js';
@@ -18,30 +14,26 @@ import { pick, several } from './draws.js';
 import { hasRedis, RedisProcess } from './redis-process.js';
 
 const SEEDS = seeds(1, 2);
-const OPTIONS =
-  'WITHDIST,WITHHASH,WITHCOORD,DESC,COUNT 3,COUNT x,STORE d,BYBOX 1 x m,FROMMEMBER m7'.split(',');
+const OPTIONS = 'WITHDIST,WITHHASH,WITHCOORD,DESC,COUNT 3,COUNT x,STORE d,BYBOX 1 x m,FROMMEMBER m7'.split(',');
 
 const within = (random: Prng, max: number): number => (random.u32() / 2 ** 31 - 1) * max;
 
-it.each(SEEDS)(
-  'a search reads each point of its area once, anywhere on the map: seed %i',
-  (seed) => {
-    const random = new Prng(seed);
-    const anywhere = () => ({ longitude: within(random, 180), latitude: within(random, 85) });
-    const length = () => 2 ** (21 + within(random, 4));
-    const points = Array.from({ length: 1000 }, () => decodePosition(encodePosition(anywhere())));
-    for (let i = 0; i < 500; i++) {
-      const [center, halfWidth, isBox] = [anywhere(), length(), random.chance(1, 2)];
-      const shape = { isBox, halfWidth, halfHeight: isBox ? length() : halfWidth };
-      const ranges = coveringRanges(center, shape);
-      const wrong = points
-        .filter((point) => distanceWithin(center, shape, point) !== undefined)
-        .map((point) => encodePosition(point))
-        .filter((score) => ranges.filter(([min, max]) => min <= score && score < max).length !== 1);
-      expect(wrong, JSON.stringify({ center, shape })).toEqual([]);
-    }
-  },
-);
+it.each(SEEDS)('a search reads each point of its area once, anywhere on the map: seed %i', (seed) => {
+  const random = new Prng(seed);
+  const anywhere = () => ({ longitude: within(random, 180), latitude: within(random, 85) });
+  const length = () => 2 ** (21 + within(random, 4));
+  const points = Array.from({ length: 1000 }, () => decodePosition(encodePosition(anywhere())));
+  for (let i = 0; i < 500; i++) {
+    const [center, halfWidth, isBox] = [anywhere(), length(), random.chance(1, 2)];
+    const shape = { isBox, halfWidth, halfHeight: isBox ? length() : halfWidth };
+    const ranges = coveringRanges(center, shape);
+    const wrong = points
+      .filter((point) => distanceWithin(center, shape, point) !== undefined)
+      .map((point) => encodePosition(point))
+      .filter((score) => ranges.filter(([min, max]) => min <= score && score < max).length !== 1);
+    expect(wrong, JSON.stringify({ center, shape })).toEqual([]);
+  }
+});
 
 it.each([
   ['180 10', '179.99 10'],
@@ -58,10 +50,7 @@ it.each([
 });
 
 it('a small search reads a small part of the map', () => {
-  const ranges = coveringRanges(
-    { longitude: 180, latitude: 0 },
-    { isBox: false, halfWidth: 1000, halfHeight: 1000 },
-  );
+  const ranges = coveringRanges({ longitude: 180, latitude: 0 }, { isBox: false, halfWidth: 1000, halfHeight: 1000 });
   expect(ranges.reduce((sum, [min, max]) => sum + max - min, 0) / 2 ** 52).toBeLessThan(1e-7);
 });
 
@@ -89,9 +78,8 @@ describe.runIf(hasRedis())('beside redis-server', () => {
         .trim()
         .split(' ')
         .map((word) => Buffer.from(word));
-      const [ours, theirs] = [await runCommand(backend, args), await redis.run(args)].map(
-        (answer) =>
-          Buffer.isBuffer(answer) ? answer.toString('hex') : answerLines(answer).join('\n'),
+      const [ours, theirs] = [await runCommand(backend, args), await redis.run(args)].map((answer) =>
+        Buffer.isBuffer(answer) ? answer.toString('hex') : answerLines(answer).join('\n'),
       );
       expect(ours, line.slice(0, 200)).toBe(theirs);
     };
@@ -127,9 +115,7 @@ describe.runIf(hasRedis())('beside redis-server', () => {
         `GEOSEARCH g FROMMEMBER m${i} BYRADIUS`,
         `GEOSEARCHSTORE d g FROMMEMBER m${i} BYRADIUS`,
       ]);
-      await same(
-        `${start} ${size} ASC ${several(random, 3, () => [pick(random, OPTIONS)]).join(' ')}`,
-      );
+      await same(`${start} ${size} ASC ${several(random, 3, () => [pick(random, OPTIONS)]).join(' ')}`);
       await same('ZRANGE d 0 9 WITHSCORES');
     }
     await same('GEORADIUSBYMEMBER g m0 900 km COUNT 1000 ANY ASC');

@@ -1,4 +1,5 @@
 /** Against what COMMAND GETKEYSANDFLAGS and COMMAND INFO of Redis 7.4 answer. */
+
 import { describe, expect, it } from 'vitest';
 import { commandTable } from '../../../src/redis/commands/all-commands.js';
 import { DATA_COMMANDS } from '../../../src/redis/commands/data-commands.js';
@@ -10,9 +11,7 @@ function keysAndFlags(call: string): string[] {
   const args = call.split(' ').map((word) => Buffer.from(word));
   const entry = table.find(args[0] as Buffer);
   if (entry === undefined) throw new Error(`there is no ${call}`);
-  return keysWithFlags(entry.command, args).map(
-    ([key, flags]) => `${key.toString()} ${flags.join(' ')}`,
-  );
+  return keysWithFlags(entry.command, args).map(([key, flags]) => `${key.toString()} ${flags.join(' ')}`);
 }
 
 describe('keysWithFlags', () => {

@@ -1,4 +1,5 @@
 /** Compares the parser of scores with JavaScript's own. */
+
 import { expect, it } from 'vitest';
 import { Prng } from '../../../src/base/prng.js';
 import { parseDouble } from '../../../src/redis/commands/data-arguments.js';
@@ -7,8 +8,7 @@ const parse = (text: string): number | undefined => parseDouble(Buffer.from(text
 
 it('returns the nearest double for decimals of every length', () => {
   const random = new Prng(1);
-  const digits = (count: number): string =>
-    Array.from({ length: count }, () => random.u32() % 10).join('');
+  const digits = (count: number): string => Array.from({ length: count }, () => random.u32() % 10).join('');
   const texts = ['-0', '-0.0', '5.', '.5', '-.5', '000000012345', '9007199254740993'];
   texts.push('9007199254740991', '-9007199254740992', '9999999999999999', '0.12345678901234');
   for (let i = 0; i < 3000; i++) {

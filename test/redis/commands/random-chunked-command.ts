@@ -1,8 +1,14 @@
-/** Random commands on strings that are large enough to be stored in chunks, with offsets near the borders of the layout. */
+/**
+ * Random commands on strings that are large enough to be stored in chunks, with offsets near the borders of the layout.
+ */
+
 import type { Prng } from '../../../src/base/prng.js';
 import { type Draw, integer, KEYS, pick, several } from './draws.js';
 
-/** The borders of chunks, of plain strings, and of groups of chunks. A string up to the last one has a group without rows. */
+/**
+ * The borders of chunks, of plain strings, and of groups of chunks. A string up to the last one has a group without
+ * rows.
+ */
 const BORDERS = [0, 4096, 8192, 61_440, 65_536, 69_632, 262_144, 266_240, 528_384];
 const LENGTHS = [0, 1, 2, 9, 4095, 4096, 4097, 9000, 70_000];
 const TYPES = ['u1', 'u8', 'i13', 'u63', 'i64'];
@@ -10,10 +16,7 @@ const TYPES = ['u1', 'u8', 'i13', 'u63', 'i64'];
 /** There are few keys, so that most commands hit a large string. */
 const key = (random: Prng): string => pick(random, KEYS.slice(0, 4));
 const near = (random: Prng, unit: number): number =>
-  Math.max(
-    0,
-    unit * (BORDERS[random.below(BORDERS.length)] as number) + random.below(6 * unit) - 3 * unit,
-  );
+  Math.max(0, unit * (BORDERS[random.below(BORDERS.length)] as number) + random.below(6 * unit) - 3 * unit);
 const byte = (random: Prng): string => String(near(random, 1));
 const bit = (random: Prng): string => String(near(random, 8));
 const position = (random: Prng, unit: number): string =>
@@ -31,12 +34,7 @@ const range: Draw = (r) =>
 const field: Draw = (r) =>
   r.chance(1, 5)
     ? ['OVERFLOW', pick(r, ['SAT', 'FAIL'])]
-    : [
-        pick(r, ['SET', 'INCRBY']),
-        pick(r, TYPES),
-        bit(r),
-        r.chance(1, 8) ? integer(r) : pick(r, ['0', '-1', '77']),
-      ];
+    : [pick(r, ['SET', 'INCRBY']), pick(r, TYPES), bit(r), r.chance(1, 8) ? integer(r) : pick(r, ['0', '-1', '77'])];
 
 const readField: Draw = (r) => ['GET', pick(r, TYPES), bit(r)];
 

@@ -2,27 +2,19 @@
  * Commands by chance: few keys, values and options that get in each other's way. None whose answer depends on the time
  * of the day or on chance: times are absolute and far from now.
  */
+
 import type { Prng } from '../../../src/base/prng.js';
 import { type Draw, integer, key, keys, pick, several, small, value } from './draws.js';
 import { CHUNKED_DRAWS } from './random-chunked-command.js';
-import { STREAM_DRAWS } from './random-stream-command.js';
 import { LIST_DRAWS } from './random-list-command.js';
 import { SORT_RESTORE_DRAWS } from './random-sort-restore.js';
+import { STREAM_DRAWS } from './random-stream-command.js';
 import { TABLE_DRAWS } from './random-table-command.js';
 import { ZSET_DRAWS } from './random-zset-command.js';
 
 const BITS = ['0', '1', '2', '7', '8', '15', '31', '65', '#0', '#3', '-1', 'x', '4294967296'];
 /** None within a century of now but these. */
-const TIMES_MS = [
-  '1',
-  '-5',
-  '0',
-  '4000000000000',
-  '4000000000001',
-  '5000000000000',
-  'x',
-  '9007199254740990',
-];
+const TIMES_MS = ['1', '-5', '0', '4000000000000', '4000000000001', '5000000000000', 'x', '9007199254740990'];
 const TIMES_S = ['1', '-5', '0', '4000000000', '4000000001', '5000000000', 'x', '9007199254740'];
 const TYPES = ['u1', 'u4', 'u8', 'i8', 'i5', 'u63', 'i64', 'i63', 'u13', 'u64', 'i0', 'q'];
 const PATTERNS = ['*', 'a', '?', 'd*', 'd?', '[a-c]', '[^a-c]', '*e', '\\a', '[ab', '*d*e*', ''];

@@ -1,4 +1,5 @@
 /** Random list commands, with lists beyond the packed form. None of them waits. */
+
 import type { Prng } from '../../../src/base/prng.js';
 import { type Draw, integer, key, pick, several, small, value } from './draws.js';
 
@@ -7,8 +8,7 @@ const LENGTHS = [48, 49, 63, 64, 200, 500, 870, 1500];
 const list = (r: Prng): string => (r.chance(1, 3) ? key(r) : pick(r, ['list', 'queue']));
 const side = (r: Prng): string => (r.chance(1, 20) ? 'UP' : pick(r, ['LEFT', 'right']));
 const badTimeout = (r: Prng): string => pick(r, ['-1', 'x', '']);
-const index = (r: Prng): string =>
-  pick(r, [small(r), small(r), integer(r), String(r.below(800) - 400)]);
+const index = (r: Prng): string => pick(r, [small(r), small(r), integer(r), String(r.below(800) - 400)]);
 /** LSET of Redis 7.4 cuts its index to 32 bits, and so overwrites an element instead of failing. */
 const narrowIndex = (r: Prng): string => index(r).slice(0, 9);
 
@@ -36,19 +36,10 @@ export const LIST_DRAWS: readonly Draw[] = [
   (r) => ['LINDEX', list(r), index(r)],
   (r) => ['LSET', list(r), narrowIndex(r), element(r)],
   (r) => ['LRANGE', list(r), index(r), index(r)],
-  (r) => [
-    'LTRIM',
-    list(r),
-    ...(r.chance(1, 4) ? [index(r), index(r)] : [`${r.below(40)}`, `-${1 + r.below(40)}`]),
-  ],
+  (r) => ['LTRIM', list(r), ...(r.chance(1, 4) ? [index(r), index(r)] : [`${r.below(40)}`, `-${1 + r.below(40)}`])],
   (r) => ['LINSERT', list(r), pick(r, ['BEFORE', 'after', 'AT']), element(r), element(r)],
   (r) => ['LREM', list(r), index(r), element(r)],
-  (r) => [
-    'LPOS',
-    list(r),
-    element(r),
-    ...several(r, 3, () => [pick(r, ['RANK', 'COUNT', 'MAXLEN']), small(r)]),
-  ],
+  (r) => ['LPOS', list(r), element(r), ...several(r, 3, () => [pick(r, ['RANK', 'COUNT', 'MAXLEN']), small(r)])],
   (r) =>
     r.chance(1, 2)
       ? ['BLMPOP', badTimeout(r), ...multiPop(r)]

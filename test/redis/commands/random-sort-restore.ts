@@ -1,22 +1,13 @@
 /** Random SORT and RESTORE commands. No ALPHA: Redis orders by its locale, and leaves ties in any order. */
+
 import { type Draw, key, pick, several, small } from './draws.js';
 
 const PATTERNS = ['*', 'd*', '*->1', '*->', 'none*'];
 /** DUMP of Redis 7.0.15 for a string and for a set, then bytes that are no payload. */
-const PAYLOADS = [
-  '00036162630a00d9ac303d4172a2e2',
-  '0b0c0200000002000000010002000a006f7938b134eb202e',
-  '00',
-].map((hex) => Buffer.from(hex, 'hex').toString('latin1'));
-const RESTORE_OPTIONS = [
-  'REPLACE',
-  'REPLACE',
-  'IDLETIME 5',
-  'IDLETIME -1',
-  'FREQ 5',
-  'FREQ 256',
-  'FREQ',
-];
+const PAYLOADS = ['00036162630a00d9ac303d4172a2e2', '0b0c0200000002000000010002000a006f7938b134eb202e', '00'].map(
+  (hex) => Buffer.from(hex, 'hex').toString('latin1'),
+);
+const RESTORE_OPTIONS = ['REPLACE', 'REPLACE', 'IDLETIME 5', 'IDLETIME -1', 'FREQ 5', 'FREQ 256', 'FREQ'];
 
 const sortOption: Draw = (r) =>
   [

@@ -1,4 +1,5 @@
 /** Random commands on hashes and sets. Counts ask for nothing or for all, so that no answer depends on chance. */
+
 import type { Prng } from '../../../src/base/prng.js';
 import { type Draw, integer, key, keys, pick, several, small, value } from './draws.js';
 
@@ -11,8 +12,7 @@ const name = (r: Prng): string => (r.chance(2, 3) ? small(r) : text(r));
 const names: Draw = (r) => [name(r), ...several(r, 4, () => [name(r)])];
 const pairs: Draw = (r) => names(r).flatMap((field) => [field, text(r)]);
 /** More than the packed form takes, and at times more than a listpack or an intset. */
-const many: Draw = (r) =>
-  Array.from({ length: r.chance(1, 8) ? 520 : 135 }, (_, i) => String(100 - i));
+const many: Draw = (r) => Array.from({ length: r.chance(1, 8) ? 520 : 135 }, (_, i) => String(100 - i));
 const scan: Draw = (r) => [
   ...[key(r), pick(r, ['0', '0', '0', 'x']), 'COUNT', '10000'],
   ...several(r, 1, () => pick(r, SCAN_OPTIONS).split(' ')),
@@ -30,23 +30,12 @@ const fields: Draw = (r) => {
 };
 const expireFields: Draw = (r) => {
   const [command, times] = r.chance(1, 2) ? ['HEXPIREAT', SECONDS] : ['HPEXPIREAT', MILLISECONDS];
-  return [
-    command,
-    key(r),
-    pick(r, times),
-    ...several(r, 1, () => [pick(r, CONDITIONS)]),
-    ...fields(r),
-  ];
+  return [command, key(r), pick(r, times), ...several(r, 1, () => [pick(r, CONDITIONS)]), ...fields(r)];
 };
 
 export const TABLE_DRAWS: readonly Draw[] = [
   ...[expireFields, expireFields, expireFields],
-  (r) => [
-    pick(r, ['HEXPIRE', 'HPEXPIRE']),
-    key(r),
-    pick(r, ['0', '-1', '9223372036854775807']),
-    ...fields(r),
-  ],
+  (r) => [pick(r, ['HEXPIRE', 'HPEXPIRE']), key(r), pick(r, ['0', '-1', '9223372036854775807']), ...fields(r)],
   (r) => [pick(r, ['HEXPIRETIME', 'HPEXPIRETIME', 'HPERSIST']), key(r), ...fields(r)],
   (r) => ['HPEXPIRETIME', key(r), ...fields(r)],
   (r) => ['HSET', key(r), ...pairs(r)],
@@ -68,12 +57,7 @@ export const TABLE_DRAWS: readonly Draw[] = [
   (r) => ['SISMEMBER', key(r), name(r)],
   (r) => ['SMISMEMBER', key(r), ...names(r)],
   (r) => [pick(r, ['SCARD', 'SMEMBERS']), key(r)],
-  (r) => [
-    pick(r, ['SPOP', 'SRANDMEMBER']),
-    key(r),
-    pick(r, COUNTS),
-    ...(r.chance(1, 9) ? ['x'] : []),
-  ],
+  (r) => [pick(r, ['SPOP', 'SRANDMEMBER']), key(r), pick(r, COUNTS), ...(r.chance(1, 9) ? ['x'] : [])],
   (r) => [pick(r, ['SINTER', 'SUNION', 'SDIFF']), ...keys(r), ...several(r, 1, keys)],
   (r) => [pick(r, ['SINTERSTORE', 'SUNIONSTORE', 'SDIFFSTORE']), key(r), ...keys(r)],
   (r) => [
@@ -87,6 +71,4 @@ export const TABLE_DRAWS: readonly Draw[] = [
 
 /** The commands whose answers have no order when Redis holds a hash table. */
 export const UNORDERED_OF_TABLES =
-  'hkeys hvals hgetall hrandfield hscan smembers spop srandmember sscan sinter sunion sdiff'.split(
-    ' ',
-  );
+  'hkeys hvals hgetall hrandfield hscan smembers spop srandmember sscan sinter sunion sdiff'.split(' ');

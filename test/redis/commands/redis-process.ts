@@ -2,6 +2,7 @@
  * A real redis-server to compare with, when there is one: REDIS_SERVER names it, or it is found on PATH. It listens on
  * a socket in a directory of its own and keeps nothing.
  */
+
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';

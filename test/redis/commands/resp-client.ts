@@ -1,4 +1,7 @@
-/** A client of Redis that keeps what tests compare: each answer as RESP2 would say it, and the types that it came in. */
+/**
+ * A client of Redis that keeps what tests compare: each answer as RESP2 would say it, and the types that it came in.
+ */
+
 import { once } from 'node:events';
 import { connect, type NetConnectOpts, type Socket } from 'node:net';
 import type { Answer } from './command-runner.js';
@@ -32,10 +35,7 @@ export class RespClient {
   /** Sends all commands at once. One call at a time. */
   async pipeline(commands: readonly (readonly Buffer[])[]): Promise<Received[]> {
     const bulk = (bytes: Buffer): string => `$${bytes.length}\r\n${bytes.toString('latin1')}\r\n`;
-    this.#socket.write(
-      commands.map((args) => `*${args.length}\r\n${args.map(bulk).join('')}`).join(''),
-      'latin1',
-    );
+    this.#socket.write(commands.map((args) => `*${args.length}\r\n${args.map(bulk).join('')}`).join(''), 'latin1');
     const all: Received[] = [];
     while (all.length < commands.length) all.push(await this.receive());
     return all;

@@ -1,12 +1,13 @@
 /**
- * Replays transcripts/*.txt, in which each `> command` is followed by the reply of Redis 7.4.7. Every transcript begins with an empty
- * keyspace. REWRITE=1 records the replies again from a real server (redis-process.ts).
+ * Replays transcripts/*.txt, in which each `> command` is followed by the reply of Redis 7.4.7. Every transcript begins
+ * with an empty keyspace. REWRITE=1 records the replies again from a real server (redis-process.ts).
  */
+
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { splitInline } from '../../../src/redis/protocol/inline-split.js';
 import type { Backend } from '../../../src/redis/backend.js';
+import { splitInline } from '../../../src/redis/protocol/inline-split.js';
 import { OneNodeCluster } from '../backend/cluster/cluster-fixture.js';
 import { serve } from '../backend/embedded/backend-fixture.js';
 import { answerLines, runCommand } from './command-runner.js';

@@ -1,7 +1,8 @@
 /**
- * Sends one seed of random commands over sockets to nokv and to a real Redis. It uses RESP2 or RESP3 and two databases, and runs commands
- * directly, in MULTI and in scripts. scripts/drivers/redis-fuzz.mjs runs it.
+ * Sends one seed of random commands over sockets to nokv and to a real Redis. It uses RESP2 or RESP3 and two databases,
+ * and runs commands directly, in MULTI and in scripts. scripts/drivers/redis-fuzz.mjs runs it.
  */
+
 import { Prng } from '../../../src/base/prng.js';
 import { quoted } from './command-runner.js';
 import { comparable } from './comparable.js';
@@ -35,11 +36,9 @@ function drawCalls(random: Prng, seed: number): Call[] {
   // Redis counts expired keys until they are accessed.
   if (String(meant[0]) === 'DBSIZE') return [plain('TOUCH', ...KEYS), plain('DBSIZE')];
   // Redis' SORT checks an errno that an earlier command may have left. Parsing a score clears it.
-  if (/^sort/i.test(String(meant[0])))
-    return [plain('ZADD', 'none', 'XX', '1.5', 'm'), { sent: meant, meant }];
+  if (/^sort/i.test(String(meant[0]))) return [plain('ZADD', 'none', 'XX', '1.5', 'm'), { sent: meant, meant }];
   if (chance < 14) return [{ sent: [...wordsOf('EVAL', SCRIPT, '0'), ...meant], meant }];
-  if (chance < 24)
-    return [plain('MULTI'), { sent: meant, meant: [] }, { sent: wordsOf('EXEC'), meant }];
+  if (chance < 24) return [plain('MULTI'), { sent: meant, meant: [] }, { sent: wordsOf('EXEC'), meant }];
   return [{ sent: meant, meant }];
 }
 
@@ -49,18 +48,18 @@ function textOf({ sent, meant }: Call, { answer, types }: Received): string {
 }
 
 /** Sends the commands in pipelines of `depth`. */
-async function answersOf(
-  client: RespClient,
-  calls: readonly Call[],
-  depth: number,
-): Promise<Received[]> {
+async function answersOf(client: RespClient, calls: readonly Call[], depth: number): Promise<Received[]> {
   const answers: Received[] = [];
-  for (let at = 0; at < calls.length; at += depth)
+  for (let at = 0; at < calls.length; at += depth) {
     answers.push(...(await client.pipeline(calls.slice(at, at + depth).map(({ sent }) => sent))));
+  }
   return answers;
 }
 
-/** Returns the first difference, or undefined. Deletes all data of both servers. `depth` limits the pipelines that nokv gets. */
+/**
+ * Returns the first difference, or undefined. Deletes all data of both servers. `depth` limits the pipelines that nokv
+ * gets.
+ */
 export async function compareSeed(
   seed: number,
   ours: RespClient,

@@ -1,4 +1,8 @@
-/** Tests the aspects of sorted sets that a comparison with Redis cannot show: incremental scans, randomness, events and RESP3. */
+/**
+ * Tests the aspects of sorted sets that a comparison with Redis cannot show: incremental scans, randomness, events and
+ * RESP3.
+ */
+
 import { describe, expect, it } from 'vitest';
 import { Prng } from '../../../src/base/prng.js';
 import { ALL_KEYS } from '../../../src/redis/backend.js';
@@ -34,21 +38,14 @@ describe('a large sorted set', () => {
       const leaving = NAMES[random.below(NAMES.length)]!;
       for (const name of [...found, leaving]) missed.delete(String(name));
       await run('ZREM', 'z', leaving);
-      await run(
-        'ZADD',
-        'z',
-        0,
-        `new${cursor}`,
-        ...[...missed].flatMap((name) => [random.below(999), name]),
-      );
+      await run('ZADD', 'z', 0, `new${cursor}`, ...[...missed].flatMap((name) => [random.below(999), name]));
     } while (cursor !== '0');
     expect([...missed]).toEqual([]);
   });
 
   it('lets ZRANDMEMBER draw every member, and repeat only with a negative count', async () => {
     const run = await largeSet();
-    const draw = async (count: number) =>
-      ((await run('ZRANDMEMBER', 'z', count)) as Buffer[]).map(String);
+    const draw = async (count: number) => ((await run('ZRANDMEMBER', 'z', count)) as Buffer[]).map(String);
     expect(new Set(await draw(299)).size).toBe(299);
     expect(new Set(await draw(-10_000))).toEqual(new Set(NAMES));
   });
@@ -87,12 +84,7 @@ describe('commands of sorted sets', () => {
   });
 
   it('reply pairs in RESP3, except for a pop without a count', async () => {
-    const { replies } = await observe(
-      'zadd z 1 a 2 b',
-      'zrevrange z 0 -1 withscores',
-      'zpopmin z',
-      'zpopmin z 1',
-    );
+    const { replies } = await observe('zadd z 1 a 2 b', 'zrevrange z 0 -1 withscores', 'zpopmin z', 'zpopmin z 1');
     const a = ['a', new Double(1)];
     const b = ['b', new Double(2)];
     expect(replies).toEqual([2, [b, a], a, [b]]);

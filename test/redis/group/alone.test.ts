@@ -1,4 +1,5 @@
 /** The commands about replication and other servers, at a gateway on a workdir. */
+
 import { expect, it } from 'vitest';
 import { embedded } from '../push/peers.js';
 

@@ -1,4 +1,5 @@
 /** Blocking pops whose clients leave while their gateway is cut off from the stores of a simulated cluster. */
+
 import { describe, expect, it } from 'vitest';
 import type { Peer } from '../push/peers.js';
 import { gatewayHost, GroupWorld } from './group-world.js';
@@ -18,9 +19,7 @@ async function twoGateways() {
   const world = new GroupWorld();
   const [near, producer] = (await world.startAll(2)) as [Peer, Peer];
   await near.ask('XGROUP CREATE stream g $ MKSTREAM', 'BLPOP other 0.001');
-  const links = world.addresses.map((store) =>
-    world.net.link(gatewayHost(1), store.split(':')[0]!),
-  );
+  const links = world.addresses.map((store) => world.net.link(gatewayHost(1), store.split(':')[0]!));
   const pop = (command: string): Peer => {
     const worker = world.client(1);
     worker.send(command, 'INCR late');
@@ -33,27 +32,22 @@ describe.each([
   ['is held up in the network', false, 600],
   ['has to be sent again', true, 0],
 ])('a pop that %s', (_how, isReset, pauseMs) => {
-  it.each(['first attempt', 'wake-up'])(
-    'takes nothing in its %s after its client has left',
-    async (when) => {
-      const { world, producer, links, pop } = await twoGateways();
-      const workers = when === 'wake-up' ? POPS.map(pop) : [];
-      await world.pass(100);
-      for (const link of links) link.cut();
-      if (when === 'wake-up') world.gateways.get(1)!.blocked.serveAll();
-      else workers.push(...POPS.map(pop));
-      await world.pass(20);
-      for (const worker of workers) worker.socket.sendEnd();
-      if (isReset) world.net.breakConnections((from) => from === gatewayHost(1));
-      await world.pass(pauseMs);
-      await producer.ask(...PUSHES);
-      world.net.healAll();
-      for (const worker of workers) expect(await worker.read()).toBe('closed');
-      expect(
-        await producer.ask('LLEN list', 'ZCARD zset', 'XPENDING stream g - + 9', 'GET late'),
-      ).toBe('1, 1, [], nil');
-    },
-  );
+  it.each(['first attempt', 'wake-up'])('takes nothing in its %s after its client has left', async (when) => {
+    const { world, producer, links, pop } = await twoGateways();
+    const workers = when === 'wake-up' ? POPS.map(pop) : [];
+    await world.pass(100);
+    for (const link of links) link.cut();
+    if (when === 'wake-up') world.gateways.get(1)!.blocked.serveAll();
+    else workers.push(...POPS.map(pop));
+    await world.pass(20);
+    for (const worker of workers) worker.socket.sendEnd();
+    if (isReset) world.net.breakConnections((from) => from === gatewayHost(1));
+    await world.pass(pauseMs);
+    await producer.ask(...PUSHES);
+    world.net.healAll();
+    for (const worker of workers) expect(await worker.read()).toBe('closed');
+    expect(await producer.ask('LLEN list', 'ZCARD zset', 'XPENDING stream g - + 9', 'GET late')).toBe('1, 1, [], nil');
+  });
 });
 
 it('serves the client that stays, although its pop shares a call with a withdrawn one', async () => {

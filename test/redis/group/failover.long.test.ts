@@ -1,4 +1,5 @@
 /** Sentinel, PING and WAIT on a simulated cluster whose gateways and stores die. */
+
 import { describe, expect, it } from 'vitest';
 import { NokvError } from '../../../src/base/errors.js';
 import { repetitions } from '../../support/depth.js';
@@ -18,9 +19,7 @@ async function threeGateways(seed = 1) {
 }
 
 function placesIn(reply: string): string[] {
-  return [...reply.matchAll(/ip \S+\.(\d+) port 6379 runid \w* flags (\S+)/g)].map(
-    ([, n, flags]) => `${n} ${flags}`,
-  );
+  return [...reply.matchAll(/ip \S+\.(\d+) port 6379 runid \w* flags (\S+)/g)].map(([, n, flags]) => `${n} ${flags}`);
 }
 
 describe('Sentinel on a cluster', () => {
@@ -30,10 +29,7 @@ describe('Sentinel on a cluster', () => {
     await world.pass(2000);
     const rows = await world.settled(world.links.get(1)!.rows.list(''));
     expect(rows.map(({ name }) => name)).toEqual(['settings']);
-    expect(placesIn(await b!.ask('SENTINEL SENTINELS mymaster'))).toEqual([
-      '1 sentinel',
-      '3 sentinel',
-    ]);
+    expect(placesIn(await b!.ask('SENTINEL SENTINELS mymaster'))).toEqual(['1 sentinel', '3 sentinel']);
     expect(placesIn(await b!.ask('SENTINEL REPLICAS mymaster'))).toEqual(['1 slave', '3 slave']);
     expect(placesIn(await b!.ask('SENTINEL MASTERS'))).toEqual(['2 master']);
   });
@@ -52,12 +48,8 @@ describe('Sentinel on a cluster', () => {
       expect(world.world.nowUs - diedUs).toBeLessThan(4_000_000);
       expect([at(2), at(3)]).toContain(named);
       expect(await c.ask(WHO)).toBe(named);
-      expect(await listener.read()).toBe(
-        `[message +switch-master mymaster ${gatewayHost(1)} 6379 ${named.slice(1)}`,
-      );
-      expect(placesIn(await c.ask('SENTINEL SLAVES mymaster'))[0]).toBe(
-        '1 s_down,slave,disconnected',
-      );
+      expect(await listener.read()).toBe(`[message +switch-master mymaster ${gatewayHost(1)} 6379 ${named.slice(1)}`);
+      expect(placesIn(await c.ask('SENTINEL SLAVES mymaster'))[0]).toBe('1 s_down,slave,disconnected');
       expect(await (await world.startGateway(1)).ask(WHO)).toBe(named);
       await world.pass(3000);
       expect(placesIn(await c.ask('SENTINEL SLAVES mymaster'))[0]).toBe('1 slave');
@@ -136,17 +128,11 @@ describe('Sentinel on a cluster', () => {
     const probe = ['CLIENT SETNAME app', 'CONFIG GET databases', 'SENTINEL MASTERS'];
     for (const n of [1, 2]) expect(await shown(n, ...probe)).toEqual(['standalone', 'master']);
     expect(world.gateways.get(1)!.group!.sentinel!.isUsed).toBe(false);
-    expect(await shown(1, 'HELLO 3 SETNAME app', 'SENTINEL MASTERS')).toEqual([
-      'sentinel',
-      'master',
-    ]);
+    expect(await shown(1, 'HELLO 3 SETNAME app', 'SENTINEL MASTERS')).toEqual(['sentinel', 'master']);
     await world.pass(600);
     expect(await shown(2, 'PING')).toEqual(['standalone', 'slave']);
     expect(await shown(2, ...probe)).toEqual(['standalone', 'master']);
-    expect(await shown(2, 'CLIENT SETNAME app', 'SENTINEL MASTERS')).toEqual([
-      'standalone',
-      'master',
-    ]);
+    expect(await shown(2, 'CLIENT SETNAME app', 'SENTINEL MASTERS')).toEqual(['standalone', 'master']);
   });
 
   it('shares the name, announces the given address, and keeps a gateway on loopback to itself', async () => {

@@ -1,4 +1,5 @@
 /** A simulated cluster of three stores, with Redis gateways on machines of their own. */
+
 import { reachCluster } from '../../../src/client/reach-cluster.js';
 import { SCRIPT_TOOLS } from '../../../src/env/script-tools.js';
 import { ClusterBackend } from '../../../src/redis/backend/cluster/cluster-backend.js';
@@ -7,8 +8,8 @@ import { DATA_COMMANDS } from '../../../src/redis/commands/data-commands.js';
 import { GatewayConfig, type GatewayConfigInput } from '../../../src/redis/config.js';
 import { Gateway } from '../../../src/redis/gateway.js';
 import { SimulatedCluster } from '../../support/simulated-cluster.js';
-import { MemClient } from '../mem-net.js';
 import { FACTS } from '../gateway-fixture.js';
+import { MemClient } from '../mem-net.js';
 import { Peer } from '../push/peers.js';
 
 export const gatewayHost = (n: number): string => `10.0.3.${n}`;
@@ -27,11 +28,7 @@ export class GroupWorld extends SimulatedCluster {
     return clients;
   }
 
-  async startGateway(
-    n: number,
-    config: GatewayConfigInput = {},
-    listener = '0.0.0.0:6379',
-  ): Promise<Peer> {
+  async startGateway(n: number, config: GatewayConfigInput = {}, listener = '0.0.0.0:6379'): Promise<Peer> {
     const { env } = this.machineAt(gatewayHost(n)).start();
     const cluster = await this.settled(reachCluster(env, this.addresses));
     const backend = new ClusterBackend(env, cluster);

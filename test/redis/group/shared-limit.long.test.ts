@@ -1,4 +1,5 @@
 /** Eviction at the gateways of a simulated cluster. */
+
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { NokvError } from '../../../src/base/errors.js';
 import { InternalRows } from '../../../src/redis/backend/relay/gateway-link.js';
@@ -14,9 +15,7 @@ describe('eviction on a cluster', () => {
     const first = await world.startGateway(1, FLAGS);
     expect(await first.ask('CONFIG SET maxmemory 1mb')).toBe('OK');
     await setAll(first, keys('k', 30));
-    const get = vi
-      .spyOn(InternalRows.prototype, 'get')
-      .mockRejectedValue(new NokvError('NOKV_TIMEOUT', 'Cannot read'));
+    const get = vi.spyOn(InternalRows.prototype, 'get').mockRejectedValue(new NokvError('NOKV_TIMEOUT', 'Cannot read'));
     onTestFinished(() => get.mockRestore());
     const late = await world.startGateway(2, FLAGS);
     expect(await late.ask('SET a 1')).toBe('OK');
@@ -47,10 +46,7 @@ describe('eviction on a cluster', () => {
   it('does not apply an old limit to the writes that a raised limit has allowed', async () => {
     const world = new GroupWorld();
     await world.start();
-    const [first, second] = [
-      await world.startGateway(1, FLAGS),
-      await world.startGateway(2, FLAGS),
-    ];
+    const [first, second] = [await world.startGateway(1, FLAGS), await world.startGateway(2, FLAGS)];
     await second.ask('SET a 1');
     const { state } = world.gateways.get(2)!.group!;
     const { reads } = state;

@@ -1,4 +1,5 @@
 /** Settings, scripts and cursors across the gateways of a simulated cluster. */
+
 import { describe, expect, it } from 'vitest';
 import { NokvError } from '../../../src/base/errors.js';
 import { decodeRow, type SettingsRow } from '../../../src/redis/group/shared-settings.js';
@@ -20,10 +21,7 @@ function refuseWrites(world: GroupWorld, n: number): () => void {
   const { rows, urgentRows } = world.links.get(n)!;
   const refuse = () => Promise.reject(new NokvError('NOKV_NO_SPACE', 'Cannot write'));
   return all(
-    ...[rows, urgentRows].flatMap((one) => [
-      patch(one, 'put', () => refuse),
-      patch(one, 'replace', () => refuse),
-    ]),
+    ...[rows, urgentRows].flatMap((one) => [patch(one, 'put', () => refuse), patch(one, 'replace', () => refuse)]),
   );
 }
 
@@ -33,9 +31,7 @@ describe('CONFIG SET on a cluster', () => {
     expect(await a.ask('CONFIG SET notify-keyspace-events KEA maxclients 7')).toBe('OK');
     await world.until(() => world.gateways.get(2)!.config.eventFlags !== 0, 1000);
     expect(await b.ask('CONFIG SET slowlog-max-len 5 requirepass secret')).toBe('OK');
-    expect(await a.ask('CONFIG GET slowlog-max-len requirepass')).toBe(
-      '[requirepass  slowlog-max-len 5]',
-    );
+    expect(await a.ask('CONFIG GET slowlog-max-len requirepass')).toBe('[requirepass  slowlog-max-len 5]');
     const late = await world.startGateway(3);
     expect(await late.ask('CONFIG GET notify-* maxclients slowlog-max-len')).toBe(
       '[notify-keyspace-events AKE maxclients 10000 slowlog-max-len 5]',
@@ -67,15 +63,10 @@ describe('CONFIG SET on a cluster', () => {
     const acceptWrites = refuseWrites(world, 1);
     expect(await a.ask('CONFIG SET timeout 500')).toBe('OK');
     await b.ask('CONFIG SET slowlog-max-len 9');
-    expect([await a.ask(TIMEOUT), await b.ask(TIMEOUT)]).toEqual([
-      '[timeout 500]',
-      '[timeout 400]',
-    ]);
+    expect([await a.ask(TIMEOUT), await b.ask(TIMEOUT)]).toEqual(['[timeout 500]', '[timeout 400]']);
     acceptWrites();
     await world.pass(1000);
-    expect(await b.ask('CONFIG GET timeout slowlog-max-len')).toBe(
-      '[timeout 500 slowlog-max-len 9]',
-    );
+    expect(await b.ask('CONFIG GET timeout slowlog-max-len')).toBe('[timeout 500 slowlog-max-len 9]');
   });
 
   it('applies without a majority, and reaches the others when it is back', async () => {
@@ -90,8 +81,7 @@ describe('CONFIG SET on a cluster', () => {
 
   it('lasts until all gateways have recorded a clean exit', async () => {
     const { world, a } = await twoGateways();
-    const restart = async (n: number) =>
-      (await world.startGateway(n, { timeoutSeconds: 70 })).ask(TIMEOUT);
+    const restart = async (n: number) => (await world.startGateway(n, { timeoutSeconds: 70 })).ask(TIMEOUT);
     await a.ask('CONFIG SET timeout 500');
     await world.pass(100);
     await world.stopGateway(1);
@@ -191,9 +181,7 @@ describe('scripts on a cluster', () => {
     expect(await c.ask(`SCRIPT EXISTS ${one} x ${two}`)).toBe('[1 0 1]');
     expect(await c.ask('SCRIPT FLUSH', `EVALSHA ${one} 0`)).toMatch(/^OK, NOSCRIPT/);
     expect(await b.ask(`SCRIPT EXISTS ${one} ${two}`)).toBe('[0 0]');
-    expect(await b.ask('SCRIPT LOAD return(1)', 'SCRIPT FLUSH', `EVALSHA ${one} 0`)).toMatch(
-      /, OK, NOSCRIPT/,
-    );
+    expect(await b.ask('SCRIPT LOAD return(1)', 'SCRIPT FLUSH', `EVALSHA ${one} 0`)).toMatch(/, OK, NOSCRIPT/);
   });
 
   it('are not shared if they do not compile, and stay local if the cluster refuses the write', async () => {
@@ -204,25 +192,20 @@ describe('scripts on a cluster', () => {
     expect(await a.ask(`EVALSHA ${await a.ask('SCRIPT LOAD return(3)')} 0`)).toBe('3');
   });
 
-  it.each(['write', 'poll'])(
-    'are shared once a %s no longer fails, unless flushed',
-    async (what) => {
-      const { world, a, b } = await twoGateways();
-      const refuse = () => Promise.reject(new NokvError('NOKV_TIMEOUT', 'Cannot read'));
-      const recover =
-        what === 'write'
-          ? refuseWrites(world, 1)
-          : patch(world.links.get(1)!.urgentRows, 'get', () => refuse);
-      await world.pass(1000);
-      const flushed = await a.ask('SCRIPT LOAD return(4)');
-      await a.ask('SCRIPT FLUSH');
-      const kept = await a.ask('SCRIPT LOAD return(5)');
-      expect(await b.ask(`SCRIPT EXISTS ${kept}`)).toBe('[0]');
-      recover();
-      await world.pass(2000);
-      expect(await b.ask(`SCRIPT EXISTS ${flushed} ${kept}`)).toBe('[0 1]');
-    },
-  );
+  it.each(['write', 'poll'])('are shared once a %s no longer fails, unless flushed', async (what) => {
+    const { world, a, b } = await twoGateways();
+    const refuse = () => Promise.reject(new NokvError('NOKV_TIMEOUT', 'Cannot read'));
+    const recover =
+      what === 'write' ? refuseWrites(world, 1) : patch(world.links.get(1)!.urgentRows, 'get', () => refuse);
+    await world.pass(1000);
+    const flushed = await a.ask('SCRIPT LOAD return(4)');
+    await a.ask('SCRIPT FLUSH');
+    const kept = await a.ask('SCRIPT LOAD return(5)');
+    expect(await b.ask(`SCRIPT EXISTS ${kept}`)).toBe('[0]');
+    recover();
+    await world.pass(2000);
+    expect(await b.ask(`SCRIPT EXISTS ${flushed} ${kept}`)).toBe('[0 1]');
+  });
 });
 
 describe('SCAN on a cluster', () => {

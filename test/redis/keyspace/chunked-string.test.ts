@@ -1,4 +1,8 @@
-/** Strings in chunks: what commands cost, and what is stored. The fuzzers in test/redis/commands compare the replies with Redis. */
+/**
+ * Strings in chunks: what commands cost, and what is stored. The fuzzers in test/redis/commands compare the replies
+ * with Redis.
+ */
+
 import { describe, expect, it } from 'vitest';
 import { SILENT_LOG } from '../../../src/base/env.js';
 import { KIB, MIB } from '../../../src/base/limits.js';
@@ -78,9 +82,7 @@ describe('a string', () => {
     Object.defineProperty(db.parts.tree, 'formatVersion', { value: 4 });
     await run(backend, 0, 'SETRANGE', 'a', '0', LARGE);
     await run(backend, 0, 'SETBIT', 'a', '0', '1');
-    expect(await backend.update([], (view) => view.get(bytes('a'))?.bytes.length)).toBe(
-      LARGE.length,
-    );
+    expect(await backend.update([], (view) => view.get(bytes('a'))?.bytes.length)).toBe(LARGE.length);
   });
 
   it('has no rows for zeros, and its head has the documented layout', async () => {
@@ -116,9 +118,7 @@ describe('a chunked string', () => {
     await client.ask('SETBIT a 800000 1', 'APPEND a x', 'BITOP OR a a a', 'COPY a b', 'DEL b');
     const names = (await events.read(7)).match(/(?<=__:)\w+/g);
     expect(names?.join(' ')).toBe('new setbit append set new copy_to del');
-    expect(await client.ask('TYPE a', 'SCAN 0 TYPE string', 'OBJECT ENCODING a')).toBe(
-      'string, [0 [a]], raw',
-    );
+    expect(await client.ask('TYPE a', 'SCAN 0 TYPE string', 'OBJECT ENCODING a')).toBe('string, [0 [a]], raw');
     expect(await client.ask('INCR a', 'PFCOUNT a', 'LPUSH a x')).toMatch(
       /^ERR value is not an integer.*, WRONGTYPE .*HyperLogLog.*, WRONGTYPE /,
     );
@@ -139,8 +139,9 @@ describe('a chunked string', () => {
     const spans = await backend.update([], (view) =>
       keys.map((key) => elementSpan(idOfValue(view.get(bytes(key))!.bytes)!)),
     );
-    for (const line of ['RENAME kept new', 'DEL deleted', 'SET set 1', 'BITOP NOT combined new'])
+    for (const line of ['RENAME kept new', 'DEL deleted', 'SET set 1', 'BITOP NOT combined new']) {
       await run(backend, 0, ...line.split(' '));
+    }
     await env.clock.run(5000);
     const reaper = new Reaper(backend, env.clock, SILENT_LOG);
     for (let i = 0; i < 3; i++) await reaper.work();

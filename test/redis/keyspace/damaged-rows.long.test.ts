@@ -1,4 +1,5 @@
 /** Another program may alter the rows of a collection. That must harm this key only. */
+
 import { expect, it } from 'vitest';
 import { Prng } from '../../../src/base/prng.js';
 import { seeds } from '../../support/depth.js';
@@ -28,31 +29,24 @@ function damaged(value: Uint8Array, random: Prng): Uint8Array {
   return Buffer.concat([value.subarray(0, at), ...rest]);
 }
 
-it.each(TYPES)(
-  'corruption after "%s" exposes no other key, and DEL removes it',
-  async (add, tried) => {
-    const commands = tried.split(',');
-    for (const seed of seeds(16, 40)) {
-      const random = new Prng(seed);
-      const { db, client } = await embedded();
-      const adds = Array.from({ length: seed % 4 === 0 ? 300 : 5 }, (_, i) =>
-        add.replaceAll('#', `${i}`),
-      );
-      await client.ask(...adds.flatMap((one) => one.split(',')));
-      for (const { key, value } of [...db.scan()]) {
-        // The key itself, or the pages and some of the elements.
-        const isHit =
-          seed % 8 === 0
-            ? key.length > 1 && random.below(value.length > 99 ? 2 : 200) === 0
-            : key.length === 1;
-        if (isHit) await db.put(key, damaged(value, random));
-      }
-      for (const command of [...commands, 'DUMP k', 'COPY k copy', ...commands]) {
-        const replies = await client.ask(`HSET other f ${FOREIGN}`, command);
-        expect(replies, `seed ${seed}: ${command}`).not.toMatch(/~{4}|closed/);
-      }
-      await client.ask('DEL k');
-      expect(await client.ask('EXISTS k', 'HGET other f'), `seed ${seed}`).toBe(`0, ${FOREIGN}`);
+it.each(TYPES)('corruption after "%s" exposes no other key, and DEL removes it', async (add, tried) => {
+  const commands = tried.split(',');
+  for (const seed of seeds(16, 40)) {
+    const random = new Prng(seed);
+    const { db, client } = await embedded();
+    const adds = Array.from({ length: seed % 4 === 0 ? 300 : 5 }, (_, i) => add.replaceAll('#', `${i}`));
+    await client.ask(...adds.flatMap((one) => one.split(',')));
+    for (const { key, value } of [...db.scan()]) {
+      // The key itself, or the pages and some of the elements.
+      const isHit =
+        seed % 8 === 0 ? key.length > 1 && random.below(value.length > 99 ? 2 : 200) === 0 : key.length === 1;
+      if (isHit) await db.put(key, damaged(value, random));
     }
-  },
-);
+    for (const command of [...commands, 'DUMP k', 'COPY k copy', ...commands]) {
+      const replies = await client.ask(`HSET other f ${FOREIGN}`, command);
+      expect(replies, `seed ${seed}: ${command}`).not.toMatch(/~{4}|closed/);
+    }
+    await client.ask('DEL k');
+    expect(await client.ask('EXISTS k', 'HGET other f'), `seed ${seed}`).toBe(`0, ${FOREIGN}`);
+  }
+});

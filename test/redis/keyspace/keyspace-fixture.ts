@@ -1,4 +1,5 @@
 /** Short words for tests of the keyspace, with collections that belong to no real type. */
+
 import type { Backend } from '../../../src/redis/backend.js';
 import { Keyspace } from '../../../src/redis/keyspace/keyspace.js';
 import { type BoundedSpan, rowKeyOf } from '../../../src/redis/keyspace/row-keys.js';
@@ -13,13 +14,7 @@ export async function run(backend: Backend, db: number, ...words: string[]): Pro
 }
 
 /** A collection of `count` rows, each with the same text. */
-export async function fill(
-  backend: Backend,
-  db: number,
-  key: string,
-  count: number,
-  text = 'v',
-): Promise<void> {
+export async function fill(backend: Backend, db: number, key: string, count: number, text = 'v'): Promise<void> {
   await backend.update([rowKeyOf(db, bytes(key))], (view) => {
     const collection = new Keyspace(view, db, 2).replace(bytes(key), 'list');
     for (let i = 0; i < count; i++) collection.put(TAG, i, bytes(text));
@@ -28,11 +23,7 @@ export async function fill(
 }
 
 /** The rows that `fill` wrote, read one by one; or the string. */
-export async function read(
-  backend: Backend,
-  db: number,
-  key: string,
-): Promise<string[] | string | undefined> {
+export async function read(backend: Backend, db: number, key: string): Promise<string[] | string | undefined> {
   return backend.update([rowKeyOf(db, bytes(key))], (view) => {
     const keyspace = new Keyspace(view, db, 2);
     const string = keyspace.getIfString(bytes(key));

@@ -1,4 +1,5 @@
 /** Databases, types and the rows of collections, on each store. */
+
 import { describe, expect, it } from 'vitest';
 import { SILENT_LOG } from '../../../src/base/env.js';
 import { KEY_BYTES_MAX } from '../../../src/base/limits.js';
@@ -20,8 +21,7 @@ import { countRows, fill, read, run, textOf } from './keyspace-fixture.js';
 
 const cluster = OneNodeCluster.forTests();
 const split = OneNodeCluster.forTests(undefined, ['b', 'dd', 'k']);
-const pairs = (count: number): string[] =>
-  Array.from({ length: count }, (_, i) => [`k${i}`, 'v']).flat();
+const pairs = (count: number): string[] => Array.from({ length: count }, (_, i) => [`k${i}`, 'v']).flat();
 
 describe.each([
   ['a database', async (): Promise<Backend> => (await serve()).backend],
@@ -40,11 +40,7 @@ describe.each([
       ...[0, 1, 2].map((db) => run(backend, db, 'MGET', '', 'k1')),
     ]);
     expect(answers.slice(5)).toEqual(['array nil nil', 'array nil "again"', 'array "e" "v"']);
-    expect(await Promise.all([0, 1, 2].map((db) => run(backend, db, 'DBSIZE')))).toEqual([
-      '0',
-      '1',
-      '1502',
-    ]);
+    expect(await Promise.all([0, 1, 2].map((db) => run(backend, db, 'DBSIZE')))).toEqual(['0', '1', '1502']);
     expect(await run(backend, 1, 'KEYS', '*')).toBe('array "k1"');
     expect(await run(backend, 1, 'RANDOMKEY')).toBe('"k1"');
     expect(await run(backend, 0, 'RANDOMKEY')).toBe('nil');
@@ -57,9 +53,7 @@ describe.each([
     expect(await read(backend, 0, lookalike)).toBeUndefined();
     await run(backend, 0, 'MSET', lookalike, 'zero', '\xff\xff\xffz', 'last');
     expect(await read(backend, 3, 'a')).toBe('three');
-    expect(await run(backend, 0, 'KEYS', '*')).toBe(
-      'array "\\xff\\xff\\xffredisDa" "\\xff\\xff\\xffz"',
-    );
+    expect(await run(backend, 0, 'KEYS', '*')).toBe('array "\\xff\\xff\\xffredisDa" "\\xff\\xff\\xffz"');
   });
 
   it('a string that looks like a collection stays a string, also when it is made bit by bit', async () => {

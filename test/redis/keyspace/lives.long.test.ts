@@ -1,16 +1,12 @@
 /** Keys of several databases come, move, expire and go, beside the reaper and over kills. Compared with a model. */
+
 import { expect, it } from 'vitest';
 import { SILENT_LOG } from '../../../src/base/env.js';
 import { Prng } from '../../../src/base/prng.js';
 import { Reaper } from '../../../src/redis/keyspace/reaper.js';
 import { DUE_ROWS, ELEMENT_ROWS, OWNER_ROWS } from '../../../src/redis/keyspace/row-keys.js';
 import { seeds } from '../../support/depth.js';
-import {
-  killAndServe,
-  serve,
-  serveAgain,
-  type Served,
-} from '../backend/embedded/backend-fixture.js';
+import { killAndServe, serve, serveAgain, type Served } from '../backend/embedded/backend-fixture.js';
 import { countRows, fill, read, run } from './keyspace-fixture.js';
 
 const KEYS = ['', 'a', 'b', 'c'];
@@ -18,8 +14,7 @@ const DBS = [0, 1, 2];
 
 type Database = Map<string, { value: string | string[]; lastMs: number }>;
 
-const reap = ({ backend, env }: Served): Promise<void> =>
-  new Reaper(backend, env.clock, SILENT_LOG).work();
+const reap = ({ backend, env }: Served): Promise<void> => new Reaper(backend, env.clock, SILENT_LOG).work();
 
 /** Sends one command, and does the same to the model. */
 function step({ backend, env }: Served, model: Database[], random: Prng): Promise<unknown> {
@@ -80,8 +75,7 @@ it.each(seeds(1, 4))('seed %i: no row is lost, and none is left over', async (se
   let served = await serve();
   for (let round = 0; round < 60; round++) {
     const reaping = reap(served);
-    for (let i = 0; i < 3; i++)
-      await Promise.all([step(served, model, random), step(served, model, random)]);
+    for (let i = 0; i < 3; i++) await Promise.all([step(served, model, random), step(served, model, random)]);
     if (random.chance(1, 10)) served = await killAndServe(served);
     else await reaping;
     await pass(served, model, random.below(1500));
@@ -91,9 +85,7 @@ it.each(seeds(1, 4))('seed %i: no row is lost, and none is left over', async (se
   const collections = model
     .flatMap((keys) => [...keys.values()].map(({ value }) => value))
     .filter((value) => Array.isArray(value));
-  const counts = [ELEMENT_ROWS, OWNER_ROWS, DUE_ROWS].map((span) =>
-    countRows(served.backend, span),
-  );
+  const counts = [ELEMENT_ROWS, OWNER_ROWS, DUE_ROWS].map((span) => countRows(served.backend, span));
   expect(await Promise.all(counts)).toEqual([collections.flat().length, collections.length, 0]);
 });
 

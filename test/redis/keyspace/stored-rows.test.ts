@@ -1,7 +1,8 @@
 /**
- * Rows that an earlier build has written must mean the same today. stored-rows.txt lists the key, value and expiry of each. REWRITE=1
- * regenerates the file. Do that only to add something, never because the layout has changed.
+ * Rows that an earlier build has written must mean the same today. stored-rows.txt lists the key, value and expiry of
+ * each. REWRITE=1 regenerates the file. Do that only to add something, never because the layout has changed.
  */
+
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
@@ -13,11 +14,7 @@ import { run } from './keyspace-fixture.js';
 
 const FILE = join(import.meta.dirname, 'stored-rows.txt');
 const SHORT = ['1', 'two'];
-const LONG = [
-  ...SHORT,
-  ...Array.from({ length: 9 }, (_, i) => String(i).repeat(120)),
-  'x'.repeat(300),
-];
+const LONG = [...SHORT, ...Array.from({ length: 9 }, (_, i) => String(i).repeat(120)), 'x'.repeat(300)];
 /** Packed collections in one database, collections with rows in another. */
 const DATABASES = [
   [0, SHORT],
@@ -63,8 +60,7 @@ function record(db: Db): void {
 it('stored rows of every type answer as new ones do', async () => {
   const fresh = await serve();
   for (const [db, members] of DATABASES) {
-    for (const words of writesOf(members))
-      expect(await run(fresh.backend, db, ...words)).not.toMatch(/^-/);
+    for (const words of writesOf(members)) expect(await run(fresh.backend, db, ...words)).not.toMatch(/^-/);
   }
   if (process.env['REWRITE'] === '1') record(fresh.db);
   const loading = await serve();

@@ -1,4 +1,5 @@
 /** Blocking commands on an embedded store. */
+
 import { describe, expect, it, vi } from 'vitest';
 import { embedded } from './peers.js';
 
@@ -10,16 +11,10 @@ describe('blocked clients', () => {
     const third = await peers.blocked('BLPOP a 0');
     const chained = await peers.blocked('BLPOP b 0');
     expect(await client.ask('RPUSH a 1 2', 'EXISTS a b')).toBe('2, 0');
-    expect([await first.read(2), await second.read(), await chained.read()]).toEqual([
-      '1, PONG',
-      '[a 2]',
-      '[b 1]',
-    ]);
+    expect([await first.read(2), await second.read(), await chained.read()]).toEqual(['1, PONG', '[a 2]', '[b 1]']);
     expect(third.take()).toBeUndefined();
     expect(await client.ask('INFO clients')).toContain('blocked_clients:1\r');
-    expect(await client.ask('INFO clients')).toContain(
-      'total_blocking_keys:1\r\ntotal_blocking_keys_on_nokey:0\r',
-    );
+    expect(await client.ask('INFO clients')).toContain('total_blocking_keys:1\r\ntotal_blocking_keys_on_nokey:0\r');
   });
 
   it('see only the end of a transaction, their own database, and their own type', async () => {
@@ -53,9 +48,7 @@ describe('blocked clients', () => {
     ended.socket.sendEnd();
     (await peers.blocked('BLPOP a 0')).socket.reset();
     await peers.step();
-    expect(await client.ask('CLIENT KILL ID 2', 'RPUSH a 1', 'LLEN a', 'GET late')).toBe(
-      '1, 1, 1, nil',
-    );
+    expect(await client.ask('CLIENT KILL ID 2', 'RPUSH a 1', 'LLEN a', 'GET late')).toBe('1, 1, 1, nil');
     expect([...peers.gateway.waitLines.all()]).toEqual([]);
   });
 
@@ -103,8 +96,7 @@ describe('blocked clients', () => {
   it('of a consumer group are not tried after one that has found nothing', async () => {
     const { peers, client, backend } = await embedded();
     await client.ask('XGROUP CREATE s g $ MKSTREAM', 'XGROUP CREATE s h $');
-    for (let i = 0; i < 50; i++)
-      await peers.blocked(`XREADGROUP GROUP g c${i} BLOCK 0 STREAMS s >`);
+    for (let i = 0; i < 50; i++) await peers.blocked(`XREADGROUP GROUP g c${i} BLOCK 0 STREAMS s >`);
     const other = await peers.blocked('XREADGROUP GROUP h c BLOCK 0 STREAMS s >');
     const bodies = vi.spyOn(backend, 'updateAtOnce');
     await client.ask('XADD s 1-1 f v');
@@ -121,9 +113,7 @@ describe('blocked clients', () => {
       const member = await peers.blocked('XREADGROUP GROUP g c BLOCK 0 STREAMS s >');
       expect(await client.ask(command)).toMatch(/^(OK|1)$/);
       await env.clock.run(200);
-      expect(await member.read()).toMatch(
-        command === 'SET s v' ? /^WRONGTYPE/ : /^NOGROUP No such key/,
-      );
+      expect(await member.read()).toMatch(command === 'SET s v' ? /^WRONGTYPE/ : /^NOGROUP No such key/);
       await client.ask('DEL s', 'XADD s 1-1 f v');
       expect(await plain.read()).toBe('[[s [[1-1 [f v]]]]]');
     },

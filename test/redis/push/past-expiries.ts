@@ -1,4 +1,5 @@
 /** The keyspace events of commands that give an expiry in the past, for any backend. */
+
 import { expect } from 'vitest';
 import type { Peers } from './peers.js';
 

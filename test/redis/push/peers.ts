@@ -1,7 +1,7 @@
 /** A gateway with all commands on any backend, and clients in memory that show each reply as one line of text. */
+
 import { onTestFinished } from 'vitest';
 import type { Env } from '../../../src/base/env.js';
-import { MemClient } from '../mem-net.js';
 import { SCRIPT_TOOLS } from '../../../src/env/script-tools.js';
 import type { UserOptions } from '../../../src/redis/acl/user-store.js';
 import type { Backend } from '../../../src/redis/backend.js';
@@ -10,6 +10,7 @@ import { GatewayConfig, type GatewayConfigInput } from '../../../src/redis/confi
 import { Gateway } from '../../../src/redis/gateway.js';
 import { serve, type Served } from '../backend/embedded/backend-fixture.js';
 import { FACTS, request } from '../gateway-fixture.js';
+import { MemClient } from '../mem-net.js';
 
 /** The reply at `at`, and its end; undefined: it is not complete. */
 function parse(text: string, at: number): [shown: string, end: number] | undefined {
@@ -20,9 +21,7 @@ function parse(text: string, at: number): [shown: string, end: number] | undefin
   if ('+-:,'.includes(type)) return [rest, end];
   if (type === '_' || count < 0) return ['nil', end];
   if ('$='.includes(type)) {
-    return text.length < end + count + 2
-      ? undefined
-      : [text.slice(end, end + count), end + count + 2];
+    return text.length < end + count + 2 ? undefined : [text.slice(end, end + count), end + count + 2];
   }
   const members: string[] = [];
   while (members.length < (type === '%' ? 2 * count : count)) {
@@ -122,9 +121,7 @@ export class Peers {
 }
 
 /** On a simulated machine. */
-export async function embedded(
-  config?: GatewayConfigInput,
-): Promise<Served & { peers: Peers; client: Peer }> {
+export async function embedded(config?: GatewayConfigInput): Promise<Served & { peers: Peers; client: Peer }> {
   const served = await serve();
   const peers = new Peers(served.env, served.backend, () => served.env.clock.nextTurn(), config);
   return { ...served, peers, client: peers.connect() };

@@ -1,4 +1,5 @@
 /** Messages, keyspace events and MONITOR at one gateway. */
+
 import { describe, expect, it } from 'vitest';
 import { checkPastExpiries } from './past-expiries.js';
 import { embedded } from './peers.js';
@@ -12,12 +13,8 @@ describe('publish and subscribe', () => {
     );
     expect(await client.ask('PUBLISH ab 1', 'PUBLISH b 2', 'SPUBLISH ab 3')).toBe('2, 0, 1');
     expect(await listener.read(3)).toBe('[message ab 1], [pmessage a* ab 1], [smessage ab 3]');
-    expect(await client.ask('PUBSUB CHANNELS', 'PUBSUB NUMSUB ab b', 'PUBSUB NUMPAT')).toBe(
-      '[ab], [ab 1 b 0], 1',
-    );
-    expect(await client.ask('CLIENT LIST TYPE pubsub')).toMatch(
-      /^id=2 .*flags=P db=0 sub=1 psub=1 ssub=1 .*\n$/,
-    );
+    expect(await client.ask('PUBSUB CHANNELS', 'PUBSUB NUMSUB ab b', 'PUBSUB NUMPAT')).toBe('[ab], [ab 1 b 0], 1');
+    expect(await client.ask('CLIENT LIST TYPE pubsub')).toMatch(/^id=2 .*flags=P db=0 sub=1 psub=1 ssub=1 .*\n$/);
     expect(await client.ask('CLIENT KILL TYPE pubsub', 'PUBLISH ab 4')).toBe('1, 0');
   });
 
@@ -26,9 +23,7 @@ describe('publish and subscribe', () => {
     const two = await peers.after('SUBSCRIBE a');
     expect(await two.ask('GET k')).toMatch(/^ERR Can't execute 'get': only/);
     expect(await two.ask('EXEC')).toMatch(/^EXECABORT .* because of: Can't execute 'exec'/);
-    expect(await two.ask('PING', 'RESET', 'GET k', 'UNSUBSCRIBE')).toBe(
-      '[pong ], RESET, nil, [unsubscribe nil 0]',
-    );
+    expect(await two.ask('PING', 'RESET', 'GET k', 'UNSUBSCRIBE')).toBe('[pong ], RESET, nil, [unsubscribe nil 0]');
     const three = await peers.after('HELLO 3', 'SUBSCRIBE a');
     three.send('SET k v', 'PUBLISH a m', 'CLIENT REPLY OFF', 'PUBLISH a n', 'UNSUBSCRIBE');
     expect(await three.read(5)).toBe('OK, 1, >[message a m], >[message a n], >[unsubscribe a 0]');
@@ -122,9 +117,7 @@ describe('MONITOR', () => {
       '[2] "EXEC"',
       '[2] "HELLO" "2" "AUTH" "(redacted)" "(redacted)"',
     ]);
-    expect(await monitor.ask('GET k', 'RESET')).toBe(
-      "ERR Replica can't interact with the keyspace, RESET",
-    );
+    expect(await monitor.ask('GET k', 'RESET')).toBe("ERR Replica can't interact with the keyspace, RESET");
     expect(peers.gateway.monitors.isUsed).toBe(false);
   });
 
@@ -144,14 +137,7 @@ it('sends keymiss for the reads that only check a key, and not for the checks of
   const { peers, client } = await embedded();
   await client.ask('CONFIG SET notify-keyspace-events Em', 'SET there 1');
   const listener = await peers.after('SUBSCRIBE __keyevent@0__:keymiss');
-  await client.ask(
-    'DEL no',
-    'EXPIRE no 1',
-    'PERSIST no',
-    'SETNX new 1',
-    'TTL there',
-    'EXISTS there',
-  );
+  await client.ask('DEL no', 'EXPIRE no 1', 'PERSIST no', 'SETNX new 1', 'TTL there', 'EXISTS there');
   await client.ask('TTL a', 'PTTL b', 'EXISTS c', 'TYPE d', 'EXPIRETIME e', 'TOUCH f', 'GET g');
   listener.send('PING');
   const keys: string[] = [];

@@ -1,4 +1,5 @@
 /** Client-side caching on a store that answers later, as a cluster does. The test decides when a result arrives. */
+
 import { expect, it } from 'vitest';
 import type { Backend } from '../../../src/redis/backend.js';
 import { serve } from '../backend/embedded/backend-fixture.js';
@@ -34,16 +35,13 @@ it.each([
   ['NOLOOP', 'DEL s', '[s]'],
   ['BCAST', 'DEL s', '[s]'],
   ['NOLOOP', 'FLUSHALL', 'nil'],
-])(
-  'with %s, an invalidation by %s that overtakes XREAD comes again',
-  async (options, write, keys) => {
-    const { cache, client, delays } = await delayed(options);
-    delays.push(() => client.ask(write));
-    expect(await cache.ask('XREAD STREAMS s 0')).toBe(`>[invalidate ${keys}]`);
-    expect(await cache.read()).toBe('[s [[1-0 [f v]]]]');
-    expect(await cache.ask('PING')).toBe('>[invalidate [s]]');
-  },
-);
+])('with %s, an invalidation by %s that overtakes XREAD comes again', async (options, write, keys) => {
+  const { cache, client, delays } = await delayed(options);
+  delays.push(() => client.ask(write));
+  expect(await cache.ask('XREAD STREAMS s 0')).toBe(`>[invalidate ${keys}]`);
+  expect(await cache.read()).toBe('[s [[1-0 [f v]]]]');
+  expect(await cache.ask('PING')).toBe('>[invalidate [s]]');
+});
 
 it('an XREAD that nothing overtakes stays valid', async () => {
   const { cache } = await delayed('NOLOOP');

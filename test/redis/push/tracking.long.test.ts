@@ -1,4 +1,5 @@
 /** Client-side caching on one gateway. Two gateways are in test/redis/backend/cluster/relay.long.test.ts. */
+
 import { expect, it } from 'vitest';
 import { Prng } from '../../../src/base/prng.js';
 import { repetitions } from '../../support/depth.js';

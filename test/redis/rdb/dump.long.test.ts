@@ -1,4 +1,8 @@
-/** Tests DUMP and RESTORE with a real redis-server in both directions, with older and newer encodings, and with corrupt payloads. */
+/**
+ * Tests DUMP and RESTORE with a real redis-server in both directions, with older and newer encodings, and with corrupt
+ * payloads.
+ */
+
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { Prng } from '../../../src/base/prng.js';
 import { Crc64 } from '../../../src/redis/rdb/crc64.js';
@@ -55,18 +59,8 @@ const ENCODINGS = [
   ['listpack of a set', 11, "14 0c 0c000000 0200 81'a'02 0701 ff", 'set -1 ["7"],["a"]'],
   ['hash of Redis 7.4', 12, `18 ${TIME} 01 00 01'a' 01'b'`, 'hash -1 ["a","b"]'],
   ['hash of Valkey 9', 80, "16 01 01'a' 01'b' ffffffffffffffff", 'hash -1 ["a","b"]'],
-  [
-    'hash of Redis 7.4 with an expired field',
-    12,
-    `18 ${TIME} 02 01 01'x' 01'y' 00 01'a' 01'b'`,
-    'hash -1 ["a","b"]',
-  ],
-  [
-    'hash of Redis 7.4 with an expiry',
-    12,
-    `18 ${FUTURE} 01 03 01'a' 01'b'`,
-    '["a","b",4398046511106]',
-  ],
+  ['hash of Redis 7.4 with an expired field', 12, `18 ${TIME} 02 01 01'x' 01'y' 00 01'a' 01'b'`, 'hash -1 ["a","b"]'],
+  ['hash of Redis 7.4 with an expiry', 12, `18 ${FUTURE} 01 03 01'a' 01'b'`, '["a","b",4398046511106]'],
   [
     'listpack of a hash with an expiry',
     12,
@@ -74,12 +68,7 @@ const ENCODINGS = [
     '["a","b",4398046511104]',
   ],
   ['hash of Valkey 9 with an expiry', 80, `16 01 01'a' 01'b' ${FUTURE}`, '["a","b",4398046511104]'],
-  [
-    'stream of Redis 5',
-    9,
-    `0f ${ENTRIES} 01 01'g' 0101 01 ${ID} ${TIME} 02 01 01'c' ${TIME} 01 ${ID}`,
-    PENDING,
-  ],
+  ['stream of Redis 5', 9, `0f ${ENTRIES} 01 01'g' 0101 01 ${ID} ${TIME} 02 01 01'c' ${TIME} 01 ${ID}`, PENDING],
   ['stream of Redis 7.2', 11, `15 ${ENTRIES} ${GROUP} 01 01'c' ${TIME} ${TIME} 01 ${ID}`, PENDING],
   [
     'stream of Redis 8.8',
@@ -137,16 +126,8 @@ describe('RESTORE', () => {
     ['a score that is NaN', sealed(bytesOf("03 01 01'a' fd")), 'Bad data format'],
     ['a huge length', sealed(bytesOf('00 81 fffffffffffffff7')), 'Bad data format'],
     ['a huge count', sealed(bytesOf("01 80 ffffffff 01'a'")), 'Bad data format'],
-    [
-      'a pending entry without a consumer',
-      sealed(bytesOf(`13 ${ENTRIES} ${GROUP} 00`)),
-      'Bad data format',
-    ],
-    [
-      'a negative expiry of a field',
-      sealed(bytesOf("16 01 01'a' 01'b' feffffffffffffff"), 80),
-      'Bad data format',
-    ],
+    ['a pending entry without a consumer', sealed(bytesOf(`13 ${ENTRIES} ${GROUP} 00`)), 'Bad data format'],
+    ['a negative expiry of a field', sealed(bytesOf("16 01 01'a' 01'b' feffffffffffffff"), 80), 'Bad data format'],
     ['the value of a module', sealed(bytesOf("07 81 45e25238df912c03 05 02'{}' 00")), 'ReJSON-RL'],
   ])('refuses %s, and keeps the key', async (_name, payload, words) => {
     const ask = await open();

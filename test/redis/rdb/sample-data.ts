@@ -1,4 +1,5 @@
 /** Keys of every type and encoding, and a way to compare what two servers hold. */
+
 import type { Backend } from '../../../src/redis/backend.js';
 import { type Answer, runCommand } from '../commands/command-runner.js';
 import type { RedisProcess } from '../commands/redis-process.js';
@@ -23,9 +24,7 @@ const INTEGERS = [7n, 12n, 15n, 23n, 31n, 62n].flatMap((bits) =>
   [-1n, 0n].flatMap((step) => [2n ** bits + step, -(2n ** bits) + step].map(String)),
 );
 const SHORT = ['', '007', '\0\xff', ...INTEGERS];
-const LONG = [63, 64, 125, 126, 4095, 4096, 16_377, 16_378, 16_384].map((length) =>
-  'ab'.repeat(length).slice(length),
-);
+const LONG = [63, 64, 125, 126, 4095, 4096, 16_377, 16_378, 16_384].map((length) => 'ab'.repeat(length).slice(length));
 
 /** `size`: of the large collections. */
 export async function fillSample(ask: Ask, size: number): Promise<void> {
@@ -38,13 +37,7 @@ export async function fillSample(ask: Ask, size: number): Promise<void> {
     ['XADD', 'stream:small', '5-18446744073709551615', ...SHORT, ...LONG],
     ['XADD', 'stream:small', '18446744073709551615-3', 'a', 'b'],
     ['XGROUP', 'CREATE', 'stream:empty', 'g', '7-7', 'MKSTREAM'],
-    ...many.map((value, i) => [
-      'XADD',
-      'stream:large',
-      `${1 + (i >> 2)}-${i & 3}`,
-      i % 7 ? 'f' : 'g',
-      value,
-    ]),
+    ...many.map((value, i) => ['XADD', 'stream:large', `${1 + (i >> 2)}-${i & 3}`, i % 7 ? 'f' : 'g', value]),
     ...['b', 'a'].map((group) => ['XGROUP', 'CREATE', 'stream:large', group, 0]),
     ...['y', 'x', 'y'].map((name) => [
       'XREADGROUP',
@@ -128,8 +121,6 @@ export async function contentsOf(ask: Ask): Promise<Record<string, string>> {
 export function bytesOf(source: string): Buffer {
   const parts = source
     .split("'")
-    .map((part, i) =>
-      i % 2 === 1 ? Buffer.from(part) : Buffer.from(part.replaceAll(' ', ''), 'hex'),
-    );
+    .map((part, i) => (i % 2 === 1 ? Buffer.from(part) : Buffer.from(part.replaceAll(' ', ''), 'hex')));
   return Buffer.concat(parts);
 }

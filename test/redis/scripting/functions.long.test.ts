@@ -1,8 +1,9 @@
 /** Function libraries through the gateway. Redis' own suite (unit/functions) covers the error replies in detail. */
+
 import { describe, expect, it } from 'vitest';
-import { bytesOf } from '../rdb/sample-data.js';
 import { OneNodeCluster } from '../backend/cluster/cluster-fixture.js';
 import { killAndServe, serve } from '../backend/embedded/backend-fixture.js';
+import { bytesOf } from '../rdb/sample-data.js';
 import { ScriptFixture } from './script-fixture.js';
 
 const library = (name: string, body: string, functionName = name): string =>
@@ -29,9 +30,7 @@ describe.each([
     await f.ask('FUNCTION', 'LOAD', BUMP);
     await f.ask('FUNCTION', 'LOAD', library('other', 'return 1', 'BUMP'));
     await f.client.ask('FCALL BUMP 1 a 2', 'FLUSHALL', 'FCALL bump 1 a 3');
-    expect(await f.ask('EXEC')).toBe(
-      '[ERR Function not found bump ERR Function BUMP already exists 2 OK 3]',
-    );
+    expect(await f.ask('EXEC')).toBe('[ERR Function not found bump ERR Function BUMP already exists 2 OK 3]');
     expect(await f.client.ask('KEYS *', 'FUNCTION LIST LIBRARYNAME B*', 'FCALL_RO bump 0')).toBe(
       '[a], [[library_name bump engine LUA functions [[name bump description nil flags []]]]], ' +
         'ERR Can not execute a script with write flag using *_ro command.',
@@ -47,9 +46,7 @@ describe.each([
     const payload = Buffer.from(await f.ask('FUNCTION', 'DUMP'), 'latin1');
     await f.client.ask('FUNCTION FLUSH');
     await f.ask('FUNCTION', 'LOAD', library('mine', 'return 7', 'count'));
-    expect(await f.ask('FUNCTION', 'RESTORE', payload, 'REPLACE')).toBe(
-      'ERR Function count already exists',
-    );
+    expect(await f.ask('FUNCTION', 'RESTORE', payload, 'REPLACE')).toBe('ERR Function count already exists');
     expect(await f.client.ask('FCALL bump 0', 'FCALL count 0')).toBe('ERR Function not found, 7');
     expect(await f.ask('FUNCTION', 'RESTORE', payload, 'FLUSH')).toBe('OK');
     expect(await f.client.ask('FCALL bump 1 a 5', 'FCALL count 0')).toBe('5, 1');

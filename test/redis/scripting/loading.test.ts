@@ -1,4 +1,5 @@
 /** When a gateway loads Lua. The time that this takes must not count against the TTLs that a script writes. */
+
 import { expect, it, onTestFinished } from 'vitest';
 import { SCRIPT_TOOLS } from '../../../src/env/script-tools.js';
 import { patch } from '../../support/patch.js';
@@ -13,8 +14,9 @@ async function start() {
   const { env, backend } = await serve();
   const seen = { loads: 0 };
   const { clock } = env;
-  for (const name of ['nowMs', 'monotonicMs'] as const)
+  for (const name of ['nowMs', 'monotonicMs'] as const) {
     onTestFinished(patch(clock, name, (read) => () => read.call(clock) + seen.loads * LOAD_MS));
+  }
   onTestFinished(patch(SCRIPT_TOOLS, 'luaBinary', (load) => () => (seen.loads++, load())));
   const peers = new Peers(env, backend, () => clock.nextTurn());
   return { clock, peers, seen, client: peers.connect() };

@@ -1,7 +1,8 @@
 /**
- * Compares the reply to each script with that of a real redis-server. The replies to scripts.lua are also recorded, for machines without
- * one.
+ * Compares the reply to each script with that of a real redis-server. The replies to scripts.lua are also recorded, for
+ * machines without one.
  */
+
 import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Prng } from '../../../src/base/prng.js';
@@ -59,7 +60,6 @@ describe.runIf(hasRedis())('compared with redis-server', () => {
   it('answers random calls of the libraries as Redis does', async () => {
     const fixture = await ScriptFixture.embedded();
     const random = new Prng(SEED);
-    for (let i = 0; i < repetitions(300, 1000); i++)
-      await compare(fixture, ...randomScript(random));
+    for (let i = 0; i < repetitions(300, 1000); i++) await compare(fixture, ...randomScript(random));
   });
 });

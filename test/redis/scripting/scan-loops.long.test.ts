@@ -1,4 +1,5 @@
 /** Scripts that scan and write in a loop. On a cluster, the number of their runs must not grow with each step. */
+
 import { describe, expect, it } from 'vitest';
 import { Prng } from '../../../src/base/prng.js';
 import { SortedNames } from '../../../src/redis/backend/sorted-names.js';
@@ -27,18 +28,8 @@ describe.each([
 ])('a script on %s', (_, open) => {
   it.each([
     ['SCAN', ['MSET'], (name: string) => [name, 'v'], loop("'scan'", 1, "redis.call('del', name)")],
-    [
-      'HSCAN',
-      ['HSET', 'h'],
-      (name: string) => [name, 'v'],
-      loop("'hscan', 'h'", 2, "redis.call('hdel', 'h', name)"),
-    ],
-    [
-      'ZSCAN',
-      ['ZADD', 'z'],
-      (name: string) => ['1', name],
-      loop("'zscan', 'z'", 2, "redis.call('zrem', 'z', name)"),
-    ],
+    ['HSCAN', ['HSET', 'h'], (name: string) => [name, 'v'], loop("'hscan', 'h'", 2, "redis.call('hdel', 'h', name)")],
+    ['ZSCAN', ['ZADD', 'z'], (name: string) => ['1', name], loop("'zscan', 'z'", 2, "redis.call('zrem', 'z', name)")],
   ])('deletes what %s finds in far fewer runs than steps', async (_name, fill, wordsOf, script) => {
     const f = await open();
     await f.ask(...fill, ...NAMES.flatMap(wordsOf));

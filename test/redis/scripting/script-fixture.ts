@@ -1,9 +1,13 @@
-/** Gateways for tests of scripts. Each look at their clock takes `tickMs`, so a script uses up its time by its work alone. */
+/**
+ * Gateways for tests of scripts. Each look at their clock takes `tickMs`, so a script uses up its time by its work
+ * alone.
+ */
+
 import { type Clock, type Env, SILENT_LOG } from '../../../src/base/env.js';
 import { createNodeEnv } from '../../../src/env/node-env.js';
 import type { Backend } from '../../../src/redis/backend.js';
-import { serve } from '../backend/embedded/backend-fixture.js';
 import type { OneNodeCluster } from '../backend/cluster/cluster-fixture.js';
+import { serve } from '../backend/embedded/backend-fixture.js';
 import { request } from '../gateway-fixture.js';
 import { type Peer, Peers } from '../push/peers.js';
 

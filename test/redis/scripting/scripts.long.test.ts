@@ -1,4 +1,5 @@
 /** Scripts through the gateway: the cache, transactions, runs that are repeated, and limits. */
+
 import { describe, expect, it } from 'vitest';
 import { CACHED_SCRIPTS_MAX } from '../../../src/redis/scripting/scripts.js';
 import { OneNodeCluster } from '../backend/cluster/cluster-fixture.js';
@@ -56,14 +57,11 @@ describe.each([
     expect(await f.ask('EXEC')).toBe('[nil nil 1 [[f v]] OK two]');
   });
 
-  it.each(['math.random()', "table.concat(redis.call('time'))"])(
-    'gives each call its own %s',
-    async (name) => {
-      const f = await open();
-      for (let i = 0; i < 5; i++) f.send('EVAL', `return redis.call('incr', ${name})`, '0');
-      expect(await f.client.read(5)).toBe('1, 1, 1, 1, 1');
-    },
-  );
+  it.each(['math.random()', "table.concat(redis.call('time'))"])('gives each call its own %s', async (name) => {
+    const f = await open();
+    for (let i = 0; i < 5; i++) f.send('EVAL', `return redis.call('incr', ${name})`, '0');
+    expect(await f.client.read(5)).toBe('1, 1, 1, 1, 1');
+  });
 
   /** The first run of a script ends after 50 checks of time. */
   async function openSlow(): Promise<ScriptFixture> {
@@ -86,21 +84,14 @@ describe.each([
   it.each([
     [[], [], '1, 2, 3'],
     [['MULTI'], ['EXEC'], '1, OK, QUEUED, [2], 3'],
-  ])(
-    'finishes a slow script once, in the order of its pipeline %j',
-    async (before, after, replies) => {
-      const f = await openSlow();
-      f.client.send('INCR a', ...before);
-      f.send(
-        'EVAL',
-        "local n = redis.call('incr', 'a') for i = 1, 70 do redis.call('ping') end return n",
-        '0',
-      );
-      f.client.send(...after, 'INCR a');
-      (await f.pause())();
-      expect(await f.client.read(replies.split(',').length)).toBe(replies);
-    },
-  );
+  ])('finishes a slow script once, in the order of its pipeline %j', async (before, after, replies) => {
+    const f = await openSlow();
+    f.client.send('INCR a', ...before);
+    f.send('EVAL', "local n = redis.call('incr', 'a') for i = 1, 70 do redis.call('ping') end return n", '0');
+    f.client.send(...after, 'INCR a');
+    (await f.pause())();
+    expect(await f.client.read(replies.split(',').length)).toBe(replies);
+  });
 
   it('gives a script up at the limit, with its whole transaction', async () => {
     const f = await openSlow();
@@ -147,10 +138,7 @@ describe('limits of scripts', () => {
     ['stack', "return ('a'):rep(5e5):find(('a?'):rep(5e5))"],
   ])('undoes a script that runs out of %s', async (what, work) => {
     const f = await ScriptFixture.embedded();
-    const reply = await f.eval(
-      `redis.call('set', 'a', 1) pcall(function() ${work} end)`,
-      Buffer.alloc(2 ** 20),
-    );
+    const reply = await f.eval(`redis.call('set', 'a', 1) pcall(function() ${work} end)`, Buffer.alloc(2 ** 20));
     expect(reply).toMatch(new RegExp(`^${STOPPED}.*${what}`));
     expect(await f.eval("return redis.call('exists', 'a')")).toBe('0');
   });
@@ -175,8 +163,6 @@ describe('limits of scripts', () => {
     const f = await ScriptFixture.embedded();
     const loaded = await f.ask('SCRIPT', 'LOAD', 'return 0');
     for (let i = 1; i <= CACHED_SCRIPTS_MAX + 1; i++) await f.eval(`return ${i}`);
-    expect(await f.client.ask(`EVALSHA ${loaded} 0`, `EVALSHA ${SHA_OF_RETURN_1} 0`)).toBe(
-      `0, ${NO_SCRIPT}`,
-    );
+    expect(await f.client.ask(`EVALSHA ${loaded} 0`, `EVALSHA ${SHA_OF_RETURN_1} 0`)).toBe(`0, ${NO_SCRIPT}`);
   });
 });

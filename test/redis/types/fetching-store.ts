@@ -1,7 +1,8 @@
 /**
- * Holds one collection in memory, and reads it as a cluster does: accessing a row that is not fetched yet aborts the operation, which then
- * restarts. The store counts fetches, reads and writes.
+ * Holds one collection in memory, and reads it as a cluster does: accessing a row that is not fetched yet aborts the
+ * operation, which then restarts. The store counts fetches, reads and writes.
  */
+
 import { NO_EXPIRY, type View, watchName } from '../../../src/redis/backend.js';
 import { Collection } from '../../../src/redis/keyspace/collection.js';
 import { COLLECTION_PREFIX_BYTES } from '../../../src/redis/keyspace/element-keys.js';
@@ -23,9 +24,7 @@ export class FetchingStore {
 
   /** The values of the rows with this tag. */
   rows(tag: string): Uint8Array[] {
-    return [...this.#rows]
-      .filter(([name]) => name[COLLECTION_PREFIX_BYTES] === tag)
-      .map(([, value]) => value);
+    return [...this.#rows].filter(([name]) => name[COLLECTION_PREFIX_BYTES] === tag).map(([, value]) => value);
   }
 
   run<T>(work: (collection: Collection) => T): T {
@@ -41,9 +40,7 @@ export class FetchingStore {
         onRow: () => {},
       };
       try {
-        const result = work(
-          new Collection(host, KEY, 'zset', bytes && { bytes, expiresAt: NO_EXPIRY }),
-        );
+        const result = work(new Collection(host, KEY, 'zset', bytes && { bytes, expiresAt: NO_EXPIRY }));
         for (const [name, value] of changes) {
           if (value === undefined) this.#rows.delete(name);
           else this.#rows.set(name, value);

@@ -1,10 +1,11 @@
 /** Compares long lists with an array, and counts the rows that their commands access. */
+
 import { beforeAll, describe, expect, it } from 'vitest';
 import { crc32Of } from '../../../src/base/bytes/crc32.js';
 import { Prng } from '../../../src/base/prng.js';
 import { lrange } from '../../../src/redis/commands/list/elements.js';
-import { heldBytesOf } from '../../../src/redis/session/reply-queue.js';
 import { RespWriter } from '../../../src/redis/protocol/resp-writer.js';
+import { heldBytesOf } from '../../../src/redis/session/reply-queue.js';
 import { seeds } from '../../support/depth.js';
 import { MeteredStore, runOn } from './metered-store.js';
 
@@ -12,8 +13,7 @@ const LENGTHS = [0, 0, 0, 0, 20, 48, 48, 49, 64, 400, 860];
 
 /** One random change of both. Returns the model. */
 function change(store: MeteredStore, model: string[], random: Prng, scale: number): string[] {
-  const element = (): string =>
-    String(random.below(40)).padEnd(LENGTHS[random.below(LENGTHS.length)] as number, '.');
+  const element = (): string => String(random.below(40)).padEnd(LENGTHS[random.below(LENGTHS.length)] as number, '.');
   const count = 1 + random.below(random.chance(1, 4) ? scale : 2);
   const at = random.below(model.length + 1);
   const old = model[at];
@@ -139,34 +139,26 @@ describe('a list of 300,000', () => {
     }
   });
 
-  it.each([
-    'lpush long x',
-    'rpush long x',
-    'lpop long',
-    'rpop long',
-    'rpoplpush long long',
-    'ltrim long 1 -1',
-  ])('%s touches little but the key', (line) => {
-    const cost = store.costOf(() => store.run(...line.split(' ')), 500);
-    expect(cost.reads).toBeLessThan(1.2);
-    expect(cost.writes).toBeLessThan(1.2);
-    expect(cost.bytesWritten).toBeLessThan(850);
-  });
+  it.each(['lpush long x', 'rpush long x', 'lpop long', 'rpop long', 'rpoplpush long long', 'ltrim long 1 -1'])(
+    '%s touches little but the key',
+    (line) => {
+      const cost = store.costOf(() => store.run(...line.split(' ')), 500);
+      expect(cost.reads).toBeLessThan(1.2);
+      expect(cost.writes).toBeLessThan(1.2);
+      expect(cost.bytesWritten).toBeLessThan(850);
+    },
+  );
 
   it('finds a position by one path', () => {
     expect(store.costOf(() => store.run('lset', 'long', 123_456, 'y'))).toMatchObject({
       reads: 5,
       writes: 2,
     });
-    expect(store.costOf(() => expect(store.run('lindex', 'long', 123_456)).toBe('y')).reads).toBe(
-      5,
-    );
+    expect(store.costOf(() => expect(store.run('lindex', 'long', 123_456)).toBe('y')).reads).toBe(5);
   });
 
   it('writes one path for a change in the middle', () => {
-    expect(
-      store.costOf(() => store.run('linsert', 'long', 'before', 150_000, 'z')).writes,
-    ).toBeLessThan(9);
+    expect(store.costOf(() => store.run('linsert', 'long', 'before', 150_000, 'z')).writes).toBeLessThan(9);
     expect(store.costOf(() => expect(store.run('lrem', 'long', 0, 'z')).toBe(1)).writes).toBe(5);
   });
 

@@ -1,4 +1,5 @@
 /** Counts the rows that a change of one member reads and writes. */
+
 import { expect, it } from 'vitest';
 import { MeteredStore } from './metered-store.js';
 
@@ -19,8 +20,7 @@ it('writes only the head when a field is set to the value that it has', () => {
 
 it('reads a member row once for an increment', () => {
   const store = filled('hset');
-  const readsOf = (...words: (string | number)[]): number =>
-    store.costOf(() => store.run(...words)).reads;
+  const readsOf = (...words: (string | number)[]): number => store.costOf(() => store.run(...words)).reads;
   expect(readsOf('hincrby', 'key', 17, 1)).toBe(readsOf('hset', 'key', 17, 0));
 });
 

@@ -1,4 +1,5 @@
 /** Compares hashes and sets with a Map, and counts the rows that each command reads and writes. */
+
 import { describe, expect, it } from 'vitest';
 import { Prng } from '../../../src/base/prng.js';
 import { type View, watchName } from '../../../src/redis/backend.js';
@@ -34,8 +35,7 @@ class Store {
   run(name: string, ...words: string[]): unknown {
     const args = [name, ...words].map((word) => Buffer.from(word, 'latin1'));
     const command = COMMANDS.get(name) as DataCommand;
-    const body = (view: View): unknown =>
-      plain(runData(command, new Keyspace(this.#counted(view), 0, 3), args));
+    const body = (view: View): unknown => plain(runData(command, new Keyspace(this.#counted(view), 0, 3), args));
     return this.#backend.update([], body);
   }
 
@@ -79,8 +79,7 @@ class Store {
   }
 }
 
-const numbered = (count: number, prefix = 'm'): string[] =>
-  Array.from({ length: count }, (_, i) => `${prefix}${i}`);
+const numbered = (count: number, prefix = 'm'): string[] => Array.from({ length: count }, (_, i) => `${prefix}${i}`);
 
 function storeWithSet(members: readonly string[]): Store {
   const store = new Store();
@@ -96,18 +95,12 @@ describe('a hash', () => {
     store.run('hset', 'h', 'stays', '');
     for (let step = 0; step < 2000; step++) {
       const isLong = step > 300 && random.chance(1, 5);
-      const field = String(random.below(20 + (step >> 3))).padStart(
-        isLong ? 255 + random.below(3) : 0,
-        'f',
-      );
+      const field = String(random.below(20 + (step >> 3))).padStart(isLong ? 255 + random.below(3) : 0, 'f');
       expect(store.run('hget', 'h', field)).toBe(model.get(field) ?? null);
       if (random.chance(1, 3)) {
         expect(store.run('hdel', 'h', field)).toBe(Number(model.delete(field)));
       } else {
-        const value = String(step).padEnd(
-          step > 300 ? 998 + random.below(4) : random.below(9),
-          'v',
-        );
+        const value = String(step).padEnd(step > 300 ? 998 + random.below(4) : random.below(9), 'v');
         expect(store.run('hset', 'h', field, value)).toBe(Number(!model.has(field)));
         model.set(field, value);
       }
@@ -165,28 +158,25 @@ describe('a table too large for one reply', () => {
 });
 
 describe('a set', () => {
-  it.each([200, 5000])(
-    'of %i members reads and writes only a few rows to access one member',
-    (size) => {
-      const store = storeWithSet(numbered(size));
-      const bounds = {
-        'sadd new': [1, 2],
-        'sadd m1': [1, 0],
-        'srem m1': [4, 4],
-        'sismember m2': [1, 0],
-        spop: [5, 4],
-        srandmember: [1, 0],
-        scard: [0, 0],
-        del: [0, 2],
-      } as const;
-      for (const [call, [reads, writes]] of Object.entries(bounds)) {
-        const [name = '', ...rest] = call.split(' ');
-        store.run(name, 's', ...rest);
-        expect(store.cost.reads, call).toBeLessThanOrEqual(reads);
-        expect(store.cost.writes, call).toBeLessThanOrEqual(writes);
-      }
-    },
-  );
+  it.each([200, 5000])('of %i members reads and writes only a few rows to access one member', (size) => {
+    const store = storeWithSet(numbered(size));
+    const bounds = {
+      'sadd new': [1, 2],
+      'sadd m1': [1, 0],
+      'srem m1': [4, 4],
+      'sismember m2': [1, 0],
+      spop: [5, 4],
+      srandmember: [1, 0],
+      scard: [0, 0],
+      del: [0, 2],
+    } as const;
+    for (const [call, [reads, writes]] of Object.entries(bounds)) {
+      const [name = '', ...rest] = call.split(' ');
+      store.run(name, 's', ...rest);
+      expect(store.cost.reads, call).toBeLessThanOrEqual(reads);
+      expect(store.cost.writes, call).toBeLessThanOrEqual(writes);
+    }
+  });
 
   it('returns every remaining member to a scan, while others are added and removed', () => {
     const store = storeWithSet(numbered(1000));
@@ -214,21 +204,16 @@ describe('a set', () => {
     expect(Math.max(...hits.values())).toBeLessThan(140);
   });
 
-  it.each(['-9223372036854775807', '-10000001', '-6000'])(
-    'refuses a huge reply to the count %s',
-    (count) => {
-      const store = storeWithSet(['x'.repeat(100_000)]);
-      expect(() => store.run('srandmember', 's', count)).toThrow(expect.any(RedisError));
-    },
-  );
+  it.each(['-9223372036854775807', '-10000001', '-6000'])('refuses a huge reply to the count %s', (count) => {
+    const store = storeWithSet(['x'.repeat(100_000)]);
+    expect(() => store.run('srandmember', 's', count)).toThrow(expect.any(RedisError));
+  });
 
   it.each([2, 6])('is combined with %i others', (count) => {
     const all = numbered(1500);
     const store = storeWithSet(all);
     const keys = numbered(count, 'k');
-    const others = keys.map(
-      (_, k) => new Set(numbered(1800).filter((_name, i) => i % (k + 2) === 0)),
-    );
+    const others = keys.map((_, k) => new Set(numbered(1800).filter((_name, i) => i % (k + 2) === 0)));
     for (const [k, key] of keys.entries()) store.run('sadd', key, ...others[k]!);
     const expected = {
       sinter: all.filter((member) => others.every((set) => set.has(member))),

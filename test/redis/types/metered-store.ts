@@ -1,4 +1,5 @@
 /** Runs commands on rows in memory, and counts what they read and write. */
+
 import { ALL_KEYS, type View } from '../../../src/redis/backend.js';
 import { type DataCommand, runData } from '../../../src/redis/command.js';
 import { DATA_COMMANDS } from '../../../src/redis/commands/data-commands.js';
@@ -44,9 +45,7 @@ export class MeteredStore {
   #cost = noCost();
 
   inKeyspace<T>(work: (keyspace: Keyspace) => T): T {
-    return this.#backend.update(ALL_KEYS, (view) =>
-      work(new Keyspace(this.#metered(view), 0, 2)),
-    ) as T;
+    return this.#backend.update(ALL_KEYS, (view) => work(new Keyspace(this.#metered(view), 0, 2))) as T;
   }
 
   run(...words: Word[]): unknown {

@@ -1,4 +1,5 @@
 /** The large form of a sorted set against a map, and what its operations cost. */
+
 import { describe, expect, it } from 'vitest';
 import { Prng } from '../../../src/base/prng.js';
 import type { ScoredMember } from '../../../src/redis/types/zset/score-key.js';
@@ -6,22 +7,10 @@ import { SortedSet } from '../../../src/redis/types/zset/sorted-set.js';
 import { seeds } from '../../support/depth.js';
 import { FetchingStore } from './fetching-store.js';
 
-const SCORES = [
-  -Infinity,
-  -Number.MAX_VALUE,
-  -1,
-  -5e-324,
-  -0,
-  0,
-  5e-324,
-  1 - 2 ** -53,
-  1,
-  Infinity,
-];
+const SCORES = [-Infinity, -Number.MAX_VALUE, -1, -5e-324, -0, 0, 5e-324, 1 - 2 ** -53, 1, Infinity];
 
 const numbered = (i: number): Buffer => Buffer.from(`member:${i}`);
-const pairOf = ({ member, score }: ScoredMember) =>
-  [Buffer.from(member).toString(), score] as const;
+const pairOf = ({ member, score }: ScoredMember) => [Buffer.from(member).toString(), score] as const;
 
 function read<T>(store: FetchingStore, work: (set: SortedSet) => T): T {
   return store.run((collection) => work(new SortedSet(collection)));
@@ -85,9 +74,7 @@ describe('a sorted set', () => {
     change(store, (set) => set.set(Buffer.from('last'), 0));
     change(store, (set) => set.delete([...model.keys()].map((name) => Buffer.from(name))));
     // The last two are the tags of member and name rows under a hashed name.
-    expect(['m', 's', 'T', '\xed', '\xee'].map((tag) => store.rows(tag).length)).toEqual([
-      1, 1, 0, 0, 0,
-    ]);
+    expect(['m', 's', 'T', '\xed', '\xee'].map((tag) => store.rows(tag).length)).toEqual([1, 1, 0, 0, 0]);
   });
 
   it('is one row while it is small', () => {

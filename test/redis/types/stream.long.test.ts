@@ -1,4 +1,5 @@
 /** Compares long streams with a model, counts the rows that their commands access, and tests blocking reads. */
+
 import { describe, expect, it } from 'vitest';
 import { Prng } from '../../../src/base/prng.js';
 import { NIL_ARRAY } from '../../../src/redis/protocol/reply.js';
@@ -45,13 +46,10 @@ class Model {
       );
       for (const ms of fresh) owners.set((this.#delivered = ms), consumer);
     } else if (step === 5) {
-      expect(store.run('xack', 's', 'g', ...some)).toBe(
-        some.filter((ms) => owners.delete(ms)).length,
-      );
+      expect(store.run('xack', 's', 'g', ...some)).toBe(some.filter((ms) => owners.delete(ms)).length);
     } else if (step === 6) {
       store.run('xclaim', 's', 'g', consumer, 0, ...some);
-      for (const ms of some)
-        if (owners.delete(ms) && this.ids.includes(ms)) owners.set(ms, consumer);
+      for (const ms of some) if (owners.delete(ms) && this.ids.includes(ms)) owners.set(ms, consumer);
     } else if (step === 7) {
       store.run('xdel', 's', ...some);
       this.ids = this.ids.filter((ms) => !some.includes(ms));
@@ -71,17 +69,13 @@ describe('a stream', () => {
     const model = new Model();
     for (let i = 0; i < 300; i++) model.change(random);
     const { store } = model;
-    const pending = [...model.owners]
-      .sort(([a], [b]) => a - b)
-      .map(([ms, owner]) => [`${ms}-0`, owner]);
+    const pending = [...model.owners].sort(([a], [b]) => a - b).map(([ms, owner]) => [`${ms}-0`, owner]);
     store.run('copy', 's', 'copy');
     for (const key of ['s', 'copy']) {
       expect(store.run('xrange', key, '-', '+')).toEqual(model.ids.map(entry));
-      expect(
-        (store.run('xpending', key, 'g', '-', '+', 1e6) as unknown[][]).map((row) =>
-          row.slice(0, 2),
-        ),
-      ).toEqual(pending);
+      expect((store.run('xpending', key, 'g', '-', '+', 1e6) as unknown[][]).map((row) => row.slice(0, 2))).toEqual(
+        pending,
+      );
     }
     store.run('xgroup', 'destroy', 's', 'g');
     store.run('xdel', 's', ...model.ids);

@@ -1,9 +1,10 @@
 /** Compares the counted tree with a sorted array, and measures the cost of its operations. */
+
 import { describe, expect, it } from 'vitest';
 import { Prng } from '../../../src/base/prng.js';
 import { NO_BYTES, PAGE_BYTES_MAX, VALUE_BYTES_MAX } from '../../../src/redis/types/tree/page.js';
-import { Tree } from '../../../src/redis/types/tree/tree.js';
 import { type TreeEntry, TreeRows } from '../../../src/redis/types/tree/tree-rows.js';
+import { Tree } from '../../../src/redis/types/tree/tree.js';
 import { seeds } from '../../support/depth.js';
 import { text } from '../../support/utf8.js';
 import { FetchingStore } from './fetching-store.js';
@@ -38,15 +39,11 @@ describe('a counted tree', () => {
     const store = new FetchingStore(seed % 2 === 0);
     const prefixes = [[0], [125], [0, 46, 48, 133, 134, 800]][seed % 3]!;
     const newKey = (): string =>
-      'k'.repeat(prefixes[random.below(prefixes.length)]!) +
-      (random.chance(1, 50) ? '' : String(random.below(2000)));
+      'k'.repeat(prefixes[random.below(prefixes.length)]!) + (random.chance(1, 50) ? '' : String(random.below(2000)));
     const keys = [...new Set(Array.from({ length: random.below(600) }, newKey))].sort();
     const values = new Map(keys.map((key) => [key, '']));
-    const lines = (some: string[]): string =>
-      some.map((key) => `${key}=${values.get(key)!.length}`).join();
-    withTree(store, (tree) =>
-      tree.build(keys.map((key) => ({ key: bytes(key), value: NO_BYTES }))),
-    );
+    const lines = (some: string[]): string => some.map((key) => `${key}=${values.get(key)!.length}`).join();
+    withTree(store, (tree) => tree.build(keys.map((key) => ({ key: bytes(key), value: NO_BYTES }))));
     for (let step = 0; step < 700 || keys.length > 0; step++) {
       const from = random.below(keys.length + 1);
       const to = from + random.below(random.chance(1, 10) ? 150 : 10);
@@ -61,13 +58,7 @@ describe('a counted tree', () => {
         [...tree.entries(from, to, true)].map(line).join(),
       ]);
       const range = lines(keys.slice(from, to).reverse());
-      expect(found).toEqual([
-        keys.length,
-        isThere ? values.get(key) : undefined,
-        rank,
-        rank + Number(isThere),
-        range,
-      ]);
+      expect(found).toEqual([keys.length, isThere ? values.get(key) : undefined, rank, rank + Number(isThere), range]);
       if (step < 700 && random.chance(9, 10)) {
         const value = 'v'.repeat(random.chance(1, 4) ? VALUE_BYTES_MAX : random.below(20));
         expect(withTree(store, (tree) => tree.put(bytes(key), bytes(value)))).toBe(!isThere);

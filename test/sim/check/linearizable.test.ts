@@ -1,12 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { Prng } from '../../../src/base/prng.js';
 import { checkLinearizable, type Operation } from '../../../src/sim/check/linearizable.js';
-import {
-  REGISTER,
-  type RegisterCall,
-  type Value,
-  withoutIdle,
-} from '../../../src/sim/check/register.js';
+import { REGISTER, type RegisterCall, type Value, withoutIdle } from '../../../src/sim/check/register.js';
 import { runDataDriven } from '../../support/datadriven.js';
 
 type RegisterOperation = Operation<RegisterCall>;

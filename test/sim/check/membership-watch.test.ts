@@ -4,7 +4,10 @@ import { MembershipWatch } from '../../../src/sim/check/membership-watch.js';
 import { createSimEnv } from '../../../src/sim/env/sim-env.js';
 import type { StoreStart } from '../../../src/sim/nodes/start.js';
 
-/** Store 2 loses its replica of region 1, which then splits. Returns the violations when the new region demotes a lost replica on store 3. */
+/**
+ * Store 2 loses its replica of region 1, which then splits. Returns the violations when the new region demotes a lost
+ * replica on store 3.
+ */
 function violationsOfDemotion(hasSnapshot: boolean): string[] {
   const violations: string[] = [];
   const logs = new Map<number, Log>();

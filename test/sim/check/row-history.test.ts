@@ -1,4 +1,5 @@
 /** The models of the API workloads accept what a correct cluster can answer, and refuse the rest. */
+
 import { describe, expect, it } from 'vitest';
 import { Counter } from '../../../src/sim/check/counter.js';
 import { PRESENT, RowHistory } from '../../../src/sim/check/row-history.js';
@@ -12,8 +13,7 @@ function setUp() {
     () => clock.ms * 1000,
     () => 10_000,
   );
-  const begin = (rows: Rows, ttlMs?: number) =>
-    history.begin('a write', new Map(Object.entries(rows)), ttlMs);
+  const begin = (rows: Rows, ttlMs?: number) => history.begin('a write', new Map(Object.entries(rows)), ttlMs);
   const write = (rows: Rows, ttlMs?: number) => history.end(begin(rows, ttlMs), 'done');
   const span = (from = history.now()) => ({ from, to: history.now() });
   const read = (rows: Record<string, Rows[string] | typeof PRESENT>, from?: number) => () =>

@@ -1,8 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import {
-  type KnownTransaction,
-  TransactionHistory,
-} from '../../../src/sim/check/transaction-history.js';
+import { type KnownTransaction, TransactionHistory } from '../../../src/sim/check/transaction-history.js';
 import type { Op } from '../../../src/sim/check/transactions.js';
 import type { WrittenRow } from '../../../src/sim/nodes/workdir.js';
 
@@ -52,17 +49,13 @@ describe('TransactionHistory', () => {
     expect(judged([known(1, 1, 2, [write('x')]), hiding], rows)).toBe('transaction 1 is lost');
     expect(judged([known(1, 7, 8, [write('x')]), hiding], rows)).toBe('transaction 1 is lost');
     const late = known(3, 9, undefined, [write('x')]);
-    expect(judged([known(1, 7, 8, [write('x')]), hiding, late], rows)).toBe(
-      'transaction 1 is lost',
-    );
+    expect(judged([known(1, 7, 8, [write('x')]), hiding, late], rows)).toBe('transaction 1 is lost');
   });
 
   it('finds a write that was refused but is stored', () => {
     const refused = known(1, 1, 2, [write('x')], 'none');
     expect(judged([refused], [])).toBe('');
-    expect(judged([refused], [row('x', 7, '1.0')])).toBe(
-      'transaction 1 came to nothing, as was said, and is there',
-    );
+    expect(judged([refused], [row('x', 7, '1.0')])).toBe('transaction 1 came to nothing, as was said, and is there');
   });
 
   it('judges a long history of few rows, and finds the one read that is wrong', () => {

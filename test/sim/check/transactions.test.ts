@@ -1,4 +1,5 @@
 /** Tests the history checker with scripted histories: valid ones, and one for each anomaly. */
+
 import { describe, expect, it } from 'vitest';
 import { type Found, judge, type Op, type Txn } from '../../../src/sim/check/transactions.js';
 
@@ -14,9 +15,7 @@ const range = (lower: string, upper: string, rows: Readonly<Record<string, numbe
   type: 'range',
   lower,
   upper,
-  rows: new Map(
-    Object.entries(rows).map(([key, writer]): [string, Found] => [key, { writer, write: 1 }]),
-  ),
+  rows: new Map(Object.entries(rows).map(([key, writer]): [string, Found] => [key, { writer, write: 1 }])),
 });
 const txn = (id: number, commit: number | undefined, ...ops: Op[]): Txn => ({ id, commit, ops });
 
@@ -31,15 +30,11 @@ describe('judge allows', () => {
   const setup = txn(1, 1, write('x'), write('y'));
 
   it('transactions one after the other', () => {
-    expect(
-      allowed(setup, txn(2, 2, read('x', 1), write('x')), txn(3, 3, read('x', 2), write('y'))),
-    ).toBe('both');
+    expect(allowed(setup, txn(2, 2, read('x', 1), write('x')), txn(3, 3, read('x', 2), write('y')))).toBe('both');
   });
 
   it('a reader of an older snapshot beside a writer', () => {
-    expect(
-      allowed(setup, txn(2, 2, write('x'), write('y')), txn(3, 3, read('x', 1), read('y', 1))),
-    ).toBe('both');
+    expect(allowed(setup, txn(2, 2, write('x'), write('y')), txn(3, 3, read('x', 1), read('y', 1)))).toBe('both');
   });
 
   it('blind writes, own writes read back, deletes', () => {
@@ -98,38 +93,26 @@ describe('judge finds', () => {
   const setup = txn(1, 1, write('x'), write('y'));
 
   it('a lost update', () => {
-    expect(
-      allowed(setup, txn(2, 2, read('x', 1), write('x')), txn(3, 3, read('x', 1), write('x'))),
-    ).toBe('none');
+    expect(allowed(setup, txn(2, 2, read('x', 1), write('x')), txn(3, 3, read('x', 1), write('x')))).toBe('none');
   });
 
   it('a fractured read', () => {
-    expect(
-      allowed(setup, txn(2, 2, write('x'), write('y')), txn(3, 3, read('x', 2), read('y', 1))),
-    ).toBe('none');
+    expect(allowed(setup, txn(2, 2, write('x'), write('y')), txn(3, 3, read('x', 2), read('y', 1)))).toBe('none');
   });
 
   it('a fractured range', () => {
-    expect(
-      allowed(
-        setup,
-        txn(2, 2, write('xa'), write('xb')),
-        txn(3, 3, range('x', 'xc', { x: 1, xb: 2 })),
-      ),
-    ).toBe('none');
+    expect(allowed(setup, txn(2, 2, write('xa'), write('xb')), txn(3, 3, range('x', 'xc', { x: 1, xb: 2 })))).toBe(
+      'none',
+    );
   });
 
   it('a dirty read, also by a transaction that did not commit', () => {
     expect(allowed(setup, txn(2, undefined, write('x')), txn(3, 2, read('x', 2)))).toBe('none');
-    expect(allowed(setup, txn(2, undefined, write('x')), txn(3, undefined, read('x', 2)))).toBe(
-      'none',
-    );
+    expect(allowed(setup, txn(2, undefined, write('x')), txn(3, undefined, read('x', 2)))).toBe('none');
   });
 
   it('an intermediate read', () => {
-    expect(allowed(txn(1, 1, write('x', 1), write('x', 2)), txn(2, 2, read('x', 1, 1)))).toBe(
-      'none',
-    );
+    expect(allowed(txn(1, 1, write('x', 1), write('x', 2)), txn(2, 2, read('x', 1, 1)))).toBe('none');
   });
 
   it('a transaction that does not read its own write', () => {
@@ -138,16 +121,12 @@ describe('judge finds', () => {
   });
 
   it("two transactions that read each other's writes", () => {
-    expect(allowed(txn(1, 1, write('x'), read('y', 2)), txn(2, 2, write('y'), read('x', 1)))).toBe(
-      'none',
-    );
+    expect(allowed(txn(1, 1, write('x'), read('y', 2)), txn(2, 2, write('y'), read('x', 1)))).toBe('none');
   });
 
   it('a stale read, which misses a commit that was acknowledged before it began', () => {
     const [one, two] = [txn(2, 2, write('x')), txn(3, 3, read('x', 1), write('y'))];
     expect(allowed(setup, one, two)).toBe('both');
-    expect(allowed(setup, { ...one, began: 1, ended: 2 }, { ...two, began: 3, ended: 4 })).toBe(
-      'none',
-    );
+    expect(allowed(setup, { ...one, began: 1, ended: 2 }, { ...two, began: 3, ended: 4 })).toBe('none');
   });
 });

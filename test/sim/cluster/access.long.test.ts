@@ -27,9 +27,7 @@ it('finds a node that confirms a revocation before it enforces it', async () => 
     'adopt',
     (adopt) =>
       function (this: CatalogCopy, offered) {
-        const isRevocation = /remove|revoke|replace/.test(
-          Buffer.from(offered.bytes).toString('latin1', 0, 16),
-        );
+        const isRevocation = /remove|revoke|replace/.test(Buffer.from(offered.bytes).toString('latin1', 0, 16));
         return isRevocation ? Promise.resolve() : adopt.call(this, offered);
       },
   );

@@ -1,12 +1,16 @@
-/** Every public call of the client must be in a workload of the simulator. A new method fails this test until a workload calls it. */
+/**
+ * Every public call of the client must be in a workload of the simulator. A new method fails this test until a workload
+ * calls it.
+ */
+
 import { expect, it } from 'vitest';
 import { ClusterClient } from '../../../src/client/cluster-client.js';
 import { ClusterScan } from '../../../src/client/cluster-scan.js';
-import { ClusterWatch } from '../../../src/client/watch/cluster-watch.js';
-import { ClusterTransaction } from '../../../src/client/txn/transaction.js';
 import { TransactionScan } from '../../../src/client/txn/transaction-scan.js';
-import { ATOMIC } from '../../../src/sim/scenarios/atomic/atomic.js';
+import { ClusterTransaction } from '../../../src/client/txn/transaction.js';
+import { ClusterWatch } from '../../../src/client/watch/cluster-watch.js';
 import { runSeed } from '../../../src/sim/run.js';
+import { ATOMIC } from '../../../src/sim/scenarios/atomic/atomic.js';
 import { CLUSTER } from '../../../src/sim/scenarios/cluster.js';
 
 const CLASSES = [ClusterClient, ClusterTransaction, ClusterScan, TransactionScan, ClusterWatch];
@@ -36,12 +40,16 @@ const OF_INDEXES = [
 ];
 /** The scenario `locks` calls these methods. */
 const IN_SCENARIO = ['ClusterClient.lock', 'ClusterClient.tryLock', 'ClusterClient.election'];
-/** The test stops as soon as every method has been called. The first two seeds are cheap, and have nearly all workloads. */
+/**
+ * The test stops as soon as every method has been called. The first two seeds are cheap, and have nearly all workloads.
+ */
 const SEEDS = [9, 10, 1, 2, 3, 4, 5, 6, 7, 8, 11, 12];
 
 type Method = (this: unknown, ...args: unknown[]) => unknown;
 
-/** Wraps a method or a getter, so that it leaves `unused` when a workload calls it directly. Returns what undoes that. */
+/**
+ * Wraps a method or a getter, so that it leaves `unused` when a workload calls it directly. Returns what undoes that.
+ */
 function spyOn(prototype: object, key: string | symbol, name: string, unused: Set<string>) {
   const original = Object.getOwnPropertyDescriptor(prototype, key) as Record<string, unknown>;
   const slot = 'get' in original ? 'get' : 'value';

@@ -1,4 +1,7 @@
-/** A seed fails if a node stops on a failed assertion, which no disk fault excuses, or if it syncs on its main thread. */
+/**
+ * A seed fails if a node stops on a failed assertion, which no disk fault excuses, or if it syncs on its main thread.
+ */
+
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { AssertionError } from '../../../src/base/assert.js';
 import { hasCode } from '../../../src/base/errors.js';

@@ -45,7 +45,5 @@ it('restores an embedded database after pauses, ingests and a migration', async 
   const { failure, counts, hash } = await runSeeds(settings);
   expect(failure).toBeUndefined();
   expect(EMBEDDED_BACKUP.mustCount?.filter((name) => counts[name] === 0)).toEqual([]);
-  expect(
-    (await runSeeds({ ...settings, seed: settings.seed + settings.seeds - 1, seeds: 1 })).hash,
-  ).toBe(hash);
+  expect((await runSeeds({ ...settings, seed: settings.seed + settings.seeds - 1, seeds: 1 })).hash).toBe(hash);
 });

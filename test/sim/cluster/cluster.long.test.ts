@@ -1,12 +1,16 @@
-/** Particular seeds of the simulator, and planted bugs. test/scripts/seeds-cluster.long.built.test.ts runs consecutive seeds. */
+/**
+ * Particular seeds of the simulator, and planted bugs. test/scripts/seeds-cluster.long.built.test.ts runs consecutive
+ * seeds.
+ */
+
 import { describe, expect, it } from 'vitest';
 import { Counts } from '../../../src/sim/counts.js';
 import { FAULT_KINDS } from '../../../src/sim/plan.js';
 import { runSeeds } from '../../../src/sim/run-seeds.js';
 import { runSeed } from '../../../src/sim/run.js';
 import { CLUSTER } from '../../../src/sim/scenarios/cluster.js';
-import { IS_FULL } from '../../support/depth.js';
 import { SEEDS_TIMEOUT } from '../../scripts/simulate.js';
+import { IS_FULL } from '../../support/depth.js';
 import { PLANTED_BUGS } from './planted-bugs.js';
 
 const ALL = { faults: FAULT_KINDS, stormMs: 20_000 };
@@ -20,10 +24,7 @@ describe('a simulated cluster of stores', () => {
     const options = IS_FULL ? ALL : { ...ALL, stormMs: 5000 };
     // The first seed runs the API workloads, and the second one runs registers, the bank and recorded transactions.
     for (const seed of [12, IS_FULL ? 41 : 33]) {
-      const [first, again] = [
-        await runSeed(CLUSTER, seed, options),
-        await runSeed(CLUSTER, seed, options),
-      ];
+      const [first, again] = [await runSeed(CLUSTER, seed, options), await runSeed(CLUSTER, seed, options)];
       expect(first.violation).toBeUndefined();
       expect([again.hash, again.counts]).toEqual([first.hash, first.counts]);
       hashes.add(first.hash);
@@ -31,18 +32,11 @@ describe('a simulated cluster of stores', () => {
     }
     expect([hashes.size, sum.undecided]).toEqual([2, 0]);
     const { operations, unknown, failed, elections, replicas, events, simulatedSeconds } = sum;
-    expect([
-      operations,
-      unknown,
-      failed,
-      elections,
-      replicas,
-      events,
-      simulatedSeconds,
-    ]).not.toContain(0);
+    expect([operations, unknown, failed, elections, replicas, events, simulatedSeconds]).not.toContain(0);
   });
 
-  // A run of many seeds requires one counter for each kind of fault. For the kind `slow`, that counter covers only the links.
+  // A run of many seeds requires one counter for each kind of fault. For the kind `slow`, that counter covers only the
+  // links.
   it('slows down disks', async () => {
     const { violation, counts } = await runSeed(CLUSTER, 1, { faults: ['slow'], stormMs: 3000 });
     expect(violation).toBeUndefined();

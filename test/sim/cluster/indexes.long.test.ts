@@ -14,12 +14,7 @@ const SETTINGS = {
 it('indexes equal a full scan through faults, backfills, rebuilds and drops', async () => {
   const { failure, counts } = await runSeeds(SETTINGS);
   expect(failure).toBeUndefined();
-  for (const name of [
-    'duplicates',
-    'indexChanges',
-    'indexAudits',
-    'splits',
-    'replyLosses',
-  ] as const)
+  for (const name of ['duplicates', 'indexChanges', 'indexAudits', 'splits', 'replyLosses'] as const) {
     expect(counts[name], name).toBeGreaterThan(0);
+  }
 });

@@ -1,4 +1,5 @@
 /** The membership drills alone; every seed of `nokv sim` that has one runs it after its storm. */
+
 import { describe, expect, it } from 'vitest';
 import { ChangeGuard } from '../../../src/raftstore/admin/change-guard.js';
 import { runMembershipDrill } from '../../../src/sim/faults/membership-drills.js';
@@ -8,9 +9,7 @@ import { repetitions } from '../../support/depth.js';
 import { patch } from '../../support/patch.js';
 
 /** Any six consecutive seeds run three different drills. */
-const SEEDS = Array.from({ length: repetitions(6, 14) }, (_, i) => i + 1).filter(
-  (seed) => seed % 6 < 3,
-);
+const SEEDS = Array.from({ length: repetitions(6, 14) }, (_, i) => i + 1).filter((seed) => seed % 6 < 3);
 
 const drill = (seed: number): Promise<void> => runMembershipDrill(new World(seed), FAULT_KINDS);
 
@@ -25,7 +24,8 @@ describe('a membership drill', () => {
       return Promise.resolve(undefined);
     });
     try {
-      // Every sixth seed has the mistaken removal, and some of them make it before the leader has replaced the lost replica.
+      // Every sixth seed has the mistaken removal, and some of them make it before the leader has replaced the lost
+      // replica.
       const search = async (): Promise<void> => {
         for (let seed = 1; seed < 120; seed += 6) await drill(seed);
       };

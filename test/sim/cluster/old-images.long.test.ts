@@ -1,4 +1,5 @@
 /** The fault `image`, and the check that the cluster repairs itself. */
+
 import { describe, expect, it, vi } from 'vitest';
 import { LostReplicas } from '../../../src/raftstore/repair/lost-replicas.js';
 import { runSeed } from '../../../src/sim/run.js';
@@ -25,9 +26,7 @@ describe('a simulated cluster whose disks are set back', () => {
     const round = vi.spyOn(LostReplicas.prototype, 'round').mockReturnValue();
     try {
       const { violation } = await runSeed(CLUSTER, LOSING_SEED, OPTIONS);
-      expect(violation?.message).toMatch(
-        /the cluster is not repaired: region 1 has no healthy voter/,
-      );
+      expect(violation?.message).toMatch(/the cluster is not repaired: region 1 has no healthy voter/);
     } finally {
       round.mockRestore();
     }

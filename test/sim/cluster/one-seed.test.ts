@@ -1,4 +1,5 @@
 /** One simulated cluster under all kinds of faults, for the quick tier. The long tier runs many. */
+
 import { expect, it } from 'vitest';
 import { FAULT_KINDS } from '../../../src/sim/plan.js';
 import { runSeed } from '../../../src/sim/run.js';

@@ -1,11 +1,7 @@
 /** The drills with long outages alone; every sixth seed of `nokv sim` runs them after its storm. */
+
 import { describe, expect, it } from 'vitest';
-import {
-  FROZEN_LEADER,
-  PD_OUTAGE,
-  runOutageDrill,
-  SILENT_LEADER,
-} from '../../../src/sim/faults/outage-drills.js';
+import { FROZEN_LEADER, PD_OUTAGE, runOutageDrill, SILENT_LEADER } from '../../../src/sim/faults/outage-drills.js';
 import { World } from '../../../src/sim/world/world.js';
 import { repetitions } from '../../support/depth.js';
 

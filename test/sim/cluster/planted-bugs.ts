@@ -1,21 +1,22 @@
 /**
- * Bugs of a store that the simulator must find. Each patches a method, and so breaks a rule on which acknowledged writes or correct
- * reads depend.
+ * Bugs of a store that the simulator must find. Each patches a method, and so breaks a rule on which acknowledged
+ * writes or correct reads depend.
  */
+
+import { TIMESTAMP_MIN } from '../../../src/base/time/timestamp.js';
 import { Core } from '../../../src/engine/core.js';
 import { Db } from '../../../src/engine/db.js';
 import { RaftLog as CoreLog } from '../../../src/raft/core/log.js';
 import { RaftLogStore } from '../../../src/raft/log/raft-log-store.js';
-import { TIMESTAMP_MIN } from '../../../src/base/time/timestamp.js';
-import { DeduplicationTable } from '../../../src/raftstore/write/deduplication.js';
-import { Proposals } from '../../../src/raftstore/write/proposals.js';
 import { RegionReader } from '../../../src/raftstore/read/region-reader.js';
 import { Store } from '../../../src/raftstore/store.js';
+import { DeduplicationTable } from '../../../src/raftstore/write/deduplication.js';
+import { Proposals } from '../../../src/raftstore/write/proposals.js';
 import type { FaultKind } from '../../../src/sim/plan.js';
-import { all, patch, type Undo } from '../../support/patch.js';
 import { PLANTED_BUGS as CORE_BUGS } from '../../raft/sim/planted-bugs.js';
 import { countAllAsReady, giveUpAlone } from '../../raftstore/admin/merge-rules.js';
 import { RULES } from '../../raftstore/txn/transaction-rules.js';
+import { all, patch, type Undo } from '../../support/patch.js';
 
 export interface PlantedBug {
   readonly name: string;
@@ -220,9 +221,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
         'settle',
         (original) =>
           function (this: Proposals, ...args) {
-            return original
-              .apply(this, args)
-              .map(({ proposal }) => ({ proposal, isApplied: true }));
+            return original.apply(this, args).map(({ proposal }) => ({ proposal, isApplied: true }));
           },
       ),
   },

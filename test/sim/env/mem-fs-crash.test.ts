@@ -1,4 +1,5 @@
 /** MemFs: what a power loss, a kill and a failed sync leave behind. */
+
 import { describe, expect, it } from 'vitest';
 import type { FsFile } from '../../../src/base/env.js';
 import { Prng } from '../../../src/base/prng.js';
@@ -72,12 +73,7 @@ describe('MemFs.crashClone', () => {
     const fs = createDisk();
     const file = createDurable(fs, '/db/file', 1024, 1);
     put(file, 0, 1024, 2);
-    expect(everyState(fs, ['/db/file'])).toEqual([
-      '1024*1',
-      '1024*2',
-      '512*1 512*2',
-      '512*2 512*1',
-    ]);
+    expect(everyState(fs, ['/db/file'])).toEqual(['1024*1', '1024*2', '512*1 512*2', '512*2 512*1']);
   });
 
   it('may find a sector in any state it had since the last sync, but never a mixture', () => {
@@ -167,11 +163,7 @@ describe('MemFs.crashClone', () => {
     expect(fs.crashClone(KEEP_UNSYNCED).readFile('/db/b')).toEqual(new Uint8Array([1, 2, 3]));
     fs.syncDirectory('/db');
     fs.remove('/in/a');
-    for (const copy of [
-      fs.killClone(),
-      fs.crashClone(LOSE_UNSYNCED),
-      fs.crashClone(KEEP_UNSYNCED),
-    ]) {
+    for (const copy of [fs.killClone(), fs.crashClone(LOSE_UNSYNCED), fs.crashClone(KEEP_UNSYNCED)]) {
       expect(copy.readFile('/db/b')).toEqual(new Uint8Array([1, 2, 3]));
     }
     expect(fs.crashClone(LOSE_UNSYNCED).stat('/in/a')).toBeDefined();
@@ -224,12 +216,8 @@ describe('MemFs.crashClone', () => {
     const fs = createDisk();
     const file = createDurable(fs, '/db/file', 8192, 1);
     put(file, 100, 8000, 2);
-    const states = SEEDS.map((seed) =>
-      content(fs.crashClone({ seed, tearPercent: 30 }), '/db/file'),
-    );
-    const again = SEEDS.map((seed) =>
-      content(fs.crashClone({ seed, tearPercent: 30 }), '/db/file'),
-    );
+    const states = SEEDS.map((seed) => content(fs.crashClone({ seed, tearPercent: 30 }), '/db/file'));
+    const again = SEEDS.map((seed) => content(fs.crashClone({ seed, tearPercent: 30 }), '/db/file'));
     expect(again).toEqual(states);
     expect(new Set(states).size).toBeGreaterThan(4);
     expect(content(fs, '/db/file')).toBe('100*1 8000*2 92*1');
@@ -293,9 +281,7 @@ describe('MemFs under random work', () => {
         synced = end;
       }
       const whole = fs.readFile('/db/log');
-      const crashed = fs
-        .crashClone({ seed: seed * 1000 + step, tearPercent: 20 })
-        .readFile('/db/log');
+      const crashed = fs.crashClone({ seed: seed * 1000 + step, tearPercent: 20 }).readFile('/db/log');
       expect(crashed.length, `seed ${seed} step ${step}`).toBeGreaterThanOrEqual(synced);
       const difference = Buffer.compare(crashed.subarray(0, synced), whole.subarray(0, synced));
       expect(difference, `seed ${seed} step ${step}`).toBe(0);

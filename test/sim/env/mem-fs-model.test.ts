@@ -1,12 +1,13 @@
 /** MemFs against the real disk: one random program of operations, the same results. */
+
 import { describe, expect, it } from 'vitest';
-import { IoError } from '../../../src/base/errors.js';
 import type { Fs, FsFile } from '../../../src/base/env.js';
+import { IoError } from '../../../src/base/errors.js';
 import { Prng } from '../../../src/base/prng.js';
-import { MemFs } from '../../../src/sim/env/mem-fs.js';
 import { NodeFs } from '../../../src/env/node-fs.js';
-import { repetitions } from '../../support/depth.js';
+import { MemFs } from '../../../src/sim/env/mem-fs.js';
 import { temporaryDirectory } from '../../env/temp-directory.js';
+import { repetitions } from '../../support/depth.js';
 import { hasLinux } from '../../support/requires.js';
 
 const SEEDS = Array.from({ length: repetitions(8, 8) }, (_, i) => i + 1);

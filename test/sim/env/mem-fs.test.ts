@@ -1,7 +1,8 @@
 /** MemFs: reports of operations, injected faults, capacity, rot, lock. */
+
 import { describe, expect, it } from 'vitest';
-import { IoError, LockedError } from '../../../src/base/errors.js';
 import type { FsFile } from '../../../src/base/env.js';
+import { IoError, LockedError } from '../../../src/base/errors.js';
 import { LOSE_UNSYNCED } from '../../../src/sim/env/mem-crash.js';
 import { MemFs } from '../../../src/sim/env/mem-fs.js';
 
@@ -57,9 +58,7 @@ describe('MemFs operations', () => {
     await exercise(fs);
     const logged = fs
       .operations()
-      .map(({ index, op, path, offset, bytes, to }) =>
-        `${index} ${op} ${path} ${offset}+${bytes} ${to}`.trim(),
-      );
+      .map(({ index, op, path, offset, bytes, to }) => `${index} ${op} ${path} ${offset}+${bytes} ${to}`.trim());
     expect(logged).toEqual(EXERCISED);
     expect(fs.operationCount).toBe(EXERCISED.length);
     expect(reported).toEqual(EXERCISED.flatMap((_, i) => [`${i + 1} before`, `${i + 1} after`]));
@@ -70,9 +69,7 @@ describe('MemFs operations', () => {
     const fs = new MemFs();
     fs.onOperation = (operation, when) => {
       const kept = fs.killClone();
-      copies.push(
-        `${operation.op} ${when}: ${kept.stat('/db/a')?.bytes ?? '-'} ${kept.stat('/db/b')?.bytes ?? '-'}`,
-      );
+      copies.push(`${operation.op} ${when}: ${kept.stat('/db/a')?.bytes ?? '-'} ${kept.stat('/db/b')?.bytes ?? '-'}`);
     };
     await exercise(fs);
     expect(copies.slice(6, 10)).toEqual([
@@ -127,8 +124,7 @@ describe('MemFs.injectFault', () => {
     const fault = fs.injectFault({ op: 'read', times: Infinity, oneIn: 4, errno: 'EIO' });
     const target = new Uint8Array(10);
     let failed = 0;
-    for (let i = 0; i < 400; i++)
-      if (errnoFrom(() => file.read(target, 0, 10, 0)) === 'EIO') failed++;
+    for (let i = 0; i < 400; i++) if (errnoFrom(() => file.read(target, 0, 10, 0)) === 'EIO') failed++;
     expect(failed).toBeGreaterThan(60);
     expect(failed).toBeLessThan(140);
     fault.cancel();
@@ -242,9 +238,7 @@ describe('MemFs corruption', () => {
     fs.syncAll();
     fs.rot('/file', 3, 1);
     fs.rot('/file', 300, 1);
-    expect([...fs.crashClone(LOSE_UNSYNCED).readFile('/file')]).toEqual([
-      7, 7, 7, 6, 7, 7, 7, 7, 7, 7,
-    ]);
+    expect([...fs.crashClone(LOSE_UNSYNCED).readFile('/file')]).toEqual([7, 7, 7, 6, 7, 7, 7, 7, 7, 7]);
   });
 });
 

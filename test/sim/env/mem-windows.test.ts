@@ -15,14 +15,11 @@ function diskWithFiles(platform: PlatformName = 'Windows'): MemFs {
 const expectErrno = (errno: string, call: () => unknown): void =>
   expect(call).toThrow(expect.objectContaining({ errno }));
 
-it.each(['Linux', 'Windows'] as const)(
-  'a simulated %s refuses to sync in read mode',
-  async (platform) => {
-    const file = diskWithFiles(platform).open('/d/a', 'read');
-    expectErrno('EPERM', () => file.syncBlocking());
-    await expect(file.sync()).rejects.toMatchObject({ errno: 'EPERM' });
-  },
-);
+it.each(['Linux', 'Windows'] as const)('a simulated %s refuses to sync in read mode', async (platform) => {
+  const file = diskWithFiles(platform).open('/d/a', 'read');
+  expectErrno('EPERM', () => file.syncBlocking());
+  await expect(file.sync()).rejects.toMatchObject({ errno: 'EPERM' });
+});
 
 describe('a simulated Windows', () => {
   it('neither truncates nor replaces a file that is being read, nor moves its directory', () => {
@@ -43,8 +40,7 @@ describe('a simulated Windows', () => {
     fs.unlink('/d/a');
     expect(fs.list('/d')).toEqual(['a', 'b']);
     expectErrno('EPERM', () => fs.stat('/d/a'));
-    for (const mode of ['read', 'create'] as const)
-      expectErrno('EPERM', () => fs.open('/d/a', mode));
+    for (const mode of ['read', 'create'] as const) expectErrno('EPERM', () => fs.open('/d/a', mode));
     file.close();
     expect(fs.list('/d')).toEqual(['b']);
   });
@@ -83,8 +79,7 @@ describe('a simulated Windows', () => {
   it('ignores case, forbids some names, and may lack hard links', () => {
     const fs = diskWithFiles('Windows without hard links');
     expectErrno('EEXIST', () => fs.open('/D/A', 'create'));
-    for (const name of ['12:00', 'nul.txt', 'a.'])
-      expectErrno('ENOENT', () => fs.open(name, 'create'));
+    for (const name of ['12:00', 'nul.txt', 'a.']) expectErrno('ENOENT', () => fs.open(name, 'create'));
     expectErrno('EISDIR', () => fs.link('/d/a', '/d/c'));
   });
 });

@@ -1,17 +1,13 @@
 /** SimClock, SimExecutor, createSimEnv. */
+
 import { describe, expect, it } from 'vitest';
 import { BusyError, CorruptionError } from '../../../src/base/errors.js';
-import {
-  SimExecutor,
-  RUN_AT_ONCE,
-  RUN_MANUALLY,
-  randomSteps,
-} from '../../../src/sim/env/sim-executor.js';
-import type { StepPolicy } from '../../../src/sim/env/sim-executor.js';
 import { LOSE_UNSYNCED } from '../../../src/sim/env/mem-crash.js';
 import { MemFs } from '../../../src/sim/env/mem-fs.js';
 import { SimClock, SIM_START_MS } from '../../../src/sim/env/sim-clock.js';
 import { createSimEnv, RecordingLog } from '../../../src/sim/env/sim-env.js';
+import { SimExecutor, RUN_AT_ONCE, RUN_MANUALLY, randomSteps } from '../../../src/sim/env/sim-executor.js';
+import type { StepPolicy } from '../../../src/sim/env/sim-executor.js';
 
 describe('SimClock', () => {
   it('fires timers in the order in which they fall due, each at its time', () => {
@@ -124,9 +120,7 @@ describe('SimExecutor', () => {
 
   it('clones the job and the result, sharing SharedArrayBuffers, and brings errors back as their class', async () => {
     const { executor } = createCounting(RUN_AT_ONCE);
-    const error = await executor
-      .run('flush', { name: 'a', steps: 1, fail: true })
-      .catch((e: unknown) => e);
+    const error = await executor.run('flush', { name: 'a', steps: 1, fail: true }).catch((e: unknown) => e);
     expect(error).toBeInstanceOf(CorruptionError);
     const shared = new Uint8Array(new SharedArrayBuffer(2));
     function* touch(job: { shared: Uint8Array; own: number[] }): Generator<void, unknown, void> {
@@ -180,9 +174,7 @@ describe('createSimEnv', () => {
     env.fs.open('/a', 'create');
     env.log.write('info', 'made', { n: 1 });
     expect(env.fs.stat('/a')?.modifiedMs).toBe(SIM_START_MS + 50);
-    expect(env.log.of('made')).toEqual([
-      { timeMs: SIM_START_MS + 50, level: 'info', event: 'made', fields: { n: 1 } },
-    ]);
+    expect(env.log.of('made')).toEqual([{ timeMs: SIM_START_MS + 50, level: 'info', event: 'made', fields: { n: 1 } }]);
   });
 
   it('distinguishes a power loss from a kill by the boot id', () => {
@@ -195,13 +187,9 @@ describe('createSimEnv', () => {
   });
 
   it('runs given jobs on its own disk', async () => {
-    function* job(
-      _job: never,
-      env: { fs: { list(path: string): string[] } },
-    ): Generator<void, unknown, void> {
+    function* job(_job: never, env: { fs: { list(path: string): string[] } }): Generator<void, unknown, void> {
       yield;
-      if (env.fs.list('/').length > 0)
-        throw new BusyError('Cannot', { queue: 'q', limit: 1, backoffMs: 1 });
+      if (env.fs.list('/').length > 0) throw new BusyError('Cannot', { queue: 'q', limit: 1, backoffMs: 1 });
       return 'empty';
     }
     const env = createSimEnv(1, undefined, { startJob: job });

@@ -1,9 +1,9 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import type { Connection, ConnectionHandler, Env } from '../../../src/base/env.js';
-import { Machine } from '../../../src/sim/world/machine.js';
-import { SimNet } from '../../../src/sim/net/sim-net.js';
-import { World } from '../../../src/sim/world/world.js';
 import { LOSE_UNSYNCED } from '../../../src/sim/env/mem-crash.js';
+import { SimNet } from '../../../src/sim/net/sim-net.js';
+import { Machine } from '../../../src/sim/world/machine.js';
+import { World } from '../../../src/sim/world/world.js';
 
 const LINK = { delayUs: 100, jitterUs: 400, bytesPerUs: 100, lossPerMille: 10 };
 const PORT = 7000;
@@ -159,10 +159,7 @@ describe('SimNet', () => {
     const impatient = dial(500);
     const patient = dial(20_000);
     await world.run(5000);
-    expect([impatient.result, patient.result]).toEqual([
-      expect.stringMatching(/ETIMEDOUT/),
-      'pending',
-    ]);
+    expect([impatient.result, patient.result]).toEqual([expect.stringMatching(/ETIMEDOUT/), 'pending']);
     net.healAll();
     await world.run(20_000);
     expect(patient.result).toBe('connected');

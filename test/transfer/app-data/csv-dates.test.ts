@@ -1,4 +1,5 @@
 /** Tests the dates and the empty cells of CSV files. */
+
 import { afterAll, expect, it, vi } from 'vitest';
 import { Columns } from '../../../src/transfer/csv/columns.js';
 import { DateReader } from '../../../src/transfer/csv/dates.js';
@@ -32,10 +33,7 @@ it.each<[string, string, CsvOptions?]>([
   ['Tues. 30 Dec 1969', '1969-12-30T00:00Z'],
   ['Sun 01/02/2026', '2026-02-01T00:00Z', { dateOrder: 'dmy' }],
   ['Sat, 31 Jan 2026 23:30:00 -0500', '2026-02-01T04:30Z'],
-  [
-    'Sat Jan 31 2026 12:00:00 GMT+0845 (Australian Central Western Standard Time)',
-    '2026-01-31T03:15Z',
-  ],
+  ['Sat Jan 31 2026 12:00:00 GMT+0845 (Australian Central Western Standard Time)', '2026-01-31T03:15Z'],
   ['Sun Feb  1 12:00:00 UTC 2026', '2026-02-01T12:00Z'],
   ['Sat Jan 31 12:00:00 2026', '2026-01-31T11:00Z', BERLIN],
   ['Saturday, January 31, 2026 at 1:30 PM GMT-8', '2026-01-31T21:30Z'],
@@ -77,19 +75,9 @@ it.each(['Mars/Olympus', 'BST', ''])('refuses the zone "%s"', (timeZone) => {
 
 it('writes a date as each encoding stores it, and an empty text as null only on request', () => {
   const iso = '2026-01-31T00:00:00.000Z';
-  const rowOf = (
-    isKeyJson: boolean,
-    hasKeyDates: boolean,
-    hasValueDates: boolean,
-    isEmptyNull: boolean,
-  ): unknown => {
+  const rowOf = (isKeyJson: boolean, hasKeyDates: boolean, hasValueDates: boolean, isEmptyNull: boolean): unknown => {
     const options: CsvOptions = { keyColumns: ['day'], types: [['day', 'date']], isEmptyNull };
-    const columns = new Columns(
-      ['day', 'note'],
-      options,
-      { isKeyJson, hasKeyDates, hasValueDates },
-      '',
-    );
+    const columns = new Columns(['day', 'note'], options, { isKeyJson, hasKeyDates, hasValueDates }, '');
     return JSON.parse(columns.lineOf(['2026-01-31', '']));
   };
   expect(rowOf(false, false, true, false)).toEqual({

@@ -1,13 +1,14 @@
 /** Tests the import of CSV and JSON Lines. The store is a map, so that no case needs a database. */
+
 import { Readable } from 'node:stream';
 import { expect, it } from 'vitest';
-import type { RowWrite } from '../../../src/transfer/rows/row-store.js';
 import type { EncodingFlags } from '../../../src/transfer/app-data/app-view.js';
-import { openRowCodec } from '../../../src/transfer/app-data/open-view.js';
 import { openImportInput } from '../../../src/transfer/app-data/import-input.js';
+import { openRowCodec } from '../../../src/transfer/app-data/open-view.js';
 import type { CsvOptions, ObjectFields } from '../../../src/transfer/import-format.js';
-import { problemOfSize } from '../../../src/transfer/lines/json-text.js';
 import { importLines } from '../../../src/transfer/import.js';
+import { problemOfSize } from '../../../src/transfer/lines/json-text.js';
+import type { RowWrite } from '../../../src/transfer/rows/row-store.js';
 
 class MapStore {
   readonly batchBytesMax = 20_000;
@@ -44,11 +45,7 @@ interface Settings {
 }
 
 /** Returns the rows as the codec shows them, and the warnings and bad lines. */
-async function imported(
-  file: string | Buffer,
-  csv: CsvOptions | ObjectFields | undefined,
-  settings: Settings = {},
-) {
+async function imported(file: string | Buffer, csv: CsvOptions | ObjectFields | undefined, settings: Settings = {}) {
   const { flags = {}, store = new MapStore(), isSkippingBad = false, chunkBytes = 7 } = settings;
   const bytes = Buffer.from(file);
   const chunks = Array.from({ length: Math.ceil(bytes.length / chunkBytes) }, (_, i) =>
@@ -56,12 +53,8 @@ async function imported(
   );
   const codec = await openRowCodec(flags);
   const notes: string[] = [];
-  const input = await openImportInput(
-    { name: 'f', chunks: Readable.from(chunks) },
-    flags,
-    codec,
-    csv,
-    (text) => notes.push(text),
+  const input = await openImportInput({ name: 'f', chunks: Readable.from(chunks) }, flags, codec, csv, (text) =>
+    notes.push(text),
   );
   const { from } = await importLines(store, input.lines, {
     ...input.options,
@@ -81,10 +74,7 @@ async function imported(
 
 const BY_ID = { keyColumns: ['id'] };
 const PLAIN = 'id,größe,note\n007,1e5,"a ""b""\nc"\n2,5" disk,€ 3\n';
-const ROWS = [
-  '007 {"id":"007","größe":"1e5","note":"a \\"b\\"\\nc"}',
-  '2 {"id":"2","größe":"5\\" disk","note":"€ 3"}',
-];
+const ROWS = ['007 {"id":"007","größe":"1e5","note":"a \\"b\\"\\nc"}', '2 {"id":"2","größe":"5\\" disk","note":"€ 3"}'];
 const withEnds = (end: string): string => PLAIN.replaceAll(/\n(?!c)/g, end);
 
 it.each<[string, string | Buffer]>([
@@ -111,9 +101,7 @@ it.each<[string, string | Buffer]>([
 });
 
 it('finds the delimiter by the key column, and never mistakes a row for the header', async () => {
-  expect((await imported('ID;price, net, EUR\n1;2,5\n', BY_ID)).rows).toEqual([
-    '1 {"ID":"1","price, net, EUR":"2,5"}',
-  ]);
+  expect((await imported('ID;price, net, EUR\n1;2,5\n', BY_ID)).rows).toEqual(['1 {"ID":"1","price, net, EUR":"2,5"}']);
   await expect(imported('id,item\n1,key\n2,door\n', {})).rejects.toThrow(
     'no header has the key column "key"; line 1 has "id", "item"',
   );
@@ -128,11 +116,12 @@ it('keeps the header if a later line only looks like a wider one', async () => {
 });
 
 it('keeps the header if the cells below it are lists that name the key column', async () => {
-  for (const padding of ['', ',,'])
+  for (const padding of ['', ',,']) {
     expect((await imported(`id,n${padding}\na,x|id|y\nb,1|2|3\n`, BY_ID)).rows).toEqual([
       'a {"id":"a","n":"x|id|y"}',
       'b {"id":"b","n":"1|2|3"}',
     ]);
+  }
   expect((await imported('ID\nid;n\na;1\n', BY_ID)).rows).toEqual(['a {"id":"a","n":"1"}']);
 });
 
@@ -148,9 +137,7 @@ it('keeps a first row that has the name of the key column as a cell', async () =
 });
 
 it('names the index columns of pandas and R, and takes them as keys', async () => {
-  expect((await imported('"","id"\n"1","a"\n', BY_ID)).rows).toEqual([
-    'a {"column1":"1","id":"a"}',
-  ]);
+  expect((await imported('"","id"\n"1","a"\n', BY_ID)).rows).toEqual(['a {"column1":"1","id":"a"}']);
   expect((await imported(',,column1\nx,y,z\n', { keyColumns: ['column2'] })).rows).toEqual([
     'y {"column1_":"x","column2":"y","column1":"z"}',
   ]);
@@ -164,13 +151,8 @@ it('takes the keys of plain JSON objects from their fields', async () => {
     '9007199254740993 {"id":9007199254740993,"n":1.50}',
     'a {"n":"x","id":"a"}',
   ]);
-  expect((await imported(file, { keyFields, valueField: 'n' })).rows).toEqual([
-    '9007199254740993 1.50',
-    'a x',
-  ]);
-  expect((await imported('{"key":"a","value":1}', { keyFields: ['key'] })).rows).toEqual([
-    'a {"key":"a","value":1}',
-  ]);
+  expect((await imported(file, { keyFields, valueField: 'n' })).rows).toEqual(['9007199254740993 1.50', 'a x']);
+  expect((await imported('{"key":"a","value":1}', { keyFields: ['key'] })).rows).toEqual(['a {"key":"a","value":1}']);
   const flags = { 'key-encoding': 'ordered', 'value-encoding': 'msgpack' } as const;
   expect((await imported('{"id":7,"n":"x"}', { keyFields: ['n', 'id'] }, { flags })).rows).toEqual([
     '["x",7] {"id":7,"n":"x"}',
@@ -204,9 +186,7 @@ it('never cuts a cell at a decimal comma', async () => {
 
 it('warns of a guessed charset, accepts a named one, and refuses a mixture', async () => {
   const cyrillic = Buffer.from('key,value\na,\xe4\xe0\n', 'latin1');
-  expect((await imported(cyrillic, {})).notes).toEqual([
-    expect.stringContaining('line 2 is not UTF-8'),
-  ]);
+  expect((await imported(cyrillic, {})).notes).toEqual([expect.stringContaining('line 2 is not UTF-8')]);
   expect(await imported(cyrillic, { charset: 'windows-1251' })).toMatchObject({
     rows: ['a да'],
     notes: [],
@@ -214,14 +194,10 @@ it('warns of a guessed charset, accepts a named one, and refuses a mixture', asy
   await expect(imported(Buffer.concat([cyrillic, Buffer.from('b,é')]), {})).rejects.toThrow(
     'line 3 of f: it is UTF-8, but line 2 is not',
   );
-  await expect(imported(cyrillic, { charset: 'utf8' })).rejects.toThrow(
-    'line 2 of f: it is not valid UTF-8',
-  );
+  await expect(imported(cyrillic, { charset: 'utf8' })).rejects.toThrow('line 2 of f: it is not valid UTF-8');
   await expect(imported(cyrillic, { charset: 'nope' })).rejects.toThrow('there is no charset');
   const halved = Buffer.from('key,value\na,1\nb,\ud800x\n', 'utf16le');
-  await expect(imported(halved, {}, { chunkBytes: 100 })).rejects.toThrow(
-    'line 3 of f: it is not valid utf-16le',
-  );
+  await expect(imported(halved, {}, { chunkBytes: 100 })).rejects.toThrow('line 3 of f: it is not valid utf-16le');
   await expect(imported('PK\x03\x04....', {})).rejects.toThrow('it is a workbook');
 });
 
@@ -238,22 +214,17 @@ it('gives columns their types, and makes tuples of key columns', async () => {
     'value-encoding': 'msgpack',
   } as const;
   const file = 'id;n;price;ok;tags\n007;10;-4,50;TRUE;[1, 2]\n007;9;;no;\n';
-  expect(
-    (await imported(file, { keyColumns: ['id', 'n'], types, decimal: 'comma' }, { flags })).rows,
-  ).toEqual([
+  expect((await imported(file, { keyColumns: ['id', 'n'], types, decimal: 'comma' }, { flags })).rows).toEqual([
     '["007",10] {"id":"007","n":10,"price":-4.5,"ok":true,"tags":[1,2]}',
     '["007",9] {"id":"007","n":9,"price":null,"ok":false,"tags":null}',
   ]);
   await expect(imported(file, { keyColumns: ['id', 'n'] })).rejects.toThrow('several key columns');
-  await expect(imported(file, { ...BY_ID, valueColumn: 'prize' })).rejects.toThrow(
-    'it has no column "prize"',
-  );
-  await expect(imported('id,a,a\n', BY_ID)).rejects.toThrow(
-    'line 1 of f: it has the column "a" twice',
-  );
-  expect(
-    (await imported('Key,Value,expires_at\na,007,\nb,x,100000000000\nc,y,9000000000000', {})).rows,
-  ).toEqual(['a 007', 'c y']);
+  await expect(imported(file, { ...BY_ID, valueColumn: 'prize' })).rejects.toThrow('it has no column "prize"');
+  await expect(imported('id,a,a\n', BY_ID)).rejects.toThrow('line 1 of f: it has the column "a" twice');
+  expect((await imported('Key,Value,expires_at\na,007,\nb,x,100000000000\nc,y,9000000000000', {})).rows).toEqual([
+    'a 007',
+    'c y',
+  ]);
 });
 
 it('names the line on which each bad record begins', async () => {
@@ -316,9 +287,7 @@ it('refuses a header with too many columns', async () => {
 it('does not resume the import of the same file into another collection', async () => {
   const store = new MapStore();
   const file = '{"key":"a","value":"1"}\nbad\n';
-  await expect(imported(file, undefined, { store, flags: { collection: ['x'] } })).rejects.toThrow(
-    'line 2',
-  );
+  await expect(imported(file, undefined, { store, flags: { collection: ['x'] } })).rejects.toThrow('line 2');
   await imported(file, undefined, { store, flags: { collection: ['y'] }, isSkippingBad: true });
   expect([...store.rows.keys()]).toEqual(['\xff\xffx\xffa', '\xff\xffy\xffa']);
 });
@@ -340,8 +309,7 @@ it('applies the limit of a key to its stored bytes, not to its JSON', async () =
 });
 
 it('accepts objects as values, with all their digits, and any JSON under an encoding', async () => {
-  const object =
-    '{"value": {"b": 12345678901234567890, "1": ["x }\\"", {"value": 1.0}]}, "key": "a"}';
+  const object = '{"value": {"b": 12345678901234567890, "1": ["x }\\"", {"value": 1.0}]}, "key": "a"}';
   expect((await imported(object, undefined)).rows).toEqual([
     'a {"b":12345678901234567890,"1":["x }\\"",{"value":1.0}]}',
   ]);

@@ -1,4 +1,5 @@
 /** The sample recognizes ordered keys and msgpack objects, and mistakes no text or binary collection for them. */
+
 import { expect, it } from 'vitest';
 import { NokvError } from '../../../src/base/errors.js';
 import { Prng } from '../../../src/base/prng.js';
@@ -6,10 +7,7 @@ import { encodeMsgpack } from '../../../src/encoding/msgpack.js';
 import { encodeOrdered } from '../../../src/encoding/ordered.js';
 import { prefixOfPath } from '../../../src/transfer/app-data/collections.js';
 import { EncodingGuard } from '../../../src/transfer/app-data/encoding-guard.js';
-import {
-  sampleEncodings,
-  type SampleSource,
-} from '../../../src/transfer/app-data/encoding-sample.js';
+import { sampleEncodings, type SampleSource } from '../../../src/transfer/app-data/encoding-sample.js';
 
 type Make = (i: number) => Uint8Array | string;
 const PREFIX = prefixOfPath(['c']);
@@ -45,9 +43,7 @@ function kindsOf(random: Prng): Record<string, Make> {
     return buffer;
   };
   const word = (first: number, letters: number): string =>
-    String.fromCodePoint(
-      ...[...bytes(1 + random.below(8))].map((byte) => first + (byte % letters)),
-    );
+    String.fromCodePoint(...[...bytes(1 + random.below(8))].map((byte) => first + (byte % letters)));
   const start = random.below(2 ** random.below(32));
   const bigEndian = (number: number, length: number): Buffer =>
     Buffer.from(number.toString(16).padStart(2 * length, '0'), 'hex');
@@ -98,13 +94,7 @@ it.each<[string, number, Make, Make, string]>([
   ['five numbers', 5, encodeOrdered, String, '- -'],
   ['one number with an object', 1, () => encodeOrdered(1), object, 'ordered msgpack'],
   ['text keys with objects', 40, String, object, '- msgpack'],
-  [
-    'an empty object among others',
-    3,
-    String,
-    (i) => (i > 0 ? object(i) : encodeMsgpack({})),
-    '- msgpack',
-  ],
+  ['an empty object among others', 3, String, (i) => (i > 0 ? object(i) : encodeMsgpack({})), '- msgpack'],
   [
     'objects under the first of two prefixes',
     60,

@@ -1,10 +1,10 @@
 /** Tests which differences between a file and a collection get a warning. The tests of the commands apply the fixes. */
+
 import { expect, it } from 'vitest';
 import type { IndexInfo } from '../../../src/indexes/types.js';
 import { type Comparison, rowDifferences } from '../../../src/transfer/app-data/row-differences.js';
 
-const rows = (...values: object[]) =>
-  values.map((value) => ({ key: 'a', value: { id: 'a', ...value } }));
+const rows = (...values: object[]) => values.map((value) => ({ key: 'a', value: { id: 'a', ...value } }));
 const keyed = (key: unknown, value: unknown = {}) => [{ key, value }];
 const indexOn = (field: string, more: Partial<IndexInfo> = {}) => [
   { name: 'by', fields: [field], unique: false, state: 'ready', ...more } as IndexInfo,
@@ -19,17 +19,9 @@ it.each<[string, Partial<Comparison>, ...string[]]>([
     { file: rows({}), stored: rows({ b: null }, { c: undefined }) },
     'column "b", so the rows that it replaces lose',
   ],
-  [
-    'one of two spellings',
-    { file: rows({ a: 1 }), stored: rows({ a: 1, A: 1 }) },
-    'lacks the column "A"',
-  ],
+  ['one of two spellings', { file: rows({ a: 1 }), stored: rows({ a: 1, A: 1 }) }, 'lacks the column "A"'],
   ['a column without cells', { file: rows({}), stored: rows({ b: 1 }), columns: ['id', 'b'] }],
-  [
-    'a column with dots',
-    { file: rows({ 'a.b': 1 }), stored: rows({ a: { b: 1 } }) },
-    'lacks the column "a"',
-  ],
+  ['a column with dots', { file: rows({ 'a.b': 1 }), stored: rows({ a: { b: 1 } }) }, 'lacks the column "a"'],
   ['an optional field in JSON', { file: rows({}), stored: rows({ b: 1 }, {}), csv: undefined }],
   [
     'a field of a replaced row in JSON',
@@ -76,10 +68,7 @@ it.each<[string, Partial<Comparison>, ...string[]]>([
     'a=date',
     '--omit-empty',
   ],
-  [
-    'a field with several types',
-    { file: rows({ a: 1 }, { a: null }), stored: rows({ a: 'x' }, { a: 2 }) },
-  ],
+  ['a field with several types', { file: rows({ a: 1 }, { a: null }), stored: rows({ a: 'x' }, { a: 2 }) }],
   ['two fields that differ in case', { file: rows({ a: 1, A: 1 }), stored: rows({ a: 1 }) }],
   [
     'a name that an earlier import has stored',
@@ -134,34 +123,20 @@ it.each<[string, Partial<Comparison>, ...string[]]>([
     { file: rows({ a: '' }), indexes: indexOn('a', { unique: true }) },
     '--empty-as-null',
   ],
-  [
-    'an empty cell like the stored ones',
-    { file: rows({ a: '' }), stored: rows({ a: '' }, { a: null }) },
-  ],
+  ['an empty cell like the stored ones', { file: rows({ a: '' }), stored: rows({ a: '' }, { a: null }) }],
   [
     'a day for a JSON date',
     { file: rows({ a: '2026-01-31' }), stored: rows({ a: ISO }), flags: JSON_VALUES },
     'a=date',
   ],
-  [
-    'a JSON date for text',
-    { file: rows({ a: ISO }), stored: rows({ a: 'x' }), flags: JSON_VALUES },
-  ],
+  ['a JSON date for text', { file: rows({ a: ISO }), stored: rows({ a: 'x' }), flags: JSON_VALUES }],
   [
     'text for a date in JSON Lines',
     { file: rows({ a: ISO }), stored: rows({ a: new Date(0) }), csv: undefined },
     'like {"$date"',
   ],
-  [
-    'a key whose field has another type',
-    { file: rows({}), stored: rows({ id: 1 }) },
-    'copy the column',
-  ],
-  [
-    'a single key for a tuple',
-    { file: keyed('a'), stored: keyed(['a', 1]) },
-    'one --key-column for each part',
-  ],
+  ['a key whose field has another type', { file: rows({}), stored: rows({ id: 1 }) }, 'copy the column'],
+  ['a single key for a tuple', { file: keyed('a'), stored: keyed(['a', 1]) }, 'one --key-column for each part'],
   [
     'a part of a tuple',
     { file: keyed(['a', '1']), stored: keyed(['a', 1]), csv: { keyColumns: ['id', 'n'] } },

@@ -1,14 +1,11 @@
 /** Tests that a merge keeps the bytes of the fields that it does not replace, and the rules of a deep merge. */
+
 import { expect, it } from 'vitest';
 import { NokvError } from '../../../src/base/errors.js';
 import { encodeMsgpack } from '../../../src/encoding/msgpack.js';
 import { droppedPaths, MERGE_DEPTH_MAX } from '../../../src/transfer/app-data/field-paths.js';
 import { RowFields } from '../../../src/transfer/app-data/row-fields.js';
-import {
-  type MergedRow,
-  type MergeRules,
-  RowMerger,
-} from '../../../src/transfer/app-data/row-merger.js';
+import { type MergedRow, type MergeRules, RowMerger } from '../../../src/transfer/app-data/row-merger.js';
 
 function mergerOf(encoding: 'json' | 'msgpack', rules?: MergeRules) {
   const merger = new RowMerger(new RowFields(encoding), rules);
@@ -26,13 +23,9 @@ const packed = (value: unknown): Buffer => Buffer.from(encodeMsgpack(value));
 const text = (value: string): Buffer => Buffer.from(value);
 
 it('keeps the digits, the order and the unusual names of JSON', () => {
-  const stored = text(
-    '{ "id": 12345678901234567890, "2": 4.50, "__proto__": {"a": "}"}, "n\\u0061me": "Old" }',
-  );
+  const stored = text('{ "id": 12345678901234567890, "2": 4.50, "__proto__": {"a": "}"}, "n\\u0061me": "Old" }');
   expect(json.merged(stored, text('{"name":{"first":"Ada"},"1":null}'))).toEqual(
-    text(
-      '{"id":12345678901234567890,"2":4.50,"__proto__":{"a":"}"},"name":{"first":"Ada"},"1":null}',
-    ),
+    text('{"id":12345678901234567890,"2":4.50,"__proto__":{"a":"}"},"name":{"first":"Ada"},"1":null}'),
   );
 });
 
@@ -45,13 +38,8 @@ it.each([0, 15, 16, 65_536])('stores a row with %i more fields as the library wo
     at: new Date(1),
   };
   const more = Object.fromEntries(Array.from({ length: count }, (_, i) => [`f${i}`, i]));
-  const merged = msgpack.merged(
-    packed({ name: 'Old', ...kept, ...more }),
-    packed({ name: 'Ada', age: 36 }),
-  );
-  expect(packed({ name: 'Ada', ...kept, ...more, age: 36 }).equals(merged as Uint8Array)).toBe(
-    true,
-  );
+  const merged = msgpack.merged(packed({ name: 'Old', ...kept, ...more }), packed({ name: 'Ada', age: 36 }));
+  expect(packed({ name: 'Ada', ...kept, ...more, age: 36 }).equals(merged as Uint8Array)).toBe(true);
 });
 
 it('keeps the MessagePack types that other languages write', () => {
@@ -67,20 +55,18 @@ it('refuses a value that is not an object, on either side', () => {
     expect(json.merged(bad, text('{}'))).toMatchObject({ code: 'NOKV_INVALID' });
     expect(json.merged(undefined, bad)).toMatchObject({ code: 'NOKV_INVALID' });
   }
-  for (const bad of [
-    packed(new Map()),
-    packed(new Date(0)),
-    packed([]),
-    packed({ a: 1 }).subarray(0, 3),
-  ])
+  for (const bad of [packed(new Map()), packed(new Date(0)), packed([]), packed({ a: 1 }).subarray(0, 3)]) {
     expect(msgpack.merged(bad, packed({}))).toMatchObject({ code: 'NOKV_INVALID' });
+  }
 });
 
 it('tells whether a row still has the fields of a line, and which fields it would lose', () => {
   const stored = packed({ a: 1, b: null, c: undefined });
-  expect(
-    [{ a: 1 }, { a: 2 }, { d: 1 }].map((given) => msgpack.includes(stored, packed(given))),
-  ).toEqual([true, false, false]);
+  expect([{ a: 1 }, { a: 2 }, { d: 1 }].map((given) => msgpack.includes(stored, packed(given)))).toEqual([
+    true,
+    false,
+    false,
+  ]);
   expect(new RowFields('msgpack').erased(stored, packed({ a: 2 }))).toEqual(['b']);
 });
 
@@ -96,28 +82,13 @@ it.each<[string, object | undefined, object, object]>([
   ['null', { a: { b: 1 } }, { a: null }, { a: null }],
   ['an object over an array', { a: [1] }, { a: { b: 1 } }, { a: { b: 1 } }],
   ['a path', { a: { b: 1, c: 2 } }, { 'a.b': 9 }, { a: { b: 9, c: 2 } }],
-  [
-    'a path to an object',
-    { a: { b: { c: 1 } } },
-    { 'a.b': { d: 2 } },
-    { a: { b: { c: 1, d: 2 } } },
-  ],
-  [
-    'a path without parents',
-    { a: null },
-    { 'a.b': 1, 'c.d.e': 2 },
-    { a: { b: 1 }, c: { d: { e: 2 } } },
-  ],
+  ['a path to an object', { a: { b: { c: 1 } } }, { 'a.b': { d: 2 } }, { a: { b: { c: 1, d: 2 } } }],
+  ['a path without parents', { a: null }, { 'a.b': 1, 'c.d.e': 2 }, { a: { b: 1 }, c: { d: { e: 2 } } }],
   ['paths in a new row', undefined, { 'a.b': 1, 'a.c': 2 }, { a: { b: 1, c: 2 } }],
   ['an object and a path into it', {}, { a: { b: 1 }, 'a.c': 2 }, { a: { b: 1, c: 2 } }],
   ['a field that is given twice', {}, { a: { b: 1 }, 'a.b': 2 }, { a: { b: 2 } }],
   ['null and a path into it', {}, { a: null, 'a.b': 2 }, { a: { b: 2 } }],
-  [
-    'a field with dots in its name',
-    { a: { b: 1 }, 'a.b': 2 },
-    { 'a.b': 9 },
-    { a: { b: 1 }, 'a.b': 9 },
-  ],
+  ['a field with dots in its name', { a: { b: 1 }, 'a.b': 2 }, { 'a.b': 9 }, { a: { b: 1 }, 'a.b': 9 }],
   ['such fields on a path', { 'a.b': { 'c.d': 1 } }, { 'a.b.c.d': 9 }, { 'a.b': { 'c.d': 9 } }],
   ['dots within a given object', { a: {} }, { a: { 'b.c': 1 } }, { a: { 'b.c': 1 } }],
   [
@@ -139,13 +110,13 @@ it.each<[string, object | undefined, object, object]>([
 });
 
 it('a deep merge keeps nested digits and types, and replaces dates, maps and sets', () => {
-  expect(
-    deepJson.merged(text('{"a":{"id":12345678901234567890,"p":4.50}}'), text('{"a.q":1.0}')),
-  ).toEqual(text('{"a":{"id":12345678901234567890,"p":4.50,"q":1.0}}'));
+  expect(deepJson.merged(text('{"a":{"id":12345678901234567890,"p":4.50}}'), text('{"a.q":1.0}'))).toEqual(
+    text('{"a":{"id":12345678901234567890,"p":4.50,"q":1.0}}'),
+  );
   const typed = (n: number) => ({ at: new Date(n), map: new Map([[n, n]]), set: new Set([n]) });
-  expect(
-    deepMsgpack.merged(packed({ a: { n: 7n, ...typed(1) } }), packed({ a: typed(2) })),
-  ).toEqual(packed({ a: { n: 7n, ...typed(2) } }));
+  expect(deepMsgpack.merged(packed({ a: { n: 7n, ...typed(1) } }), packed({ a: typed(2) }))).toEqual(
+    packed({ a: { n: 7n, ...typed(2) } }),
+  );
 });
 
 it('a deep merge treats __proto__ as an ordinary name, which only MessagePack cannot store', () => {
@@ -162,28 +133,20 @@ it('a deep merge treats __proto__ as an ordinary name, which only MessagePack ca
 it('a deep merge refuses what would lose data, and excessive depth', () => {
   const reasonOf = (stored: Uint8Array, given: object): string =>
     (deepMsgpack.merged(stored, packed(given)) as NokvError).message;
-  for (const a of ['text', 0, [1], new Date(0), new Map()])
+  for (const a of ['text', 0, [1], new Date(0), new Map()]) {
     expect(reasonOf(packed({ a }), { 'a.0': 1 })).toContain('"a", which is not an object');
-  expect(reasonOf(packed({ a: { b: new Map([['c', 1]]) } }), { a: { b: { d: 2 } } })).toContain(
-    '"a.b" is a map',
-  );
+  }
+  expect(reasonOf(packed({ a: { b: new Map([['c', 1]]) } }), { a: { b: { d: 2 } } })).toContain('"a.b" is a map');
   // The field a is a record of msgpackr instead of a map.
-  expect(reasonOf(Buffer.from('81a161d4724091a17801', 'hex'), { a: { y: 1 } })).toContain(
-    'would change',
-  );
+  expect(reasonOf(Buffer.from('81a161d4724091a17801', 'hex'), { a: { y: 1 } })).toContain('would change');
   let nested = {};
   for (let i = 0; i <= MERGE_DEPTH_MAX; i++) nested = { a: nested };
   expect(reasonOf(packed(nested), nested)).toContain('levels deep');
-  expect(reasonOf(packed({}), { [`${'a.'.repeat(MERGE_DEPTH_MAX)}a`]: 1 })).toContain(
-    'levels deep',
-  );
+  expect(reasonOf(packed({}), { [`${'a.'.repeat(MERGE_DEPTH_MAX)}a`]: 1 })).toContain('levels deep');
 });
 
 it('finds the nested fields that a shallow merge drops', () => {
   const stored = packed({ a: { b: 1, c: { d: 1, e: 1 }, f: undefined }, g: { h: 1 } });
   const { changes } = msgpack.merge(stored, packed({ a: { c: { d: 2 } }, g: null })) as MergedRow;
-  expect(changes.flatMap(({ path, before, after }) => droppedPaths(path, before, after))).toEqual([
-    'a.b',
-    'a.c.e',
-  ]);
+  expect(changes.flatMap(({ path, before, after }) => droppedPaths(path, before, after))).toEqual(['a.b', 'a.c.e']);
 });

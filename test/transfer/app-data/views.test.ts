@@ -1,18 +1,16 @@
 /** The views of the command line agree with the library and with the Redis gateway. */
+
 import { expect, it } from 'vitest';
-import { formatText, parseBound, parseText } from '../../../src/cli/format/key-format.js';
 import { NokvError } from '../../../src/base/errors.js';
+import { formatText, parseBound, parseText } from '../../../src/cli/format/key-format.js';
 import { decodeMsgpack, encodeMsgpack } from '../../../src/encoding/msgpack.js';
 import type { ShownRange, ViewFlags } from '../../../src/transfer/app-data/app-view.js';
-import {
-  collectionNotes,
-  exportOmissions,
-} from '../../../src/transfer/app-data/collection-notes.js';
+import { collectionNotes, exportOmissions } from '../../../src/transfer/app-data/collection-notes.js';
 import { listCollections, prefixOfPath } from '../../../src/transfer/app-data/collections.js';
 import { openAppView, openRowCodec } from '../../../src/transfer/app-data/open-view.js';
 import { formatTaggedJson, parseTaggedJson } from '../../../src/transfer/app-data/tagged-json.js';
-import { DbRows } from '../../../src/transfer/rows/db-rows.js';
 import { encodeListedRow } from '../../../src/transfer/lines/row-line.js';
+import { DbRows } from '../../../src/transfer/rows/db-rows.js';
 import { serve } from '../../redis/backend/embedded/backend-fixture.js';
 import { run } from '../../redis/keyspace/keyspace-fixture.js';
 
@@ -20,8 +18,9 @@ const bytes = (text: string): Buffer => Buffer.from(text);
 
 async function listed(rows: DbRows, flags: ViewFlags, range: ShownRange = {}): Promise<string[]> {
   const lines: string[] = [];
-  for await (const page of (await openAppView(flags)).scan(rows, range))
+  for await (const page of (await openAppView(flags)).scan(rows, range)) {
     lines.push(...page.map((row) => encodeListedRow(row, range.keysOnly === true)));
+  }
   return lines;
 }
 
@@ -35,9 +34,7 @@ it('writes every MessagePack value as JSON that reads back', () => {
   };
   const stored = Buffer.from(encodeMsgpack(value));
   const json = formatTaggedJson(decodeMsgpack(stored));
-  expect(json).toContain(
-    '{"$date":"1970-01-01T00:00:00.005Z"},{"$bigint":"9223372036854775808"},{"$bytes":"AP8="}',
-  );
+  expect(json).toContain('{"$date":"1970-01-01T00:00:00.005Z"},{"$bigint":"9223372036854775808"},{"$bytes":"AP8="}');
   expect(Buffer.from(encodeMsgpack(parseTaggedJson(json)))).toEqual(stored);
 });
 
@@ -74,11 +71,9 @@ it('keeps a view within its collection, and names a row that it cannot decode', 
   const flags = { 'key-encoding': 'ordered', 'value-encoding': 'json' } as const;
   for (const collection of [[], ['a'], ['a', 'b'], ['ab']]) {
     const codec = await openRowCodec({ ...flags, collection });
-    for (const key of ['["x",10]', '["x",9]', '["xy",1]'].map(bytes))
-      await rows.put(
-        codec.storedKey(key),
-        codec.storedValue(bytes(JSON.stringify(collection, null, 1)), key),
-      );
+    for (const key of ['["x",10]', '["x",9]', '["xy",1]'].map(bytes)) {
+      await rows.put(codec.storedKey(key), codec.storedValue(bytes(JSON.stringify(collection, null, 1)), key));
+    }
   }
   expect(await listed(rows, flags)).toHaveLength(3);
   expect(await listed(rows, { ...flags, collection: ['a'] }, { prefix: bytes('["x"]') })).toEqual([
@@ -91,12 +86,8 @@ it('keeps a view within its collection, and names a row that it cannot decode', 
   });
   const invalid = { code: 'NOKV_INVALID' };
   await expect(listed(rows, { collection: [''] })).rejects.toMatchObject(invalid);
-  await expect(
-    listed(rows, { collection: ['a'] }, { gte: new Uint8Array(65_535) }),
-  ).rejects.toMatchObject(invalid);
-  await expect(
-    listed(rows, { 'key-encoding': 'json' }, { prefix: bytes('1') }),
-  ).rejects.toMatchObject(invalid);
+  await expect(listed(rows, { collection: ['a'] }, { gte: new Uint8Array(65_535) })).rejects.toMatchObject(invalid);
+  await expect(listed(rows, { 'key-encoding': 'json' }, { prefix: bytes('1') })).rejects.toMatchObject(invalid);
   await expect(listed(rows, { redis: true, collection: ['a'] })).rejects.toMatchObject(invalid);
 });
 
@@ -106,9 +97,9 @@ it('lists collections, and names the rows that an encoding leaves out', async ()
   await rows.put(bytes('top'), bytes('1'));
   expect(await exportOmissions(rows, json, {})).toEqual({ warnings: [], fields: {} });
   const paths = [['a'], ['a', 'b'], ['a', 'b', 'c'], ['ab'], ['b'], ['x', 'y'], ['é']];
-  for (const path of paths)
-    for (const key of ['1', '2'])
-      await rows.put(Buffer.concat([prefixOfPath(path), bytes(key)]), bytes('text'));
+  for (const path of paths) {
+    for (const key of ['1', '2']) await rows.put(Buffer.concat([prefixOfPath(path), bytes(key)]), bytes('text'));
+  }
   const strays = [[], [0x61], [0x62, 0xfe], [...bytes('n'.repeat(2000)), 0xff], [0xff]];
   for (const rest of strays) await rows.put(Uint8Array.of(0xff, 0xff, ...rest), bytes('2'));
   expect(await listCollections(rows, 'default', new AbortController().signal)).toEqual(
@@ -156,8 +147,9 @@ it('shows Redis keys of every type, packed or in rows, without the internal rows
     'SET t text',
     'XADD x 1-2 f v',
     'ZADD z 1.5 a inf b',
-  ])
+  ]) {
     await run(backend, 0, ...(command.split(' ') as [string]));
+  }
   await run(backend, 0, 'SET', '', 'empty');
   await run(backend, 3, 'HSET', 'h', ...many.flatMap((name) => [name, name]));
   await run(backend, 3, 'RPUSH', 'l', ...many);
@@ -173,25 +165,19 @@ it('shows Redis keys of every type, packed or in rows, without the internal rows
     '{"key":"z","type":"zset","value":[{"member":"a","score":1.5},{"member":"b","score":{"$number":"Infinity"}}]}',
   ];
   expect(await listed(rows, { redis: true })).toEqual(all);
-  expect(await listed(rows, { redis: true }, { reverse: true, lt: bytes('s') })).toEqual(
-    all.slice(0, 3).reverse(),
-  );
-  expect(
-    await listed(rows, { 'redis-db': 3 }, { keysOnly: true, gte: bytes('i'), limit: 2 }),
-  ).toEqual(['{"key":"l"}', '{"key":"r"}']);
-  const values = (await listed(rows, { 'redis-db': 3 })).map(
-    (line) => (JSON.parse(line) as { value: unknown }).value,
-  );
+  expect(await listed(rows, { redis: true }, { reverse: true, lt: bytes('s') })).toEqual(all.slice(0, 3).reverse());
+  expect(await listed(rows, { 'redis-db': 3 }, { keysOnly: true, gte: bytes('i'), limit: 2 })).toEqual([
+    '{"key":"l"}',
+    '{"key":"r"}',
+  ]);
+  const values = (await listed(rows, { 'redis-db': 3 })).map((line) => (JSON.parse(line) as { value: unknown }).value);
   expect(values).toEqual([
     Object.fromEntries(many.map((name) => [name, name])),
     many,
     `${'\0'.repeat(70_000)}x`,
     many.map((member, score) => ({ member, score })),
   ]);
-  await db.deleteRange(
-    Buffer.from('\xff\xff\xffredise', 'latin1'),
-    Buffer.from('\xff\xff\xffredisf', 'latin1'),
-  );
+  await db.deleteRange(Buffer.from('\xff\xff\xffredise', 'latin1'), Buffer.from('\xff\xff\xffredisf', 'latin1'));
   await expect(listed(rows, { 'redis-db': 3 })).rejects.toThrow(
     'Cannot show the Redis hash h: a row of this collection is missing',
   );

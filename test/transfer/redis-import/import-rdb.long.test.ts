@@ -1,4 +1,5 @@
 /** Imports of RDB files, into a database and into a cluster. */
+
 import { beforeAll, describe, expect, it } from 'vitest';
 import type { Backend } from '../../../src/redis/backend.js';
 import { FIELD_DUE_ROWS } from '../../../src/redis/keyspace/row-keys.js';
@@ -9,16 +10,10 @@ import {
   surveyRdb,
   writeRdb,
 } from '../../../src/transfer/redis-import/import-rdb.js';
-import {
-  type Ask,
-  askBackend,
-  bytesOf,
-  contentsOf,
-  fillSample,
-} from '../../redis/rdb/sample-data.js';
 import { OneNodeCluster } from '../../redis/backend/cluster/cluster-fixture.js';
 import { killAndServe, serve } from '../../redis/backend/embedded/backend-fixture.js';
 import { countRows } from '../../redis/keyspace/keyspace-fixture.js';
+import { type Ask, askBackend, bytesOf, contentsOf, fillSample } from '../../redis/rdb/sample-data.js';
 
 function fileOf(...records: Buffer[]): Buffer {
   const bytes = Buffer.concat([Buffer.from('REDIS0012'), ...records, Buffer.of(0xff)]);
@@ -62,12 +57,7 @@ async function importFile(backend: Backend, file: Buffer, settings: Settings = {
     onUnsupported: ({ key }, what) => leftOut.push(`${String(key)}: ${what}`),
     onExtra: (what) => leftOut.push(what),
   };
-  const survey = await surveyForTarget(
-    backend,
-    sourceWith(),
-    await surveyRdb(sourceWith(), options),
-    options,
-  );
+  const survey = await surveyForTarget(backend, sourceWith(), await surveyRdb(sourceWith(), options), options);
   const counts = await writeRdb(backend, sourceWith(settings.nearEnd), survey, {
     ...pass,
     keepsExisting,
@@ -201,8 +191,7 @@ describe('collections larger than a batch', () => {
     await source('HSET', 'h', ...names.flatMap((name) => [name, 1]));
     await source('HPEXPIREAT', 'h', 2 ** 42, 'FIELDS', 2, 'f0', 'f4499');
     const dueRows: number[] = [];
-    const count = async (): Promise<unknown> =>
-      dueRows.push(await countRows(backend, FIELD_DUE_ROWS));
+    const count = async (): Promise<unknown> => dueRows.push(await countRows(backend, FIELD_DUE_ROWS));
     await importFile(backend, fileOf(await recordOf(source, Buffer.from('h'))), { nearEnd: count });
     await count();
     expect(dueRows).toEqual([0, 1]);
@@ -228,13 +217,9 @@ describe('collections larger than a batch', () => {
   it('leave nothing after a failure, or when the database is flushed meanwhile', async () => {
     const { backend } = await serve();
     const ask = askBackend(backend);
-    await expect(
-      importFile(backend, list, { nearEnd: () => Promise.reject(new Error('cut')) }),
-    ).rejects.toThrow('cut');
+    await expect(importFile(backend, list, { nearEnd: () => Promise.reject(new Error('cut')) })).rejects.toThrow('cut');
     expect(await contentsOf(ask)).toEqual({});
-    await expect(importFile(backend, list, { nearEnd: () => ask('FLUSHDB') })).rejects.toThrow(
-      'temporary key',
-    );
+    await expect(importFile(backend, list, { nearEnd: () => ask('FLUSHDB') })).rejects.toThrow('temporary key');
     expect(await contentsOf(ask)).toEqual({});
   });
 

@@ -1,4 +1,5 @@
 /** Append-only files, replayed into a scratch database and imported from there. */
+
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
@@ -115,11 +116,9 @@ it('finds the files of a manifest in order, and refuses a missing or foreign one
   expect(() => findAofFiles(fs, directory)).toThrow('no AOF manifest');
   const paths = ['the base', 'a.1.incr.aof'].map((name) => join(directory, name));
   for (const path of paths) writeFileSync(path, '');
-  expect(
-    pathsOf(
-      'file a.1.incr.aof seq 1 type i\nfile old seq 1 type h\nfile "the base" seq 2 type b\n',
-    ),
-  ).toEqual(paths);
+  expect(pathsOf('file a.1.incr.aof seq 1 type i\nfile old seq 1 type h\nfile "the base" seq 2 type b\n')).toEqual(
+    paths,
+  );
   expect(() => pathsOf('file lost seq 1 type i\n')).toThrow('lost is missing');
   expect(() => pathsOf('file ../other seq 1 type i\n')).toThrow('a line is invalid');
   expect(() => findAofFiles(fs, paths[1]!)).toThrow('only the latest writes');

@@ -1,7 +1,9 @@
 /**
- * The counters of the simulator's scenario `atomic` on real nodes, whose leaders are killed with SIGKILL. The clients increment them with
- * `add`, in batches and transactions across two regions, in transactions that read them, and with `ifVersion`.
+ * The counters of the simulator's scenario `atomic` on real nodes, whose leaders are killed with SIGKILL. The clients
+ * increment them with `add`, in batches and transactions across two regions, in transactions that read them, and with
+ * `ifVersion`.
  */
+
 import { connect } from '../../../../src/client/index.js';
 import { Counts } from '../../../../src/sim/counts.js';
 import { burst, Counters } from '../../../../src/sim/scenarios/atomic/counters.js';

@@ -1,4 +1,5 @@
 /** The chaos test: all workloads run while one fault follows another. */
+
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { DiskImages } from '../disk-images.js';
@@ -61,8 +62,7 @@ export function test(run: Run, settings: Settings): Promise<void> {
 function plantSkippedSyncs(home: string): () => void {
   const file = join(home, 'skip-log-syncs');
   const bug = join(import.meta.dirname, '..', 'skip-log-syncs.cjs');
-  process.env['NODE_OPTIONS'] =
-    `${process.env['NODE_OPTIONS'] ?? ''} --require ${JSON.stringify(bug)}`;
+  process.env['NODE_OPTIONS'] = `${process.env['NODE_OPTIONS'] ?? ''} --require ${JSON.stringify(bug)}`;
   process.env['SKIP_LOG_SYNCS_FILE'] = file;
   return () => writeFileSync(file, '');
 }

@@ -1,4 +1,5 @@
 /** Kills the leader of a cluster repeatedly, and measures the time from each kill to the next acknowledged write. */
+
 import { checkEqual, percentiles, range, type Run } from '../run.js';
 import { Testbed } from '../testbed.js';
 

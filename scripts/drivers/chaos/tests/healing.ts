@@ -1,4 +1,8 @@
-/** Each row of the healing table has a new cluster of three stores, one PD member and two regions, and one fault on store 1. */
+/**
+ * Each row of the healing table has a new cluster of three stores, one PD member and two regions, and one fault on
+ * store 1.
+ */
+
 import { fileURLToPath } from 'node:url';
 import { ClusterAdmin } from '../../../../src/client/admin/cluster-admin.js';
 import { observedRegions } from '../../../../src/client/admin/cluster-status.js';
@@ -72,25 +76,21 @@ export async function test(run: Run, settings: Settings): Promise<void> {
 
 async function setUp(bed: Testbed, fault: NodeFault, leader: number): Promise<Traffic> {
   const { cluster, run } = bed;
-  // The client learns the other stores from the victim, which so becomes its first choice for requests that any store can answer.
+  // The client learns the other stores from the victim, which so becomes its first choice for requests that any store
+  // can answer.
   const traffic = new Traffic(run, await bed.connect({ addresses: cluster.addresses.slice(0, 1) }));
   for (const page of range(PAGES)) await traffic.write(pageOf(page));
   await fault.prepare?.(cluster, cluster.stores[0]!);
   await untilHealthy(bed);
-  for (const { start } of await bed.regions())
+  for (const { start } of await bed.regions()) {
     await run.until(`store ${leader} leads`, () => bed.moveLeader(start, leader));
+  }
   traffic.start();
   await run.pause(WARM_UP_MS);
   return traffic;
 }
 
-async function measure(
-  bed: Testbed,
-  traffic: Traffic,
-  fault: NodeFault,
-  settings: Settings,
-  row: Row,
-): Promise<void> {
+async function measure(bed: Testbed, traffic: Traffic, fault: NodeFault, settings: Settings, row: Row): Promise<void> {
   const { cluster, run } = bed;
   const victim = cluster.stores[0]!;
   const struckMs = performance.now();
@@ -155,8 +155,9 @@ class Traffic {
   /** Stops the workers, and reads every acknowledged row back. Returns their number. */
   async verify(): Promise<number> {
     await this.#load.stop();
-    for (let at = 0; at < this.#acknowledged.length; at += PAGE_ROWS)
+    for (let at = 0; at < this.#acknowledged.length; at += PAGE_ROWS) {
       await this.#read(this.#acknowledged.slice(at, at + PAGE_ROWS));
+    }
     return this.#acknowledged.length;
   }
 
@@ -196,8 +197,8 @@ async function untilHealthy({ run, cluster }: Testbed, limitMs = 120_000): Promi
 }
 
 /**
- * Returns '' if no node has an alarm, and every region has three voters with equal digests. The digests read every row, so they also
- * make a follower notice a corrupt block without waiting for its scrub.
+ * Returns '' if no node has an alarm, and every region has three voters with equal digests. The digests read every row,
+ * so they also make a follower notice a corrupt block without waiting for its scrub.
  */
 async function replicaProblem(cluster: Cluster): Promise<string> {
   const statuses = await cluster.statuses(cluster.stores);
@@ -210,16 +211,13 @@ async function replicaProblem(cluster: Cluster): Promise<string> {
   const regions = observedRegions(statuses);
   for (const { regionId, best, replicas } of regions) {
     const voters = best.status.members.filter(
-      ({ role, peerId }) =>
-        role === 'voter' && replicas.some(({ status }) => status.peerId === peerId),
+      ({ role, peerId }) => role === 'voter' && replicas.some(({ status }) => status.peerId === peerId),
     );
     const active = best.status.progress.filter(({ isActive }) => isActive);
-    if (Math.min(voters.length, active.length) < REPLICAS)
-      return `region ${regionId} lacks a voter`;
+    if (Math.min(voters.length, active.length) < REPLICAS) return `region ${regionId} lacks a voter`;
   }
   const { replicas } = await new ClusterAdmin(cluster.stores.map(addressOf)).digest();
   const bad = replicas.find((one) => one.problem !== '' || one.difference !== undefined);
-  if (bad !== undefined)
-    return `region ${bad.region} on store ${bad.storeId}: ${bad.problem || 'its rows differ'}`;
+  if (bad !== undefined) return `region ${bad.region} on store ${bad.storeId}: ${bad.problem || 'its rows differ'}`;
   return replicas.length === REPLICAS * regions.length ? '' : 'a replica has no digest';
 }

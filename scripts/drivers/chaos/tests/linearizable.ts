@@ -1,4 +1,8 @@
-/** Clients read and write single keys while three stores are killed, frozen and partitioned. The history must be linearizable. */
+/**
+ * Clients read and write single keys while three stores are killed, frozen and partitioned. The history must be
+ * linearizable.
+ */
+
 import { History } from '../../../../src/sim/check/history.js';
 import type { RegisterCall } from '../../../../src/sim/check/register.js';
 import { injectFaults } from '../inject.js';
@@ -33,7 +37,8 @@ export function test(run: Run, { seconds }: { seconds: number }): Promise<void> 
       'store killed': async () => {
         await bed.restart(anyStore(), 'SIGKILL', 2000);
         if (run.random.chance(1, 2)) return true;
-        // The fault loop waits for a full recovery, so only this second kill can meet a store that is starting or catching up.
+        // The fault loop waits for a full recovery, so only this second kill can meet a store that is starting or
+        // catching up.
         await run.pause(run.random.below(1500));
         return bed.restart(anyStore(), 'SIGKILL', 0);
       },
@@ -54,13 +59,7 @@ export function test(run: Run, { seconds }: { seconds: number }): Promise<void> 
 }
 
 /** Makes one random call, and records it. No other call writes `value`. */
-async function callOnce(
-  load: Load,
-  client: Client,
-  history: History,
-  value: string,
-  random: Random,
-): Promise<void> {
+async function callOnce(load: Load, client: Client, history: History, value: string, random: Random): Promise<void> {
   const isHot = random.chance(1, 2);
   const key = isHot ? `hot${random.below(HOT_KEYS)}` : `cold${random.below(COLD_KEYS)}`;
   const choice = random.below(10);
@@ -68,9 +67,7 @@ async function callOnce(
   if (choice < 4) call = { kind: 'get', found: undefined };
   else if (choice < 8) call = { kind: 'set', value: choice === 7 ? undefined : value };
   const open = history.begin(client.name, key, call);
-  const outcome = await load.attempt('single keys', client, async () =>
-    open.done(await send(client.db, key, call)),
-  );
+  const outcome = await load.attempt('single keys', client, async () => open.done(await send(client.db, key, call)));
   if (outcome === 'none') open.dropped();
 }
 

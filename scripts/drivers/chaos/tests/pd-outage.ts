@@ -1,4 +1,8 @@
-/** Kills PD and keeps it down. No call on a single key may fail meanwhile. The bank may pause, but it must stay exact and then resume. */
+/**
+ * Kills PD and keeps it down. No call on a single key may fail meanwhile. The bank may pause, but it must stay exact
+ * and then resume.
+ */
+
 import { ACCOUNTS, startBank } from '../bank.js';
 import { Load } from '../load.js';
 import { checkEqual, percentiles, range, type Run } from '../run.js';

@@ -2,11 +2,14 @@
  * Runs ioredis and node-redis clients against a cluster whose leaders are killed. Two kinds of gateways serve them:
  *
  * - Two standalone gateways keep running. Every INCR must be counted once, and exactly one of several SET NX must win.
- * - The gateways inside the nodes die with them, and clients reconnect as to a restarted Redis. No command may get a server error.
+ * - The gateways inside the nodes die with them, and clients reconnect as to a restarted Redis. No command may get a
+ *   server error.
  *
- * By default, node-redis drops a command that it could not send for 5 seconds, and ioredis does so after 20 attempts to reconnect. A
- * restart can take longer on a busy machine, so both limits are off. The fault loop still requires progress from every client.
+ * By default, node-redis drops a command that it could not send for 5 seconds, and ioredis does so after 20 attempts to
+ * reconnect. A restart can take longer on a busy machine, so both limits are off. The fault loop still requires
+ * progress from every client.
  */
+
 import { createClient } from 'redis';
 import { HOST } from '../../../lib/proxy.js';
 import { killLeaders, type KillSettings } from '../inject.js';
@@ -19,8 +22,7 @@ const PLACES = ['0', '5', 'a', 'f', 'k', 'm', 'r', 'v', 'z'];
 const INCREMENTS = 1000;
 const LOCKERS = 50;
 /** The errors that the client libraries create when their connection breaks. */
-const BROKEN =
-  /^Socket closed|ECONNRESET|ECONNREFUSED|^Command aborted due to connection close|waiting to be sent$/;
+const BROKEN = /^Socket closed|ECONNRESET|ECONNREFUSED|^Command aborted due to connection close|waiting to be sent$/;
 
 /** What the workloads need of a client library. */
 interface Library {
@@ -59,8 +61,7 @@ export function test(run: Run, settings: KillSettings & { regions: number }): Pr
       startCommands(load, `ioredis-${name}`, ioredis(bed, redisPort!));
       startCommands(load, `node-redis-${name}`, await nodeRedis(redisPort!));
     }
-    const isDone = (): boolean =>
-      load.acknowledged('rounds') >= 2 && load.acknowledged('commands') >= 10 * seconds;
+    const isDone = (): boolean => load.acknowledged('rounds') >= 2 && load.acknowledged('commands') >= 10 * seconds;
     await killLeaders(bed, load, settings, isDone);
     await load.stop();
   });

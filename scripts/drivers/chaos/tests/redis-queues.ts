@@ -1,4 +1,8 @@
-/** Numbered jobs move through each kind of Redis queue, with a producer and a consumer at every gateway, while leaders are killed. */
+/**
+ * Numbered jobs move through each kind of Redis queue, with a producer and a consumer at every gateway, while leaders
+ * are killed.
+ */
+
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Redis } from 'ioredis';
 import { killLeaders, type KillSettings } from '../inject.js';
@@ -11,7 +15,10 @@ import { Testbed } from '../testbed.js';
 /** Such a job does not fit the row of its key, so collections get rows and drop them all the time. */
 const JOB_BYTES = 1000;
 const PUT_PAUSE_MS = 20;
-/** Producers wait at this length of a queue. Otherwise slow consumers would take most jobs only after the faults have ended. */
+/**
+ * Producers wait at this length of a queue. Otherwise slow consumers would take most jobs only after the faults have
+ * ended.
+ */
 const BACKLOG_MAX = 20;
 const POP_SCRIPT = `local job = redis.call('spop', KEYS[1])
   if job then redis.call('rpush', KEYS[2], job) end
@@ -39,8 +46,7 @@ const QUEUES: Readonly<Record<string, Queue>> = {
   },
   zset: {
     put: (redis, job) => redis.zadd('A:zset', Number(job) % 17, job),
-    take: async (redis) =>
-      listOf((await redis.zpopmin('A:zset'))[0] ?? (await redis.bzpopmin('A:zset', 0.5))?.[1]),
+    take: async (redis) => listOf((await redis.zpopmin('A:zset'))[0] ?? (await redis.bzpopmin('A:zset', 0.5))?.[1]),
   },
   stream: {
     put: (redis, job) => redis.xadd('k:stream', '*', 'job', job),
@@ -82,7 +88,10 @@ function outcomeAt(redis: Redis, error: unknown): Outcome {
   return outcomeOf(error);
 }
 
-/** Retries an idempotent command. Returns undefined if an earlier attempt may have taken effect, which makes the count meaningless. */
+/**
+ * Retries an idempotent command. Returns undefined if an earlier attempt may have taken effect, which makes the count
+ * meaningless.
+ */
 async function untilDone(redis: Redis, send: () => Promise<number>): Promise<number | undefined> {
   for (let wasUnknown = false; ;) {
     try {
@@ -96,13 +105,10 @@ async function untilDone(redis: Redis, send: () => Promise<number>): Promise<num
 
 export function test(run: Run, settings: KillSettings & { regions: number }): Promise<void> {
   return Testbed.use(run, { regions: settings.regions, gateways: 3 }, async (bed) => {
-    const connectAll = (): Redis[] =>
-      bed.cluster.gateways.map(({ port }) => bed.redis(port, { retryStrategy: null }));
+    const connectAll = (): Redis[] => bed.cluster.gateways.map(({ port }) => bed.redis(port, { retryStrategy: null }));
     await connectAll()[0]!.xgroup('CREATE', 'k:stream', 'g', '0', 'MKSTREAM');
     const load = new Load(run, [], 0);
-    const verifiers = Object.entries(QUEUES).map(([name, queue]) =>
-      startQueue(load, name, queue, connectAll),
-    );
+    const verifiers = Object.entries(QUEUES).map(([name, queue]) => startQueue(load, name, queue, connectAll));
     await killLeaders(bed, load, settings);
     await load.stop();
     run.note('emptying the queues');

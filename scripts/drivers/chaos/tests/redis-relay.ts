@@ -1,4 +1,5 @@
 /** Messages and wake-ups travel from a client of one gateway to clients of another, while leaders are killed. */
+
 import { once } from 'node:events';
 import type { Redis } from 'ioredis';
 import { killLeaders, type KillSettings } from '../inject.js';
@@ -13,8 +14,7 @@ const QUEUES = ['0jobs', 'Jobs', 'jobs', 'ÿjobs'];
 
 export function test(run: Run, settings: KillSettings & { regions: number }): Promise<void> {
   return Testbed.use(run, { regions: settings.regions, gateways: 2 }, async (bed) => {
-    const at = (gateway: number): Redis =>
-      bed.redis(bed.cluster.gateways[gateway]!.port, { commandTimeout: LOST_MS });
+    const at = (gateway: number): Redis => bed.redis(bed.cluster.gateways[gateway]!.port, { commandTimeout: LOST_MS });
     const [publisher, producer] = [at(0), at(0)];
     const [subscriber, worker, observer] = [at(1), at(1), at(1)];
     const [messages, wakeUps]: [number[], number[]] = [[], []];

@@ -1,4 +1,8 @@
-/** Fills a cluster until it has split and balanced its regions, and measures the latency of another client in each phase. */
+/**
+ * Fills a cluster until it has split and balanced its regions, and measures the latency of another client in each
+ * phase.
+ */
+
 import { parseBytes } from '../../../../src/base/text/byte-size.js';
 import { THIS_BUILD } from '../../../lib/cluster-plan.js';
 import { nokv } from '../commands.js';
@@ -27,7 +31,10 @@ interface Listing {
 const ROW_BYTES = 1024;
 /** The keys of a batch are adjacent. */
 const BATCH_ROWS = 32;
-/** This many consecutive checks must find the cluster even, idle and without new regions. They outlast the interval between splits. */
+/**
+ * This many consecutive checks must find the cluster even, idle and without new regions. They outlast the interval
+ * between splits.
+ */
 const EVEN_LOOKS = 3;
 const LOOK_MS = 5000;
 const SPREAD_MS_MAX = 3_600_000;
@@ -78,7 +85,10 @@ export function test(run: Run, settings: Settings): Promise<void> {
   });
 }
 
-/** Starts calls on a fixed schedule, whether or not earlier ones have ended. Latency counts from the scheduled time. No call may fail. */
+/**
+ * Starts calls on a fixed schedule, whether or not earlier ones have ended. Latency counts from the scheduled time. No
+ * call may fail.
+ */
 async function timeCallsDuring(
   run: Run,
   work: Promise<unknown>,
@@ -128,7 +138,10 @@ async function untilEven(bed: Testbed): Promise<void> {
   await run.until('the stores are even', isSettled, { limitMs: SPREAD_MS_MAX, pollMs: LOOK_MS });
 }
 
-/** Kills one store permanently, and waits until its replicas are replaced. That includes the minute for which PD waits for the store. */
+/**
+ * Kills one store permanently, and waits until its replicas are replaced. That includes the minute for which PD waits
+ * for the store.
+ */
 async function loseNode(bed: Testbed): Promise<void> {
   const dead = bed.cluster.stores.at(-1)!;
   await bed.cluster.end(dead, 'SIGKILL');

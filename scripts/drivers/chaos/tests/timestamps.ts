@@ -1,4 +1,5 @@
 /** Clients request timestamps from three PD members, while the leader is killed, frozen and partitioned. */
+
 import { PdLink } from '../../../../src/pd/link/pd-link.js';
 import { TimestampJudge } from '../../../../test/pd/timestamp-judge.js';
 import { type Node, QUIET_ENV } from '../../../lib/cluster.js';
@@ -19,7 +20,8 @@ export function test(run: Run, goal: { timestamps: number; failovers: number }):
     const load = new Load(run, [], 0);
     const addresses = bed.cluster.pds.map(addressOf);
     for (const i of range(3)) startClient(load, judge, `client ${i}`, addresses, 100);
-    // A client that knows only one member keeps trusting it, even after that member was deposed. Only the leader's client gets answers.
+    // A client that knows only one member keeps trusting it, even after that member was deposed. Only the leader's
+    // client gets answers.
     for (const address of addresses) startClient(load, judge, 'any of three', [address], 2000);
     let kills = 0;
     const kill = (leader: Node): Promise<true> => {
@@ -32,13 +34,12 @@ export function test(run: Run, goal: { timestamps: number; failovers: number }):
     };
     const partition = NODE_FAULTS['cut-from-peers'];
     const faults = {
-      // The fault loop waits for a full recovery. Only two kills in a row can strike a new leader while its predecessor is starting.
+      // The fault loop waits for a full recovery. Only two kills in a row can strike a new leader while its predecessor
+      // is starting.
       'leader killed': killAfter((leader) =>
         run.random.chance(1, 2) ? kill(leader) : run.pause(run.random.below(3000)),
       ),
-      'leader partitioned, then killed': killAfter((leader) =>
-        bed.inflict('cut-from-peers', leader, 1500, 2500),
-      ),
+      'leader partitioned, then killed': killAfter((leader) => bed.inflict('cut-from-peers', leader, 1500, 2500)),
       'leader frozen, then killed': killAfter(async (leader) => {
         // The partition keeps the leader from learning at once that it was deposed.
         partition.strike(bed.cluster, leader);

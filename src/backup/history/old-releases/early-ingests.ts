@@ -1,20 +1,21 @@
 /**
- * Reads the ingests that release 0.8.0 logged before the database had committed them. The point of such a chunk has the sequence number
- * from before the ingest, so the chunk's name suggests that a backup at that point has all its changes. The ingest may also never have
- * happened. A restore applies it unless the log disproves it, and warns in either case (sequence-holes.ts).
+ * Reads the ingests that release 0.8.0 logged before the database had committed them. The point of such a chunk has the
+ * sequence number from before the ingest, so the chunk's name suggests that a backup at that point has all its changes.
+ * The ingest may also never have happened. A restore applies it unless the log disproves it, and warns in either case
+ * (sequence-holes.ts).
  */
+
 import { NokvError } from '../../../base/errors.js';
 import type { FullBackup } from '../../log/bases.js';
 import type { Chain } from '../../log/chain.js';
 import type { LoggedTransaction } from '../../log/change-source.js';
 import { type ChunkInfo, transactionsOf } from '../../log/chunk.js';
 
-/** Returns the further chunks that a restore from `backup` must read, newest first. By their names, it needs none up to `start`. */
-export async function earlyIngestBefore(
-  chain: Chain,
-  start: ChunkInfo,
-  backup: FullBackup,
-): Promise<ChunkInfo[]> {
+/**
+ * Returns the further chunks that a restore from `backup` must read, newest first. By their names, it needs none up to
+ * `start`.
+ */
+export async function earlyIngestBefore(chain: Chain, start: ChunkInfo, backup: FullBackup): Promise<ChunkInfo[]> {
   if (chain.source.kind !== 'database') return [];
   const passed: ChunkInfo[] = [];
   let needed = 0;
@@ -31,8 +32,8 @@ export async function earlyIngestBefore(
 }
 
 /**
- * Returns the transactions of a chunk without an early ingest whose sequence number the database has used again after a crash. An ingest
- * that began in an earlier chunk stays whole, because a restore has already applied that part.
+ * Returns the transactions of a chunk without an early ingest whose sequence number the database has used again after a
+ * crash. An ingest that began in an earlier chunk stays whole, because a restore has already applied that part.
  */
 export async function withoutUndoneIngest(
   chain: Chain,
@@ -41,8 +42,7 @@ export async function withoutUndoneIngest(
 ): Promise<readonly LoggedTransaction[]> {
   const { end, number } = info;
   const early = transactions.at(-1)?.sequence ?? 0;
-  if (chain.source.kind !== 'database' || end === undefined || early <= end.sequence)
-    return transactions;
+  if (chain.source.kind !== 'database' || end === undefined || early <= end.sequence) return transactions;
   for await (const previous of chain.backFrom(info)) {
     if (previous.end === undefined) return transactions;
     if (previous !== info) break;
@@ -54,8 +54,8 @@ export async function withoutUndoneIngest(
 }
 
 /**
- * Checks that the last transaction of a chain is not an early ingest. The position after such an ingest is still valid if a power loss
- * has undone it, so a follower must not resume there.
+ * Checks that the last transaction of a chain is not an early ingest. The position after such an ingest is still valid
+ * if a power loss has undone it, so a follower must not resume there.
  * @throws (rejects) NokvError NOKV_HISTORY_GONE; CorruptionError, FormatError; the errors of the store
  */
 export async function mustNotEndEarly(chain: Chain, tip: ChunkInfo): Promise<void> {

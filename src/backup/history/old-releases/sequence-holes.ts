@@ -1,13 +1,15 @@
 /**
- * Finds the holes in the log of a database that a release up to 0.7.0 wrote. Its follower could miss an ingest that happened before it
- * started or resumed, and the log then skips the sequence numbers of that ingest. A failed write skips numbers too, so a hole proves
- * nothing and causes only a warning.
+ * Finds the holes in the log of a database that a release up to 0.7.0 wrote. Its follower could miss an ingest that
+ * happened before it started or resumed, and the log then skips the sequence numbers of that ingest. A failed write
+ * skips numbers too, so a hole proves nothing and causes only a warning.
  *
- * A running follower missed nothing, so only the jumps before its first write of known time count. In a database that several processes
- * share, an unlogged receipt follows each write. Such a database retains every ingest, so its jumps are ignored.
+ * A running follower missed nothing, so only the jumps before its first write of known time count. In a database that
+ * several processes share, an unlogged receipt follows each write. Such a database retains every ingest, so its jumps
+ * are ignored.
  *
  * It also finds the ingests that release 0.8.0 logged before they were visible (early-ingests.ts).
  */
+
 import { timeText } from '../../../base/text/time-text.js';
 import { ROW_SEQ } from '../../../engine/external/table-writer.js';
 import type { LoggedTransaction } from '../../log/change-source.js';
@@ -34,7 +36,10 @@ export class HoleFinder {
   /** The last transaction, which more parts may follow. */
   #open: { readonly sequence: number; readonly hasKnownTime: boolean; changes: number } | undefined;
   #isCatchingUp = true;
-  /** True if a jump has followed every write of known time, as in a shared database. Undefined before the first such write. */
+  /**
+   * True if a jump has followed every write of known time, as in a shared database. Undefined before the first such
+   * write.
+   */
   #hasReceipts: boolean | undefined;
   /** True after a write of known time, until the log shows whether a jump follows it. */
   #mayAwaitReceipt = false;
@@ -63,8 +68,9 @@ export class HoleFinder {
     }
     if (point === undefined) return;
     const early = transactions.find(({ sequence }) => sequence > point.sequence);
-    if (early !== undefined && run !== NO_RUN)
+    if (early !== undefined && run !== NO_RUN) {
       this.#early.push({ afterMs: early.timeMs - 1, sequence: early.sequence, isEarly: true });
+    }
     this.#close(point.sequence);
     if (isSuspect) this.#checkJump(point.sequence);
     this.#sequence = point.sequence;
@@ -76,8 +82,9 @@ export class HoleFinder {
     if (this.#open === undefined) return;
     const { sequence, changes, hasKnownTime } = this.#open;
     this.#open = undefined;
-    // A WAL record takes a number for each change, and is logged with the first. An ingest takes ROW_SEQ numbers for all its rows, and is
-    // logged with the last. A very small ingest may pass for a record after a jump, which causes a needless warning but hides no hole.
+    // A WAL record takes a number for each change, and is logged with the first. An ingest takes ROW_SEQ numbers for
+    // all its rows, and is logged with the last. A very small ingest may pass for a record after a jump, which causes a
+    // needless warning but hides no hole.
     const isIngest = sequence + changes - 1 > next;
     this.#checkJump(sequence - (isIngest ? ROW_SEQ : 1));
     this.#sequence = isIngest ? sequence : sequence + changes - 1;
@@ -87,8 +94,7 @@ export class HoleFinder {
 
   /** Accounts for the numbers up to `sequence`, which no transaction has. */
   #checkJump(sequence: number): void {
-    if (this.#mayAwaitReceipt)
-      this.#hasReceipts = this.#hasReceipts !== false && sequence > this.#sequence;
+    if (this.#mayAwaitReceipt) this.#hasReceipts = this.#hasReceipts !== false && sequence > this.#sequence;
     this.#mayAwaitReceipt = false;
     if (!this.#isCatchingUp || sequence <= this.#sequence) return;
     if (this.#holes.at(-1)?.afterMs === this.#checkpointMs) this.#holes.pop();

@@ -1,17 +1,20 @@
 /**
- * `nokv recover apply` (docs/internals/repair.md). It bans the lost stores, and then repeats one round until regions serve all keys:
+ * `nokv recover apply` (docs/internals/repair.md). It bans the lost stores, and then repeats one round until regions
+ * serve all keys:
  *
  * 1. Survey the survivors, and find the ranges that no region serves.
  * 2. If a replica of such a range still runs, freeze it and begin again.
  * 3. Decide the transactions of those ranges, and have each store replace its frozen replicas with new regions.
  *
- * The command keeps no state of its own. Each round starts from what the stores report, so another run continues wherever one stopped.
+ * The command keeps no state of its own. Each round starts from what the stores report, so another run continues
+ * wherever one stopped.
  */
+
 import type { Env } from '../../../base/env.js';
 import { hasCode, NokvError } from '../../../base/errors.js';
 import { readableKey } from '../../../base/text/escaped-text.js';
-import { AdminSession } from '../admin-session.js';
 import type { RebuildStep } from '../../../rpc/messages/recover.js';
+import { AdminSession } from '../admin-session.js';
 import type { Replica } from './assessment.js';
 import { checkAddresses, checkEmptyRanges, checkRanges, checkSurvivors } from './check-plan.js';
 import { decideTransactions } from './decide-transactions.js';
@@ -63,14 +66,10 @@ export interface RecoveryReport {
 const WAIT_MS = 120_000;
 
 /**
- * @throws NokvError NOKV_REFUSED if the plan does not fit the cluster any more, or has empty ranges that are not allowed; NOKV_TIMEOUT; as
- * `findSurvivors`; the reason of `signal`
+ * @throws NokvError NOKV_REFUSED if the plan does not fit the cluster any more, or has empty ranges that are not
+ * allowed; NOKV_TIMEOUT; as `findSurvivors`; the reason of `signal`
  */
-export async function applyRecovery(
-  env: Env,
-  plan: RecoveryPlan,
-  options: ApplyOptions,
-): Promise<RecoveryReport> {
+export async function applyRecovery(env: Env, plan: RecoveryPlan, options: ApplyOptions): Promise<RecoveryReport> {
   const empty = plan.ranges.filter(({ source }) => source === null);
   if (empty.length > 0 && options.allowEmptyRanges !== true) {
     throw new NokvError(
@@ -82,12 +81,9 @@ export async function applyRecovery(
     );
   }
   const session = new AdminSession(env, options.addresses, options);
-  // The plan may know survivors that the given addresses do not lead to. They are asked only once the cluster is known to be the plan's.
-  const all = new AdminSession(
-    env,
-    [...options.addresses, ...plan.survivors.map(({ address }) => address)],
-    options,
-  );
+  // The plan may know survivors that the given addresses do not lead to. They are asked only once the cluster is known
+  // to be the plan's.
+  const all = new AdminSession(env, [...options.addresses, ...plan.survivors.map(({ address }) => address)], options);
   try {
     await checkAddresses(session, plan);
     const survivors = await findSurvivors(all, plan.lostStores, plan.survivors);
@@ -111,12 +107,7 @@ class Rounds {
   #watch: RangeWatch;
   #isBanned = false;
 
-  constructor(
-    session: AdminSession,
-    survivors: Survivors,
-    plan: RecoveryPlan,
-    options: ApplyOptions,
-  ) {
+  constructor(session: AdminSession, survivors: Survivors, plan: RecoveryPlan, options: ApplyOptions) {
     this.#session = session;
     this.#survivors = survivors;
     this.#plan = plan;
@@ -158,8 +149,7 @@ class Rounds {
     if (!this.#isBanned) return this.#ban();
     const survey = await this.#watch.survey();
     const { replicas, leaders, unserved, stuck } = survey;
-    if (unserved.length > 0 && (await this.#includeNewStores(survey)))
-      return 'including the stores that have joined';
+    if (unserved.length > 0 && (await this.#includeNewStores(survey))) return 'including the stores that have joined';
     const running = [...new Set(stuck.flatMap((range) => [...range.replicas]))].filter(
       ({ state }) => state !== 'frozen',
     );
@@ -167,26 +157,20 @@ class Rounds {
     const lagging = running.find(({ regionId, peerId }) =>
       leaders.get(regionId)?.peers.some((peer) => peer.peerId === peerId),
     );
-    if (lagging)
-      return `waiting for store ${lagging.storeId} to catch up in region ${lagging.regionId}`;
+    if (lagging) return `waiting for store ${lagging.storeId} to catch up in region ${lagging.regionId}`;
     checkEmptyRanges(survey, this.#plan);
-    if (stuck.length > 0 && (await abandonRestore(this.#session, this.#survivors)))
+    if (stuck.length > 0 && (await abandonRestore(this.#session, this.#survivors))) {
       return 'abandoning the unfinished restore; delete its rows afterwards with "nokv backup restore --abandon"';
+    }
     if (running.length > 0) return this.#freeze(running);
-    if (stuck.length > 0 || replicas.some(({ state }) => state === 'frozen'))
-      return this.#rebuild(survey);
+    if (stuck.length > 0 || replicas.some(({ state }) => state === 'frozen')) return this.#rebuild(survey);
     if (unserved.length > 0) return 'waiting for all regions to have a leader';
-    const isClean = [...leaders.values()].every(({ peers }) =>
-      peers.every(({ storeId }) => !this.#isLost(storeId)),
-    );
+    const isClean = [...leaders.values()].every(({ peers }) => peers.every(({ storeId }) => !this.#isLost(storeId)));
     return isClean ? undefined : 'waiting for the other regions to remove their lost replicas';
   }
 
   #isLost(storeId: number): boolean {
-    return (
-      this.#plan.lostStores.includes(storeId) ||
-      this.#survivors.record.bannedStores.includes(storeId)
-    );
+    return this.#plan.lostStores.includes(storeId) || this.#survivors.record.bannedStores.includes(storeId);
   }
 
   /** Every survivor has the ban before any replica is frozen. */
@@ -197,18 +181,14 @@ class Rounds {
   }
 
   /**
-   * Returns true if stores have joined since the survivors were found. Their replicas would count as lost, and would keep serving beside
-   * a region that is rebuilt without them.
+   * Returns true if stores have joined since the survivors were found. Their replicas would count as lost, and would
+   * keep serving beside a region that is rebuilt without them.
    */
   async #includeNewStores({ replicas }: Survey): Promise<boolean> {
     const isNew = ({ storeId }: { readonly storeId: number }): boolean =>
       !this.#isLost(storeId) && this.#survivors.stores.every((store) => store.storeId !== storeId);
     if (!replicas.some(({ peers }) => peers.some(isNew))) return false;
-    const survivors = await findSurvivors(
-      this.#session,
-      this.#plan.lostStores,
-      this.#survivors.stores,
-    );
+    const survivors = await findSurvivors(this.#session, this.#plan.lostStores, this.#survivors.stores);
     if (!survivors.stores.some(isNew)) return false;
     this.#survivors = survivors;
     this.#watch = new RangeWatch(this.#session, survivors.stores);
@@ -218,9 +198,7 @@ class Rounds {
 
   async #freeze(replicas: readonly Replica[]): Promise<string> {
     await onEach(this.#survivors.stores, async (store) => {
-      const peerIds = replicas
-        .filter(({ storeId }) => storeId === store.storeId)
-        .map(({ peerId }) => peerId);
+      const peerIds = replicas.filter(({ storeId }) => storeId === store.storeId).map(({ peerId }) => peerId);
       if (peerIds.length > 0) await sendStep(this.#session, store, { step: 'freeze', peerIds });
     });
     return 'freezing the replicas of the ranges without a majority';
@@ -241,18 +219,20 @@ class Rounds {
   }
 
   #record(storeId: number, { regions, decisions }: RebuildStep): void {
-    for (const region of regions)
+    for (const region of regions) {
       this.#regions.push({
         regionId: region.regionId,
         ...shownSpan(region),
         storeId,
         isEmpty: region.source === 0,
       });
-    for (const { transaction, commitTs } of decisions)
+    }
+    for (const { transaction, commitTs } of decisions) {
       this.#transactions.push({
         startTs: transaction.startTs,
         primaryKey: readableKey(transaction.primary.key),
         commitTs,
       });
+    }
   }
 }

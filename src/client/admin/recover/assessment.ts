@@ -1,10 +1,12 @@
 /**
- * Works out from the survivors' reports which keys no region serves, and which replica has their most recent rows. Pure.
+ * Works out from the survivors' reports which keys no region serves, and which replica has their most recent rows.
+ * Pure.
  *
- * The choice is by key, not by region, because survivors may have missed splits and merges. Every change of a key's region raises the epoch
- * version, so the copy with the highest version has all that was committed under the lower ones. Copies of a key with the same version
- * belong to one region, and Raft's rule for votes decides between them.
+ * The choice is by key, not by region, because survivors may have missed splits and merges. Every change of a key's
+ * region raises the epoch version, so the copy with the highest version has all that was committed under the lower
+ * ones. Copies of a key with the same version belong to one region, and Raft's rule for votes decides between them.
  */
+
 import { compareArrays } from '../../../base/bytes/bytes.js';
 import type { UserRange } from '../../../base/key-range.js';
 import type { ReplicaRange, ReplicaReport } from '../../../rpc/messages/recover.js';
@@ -24,7 +26,10 @@ export interface UnservedRange extends UserRange {
   readonly source: Source | undefined;
   /** All replicas that have any of the keys. */
   readonly replicas: ReadonlySet<Replica>;
-  /** True if the range may get a leader by itself, because a majority of its voters is left and no recovery has touched it. */
+  /**
+   * True if the range may get a leader by itself, because a majority of its voters is left and no recovery has touched
+   * it.
+   */
   readonly mayReturn: boolean;
 }
 
@@ -56,8 +61,9 @@ export function assess(replicas: readonly Replica[]): Assessment {
     const { start, sources, isServed } = intervals[i] as Interval;
     const [source] = sources;
     const holders = new Set<Replica>();
-    for (; intervals[i]?.isServed === isServed && intervals[i]?.sources[0] === source; i++)
+    for (; intervals[i]?.isServed === isServed && intervals[i]?.sources[0] === source; i++) {
       for (const { replica } of intervals[i]?.sources ?? []) holders.add(replica);
+    }
     if (isServed) continue;
     const isUntouched = [...holders].every(({ state }) => state !== 'frozen');
     const mayReturn = source !== undefined && hasQuorum(source.replica) && isUntouched;
@@ -71,28 +77,22 @@ function leadersOf(
   replicas: readonly Replica[],
   hasQuorum: (replica: Replica) => boolean,
 ): ReadonlyMap<number, Replica> {
-  const frozen = new Set(
-    replicas.flatMap(({ state, peerId }) => (state === 'frozen' ? [peerId] : [])),
-  );
+  const frozen = new Set(replicas.flatMap(({ state, peerId }) => (state === 'frozen' ? [peerId] : [])));
   const terms = new Map(replicas.map(({ peerId, term }) => [peerId, term]));
   const leaders = new Map<number, Replica>();
   for (const replica of replicas) {
     const { regionId, state, term, peers } = replica;
-    if (state !== 'leading' || !hasQuorum(replica) || term < (leaders.get(regionId)?.term ?? 0))
-      continue;
-    const isIntact = peers.every(
-      ({ peerId }) => !frozen.has(peerId) && (terms.get(peerId) ?? 0) <= term,
-    );
+    if (state !== 'leading' || !hasQuorum(replica) || term < (leaders.get(regionId)?.term ?? 0)) continue;
+    const isIntact = peers.every(({ peerId }) => !frozen.has(peerId) && (terms.get(peerId) ?? 0) <= term);
     if (isIntact) leaders.set(regionId, replica);
   }
   return leaders;
 }
 
-/** Cuts the key space at the bounds of all copies. The sources of each interval are sorted from the best to the worst. */
-function intervalsOf(
-  replicas: readonly Replica[],
-  leaders: ReadonlyMap<number, Replica>,
-): readonly Interval[] {
+/**
+ * Cuts the key space at the bounds of all copies. The sources of each interval are sorted from the best to the worst.
+ */
+function intervalsOf(replicas: readonly Replica[], leaders: ReadonlyMap<number, Replica>): readonly Interval[] {
   const sources = replicas.flatMap((replica) => replica.copies.map((copy) => ({ replica, copy })));
   const nameOf = (key: Uint8Array): string => Buffer.from(key).toString('latin1');
   const keys = sources

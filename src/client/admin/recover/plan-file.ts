@@ -1,7 +1,8 @@
 /**
- * The file of a recovery plan: a JSON object with the fields `format`, `plan` and `checksum`. The checksum covers the parsed plan, so an
- * editor or a shell may change the white space, the line ends and the encoding, but nothing else.
+ * The file of a recovery plan: a JSON object with the fields `format`, `plan` and `checksum`. The checksum covers the
+ * parsed plan, so an editor or a shell may change the white space, the line ends and the encoding, but nothing else.
  */
+
 import { crc32Of } from '../../../base/bytes/crc32.js';
 import { NokvError } from '../../../base/errors.js';
 import { parseObject } from '../../../base/files/json-file.js';

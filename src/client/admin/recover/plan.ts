@@ -1,14 +1,18 @@
-/** `nokv recover plan`: says which ranges have lost their majority, and what a recovery would keep of them. It changes nothing. */
+/**
+ * `nokv recover plan`: says which ranges have lost their majority, and what a recovery would keep of them. It changes
+ * nothing.
+ */
+
 import { drawIdentity } from '../../../base/cluster-ids.js';
 import type { Env } from '../../../base/env.js';
 import { NokvError } from '../../../base/errors.js';
 import type { UserRange } from '../../../base/key-range.js';
 import { readableKey } from '../../../base/text/escaped-text.js';
-import { type AdminCredentials, AdminSession } from '../admin-session.js';
 import { NODE_SILENCE_MS_MAX } from '../../../rpc/format.js';
 import { identityText } from '../../../rpc/messages/cluster-record.js';
 import type { NodeClock, StoreAddress } from '../../../rpc/messages/status.js';
 import { isPdStore } from '../../../rpc/pd-region.js';
+import { type AdminCredentials, AdminSession } from '../admin-session.js';
 import type { UnservedRange } from './assessment.js';
 import { findSurvivors, storesText, type Survivors } from './survivors.js';
 import { POLL_MS, RangeWatch, type Survey } from './watch-ranges.js';
@@ -55,22 +59,26 @@ export interface RecoverOptions extends AdminCredentials {
 }
 
 export interface PlanOptions extends RecoverOptions {
-  /** Accepts lost stores that no node knows of. Without PD, a survivor may know only the stores with which it shares a region. */
+  /**
+   * Accepts lost stores that no node knows of. Without PD, a survivor may know only the stores with which it shares a
+   * region.
+   */
   readonly allowUnknownStores?: boolean | undefined;
 }
 
-/** @throws NokvError NOKV_INVALID for a wrong list of stores; as `findSurvivors` and `surveyLoss`; the reason of `signal` */
+/**
+ * @throws NokvError NOKV_INVALID for a wrong list of stores; as `findSurvivors` and `surveyLoss`; the reason of
+ * `signal`
+ */
 export async function planRecovery(
   env: Env,
   lostStores: readonly number[],
   options: PlanOptions,
 ): Promise<RecoveryPlan> {
   const lost = [...new Set(lostStores)].sort((a, b) => a - b);
-  if (
-    lost.length === 0 ||
-    !lost.every((id) => Number.isSafeInteger(id) && id > 0 && !isPdStore(id))
-  )
+  if (lost.length === 0 || !lost.every((id) => Number.isSafeInteger(id) && id > 0 && !isPdStore(id))) {
     throw new NokvError('NOKV_INVALID', 'Cannot plan a recovery: give the ids of the lost stores');
+  }
   const session = new AdminSession(env, options.addresses, options);
   try {
     const survivors = await findSurvivors(session, lost);
@@ -78,10 +86,7 @@ export async function planRecovery(
     const { clusterId, record, stores } = survivors;
     const { stuck } = await surveyLoss(session, survivors, lost, options.signal);
     if (stuck.some(({ source }) => source === undefined)) checkAllAnswer(survivors);
-    const offsetMs = Math.max(
-      0,
-      ...(await clocksOf(session, stores)).map((clock) => clock.offsetMs),
-    );
+    const offsetMs = Math.max(0, ...(await clocksOf(session, stores)).map((clock) => clock.offsetMs));
     return {
       clusterId,
       identity: identityText(record.identity || drawIdentity(env.random)),
@@ -106,7 +111,9 @@ function checkKnown({ known, record }: Survivors, lostStores: readonly number[])
   });
 }
 
-/** A node that is only restarting may have the keys that all others lack, and would serve them beside the empty region. */
+/**
+ * A node that is only restarting may have the keys that all others lack, and would serve them beside the empty region.
+ */
 function checkAllAnswer({ unidentified }: Survivors): void {
   if (unidentified.length === 0) return;
   const message = `Cannot recover: no answer from ${unidentified.join(', ')}, which may have keys that no other store has`;
@@ -117,8 +124,8 @@ function checkAllAnswer({ unidentified }: Survivors): void {
 }
 
 /**
- * Surveys the survivors until it is clear which ranges need a recovery. A store that the operator's machine cannot reach, for example
- * behind a firewall, is not lost while a survivor is connected to it.
+ * Surveys the survivors until it is clear which ranges need a recovery. A store that the operator's machine cannot
+ * reach, for example behind a firewall, is not lost while a survivor is connected to it.
  * @throws NokvError NOKV_REFUSED for such a store; as `sendStep`; the reason of `signal`
  */
 export async function surveyLoss(
@@ -131,9 +138,7 @@ export async function surveyLoss(
   // A survivor needs a few seconds to close its connection to a machine that has lost its power.
   for (const poller = session.poll(2 * NODE_SILENCE_MS_MAX, POLL_MS); ; await poller.sleep()) {
     const survey = await watch.settledSurvey(signal);
-    const alive = lostStores.filter(
-      (id) => survey.connected.has(id) && !record.bannedStores.includes(id),
-    );
+    const alive = lostStores.filter((id) => survey.connected.has(id) && !record.bannedStores.includes(id));
     if (alive.length === 0) return survey;
     if (!poller.isOver) continue;
     const message = `Cannot recover: a store that is named as lost is running: the survivors are connected to ${storesText(alive)}`;
@@ -143,10 +148,7 @@ export async function surveyLoss(
   }
 }
 
-export async function clocksOf(
-  session: AdminSession,
-  stores: readonly StoreAddress[],
-): Promise<NodeClock[]> {
+export async function clocksOf(session: AdminSession, stores: readonly StoreAddress[]): Promise<NodeClock[]> {
   const statuses = await Promise.all(stores.map(({ address }) => session.nodeStatus(address)));
   return statuses.flatMap(({ clock }) => clock ?? []);
 }
@@ -155,11 +157,9 @@ export function shownSpan({ start, end }: UserRange): ShownSpan {
   return { start: start ? readableKey(start) : null, end: end ? readableKey(end) : null };
 }
 
-export const isSameSpan = (a: ShownSpan, b: ShownSpan): boolean =>
-  a.start === b.start && a.end === b.end;
+export const isSameSpan = (a: ShownSpan, b: ShownSpan): boolean => a.start === b.start && a.end === b.end;
 
-export const spanText = ({ start, end }: ShownSpan): string =>
-  `[${start ?? '(start)'}, ${end ?? '(end)'})`;
+export const spanText = ({ start, end }: ShownSpan): string => `[${start ?? '(start)'}, ${end ?? '(end)'})`;
 
 function plannedRange(range: UnservedRange, offsetMs: number): PlannedRange {
   if (range.source === undefined) return { ...shownSpan(range), source: null };

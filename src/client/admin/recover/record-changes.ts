@@ -1,18 +1,20 @@
 /** The changes that a recovery makes to the cluster record. PD and the clients learn of them from the survivors. */
-import { abandonedAfterLoss } from '../../../rpc/messages/restore-state.js';
-import type { AdminSession } from '../admin-session.js';
+
 import {
   CLUSTER_VERSION_OF_PROTOCOL_4,
   type ClusterRecord,
   mergeRecords,
 } from '../../../rpc/messages/cluster-record.js';
+import { abandonedAfterLoss } from '../../../rpc/messages/restore-state.js';
 import type { StoreAddress } from '../../../rpc/messages/status.js';
+import type { AdminSession } from '../admin-session.js';
 import type { RecoveryPlan } from './plan.js';
 import { onEach, sendStep, type Survivors } from './survivors.js';
 
 /**
- * Stores the ban on every survivor, together with cluster version 2. `nokv cluster upgrade` needs all stores, so a cluster that has lost
- * some at version 1 can get there in no other way. The version also locks out lost stores of an older release, which know no bans.
+ * Stores the ban on every survivor, together with cluster version 2. `nokv cluster upgrade` needs all stores, so a
+ * cluster that has lost some at version 1 can get there in no other way. The version also locks out lost stores of an
+ * older release, which know no bans.
  * @throws as `sendStep`
  */
 export async function banStores(
@@ -22,8 +24,8 @@ export async function banStores(
 ): Promise<void> {
   const identity = Number.parseInt(plan.identity, 16);
   if (record.version < CLUSTER_VERSION_OF_PROTOCOL_4) {
-    // The identity precedes the ban, after which the first region drops its lost members and could agree on another one. The stores
-    // get it one by one, so that the first store decides between two operators with different plans.
+    // The identity precedes the ban, after which the first region drops its lost members and could agree on another
+    // one. The stores get it one by one, so that the first store decides between two operators with different plans.
     for (const store of stores) await sendStep(session, store, { step: 'identify', identity });
   }
   const ban = {
@@ -36,13 +38,10 @@ export async function banStores(
 }
 
 /**
- * Marks an unfinished restore as abandoned. It would otherwise continue behind rows that it has written and that the recovery loses.
- * Returns false if the survivors know of no such restore. @throws as `sendStep`
+ * Marks an unfinished restore as abandoned. It would otherwise continue behind rows that it has written and that the
+ * recovery loses. Returns false if the survivors know of no such restore. @throws as `sendStep`
  */
-export async function abandonRestore(
-  session: AdminSession,
-  { stores }: Survivors,
-): Promise<boolean> {
+export async function abandonRestore(session: AdminSession, { stores }: Survivors): Promise<boolean> {
   const record = await share(session, stores, undefined);
   const restore = abandonedAfterLoss(record.restore);
   if (restore !== undefined) await share(session, stores, { ...record, restore });
@@ -56,12 +55,7 @@ async function share(
   merge: ClusterRecord | undefined,
 ): Promise<ClusterRecord> {
   const results = await onEach(stores, ({ storeId, address }) =>
-    session.call(
-      'record',
-      address,
-      { kind: 'record', merge },
-      { expected: { clusterId: '', storeId } },
-    ),
+    session.call('record', address, { kind: 'record', merge }, { expected: { clusterId: '', storeId } }),
   );
   return results.map(({ record }) => record).reduce(mergeRecords);
 }

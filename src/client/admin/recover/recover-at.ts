@@ -1,9 +1,10 @@
 /** Writes and reads the plan of a recovery as a file, for the command line. */
+
 import { replaceTextSteps } from '../../../base/files/replace-file.js';
 import { runBlocking } from '../../../base/files/sync-steps.js';
-import { type ClusterFlags, clusterOf } from '../../connect-to.js';
 import { readInputFile } from '../../../env/input-file.js';
 import { createNodeEnv } from '../../../env/node-env.js';
+import { type ClusterFlags, clusterOf } from '../../connect-to.js';
 import { decodePlan, encodePlan } from './plan-file.js';
 import { type PlanOptions, planRecovery, type RecoveryPlan } from './plan.js';
 

@@ -1,9 +1,10 @@
-/** Finds the stores that have survived, checks that the others are really gone, and sends the steps of a recovery to a survivor. */
+/**
+ * Finds the stores that have survived, checks that the others are really gone, and sends the steps of a recovery to a
+ * survivor.
+ */
+
 import { NokvError } from '../../../base/errors.js';
 import { gapsBetween } from '../../../base/key-range.js';
-import type { AdminSession } from '../admin-session.js';
-import { readSettings } from '../cluster-settings.js';
-import { LIST_STORES, pdMembers } from '../stores.js';
 import { addressOf } from '../../../rpc/address.js';
 import {
   CLUSTER_VERSION_MIN,
@@ -14,6 +15,9 @@ import {
 import type { RecoverResult, RecoverStep } from '../../../rpc/messages/recover.js';
 import type { NodeStatus, StoreAddress } from '../../../rpc/messages/status.js';
 import { isPdStore, PD_REGION } from '../../../rpc/pd-region.js';
+import type { AdminSession } from '../admin-session.js';
+import { readSettings } from '../cluster-settings.js';
+import { LIST_STORES, pdMembers } from '../stores.js';
 
 export interface Survivors {
   readonly clusterId: string;
@@ -39,11 +43,11 @@ export const storesText = (ids: readonly number[]): string =>
   `${ids.length === 1 ? 'store' : 'stores'} ${ids.join(', ')}`;
 
 /**
- * Follows all addresses that the nodes and PD know. Stores that an earlier recovery has banned count as lost. The `expected`
- * stores must answer even if no node mentions them: a store that has dropped its frozen replicas names no other store. A store that
- * was removed need not answer.
- * @throws NokvError NOKV_REFUSED if a lost store answers, another store does not, or a node runs an older release; the last failure if
- * no address answers
+ * Follows all addresses that the nodes and PD know. Stores that an earlier recovery has banned count as lost. The
+ * `expected` stores must answer even if no node mentions them: a store that has dropped its frozen replicas names no
+ * other store. A store that was removed need not answer.
+ * @throws NokvError NOKV_REFUSED if a lost store answers, another store does not, or a node runs an older release; the
+ * last failure if no address answers
  */
 export async function findSurvivors(
   session: AdminSession,
@@ -54,21 +58,13 @@ export async function findSurvivors(
   for (const { storeId } of expected) known.add(storeId);
   let record = answers.map((answer) => answer.record).reduce(mergeRecords);
   const isBanned = (storeId: number): boolean => record.bannedStores.includes(storeId);
-  const running = new Map(
-    answers.filter(({ storeId }) => !isBanned(storeId)).map((one) => [one.storeId, one]),
-  );
+  const running = new Map(answers.filter(({ storeId }) => !isBanned(storeId)).map((one) => [one.storeId, one]));
   const alive = lost.filter((storeId) => running.has(storeId));
   if (alive.length > 0) {
-    const where = alive
-      .map((id) => `store ${id} answers at ${running.get(id)?.address}`)
-      .join(', ');
-    throw new NokvError(
-      'NOKV_REFUSED',
-      `Cannot recover: a store that is named as lost is running: ${where}`,
-      {
-        hint: 'If it has its data, take it out of --lost-stores. If it has lost its disk, stop its process',
-      },
-    );
+    const where = alive.map((id) => `store ${id} answers at ${running.get(id)?.address}`).join(', ');
+    throw new NokvError('NOKV_REFUSED', `Cannot recover: a store that is named as lost is running: ${where}`, {
+      hint: 'If it has its data, take it out of --lost-stores. If it has lost its disk, stop its process',
+    });
   }
   const absent = [...known].filter((id) => !running.has(id) && !lost.includes(id) && !isBanned(id));
   const silent = await withoutRemoved(session, absent, [...running.values()], expected);
@@ -79,12 +75,10 @@ export async function findSurvivors(
       retryable: true,
     });
   }
-  if (record.version < CLUSTER_VERSION_OF_PROTOCOL_4)
-    record = mergeRecords(record, await upgradableRecord(session));
+  if (record.version < CLUSTER_VERSION_OF_PROTOCOL_4) record = mergeRecords(record, await upgradableRecord(session));
   // A store that has just joined with an empty disk knows neither the cluster's identity nor any of its rows.
   const members = [...running.values()].filter(
-    ({ record: own, status }) =>
-      own.identity !== 0 || status.regions.some(({ rangeVersion }) => rangeVersion > 0),
+    ({ record: own, status }) => own.identity !== 0 || status.regions.some(({ rangeVersion }) => rangeVersion > 0),
   );
   const stores = members.map(({ storeId, address }) => ({ storeId, address }));
   return {
@@ -97,8 +91,9 @@ export async function findSurvivors(
 }
 
 /**
- * Returns the `absent` stores without the removed ones, which a survivor lists for as long as its configuration names them. Only PD can
- * prove a removal: a survivor may have missed the change that gave the store a replica, and that replica may have the latest writes.
+ * Returns the `absent` stores without the removed ones, which a survivor lists for as long as its configuration names
+ * them. Only PD can prove a removal: a survivor may have missed the change that gave the store a replica, and that
+ * replica may have the latest writes.
  */
 async function withoutRemoved(
   session: AdminSession,
@@ -113,8 +108,8 @@ async function withoutRemoved(
   if (absent.every((id) => needed.has(id))) return [...absent];
   const registry = await readRegistry(session, running);
   if (registry === undefined) return [...absent];
-  // A PD that was down, restored or rebuilt has missed changes, so only the routes that leaders have reported in its term count. A route
-  // that PD has merely loaded from its disk has no peer id.
+  // A PD that was down, restored or rebuilt has missed changes, so only the routes that leaders have reported in its
+  // term count. A route that PD has merely loaded from its disk has no peer id.
   const reported = registry.regions.filter(({ peerId }) => peerId !== 0);
   if (gapsBetween(reported).length > 0) return [...absent];
   for (const { storeId } of registry.stores) needed.add(storeId);
@@ -125,11 +120,11 @@ async function withoutRemoved(
 const storesWithReplicas = ({ regions }: NodeStatus): number[] =>
   regions.flatMap(({ members }) => members.map(({ storeId }) => storeId));
 
-/** Returns the stores and the routes that PD's confirmed leader knows, or undefined if there is no PD or it does not answer. */
-async function readRegistry(
-  session: AdminSession,
-  relays: readonly StoreAddress[],
-): Promise<NodeStatus | undefined> {
+/**
+ * Returns the stores and the routes that PD's confirmed leader knows, or undefined if there is no PD or it does not
+ * answer.
+ */
+async function readRegistry(session: AdminSession, relays: readonly StoreAddress[]): Promise<NodeStatus | undefined> {
   try {
     const members = await Promise.any(relays.map(({ address }) => pdMembers(session, address)));
     const pd = await session.clusterStatus(
@@ -152,13 +147,9 @@ async function upgradableRecord(session: AdminSession): Promise<ClusterRecord> {
   const { nodes, record } = await readSettings(session);
   const older = nodes.find(({ versionMax }) => versionMax === CLUSTER_VERSION_MIN);
   if (older === undefined) return record;
-  throw new NokvError(
-    'NOKV_REFUSED',
-    `Cannot recover: ${older.name} at ${older.address} runs an older version`,
-    {
-      hint: 'Restart all surviving stores and PD members with this release; see docs/operations/disasters.md',
-    },
-  );
+  throw new NokvError('NOKV_REFUSED', `Cannot recover: ${older.name} at ${older.address} runs an older version`, {
+    hint: 'Restart all surviving stores and PD members with this release; see docs/operations/disasters.md',
+  });
 }
 
 /** Returns the stores that answer, and the ids of all stores that any node mentions. */
@@ -222,7 +213,9 @@ export function sendStep(
   return session.call('recover', address, { kind: 'recover', ...step }, options);
 }
 
-/** Waits for all calls even if one fails, so that the next step does not overtake this one. @throws the first failure */
+/**
+ * Waits for all calls even if one fails, so that the next step does not overtake this one. @throws the first failure
+ */
 export async function onEach<T>(
   stores: readonly StoreAddress[],
   call: (store: StoreAddress) => Promise<T>,

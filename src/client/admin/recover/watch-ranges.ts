@@ -1,13 +1,18 @@
-/** Surveys the survivors repeatedly, and tells the ranges that need a recovery from those that are only between two leaders. */
-import type { AdminSession } from '../admin-session.js';
+/**
+ * Surveys the survivors repeatedly, and tells the ranges that need a recovery from those that are only between two
+ * leaders.
+ */
+
 import type { StoreAddress } from '../../../rpc/messages/status.js';
+import type { AdminSession } from '../admin-session.js';
 import { assess, type Assessment, type UnservedRange } from './assessment.js';
 import { sendStep } from './survivors.js';
 
 export const POLL_MS = 200;
 /**
- * A range that seems to have a majority is given this long to elect a leader. It may fail because of a configuration change that no
- * survivor has applied. Recovering a range that does have a majority loses nothing, so this limit is not a matter of safety.
+ * A range that seems to have a majority is given this long to elect a leader. It may fail because of a configuration
+ * change that no survivor has applied. Recovering a range that does have a majority loses nothing, so this limit is not
+ * a matter of safety.
  */
 const PATIENCE_MS = 10_000;
 
@@ -45,13 +50,14 @@ export class RangeWatch {
     const idOf = ({ source }: UnservedRange): number => source?.copy.regionId ?? 0;
     const sinceOf = (range: UnservedRange): number => before.get(idOf(range)) ?? nowMs;
     this.#sinceMs = new Map(assessment.unserved.map((range) => [idOf(range), sinceOf(range)]));
-    const stuck = assessment.unserved.filter(
-      (range) => !range.mayReturn || nowMs - sinceOf(range) >= PATIENCE_MS,
-    );
+    const stuck = assessment.unserved.filter((range) => !range.mayReturn || nowMs - sinceOf(range) >= PATIENCE_MS);
     return { ...assessment, stuck, connected };
   }
 
-  /** Surveys until no range is in doubt any more. In a busy cluster some range always is, so the wait is limited. @throws as `survey` */
+  /**
+   * Surveys until no range is in doubt any more. In a busy cluster some range always is, so the wait is
+   * limited. @throws as `survey`
+   */
   settledSurvey(signal: AbortSignal | undefined): Promise<Survey> {
     return this.#session.poll(2 * PATIENCE_MS, POLL_MS, signal).until(
       () => this.survey(),

@@ -1,8 +1,9 @@
 /**
- * Approximate key counts for INFO, which many clients send whenever they connect. A cluster stores no key count, so counting is a
- * scan. While the scan is fast, every request gets an exact count. Otherwise a request gets the result of the last scan, and
- * occasionally starts a new one in the background.
+ * Approximate key counts for INFO, which many clients send whenever they connect. A cluster stores no key count, so
+ * counting is a scan. While the scan is fast, every request gets an exact count. Otherwise a request gets the result of
+ * the last scan, and occasionally starts a new one in the background.
  */
+
 import type { Clock } from '../../../base/env.js';
 import { type KeyCounts, NO_EXPIRY } from '../../backend.js';
 import { DATABASES, databaseOf, KEY_ROWS } from '../../keyspace/row-keys.js';
@@ -58,19 +59,13 @@ export class ApproximateCounts {
     const startMs = this.#clock.monotonicMs();
     const soFar = Array.from({ length: DATABASES }, () => ({ keys: 0, expiring: 0 }));
     this.#soFar = soFar;
-    await this.#reader.visit(
-      KEY_ROWS,
-      undefined,
-      Infinity,
-      this.#reader.begin(),
-      ({ key, expiresAt }) => {
-        const counts = soFar[databaseOf(key)];
-        if (counts === undefined) return true;
-        counts.keys++;
-        if (expiresAt !== NO_EXPIRY) counts.expiring++;
-        return true;
-      },
-    );
+    await this.#reader.visit(KEY_ROWS, undefined, Infinity, this.#reader.begin(), ({ key, expiresAt }) => {
+      const counts = soFar[databaseOf(key)];
+      if (counts === undefined) return true;
+      counts.keys++;
+      if (expiresAt !== NO_EXPIRY) counts.expiring++;
+      return true;
+    });
     this.#last = soFar;
     this.#endedMs = this.#clock.monotonicMs();
     this.#lastTookMs = this.#endedMs - startMs;

@@ -1,13 +1,13 @@
-/** What the batches of one thread share: the connection to the cluster, the limits, and the counters of their results. */
+/**
+ * What the batches of one thread share: the connection to the cluster, the limits, and the counters of their results.
+ */
+
 import type { Clock, Env, Random } from '../../../base/env.js';
 import { FailureBackoff } from '../../../base/failure-backoff.js';
 import { AMPLE_MEMORY } from '../../../base/memory-size.js';
 import type { ClusterCalls } from '../../../client/cluster-calls.js';
 import { WaitLines } from '../../../engine/txn/wait-lines.js';
-import {
-  CLUSTER_VERSION_OF_PROTOCOL_4,
-  CLUSTER_VERSION_OF_PROTOCOL_5,
-} from '../../../rpc/messages/cluster-record.js';
+import { CLUSTER_VERSION_OF_PROTOCOL_4, CLUSTER_VERSION_OF_PROTOCOL_5 } from '../../../rpc/messages/cluster-record.js';
 import type { CursorStore, Lookups } from '../../backend.js';
 import { ClusterReader } from './cluster-reader.js';
 import {
@@ -21,7 +21,10 @@ import { HintWriter } from './hint-writer.js';
 import type { SharedSnapshots } from './shared-snapshots.js';
 import type { SharedThread } from './shared-thread.js';
 
-/** After this many batches across regions have lost in a row, only one batch in FIRST_ATTEMPT_INTERVAL tries without a reservation. */
+/**
+ * After this many batches across regions have lost in a row, only one batch in FIRST_ATTEMPT_INTERVAL tries without a
+ * reservation.
+ */
 const LOSSES_MAX = 4;
 const FIRST_ATTEMPT_INTERVAL = 16;
 
@@ -32,7 +35,10 @@ export class BatchHost {
   readonly lines: WaitLines;
   /** Decides whether a batch across regions tries to commit without a reservation. */
   readonly firstAttempts = new FailureBackoff(LOSSES_MAX, FIRST_ATTEMPT_INTERVAL);
-  /** The duration of the last failed attempt of a batch across regions. A batch that skips its attempt bases its lease on it. */
+  /**
+   * The duration of the last failed attempt of a batch across regions. A batch that skips its attempt bases its lease
+   * on it.
+   */
   lostAttemptMs = 0;
   readonly hints: HintWriter;
   readonly readLimits: ReadLimits;
@@ -57,7 +63,8 @@ export class BatchHost {
     this.random = random;
     this.reader = new ClusterReader(calls);
     this.lines = new WaitLines(clock);
-    // A full disk refuses hints just when the space of deleted collections is needed, so the reaper must search for them.
+    // A full disk refuses hints just when the space of deleted collections is needed, so the reaper must search for
+    // them.
     this.hints = new HintWriter(clock, calls, () => this.clears++);
     this.readLimits = readLimitsOf(host.memory ?? AMPLE_MEMORY);
     this.writeLimits = largeWriteLimitsOf(host.memory ?? AMPLE_MEMORY);

@@ -1,10 +1,14 @@
-/** Builds the write that commits a batch: the changes of its commands, conditional on their read set and their watched keys. */
+/**
+ * Builds the write that commits a batch: the changes of its commands, conditional on their read set and their watched
+ * keys.
+ */
+
 import { EMPTY_BYTES } from '../../../base/bytes/bytes.js';
 import type { RowRange } from '../../../base/key-range.js';
 import { FAMILY_DEFAULT } from '../../../engine/key.js';
+import type { RowOperation, Unchanged, WriteCall } from '../../../rpc/messages/kv.js';
 import { NO_EXPIRY, type Stamp } from '../../backend.js';
 import { databasesIn, hasDatabase, spansOf } from '../../keyspace/row-keys.js';
-import type { RowOperation, Unchanged, WriteCall } from '../../../rpc/messages/kv.js';
 import type { Change, Changes } from './changes.js';
 import { familyIn, rowKeyIn } from './cluster-reader.js';
 import type { Dependencies } from './cluster-view.js';
@@ -19,8 +23,8 @@ interface Decided {
 }
 
 /**
- * The read set begins with the watched keys, in the order of `watching`. Without `hasKeySets`, any write to a listed range fails the
- * commit (key-sets.ts).
+ * The read set begins with the watched keys, in the order of `watching`. Without `hasKeySets`, any write to a listed
+ * range fails the commit (key-sets.ts).
  */
 export function writeOf(
   { changes, dependencies, reads }: Decided,
@@ -40,7 +44,9 @@ export function writeOf(
   return { kind: 'write', conditions: [], unchanged, ...start, ...changed(changes) };
 }
 
-/** Returns the job that watches the entry of the read set with this index, or undefined if that entry is no watched key. */
+/**
+ * Returns the job that watches the entry of the read set with this index, or undefined if that entry is no watched key.
+ */
 export function watcherOf(watching: readonly Job[], index: number): Job | undefined {
   let end = 0;
   return watching.find(({ watched }) => index < (end += watched?.size ?? 0));
@@ -89,7 +95,6 @@ function unchangedSince([name, stamp]: readonly [string, Stamp]): Unchanged {
 export function bytesOf({ unchanged = [], operations }: WriteCall): number {
   let bytes = 0;
   for (const { rows } of unchanged) if ('key' in rows) bytes += rows.key.length;
-  for (const one of operations)
-    bytes += one.key.length + (one.type === 'put' ? one.value.length : 0);
+  for (const one of operations) bytes += one.key.length + (one.type === 'put' ? one.value.length : 0);
   return bytes;
 }

@@ -1,28 +1,33 @@
 /**
- * Runs a batch of commands as one managed transaction. This is the whole general path, in the gateway's thread and in a worker thread. The
- * retry loop (engine/txn/attempts.ts) and the wait for a turn (client/txn/managed-attempt.ts) are those of the client's `transaction`.
+ * Runs a batch of commands as one managed transaction. This is the whole general path, in the gateway's thread and in a
+ * worker thread. The retry loop (engine/txn/attempts.ts) and the wait for a turn (client/txn/managed-attempt.ts) are
+ * those of the client's `transaction`.
  *
  * 1. The command closures run one after another at one snapshot (decision.ts).
  * 2. One write commits the changes of all commands, on the condition that the rows that they have read are unchanged.
- * 3. If the condition holds, the commands get their replies. Otherwise the batch reserves what it has touched, and runs again at its turn.
- *    At cluster version 1 it only backs off.
+ * 3. If the condition holds, the commands get their replies. Otherwise the batch reserves what it has touched, and runs
+ *    again at its turn. At cluster version 1 it only backs off.
  *
- * A two-phase commit whose prewrite is refused in one region must roll back its locks in the others. That is common when several gateways
- * write pipelines to the same keys. After several such conflicts in a row, most batches skip their optimistic commit, and reserve at once.
+ * A two-phase commit whose prewrite is refused in one region must roll back its locks in the others. That is common
+ * when several gateways write pipelines to the same keys. After several such conflicts in a row, most batches skip
+ * their optimistic commit, and reserve at once.
  *
  * An attempt that writes a relative TTL also runs again if it has waited for long before it asks to commit
  * (client/routing/evaluation-time.ts).
  *
- * A batch ends before a job that turns out to be slow, even if that is its first job. It gives the remaining jobs back to their callers.
+ * A batch ends before a job that turns out to be slow, even if that is its first job. It gives the remaining jobs back
+ * to their callers.
  *
- * A batch runs again only if its write is known to have had no effect. An error with the outcome `unknown` is passed to its jobs.
+ * A batch runs again only if its write is known to have had no effect. An error with the outcome `unknown` is passed to
+ * its jobs.
  */
+
 import { ConflictError, NokvError } from '../../../base/errors.js';
-import { isTooMuchToClear } from '../../../client/range-deletes.js';
 import { resultOf } from '../../../client/cluster-calls.js';
-import { Contention } from '../../../client/write/contention.js';
+import { isTooMuchToClear } from '../../../client/range-deletes.js';
 import { EvaluationTime, STALE_TIME } from '../../../client/routing/evaluation-time.js';
 import { ManagedAttempt } from '../../../client/txn/managed-attempt.js';
+import { Contention } from '../../../client/write/contention.js';
 import { type Attempted, runAttempts } from '../../../engine/txn/attempts.js';
 import type { Ticket } from '../../../engine/txn/wait-lines.js';
 import type { Result } from '../../../rpc/messages/calls.js';
@@ -37,11 +42,20 @@ import { giveBack, type Job, SEVERAL_REGIONS } from './request.js';
 import { needsNewSnapshot, PdUnavailable } from './shared-snapshots.js';
 import { Wants } from './snapshot-reads.js';
 
-/** After this many fetch rounds, a batch commits the jobs that are decided, because a longer read makes a conflict more likely. */
+/**
+ * After this many fetch rounds, a batch commits the jobs that are decided, because a longer read makes a conflict more
+ * likely.
+ */
 const ROUNDS_MAX = 32;
-/** A batch has no limit on its retries. It fails after conflicting for this long, because other clients may keep writing the same keys. */
+/**
+ * A batch has no limit on its retries. It fails after conflicting for this long, because other clients may keep writing
+ * the same keys.
+ */
 const CONFLICTS_MS_MAX = 10_000;
-/** The first waits for a reservation do not count toward CONFLICTS_MS_MAX. A batch that needs more turns than this makes no progress. */
+/**
+ * The first waits for a reservation do not count toward CONFLICTS_MS_MAX. A batch that needs more turns than this makes
+ * no progress.
+ */
 const TURNS_MAX = 10;
 const PLAN = { retries: Infinity, commit: undefined };
 /** One attempt of a large command may outlast that time, so such a command gets this many attempts in any case. */
@@ -81,9 +95,9 @@ export class Batch {
   }
 
   /**
-   * Completes the leading jobs and gives the others back. It completes at least one, unless PD is unavailable or the first is
-   * oversized. It never rejects. While it runs, the batch counts in `reader.batches`, by which the running batches divide the memory
-   * budget for reads.
+   * Completes the leading jobs and gives the others back. It completes at least one, unless PD is unavailable or the
+   * first is oversized. It never rejects. While it runs, the batch counts in `reader.batches`, by which the running
+   * batches divide the memory budget for reads.
    */
   async run(): Promise<void> {
     const { lines, reader } = this.#host;
@@ -97,8 +111,7 @@ export class Batch {
     reader.batches++;
     try {
       // A transaction leaves jobs only if some others have failed its write, by a watched key or on a full disk.
-      while (this.#jobs.length > 0)
-        await runAttempts(this.#host, source, (attempt) => attempt.decide(), PLAN);
+      while (this.#jobs.length > 0) await runAttempts(this.#host, source, (attempt) => attempt.decide(), PLAN);
     } catch (error) {
       if (error instanceof PdUnavailable) this.#keepFirst(0);
       for (const job of this.#jobs) job.reject(error);
@@ -146,22 +159,26 @@ export class Batch {
   }
 
   /**
-   * Decides whether another attempt follows a failed one. This precedes the wait for a turn, so a batch that has waited always runs again.
+   * Decides whether another attempt follows a failed one. This precedes the wait for a turn, so a batch that has waited
+   * always runs again.
    * @throws RUN_AGAIN, or the error of the remaining jobs
    */
   #endAttempt(error: unknown): never {
     // A stale attempt has lost to no other client, so its wait does not count as time for conflicts.
-    if (error === STALE_TIME) this.#restartDeadline();
+    if (error === STALE_TIME) {
+      this.#restartDeadline();
+    }
     // The snapshot was valid in only one region, or a region can no longer serve it. The retry takes one from PD.
-    else if (needsNewSnapshot(error)) this.#isCrossRegion = true;
-    else if (!(error instanceof ConflictError) || error.outcome !== 'none') throw error;
-    else if (!this.#hasConflicted) {
+    else if (needsNewSnapshot(error)) {
+      this.#isCrossRegion = true;
+    } else if (!(error instanceof ConflictError) || error.outcome !== 'none') {
+      throw error;
+    } else if (!this.#hasConflicted) {
       // The first attempt of a slow command may outlast the time for conflicts, which therefore begins only now.
       this.#hasConflicted = true;
       this.#restartDeadline();
     }
-    if (++this.#lostAttempts < LARGE_ATTEMPTS_MIN && this.#contention.isLarge)
-      this.#restartDeadline();
+    if (++this.#lostAttempts < LARGE_ATTEMPTS_MIN && this.#contention.isLarge) this.#restartDeadline();
     this.#lostAtMs = this.#host.clock.monotonicMs();
     throw this.#lostAtMs > this.#endMs ? tooManyConflicts() : RUN_AGAIN;
   }
@@ -169,8 +186,7 @@ export class Batch {
   async #waitForTurn(ticket: Ticket): Promise<void> {
     if (!this.#contention.shouldReserve) return;
     if (!(await this.#contention.reservePatiently())) ticket.dissolveLines();
-    else if (this.#lostAttempts <= TURNS_MAX)
-      this.#endMs += this.#host.clock.monotonicMs() - this.#lostAtMs;
+    else if (this.#lostAttempts <= TURNS_MAX) this.#endMs += this.#host.clock.monotonicMs() - this.#lostAtMs;
   }
 
   #restartDeadline(): void {
@@ -178,11 +194,11 @@ export class Batch {
   }
 
   /**
-   * Runs the closures and fetches the rows that they miss, until the jobs of one write are decided. Each fetch reads the first
-   * `needed` keys regardless of the memory budget, so that the first job always makes progress.
+   * Runs the closures and fetches the rows that they miss, until the jobs of one write are decided. Each fetch reads
+   * the first `needed` keys regardless of the memory budget, so that the first job always makes progress.
    *
-   * In a cluster with several regions (`isSplit`), a closure may touch a row outside its job's region. `advance` then marks the
-   * job as cross-region, and the decision starts over at a snapshot from PD.
+   * In a cluster with several regions (`isSplit`), a closure may touch a row outside its job's region. `advance` then
+   * marks the job as cross-region, and the decision starts over at a snapshot from PD.
    */
   async #decide(): Promise<Decision> {
     const { reader, calls, clock, thread, snapshots, largeRows } = this.#host;
@@ -234,7 +250,8 @@ export class Batch {
   }
 
   /**
-   * Writes the changes and sends the replies. A job whose watched key has changed gets CHANGED, and the others then remain in `#jobs`.
+   * Writes the changes and sends the replies. A job whose watched key has changed gets CHANGED, and the others then
+   * remain in `#jobs`.
    * @throws (rejects) ConflictError if the jobs have to run again
    */
   async #commit(decision: Decision, attempt: ManagedAttempt, ticket: Ticket): Promise<void> {
@@ -266,7 +283,10 @@ export class Batch {
     }
   }
 
-  /** The client divides a write that exceeds one log entry into batches. A flush that does is committed in steps (large-flush.ts). */
+  /**
+   * The client divides a write that exceeds one log entry into batches. A flush that does is committed in steps
+   * (large-flush.ts).
+   */
   async #write(call: WriteCall, cleared: number): Promise<Result> {
     const [{ calls, largeRows, firstAttempts }, contention] = [this.#host, this.#contention];
     const { operations, unchanged = [] } = call;
@@ -278,7 +298,8 @@ export class Batch {
       return { kind: 'write', unmet };
     }
     const spansRegions = calls.isSplit && operations.length > 1 && !areInOneRegion(this.#jobs);
-    // A batch that has read a range always makes its first attempt. Skipping it would reserve the range and block all writers there.
+    // A batch that has read a range always makes its first attempt. Skipping it would reserve the range and block all
+    // writers there.
     const hasOnlyKeys = cleared === 0 && unchanged.every(({ rows }) => 'key' in rows);
     if (spansRegions && hasOnlyKeys && calls.hasClusterVersion2 && !contention.shouldReserve) {
       this.#hasTriedFirst = firstAttempts.shouldTry();
@@ -294,7 +315,8 @@ export class Batch {
   }
 
   /**
-   * Handles a failed write. A full store still takes deletes, so only the jobs that store data fail then, and the others run again.
+   * Handles a failed write. A full store still takes deletes, so only the jobs that store data fail then, and the
+   * others run again.
    * @throws `error` if it applies to all jobs
    */
   #onFailure(outcomes: readonly Outcome[], error: unknown): void {
@@ -325,8 +347,8 @@ export class Batch {
 }
 
 /**
- * True if all jobs belong to the same single region, judged by their declared keys and by the rows that their closures have
- * touched.
+ * True if all jobs belong to the same single region, judged by their declared keys and by the rows that their closures
+ * have touched.
  */
 function areInOneRegion(jobs: readonly Job[]): boolean {
   const regionId = jobs[0]?.regionId ?? SEVERAL_REGIONS;

@@ -1,4 +1,5 @@
 /** The uncommitted changes of one or more command closures, indexed by key name (`watchName`). */
+
 import type { Hint, StoredValue } from '../../backend.js';
 import { databaseOf, databasesIn, hasDatabase } from '../../keyspace/row-keys.js';
 import { SortedNames } from '../sorted-names.js';
@@ -26,7 +27,10 @@ export class Changes {
     return this.byName.size === 0 && this.cleared === 0;
   }
 
-  /** Returns the change of a key, which is a delete if its database is flushed. Returns undefined if the key is untouched. */
+  /**
+   * Returns the change of a key, which is a delete if its database is flushed. Returns undefined if the key is
+   * untouched.
+   */
   find(name: string, key: Uint8Array): Change | undefined {
     if (this.isEmpty) return undefined;
     const change = this.byName.get(name);

@@ -2,22 +2,23 @@
  * Fetches the rows, key listings and counts that command closures are missing. All fetches of a batch use one snapshot.
  * docs/internals/redis.md describes how Redis keys map to rows.
  */
+
 import { compareArrays, EMPTY_BYTES } from '../../../base/bytes/bytes.js';
+import { MIB } from '../../../base/limits.js';
 import { type ClusterCalls, resultOf } from '../../../client/cluster-calls.js';
 import { keyAfter } from '../../../engine/key-range.js';
-import { MIB } from '../../../base/limits.js';
 import { FAMILY_DEFAULT, FAMILY_REPLICATED_SYSTEM } from '../../../engine/key.js';
-import { NO_EXPIRY } from '../../backend.js';
-import { type RowSpan, spansOf } from '../../keyspace/row-keys.js';
 import { LEAD_MS_MAX } from '../../../raftstore/time/node-clocks.js';
 import type { Result } from '../../../rpc/messages/calls.js';
 import type { FoundRow, FoundValue, ReadSnapshot, ScanCall } from '../../../rpc/messages/kv.js';
+import { NO_EXPIRY } from '../../backend.js';
+import { type RowSpan, spansOf } from '../../keyspace/row-keys.js';
 import { EMPTY_KEY } from '../embedded/layout.js';
 import { drawBetween, FEW_KEYS } from '../key-draw.js';
+import { familyOfRow, storedKeyOfRow } from '../local-rows.js';
 import { isLive } from '../view-rules.js';
 import { READ_BYTES_MAX } from './command-limits.js';
 import { type KeyRun, SnapshotReads, type Wants } from './snapshot-reads.js';
-import { familyOfRow, storedKeyOfRow } from '../local-rows.js';
 
 /** The limit on the values in one response, in bytes. */
 const PAGE_BYTES = 4 * MIB;
@@ -25,8 +26,8 @@ const PAGE_BYTES = 4 * MIB;
 const KEYS_MAX = 4_000;
 const KEYS_BYTES = MIB;
 /**
- * The budget for fetched values, shared by all running batches. A batch exceeds its share by at most one page, unless a single
- * command needs more.
+ * The budget for fetched values, shared by all running batches. A batch exceeds its share by at most one page, unless a
+ * single command needs more.
  */
 const READ_BYTES = 64 * MIB;
 const RUN_KEYS_FIRST = 256;
@@ -66,8 +67,8 @@ export class ClusterReader {
   }
 
   /**
-   * Returns an empty set of reads at a timestamp from PD. Without one, the first response names the snapshot. Until then, the current time
-   * is an estimate if a leader has reported its time recently, and unknown otherwise.
+   * Returns an empty set of reads at a timestamp from PD. Without one, the first response names the snapshot. Until
+   * then, the current time is an estimate if a leader has reported its time recently, and unknown otherwise.
    */
   begin(at?: ReadSnapshot): SnapshotReads {
     const sinceMs = this.#calls.nowMs() - this.#reportedAtMs;
@@ -77,8 +78,8 @@ export class ClusterReader {
   }
 
   /**
-   * Fetches what `wants` lists into `reads`. The first `needed` keys are read regardless of their size, and the others within the
-   * batch's budget.
+   * Fetches what `wants` lists into `reads`. The first `needed` keys are read regardless of their size, and the others
+   * within the batch's budget.
    * @throws (rejects) the errors of `ClusterCalls.run`
    */
   async fetch(wants: Wants, reads: SnapshotReads, needed: number): Promise<void> {
@@ -109,23 +110,17 @@ export class ClusterReader {
       const result = resultOf('get', await this.#calls.run('read', call, bytes, reads.contention));
       this.#recordResponse(result, reads);
       for (const value of result.values) this.#add(keys[done++] as Named, value, reads);
-    } while (
-      done < keys.length &&
-      (done < needed || reads.bytes < Math.max(bytesMax, this.batchBytes))
-    );
+    } while (done < keys.length && (done < needed || reads.bytes < Math.max(bytesMax, this.batchBytes)));
   }
 
-  #recordResponse(
-    { at, nowMs }: Extract<Result, { readonly at: unknown }>,
-    reads: SnapshotReads,
-  ): void {
+  #recordResponse({ at, nowMs }: Extract<Result, { readonly at: unknown }>, reads: SnapshotReads): void {
     // Only a realignment of the cluster time can set the leader's wall time back this far.
     const isRealigned = nowMs < this.#reportedMs - LEAD_MS_MAX;
     this.#reportedMs = isRealigned ? nowMs : Math.max(nowMs, this.#reportedMs);
     this.#reportedAtMs = this.#calls.nowMs();
     if (reads.at === undefined) reads.begin(at, nowMs);
-    // In a realigned cluster, the time within a timestamp is ahead of wall time. Otherwise the leader's time is never the earlier
-    // one.
+    // In a realigned cluster, the time within a timestamp is ahead of wall time. Otherwise the leader's time is never
+    // the earlier one.
     else if (!reads.hasAnswer) reads.nowMs = Math.min(reads.nowMs, nowMs);
     reads.hasAnswer = true;
   }
@@ -181,8 +176,8 @@ export class ClusterReader {
   }
 
   /**
-   * Calls `visit` for each live row of the spans after the key `after`, until `visit` returns false. `expectedRows` limits the
-   * page size. Resolves to true if all rows have been visited.
+   * Calls `visit` for each live row of the spans after the key `after`, until `visit` returns false. `expectedRows`
+   * limits the page size. Resolves to true if all rows have been visited.
    */
   async visit(
     spans: readonly RowSpan[],
@@ -209,10 +204,7 @@ export class ClusterReader {
   ): Promise<boolean> {
     let start: Uint8Array | undefined = span.start;
     for (;;) {
-      const page = await this.scan(
-        { start, end: span.end, rowsMax: Math.min(expectedRows, PAGE_ROWS) },
-        reads,
-      );
+      const page = await this.scan({ start, end: span.end, rowsMax: Math.min(expectedRows, PAGE_ROWS) }, reads);
       for (const row of page.rows) {
         const isWanted = !isLive(row.expiresAt, reads.nowMs) || visit(row);
         if (isWanted !== true && !(await isWanted)) return false;

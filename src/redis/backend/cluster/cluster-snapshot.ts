@@ -1,7 +1,9 @@
 /**
- * The snapshot of a large read on a cluster. It is the snapshot of the batch in which the command has run, so it has the command's place
- * among the others of its client. The stores keep old versions for the history window anyway, so there is nothing to release.
+ * The snapshot of a large read on a cluster. It is the snapshot of the batch in which the command has run, so it has
+ * the command's place among the others of its client. The stores keep old versions for the history window anyway, so
+ * there is nothing to release.
  */
+
 import { NokvError } from '../../../base/errors.js';
 import type { ReadSnapshot } from '../../../rpc/messages/kv.js';
 import type { Snapshot, View } from '../../backend.js';

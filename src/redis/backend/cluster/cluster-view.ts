@@ -1,10 +1,12 @@
 /**
- * The view through which one run of a command closure reads and writes. It shows the fetched rows of one snapshot, overlaid with
- * the changes of the batch's earlier commands and of this one, and it records the closure's read set.
+ * The view through which one run of a command closure reads and writes. It shows the fetched rows of one snapshot,
+ * overlaid with the changes of the batch's earlier commands and of this one, and it records the closure's read set.
  *
- * Closures are synchronous, so a view cannot wait for the network. When a closure needs something that has not been fetched, the
- * view adds it to `wants` and throws MISSING. That run is discarded, and the closure runs again after the fetch.
+ * Closures are synchronous, so a view cannot wait for the network. When a closure needs something that has not been
+ * fetched, the view adds it to `wants` and throws MISSING. That run is discarded, and the closure runs again after the
+ * fetch.
  */
+
 import { compareArrays } from '../../../base/bytes/bytes.js';
 import { KEY_BYTES_MAX } from '../../../base/limits.js';
 import { lowerBound } from '../../../base/lower-bound.js';
@@ -26,8 +28,8 @@ import { OVERSIZED } from '../../oversized.js';
 import { SLICE_MS, spendOnRow } from '../../time-slice.js';
 import { nameAfter } from '../sorted-names.js';
 import { countCheck, countRead, valueToStore } from '../view-rules.js';
-import { checkChanges, ONE_ENTRY, type WriteLimits } from './command-limits.js';
 import { type Change, Changes } from './changes.js';
+import { checkChanges, ONE_ENTRY, type WriteLimits } from './command-limits.js';
 import { KeySets } from './key-sets.js';
 import { MISSING, type SnapshotReads, type Wants } from './snapshot-reads.js';
 
@@ -53,16 +55,16 @@ export interface ViewParts {
   readonly cursors: CursorStore;
   readonly random: () => number;
   /**
-   * The number of missing rows that are reported as absent instead of throwing MISSING. The closure continues and reveals which
-   * other rows it needs, and its run is then discarded. A script that reads a thousand keys in a loop thus runs a few times
-   * instead of a thousand times.
+   * The number of missing rows that are reported as absent instead of throwing MISSING. The closure continues and
+   * reveals which other rows it needs, and its run is then discarded. A script that reads a thousand keys in a loop
+   * thus runs a few times instead of a thousand times.
    */
   readonly guesses: number;
   readonly hasOldFormat?: boolean;
   readonly writeLimits?: WriteLimits;
   /**
-   * If set, the run throws OVERSIZED beyond this many row accesses, when it announces more bytes than fit into one log entry, or when
-   * a script exceeds SLICE_MS.
+   * If set, the run throws OVERSIZED beyond this many row accesses, when it announces more bytes than fit into one log
+   * entry, or when a script exceeds SLICE_MS.
    */
   readonly stepsMax?: number | undefined;
   readonly snapshot?: () => Snapshot;
@@ -293,20 +295,13 @@ export class ClusterView implements KeyspaceView {
   }
 
   *keysAfter(db: number, after: Uint8Array | undefined): Iterable<Uint8Array> {
-    const layers = hasDatabase(this.changes.cleared, db)
-      ? [this.changes]
-      : [this.changes, this.#before];
+    const layers = hasDatabase(this.changes.cleared, db) ? [this.changes] : [this.changes, this.#before];
     const names = layers.map((changes) => changes.namesIn(db));
-    const changeOf = (name: string): Change | undefined =>
-      this.changes.byName.get(name) ?? layers[1]?.byName.get(name);
+    const changeOf = (name: string): Change | undefined => this.changes.byName.get(name) ?? layers[1]?.byName.get(name);
     let next = nameAfter(names, after && watchName(after));
     /** Yields the remaining written keys that sort before `end`, or all of them if it is undefined. */
     function* writtenBefore(end: string | undefined): Iterable<Uint8Array> {
-      for (
-        ;
-        next !== undefined && (end === undefined || next < end);
-        next = nameAfter(names, next)
-      ) {
+      for (; next !== undefined && (end === undefined || next < end); next = nameAfter(names, next)) {
         const change = changeOf(next);
         if (change?.value !== undefined) yield change.key;
       }
@@ -323,8 +318,7 @@ export class ClusterView implements KeyspaceView {
 
   *#storedAfter(db: number, after: Uint8Array | undefined): Iterable<Uint8Array> {
     const keySets = (this.dependencies.keySets ??= new KeySets());
-    if (db === 0 && after === undefined && this.#stored('', EMPTY_KEY) !== undefined)
-      yield EMPTY_KEY;
+    if (db === 0 && after === undefined && this.#stored('', EMPTY_KEY) !== undefined) yield EMPTY_KEY;
     const run = this.#reads.runAfter(db, after);
     const { keys } = run;
     const first = lowerBound(keys, (key) => after !== undefined && compareArrays(key, after) <= 0);

@@ -1,9 +1,12 @@
-/** The limits on what one command, transaction or script may read and write on a cluster. See docs/reference/limits.md. */
+/**
+ * The limits on what one command, transaction or script may read and write on a cluster. See docs/reference/limits.md.
+ */
+
 import { KIB, MIB } from '../../../base/limits.js';
 import type { MemorySize } from '../../../base/memory-size.js';
-import type { AbortedError } from '../../protocol/reply.js';
-import { TOO_MANY_ROWS, tooLargeForCluster } from '../../keyspace/write-limit.js';
 import { WRITE_BYTES_MAX, WRITE_OPERATIONS_MAX } from '../../../rpc/messages/kv.js';
+import { TOO_MANY_ROWS, tooLargeForCluster } from '../../keyspace/write-limit.js';
+import type { AbortedError } from '../../protocol/reply.js';
 import type { Changes } from './changes.js';
 
 /** The limit of one log entry. The margin is for the few operations that the batch adds itself. */
@@ -13,7 +16,10 @@ const LARGE_ROWS_MAX = 1_000_000;
 const LARGE_BYTES_MAX = 256 * MIB;
 /** A command may write one row for this many bytes of heap. */
 const HEAP_BYTES_PER_WRITTEN_ROW = 2 * KIB;
-/** A write that reads and writes more rows than this takes several entries, and a closure that touches more leaves the gateway's thread. */
+/**
+ * A write that reads and writes more rows than this takes several entries, and a closure that touches more leaves the
+ * gateway's thread.
+ */
 export const LARGE_WRITE_ROWS = 20_000;
 /** Fetched rows stay in memory between the runs of a closure, where MemoryGuard does not count them. */
 const READ_ROWS_MAX = 2_500_000;
@@ -47,9 +53,7 @@ export const ONE_ENTRY: WriteLimits = {
 
 export function largeWriteLimitsOf({ heapBytes, totalBytes }: MemorySize): WriteLimits {
   const rows = Math.min(LARGE_ROWS_MAX, Math.floor(heapBytes / HEAP_BYTES_PER_WRITTEN_ROW));
-  const mib = Math.floor(
-    Math.max(WRITE_BYTES_MAX, Math.min(LARGE_BYTES_MAX, totalBytes / 16)) / MIB,
-  );
+  const mib = Math.floor(Math.max(WRITE_BYTES_MAX, Math.min(LARGE_BYTES_MAX, totalBytes / 16)) / MIB);
   const what = `keys and values exceed the ${mib} MiB of one write`;
   return {
     rows: Math.max(WRITE_ROWS_MAX, rows),
@@ -77,11 +81,7 @@ export function readLimitsOf({ heapBytes, totalBytes }: MemorySize): ReadLimits 
 }
 
 /** Checks that a command's changes and its read set (`dependencies`) are within the limits. @throws AbortedError */
-export function checkWrite(
-  changes: Changes,
-  dependencies: ReadonlyMap<string, Uint8Array>,
-  given: WriteLimits,
-): void {
+export function checkWrite(changes: Changes, dependencies: ReadonlyMap<string, Uint8Array>, given: WriteLimits): void {
   if (changes.isEmpty) return;
   const limits = changes.cleared === 0 ? given : ONE_ENTRY;
   let [rows, bytes] = [changes.byName.size, changes.bytes];
@@ -92,12 +92,14 @@ export function checkWrite(
   if (bytes > limits.bytes) throw limits.tooManyBytes;
   if (rows > limits.rows) throw TOO_MANY_ROWS;
   if (bytes <= WRITE_BYTES_MAX) return;
-  for (const { key, value } of changes.byName.values())
+  for (const { key, value } of changes.byName.values()) {
     if (key.length + (value?.bytes.length ?? 0) > WRITE_BYTES_MAX) throw ROW_TOO_LARGE;
+  }
 }
 
 /**
- * Checks the changes of a running closure. The byte limit is doubled, because the closure may still delete what it has written.
+ * Checks the changes of a running closure. The byte limit is doubled, because the closure may still delete what it has
+ * written.
  * @throws AbortedError
  */
 export function checkChanges({ byName, bytes }: Changes, limits: WriteLimits): void {

@@ -1,16 +1,21 @@
 /**
- * Computes the replies and changes of a batch at one snapshot. It is the function of the batch's transaction (batch.ts).
+ * Computes the replies and changes of a batch at one snapshot. It is the function of the batch's transaction
+ * (batch.ts).
  *
- * A closure is synchronous and cannot wait for a row, so the decision grows in rounds. In each round, the closures run in order until one
- * misses a row. The missing rows are fetched, and the next round continues with that closure. Three rules keep the rounds few:
+ * A closure is synchronous and cannot wait for a row, so the decision grows in rounds. In each round, the closures run
+ * in order until one misses a row. The missing rows are fetched, and the next round continues with that closure. Three
+ * rules keep the rounds few:
  *
- * - The closures after the one that has missed run too, only to collect the rows that they need. A pipeline thus shares its fetches.
- * - A closure that has missed several times continues past missing rows, and so reveals the keys that it derives from a list.
+ * - The closures after the one that has missed run too, only to collect the rows that they need. A pipeline thus shares
+ *   its fetches.
+ * - A closure that has missed several times continues past missing rows, and so reveals the keys that it derives from a
+ *   list.
  * - A closure whose next row depends on the last one gets the neighbours of that row too (read-ahead.ts).
  *
- * The decision ends before a job that turns out to be slow, so that the job can get a batch of its own. It also ends when one round has
- * held the thread for a time slice, so that the times of many jobs do not add up.
+ * The decision ends before a job that turns out to be slow, so that the job can get a batch of its own. It also ends
+ * when one round has held the thread for a time slice, so that the times of many jobs do not add up.
  */
+
 import { CHANGED, type Snapshot, type Stamp } from '../../backend.js';
 import { databaseOf, hasDatabase } from '../../keyspace/row-keys.js';
 import { OVERSIZED } from '../../oversized.js';
@@ -18,11 +23,11 @@ import { Postponed } from '../../postponed.js';
 import { MatchBudget, withMatchBudget } from '../../protocol/glob-pattern.js';
 import { SLICE_MS, withinSlice } from '../../time-slice.js';
 import type { BatchHost } from './batch-host.js';
-import { checkWrite, ONE_ENTRY } from './command-limits.js';
 import { Changes } from './changes.js';
 import { rowKeyIn } from './cluster-reader.js';
 import { ClusterBackendSnapshot } from './cluster-snapshot.js';
 import { ClusterView, Dependencies } from './cluster-view.js';
+import { checkWrite, ONE_ENTRY } from './command-limits.js';
 import { ReadAhead } from './read-ahead.js';
 import { type Job, SEVERAL_REGIONS } from './request.js';
 import { Overrun } from './shared-thread.js';
@@ -42,7 +47,10 @@ const GUESSES_MAX = 65_536;
 /** A job that needs more rows or more fetches than this is slow. */
 const SLOW_ROWS = 10_000;
 const SLOW_MISSES = 16;
-/** A job fails when this many of its runs have reached the time limit, so that a single stall of the machine cannot fail it. */
+/**
+ * A job fails when this many of its runs have reached the time limit, so that a single stall of the machine cannot fail
+ * it.
+ */
 const OVERRUNS_MAX = 3;
 
 export interface Outcome {
@@ -93,32 +101,24 @@ export class Decision {
   }
 
   /**
-   * Runs one round. Returns true if all jobs that fit into one write are decided, which are none if the first job is oversized.
-   * Returns false if `wants` lists missing data, or
-   * if the first job is postponed.
+   * Runs one round. Returns true if all jobs that fit into one write are decided, which are none if the first job is
+   * oversized. Returns false if `wants` lists missing data, or if the first job is postponed.
    */
   advance(wants: Wants): boolean {
     const { outcomes } = this;
     const { clock } = this.#host;
     const endMs = clock.monotonicMs() + SLICE_MS;
     const decided = outcomes.length;
-    for (
-      let job = this.#jobs[outcomes.length];
-      job !== undefined;
-      job = this.#jobs[outcomes.length]
-    ) {
-      // A flush gets a write of its own. It may take several steps (large-flush.ts), whose failure must not affect other jobs.
+    for (let job = this.#jobs[outcomes.length]; job !== undefined; job = this.#jobs[outcomes.length]) {
+      // A flush gets a write of its own. It may take several steps (large-flush.ts), whose failure must not affect
+      // other jobs.
       if (this.changes.cleared !== 0) return true;
       if (outcomes.length > 0 && this.reads.bytes > this.#host.reader.batchBytes) return true;
       if (outcomes.length > decided && clock.monotonicMs() > endMs) return true;
       if (this.#mustLeave(job)) return true;
       const isGuessing = this.#misses >= MISSES_BEFORE_GUESSING;
       const guessesMax = Math.max(GUESSES_MAX, 4 * this.reads.rows.size);
-      const outcome = this.#run(
-        job,
-        wants,
-        isGuessing ? Math.min(guessesMax, 4 ** this.#misses) : 0,
-      );
+      const outcome = this.#run(job, wants, isGuessing ? Math.min(guessesMax, 4 ** this.#misses) : 0);
       if (job.isOversized) return true;
       if (this.#isSlow(job, outcome, wants)) this.#markSlow(job);
       if (this.#mustLeave(job)) return true;
@@ -145,20 +145,23 @@ export class Decision {
     return isOversized || slowness !== this.#slowness;
   }
 
-  /** Judges the next undecided job after one of its runs. `wants` has only what that run and the decided jobs have asked for. */
+  /**
+   * Judges the next undecided job after one of its runs. `wants` has only what that run and the decided jobs have asked
+   * for.
+   */
   #isSlow(job: Job, outcome: Outcome | undefined, wants: Wants): boolean {
     if (job.postponed !== undefined) return true;
     if (outcome !== undefined) {
       const { view } = outcome;
       if (view === undefined || view.changes.isEmpty) return false;
-      // A read deletes the expired hash fields that it meets. The other reads of its group must not share the failures of that write.
+      // A read deletes the expired hash fields that it meets. The other reads of its group must not share the failures
+      // of that write.
       if (job.isDivisible) return true;
       return view.changes.bytes > BATCH_BYTES || rowsOf(view) > 2 * BATCH_CHANGES;
     }
     this.#wantedRows += wants.keys.size;
     for (const { keys } of wants.runs) this.#wantedRows += keys.length;
-    const hasReadMuch =
-      this.#wantedRows > SLOW_ROWS || this.reads.bytes > this.#host.reader.batchBytes;
+    const hasReadMuch = this.#wantedRows > SLOW_ROWS || this.reads.bytes > this.#host.reader.batchBytes;
     return hasReadMuch || this.#misses >= SLOW_MISSES || wants.counts.size > 0;
   }
 
@@ -167,11 +170,13 @@ export class Decision {
     else if (this.#jobs.length > 1) job.slowness ??= 'other';
   }
 
-  /** Implements `View.snapshot`. The changes of other jobs would be missing from the snapshot, so the job has to run alone. */
+  /**
+   * Implements `View.snapshot`. The changes of other jobs would be missing from the snapshot, so the job has to run
+   * alone.
+   */
   #snapshotFor(job: Job, wants: Wants): Snapshot {
     const { at, nowMs } = this.reads;
-    if (this.#slowness === 'large read' && at !== undefined)
-      return new ClusterBackendSnapshot(this.#host, at, nowMs);
+    if (this.#slowness === 'large read' && at !== undefined) return new ClusterBackendSnapshot(this.#host, at, nowMs);
     job.slowness = 'large read';
     wants.hasTime = true;
     throw MISSING;
@@ -189,11 +194,10 @@ export class Decision {
     const { job, view } = outcome;
     this.#assembledBytes += view?.assembledBytes ?? 0;
     const isWaiting =
-      this.firstWaiting < this.outcomes.length ||
-      job.watched !== undefined ||
-      view?.changes.isEmpty === false;
-    if (!isWaiting) this.firstWaiting++;
-    else if (view !== undefined) {
+      this.firstWaiting < this.outcomes.length || job.watched !== undefined || view?.changes.isEmpty === false;
+    if (!isWaiting) {
+      this.firstWaiting++;
+    } else if (view !== undefined) {
       this.dependencies.add(view.dependencies);
       this.changes.add(view.changes);
     }
@@ -204,7 +208,8 @@ export class Decision {
   }
 
   #lookAhead(wants: Wants): void {
-    // In the first round no row has been fetched, so each closure stops at its first key and running all of them is cheap.
+    // In the first round no row has been fetched, so each closure stops at its first key and running all of them is
+    // cheap.
     const idleMax = this.reads.rows.size === 0 ? Infinity : LOOK_AHEAD_IDLE_MAX;
     const roomForRows = LOOK_AHEAD_ROWS_MAX - this.reads.rows.size;
     const { clock } = this.#host;
@@ -275,7 +280,10 @@ export class Decision {
     return undefined;
   }
 
-  /** A job that computes for long moves to a worker thread. Otherwise a slow pattern stops it, and so does the limit of a shared thread. */
+  /**
+   * A job that computes for long moves to a worker thread. Otherwise a slow pattern stops it, and so does the limit of
+   * a shared thread.
+   */
   #runLimited(job: Job, view: ClusterView, movesEarly: boolean): unknown {
     const { clock, thread } = this.#host;
     const run = (): unknown => job.closure(view);
@@ -290,8 +298,8 @@ export class Decision {
   }
 
   /**
-   * True if a run has touched another region than the job's. The rows of a collection and the keys of a script need not lie in
-   * the region of the declared keys.
+   * True if a run has touched another region than the job's. The rows of a collection and the keys of a script need not
+   * lie in the region of the declared keys.
    */
   #leavesRegion({ regionId }: Job, { wanted, changes, dependencies }: ClusterView): boolean {
     const { calls } = this.#host;

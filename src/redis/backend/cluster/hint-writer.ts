@@ -1,15 +1,17 @@
 /**
- * Writes the due rows and field due rows of local collections (keyspace/ownership.ts). They lie in another region than their
- * collection, so a command that wrote them itself would need a two-phase commit. This writer collects them after the commit, and sends
- * a few blind writes a second instead.
+ * Writes the due rows and field due rows of local collections (keyspace/ownership.ts). They lie in another region than
+ * their collection, so a command that wrote them itself would need a two-phase commit. This writer collects them after
+ * the commit, and sends a few blind writes a second instead.
  *
- * A hint is lost if its write fails or the gateway dies. That only delays background work until the reaper's next round.
+ * A hint is lost if its write fails or the gateway dies. That only delays background work until the reaper's next
+ * round.
  */
+
 import type { Clock } from '../../../base/env.js';
+import { hasCode } from '../../../base/errors.js';
 import type { ClusterCalls } from '../../../client/cluster-calls.js';
 import { type Hint, NO_EXPIRY, watchName } from '../../backend.js';
 import { bytesOf, operationOf } from './batch-write.js';
-import { hasCode } from '../../../base/errors.js';
 
 /** This must stay well below the time by which the reaper and the field expirer lag behind the clock. */
 const DELAY_MS = 100;
@@ -36,8 +38,7 @@ export class HintWriter {
   add(hints: readonly Hint[]): void {
     if (hints.length === 0) return;
     for (const [key, isPresent] of hints) {
-      if (this.#waiting.size < WAITING_HINTS_MAX)
-        this.#waiting.set(watchName(key), isPresent === 1);
+      if (this.#waiting.size < WAITING_HINTS_MAX) this.#waiting.set(watchName(key), isPresent === 1);
     }
     this.#running ??= this.#run();
   }
@@ -53,7 +54,8 @@ export class HintWriter {
       try {
         await this.#writeSome();
       } catch (error) {
-        // The hints that have gathered during an outage are given up too, so that `drain` waits for one timeout at most.
+        // The hints that have gathered during an outage are given up too, so that `drain` waits for one timeout at
+        // most.
         this.#waiting.clear();
         if (hasCode(error, 'NOKV_NO_SPACE')) this.#onNoSpace();
       }

@@ -1,12 +1,14 @@
 /**
- * The part of a read set that comes from listing or counting keys. A closure depends on which keys exist there, and not on their values.
+ * The part of a read set that comes from listing or counting keys. A closure depends on which keys exist there, and not
+ * on their values.
  *
- * From cluster version 3 on, the leader validates just that, so only an insert or a delete makes the closure run again. Before it, any
- * write to a listed range does.
+ * From cluster version 3 on, the leader validates just that, so only an insert or a delete makes the closure run again.
+ * Before it, any write to a listed range does.
  */
+
 import { intersectRanges, isEmptyRange } from '../../../base/key-range.js';
-import { FAMILY_DEFAULT } from '../../../engine/key.js';
 import { keyAfter } from '../../../engine/key-range.js';
+import { FAMILY_DEFAULT } from '../../../engine/key.js';
 import type { Unchanged } from '../../../rpc/messages/kv.js';
 import { NO_EXPIRY } from '../../backend.js';
 import { databasesIn, spansOf } from '../../keyspace/row-keys.js';
@@ -36,9 +38,7 @@ export class KeySets {
       const [start, last] = [after && keyAfter(after), keys[seen - 1]];
       // The greatest possible key has no successor.
       if (after !== undefined && start === undefined) return [];
-      return spansOf(db).map((span) =>
-        intersectRanges(span, { start, end: last && keyAfter(last) }),
-      );
+      return spansOf(db).map((span) => intersectRanges(span, { start, end: last && keyAfter(last) }));
     });
     const read = {
       family: FAMILY_DEFAULT,

@@ -3,30 +3,30 @@
  *
  *   1. check   A write without changes checks the watched keys and the reads. A failure here has no effect.
  *   2. sweep   The steps of the client's `clear` delete the keys, except those that were watched or read.
- *   3. commit  The original write checks those keys again, deletes what is left, and applies the other changes atomically.
+ *   3. commit  The original write checks those keys again, deletes what is left, and applies the other changes
+ *              atomically.
  *
- * The sweep cannot be undone. So once it has begun, the command closure never runs again, and every failure has the outcome
- * `unknown`.
+ * The sweep cannot be undone. So once it has begun, the command closure never runs again, and every failure has the
+ * outcome `unknown`.
  */
+
 import { NokvError } from '../../../base/errors.js';
 import { MIB } from '../../../base/limits.js';
+import { type ClusterCalls, resultOf } from '../../../client/cluster-calls.js';
 import { isTooMuchToClear } from '../../../client/range-deletes.js';
 import { clearRange } from '../../../client/ranges.js';
-import { type ClusterCalls, resultOf } from '../../../client/cluster-calls.js';
 import { FAMILY_DEFAULT } from '../../../engine/key.js';
+import { CLEAR_BYTES_MAX, CLEAR_ROWS_MAX, type Unchanged, type WriteCall } from '../../../rpc/messages/kv.js';
 import { watchName } from '../../backend.js';
 import { databaseOf, hasDatabase } from '../../keyspace/row-keys.js';
 import { tooLargeForCluster } from '../../keyspace/write-limit.js';
 import { partlyDone } from '../../partly-done.js';
-import {
-  CLEAR_BYTES_MAX,
-  CLEAR_ROWS_MAX,
-  type Unchanged,
-  type WriteCall,
-} from '../../../rpc/messages/kv.js';
 import { bytesOf } from './batch-write.js';
 
-/** The commit deletes the spared keys. The other half of its limit is left for keys that other clients write during the sweep. */
+/**
+ * The commit deletes the spared keys. The other half of its limit is left for keys that other clients write during the
+ * sweep.
+ */
 const SPARED_ROWS_MAX = CLEAR_ROWS_MAX / 2;
 const SPARED_BYTES_MAX = CLEAR_BYTES_MAX / 2;
 /** The sweep is repeated if other clients have written more new keys than the commit can delete. */
@@ -40,8 +40,9 @@ const SWEPT =
   'The flush may have deleted some or all keys. Check them, and the other changes of the transaction, before you send it again';
 
 /**
- * Carries out `call`, which a region has refused because it clears too many rows. `cleared` is a bit mask of the flushed
- * databases. Returns -1 on success. Otherwise nothing was changed, and the result is the index of a condition that did not hold.
+ * Carries out `call`, which a region has refused because it clears too many rows. `cleared` is a bit mask of the
+ * flushed databases. Returns -1 on success. Otherwise nothing was changed, and the result is the index of a condition
+ * that did not hold.
  * @throws (rejects) NokvError, with the outcome `unknown` once the sweep has begun; AbortedError before it
  */
 export async function flushInSteps(
@@ -54,13 +55,11 @@ export async function flushInSteps(
   if (unmet >= 0) return unmet;
   // A read of a whole flushed database, such as DBSIZE, cannot be checked again: the sweep itself changes its result.
   const checkable = unchanged.filter(
-    ({ rows }) =>
-      'key' in rows || rows.start === undefined || !hasDatabase(cleared, databaseOf(rows.start)),
+    ({ rows }) => 'key' in rows || rows.start === undefined || !hasDatabase(cleared, databaseOf(rows.start)),
   );
   for (let sweeps = 1; ; sweeps++) {
     try {
-      for (const range of clears)
-        await clearRange(calls, range, false, (key) => spared.has(watchName(key)));
+      for (const range of clears) await clearRange(calls, range, false, (key) => spared.has(watchName(key)));
       // The commit gets a new startTs, because the refused write may have left a rollback record under the old one.
       if ((await write(calls, { unchanged: checkable, clears, operations })) < 0) return -1;
       throw new NokvError(
@@ -73,7 +72,9 @@ export async function flushInSteps(
   }
 }
 
-/** Returns the names of the watched and read keys in the flushed databases. @throws AbortedError if there are too many */
+/**
+ * Returns the names of the watched and read keys in the flushed databases. @throws AbortedError if there are too many
+ */
 function sparedKeys(unchanged: readonly Unchanged[], cleared: number): ReadonlySet<string> {
   const names = new Set<string>();
   for (const { family, rows } of unchanged) {

@@ -1,10 +1,12 @@
 /**
- * Keeps a closure that discovers its rows one by one from taking quadratic time. A script that pops a list in a loop, or follows a chain of
- * keys, misses one more row in each run, and guessing does not reveal the next one. The batch then scans the neighbours of the missed row,
- * in proportion to what the run has cost. So the runs cost no more than the scans, and the scans read no row twice.
+ * Keeps a closure that discovers its rows one by one from taking quadratic time. A script that pops a list in a loop,
+ * or follows a chain of keys, misses one more row in each run, and guessing does not reveal the next one. The batch
+ * then scans the neighbours of the missed row, in proportion to what the run has cost. So the runs cost no more than
+ * the scans, and the scans read no row twice.
  *
  * Rows are indexed by their stored form, so this file does not know how collections are laid out.
  */
+
 import { NokvError } from '../../../base/errors.js';
 import { MIB } from '../../../base/limits.js';
 import { lowerBound } from '../../../base/lower-bound.js';
@@ -16,8 +18,8 @@ import type { ClusterView } from './cluster-view.js';
 import type { RowsAhead, SnapshotReads } from './snapshot-reads.js';
 
 /**
- * A run is stalled if it has made at least STALL_STEPS_MIN row accesses, and STALL_RATIO of them for each row that it has discovered. The
- * scans begin after STALLS_MIN such runs of one closure. A descent through a tree takes fewer.
+ * A run is stalled if it has made at least STALL_STEPS_MIN row accesses, and STALL_RATIO of them for each row that it
+ * has discovered. The scans begin after STALLS_MIN such runs of one closure. A descent through a tree takes fewer.
  */
 const STALL_STEPS_MIN = 64;
 const STALL_RATIO = 8;
@@ -68,7 +70,10 @@ export class ReadAhead implements RowsAhead {
     return span !== undefined && span.start <= name ? (known.rows.get(name) ?? null) : undefined;
   }
 
-  /** If the closure keeps stalling, scans on both sides of the row that a run has missed, within its region and up to the known spans. */
+  /**
+   * If the closure keeps stalling, scans on both sides of the row that a run has missed, within its region and up to
+   * the known spans.
+   */
   async fetchAfter({ steps: rows, wanted, firstMissed: key }: ClusterView): Promise<void> {
     const isStalled = rows >= Math.max(STALL_STEPS_MIN, STALL_RATIO * wanted.length);
     if (key === undefined || !isStalled || ++this.stalls < STALLS_MIN) return;

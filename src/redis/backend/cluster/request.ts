@@ -1,4 +1,7 @@
-/** The requests of the general path: jobs, which run in batches, and tasks, which run alone. Each belongs to a caller. */
+/**
+ * The requests of the general path: jobs, which run in batches, and tasks, which run alone. Each belongs to a caller.
+ */
+
 import { EMPTY_BYTES } from '../../../base/bytes/bytes.js';
 import type { ClusterCalls } from '../../../client/cluster-calls.js';
 import type { KeyspaceView, Stamp } from '../../backend.js';
@@ -11,7 +14,10 @@ export const SEVERAL_REGIONS = 0;
 /** The result of a command that a worker thread cannot run. */
 export const STAYS = Symbol('stays');
 
-/** A client, whose requests take effect in the order of their arrival. Its waiting requests start only while none is running. */
+/**
+ * A client, whose requests take effect in the order of their arrival. Its waiting requests start only while none is
+ * running.
+ */
 export class Caller {
   waiting: Request[] = [];
   /** The number of requests that have started, and have neither ended nor been given back. */
@@ -44,7 +50,10 @@ export class Caller {
   }
 }
 
-/** Lets requests that have had no effect wait again. They must be the last running requests of their callers, in their order. */
+/**
+ * Lets requests that have had no effect wait again. They must be the last running requests of their callers, in their
+ * order.
+ */
 export function giveBack(requests: readonly Request[]): void {
   const byCaller = new Map<Caller, Request[]>();
   for (const request of requests) {
@@ -81,7 +90,10 @@ abstract class BaseRequest {
   arrival = 0;
   #completion!: Completion;
 
-  /** `regionId` is the region of the request's keys. It becomes SEVERAL_REGIONS if a closure turns out to need other regions. */
+  /**
+   * `regionId` is the region of the request's keys. It becomes SEVERAL_REGIONS if a closure turns out to need other
+   * regions.
+   */
   constructor(public regionId: number) {}
 
   /** Queues the request at its caller. Exactly one of `resolve` and `reject` must then be called, once. */
@@ -103,7 +115,9 @@ abstract class BaseRequest {
   }
 }
 
-/** A read, possibly a long one, that has no closure. If it rejects with PdUnavailable, it runs again when PD responds. */
+/**
+ * A read, possibly a long one, that has no closure. If it rejects with PdUnavailable, it runs again when PD responds.
+ */
 export class Task extends BaseRequest {
   constructor(
     regionId: number,
@@ -125,15 +139,23 @@ export class Job extends BaseRequest implements CommandRequest {
   isAlone = false;
   /** True if the closure only reads, and so is certain to need its declared keys. A write may be blind. */
   readsKeys = false;
-  /** Runs the job outside a batch: in a worker thread, or divided. It resolves to STAYS if the job has had no effect there. */
+  /**
+   * Runs the job outside a batch: in a worker thread, or divided. It resolves to STAYS if the job has had no effect
+   * there.
+   */
   move: (() => Promise<unknown>) | undefined = undefined;
-  /** True for a read group, whose `move` runs its commands separately. session/read-groups.ts lists when the backend calls it. */
+  /**
+   * True for a read group, whose `move` runs its commands separately. session/read-groups.ts lists when the backend
+   * calls it.
+   */
   isDivisible = false;
   /** True if the job has to be moved. */
   isOversized = false;
   /** The number of runs that have reached the time limit of a shared thread. */
   overruns = 0;
-  /** Set when the job turns out to be a large read, or to be slow for another reason. It then gets a batch of its own. */
+  /**
+   * Set when the job turns out to be a large read, or to be slow for another reason. It then gets a batch of its own.
+   */
   slowness: 'large read' | 'other' | undefined = undefined;
 
   constructor({ keys, closure, watched }: CommandRequest, regionId: number) {
@@ -144,11 +166,10 @@ export class Job extends BaseRequest implements CommandRequest {
   }
 }
 
-/** Returns the region that contains all declared and watched keys according to the cached routes, or SEVERAL_REGIONS. */
-export function regionOf(
-  { keys, watched }: Omit<CommandRequest, 'closure'>,
-  calls: ClusterCalls,
-): number {
+/**
+ * Returns the region that contains all declared and watched keys according to the cached routes, or SEVERAL_REGIONS.
+ */
+export function regionOf({ keys, watched }: Omit<CommandRequest, 'closure'>, calls: ClusterCalls): number {
   const all = watched === undefined ? keys : keys.concat(Array.from(watched.keys(), keyOfName));
   let found: number | undefined;
   for (const key of all) {

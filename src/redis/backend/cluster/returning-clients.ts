@@ -1,21 +1,26 @@
 /**
  * Tracks the clients that send their next commands as soon as they have their replies.
  *
- * If the next batch started at the end of the last one, it would always miss these clients. They would form two groups that take turns, and
- * each command would wait for two batches. The scheduler therefore waits briefly for them. It does not wait for any other client.
+ * If the next batch started at the end of the last one, it would always miss these clients. They would form two groups
+ * that take turns, and each command would wait for two batches. The scheduler therefore waits briefly for them. It does
+ * not wait for any other client.
  */
+
 import type { Clock } from '../../../base/env.js';
 import type { Caller, Job } from './request.js';
 
 /**
- * A client is expected only after it has returned in time this often in a row. A request handler that sends a few commands in sequence
- * would otherwise delay the other clients after its last one.
+ * A client is expected only after it has returned in time this often in a row. A request handler that sends a few
+ * commands in sequence would otherwise delay the other clients after its last one.
  */
 const STREAK_MIN = 4;
 
 export class ReturningClients {
   readonly #clock: Clock;
-  /** The monotonic time by which an answered client has to send again to be in time. It is removed when the client sends. */
+  /**
+   * The monotonic time by which an answered client has to send again to be in time. It is removed when the client
+   * sends.
+   */
   readonly #dueMs = new WeakMap<Caller, number>();
   /** How often in a row a client has returned in time. */
   readonly #streaks = new WeakMap<Caller, number>();
@@ -37,8 +42,9 @@ export class ReturningClients {
   }
 
   /**
-   * Called when a batch no longer counts as in flight. Its answered clients are in time if they return within `ms`. The promise resolves
-   * when all expected clients are back, which may never happen. Returns undefined if no client is expected.
+   * Called when a batch no longer counts as in flight. Its answered clients are in time if they return within `ms`. The
+   * promise resolves when all expected clients are back, which may never happen. Returns undefined if no client is
+   * expected.
    */
   expect(jobs: readonly Job[], ms: number): Promise<void> | undefined {
     const dueMs = this.#clock.monotonicMs() + ms;

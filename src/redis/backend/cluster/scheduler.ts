@@ -1,27 +1,22 @@
 /**
  * Decides when the commands of the general path start, and which of them share a batch.
  *
- * - Order: a client starts its waiting commands only when its earlier ones have ended (`Caller`). Nothing else keeps that order.
- * - Batching: each region has one batch in flight, so that the commands of one gateway do not conflict with each other. The commands that
- *   arrive meanwhile form the next batch, oldest client first. If any of them spans regions, they all form one batch, which starts when no
- *   other is in flight. After such a batch, the next one waits briefly for the clients that keep sending again at once.
- * - Isolation: a batch that is slow stops counting as in flight, and only its own clients wait for it. While PD is unavailable, only the
- *   clients whose next command spans regions wait for PD.
+ * - Order: a client starts its waiting commands only when its earlier ones have ended (`Caller`). Nothing else keeps
+ *   that order.
+ * - Batching: each region has one batch in flight, so that the commands of one gateway do not conflict with each other.
+ *   The commands that arrive meanwhile form the next batch, oldest client first. If any of them spans regions, they all
+ *   form one batch, which starts when no other is in flight. After such a batch, the next one waits briefly for the
+ *   clients that keep sending again at once.
+ * - Isolation: a batch that is slow stops counting as in flight, and only its own clients wait for it. While PD is
+ *   unavailable, only the clients whose next command spans regions wait for PD.
  *
- * Tasks, commands over all keys, commands that move to a worker thread and divided read groups proceed beside the batches.
+ * Tasks, commands over all keys, commands that move to a worker thread and divided read groups proceed beside the
+ * batches.
  */
-import { Batch } from './batch.js';
+
 import type { BatchHost } from './batch-host.js';
-import {
-  Caller,
-  type Completion,
-  giveBack,
-  Job,
-  type Request,
-  SEVERAL_REGIONS,
-  STAYS,
-  Task,
-} from './request.js';
+import { Batch } from './batch.js';
+import { Caller, type Completion, giveBack, Job, type Request, SEVERAL_REGIONS, STAYS, Task } from './request.js';
 import { ReturningClients } from './returning-clients.js';
 import { PdUnavailable, type SharedSnapshots } from './shared-snapshots.js';
 
@@ -32,7 +27,10 @@ const PATIENCE_MS_MIN = 100;
 const PATIENCE_MS_MAX = 1_000;
 /** At cluster version 1 they wait for as long as PD is available, which is checked at this interval. */
 const PD_CHECK_MS = 1_000;
-/** The wait for returning clients lasts at most this share of the last batch's duration. A wait below the minimum is skipped. */
+/**
+ * The wait for returning clients lasts at most this share of the last batch's duration. A wait below the minimum is
+ * skipped.
+ */
 const RETURN_SHARE = 1 / 2;
 const RETURN_MS_MIN = 1;
 const RETURN_MS_MAX = 25;
@@ -54,11 +52,14 @@ export class Scheduler {
   /** The clients that have waiting commands and no running one. */
   readonly #ready = new Set<Caller>();
   readonly #returning: ReturningClients;
-  /** The regions that have a batch in flight, or wait for that batch's clients. SEVERAL_REGIONS stands for all of them. */
+  /**
+   * The regions that have a batch in flight, or wait for that batch's clients. SEVERAL_REGIONS stands for all of them.
+   */
   readonly #busy = new Set<number>();
   /**
-   * How long later batches wait for a batch. A batch counts as slow only if it takes much longer than recent ones. With a fixed time, an
-   * overloaded gateway would start many small batches side by side, and their fixed costs would keep it overloaded.
+   * How long later batches wait for a batch. A batch counts as slow only if it takes much longer than recent ones. With
+   * a fixed time, an overloaded gateway would start many small batches side by side, and their fixed costs would keep
+   * it overloaded.
    */
   #patienceMs = PATIENCE_MS_MIN;
   #arrivals = 0;
@@ -106,13 +107,12 @@ export class Scheduler {
     const lacksPd = snapshots.isUnavailable && request.regionId === SEVERAL_REGIONS;
     if (!lacksPd && mayShare(request)) return;
     this.#start(caller, 1);
-    // A read group gets here if it is oversized or PD is down. It does not wait for PD, because its single commands may succeed without PD.
+    // A read group gets here if it is oversized or PD is down. It does not wait for PD, because its single commands may
+    // succeed without PD.
     const isDivided = request instanceof Job && request.isDivisible;
     if (isDivided) request.isOversized = true;
     const work =
-      lacksPd && !isDivided
-        ? snapshots.untilAvailable().then(() => giveBack([request]))
-        : this.#runAlone(request);
+      lacksPd && !isDivided ? snapshots.untilAvailable().then(() => giveBack([request])) : this.#runAlone(request);
     work.catch((error: unknown) => {
       if (error instanceof PdUnavailable) giveBack([request]);
       else request.reject(error);
@@ -179,8 +179,7 @@ export class Scheduler {
     }
     if ((await this.#endsWithin(this.#patienceMs, running)) || calls.locksMet === locksMet) return;
     const parts = partsOf(batch.jobs);
-    if (parts.length > 1 && batch.withdraw())
-      for (const part of parts) void new Batch(this.#host, part).run();
+    if (parts.length > 1 && batch.withdraw()) for (const part of parts) void new Batch(this.#host, part).run();
   }
 
   /** A slow batch at most doubles the patience, and a fast one lowers it at once. */
@@ -204,7 +203,10 @@ function mayShare(request: Request): boolean {
   return request instanceof Job && !request.isOversized && !request.isAlone;
 }
 
-/** With `isOneRegion`, the offer ends where the client's pipeline changes its region, so that it needs no snapshot from PD. */
+/**
+ * With `isOneRegion`, the offer ends where the client's pipeline changes its region, so that it needs no snapshot from
+ * PD.
+ */
 function offerOf(caller: Caller, isOneRegion: boolean): Offer {
   let { regionId } = caller.waiting[0] as Request;
   let count = 0;

@@ -1,7 +1,9 @@
 /**
- * Provides snapshots that are valid in all regions, for batches that read several regions. They are timestamps from PD, so this
- * class also tracks whether PD is available. While it is not, scheduler.ts keeps single-region commands running.
+ * Provides snapshots that are valid in all regions, for batches that read several regions. They are timestamps from PD,
+ * so this class also tracks whether PD is available. While it is not, scheduler.ts keeps single-region commands
+ * running.
  */
+
 import { hasCode, type NokvError } from '../../../base/errors.js';
 import { type ClusterCalls, isSnapshotUnavailable } from '../../../client/cluster-calls.js';
 import type { ReadSnapshot } from '../../../rpc/messages/kv.js';
@@ -26,7 +28,9 @@ export class SharedSnapshots {
     return this.#isUnavailable;
   }
 
-  /** Returns a snapshot of the present, or undefined if the cluster has a single region. @throws (rejects) PdUnavailable */
+  /**
+   * Returns a snapshot of the present, or undefined if the cluster has a single region. @throws (rejects) PdUnavailable
+   */
   async next(): Promise<ReadSnapshot | undefined> {
     try {
       return await this.#timedRequest(this.#patienceMs);
@@ -45,8 +49,8 @@ export class SharedSnapshots {
   }
 
   /**
-   * Requests a snapshot, and allows the next request twice as long as this one took. With a fixed limit and a slow PD, a command
-   * would be held and released forever: PD answers `untilAvailable`, but never `next`.
+   * Requests a snapshot, and allows the next request twice as long as this one took. With a fixed limit and a slow PD,
+   * a command would be held and released forever: PD answers `untilAvailable`, but never `next`.
    */
   async #timedRequest(timeoutMs?: number): Promise<ReadSnapshot | undefined> {
     const startMs = this.#calls.nowMs();
@@ -58,8 +62,7 @@ export class SharedSnapshots {
   /** Probes PD until it responds. */
   async #probe(): Promise<void> {
     this.#isProbing = true;
-    while (this.#isUnavailable && !this.#calls.isClosed)
-      await this.#request(PROBE_MS).catch(() => undefined);
+    while (this.#isUnavailable && !this.#calls.isClosed) await this.#request(PROBE_MS).catch(() => undefined);
     this.#isProbing = false;
   }
 

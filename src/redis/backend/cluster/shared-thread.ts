@@ -1,7 +1,9 @@
 /**
- * Protects the thread of a gateway inside a store, which also runs Raft, from the commands that stay in that thread. Each run of a closure
- * has the time limit of scripts. After a long round of runs the general path rests, so that the runs of several clients do not add up.
+ * Protects the thread of a gateway inside a store, which also runs Raft, from the commands that stay in that thread.
+ * Each run of a closure has the time limit of scripts. After a long round of runs the general path rests, so that the
+ * runs of several clients do not add up.
  */
+
 import type { Clock } from '../../../base/env.js';
 import { Postponed } from '../../postponed.js';
 import { withinMatchTime } from '../../protocol/glob-pattern.js';
@@ -11,7 +13,10 @@ import { SLICE_MS, withinSlice } from '../../time-slice.js';
 /** The longest rest. It covers the ticks of one heartbeat at the default tick length. */
 const REST_MS_MAX = 250;
 
-/** Thrown by a run that has reached the time limit. It needs no pause of its own, because the next round waits for the rest. */
+/**
+ * Thrown by a run that has reached the time limit. It needs no pause of its own, because the next round waits for the
+ * rest.
+ */
 export class Overrun extends Postponed {
   constructor(readonly limitMs: number) {
     super();
@@ -49,8 +54,7 @@ export class SharedThread {
 
   /** Called after a round of runs, with its monotonic times. */
   onRound(startMs: number, endMs: number): void {
-    if (endMs - startMs > SLICE_MS)
-      this.#restEndMs = endMs + Math.min(endMs - startMs, REST_MS_MAX);
+    if (endMs - startMs > SLICE_MS) this.#restEndMs = endMs + Math.min(endMs - startMs, REST_MS_MAX);
   }
 
   /** Runs the match of one key as a round of its own, after any rest. `work` must catch SLOW_PATTERN. */
@@ -63,7 +67,10 @@ export class SharedThread {
     return result;
   }
 
-  /** The run gets one slice more than a script, so that Lua code ends by its own rules (slow-scripts.ts). @throws Overrun */
+  /**
+   * The run gets one slice more than a script, so that Lua code ends by its own rules (slow-scripts.ts). @throws
+   * Overrun
+   */
   run<T>(work: () => T): T {
     const { scriptMsMax } = this.#limits;
     return withinSlice(this.#clock, scriptMsMax + SLICE_MS, new Overrun(scriptMsMax), work);

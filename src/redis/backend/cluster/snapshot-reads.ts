@@ -1,12 +1,13 @@
 /**
- * The data that a batch has fetched at one snapshot (SnapshotReads), and the data that its command closures still need (Wants). A
- * closure that needs something else is aborted with MISSING, and runs again after the fetch.
+ * The data that a batch has fetched at one snapshot (SnapshotReads), and the data that its command closures still need
+ * (Wants). A closure that needs something else is aborted with MISSING, and runs again after the fetch.
  */
+
 import { compareArrays } from '../../../base/bytes/bytes.js';
 import { KEY_BYTES_MAX } from '../../../base/limits.js';
 import type { Contention } from '../../../client/write/contention.js';
-import { type KeyCounts, type StoredValue, watchName } from '../../backend.js';
 import type { ReadSnapshot } from '../../../rpc/messages/kv.js';
+import { type KeyCounts, type StoredValue, watchName } from '../../backend.js';
 
 /** A view throws this to abort a closure. One shared instance avoids the cost of capturing a stack trace. */
 export const MISSING = new Error('not read yet');
@@ -26,7 +27,9 @@ export interface RowsAhead {
   find(key: Uint8Array): StoredValue | null | undefined;
 }
 
-/** The fetched data. Rows are indexed by key name (`watchName`), and an undefined value means that the row is absent. */
+/**
+ * The fetched data. Rows are indexed by key name (`watchName`), and an undefined value means that the row is absent.
+ */
 export class SnapshotReads {
   /** The leader's wall time in milliseconds, or 0 if it is not known yet. */
   nowMs: number;
@@ -36,11 +39,17 @@ export class SnapshotReads {
   readonly counts = new Map<number, KeyCounts>();
   /** A random key for each database, or undefined for an empty database. */
   readonly drawn = new Map<number, Uint8Array | undefined>();
-  /** The ids of newly created collections, as `watchName` gives them. Nothing is stored under them, so their rows need no fetch. */
+  /**
+   * The ids of newly created collections, as `watchName` gives them. Nothing is stored under them, so their rows need
+   * no fetch.
+   */
   readonly unused = new Set<string>();
   /** The rows that were fetched although no closure had asked for them (read-ahead.ts). */
   ahead: RowsAhead | undefined = undefined;
-  /** The place of the batch in the leaders' queues. The reads name it, so that they count as those of a holder during its turn. */
+  /**
+   * The place of the batch in the leaders' queues. The reads name it, so that they count as those of a holder during
+   * its turn.
+   */
   contention: Contention | undefined = undefined;
   /** The total size of the fetched values. */
   bytes = 0;
@@ -58,8 +67,8 @@ export class SnapshotReads {
   }
 
   /**
-   * Returns the run in which a scan continues after a key, which is a new and empty run if none reaches that key. The steps of one
-   * scan thus share a run, and its growth saves them a fetch each.
+   * Returns the run in which a scan continues after a key, which is a new and empty run if none reaches that key. The
+   * steps of one scan thus share a run, and its growth saves them a fetch each.
    */
   runAfter(db: number, after: Uint8Array | undefined): KeyRun {
     const known = this.#runs.find((run) => run.db === db && reaches(run, after));

@@ -1,26 +1,27 @@
 /**
- * Group commit: sends the batches of pending writes to the database, one at a time. A batch waits for the end of the event-loop
- * turn, so that the commands of all connections in that turn share one WAL record and one sync. While one batch is being
- * committed, the next one fills.
+ * Group commit: sends the batches of pending writes to the database, one at a time. A batch waits for the end of the
+ * event-loop turn, so that the commands of all connections in that turn share one WAL record and one sync. While one
+ * batch is being committed, the next one fills.
  *
- * Every batch ends with a write of the key counts. The counts are therefore correct after a crash at any point, and their
- * sequence number shows whether another program has written since (see stored-count.ts).
+ * Every batch ends with a write of the key counts. The counts are therefore correct after a crash at any point, and
+ * their sequence number shows whether another program has written since (see stored-count.ts).
  */
+
 import type { Clock } from '../../../base/env.js';
 import type { BatchOperation } from '../../../engine/batch.js';
 import type { Db } from '../../../engine/db.js';
 import { KIND_PUT } from '../../../engine/entry.js';
-import { FORMAT_REDIS_TYPES } from '../../../engine/write/format-gate.js';
 import { FAMILY_DEFAULT, FAMILY_SYSTEM } from '../../../engine/key.js';
-import { nothingWritten } from '../../../engine/write/nothing-written.js';
 import type { Durability } from '../../../engine/options.js';
+import { FORMAT_REDIS_TYPES } from '../../../engine/write/format-gate.js';
+import { nothingWritten } from '../../../engine/write/nothing-written.js';
 import { isHead } from '../../keyspace/head.js';
 import { databasesIn, hasReservedPrefix, spansOf } from '../../keyspace/row-keys.js';
 import type { FullDisk } from './full-disk.js';
 import { COUNT_KEY, EMPTY_KEY, encodeCount, expiryBound, type Counts } from './layout.js';
 import { deleteOf, putOf, rangeDeleteOf } from './operations.js';
-import type { PendingBatch, PendingWrites } from './pending.js';
 import type { PendingWrite } from './pending-write.js';
+import type { PendingBatch, PendingWrites } from './pending.js';
 
 interface CommitParts {
   readonly db: Db;
@@ -51,11 +52,7 @@ export class CommitQueue {
   #isScheduled = false;
   #isSending = false;
 
-  constructor(
-    parts: CommitParts,
-    onFailure: () => void,
-    onLargeCommitted: (write: PendingWrite) => void,
-  ) {
+  constructor(parts: CommitParts, onFailure: () => void, onLargeCommitted: (write: PendingWrite) => void) {
     this.durability = parts.db.options.durability;
     this.#db = parts.db;
     this.#clock = parts.clock;
@@ -67,7 +64,10 @@ export class CommitQueue {
     this.#committed = parts.counts;
   }
 
-  /** Schedules the pending batch for the end of this turn. If a commit is in flight, its completion sends the next batch. */
+  /**
+   * Schedules the pending batch for the end of this turn. If a commit is in flight, its completion sends the next
+   * batch.
+   */
   schedule(): void {
     if (this.#isScheduled || this.#isSending) return;
     this.#isScheduled = true;
@@ -102,12 +102,13 @@ export class CommitQueue {
   }
 
   /**
-   * Commits a batch. A workdir of an older format is upgraded only by its first collection or numbered database, so it stays
-   * usable by the older build while it holds only strings of database 0.
+   * Commits a batch. A workdir of an older format is upgraded only by its first collection or numbered database, so it
+   * stays usable by the older build while it holds only strings of database 0.
    */
   #commit(operations: readonly BatchOperation[], durability: Durability): Promise<void> {
-    if (this.#db.parts.tree.formatVersion < FORMAT_REDIS_TYPES && operations.some(isBeyondStrings))
+    if (this.#db.parts.tree.formatVersion < FORMAT_REDIS_TYPES && operations.some(isBeyondStrings)) {
       return this.#raiseFormat().then(() => this.#db.commit(operations, durability));
+    }
     return this.#db.commit(operations, durability);
   }
 

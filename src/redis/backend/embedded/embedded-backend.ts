@@ -1,14 +1,16 @@
 /**
  * The backend of a Redis gateway on a database in the same process.
  *
- * Each command is a closure that runs to completion on this thread, with synchronous reads, so nothing is locked or retried. Its
- * changes go to an in-memory overlay (pending.ts), which is committed in batches (commit-queue.ts). Only the reply waits: until
- * the batch with the command's changes, or with changes that it has read, has the configured durability. A read that has seen no
- * pending change is answered at once, without a promise. While the disk is slow, a command first has its rows fetched (rehearsal.ts).
+ * Each command is a closure that runs to completion on this thread, with synchronous reads, so nothing is locked or
+ * retried. Its changes go to an in-memory overlay (pending.ts), which is committed in batches (commit-queue.ts). Only
+ * the reply waits: until the batch with the command's changes, or with changes that it has read, has the configured
+ * durability. A read that has seen no pending change is answered at once, without a promise. While the disk is slow, a
+ * command first has its rows fetched (rehearsal.ts).
  *
- * Other code in the process may read the database at any time. It must not write while the gateway serves it, or the key counts
- * and the cached pages of collections are wrong until the next open. See docs/internals/redis.md.
+ * Other code in the process may read the database at any time. It must not write while the gateway serves it, or the
+ * key counts and the cached pages of collections are wrong until the next open. See docs/internals/redis.md.
  */
+
 import { assert } from '../../../base/assert.js';
 import { EMPTY_BYTES } from '../../../base/bytes/bytes.js';
 import type { Clock, Env } from '../../../base/env.js';
@@ -39,12 +41,7 @@ import {
   watchName,
 } from '../../backend.js';
 import { isHead } from '../../keyspace/head.js';
-import {
-  type BoundedSpan,
-  DATABASES,
-  hasReservedPrefix,
-  type RowSpan,
-} from '../../keyspace/row-keys.js';
+import { type BoundedSpan, DATABASES, hasReservedPrefix, type RowSpan } from '../../keyspace/row-keys.js';
 import type { KeyListener, StopListening } from '../../relay.js';
 import { ScanCursors } from '../../scan-cursors.js';
 import { familyOfRow, rowOfStored, storedKeyOfRow, storedSpanOf } from '../local-rows.js';
@@ -55,8 +52,8 @@ import { ExpiryIndex } from './expiry-index.js';
 import { FullDisk } from './full-disk.js';
 import { type Counts, keyOfIndexKey, rangeOfSpan } from './layout.js';
 import { type KeySource, PASSED_MAX, visitStoredKeys } from './live-keys.js';
-import { type PendingBatch, PendingWrites } from './pending.js';
 import { reportKeyWrites } from './pending-write.js';
+import { type PendingBatch, PendingWrites } from './pending.js';
 import { Rehearsal } from './rehearsal.js';
 import { openCount } from './stored-count.js';
 import { WallTime } from './wall-time.js';
@@ -65,10 +62,16 @@ import { WatchedKeys } from './watched-keys.js';
 /** The number of expired keys that one call of `expireSome` subtracts. */
 const EXPIRE_MAX = 1000;
 
-/** Up to this many rows are deleted individually, because a range tombstone for each small collection would slow down all reads. */
+/**
+ * Up to this many rows are deleted individually, because a range tombstone for each small collection would slow down
+ * all reads.
+ */
 const ONE_BY_ONE_MAX = 256;
 
-/** Opens a backend on `db`, which the caller remains responsible for closing. It recounts the keys if another program has written. */
+/**
+ * Opens a backend on `db`, which the caller remains responsible for closing. It recounts the keys if another program
+ * has written.
+ */
 export async function openEmbeddedBackend(env: Env, db: Db): Promise<EmbeddedBackend> {
   const counts = await openCount(db, db.entryReader(), env.clock);
   const backend = new EmbeddedBackend(env, db, counts);
@@ -112,10 +115,7 @@ export class EmbeddedBackend implements Backend {
     const pending = new PendingWrites(counts, env.random.u32());
     const reader = db.entryReader();
     const onPop = (key: Uint8Array): void => void this.#popped.push(key);
-    const expiry = Array.from(
-      { length: DATABASES },
-      (_, i) => new ExpiryIndex(i, reader, pending, onPop),
-    );
+    const expiry = Array.from({ length: DATABASES }, (_, i) => new ExpiryIndex(i, reader, pending, onPop));
     const watched = new WatchedKeys();
     const nowMs = (): number => this.#time.nowMs();
     this.#pending = pending;
@@ -166,12 +166,7 @@ export class EmbeddedBackend implements Backend {
     return this.#run(closure, this.#time.of(wallMs));
   }
 
-  find(
-    bytes: Uint8Array,
-    start: number,
-    length: number,
-    wallMs: number,
-  ): FoundBytes | typeof UNSETTLED | undefined {
+  find(bytes: Uint8Array, start: number, length: number, wallMs: number): FoundBytes | typeof UNSETTLED | undefined {
     if (hasReservedPrefix(bytes, start, length)) return UNSETTLED;
     if (this.#pending.maybeHas(bytes, start, length)) return UNSETTLED;
     const nowMs = this.#time.of(wallMs);
@@ -231,8 +226,8 @@ export class EmbeddedBackend implements Backend {
   }
 
   /**
-   * Runs a closure and sets `waitsFor` to the batch that its reply must wait for. `isCleanup` says that the closure deletes only
-   * data that clients can no longer see.
+   * Runs a closure and sets `waitsFor` to the batch that its reply must wait for. `isCleanup` says that the closure
+   * deletes only data that clients can no longer see.
    */
   #run<T>(closure: (view: KeyspaceView) => T, nowMs: number, isCleanup = false): T {
     const pending = this.#pending;
@@ -360,7 +355,10 @@ export class EmbeddedBackend implements Backend {
     return changed;
   }
 
-  /** Undoes the changes of a closure that has thrown. Its error may reveal pending data, so the reply may still have to wait. */
+  /**
+   * Undoes the changes of a closure that has thrown. Its error may reveal pending data, so the reply may still have to
+   * wait.
+   */
   #rollBack(): void {
     const pending = this.#pending;
     this.#isRunning = false;
@@ -397,8 +395,7 @@ function dropStoredRows({ reader, pending }: KeySource, span: BoundedSpan): void
   const { keys, next } = listStoredRows(reader, span, ONE_BY_ONE_MAX);
   const family = familyOfRow(span.start);
   if (next === undefined) {
-    for (const key of keys)
-      pending.write(KIND_DELETE, family, storedKeyOfRow(key), EMPTY_BYTES, NO_EXPIRY);
+    for (const key of keys) pending.write(KIND_DELETE, family, storedKeyOfRow(key), EMPTY_BYTES, NO_EXPIRY);
     return;
   }
   const upper = encodeKey(family, storedKeyOfRow(span.end));

@@ -1,19 +1,15 @@
 /**
- * The snapshot of a large read on an embedded database. It is an engine snapshot, which cannot include pending changes. It is therefore
- * taken only when the read starts, after those have been committed, and the client's later commands wait until the read has ended.
+ * The snapshot of a large read on an embedded database. It is an engine snapshot, which cannot include pending changes.
+ * It is therefore taken only when the read starts, after those have been committed, and the client's later commands
+ * wait until the read has ended.
  */
+
 import { assert } from '../../../base/assert.js';
 import { pooledCopy } from '../../../base/bytes/pooled-bytes.js';
 import type { Db } from '../../../engine/db.js';
 import type { EntryReader } from '../../../engine/read/entry-reader.js';
 import type { Snapshot as EngineSnapshot } from '../../../engine/read/snapshot.js';
-import {
-  COUNT_NONE,
-  type Counting,
-  type Snapshot,
-  type StoredValue,
-  type View,
-} from '../../backend.js';
+import { COUNT_NONE, type Counting, type Snapshot, type StoredValue, type View } from '../../backend.js';
 import { checkRowKey } from '../../keyspace/row-keys.js';
 import { familyOfRow, storedKeyOfRow } from '../local-rows.js';
 import { familyOfKey, storedKey } from './layout.js';

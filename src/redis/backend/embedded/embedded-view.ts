@@ -1,16 +1,17 @@
 /**
- * The view through which command closures read and write an embedded database: the stored rows, overlaid with the pending
- * changes. One instance serves all commands in turn. Its writes also maintain the key counts, the expiry index and the WATCH
- * stamps.
+ * The view through which command closures read and write an embedded database: the stored rows, overlaid with the
+ * pending changes. One instance serves all commands in turn. Its writes also maintain the key counts, the expiry index
+ * and the WATCH stamps.
  */
+
 import { EMPTY_BYTES } from '../../../base/bytes/bytes.js';
 import { pooledCopy } from '../../../base/bytes/pooled-bytes.js';
 import type { Random } from '../../../base/env.js';
 import { VALUE_BYTES_MAX } from '../../../base/limits.js';
 import type { Db } from '../../../engine/db.js';
 import { KIND_DELETE, KIND_PUT } from '../../../engine/entry.js';
-import type { EntryReader } from '../../../engine/read/entry-reader.js';
 import { FAMILY_DEFAULT } from '../../../engine/key.js';
+import type { EntryReader } from '../../../engine/read/entry-reader.js';
 import { FORMAT_REDIS_7_4 } from '../../../engine/write/format-gate.js';
 import {
   COUNT_NONE,
@@ -31,21 +32,23 @@ import { PageCache } from '../../keyspace/page-cache.js';
 import { checkRowKey, databaseOf, type RowSpan, spansOf } from '../../keyspace/row-keys.js';
 import { BorrowedBytes, RedisError } from '../../protocol/reply.js';
 import type { ScanCursors } from '../../scan-cursors.js';
+import { familyOfRow, storedKeyOfRow } from '../local-rows.js';
 import { countCheck, countRead, EXPIRES_AT_MAX, isLive } from '../view-rules.js';
 import type { ExpiryIndex } from './expiry-index.js';
 import { KnownKeys } from './known-keys.js';
 import { LARGE_BYTES_MIN, LargeValues } from './large-values.js';
 import { EXPIRING, familyOfKey, KEYS, rangeOfSpan, storedKey } from './layout.js';
 import { liveKeysAfter, PASSED_MAX } from './live-keys.js';
-import type { PendingWrites } from './pending.js';
 import type { PendingWrite } from './pending-write.js';
+import type { PendingWrites } from './pending.js';
 import { randomLiveKey } from './random-key.js';
 import type { WatchedKeys } from './watched-keys.js';
-import { familyOfRow, storedKeyOfRow } from '../local-rows.js';
 
 /** Stands in for the expiry time of a key that does not exist. */
 const ABSENT = -1;
-/** A flush deletes up to this many keys individually, because a range tombstone would slow down every read for a while. */
+/**
+ * A flush deletes up to this many keys individually, because a range tombstone would slow down every read for a while.
+ */
 const CLEAR_ONE_BY_ONE_MAX = 1000;
 const TOO_LONG = new RedisError('ERR string exceeds maximum allowed size (proto-max-bulk-len)');
 
@@ -88,7 +91,9 @@ export class EmbeddedView implements KeyspaceView {
   readonly #watched: WatchedKeys;
   readonly #known = new KnownKeys();
   readonly #large = new LargeValues();
-  /** The key that this closure has read last, and its expiry time or ABSENT. A write of that key needs no second lookup. */
+  /**
+   * The key that this closure has read last, and its expiry time or ABSENT. A write of that key needs no second lookup.
+   */
   #seenKey: Uint8Array | undefined = undefined;
   #seenExpiresAt: number = ABSENT;
   /** The key that this closure has hashed last. Most writes follow a read of the same key. */
@@ -168,7 +173,10 @@ export class EmbeddedView implements KeyspaceView {
     return new LiveValue(bytes, reader.expiresAt);
   }
 
-  /** Reads a value into pooled memory. The engine's `get` allocates a buffer per value, which costs more than the lookup. */
+  /**
+   * Reads a value into pooled memory. The engine's `get` allocates a buffer per value, which costs more than the
+   * lookup.
+   */
   #read(family: number, key: Uint8Array): Uint8Array | undefined {
     const found = this.#reader.borrow(family, key, this.nowMs);
     if (found === undefined) return undefined;
@@ -206,12 +214,7 @@ export class EmbeddedView implements KeyspaceView {
   }
 
   /** Implements `Backend.find`, the fast path of GET that needs no closure. */
-  find(
-    bytes: Uint8Array,
-    start: number,
-    length: number,
-    nowMs: number,
-  ): FoundBytes | typeof UNSETTLED | undefined {
+  find(bytes: Uint8Array, start: number, length: number, nowMs: number): FoundBytes | typeof UNSETTLED | undefined {
     const found = this.#reader.borrowPart(FAMILY_DEFAULT, bytes, start, length, nowMs);
     if (found !== undefined && isHead(found.bytes, found.start, found.length)) return UNSETTLED;
     countRead(this.lookups, COUNT_VALUES, found !== undefined);
@@ -223,8 +226,9 @@ export class EmbeddedView implements KeyspaceView {
     const family = familyOfKey(key);
     const reader = this.#reader;
     let value: StoredValue | undefined;
-    if (this.#pendingWrite(key) !== undefined) value = this.#get(key);
-    else if (reader.has(family, storedKey(key), this.nowMs)) {
+    if (this.#pendingWrite(key) !== undefined) {
+      value = this.#get(key);
+    } else if (reader.has(family, storedKey(key), this.nowMs)) {
       const { valueBytes, expiresAt } = reader;
       const mayBeHead = valueBytes >= HEAD_BYTES_MIN && valueBytes <= HEAD_BYTES_MAX;
       value = mayBeHead ? this.#stored(key) : new LiveValue(EMPTY_BYTES, expiresAt);
@@ -258,8 +262,7 @@ export class EmbeddedView implements KeyspaceView {
     const pending = this.#pending;
     if (pending.isEmpty) return undefined;
     const write = pending.find(familyOfKey(key), storedKey(key));
-    if (write === undefined || write.kind !== KIND_PUT || at >= write.value.length)
-      return undefined;
+    if (write === undefined || write.kind !== KIND_PUT || at >= write.value.length) return undefined;
     if (!isLive(write.expiresAt, this.nowMs)) return undefined;
     const before = write.value[at] as number;
     const after = isOn ? before | mask : before & ~mask;
@@ -356,11 +359,7 @@ export class EmbeddedView implements KeyspaceView {
     return this.#steps(db, after, PASSED_MAX);
   }
 
-  #steps(
-    db: number,
-    after: Uint8Array | undefined,
-    passedMax: number,
-  ): Iterable<Uint8Array | PassedKeys> {
+  #steps(db: number, after: Uint8Array | undefined, passedMax: number): Iterable<Uint8Array | PassedKeys> {
     const source = { reader: this.#reader, pending: this.#pending };
     return liveKeysAfter(source, db, after, this.nowMs, passedMax);
   }
@@ -407,7 +406,9 @@ export class EmbeddedView implements KeyspaceView {
     return keys;
   }
 
-  /** Returns the expiry time of a key in wall milliseconds, or NO_EXPIRY if the key does not expire or does not exist. */
+  /**
+   * Returns the expiry time of a key in wall milliseconds, or NO_EXPIRY if the key does not expire or does not exist.
+   */
   expiryOf(key: Uint8Array): number {
     checkRowKey(key);
     return Math.max(NO_EXPIRY, this.#expiryOf(key));
@@ -419,8 +420,7 @@ export class EmbeddedView implements KeyspaceView {
     const write = this.#pendingWrite(key);
     let expiresAt = ABSENT;
     if (write !== undefined) {
-      if (write.kind === KIND_PUT && isLive(write.expiresAt, this.nowMs))
-        expiresAt = write.expiresAt;
+      if (write.kind === KIND_PUT && isLive(write.expiresAt, this.nowMs)) expiresAt = write.expiresAt;
     } else if (this.#reader.has(familyOfKey(key), storedKey(key), this.nowMs)) {
       expiresAt = this.#reader.expiresAt;
     }

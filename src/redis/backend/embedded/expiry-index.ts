@@ -1,26 +1,30 @@
 /**
- * The expiry index of one database, which keeps the key count correct as keys expire. The engine drops expired values by itself.
- * The index has one entry for each key with an expiry, ordered by time, and follows three rules:
+ * The expiry index of one database, which keeps the key count correct as keys expire. The engine drops expired values
+ * by itself. The index has one entry for each key with an expiry, ordered by time, and follows three rules:
  *
  * 1. A write over a live key leaves the count unchanged, and deletes the index entry of the old value.
  * 2. A write over an absent or expired key adds one to the count, and leaves any index entry of the old value alone.
- * 3. An entry that is due is deleted, and subtracts one from the count. Its key need not be read: by rule 1, the entry stands for a
- *    value that stayed live until it expired.
+ * 3. An entry that is due is deleted, and subtracts one from the count. Its key need not be read: by rule 1, the entry
+ *    stands for a value that stayed live until it expired.
  *
  * The index changes in the same batch as the keys, so the count is exact at any point.
  */
+
 import { EMPTY_BYTES } from '../../../base/bytes/bytes.js';
 import { KIND_DELETE, KIND_PUT, NO_EXPIRY } from '../../../engine/entry.js';
+import { FAMILY_SYSTEM } from '../../../engine/key.js';
 import type { EntryReader } from '../../../engine/read/entry-reader.js';
 import { AT_END, AT_GONE, AT_KEY, type KeyWalk } from '../../../engine/read/key-walk.js';
-import { FAMILY_SYSTEM } from '../../../engine/key.js';
 import { SYSTEM_FAMILY } from '../../../requests/families.js';
 import { EMPTY_KEY, EXPIRING, expiryBound, expiryKey, expiryOfIndexKey, KEYS } from './layout.js';
 import { PASSED_MAX } from './live-keys.js';
-import type { PendingWrites } from './pending.js';
 import type { PendingWrite } from './pending-write.js';
+import type { PendingWrites } from './pending.js';
 
-/** The limit on the due entries that `dueCount` examines. Further expired keys count as live until they are removed, as in Redis. */
+/**
+ * The limit on the due entries that `dueCount` examines. Further expired keys count as live until they are removed, as
+ * in Redis.
+ */
 const DUE_MAX = 10_000;
 
 export class ExpiryIndex {
@@ -36,12 +40,7 @@ export class ExpiryIndex {
   expiredKeys = 0;
 
   /** `onPop` is called for each entry that is removed as due. */
-  constructor(
-    db: number,
-    reader: EntryReader,
-    pending: PendingWrites,
-    onPop: (indexKey: Uint8Array) => void,
-  ) {
+  constructor(db: number, reader: EntryReader, pending: PendingWrites, onPop: (indexKey: Uint8Array) => void) {
     this.#db = db;
     this.#onPop = onPop;
     this.#reader = reader;
@@ -67,8 +66,8 @@ export class ExpiryIndex {
   }
 
   /**
-   * Removes up to `max` due entries and subtracts them from the count. Returns false if there was nothing to do. The changes
-   * belong to the current closure, and are rolled back with it.
+   * Removes up to `max` due entries and subtracts them from the count. Returns false if there was nothing to do. The
+   * changes belong to the current closure, and are rolled back with it.
    */
   popDue(nowMs: number, max: number): boolean {
     if (!this.isDue(nowMs)) return false;
@@ -82,8 +81,8 @@ export class ExpiryIndex {
   }
 
   /**
-   * Returns the number of expired keys that have not been subtracted yet, without changing anything. It stops at about DUE_MAX,
-   * because the command would otherwise block until all of them are counted.
+   * Returns the number of expired keys that have not been subtracted yet, without changing anything. It stops at about
+   * DUE_MAX, because the command would otherwise block until all of them are counted.
    */
   dueCount(nowMs: number): number {
     if (!this.isDue(nowMs)) return 0;
@@ -103,7 +102,10 @@ export class ExpiryIndex {
     return due;
   }
 
-  /** Forgets the scan position and the next due time, after a rollback has restored entries or a flush has deleted all of them. */
+  /**
+   * Forgets the scan position and the next due time, after a rollback has restored entries or a flush has deleted all
+   * of them.
+   */
   reset(): void {
     this.#lookFrom = expiryBound(this.#db, 0);
     this.#nextDueMs = 0;

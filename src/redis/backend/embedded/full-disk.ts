@@ -1,14 +1,16 @@
 /**
- * Lets clients delete keys on a full disk, and reclaims their space. The engine keeps a reserve for deletes (engine/write/disk-room.ts),
- * but it judges a whole batch, and a batch of the gateway also has the key counts and the writes of other clients. So:
+ * Lets clients delete keys on a full disk, and reclaims their space. The engine keeps a reserve for deletes
+ * (engine/write/disk-room.ts), but it judges a whole batch, and a batch of the gateway also has the key counts and the
+ * writes of other clients. So:
  *
  * 1. A refused batch that only deletes is committed again, with permission to use the reserve.
- * 2. Once a batch has failed for lack of space, each command that stores data is checked before it joins a batch. It then fails alone,
- *    and the batches may use the reserve for their deletes.
+ * 2. Once a batch has failed for lack of space, each command that stores data is checked before it joins a batch. It
+ *    then fails alone, and the batches may use the reserve for their deletes.
  * 3. Deletes are followed by a compaction, because the engine's own triggers need more writes than a full disk takes.
  *
  * None of this runs until the engine has refused a write, and it ends when the disk has room to spare.
  */
+
 import type { Env, Timer } from '../../../base/env.js';
 import { hasCode, IoError, NokvError } from '../../../base/errors.js';
 import { KIB } from '../../../base/limits.js';
@@ -27,7 +29,9 @@ import type { PendingWrites } from './pending.js';
 const RECLAIM_MS_MIN = 1000;
 /** After a compaction, the next one waits this many times as long as it took. */
 const PAUSE_FACTOR = 4;
-/** The share of garbage from which a value-log segment is collected. It is low, because any space is worth the copying. */
+/**
+ * The share of garbage from which a value-log segment is collected. It is low, because any space is worth the copying.
+ */
 const GARBAGE_RATIO = 0.05;
 /** Room for the key counts and the header of a batch. */
 const BATCH_OVERHEAD_BYTES = KIB;
@@ -53,7 +57,10 @@ export class FullDisk {
     this.#reader = reader;
   }
 
-  /** Checks the changes of the current closure. @throws NokvError NOKV_NO_SPACE if it stores data for which the disk has no room */
+  /**
+   * Checks the changes of the current closure. @throws NokvError NOKV_NO_SPACE if it stores data for which the disk has
+   * no room
+   */
   admit(pending: PendingWrites): void {
     if (!pending.closureWrites.some(storesData)) return;
     const { core, workdir } = this.#db.parts;
@@ -61,20 +68,16 @@ export class FullDisk {
     // The engine flushes memtables of this size instead of refusing a write, and they then count no longer.
     const keptBytes = unflushedBytes >= reserveBytes / 2 ? 0 : unflushedBytes;
     // The engine assumes that escaping may double a key.
-    const neededBytes = pending.batches.reduce(
-      (sum, { bytes }) => sum + 2 * bytes,
-      BATCH_OVERHEAD_BYTES,
-    );
+    const neededBytes = pending.batches.reduce((sum, { bytes }) => sum + 2 * bytes, BATCH_OVERHEAD_BYTES);
     if (freeBytes - keptBytes - neededBytes >= reserveBytes) return;
     throw nothingWritten(new IoError({ op: 'write', path: workdir, errno: 'ENOSPC' }));
   }
 
-  /** Handles a failed commit. Resolves if `commit` could store the batch in the reserve. @throws (rejects) `error`, or a later one */
-  async recover(
-    error: unknown,
-    operations: readonly BatchOperation[],
-    commit: () => Promise<void>,
-  ): Promise<void> {
+  /**
+   * Handles a failed commit. Resolves if `commit` could store the batch in the reserve. @throws (rejects) `error`, or a
+   * later one
+   */
+  async recover(error: unknown, operations: readonly BatchOperation[], commit: () => Promise<void>): Promise<void> {
     const isUndone = error instanceof NokvError && error.outcome !== 'unknown';
     if (!isUndone || !hasCode(error, 'NOKV_NO_SPACE')) throw error;
     if (!this.#isFull) this.#reclaimSoon();
@@ -105,7 +108,9 @@ export class FullDisk {
     this.#timer ??= this.#env.clock.setTimer(this.#pauseMs, () => void this.#reclaim());
   }
 
-  /** Never rejects. A compaction that lacks room for its output changes nothing, and may succeed after further deletes. */
+  /**
+   * Never rejects. A compaction that lacks room for its output changes nothing, and may succeed after further deletes.
+   */
   async #reclaim(): Promise<void> {
     const { clock, log } = this.#env;
     const db = this.#db;
@@ -117,8 +122,7 @@ export class FullDisk {
         if (db.options.valueLogGc) await db.collectValueLog({ ratio: GARBAGE_RATIO });
       }
     } catch (error) {
-      if (!this.#isClosed)
-        log.write('warn', 'redis_space_not_reclaimed', { message: String(error) });
+      if (!this.#isClosed) log.write('warn', 'redis_space_not_reclaimed', { message: String(error) });
     }
     this.#pauseMs = Math.max(RECLAIM_MS_MIN, PAUSE_FACTOR * (clock.monotonicMs() - startMs));
     this.#timer = undefined;
@@ -126,7 +130,10 @@ export class FullDisk {
   }
 }
 
-/** Lets the writes of `work` use the reserve. The gateway is the only writer and commits one batch at a time, so no other write can. */
+/**
+ * Lets the writes of `work` use the reserve. The gateway is the only writer and commits one batch at a time, so no
+ * other write can.
+ */
 export async function fromReserve<T>(db: Db, work: () => Promise<T>): Promise<T> {
   const { core } = db.parts;
   core.mayUseReserve = true;

@@ -1,16 +1,16 @@
 /**
- * A cache of keys that are known to exist without an expiry, including pending changes. A write over such a key does not change
- * the key count, so it can skip the existence check. That check searches memtables or table blocks and costs as much as the rest
- * of a SET, whereas this cache usually touches one CPU cache line.
+ * A cache of keys that are known to exist without an expiry, including pending changes. A write over such a key does
+ * not change the key count, so it can skip the existence check. That check searches memtables or table blocks and costs
+ * as much as the rest of a SET, whereas this cache usually touches one CPU cache line.
  *
  * The cache is four-way set-associative. A key can be only in the set of slots that its hash selects:
  *
  *   slot:  length u8 | key | padding to 32 bytes     A length of 0 marks an empty slot.
  *   set:   four slots, which fill two cache lines and are used from the first one on
  *
- * Lookups compare the whole key, so there are no false positives. Adding to a full set evicts one of its keys, and long keys are
- * not cached. `hash` may be any number that depends only on the key. The owner must report every write, and must clear the cache
- * when changes are undone.
+ * Lookups compare the whole key, so there are no false positives. Adding to a full set evicts one of its keys, and long
+ * keys are not cached. `hash` may be any number that depends only on the key. The owner must report every write, and
+ * must clear the cache when changes are undone.
  */
 
 const SLOT_LOG = 5;
@@ -20,10 +20,15 @@ const SET_LOG = SLOT_LOG + 2;
 const SET_BYTES = 1 << SET_LOG;
 /** The table takes 8 MiB. */
 const SETS = 1 << 16;
-/** An allocation of this size starts 16 bytes after a page boundary, so this offset aligns the sets with pairs of cache lines. */
+/**
+ * An allocation of this size starts 16 bytes after a page boundary, so this offset aligns the sets with pairs of cache
+ * lines.
+ */
 const ALIGNED = SET_BYTES - 16;
 const NONE = -1;
-/** Up to this many keys are cleared one by one. On a full disk, every refused command adds a key and clears the table. */
+/**
+ * Up to this many keys are cleared one by one. On a full disk, every refused command adds a key and clears the table.
+ */
 const LISTED_MAX = 1024;
 
 export class KnownKeys {

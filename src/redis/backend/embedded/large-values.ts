@@ -1,10 +1,11 @@
 /**
- * An LRU cache of large values. They are stored in the value log, which reads and verifies a value as a whole, so a command that
- * needs a few bytes (GETBIT, GETRANGE, SETBIT) would otherwise pay for the whole value each time.
+ * An LRU cache of large values. They are stored in the value log, which reads and verifies a value as a whole, so a
+ * command that needs a few bytes (GETBIT, GETRANGE, SETBIT) would otherwise pay for the whole value each time.
  *
- * A value is cached with the sequence number of its entry, and is returned only while that entry is the newest of its key.
- * Writers therefore need not invalidate the cache.
+ * A value is cached with the sequence number of its entry, and is returned only while that entry is the newest of its
+ * key. Writers therefore need not invalidate the cache.
  */
+
 import { KIB, MIB } from '../../../base/limits.js';
 
 /** Shorter values are not cached. */

@@ -1,28 +1,24 @@
 /**
- * The system rows of an embedded gateway. The rows of Redis keys are in the default family (see redis/keyspace/row-keys.ts and
- * docs/internals/redis.md).
+ * The system rows of an embedded gateway. The rows of Redis keys are in the default family (see
+ * redis/keyspace/row-keys.ts and docs/internals/redis.md).
  *
  *   key                                       value
  *   redis/empty                               the value of the empty key of database 0, with its expiry
  *   redis/expiry/ u8 db, u56 expiresAt, key   empty; one entry for each key that has an expiry and is still counted
- *   redis/count                               u64 keys of database 0, u64 wall time of the count in ms, u64 keys with an expiry;
- *                                             for each other non-empty database: u64 keys, u64 db, u64 keys with an expiry
+ *   redis/count                               u64 keys of database 0, u64 wall time of the count in ms, u64 keys with
+ *                                             an expiry; for each other non-empty database: u64 keys, u64 db, u64 keys
+ *                                             with an expiry
  *
  * Integers are big-endian in keys and little-endian in values.
  */
+
 import { getU64, putU64, viewOf } from '../../../base/bytes/codec.js';
 import { crc32 } from '../../../base/bytes/crc32.js';
 import { pooledBytes } from '../../../base/bytes/pooled-bytes.js';
 import { KEY_BYTES_MAX } from '../../../base/limits.js';
 import { FAMILY_DEFAULT, FAMILY_SYSTEM } from '../../../engine/key.js';
 import { watchName } from '../../backend.js';
-import {
-  databaseOf,
-  DATABASES,
-  EMPTY_KEY,
-  NO_DATABASE,
-  type RowSpan,
-} from '../../keyspace/row-keys.js';
+import { databaseOf, DATABASES, EMPTY_KEY, NO_DATABASE, type RowSpan } from '../../keyspace/row-keys.js';
 import { rowOfStored } from '../local-rows.js';
 
 export { EMPTY_KEY };
@@ -31,10 +27,15 @@ export const EXPIRY_PREFIX = Buffer.from('redis/expiry/');
 /** The exclusive upper bound of the keys with EXPIRY_PREFIX. */
 export const EXPIRY_END = Buffer.from('redis/expiry0');
 const INDEX_HEAD_BYTES = EXPIRY_PREFIX.length + 8;
-/** Engine keys are limited in length, so for a longer key the index stores this many bytes, its checksum and its length. */
+/**
+ * Engine keys are limited in length, so for a longer key the index stores this many bytes, its checksum and its length.
+ */
 const INDEXED_BYTES_MAX = KEY_BYTES_MAX - INDEX_HEAD_BYTES - 8;
 
-/** The prefix of the names of system keys in maps. It cannot collide with user keys, whose names have only characters below 0x100. */
+/**
+ * The prefix of the names of system keys in maps. It cannot collide with user keys, whose names have only characters
+ * below 0x100.
+ */
 const SYSTEM_MARK = '\u0100';
 
 /** Returns the map key for an index key. */
@@ -94,10 +95,7 @@ function putExpiryHead(bytes: Buffer, db: number, expiresAt: number): void {
 /** Extracts the expiry time from an index key. */
 export function expiryOfIndexKey(key: Uint8Array): number {
   const view = viewOf(key);
-  return (
-    (view.getUint32(EXPIRY_PREFIX.length) & 0xffffff) * 2 ** 32 +
-    view.getUint32(EXPIRY_PREFIX.length + 4)
-  );
+  return (view.getUint32(EXPIRY_PREFIX.length) & 0xffffff) * 2 ** 32 + view.getUint32(EXPIRY_PREFIX.length + 4);
 }
 
 /** Extracts the row key from an index key. Returns undefined if the row key was too long to be stored in full. */
@@ -113,8 +111,8 @@ export function databaseOfStored(family: number, key: Uint8Array): number {
 }
 
 /**
- * The key counts. Index KEYS + db counts the keys that are live, or expired but not yet subtracted. Index EXPIRING + db counts
- * those among them that have an expiry.
+ * The key counts. Index KEYS + db counts the keys that are live, or expired but not yet subtracted. Index EXPIRING + db
+ * counts those among them that have an expiry.
  */
 export type Counts = number[];
 export const KEYS = 0;

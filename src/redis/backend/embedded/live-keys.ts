@@ -1,13 +1,15 @@
 /**
- * Iterates over the live keys in order, merging the stored keys with the pending changes. Within a long run of deleted keys it
- * periodically yields its position (PassedKeys), so that the caller can stop there instead of blocking the event loop.
+ * Iterates over the live keys in order, merging the stored keys with the pending changes. Within a long run of deleted
+ * keys it periodically yields its position (PassedKeys), so that the caller can stop there instead of blocking the
+ * event loop.
  */
+
 import { compareArrays, EMPTY_BYTES } from '../../../base/bytes/bytes.js';
 import type { Clock } from '../../../base/env.js';
 import { KIND_PUT } from '../../../engine/entry.js';
+import { FAMILY_SYSTEM } from '../../../engine/key.js';
 import type { EntryReader } from '../../../engine/read/entry-reader.js';
 import { AT_END, AT_KEY } from '../../../engine/read/key-walk.js';
-import { FAMILY_SYSTEM } from '../../../engine/key.js';
 import { PassedKeys, watchName } from '../../backend.js';
 import { spansOf } from '../../keyspace/row-keys.js';
 import { nameAfter } from '../sorted-names.js';
@@ -26,8 +28,8 @@ export interface KeySource {
 }
 
 /**
- * Yields the keys greater than `after` (all keys if it is undefined) that are live at `nowMs`. It yields PassedKeys after skipping
- * `passedMax` deleted keys. The caller must not write until it has finished with the iterator.
+ * Yields the keys greater than `after` (all keys if it is undefined) that are live at `nowMs`. It yields PassedKeys
+ * after skipping `passedMax` deleted keys. The caller must not write until it has finished with the iterator.
  */
 export function* liveKeysAfter(
   { reader, pending }: KeySource,
@@ -51,7 +53,8 @@ export function* liveKeysAfter(
       if (next !== undefined) {
         const isKey = !(one instanceof PassedKeys);
         const name = watchName(isKey ? one : one.key);
-        // A skipped key may have a pending put. The caller resumes after that key, so the put must be yielded before PassedKeys.
+        // A skipped key may have a pending put. The caller resumes after that key, so the put must be yielded before
+        // PassedKeys.
         yield* pendingBefore(isKey ? name : `${name}\0`);
         if (isKey && next === name) continue;
       }
@@ -68,11 +71,9 @@ function* storedKeysAfter(
   nowMs: number,
   passedMax: number,
 ): Generator<Uint8Array | PassedKeys, void, void> {
-  if (db === 0 && after === undefined && reader.has(FAMILY_SYSTEM, EMPTY_KEY, nowMs))
-    yield EMPTY_BYTES;
+  if (db === 0 && after === undefined && reader.has(FAMILY_SYSTEM, EMPTY_KEY, nowMs)) yield EMPTY_BYTES;
   for (const span of spansOf(db)) {
-    if (after !== undefined && span.end !== undefined && compareArrays(after, span.end) >= 0)
-      continue;
+    if (after !== undefined && span.end !== undefined && compareArrays(after, span.end) >= 0) continue;
     const { gte, ...upper } = rangeOfSpan(span);
     const isInside = after !== undefined && compareArrays(after, gte) >= 0;
     const walk = reader.walk(isInside ? { gt: after, ...upper } : { gte, ...upper });
@@ -87,7 +88,10 @@ function* storedKeysAfter(
   }
 }
 
-/** Calls `visit` for each committed key that is live at `nowMs`, until it returns false. It regularly yields to the event loop. */
+/**
+ * Calls `visit` for each committed key that is live at `nowMs`, until it returns false. It regularly yields to the
+ * event loop.
+ */
 export async function visitStoredKeys(
   { reader }: KeySource,
   db: number,

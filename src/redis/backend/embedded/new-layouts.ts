@@ -1,12 +1,13 @@
 /** Recognizes the rows of Redis values whose layout needs workdir format 5 or cluster version 2. */
+
 import { NokvError } from '../../../base/errors.js';
+import { FAMILY_DEFAULT } from '../../../engine/key.js';
+import type { BatchInput } from '../../../requests/types.js';
 import { NO_EXPIRY } from '../../backend.js';
+import { isLocalId } from '../../keyspace/element-keys.js';
 import { idOfValue, isChunkedHead, isHead } from '../../keyspace/head.js';
 import { earliestExpiryOf } from '../../types/table/table-body.js';
-import type { BatchInput } from '../../../requests/types.js';
 import { familyOfRow } from '../local-rows.js';
-import { FAMILY_DEFAULT } from '../../../engine/key.js';
-import { isLocalId } from '../../keyspace/element-keys.js';
 
 type RowWrite = Extract<BatchInput, { readonly type: 'put' | 'del' }>;
 
@@ -39,11 +40,7 @@ function isOfLocalCollection(one: RowWrite): boolean {
 }
 
 function formatTooOld(what: string): NokvError {
-  return new NokvError(
-    'NOKV_REFUSED',
-    `Cannot import ${what}: the target has an older storage format`,
-    {
-      hint: 'Run "nokv upgrade" on a workdir, or "nokv cluster upgrade" on a cluster, and import again',
-    },
-  );
+  return new NokvError('NOKV_REFUSED', `Cannot import ${what}: the target has an older storage format`, {
+    hint: 'Run "nokv upgrade" on a workdir, or "nokv cluster upgrade" on a cluster, and import again',
+  });
 }

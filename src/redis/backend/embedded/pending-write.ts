@@ -1,4 +1,5 @@
 /** A write that waits in a pending batch (pending.ts) until it is committed. */
+
 import { EMPTY_BYTES } from '../../../base/bytes/bytes.js';
 import type { BatchOperation } from '../../../engine/batch.js';
 import { KIND_PUT } from '../../../engine/entry.js';
@@ -24,14 +25,7 @@ export class PendingWrite implements BatchOperation {
   /** The earlier write of the same key in this batch. It is kept for a rollback until the closure has finished. */
   previous: PendingWrite | undefined = undefined;
 
-  constructor(
-    kind: number,
-    family: number,
-    key: Uint8Array,
-    value: Uint8Array,
-    expiresAt: number,
-    hash: number,
-  ) {
+  constructor(kind: number, family: number, key: Uint8Array, value: Uint8Array, expiresAt: number, hash: number) {
     this.kind = kind;
     this.family = family;
     this.key = key;
@@ -51,9 +45,6 @@ export function reportKeyWrites(writes: readonly PendingWrite[], onWrite: KeyLis
   for (const { kind, family, key, value, expiresAt } of writes) {
     const isKey = family === FAMILY_DEFAULT ? databaseOf(key) !== NO_DATABASE : key === EMPTY_KEY;
     if (!isKey) continue;
-    onWrite(
-      key === EMPTY_KEY ? EMPTY_BYTES : key,
-      kind === KIND_PUT ? { bytes: value, expiresAt } : undefined,
-    );
+    onWrite(key === EMPTY_KEY ? EMPTY_BYTES : key, kind === KIND_PUT ? { bytes: value, expiresAt } : undefined);
   }
 }

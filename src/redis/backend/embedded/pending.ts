@@ -1,14 +1,15 @@
 /**
- * The overlay of changes that commands have made but that are not committed yet. Commands run one after another, and each sees
- * the changes of the earlier ones through this overlay.
+ * The overlay of changes that commands have made but that are not committed yet. Commands run one after another, and
+ * each sees the changes of the earlier ones through this overlay.
  *
  *   command -> open batch -> (end of the turn, or the previous batch is committed) -> engine -> reply
  *
- * Each batch is one atomic WAL record, and keeps only the last write of each key. Only one batch is in flight at a time, so that
- * when it fails, all later batches that were computed from its changes can be failed with it.
+ * Each batch is one atomic WAL record, and keeps only the last write of each key. Only one batch is in flight at a
+ * time, so that when it fails, all later batches that were computed from its changes can be failed with it.
  *
  * All changes of a command closure go into one batch, and can be rolled back until the closure has finished.
  */
+
 import { EMPTY_BYTES } from '../../../base/bytes/bytes.js';
 import { BATCH_BYTES_MAX, MIB } from '../../../base/limits.js';
 import { KIND_DELETE, NO_EXPIRY } from '../../../engine/entry.js';
@@ -28,7 +29,9 @@ export class PendingBatch implements CommitSignal {
   isSent = false;
   /** The last write of each key. */
   writes: WriteTable;
-  /** The writes with large values in their own memory, for the cache of large values. Some may have been replaced since. */
+  /**
+   * The writes with large values in their own memory, for the cache of large values. Some may have been replaced since.
+   */
   readonly large: PendingWrite[] = [];
   /** A bit mask of the databases that are flushed before the writes are applied. */
   clearing = 0;
@@ -77,8 +80,8 @@ export class PendingBatch implements CommitSignal {
   }
 
   /**
-   * Returns a promise of `result` that resolves when the batch is committed. Consecutive equal results, such as OK, share a
-   * promise.
+   * Returns a promise of `result` that resolves when the batch is committed. Consecutive equal results, such as OK,
+   * share a promise.
    */
   answer<T>(result: T): Promise<T> {
     if (this.#lastAnswer === undefined || this.#lastResult !== result) {
@@ -178,7 +181,10 @@ export class PendingWrites {
     this.#current = undefined;
   }
 
-  /** Returns the newest pending write of a key, or undefined if the stored row is current. It records the batch in `met`. */
+  /**
+   * Returns the newest pending write of a key, or undefined if the stored row is current. It records the batch in
+   * `met`.
+   */
   find(family: number, key: Uint8Array, hash = this.hashOf(key)): PendingWrite | undefined {
     const { batches } = this;
     for (let i = batches.length - 1; i >= 0; i--) {
@@ -204,8 +210,7 @@ export class PendingWrites {
     const { batches } = this;
     if (batches.length === 0) return false;
     const hash = keyHashOfPart(bytes, start, length, this.#seed);
-    for (const batch of batches)
-      if (batch.clearing !== 0 || batch.writes.hasHash(hash)) return true;
+    for (const batch of batches) if (batch.clearing !== 0 || batch.writes.hasHash(hash)) return true;
     return false;
   }
 
@@ -229,7 +234,9 @@ export class PendingWrites {
     this.met = batches[last];
   }
 
-  /** Adds a write, and takes ownership of its key and value. @throws RedisError if the batch would exceed its hard limit */
+  /**
+   * Adds a write, and takes ownership of its key and value. @throws RedisError if the batch would exceed its hard limit
+   */
   write(
     kind: number,
     family: number,
@@ -246,17 +253,16 @@ export class PendingWrites {
     const write = new PendingWrite(kind, family, key, value, expiresAt, hash);
     batch.writes.add(write);
     batch.bytes += bytes;
-    if (
-      value.length >= LARGE_BYTES_MIN &&
-      ownsMemory(value) &&
-      databaseOfStored(family, key) >= 0
-    ) {
+    if (value.length >= LARGE_BYTES_MIN && ownsMemory(value) && databaseOfStored(family, key) >= 0) {
       batch.large.push(write);
     }
     this.#undo.push(write);
   }
 
-  /** Modifies one byte of a pending value in place. Returns false if the write's batch is closed or the value's memory is shared. */
+  /**
+   * Modifies one byte of a pending value in place. Returns false if the write's batch is closed or the value's memory
+   * is shared.
+   */
   alterByte(write: PendingWrite, at: number, byte: number): boolean {
     const batch = this.batches.at(-1);
     if (!write.isFresh || batch === undefined || isClosed(batch)) return false;
@@ -285,8 +291,8 @@ export class PendingWrites {
   }
 
   /**
-   * Ends the current closure. Returns the batch that it has changed, or undefined if it changed nothing. `isCleanup` says that it
-   * deleted only data that clients can no longer see.
+   * Ends the current closure. Returns the batch that it has changed, or undefined if it changed nothing. `isCleanup`
+   * says that it deleted only data that clients can no longer see.
    */
   end(isCleanup: boolean): PendingBatch | undefined {
     const batch = this.#current;
@@ -365,9 +371,7 @@ function ownsMemory(value: Uint8Array): boolean {
 }
 
 function isClosed(batch: PendingBatch): boolean {
-  return (
-    batch.isSent || batch.bytes >= BATCH_BYTES_FULL || batch.writes.all.length >= BATCH_WRITES_FULL
-  );
+  return batch.isSent || batch.bytes >= BATCH_BYTES_FULL || batch.writes.all.length >= BATCH_WRITES_FULL;
 }
 
 /** Returns a 32-bit hash of a key, for in-memory hash tables. */

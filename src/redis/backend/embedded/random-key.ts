@@ -1,4 +1,8 @@
-/** Picks a random live key for RANDOMKEY. In a small database, all keys are equally likely; ../key-draw.ts describes a large one. */
+/**
+ * Picks a random live key for RANDOMKEY. In a small database, all keys are equally likely; ../key-draw.ts describes a
+ * large one.
+ */
+
 import { compareArrays } from '../../../base/bytes/bytes.js';
 import type { DbIterator } from '../../../engine/read/db-iterator.js';
 import { drawBetween, FEW_KEYS, type Seek } from '../key-draw.js';
@@ -36,8 +40,7 @@ function drawStored(open: () => DbIterator, random: () => number): Uint8Array | 
     iterator.last();
     const draw = drawBetween(least, iterator.key, random);
     let step = draw.next();
-    while (step.done !== true)
-      step = draw.next(seek(iterator, step.value) ? iterator.key : undefined);
+    while (step.done !== true) step = draw.next(seek(iterator, step.value) ? iterator.key : undefined);
     return step.value;
   } finally {
     iterator.close();

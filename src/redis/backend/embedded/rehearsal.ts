@@ -1,11 +1,12 @@
 /**
- * A view that finds out which rows command closures will read, without changing anything. It runs as an attempt of an asynchronous read
- * (engine/async/read-gate.ts), so the rows that are not in memory are fetched afterwards.
+ * A view that finds out which rows command closures will read, without changing anything. It runs as an attempt of an
+ * asynchronous read (engine/async/read-gate.ts), so the rows that are not in memory are fetched afterwards.
  *
- * A key that has to be fetched looks absent for now, so that a command goes on to its other keys, and all of them are fetched together.
- * A missing row of a collection would look like corruption, so it stops the closure instead. Writes are dropped. A rehearsal that goes
- * astray is harmless: the real run then blocks for the rows that were not fetched.
+ * A key that has to be fetched looks absent for now, so that a command goes on to its other keys, and all of them are
+ * fetched together. A missing row of a collection would look like corruption, so it stops the closure instead. Writes
+ * are dropped. A rehearsal that goes astray is harmless: the real run then blocks for the rows that were not fetched.
  */
+
 import { MIB } from '../../../base/limits.js';
 import { READ_DEFERRED } from '../../../engine/async/read-gate.js';
 import { COUNT_NONE, type Counting, type StoredValue, type View } from '../../backend.js';
@@ -74,7 +75,10 @@ export class Rehearsal implements View {
     return this.has(key);
   }
 
-  /** Reports success for a fresh pending value. Otherwise the command would read it, and the real run could no longer alter it in place. */
+  /**
+   * Reports success for a fresh pending value. Otherwise the command would read it, and the real run could no longer
+   * alter it in place.
+   */
   alterByte(key: Uint8Array): number | undefined {
     return this.#pending.peek(familyOfKey(key), storedKey(key))?.isFresh === true ? 0 : undefined;
   }

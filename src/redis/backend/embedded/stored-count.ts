@@ -1,18 +1,19 @@
 /**
  * Loads the key counts when the gateway opens a database.
  *
- * The gateway ends every batch with a write of the counts. That row therefore has the database's newest sequence number exactly
- * when the gateway was the last writer. This also holds after a crash, which can cut the WAL only between batches. If another
- * program has written since, such as an import, or if the clock has been set back to before the time of the counts, all keys are
- * counted again and the expiry index is rebuilt.
+ * The gateway ends every batch with a write of the counts. That row therefore has the database's newest sequence number
+ * exactly when the gateway was the last writer. This also holds after a crash, which can cut the WAL only between
+ * batches. If another program has written since, such as an import, or if the clock has been set back to before the
+ * time of the counts, all keys are counted again and the expiry index is rebuilt.
  */
+
 import { EMPTY_BYTES } from '../../../base/bytes/bytes.js';
 import type { Clock } from '../../../base/env.js';
 import type { BatchOperation } from '../../../engine/batch.js';
 import type { Db } from '../../../engine/db.js';
 import { NO_EXPIRY } from '../../../engine/entry.js';
-import type { EntryReader } from '../../../engine/read/entry-reader.js';
 import { FAMILY_SYSTEM } from '../../../engine/key.js';
+import type { EntryReader } from '../../../engine/read/entry-reader.js';
 import { DATABASES, databaseOf, spansOf } from '../../keyspace/row-keys.js';
 import { fromReserve } from './full-disk.js';
 import {
@@ -40,8 +41,7 @@ export async function openCount(db: Db, reader: EntryReader, clock: Clock): Prom
   const nowMs = clock.nowMs();
   const stored = reader.get(FAMILY_SYSTEM, COUNT_KEY, nowMs);
   const found = stored === undefined ? undefined : decodeCount(stored);
-  if (found !== undefined && reader.seq === reader.visibleSeq && found.atMs <= nowMs)
-    return found.counts;
+  if (found !== undefined && reader.seq === reader.visibleSeq && found.atMs <= nowMs) return found.counts;
   // The gateway has to start on a full disk too, or no client could delete anything.
   return fromReserve(db, () => recount(db, reader, clock));
 }

@@ -1,7 +1,8 @@
 /**
- * A wall clock that never goes backwards while the process runs, so that an expired key stays expired. If the machine's clock is
- * set back, this time advances with the monotonic clock until the machine's clock has caught up.
+ * A wall clock that never goes backwards while the process runs, so that an expired key stays expired. If the machine's
+ * clock is set back, this time advances with the monotonic clock until the machine's clock has caught up.
  */
+
 import type { Clock } from '../../../base/env.js';
 
 export class WallTime {
@@ -34,7 +35,10 @@ export class WallTime {
     return this.#lastMs;
   }
 
-  /** Takes the readings from which time advances after the clock is set back. It should be called regularly to keep them recent. */
+  /**
+   * Takes the readings from which time advances after the clock is set back. It should be called regularly to keep them
+   * recent.
+   */
   sample(): void {
     this.#wallMs = this.nowMs();
     this.#monotonicMs = this.#clock.monotonicMs();

@@ -1,14 +1,18 @@
 /**
  * Version stamps for WATCH. Each watched key has a number that changes with every write, delete and expiry.
  *
- * The backend is not told when a client stops watching, so the table is bounded and evicts the keys that were watched longest
- * ago. A stamp of an evicted key never matches again, so its client is told that the key has changed.
+ * The backend is not told when a client stops watching, so the table is bounded and evicts the keys that were watched
+ * longest ago. A stamp of an evicted key never matches again, so its client is told that the key has changed.
  */
+
 import { NO_EXPIRY } from '../../backend.js';
 
 const KEYS_MAX = 64 * 1024;
 const NAME_CHARACTERS_MAX = 16 * 1024 * 1024;
-/** A full table is cut to this share at once, because each new iterator of a Map passes over all entries that were deleted before. */
+/**
+ * A full table is cut to this share at once, because each new iterator of a Map passes over all entries that were
+ * deleted before.
+ */
 const SHARE_KEPT = 0.99;
 
 interface Watched {
@@ -28,8 +32,8 @@ export class WatchedKeys {
   }
 
   /**
-   * Watches a key and returns its stamp. `expiresAt` is the expiry of its live value, or NO_EXPIRY if it has none or does not
-   * exist.
+   * Watches a key and returns its stamp. `expiresAt` is the expiry of its live value, or NO_EXPIRY if it has none or
+   * does not exist.
    */
   stamp(name: string, expiresAt: number, nowMs: number): number {
     let watched = this.#keys.get(name);
@@ -62,8 +66,7 @@ export class WatchedKeys {
   isUnchanged(stamps: ReadonlyMap<string, unknown>, nowMs: number): boolean {
     for (const [name, stamp] of stamps) {
       const watched = this.#keys.get(name);
-      if (watched === undefined || watched.number !== stamp || hasExpired(watched, nowMs))
-        return false;
+      if (watched === undefined || watched.number !== stamp || hasExpired(watched, nowMs)) return false;
     }
     return true;
   }
@@ -80,8 +83,7 @@ export class WatchedKeys {
 
   #makeRoom(characters: number): void {
     const fits = (share: number): boolean =>
-      this.#keys.size < share * KEYS_MAX &&
-      this.#characters + characters <= share * NAME_CHARACTERS_MAX;
+      this.#keys.size < share * KEYS_MAX && this.#characters + characters <= share * NAME_CHARACTERS_MAX;
     if (fits(1)) return;
     for (const name of this.#keys.keys()) {
       this.#keys.delete(name);

@@ -1,10 +1,11 @@
 /**
- * The writes of one batch, with one entry per key, in a hash table over the key bytes. A Map would need a string for each key,
- * and building that string would cost as much as the rest of a write.
+ * The writes of one batch, with one entry per key, in a hash table over the key bytes. A Map would need a string for
+ * each key, and building that string would cost as much as the rest of a write.
  *
- * `#slots` uses open addressing with linear probing. A slot holds 1 + the index of a write in `all`, or 0 if it is empty. Only
- * the newest write is ever removed, so a removal cannot break a probe sequence.
+ * `#slots` uses open addressing with linear probing. A slot holds 1 + the index of a write in `all`, or 0 if it is
+ * empty. Only the newest write is ever removed, so a removal cannot break a probe sequence.
  */
+
 import { SortedNames } from '../sorted-names.js';
 import { databaseOfStored, isSystemName } from './layout.js';
 import type { PendingWrite } from './pending-write.js';
@@ -26,7 +27,10 @@ export class WriteTable {
     this.#mask = this.#slots.length - 1;
   }
 
-  /** Returns the names of the keys that were written or deleted in a database. The cost depends on the writes since the last call. */
+  /**
+   * Returns the names of the keys that were written or deleted in a database. The cost depends on the writes since the
+   * last call.
+   */
   namesIn(db: number): SortedNames {
     const sorted = this.#sorted?.get(db) ?? { names: new SortedNames(), seen: 0 };
     (this.#sorted ??= new Map()).set(db, sorted);

@@ -1,23 +1,23 @@
 /**
  * The input and the output of an `execute` call with Redis commands (docs/internals/formats/rpc.md).
  *
- * A call has one lane for each client. The programs of a lane run in their order, until one of them cannot run; lanes do not depend on
- * each other. The input is one InputValue. The output has, for each lane, one item per program that has run and then a stop, and ends with
- * a TotalsValue. An item or a stop is a status byte, followed by a value if its comment says so.
+ * A call has one lane for each client. The programs of a lane run in their order, until one of them cannot run; lanes
+ * do not depend on each other. The input is one InputValue. The output has, for each lane, one item per program that
+ * has run and then a stop, and ends with a TotalsValue. An item or a stop is a status byte, followed by a value if its
+ * comment says so.
  */
+
 import type { Hint } from '../../backend.js';
 import type { Reply } from '../../protocol/reply.js';
 
-export type ScriptValue = readonly [
-  sha: string,
-  source: Uint8Array,
-  flags: readonly string[] | null,
-];
+export type ScriptValue = readonly [sha: string, source: Uint8Array, flags: readonly string[] | null];
 
 /** A key of WATCH, with the two numbers of its stamp. */
 export type WatchValue = readonly [key: Uint8Array, since: number, expiresAt: number];
 
-/** After the cluster time `deadlineMs`, the leader abandons the program. Stores of release 70023639 ignore that field. */
+/**
+ * After the cluster time `deadlineMs`, the leader abandons the program. Stores of release 70023639 ignore that field.
+ */
 export type LaneItem =
   | readonly [program: Reply]
   | readonly [program: Reply, watches: readonly WatchValue[]]
@@ -29,12 +29,7 @@ export type InputValue = readonly [
   lanes: readonly (readonly LaneItem[])[],
 ];
 
-export type TotalsValue = readonly [
-  hits: number,
-  misses: number,
-  statistics: Reply,
-  hints: readonly Hint[],
-];
+export type TotalsValue = readonly [hits: number, misses: number, statistics: Reply, hints: readonly Hint[]];
 
 /** The program has run. Its outcome follows, or null if a watched key had changed. */
 export const ITEM_DONE = 0;

@@ -1,10 +1,12 @@
 /**
  * One `execute` call of a gateway: the commands of several clients for one region, and what becomes of them.
  *
- * A blocking pop must not take an element that arrives after its client has left, however long the call is delayed. Each attempt of a call
- * therefore leaves out the pops that have been withdrawn, and gives the others a deadline, for an attempt that the network delays. All
- * attempts have one request id and the same lanes, so the stored output of an earlier attempt still fits the call.
+ * A blocking pop must not take an element that arrives after its client has left, however long the call is delayed.
+ * Each attempt of a call therefore leaves out the pops that have been withdrawn, and gives the others a deadline, for
+ * an attempt that the network delays. All attempts have one request id and the same lanes, so the stored output of an
+ * earlier attempt still fits the call.
  */
+
 import { NokvError, TimeoutError } from '../../../base/errors.js';
 import { MIB } from '../../../base/limits.js';
 import { resultOf } from '../../../client/cluster-calls.js';
@@ -33,7 +35,10 @@ import { ValueReader, ValueWriter } from './value-codec.js';
 export const CALL_BYTES_FULL = MIB;
 export const CALL_COMMANDS_FULL = 2048;
 
-/** A blocking pop that reaches the leader later than this after it was sent takes the general path, where the gateway decides. */
+/**
+ * A blocking pop that reaches the leader later than this after it was sent takes the general path, where the gateway
+ * decides.
+ */
 const POP_DELAY_MS_MAX = 500;
 
 const REPLY_LOST = new NokvError(
@@ -41,10 +46,9 @@ const REPLY_LOST = new NokvError(
   'Cannot repeat the reply: the command was executed, but its reply was lost',
   { outcome: 'unknown', hint: 'Do not send the command again; read its effect instead' },
 );
-const OUTPUT_LOST = new TimeoutError(
-  'Cannot tell whether the command was executed: the reply of the leader was lost',
-  { outcome: 'unknown' },
-);
+const OUTPUT_LOST = new TimeoutError('Cannot tell whether the command was executed: the reply of the leader was lost', {
+  outcome: 'unknown',
+});
 
 /** The leading commands of a lane, with their descriptions. */
 export interface LanePart {
@@ -130,20 +134,18 @@ export class LeaderCall {
     // The estimate is 0 before the gateway's first read. A pop then takes the general path, which provides that read.
     const deadlineMs = this.#host.calls.clusterMs + POP_DELAY_MS_MAX;
     const lanes = this.#parts.map(({ lane, steps, requests }) =>
-      requests
-        .slice(0, this.#hasPops ? countWanted(steps) : undefined)
-        .map((request, i): LaneItem => {
-          mayPublish ||= request.mayPublish;
-          if (lane.sendsScripts) for (const script of request.scripts) scripts.add(script);
-          const { run, watched } = steps[i]?.remote as RemoteCommand;
-          if (run.isWithdrawn !== undefined) return [request.program, [], deadlineMs];
-          if (watched === undefined) return [request.program];
-          const watches = Array.from(watched, ([name, stamp]): WatchValue => [
-            Buffer.from(name, 'latin1'),
-            ...parseStamp(stamp),
-          ]);
-          return [request.program, watches];
-        }),
+      requests.slice(0, this.#hasPops ? countWanted(steps) : undefined).map((request, i): LaneItem => {
+        mayPublish ||= request.mayPublish;
+        if (lane.sendsScripts) for (const script of request.scripts) scripts.add(script);
+        const { run, watched } = steps[i]?.remote as RemoteCommand;
+        if (run.isWithdrawn !== undefined) return [request.program, [], deadlineMs];
+        if (watched === undefined) return [request.program];
+        const watches = Array.from(watched, ([name, stamp]): WatchValue => [
+          Buffer.from(name, 'latin1'),
+          ...parseStamp(stamp),
+        ]);
+        return [request.program, watches];
+      }),
     );
     const writer = new ValueWriter(256 + this.#bytes);
     writer.value([
@@ -177,8 +179,9 @@ export class LeaderCall {
   #fail(error: unknown): PartResult[] {
     if (!this.#isReadOnly) this.#host.hasFailed = true;
     return this.#parts.map(({ lane, steps, requests }) => {
-      for (const [i, step] of steps.entries())
+      for (const [i, step] of steps.entries()) {
         step.reject(requests[i]?.isReadOnly === true ? withoutDoubt(error) : error);
+      }
       return { lane, left: [], hasProgressed: true, stop: STOP_ABANDONED };
     });
   }
@@ -204,7 +207,10 @@ function lockIn(json: string): LockInfo | undefined {
   return lockOf(new NokvError('NOKV_KEY_LOCKED', 'Cannot access the key', { details }));
 }
 
-/** True if the call has had no effect, and the general path may succeed or explain the failure. After a timeout it would only wait too. */
+/**
+ * True if the call has had no effect, and the general path may succeed or explain the failure. After a timeout it would
+ * only wait too.
+ */
 function isRefusal(error: unknown): boolean {
   if (!(error instanceof NokvError) || error.outcome !== 'none') return false;
   return !['NOKV_TIMEOUT', 'NOKV_BUSY', 'NOKV_CLOSED'].includes(error.code);

@@ -1,7 +1,8 @@
 /**
- * The view on which one program runs at a leader. It reads the rows of the region synchronously, and keeps the program's changes to
- * itself until `commit`. A program that is abandoned therefore leaves nothing behind.
+ * The view on which one program runs at a leader. It reads the rows of the region synchronously, and keeps the
+ * program's changes to itself until `commit`. A program that is abandoned therefore leaves nothing behind.
  */
+
 import type { Random } from '../../../base/env.js';
 import { MIB } from '../../../base/limits.js';
 import type { LeaderRows } from '../../../raftstore/execute/evaluator.js';
@@ -76,8 +77,7 @@ export class LeaderView implements KeyspaceView {
     spendOnRow();
     this.#changes.set(watchName(key), { key, value });
     this.writtenBytes += key.length + (value?.bytes.length ?? 0);
-    if (this.writtenBytes > WRITTEN_BYTES_MAX || this.#changes.size > WRITTEN_ROWS_MAX)
-      throw ABANDONED;
+    if (this.writtenBytes > WRITTEN_BYTES_MAX || this.#changes.size > WRITTEN_ROWS_MAX) throw ABANDONED;
   }
 
   #lookUp(key: Uint8Array): StoredValue | undefined {

@@ -1,21 +1,20 @@
 /**
- * Runs the Redis commands of an `execute` call inside the store that leads their region. Each command runs once, on rows that already
- * include all earlier writes, so it neither fetches nor conflicts. See docs/internals/leader-execution.md.
+ * Runs the Redis commands of an `execute` call inside the store that leads their region. Each command runs once, on
+ * rows that already include all earlier writes, so it neither fetches nor conflicts. See
+ * docs/internals/leader-execution.md.
  *
- * A program either runs completely, or has no effect and stops its lane. The gateway then sends the rest of the lane again, waits for a
- * lock, or runs it on the general path. Any surprise, including a defect, also leads to the general path, which reports it.
+ * A program either runs completely, or has no effect and stops its lane. The gateway then sends the rest of the lane
+ * again, waits for a lock, or runs it on the general path. Any surprise, including a defect, also leads to the general
+ * path, which reports it.
  *
- * One program may run for SLICE_MS. No program starts after the writing, or the read-only, calls of one turn have taken that long.
+ * One program may run for SLICE_MS. No program starts after the writing, or the read-only, calls of one turn have taken
+ * that long.
  */
+
 import type { Env } from '../../../base/env.js';
 import { NokvError } from '../../../base/errors.js';
 import { KIB, MIB } from '../../../base/limits.js';
-import {
-  type Evaluation,
-  type Evaluator,
-  type LeaderRows,
-  RESERVED,
-} from '../../../raftstore/execute/evaluator.js';
+import { type Evaluation, type Evaluator, type LeaderRows, RESERVED } from '../../../raftstore/execute/evaluator.js';
 import type { Hint } from '../../backend.js';
 import type { Reply } from '../../protocol/reply.js';
 import { ProgramRunner, SCRIPT_MISSING } from '../../remote/program-runner.js';
@@ -45,7 +44,10 @@ const OUTCOME_BYTES_MAX = 4 * MIB;
 const CALL_BYTES_FULL = MIB;
 /** The limit on the outcomes that a log entry stores for a repeated request. */
 const STORED_BYTES_MAX = 192 * KIB;
-/** No program of a writing call starts beyond this size of outcomes, so that an outcome of up to 64 KiB can always be stored. */
+/**
+ * No program of a writing call starts beyond this size of outcomes, so that an outcome of up to 64 KiB can always be
+ * stored.
+ */
 const STORED_BYTES_FULL = STORED_BYTES_MAX - 64 * KIB;
 
 type EvaluatorEnv = Pick<Env, 'clock' | 'random' | 'log'>;
@@ -56,8 +58,8 @@ export class RedisEvaluator implements Evaluator {
   /** Created by the first call, because many clusters have no Redis clients. */
   #runner: ProgramRunner | undefined = undefined;
   /**
-   * The time that the calls of this event loop iteration have taken. Undefined before the first one. A store evaluates its writes before
-   * its reads, so with a common budget a stream of scripts would leave no time for any GET.
+   * The time that the calls of this event loop iteration have taken. Undefined before the first one. A store evaluates
+   * its writes before its reads, so with a common budget a stream of scripts would leave no time for any GET.
    */
   #spentMs: { reads: number; writes: number } | undefined = undefined;
 
@@ -70,15 +72,16 @@ export class RedisEvaluator implements Evaluator {
     const { clock } = this.#env;
     const runner = (this.#runner ??= new ProgramRunner(this.#env, this.#tools));
     const [context, scripts, lanes] = new ValueReader(input).value() as InputValue;
-    for (const [sha, source, flags] of scripts)
+    for (const [sha, source, flags] of scripts) {
       runner.addScript({ sha, source: new Uint8Array(source), flags: flags ?? undefined });
+    }
     if (this.#spentMs === undefined) {
       this.#spentMs = { reads: 0, writes: 0 };
       void clock.nextTurn().then(() => (this.#spentMs = undefined));
     }
-    // The calls of this turn got their time before Lua was loaded. They start no program, so their gateways send them again.
-    if (scripts.length > 0 && runner.loadLua())
-      this.#spentMs = { reads: Infinity, writes: Infinity };
+    // The calls of this turn got their time before Lua was loaded. They start no program, so their gateways send them
+    // again.
+    if (scripts.length > 0 && runner.loadLua()) this.#spentMs = { reads: Infinity, writes: Infinity };
     const kind = rows.isReadOnly ? 'reads' : 'writes';
     const startMs = clock.monotonicMs();
     const call = new CallRun(runner, rows, context, startMs + SLICE_MS - this.#spentMs[kind]);
@@ -118,8 +121,7 @@ class CallRun {
     let lock: string | undefined;
     for (const item of items) {
       const nowMs = this.#runner.clock.monotonicMs();
-      if (nowMs > this.#endMs || Math.max(output.length, this.#writtenBytes) > CALL_BYTES_FULL)
-        break;
+      if (nowMs > this.#endMs || Math.max(output.length, this.#writtenBytes) > CALL_BYTES_FULL) break;
       const storedBytes = this.#stored.length + output.length - (offsets[0] as number);
       if (storedBytes > STORED_BYTES_FULL && !this.#rows.isReadOnly) break;
       try {
@@ -136,9 +138,9 @@ class CallRun {
       offsets.push(output.length);
     }
     this.#isBlocked &&= stop === STOP_RESERVED;
-    // A repeated request must not run a write again, nor a read that precedes a write of its client. It can run the others again.
-    for (let i = 0; i < storedItems; i++)
-      this.#store(offsets[i] as number, offsets[i + 1] as number);
+    // A repeated request must not run a write again, nor a read that precedes a write of its client. It can run the
+    // others again.
+    for (let i = 0; i < storedItems; i++) this.#store(offsets[i] as number, offsets[i + 1] as number);
     this.#stored.u8(STOP_PLAIN);
     output.lengthMax = Infinity;
     output.u8(stop);
@@ -183,12 +185,7 @@ class CallRun {
 
   finish(): Evaluation {
     const [output, stored] = [this.#output, this.#stored];
-    output.value([
-      this.#hits,
-      this.#misses,
-      this.#runner.statistics.take(),
-      this.#hints,
-    ] satisfies TotalsValue);
+    output.value([this.#hits, this.#misses, this.#runner.statistics.take(), this.#hints] satisfies TotalsValue);
     stored.value([0, 0, null, []] satisfies TotalsValue);
     return {
       output: output.bytes.subarray(0, output.length),

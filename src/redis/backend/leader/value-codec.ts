@@ -1,7 +1,9 @@
 /**
- * Encodes trees of reply values for the way between a gateway and a leader. Unlike RESP, the encoding keeps the exact type, so the gateway
- * can still write a reply in either protocol. Each value is a tag byte and the fields of its type (docs/internals/formats/rpc.md).
+ * Encodes trees of reply values for the way between a gateway and a leader. Unlike RESP, the encoding keeps the exact
+ * type, so the gateway can still write a reply in either protocol. Each value is a tag byte and the fields of its type
+ * (docs/internals/formats/rpc.md).
  */
+
 import { ByteReader } from '../../../base/bytes/byte-reader.js';
 import { ByteWriter } from '../../../base/bytes/byte-writer.js';
 import { bufferOver } from '../../../base/bytes/bytes.js';
@@ -68,23 +70,33 @@ export class ValueWriter extends ByteWriter {
   }
 
   #other(value: Reply, depth: number): void {
-    if (value === NIL_ARRAY) this.u8(NULL_ARRAY);
-    else if (typeof value === 'bigint') this.#text(BIGINT, value.toString());
-    else if (value instanceof RedisError) this.#text(ERROR, value.text);
-    else if (value instanceof SimpleString) this.#text(STATUS, value.text);
-    else if (value instanceof Double) this.#text(DOUBLE, value.text);
-    else if (value instanceof BigNumber) this.#text(BIG_NUMBER, value.digits);
-    else if (value instanceof VerbatimText) this.#list(VERBATIM, [value.text, value.format], depth);
-    else if (value instanceof ReplySet) this.#list(SET, value.members, depth);
-    else if (value instanceof ReplyMap) this.#list(MAP, value.entries, depth);
-    else if (value instanceof BorrowedBytes)
+    if (value === NIL_ARRAY) {
+      this.u8(NULL_ARRAY);
+    } else if (typeof value === 'bigint') {
+      this.#text(BIGINT, value.toString());
+    } else if (value instanceof RedisError) {
+      this.#text(ERROR, value.text);
+    } else if (value instanceof SimpleString) {
+      this.#text(STATUS, value.text);
+    } else if (value instanceof Double) {
+      this.#text(DOUBLE, value.text);
+    } else if (value instanceof BigNumber) {
+      this.#text(BIG_NUMBER, value.digits);
+    } else if (value instanceof VerbatimText) {
+      this.#list(VERBATIM, [value.text, value.format], depth);
+    } else if (value instanceof ReplySet) {
+      this.#list(SET, value.members, depth);
+    } else if (value instanceof ReplyMap) {
+      this.#list(MAP, value.entries, depth);
+    } else if (value instanceof BorrowedBytes) {
       this.writeBytes(value.bytes, value.start, value.length);
-    else if (value instanceof BulkArray) {
+    } else if (value instanceof BulkArray) {
       this.u8(ARRAY);
       this.varint(value.length);
       value.writeTo(this);
-    } else
+    } else {
       throw new RangeError(`no encoding for ${value instanceof Pushes ? 'pushes' : 'a value'}`);
+    }
   }
 
   /** Implements BulkSink. */

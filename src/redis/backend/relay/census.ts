@@ -1,26 +1,28 @@
 /**
- * Counts the subscribers of channels at the other gateways, on demand, so that a subscription needs no write of its own.
+ * Counts the subscribers of channels at the other gateways, on demand, so that a subscription needs no write of its
+ * own.
  *
- * A gateway with subscribers registers as a member and watches for queries. To count, a gateway writes a query row and adds up
- * the reply rows of all members. All rows are in the internal column family and have a TTL.
+ * A gateway with subscribers registers as a member and watches for queries. To count, a gateway writes a query row and
+ * adds up the reply rows of all members. All rows are in the internal column family and have a TTL.
  *
  *   redis/members/GATEWAY          empty; renewed while the gateway has subscribers
  *   redis/questions/QUERY          the channels, encoded as messages without payload (message-row.ts)
  *   redis/answers/QUERY/GATEWAY    the number of subscribers of each channel, as big-endian u32
  */
+
 import { EMPTY_BYTES } from '../../../base/bytes/bytes.js';
 import type { Timer } from '../../../base/env.js';
 import type { RowRange } from '../../../base/key-range.js';
 import { MIB } from '../../../base/limits.js';
 import { resultOf } from '../../../client/cluster-calls.js';
-import { FAMILY_REPLICATED_SYSTEM } from '../../../engine/key.js';
 import { keyRangeOf } from '../../../engine/key-range.js';
+import { FAMILY_REPLICATED_SYSTEM } from '../../../engine/key.js';
+import type { ChangedRow } from '../../../rpc/messages/changes.js';
 import { watchName } from '../../backend.js';
 import type { ChannelName, StopListening } from '../../relay.js';
-import type { ChangedRow } from '../../../rpc/messages/changes.js';
-import { Subscriber, type RelayHost } from './subscriber.js';
 import { decodeMessageRow, encodeMessageRow } from './message-row.js';
 import { writeInternalRow } from './outbox.js';
+import { Subscriber, type RelayHost } from './subscriber.js';
 
 const MEMBERS = 'redis/members/';
 const QUESTIONS = 'redis/questions/';
@@ -60,7 +62,9 @@ export class Census {
         onGap: () => undefined,
       });
       this.#renew();
-    } else if (this.#isLeaving) this.#renew();
+    } else if (this.#isLeaving) {
+      this.#renew();
+    }
     return () => (this.#count = undefined);
   }
 
@@ -132,9 +136,7 @@ export class Census {
     const limits = { rowsMax: MEMBERS_MAX, bytesMax: MIB, at: undefined };
     const range = { ...rangeOf(MEMBERS), isReverse: false, isKeysOnly: true };
     const answer = await this.#host.calls.run('read', { kind: 'scan', ...range, ...limits }, 0);
-    const ids = resultOf('scan', answer).rows.map(({ key }) =>
-      watchName(key).slice(MEMBERS.length),
-    );
+    const ids = resultOf('scan', answer).rows.map(({ key }) => watchName(key).slice(MEMBERS.length));
     return new Set(ids.filter((id) => id !== this.#id));
   }
 

@@ -1,32 +1,27 @@
 /**
- * Connects the gateways of one cluster for Pub/Sub, blocking commands and keyspace events. Gateways do not talk to each other
- * directly: they write rows and watch the cluster's change feed. The relay is idle while no client publishes, subscribes or
- * blocks. See docs/guides/redis-pubsub.md.
+ * Connects the gateways of one cluster for Pub/Sub, blocking commands and keyspace events. Gateways do not talk to each
+ * other directly: they write rows and watch the cluster's change feed. The relay is idle while no client publishes,
+ * subscribes or blocks. See docs/guides/redis-pubsub.md.
  */
-import type { RowRange } from '../../../base/key-range.js';
-import { AMPLE_MEMORY } from '../../../base/memory-size.js';
+
 import type { Env, Timer } from '../../../base/env.js';
+import type { RowRange } from '../../../base/key-range.js';
 import { MIB } from '../../../base/limits.js';
+import { AMPLE_MEMORY } from '../../../base/memory-size.js';
 import type { ReachedCluster } from '../../../client/reach-cluster.js';
 import { WatchCalls } from '../../../client/watch/watch-calls.js';
 import { keyAfter, keyRangeOf } from '../../../engine/key-range.js';
 import { FAMILY_DEFAULT } from '../../../engine/key.js';
-import { watchName } from '../../backend.js';
-import {
-  DATABASES,
-  hasReservedPrefix,
-  type RowSpan,
-  SECTION_BYTES,
-  spansOf,
-} from '../../keyspace/row-keys.js';
-import type { ChannelName, KeyListener, Message, Relay, StopListening } from '../../relay.js';
 import type { ChangedRow } from '../../../rpc/messages/changes.js';
+import { watchName } from '../../backend.js';
+import { DATABASES, hasReservedPrefix, type RowSpan, SECTION_BYTES, spansOf } from '../../keyspace/row-keys.js';
+import type { ChannelName, KeyListener, Message, Relay, StopListening } from '../../relay.js';
 import { familyIn, rowKeyIn } from '../cluster/cluster-reader.js';
 import { Census } from './census.js';
 import { ExpiryWatch } from './expiry-watch.js';
-import { type RelayHost, Subscriber } from './subscriber.js';
 import { decodeMessageRow, MESSAGE_ROWS } from './message-row.js';
 import { Outbox } from './outbox.js';
+import { type RelayHost, Subscriber } from './subscriber.js';
 
 const ID_WORDS = 3;
 /** The key ranges of all databases. Databases 1 and above are adjacent, so one range covers them. */
@@ -42,7 +37,9 @@ const WIDTHS = [
   { below: 192, keyBytes: 4 },
   { below: Infinity, keyBytes: 1 },
 ] as const;
-/** A watch without listeners stays open for this long, because a worker usually blocks again after finishing its job. */
+/**
+ * A watch without listeners stays open for this long, because a worker usually blocks again after finishing its job.
+ */
 const LINGER_MS = 2000;
 
 interface Watch {
@@ -83,7 +80,8 @@ export class ClusterRelay implements Relay {
       if (value === undefined || this.#key.equals(key)) return;
       const sender = watchName(key);
       const { number, messages } = decodeMessageRow(value);
-      // A write that timed out at its gateway may still be applied after later ones. It is dropped to keep the messages in order.
+      // A write that timed out at its gateway may still be applied after later ones. It is dropped to keep the messages
+      // in order.
       if (number <= (lastNumbers.get(sender) ?? 0)) return;
       lastNumbers.set(sender, number);
       for (const message of messages) onMessage(message);
@@ -105,17 +103,11 @@ export class ClusterRelay implements Relay {
   }
 
   watchKeys(onWrite: KeyListener, onGap: () => void, isUrgent = false): StopListening {
-    const onRow = ({ key, value, expiresAt }: ChangedRow): void =>
-      onWrite(key, value && { bytes: value, expiresAt });
+    const onRow = ({ key, value, expiresAt }: ChangedRow): void => onWrite(key, value && { bytes: value, expiresAt });
     const emptyKey = new Uint8Array(0);
     const subscribers = [
       ...KEY_SPANS.map(
-        (span) =>
-          new Subscriber(
-            this.#host,
-            { family: FAMILY_DEFAULT, ...span },
-            { onRow, onGap, isUrgent },
-          ),
+        (span) => new Subscriber(this.#host, { family: FAMILY_DEFAULT, ...span }, { onRow, onGap, isUrgent }),
       ),
       new Subscriber(this.#host, rangeOfRow(emptyKey), {
         onRow: (row) => onRow({ ...row, key: emptyKey }),
@@ -139,11 +131,11 @@ export class ClusterRelay implements Relay {
 }
 
 /**
- * Watches the rows that blocked clients wait for. The wake-up comes from the change feed, so it does not depend on the writer's
- * gateway and adds no work there.
+ * Watches the rows that blocked clients wait for. The wake-up comes from the change feed, so it does not depend on the
+ * writer's gateway and adds no work there.
  *
- * A region leader checks every watch on every write, so the number of watches is bounded. The first rows get a watch each, and
- * further rows share watches on ever shorter prefixes.
+ * A region leader checks every watch on every write, so the number of watches is bounded. The first rows get a watch
+ * each, and further rows share watches on ever shorter prefixes.
  */
 class RowWatches {
   readonly #host: RelayHost;
@@ -181,13 +173,8 @@ class RowWatches {
       if (known !== undefined) return known;
     }
     const { size } = this.#watches;
-    const { name, prefix, isExact } = choices.find(
-      ({ below }) => size < below,
-    ) as (typeof choices)[0];
-    return this.#open(
-      name,
-      isExact ? rangeOfRow(row) : { family: familyIn(row), ...keyRangeOf({ prefix }) },
-    );
+    const { name, prefix, isExact } = choices.find(({ below }) => size < below) as (typeof choices)[0];
+    return this.#open(name, isExact ? rangeOfRow(row) : { family: familyIn(row), ...keyRangeOf({ prefix }) });
   }
 
   #open(name: string, range: RowRange): Watch {

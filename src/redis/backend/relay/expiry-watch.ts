@@ -1,16 +1,17 @@
 /**
- * Detects the expiry of keys in a range, for `expired` keyspace events. A cluster has no expiry index, and expiry does not appear
- * in the change feed. So this class scans the keys once, follows their changes, and keeps the keys that have a TTL in memory.
- * When a key is due, a read confirms that it is gone.
+ * Detects the expiry of keys in a range, for `expired` keyspace events. A cluster has no expiry index, and expiry does
+ * not appear in the change feed. So this class scans the keys once, follows their changes, and keeps the keys that have
+ * a TTL in memory. When a key is due, a read confirms that it is gone.
  */
+
 import type { Timer } from '../../../base/env.js';
 import { MIB } from '../../../base/limits.js';
-import { FAMILY_DEFAULT } from '../../../engine/key.js';
+import { resultOf } from '../../../client/cluster-calls.js';
 import { keyAfter } from '../../../engine/key-range.js';
+import { FAMILY_DEFAULT } from '../../../engine/key.js';
+import type { ChangedRow } from '../../../rpc/messages/changes.js';
 import { NO_EXPIRY, watchName } from '../../backend.js';
 import type { RowSpan } from '../../keyspace/row-keys.js';
-import { resultOf } from '../../../client/cluster-calls.js';
-import type { ChangedRow } from '../../../rpc/messages/changes.js';
 import { Subscriber, type RelayHost, type RowListener } from './subscriber.js';
 
 const TICK_MS = 100;
@@ -53,7 +54,10 @@ export class ExpiryWatch implements RowListener {
     this.#timer?.cancel();
   }
 
-  /** Scans the existing keys. The pages need no common snapshot, because all changes since the start are applied afterwards. */
+  /**
+   * Scans the existing keys. The pages need no common snapshot, because all changes since the start are applied
+   * afterwards.
+   */
   async prepare(): Promise<void> {
     const limits = { rowsMax: PAGE_ROWS, bytesMax: PAGE_BYTES, at: undefined };
     const range = { family: FAMILY_DEFAULT, isReverse: false, isKeysOnly: true, ...this.#span };
@@ -111,7 +115,8 @@ export class ExpiryWatch implements RowListener {
     const { values, nowMs } = resultOf('get', await calls.run('read', call, 0));
     if (this.#subscriber.isStopped) return;
     for (const [i, key] of due.slice(0, values.length).entries()) {
-      // A key may still be live because a change to it has not arrived yet, or because the leader's clock is behind this one.
+      // A key may still be live because a change to it has not arrived yet, or because the leader's clock is behind
+      // this one.
       if (values[i] !== undefined || key.expiresAt > nowMs || !this.#keys.has(key)) continue;
       this.#keys.delete(key.name);
       this.#onExpired(keys[i] as Buffer);

@@ -1,11 +1,12 @@
 /** Implements ClusterLink on the connections of a gateway's cluster client. */
+
 import type { Clock, Env } from '../../../base/env.js';
 import { MIB } from '../../../base/limits.js';
 import { observedRegions } from '../../../client/admin/cluster-status.js';
-import { CallQueue } from '../../../client/routing/call-queue.js';
 import { ClusterCalls, resultOf } from '../../../client/cluster-calls.js';
-import type { Nodes } from '../../../client/routing/nodes.js';
 import type { ReachedCluster } from '../../../client/reach-cluster.js';
+import { CallQueue } from '../../../client/routing/call-queue.js';
+import type { Nodes } from '../../../client/routing/nodes.js';
 import { keyRangeOf } from '../../../engine/key-range.js';
 import { FAMILY_DEFAULT, FAMILY_REPLICATED_SYSTEM } from '../../../engine/key.js';
 import { isWildcard } from '../../../rpc/address.js';
@@ -13,13 +14,7 @@ import type { Condition, RowOperation, ScanResult } from '../../../rpc/messages/
 import type { RegionStatus } from '../../../rpc/messages/status.js';
 import { isPdStore } from '../../../rpc/pd-region.js';
 import { watchName } from '../../backend.js';
-import type {
-  ClusterLink,
-  ListedRow,
-  ReplicaCounts,
-  Replication,
-  SharedRows,
-} from '../../group/cluster-link.js';
+import type { ClusterLink, ListedRow, ReplicaCounts, Replication, SharedRows } from '../../group/cluster-link.js';
 import { isLoopback } from '../../group/loopback.js';
 
 /** This outlasts an election. */
@@ -142,25 +137,18 @@ export class InternalRows implements SharedRows {
   async #scan(prefix: string, isKeysOnly: boolean): Promise<ScanResult> {
     const range = { family, ...keyRangeOf({ prefix: keyOf(prefix) }), isReverse: false };
     const limits = { rowsMax: PAGE_ROWS, bytesMax: PAGE_BYTES, isKeysOnly, at: undefined };
-    return resultOf(
-      'scan',
-      await this.#calls.run('read', { kind: 'scan', ...range, ...limits }, 0),
-    );
+    return resultOf('scan', await this.#calls.run('read', { kind: 'scan', ...range, ...limits }, 0));
   }
 
-  async #write(
-    conditions: readonly Condition[],
-    operations: readonly RowOperation[],
-    bytes: number,
-  ): Promise<boolean> {
+  async #write(conditions: readonly Condition[], operations: readonly RowOperation[], bytes: number): Promise<boolean> {
     const result = await this.#calls.run('write', { kind: 'write', conditions, operations }, bytes);
     return resultOf('write', result).unmet < 0;
   }
 }
 
 /**
- * Counts the replicas that hold the acknowledged writes, for WAIT. As in Redis, the leader's own copy does not count. A gateway does
- * not track which regions a client has written, so each count is the minimum over all regions.
+ * Counts the replicas that hold the acknowledged writes, for WAIT. As in Redis, the leader's own copy does not count. A
+ * gateway does not track which regions a client has written, so each count is the minimum over all regions.
  */
 class ClusterReplicaCounts implements ReplicaCounts {
   readonly #nodes: Nodes;
@@ -182,7 +170,10 @@ class ClusterReplicaCounts implements ReplicaCounts {
   }
 
   track(): () => Promise<Replication> {
-    /** The commit index of each region when its leader was first seen, which covers all writes that were acknowledged before. */
+    /**
+     * The commit index of each region when its leader was first seen, which covers all writes that were acknowledged
+     * before.
+     */
     const goals = new Map<number, number>();
     const replicasOf = (region: RegionStatus): number => {
       const { regionId, role, committed, progress, leaderStore } = region;
@@ -201,14 +192,14 @@ class ClusterReplicaCounts implements ReplicaCounts {
     };
   }
 
-  /** Returns the best status of each region, from requests that are sent after this call. Concurrent callers share them. */
+  /**
+   * Returns the best status of each region, from requests that are sent after this call. Concurrent callers share them.
+   */
   #survey(): Promise<readonly RegionStatus[]> {
     this.#last = this.#queued ??= this.#last.then(async () => {
       this.#queued = undefined;
       // PD only repeats what the stores have reported some time ago.
-      const statuses = (await this.#nodes.statuses(STATUS_MS)).filter(
-        (one) => !isPdStore(one.storeId),
-      );
+      const statuses = (await this.#nodes.statuses(STATUS_MS)).filter((one) => !isPdStore(one.storeId));
       const regions = observedRegions(new Map(statuses.map((one) => [`${one.storeId}`, one])))
         .map(({ best }) => best.status)
         .filter(({ members }) => members.length > 0);
@@ -221,7 +212,10 @@ class ClusterReplicaCounts implements ReplicaCounts {
   }
 }
 
-/** An even number of voters is rounded down, because it may be the union of two configurations with a smaller quorum each. */
+/**
+ * An even number of voters is rounded down, because it may be the union of two configurations with a smaller quorum
+ * each.
+ */
 function guaranteedIn({ members }: RegionStatus): number {
   return Math.max(0, Math.floor((members.filter(({ role }) => role === 'voter').length - 1) / 2));
 }

@@ -1,11 +1,12 @@
 /**
- * The row through which a gateway publishes messages to the other gateways. Its key is `redis/messages/` followed by the
- * gateway's random id, in the internal column family. Each write replaces the value, and the other gateways receive every version
- * through the change feed. All integers are big-endian.
+ * The row through which a gateway publishes messages to the other gateways. Its key is `redis/messages/` followed by
+ * the gateway's random id, in the internal column family. Each write replaces the value, and the other gateways receive
+ * every version through the change feed. All integers are big-endian.
  *
  *   value:    u48 sequence number of the write, followed by the messages
  *   message:  u8 1 for a shard channel, u32 channel length, u32 payload length, channel, payload
  */
+
 import { asBuffer } from '../../../base/bytes/bytes.js';
 import { FAMILY_REPLICATED_SYSTEM } from '../../../engine/key.js';
 import type { Message } from '../../relay.js';

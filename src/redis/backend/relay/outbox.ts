@@ -1,15 +1,19 @@
 /**
- * Writes published messages to this gateway's message row. One write is in flight at a time, while the next one collects
- * messages.
+ * Writes published messages to this gateway's message row. One write is in flight at a time, while the next one
+ * collects messages.
  */
+
 import { MIB } from '../../../base/limits.js';
 import type { Message } from '../../relay.js';
-import type { RelayHost } from './subscriber.js';
 import { encodedBytesOf, encodeMessageRow, MESSAGE_ROWS } from './message-row.js';
+import type { RelayHost } from './subscriber.js';
 
 /** The size limit of one write. A single message may exceed it. */
 const WRITE_BYTES = MIB;
-/** Compaction keeps an expired row until the safe point has passed it, so a lagging reader gets either all changes or an error. */
+/**
+ * Compaction keeps an expired row until the safe point has passed it, so a lagging reader gets either all changes or an
+ * error.
+ */
 const ROW_TTL_MS = 15 * 60_000;
 
 interface Parcel {

@@ -1,4 +1,8 @@
-/** Passes the change feed of a key range to a listener until it is stopped. It restarts the feed after a permanent error. */
+/**
+ * Passes the change feed of a key range to a listener until it is stopped. It restarts the feed after a permanent
+ * error.
+ */
+
 import type { Clock, Log, Timer } from '../../../base/env.js';
 import { ClosedError } from '../../../base/errors.js';
 import type { RowRange } from '../../../base/key-range.js';

@@ -1,22 +1,23 @@
 /**
- * The worker's end of worker-call.ts. It runs one large command at a time as a batch of one (../cluster/batch.ts), so the command's runs,
- * reads and commit use none of the gateway's thread.
+ * The worker's end of worker-call.ts. It runs one large command at a time as a batch of one (../cluster/batch.ts), so
+ * the command's runs, reads and commit use none of the gateway's thread.
  */
+
 import type { Env } from '../../../base/env.js';
 import { AMPLE_MEMORY } from '../../../base/memory-size.js';
 import type { ReachedCluster } from '../../../client/reach-cluster.js';
 import { CHANGED, type KeyspaceView } from '../../backend.js';
 import { Postponed } from '../../postponed.js';
+import { withMatchBudget } from '../../protocol/glob-pattern.js';
 import { AbortedError, RedisError, type Reply } from '../../protocol/reply.js';
 import { mayRunInWorker } from '../../remote/formats.js';
 import { ProgramRunner } from '../../remote/program-runner.js';
 import { ABANDONED } from '../../remote/remote-run.js';
 import { ScanCursors } from '../../scan-cursors.js';
 import type { ScriptTools } from '../../scripting/script-engine.js';
-import { withMatchBudget } from '../../protocol/glob-pattern.js';
 import { withinSlice } from '../../time-slice.js';
-import { Batch } from '../cluster/batch.js';
 import { BatchHost } from '../cluster/batch-host.js';
+import { Batch } from '../cluster/batch.js';
 import { Caller, Job, regionOf } from '../cluster/request.js';
 import { ValueReader, ValueWriter } from '../leader/value-codec.js';
 import {
@@ -63,13 +64,10 @@ export class CommandWorker {
   readonly #cursors: WorkerCursors;
   readonly #usedMemoryShare: () => number;
 
-  /** The caller remains responsible for closing the cluster. `usedMemoryShare` may abort the command (worker-slots.ts). */
-  constructor(
-    env: Env,
-    { calls }: ReachedCluster,
-    tools: ScriptTools,
-    usedMemoryShare: () => number,
-  ) {
+  /**
+   * The caller remains responsible for closing the cluster. `usedMemoryShare` may abort the command (worker-slots.ts).
+   */
+  constructor(env: Env, { calls }: ReachedCluster, tools: ScriptTools, usedMemoryShare: () => number) {
     const memory = env.host.memory ?? AMPLE_MEMORY;
     this.#usedMemoryShare = usedMemoryShare;
     this.#cursors = new WorkerCursors(env.random.u32() / 2 ** 32);
@@ -86,12 +84,10 @@ export class CommandWorker {
 
   /** See `Workers.run`. Calls must not overlap. */
   async run(encoded: Uint8Array): Promise<Uint8Array> {
-    const [end, value] = await this.#commit(new ValueReader(encoded).value() as WorkerInput).catch(
-      (error: unknown) => {
-        this.#takeTotals(false);
-        throw error;
-      },
-    );
+    const [end, value] = await this.#commit(new ValueReader(encoded).value() as WorkerInput).catch((error: unknown) => {
+      this.#takeTotals(false);
+      throw error;
+    });
     const totals = this.#takeTotals(end !== END_ABANDONED);
     return Buffer.concat([encode(end), encode(totals), value]);
   }
@@ -99,8 +95,9 @@ export class CommandWorker {
   async #commit(input: WorkerInput): Promise<readonly [end: number, value: Uint8Array]> {
     const [program, , scripts, , keys, stamps] = input;
     this.#runner.loadLuaFor(program);
-    for (const [sha, source, flags] of scripts)
+    for (const [sha, source, flags] of scripts) {
       this.#runner.addScript({ sha, source: new Uint8Array(source), flags: flags ?? undefined });
+    }
     const watched = stamps.length === 0 ? undefined : new Map(stamps);
     const request = { keys, watched, closure: this.#closureOf(input) };
     const job = new Job(request, regionOf(request, this.#host.calls));
@@ -131,13 +128,9 @@ export class CommandWorker {
       // The rows that were fetched for this run count too.
       this.#usedMemoryShare();
       try {
-        const { outcome, isDiscarded } = withinSlice(
-          runner.clock,
-          Math.max(SPENT_MS_MAX, scriptMsMax),
-          TOO_SLOW,
-          () =>
-            // This thread serves no other client, so a slow pattern may take its time.
-            withMatchBudget(undefined, () => runner.run(program, context, view, scriptMsMax)),
+        const { outcome, isDiscarded } = withinSlice(runner.clock, Math.max(SPENT_MS_MAX, scriptMsMax), TOO_SLOW, () =>
+          // This thread serves no other client, so a slow pattern may take its time.
+          withMatchBudget(undefined, () => runner.run(program, context, view, scriptMsMax)),
         );
         if (isDiscarded) throw new Discarded(encode(outcome));
         return encode(outcome);
@@ -153,12 +146,7 @@ export class CommandWorker {
   #takeTotals(isKept: boolean): WorkerTotals {
     const [{ lookups }, { statistics }] = [this.#host, this.#runner];
     statistics.endRun(isKept);
-    const totals = [
-      lookups.hits,
-      lookups.misses,
-      statistics.take(),
-      this.#cursors.created,
-    ] as const;
+    const totals = [lookups.hits, lookups.misses, statistics.take(), this.#cursors.created] as const;
     [lookups.hits, lookups.misses, this.#cursors.created] = [0, 0, []];
     return totals;
   }

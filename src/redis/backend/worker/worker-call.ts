@@ -1,7 +1,8 @@
 /**
- * The gateway's end of a command that runs in a worker thread. The command travels as a program, like one that runs at a leader, and the
- * worker returns its outcome after the commit. See docs/internals/large-writes.md.
+ * The gateway's end of a command that runs in a worker thread. The command travels as a program, like one that runs at
+ * a leader, and the worker returns its outcome after the commit. See docs/internals/large-writes.md.
  */
+
 import { CHANGED, type Lookups } from '../../backend.js';
 import { AbortedError, RedisError, type Reply } from '../../protocol/reply.js';
 import type { RemoteRun } from '../../remote/remote-run.js';
@@ -12,8 +13,9 @@ import { ValueReader, ValueWriter } from '../leader/value-codec.js';
 
 export interface Workers {
   /**
-   * Passes an encoded WorkerInput to a CommandWorker, and returns its output, which is three encoded values: one of the END codes, the
-   * WorkerTotals, and the value of that code. It resolves to undefined if no worker can be started. For `isSlow`, see worker-slots.ts.
+   * Passes an encoded WorkerInput to a CommandWorker, and returns its output, which is three encoded values: one of the
+   * END codes, the WorkerTotals, and the value of that code. It resolves to undefined if no worker can be started. For
+   * `isSlow`, see worker-slots.ts.
    * @throws (rejects) the NokvError of the command; one with the outcome `unknown` if the worker has died; BusyError
    */
   run(input: Uint8Array, isSlow: boolean): Promise<Uint8Array | undefined>;

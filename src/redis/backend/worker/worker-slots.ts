@@ -4,12 +4,13 @@
  * - A slow command is a script or a read. Nothing but a time limit bounds its computation.
  * - A large write takes a time that follows from its rows.
  *
- * Neither kind may occupy every thread, so endless scripts do not hold up large writes, nor the other way round. The commands of one
- * kind start in the order of their arrival.
+ * Neither kind may occupy every thread, so endless scripts do not hold up large writes, nor the other way round. The
+ * commands of one kind start in the order of their arrival.
  *
- * Each command may use a third of the memory (keyspace/memory-guard.ts). The threads report their use to each other, so that together they
- * still leave a third for the gateway's own thread.
+ * Each command may use a third of the memory (keyspace/memory-guard.ts). The threads report their use to each other, so
+ * that together they still leave a third for the gateway's own thread.
  */
+
 import type { Clock, Timer } from '../../../base/env.js';
 import { BusyError } from '../../../base/errors.js';
 import { MIB } from '../../../base/limits.js';
@@ -17,14 +18,15 @@ import { AbortedError, RedisError } from '../../protocol/reply.js';
 
 const THREADS_MAX = 3;
 const THREADS_OF_KIND_MAX = THREADS_MAX - 1;
-/** A slow command fails if it gets no thread within this time. That outlasts several scripts at their default time limit. */
+/**
+ * A slow command fails if it gets no thread within this time. That outlasts several scripts at their default time
+ * limit.
+ */
 export const SLOW_WAIT_MS_MAX = 60_000;
 
 const MEMORY_SHARE_MAX = 2 / 3;
 const NO_MEMORY = new AbortedError(
-  new RedisError(
-    'OOM the large commands of this gateway need more than two thirds of the memory: try again',
-  ),
+  new RedisError('OOM the large commands of this gateway need more than two thirds of the memory: try again'),
 );
 
 /** The place of a running command. It can be sent to a thread. */
@@ -34,12 +36,11 @@ export interface Slot {
   readonly usedMib: Int32Array;
 }
 
-/** Called in a thread with its own use of memory. @throws AbortedError if other commands run too, and all together use too much */
-export function reportMemory(
-  { index, usedMib }: Slot,
-  usedBytes: number,
-  totalBytes: number,
-): void {
+/**
+ * Called in a thread with its own use of memory. @throws AbortedError if other commands run too, and all together use
+ * too much
+ */
+export function reportMemory({ index, usedMib }: Slot, usedBytes: number, totalBytes: number): void {
   const own = Atomics.store(usedMib, index, Math.ceil(usedBytes / MIB));
   const all = usedMib.reduce((sum, mib) => sum + mib);
   if (all > own && all * MIB > MEMORY_SHARE_MAX * totalBytes) throw NO_MEMORY;
@@ -63,7 +64,10 @@ export class WorkerSlots {
     this.#clock = clock;
   }
 
-  /** Calls `work` when the command may use a thread. @throws (rejects) BusyError if a slow command has waited for too long */
+  /**
+   * Calls `work` when the command may use a thread. @throws (rejects) BusyError if a slow command has waited for too
+   * long
+   */
   run<T>(isSlow: boolean, work: (slot: Slot) => Promise<T>): Promise<T> {
     return new Promise((resolve, reject) => {
       const giveUp = (): void => {

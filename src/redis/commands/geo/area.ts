@@ -1,12 +1,6 @@
 /** Circles and boxes on a sphere, and the ranges of scores that cover them. Lengths are meters. */
-import {
-  cellOf,
-  GRID_BITS,
-  interleave,
-  LATITUDE_MAX,
-  LONGITUDE_MAX,
-  type Position,
-} from './geohash.js';
+
+import { cellOf, GRID_BITS, interleave, LATITUDE_MAX, LONGITUDE_MAX, type Position } from './geohash.js';
 
 /** These constants have the same values as in Redis. */
 const EARTH_RADIUS = 6372797.560856;
@@ -44,11 +38,7 @@ export function distanceBetween(a: Position, b: Position): number {
 }
 
 /** The distance from the center; undefined for a point outside of the shape. */
-export function distanceWithin(
-  center: Position,
-  shape: Shape,
-  point: Position,
-): number | undefined {
+export function distanceWithin(center: Position, shape: Shape, point: Position): number | undefined {
   const distance = distanceBetween(center, point);
   if (!shape.isBox) return distance <= shape.halfWidth ? distance : undefined;
   const corner = { longitude: center.longitude, latitude: point.latitude };
@@ -57,18 +47,14 @@ export function distanceWithin(
 }
 
 /** Ranges [min, max) that do not overlap: at most nine, and some more at the edge of the map. */
-export function coveringRanges(
-  center: Position,
-  shape: Shape,
-): (readonly [min: number, max: number])[] {
+export function coveringRanges(center: Position, shape: Shape): (readonly [min: number, max: number])[] {
   const reach = reachOf(center, shape);
   for (let bits = finestGrid(center, shape); ; bits--) {
     const columns = spanOf(center.longitude, reach.longitude, LONGITUDE_MAX, bits);
     const rows = spanOf(center.latitude, reach.latitude, LATITUDE_MAX, bits);
     if (bits > 1 && [columns, rows].some((span) => span.has(-2) || span.has(2))) continue;
-    const cells = NEIGHBORS.filter(([east, north]) => columns.has(east) && rows.has(north)).flatMap(
-      ([east, north]) =>
-        columns.at(east).flatMap((column) => rows.at(north).map((row) => interleave(column, row))),
+    const cells = NEIGHBORS.filter(([east, north]) => columns.has(east) && rows.has(north)).flatMap(([east, north]) =>
+      columns.at(east).flatMap((column) => rows.at(north).map((row) => interleave(column, row))),
     );
     const scores = 4 ** (GRID_BITS - bits);
     return Array.from(new Set(cells), (cell) => [cell * scores, (cell + 1) * scores]);

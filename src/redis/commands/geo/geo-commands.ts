@@ -1,4 +1,5 @@
 /** The geospatial commands. Their keys are sorted sets (geohash.ts). */
+
 import type { KeyCommand } from '../../command.js';
 import type { Keyspace } from '../../keyspace/keyspace.js';
 import { SYNTAX_ERROR } from '../../protocol/error-text.js';
@@ -46,15 +47,11 @@ function scoresOf(keyspace: Keyspace, args: readonly Buffer[]): (number | undefi
 }
 
 function geopos(keyspace: Keyspace, args: readonly Buffer[]): Reply {
-  return scoresOf(keyspace, args).map((score) =>
-    score === undefined ? NIL_ARRAY : coordinatesReply(score),
-  );
+  return scoresOf(keyspace, args).map((score) => (score === undefined ? NIL_ARRAY : coordinatesReply(score)));
 }
 
 function geohash(keyspace: Keyspace, args: readonly Buffer[]): Reply {
-  return scoresOf(keyspace, args).map((score) =>
-    score === undefined ? null : geohashText(decodePosition(score)),
-  );
+  return scoresOf(keyspace, args).map((score) => (score === undefined ? null : geohashText(decodePosition(score))));
 }
 
 function geodist(keyspace: Keyspace, args: readonly Buffer[]): Reply {
@@ -75,11 +72,7 @@ function radiusKeys(args: readonly Buffer[]): Buffer[] {
 }
 
 /** The form that may store, and the read-only one. */
-function radiusCommands(
-  name: string,
-  arity: number,
-  center: 'coordinates' | 'member',
-): KeyCommand[] {
+function radiusCommands(name: string, arity: number, center: 'coordinates' | 'member'): KeyCommand[] {
   const read = search({ center, mayStore: false });
   const store = search({ center, mayStore: true });
   return [
@@ -113,13 +106,7 @@ function search(form: QueryForm): KeyCommand['run'] {
     const entries: ScoredMember[] = query.storesDistance
       ? matches.map(({ member, distance }) => ({ member, score: distance }))
       : matches;
-    return storeSet(
-      keyspace,
-      query.destination,
-      entries.sort(compareScored),
-      entries.length,
-      event,
-    );
+    return storeSet(keyspace, query.destination, entries.sort(compareScored), entries.length, event);
   };
 }
 
@@ -141,12 +128,7 @@ function findMatches(set: SortedSet, query: Query): Match[] {
 }
 
 /** Portions grow, so that a search that ends early fetches little from a cluster. */
-function* inScores(
-  set: SortedSet,
-  min: number,
-  max: number,
-  firstPortion: number,
-): Generator<ScoredMember> {
+function* inScores(set: SortedSet, min: number, max: number, firstPortion: number): Generator<ScoredMember> {
   const end = set.countBelowScore(max, false);
   let from = set.countBelowScore(min, false);
   for (let portion = firstPortion; from < end; from += portion, portion *= 4) {

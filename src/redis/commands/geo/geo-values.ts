@@ -1,4 +1,5 @@
 /** Positions and lengths, as arguments and as replies. */
+
 import { Double, RedisError, type Reply } from '../../protocol/reply.js';
 import { word } from '../arguments.js';
 import { arg, parseDouble } from '../data-arguments.js';
@@ -7,11 +8,7 @@ import { decodePosition, LATITUDE_MAX, LONGITUDE_MAX, type Position } from './ge
 const METERS = new Map(Object.entries({ M: 1, KM: 1000, FT: 0.3048, MI: 1609.34 }));
 
 /** @throws RedisError with this message */
-export function floatArg(
-  args: readonly Buffer[],
-  at: number,
-  message = 'value is not a valid float',
-): number {
+export function floatArg(args: readonly Buffer[], at: number, message = 'value is not a valid float'): number {
   const value = parseDouble(arg(args, at));
   if (value === undefined) throw new RedisError(`ERR ${message}`);
   return value;
@@ -24,9 +21,7 @@ export function coordinatesArg(args: readonly Buffer[], at: number): Position {
   if (Math.abs(longitude) <= LONGITUDE_MAX && Math.abs(latitude) <= LATITUDE_MAX) {
     return { longitude, latitude };
   }
-  throw new RedisError(
-    `ERR invalid longitude,latitude pair ${fixed(longitude, 6)},${fixed(latitude, 6)}`,
-  );
+  throw new RedisError(`ERR invalid longitude,latitude pair ${fixed(longitude, 6)},${fixed(latitude, 6)}`);
 }
 
 /** Parses a unit, and returns its length in meters. @throws RedisError */
@@ -42,9 +37,7 @@ export function distanceReply(distance: number): Reply {
 
 export function coordinatesReply(score: number): Reply {
   const { longitude, latitude } = decodePosition(score);
-  return [longitude, latitude].map(
-    (degrees) => new Double(degrees, fixed(degrees, 17).replace(/\.?0+$/, '')),
-  );
+  return [longitude, latitude].map((degrees) => new Double(degrees, fixed(degrees, 17).replace(/\.?0+$/, '')));
 }
 
 /** Formats like `%.{digits}f` in C, which rounds a tie to the even digit. */

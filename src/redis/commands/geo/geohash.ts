@@ -1,6 +1,6 @@
 /**
- * A position is the score of a member of a sorted set, as in Redis. The map is a grid of 2^26 columns and rows. The score
- * interleaves the bits of column and row, so each cell of a coarser grid is one range of scores.
+ * A position is the score of a member of a sorted set, as in Redis. The map is a grid of 2^26 columns and rows. The
+ * score interleaves the bits of column and row, so each cell of a coarser grid is one range of scores.
  */
 
 /** Degrees. */
@@ -26,18 +26,14 @@ export function interleave(column: number, row: number): number {
   return high * 2 ** 32 + (2 * spread(column & 0xffff) + spread(row & 0xffff));
 }
 
-export function encodePosition(
-  { longitude, latitude }: Position,
-  latitudeMax = LATITUDE_MAX,
-): number {
+export function encodePosition({ longitude, latitude }: Position, latitudeMax = LATITUDE_MAX): number {
   return interleave(cellOf(longitude, LONGITUDE_MAX), cellOf(latitude, latitudeMax));
 }
 
 /** The center of the cell. Any score gives a position on the map. */
 export function decodePosition(score: number): Position {
   const high = Math.floor(Math.trunc(score) / 2 ** 32);
-  const cell = (shift: number): number =>
-    gather(high >>> shift) * 2 ** 16 + gather(score >>> shift);
+  const cell = (shift: number): number => gather(high >>> shift) * 2 ** 16 + gather(score >>> shift);
   return { longitude: centerOf(cell(1), LONGITUDE_MAX), latitude: centerOf(cell(0), LATITUDE_MAX) };
 }
 

@@ -1,4 +1,5 @@
 /** The arguments of GEOSEARCH, GEORADIUS and their relatives. Errors come in the same order as in Redis. */
+
 import { SYNTAX_ERROR } from '../../protocol/error-text.js';
 import { RedisError } from '../../protocol/reply.js';
 import type { SortedSet } from '../../types/zset/sorted-set.js';
@@ -50,7 +51,9 @@ export class Query {
       // Without a key, Redis does not look at the radius around a member.
       if (this.center === undefined) this.#take(2);
       else this.#readShape(false);
-    } else if (form.mayStore) this.destination = arg(args, 1);
+    } else if (form.mayStore) {
+      this.destination = arg(args, 1);
+    }
     while (this.#at < args.length) this.#readOption(word(args[this.#take(1)]));
     this.#check();
     if (this.count !== Infinity && !this.isAny) this.order ??= 'ASC';
@@ -64,17 +67,23 @@ export class Query {
   }
 
   #readOption(option: string): void {
-    if (DETAILS.includes(option)) this.details.add(option);
-    else if (option === 'ASC' || option === 'DESC') this.order = option;
-    else if (option === 'ANY') this.isAny = true;
-    else if (option === 'COUNT') {
+    if (DETAILS.includes(option)) {
+      this.details.add(option);
+    } else if (option === 'ASC' || option === 'DESC') {
+      this.order = option;
+    } else if (option === 'ANY') {
+      this.isAny = true;
+    } else if (option === 'COUNT') {
       this.count = positionArg(this.#args, this.#take(1));
       if (this.count <= 0) throw new RedisError('ERR COUNT must be > 0');
-    } else if (this.#form.center === 'option') this.#readSearchOption(option);
-    else if (this.#form.mayStore && (option === 'STORE' || option === 'STOREDIST')) {
+    } else if (this.#form.center === 'option') {
+      this.#readSearchOption(option);
+    } else if (this.#form.mayStore && (option === 'STORE' || option === 'STOREDIST')) {
       this.destination = arg(this.#args, this.#take(1));
       this.storesDistance = option === 'STOREDIST';
-    } else throw SYNTAX_ERROR;
+    } else {
+      throw SYNTAX_ERROR;
+    }
   }
 
   #readSearchOption(option: string): void {
@@ -115,9 +124,7 @@ export class Query {
     const isSearch = this.#form.center === 'option';
     if (this.destination !== undefined && this.details.size > 0) {
       const what = isSearch ? 'GEOSEARCHSTORE' : 'STORE option in GEORADIUS';
-      throw new RedisError(
-        `ERR ${what} is not compatible with WITHDIST, WITHHASH and WITHCOORD options`,
-      );
+      throw new RedisError(`ERR ${what} is not compatible with WITHDIST, WITHHASH and WITHCOORD options`);
     }
     const missing = (options: string): RedisError =>
       new RedisError(`ERR exactly one of ${options} can be specified for ${String(this.#args[0])}`);

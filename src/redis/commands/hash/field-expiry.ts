@@ -1,4 +1,5 @@
 /** Commands that set and read the expiry of the fields of a hash. */
+
 import { NO_EXPIRY } from '../../backend.js';
 import type { KeyCommand } from '../../command.js';
 import type { Keyspace } from '../../keyspace/keyspace.js';
@@ -19,14 +20,10 @@ const NOT_ALLOWED = 0;
 const CHANGED = 1;
 const DELETED = 2;
 
-const NO_FIELDS_WORD = new RedisError(
-  'ERR Mandatory argument FIELDS is missing or not at the right position',
-);
+const NO_FIELDS_WORD = new RedisError('ERR Mandatory argument FIELDS is missing or not at the right position');
 const BAD_COUNT = new RedisError('ERR Number of fields must be a positive integer');
 const BAD_EXPIRE_COUNT = new RedisError('ERR Parameter `numFields` should be greater than 0');
-const WRONG_COUNT = new RedisError(
-  'ERR The `numfields` parameter must match the number of arguments',
-);
+const WRONG_COUNT = new RedisError('ERR The `numfields` parameter must match the number of arguments');
 
 /** Parses `FIELDS count field...`, which begins at argument `at`. @throws RedisError */
 function fieldsArg(args: readonly Buffer[], at: number, badCount = BAD_COUNT): Buffer[] {
@@ -57,8 +54,7 @@ function setter(command: string, unitMs: number, isRelative: boolean): KeyComman
       return isPast ? DELETED : CHANGED;
     });
     if (isRelative && replies.includes(CHANGED)) keyspace.onRelativeExpiry(goneAfter(lastMs));
-    if (replies.some((reply) => reply >= CHANGED))
-      saveTable(keyspace, key, hash, isPast ? 'hdel' : 'hexpire');
+    if (replies.some((reply) => reply >= CHANGED)) saveTable(keyspace, key, hash, isPast ? 'hdel' : 'hexpire');
     return replies;
   });
 }

@@ -1,4 +1,5 @@
 /** The commands on hashes. */
+
 import { NO_EXPIRY } from '../../backend.js';
 import type { KeyCommand } from '../../command.js';
 import type { Keyspace } from '../../keyspace/keyspace.js';
@@ -26,8 +27,7 @@ function hset(keyspace: Keyspace, args: readonly Buffer[]): number {
   const before = hash.size;
   hash.prefetchChanges(() => args.filter((_, i) => i >= 2 && i % 2 === 0));
   for (let i = 2; i < args.length; i += 2) hash.set(arg(args, i), arg(args, i + 1));
-  if (hash.hasExpiries)
-    for (let i = 2; i < args.length; i += 2) hash.setExpiry(arg(args, i), NO_EXPIRY);
+  if (hash.hasExpiries) for (let i = 2; i < args.length; i += 2) hash.setExpiry(arg(args, i), NO_EXPIRY);
   saveTable(keyspace, arg(args, 1), hash, 'hset');
   return hash.size - before;
 }
@@ -87,9 +87,7 @@ function hrandfield(keyspace: Keyspace, args: readonly Buffer[]): Reply {
   const entries =
     hash.size === 0 || count >= hash.size
       ? allEntries(hash)
-      : randomMembers(keyspace, hash.size, count, (slots) =>
-          hash.entriesOf(() => hash.namesAt(() => slots)),
-        );
+      : randomMembers(keyspace, hash.size, count, (slots) => hash.entriesOf(() => hash.namesAt(() => slots)));
   return keyspace.protocol === 3 ? entries : entries.flat();
 }
 
@@ -102,17 +100,9 @@ export const HASH_COMMANDS: readonly KeyCommand[] = [
   keyCommand('hdel', -3, WRITE_FAST, ONE_KEY, (keyspace, args) =>
     deleteMembers(keyspace, args, hashToChange(keyspace, arg(args, 1))),
   ),
-  keyCommand(
-    'hget',
-    3,
-    READ_FAST,
-    ONE_KEY,
-    (keyspace, args) => hashOf(keyspace, args).get(arg(args, 2)) ?? null,
-  ),
+  keyCommand('hget', 3, READ_FAST, ONE_KEY, (keyspace, args) => hashOf(keyspace, args).get(arg(args, 2)) ?? null),
   keyCommand('hmget', -3, READ_FAST, ONE_KEY, hmget),
-  keyCommand('hexists', 3, READ_FAST, ONE_KEY, (keyspace, args) =>
-    Number(hashOf(keyspace, args).has(arg(args, 2))),
-  ),
+  keyCommand('hexists', 3, READ_FAST, ONE_KEY, (keyspace, args) => Number(hashOf(keyspace, args).has(arg(args, 2)))),
   keyCommand(
     'hstrlen',
     3,
@@ -123,16 +113,8 @@ export const HASH_COMMANDS: readonly KeyCommand[] = [
   keyCommand('hlen', 2, READ_FAST, ONE_KEY, (keyspace, args) => hashOf(keyspace, args).size),
   keyCommand('hkeys', 2, READ, ONE_KEY, (keyspace, args) => allNames(hashOf(keyspace, args))),
   keyCommand('hvals', 2, READ, ONE_KEY, (keyspace, args) => allValues(hashOf(keyspace, args))),
-  keyCommand(
-    'hgetall',
-    2,
-    READ,
-    ONE_KEY,
-    (keyspace, args) => new ReplyMap(allEntries(hashOf(keyspace, args))),
-  ),
+  keyCommand('hgetall', 2, READ, ONE_KEY, (keyspace, args) => new ReplyMap(allEntries(hashOf(keyspace, args)))),
   keyCommand('hrandfield', -2, READ, ONE_KEY, hrandfield),
-  keyCommand('hscan', -3, READ, ONE_KEY, (keyspace, args) =>
-    scanTable(keyspace, args, () => hashOf(keyspace, args)),
-  ),
+  keyCommand('hscan', -3, READ, ONE_KEY, (keyspace, args) => scanTable(keyspace, args, () => hashOf(keyspace, args))),
   ...FIELD_EXPIRY_COMMANDS,
 ];

@@ -1,4 +1,5 @@
 /** Opens hashes for commands, and deletes their expired fields. See docs/internals/redis.md. */
+
 import type { Keyspace } from '../../keyspace/keyspace.js';
 import { MemberTable } from '../../types/table/member-table.js';
 import { saveTable } from '../table/table-changes.js';
@@ -18,8 +19,9 @@ export function hashToChange(keyspace: Keyspace, key: Uint8Array): MemberTable {
 }
 
 /**
- * Like `hashToChange`, for a read. An embedded read writes nothing, so it works on a full disk. On a cluster, a read that finds
- * expired fields writes the key. An HPERSIST that has seen the field alive then conflicts, instead of making it reappear.
+ * Like `hashToChange`, for a read. An embedded read writes nothing, so it works on a full disk. On a cluster, a read
+ * that finds expired fields writes the key. An HPERSIST that has seen the field alive then conflicts, instead of making
+ * it reappear.
  */
 export function hashToRead(keyspace: Keyspace, key: Uint8Array): MemberTable {
   if (keyspace.view.isExclusive === true) return MemberTable.open(keyspace, key, 'hash');
@@ -27,12 +29,7 @@ export function hashToRead(keyspace: Keyspace, key: Uint8Array): MemberTable {
 }
 
 /** Deletes up to `max` expired fields, saves the hash, and sends the keyspace events. Requires an expired field. */
-export function deleteExpiredFields(
-  keyspace: Keyspace,
-  key: Uint8Array,
-  hash: MemberTable,
-  max: number,
-): void {
+export function deleteExpiredFields(keyspace: Keyspace, key: Uint8Array, hash: MemberTable, max: number): void {
   hash.deleteExpired(max);
   saveTable(keyspace, key, hash, 'hexpired');
 }

@@ -6,6 +6,7 @@
  *   sparse   runs of equal registers; length and rank are stored minus one
  *            00llllll  zeros      01llllll llllllll  zeros      1rrrrrll  a rank
  */
+
 import { equalBytes } from '../../../base/bytes/bytes.js';
 import { RedisError } from '../../protocol/reply.js';
 import { spend } from '../../time-slice.js';
@@ -95,9 +96,11 @@ function mergeSparse(registers: Uint8Array, value: Uint8Array): void {
   let at = HEADER_BYTES;
   while (at < value.length && index < REGISTERS) {
     const code = value[at++] as number;
-    if (code < LONG_ZEROS) index += code + 1;
-    else if (code < RANK_RUN) index += ((code - LONG_ZEROS) << 8) + (value[at++] ?? 0) + 1;
-    else {
+    if (code < LONG_ZEROS) {
+      index += code + 1;
+    } else if (code < RANK_RUN) {
+      index += ((code - LONG_ZEROS) << 8) + (value[at++] ?? 0) + 1;
+    } else {
       const rank = ((code - RANK_RUN) >> 2) + 1;
       const end = index + (code % RANK_RUN_MAX) + 1;
       if (end > REGISTERS) throw CORRUPTED;

@@ -1,4 +1,5 @@
 /** The commands of HyperLogLogs. Unlike in Redis, PFCOUNT does not store its result: a read never needs a commit. */
+
 import { NO_EXPIRY, type StoredValue } from '../../backend.js';
 import type { KeyCommand } from '../../command.js';
 import { EVENT_STRING } from '../../keyspace/events.js';
@@ -40,11 +41,7 @@ function read(keyspace: Keyspace, key: Buffer): StoredValue | undefined {
 }
 
 /** The values of the keys that exist, one at a time. */
-function* readEach(
-  keyspace: Keyspace,
-  keys: readonly Buffer[],
-  onDense?: () => void,
-): Generator<Uint8Array> {
+function* readEach(keyspace: Keyspace, keys: readonly Buffer[], onDense?: () => void): Generator<Uint8Array> {
   for (const key of keys) {
     const value = read(keyspace, key)?.bytes;
     if (value === undefined) continue;
@@ -121,8 +118,7 @@ export const HYPERLOGLOG_COMMANDS: readonly KeyCommand[] = [
 function observe(element: Uint8Array): Observation {
   const hash = murmurHash64A(element);
   let rank = 1;
-  for (let rest = Number(hash >> BigInt(INDEX_BITS)); rest % 2 === 0 && rank < RANK_MAX; rest /= 2)
-    rank++;
+  for (let rest = Number(hash >> BigInt(INDEX_BITS)); rest % 2 === 0 && rank < RANK_MAX; rest /= 2) rank++;
   return { index: Number(hash & BigInt(REGISTERS - 1)), rank };
 }
 

@@ -1,17 +1,14 @@
 /**
- * The stepwise forms of union, intersection and difference, for sets and sorted sets alike. A reply begins with its length, so the result
- * is first collected in memory.
+ * The stepwise forms of union, intersection and difference, for sets and sorted sets alike. A reply begins with its
+ * length, so the result is first collected in memory.
  */
+
 import type { StepwiseRead } from '../../large-reads/large-read.js';
 import { sortInSteps } from '../../large-reads/merge-sort.js';
 import type { Steps } from '../../large-reads/steps.js';
 import { ReplySet } from '../../protocol/reply.js';
 import { NameSet } from '../../types/table/member-ref.js';
-import {
-  COMPACT_MEMBERS_MAX,
-  inIntsetOrder,
-  type MemberTable,
-} from '../../types/table/member-table.js';
+import { COMPACT_MEMBERS_MAX, inIntsetOrder, type MemberTable } from '../../types/table/member-table.js';
 import {
   absentFrom,
   addToTotals,
@@ -58,9 +55,7 @@ const union: Operation = async function* (steps, operands, aggregate, checkSize)
 
 function intersection(steps: Steps, operands: readonly Operand[], aggregate: Aggregate) {
   const [{ source, weight }, ...others] = smallestFirst(operands) as [Operand, ...Operand[]];
-  return steps.portions(source.size, (from, to) =>
-    commonMembers(source.slice(from, to), weight, others, aggregate),
-  );
+  return steps.portions(source.size, (from, to) => commonMembers(source.slice(from, to), weight, others, aggregate));
 }
 
 const difference: Operation = async function* (steps, operands) {
@@ -72,9 +67,7 @@ const difference: Operation = async function* (steps, operands) {
     });
   }
   const asked = others.filter((other) => !isCheaperToList(other, first));
-  yield* steps.portions(first.size, (from, to) =>
-    absentFrom(first.slice(from, to), excluded, asked),
-  );
+  yield* steps.portions(first.size, (from, to) => absentFrom(first.slice(from, to), excluded, asked));
 };
 
 const OPERATIONS: Readonly<Record<Name, Operation>> = {
@@ -113,8 +106,7 @@ export function combineSets(name: Name): StepwiseRead {
     const { length } = result;
     const members = (from: number, to: number): Uint8Array[] =>
       charged(steps, result.slice(from, to)).map(({ member }) => member);
-    if (length <= COMPACT_MEMBERS_MAX)
-      return steps.answer(new ReplySet(inIntsetOrder(members(0, length))));
+    if (length <= COMPACT_MEMBERS_MAX) return steps.answer(new ReplySet(inIntsetOrder(members(0, length))));
     return steps.stream({ type: 'set', length }, length, members);
   };
 }
@@ -123,9 +115,7 @@ export function combineSets(name: Name): StepwiseRead {
 export function combineSortedSets(name: Name): StepwiseRead {
   return async (steps, args) => {
     const { keyspace } = steps;
-    const { operands, aggregate, withScores } = await steps.run(() =>
-      combinationOf(keyspace, args, name),
-    );
+    const { operands, aggregate, withScores } = await steps.run(() => combinationOf(keyspace, args, name));
     const result = await resultOf(name, steps, operands, aggregate, checkResultSize);
     const sorted = await sortInSteps(steps, result, compareScored);
     await steps.stream(membersHeader(steps, sorted.length, withScores), sorted.length, (from, to) =>
@@ -135,11 +125,7 @@ export function combineSortedSets(name: Name): StepwiseRead {
 }
 
 /** A limit of 0 means none. */
-async function countCommon(
-  steps: Steps,
-  operands: readonly Operand[],
-  limit: number,
-): Promise<void> {
+async function countCommon(steps: Steps, operands: readonly Operand[], limit: number): Promise<void> {
   const countMax = limit === 0 ? Infinity : limit;
   let count = 0;
   for await (const { length } of intersection(steps, operands, AGGREGATES.sum)) {
@@ -155,8 +141,6 @@ export const sintercard: StepwiseRead = async (steps, args) => {
 };
 
 export const zintercard: StepwiseRead = async (steps, args) => {
-  const { operands, limit } = await steps.run(() =>
-    requestOf(steps.keyspace, args, 1, 'zintercard', ['limit']),
-  );
+  const { operands, limit } = await steps.run(() => requestOf(steps.keyspace, args, 1, 'zintercard', ['limit']));
   await countCommon(steps, operands, limit);
 };

@@ -1,4 +1,5 @@
 /** The stepwise form of DUMP. A bulk string begins with its length, so the payload is first built in memory. */
+
 import type { StepwiseRead } from '../../large-reads/large-read.js';
 import { Crc64 } from '../../rdb/crc64.js';
 import { writeVersion } from '../../rdb/payload.js';

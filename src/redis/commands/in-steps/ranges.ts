@@ -1,4 +1,5 @@
 /** The stepwise forms of the reads whose length is known in advance. They send each portion as soon as it is read. */
+
 import type { StepwiseRead } from '../../large-reads/large-read.js';
 import type { Steps } from '../../large-reads/steps.js';
 import { NIL_ARRAY, type Reply, type ReplyHeader } from '../../protocol/reply.js';
@@ -19,11 +20,7 @@ import { membersReply, scoreReply } from '../zset/results.js';
 export const arrayOf = (length: number): ReplyHeader => ({ type: 'array', length });
 
 /** With scores, RESP2 has two items for each member. */
-export function membersHeader(
-  { keyspace }: Steps,
-  count: number,
-  withScores: boolean,
-): ReplyHeader {
+export function membersHeader({ keyspace }: Steps, count: number, withScores: boolean): ReplyHeader {
   return arrayOf(withScores && keyspace.protocol === 2 ? 2 * count : count);
 }
 
@@ -72,9 +69,7 @@ function streamLookups(
   lookUp: (names: readonly Buffer[]) => Reply[],
 ): Promise<void> {
   const count = args.length - first;
-  return steps.stream(arrayOf(count), count, (from, to) =>
-    lookUp(args.slice(first + from, first + to)),
-  );
+  return steps.stream(arrayOf(count), count, (from, to) => lookUp(args.slice(first + from, first + to)));
 }
 
 export const mget: StepwiseRead = (steps, args) =>
@@ -105,18 +100,14 @@ export const lrange: StepwiseRead = async (steps, args) => {
   const list = await steps.run(() => openList(steps.keyspace, arg(args, 1)));
   if (list === undefined) return steps.answer([]);
   const [start, end] = rangeIn(list, positionArg(args, 2), positionArg(args, 3));
-  return steps.stream(arrayOf(end - start), end - start, (from, to) =>
-    list.rangeReply(start + from, start + to),
-  );
+  return steps.stream(arrayOf(end - start), end - start, (from, to) => list.rangeReply(start + from, start + to));
 };
 
 /** ZRANGE and its older forms. */
 export function zrange(form: Form): StepwiseRead {
   return async (steps, args) => {
     const { keyspace } = steps;
-    const { set, ranks, withScores, isReverse } = await steps.run(() =>
-      selectRange(keyspace, args, form),
-    );
+    const { set, ranks, withScores, isReverse } = await steps.run(() => selectRange(keyspace, args, form));
     const count = ranks[1] - ranks[0];
     await steps.stream(membersHeader(steps, count, withScores), count, (from, to) => {
       const entries = set.slice(...ranksOfPart(ranks, isReverse, from, to));

@@ -1,17 +1,13 @@
-/** The stepwise form of SORT without STORE. The elements and their weights are held in memory, and the values of GET are streamed. */
+/**
+ * The stepwise form of SORT without STORE. The elements and their weights are held in memory, and the values of GET are
+ * streamed.
+ */
+
 import type { StepwiseRead } from '../../large-reads/large-read.js';
 import { sortInSteps } from '../../large-reads/merge-sort.js';
 import type { Steps } from '../../large-reads/steps.js';
 import { arg } from '../data-arguments.js';
-import {
-  comparisonOf,
-  limitOf,
-  lookUp,
-  optionsOf,
-  scoreOf,
-  type SortOptions,
-  sourceOf,
-} from '../sort/sort.js';
+import { comparisonOf, limitOf, lookUp, optionsOf, scoreOf, type SortOptions, sourceOf } from '../sort/sort.js';
 import { arrayOf, ranksOfPart } from './ranges.js';
 
 export const sort: StepwiseRead = async (steps, args) => {
@@ -30,8 +26,7 @@ export const sort: StepwiseRead = async (steps, args) => {
   if (!keepsOrder) {
     const elements = await steps.collect(source.size, (from, to) => source.range(from, to));
     const order = await orderOf(steps, elements, options);
-    select = (from, to) =>
-      order.slice(limit[0] + from, limit[0] + to).map((i) => elements[i] as Uint8Array);
+    select = (from, to) => order.slice(limit[0] + from, limit[0] + to).map((i) => elements[i] as Uint8Array);
   }
   await steps.stream(arrayOf(count * Math.max(1, gets.length)), count, (from, to) => {
     const elements = select(from, to);
@@ -43,19 +38,13 @@ export const sort: StepwiseRead = async (steps, args) => {
 };
 
 /** Returns the indexes of the elements in their sorted order. */
-async function orderOf(
-  steps: Steps,
-  elements: Uint8Array[],
-  options: SortOptions,
-): Promise<number[]> {
+async function orderOf(steps: Steps, elements: Uint8Array[], options: SortOptions): Promise<number[]> {
   const { by, isAlpha } = options;
   const { length } = elements;
   const weights =
     by === undefined
       ? elements
-      : await steps.collect(length, (from, to) =>
-          lookUp(steps.keyspace, [by], elements.slice(from, to)),
-        );
+      : await steps.collect(length, (from, to) => lookUp(steps.keyspace, [by], elements.slice(from, to)));
   const scores = new Float64Array(isAlpha ? 0 : length);
   const indexes: number[] = [];
   await steps.each(length, (from, to) => {

@@ -1,21 +1,10 @@
 /** Gives the read commands that can be large their stepwise forms. See docs/internals/redis.md. */
+
 import type { DataCommand } from '../../command.js';
 import type { StepwiseRead } from '../../large-reads/large-read.js';
 import { combineSets, combineSortedSets, sintercard, zintercard } from './algebra.js';
 import { dump } from './dump.js';
-import {
-  hgetall,
-  hkeys,
-  hmget,
-  hvals,
-  lrange,
-  mget,
-  smembers,
-  smismember,
-  xrange,
-  zmscore,
-  zrange,
-} from './ranges.js';
+import { hgetall, hkeys, hmget, hvals, lrange, mget, smembers, smismember, xrange, zmscore, zrange } from './ranges.js';
 import { sort } from './sort.js';
 
 const STEPWISE_READS: Readonly<Record<string, StepwiseRead>> = {

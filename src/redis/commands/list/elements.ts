@@ -1,4 +1,5 @@
 /** Commands that find the elements of a list by position or by value. */
+
 import type { Keyspace } from '../../keyspace/keyspace.js';
 import { NO_SUCH_KEY, SYNTAX_ERROR } from '../../protocol/error-text.js';
 import { OK, RedisError, type Reply } from '../../protocol/reply.js';
@@ -81,11 +82,7 @@ export function lrem(keyspace: Keyspace, args: readonly Buffer[]): Reply {
   const count = negatableArg(args, 2);
   const list = openList(keyspace, arg(args, 1));
   if (list === undefined) return 0;
-  const positions = list.find(
-    arg(args, 3),
-    count < 0 ? 'right' : 'left',
-    zeroIsAll(Math.abs(count)),
-  );
+  const positions = list.find(arg(args, 3), count < 0 ? 'right' : 'left', zeroIsAll(Math.abs(count)));
   if (positions.length === 0) return 0;
   list.remove(count < 0 ? positions.reverse() : positions);
   saveList(keyspace, arg(args, 1), list, 'lrem');
@@ -111,7 +108,6 @@ export function lpos(keyspace: Keyspace, args: readonly Buffer[]): Reply {
   }
   const skipped = Math.abs(rank) - 1;
   const list = openList(keyspace, arg(args, 1));
-  const found =
-    list?.find(arg(args, 2), rank < 0 ? 'right' : 'left', skipped + (count ?? 1), depth) ?? [];
+  const found = list?.find(arg(args, 2), rank < 0 ? 'right' : 'left', skipped + (count ?? 1), depth) ?? [];
   return count === undefined ? (found[skipped] ?? null) : found.slice(skipped);
 }

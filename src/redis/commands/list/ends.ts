@@ -1,4 +1,5 @@
 /** Commands at the ends of lists: pushes, pops and moves, with their blocking forms. */
+
 import type { KeyCommand } from '../../command.js';
 import { EVENT_LIST } from '../../keyspace/events.js';
 import type { Keyspace } from '../../keyspace/keyspace.js';
@@ -43,12 +44,7 @@ export function push(side: Side, ifMissing: 'create' | 'skip'): Run {
 }
 
 /** Pops up to `count` elements. Returns undefined if the key does not exist. */
-function popFrom(
-  keyspace: Keyspace,
-  key: Buffer,
-  side: Side,
-  count: number,
-): Uint8Array[] | undefined {
+function popFrom(keyspace: Keyspace, key: Buffer, side: Side, count: number): Uint8Array[] | undefined {
   const collection = keyspace.open(key, 'list');
   if (collection === undefined) return undefined;
   if (count === 0) return [];
@@ -85,12 +81,7 @@ function popFirst(
   return undefined;
 }
 
-function block(
-  keyspace: Keyspace,
-  keys: readonly Buffer[],
-  timeoutMs: number,
-  reply: Reply,
-): Reply {
+function block(keyspace: Keyspace, keys: readonly Buffer[], timeoutMs: number, reply: Reply): Reply {
   keyspace.blocked = { keys, type: 'list', timeoutMs, timeoutReply: NIL_ARRAY };
   return reply;
 }
@@ -101,9 +92,7 @@ export function blockingPop(side: Side): Run {
     const timeoutMs = timeoutArg(args, args.length - 1, 'seconds', keyspace.nowMs);
     const keys = args.slice(1, -1);
     const popped = popFirst(keyspace, { keys, side, count: 1 });
-    return popped === undefined
-      ? block(keyspace, keys, timeoutMs, NIL_ARRAY)
-      : [popped[0], ...popped[1]];
+    return popped === undefined ? block(keyspace, keys, timeoutMs, NIL_ARRAY) : [popped[0], ...popped[1]];
   };
 }
 
@@ -122,9 +111,7 @@ function move(keyspace: Keyspace, args: readonly Buffer[], from: Side, to: Side)
   const targetKey = arg(args, 2);
   const source = openList(keyspace, sourceKey);
   if (source === undefined) return null;
-  const target = sourceKey.equals(targetKey)
-    ? source
-    : new List(keyspace.openOrCreate(targetKey, 'list'));
+  const target = sourceKey.equals(targetKey) ? source : new List(keyspace.openOrCreate(targetKey, 'list'));
   const elements = source.pop(from, 1);
   target.push(to, elements);
   if (target !== source) target.save();
@@ -138,9 +125,7 @@ function blockingMove(keyspace: Keyspace, args: readonly Buffer[], from: Side, t
   return move(keyspace, args, from, to) ?? block(keyspace, [arg(args, 1)], timeoutMs, null);
 }
 
-export const lmove: Run = (keyspace, args) =>
-  move(keyspace, args, sideArg(args, 3), sideArg(args, 4));
-export const blmove: Run = (keyspace, args) =>
-  blockingMove(keyspace, args, sideArg(args, 3), sideArg(args, 4));
+export const lmove: Run = (keyspace, args) => move(keyspace, args, sideArg(args, 3), sideArg(args, 4));
+export const blmove: Run = (keyspace, args) => blockingMove(keyspace, args, sideArg(args, 3), sideArg(args, 4));
 export const rpoplpush: Run = (keyspace, args) => move(keyspace, args, 'right', 'left');
 export const brpoplpush: Run = (keyspace, args) => blockingMove(keyspace, args, 'right', 'left');

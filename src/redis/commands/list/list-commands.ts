@@ -1,4 +1,5 @@
 /** The table of the list commands. */
+
 import type { CommandFlag, KeyCommand } from '../../command.js';
 import { numKeysAt } from '../../key-positions.js';
 import {
@@ -15,17 +16,7 @@ import {
   WRITE_FAST,
 } from '../command-specs.js';
 import { lindex, linsert, llen, lpos, lrange, lrem, lset, ltrim } from './elements.js';
-import {
-  blmove,
-  blmpop,
-  blockingPop,
-  brpoplpush,
-  lmove,
-  lmpop,
-  pop,
-  push,
-  rpoplpush,
-} from './ends.js';
+import { blmove, blmpop, blockingPop, brpoplpush, lmove, lmpop, pop, push, rpoplpush } from './ends.js';
 
 const BLOCKING_POP: readonly CommandFlag[] = [...WRITE, 'blocking'];
 const BLOCKING_MOVE: readonly CommandFlag[] = [...GROW, 'blocking'];

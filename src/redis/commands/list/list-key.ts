@@ -1,4 +1,5 @@
 /** Opens and saves the list of a key. */
+
 import { EVENT_GENERIC, EVENT_LIST } from '../../keyspace/events.js';
 import type { Keyspace } from '../../keyspace/keyspace.js';
 import { List } from '../../types/list/list.js';

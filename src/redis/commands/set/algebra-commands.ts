@@ -1,4 +1,5 @@
 /** SINTER, SUNION, SDIFF, their STORE forms, and SINTERCARD. */
+
 import { COUNT_NONE, COUNT_VALUES } from '../../backend.js';
 import type { KeyCommand } from '../../command.js';
 import { numKeysAt } from '../../key-positions.js';
@@ -20,12 +21,7 @@ export function setsOf(keyspace: Keyspace, keys: readonly Buffer[]): MemberTable
   return keys.map((key) => MemberTable.open(keyspace, key, 'set'));
 }
 
-function store(
-  keyspace: Keyspace,
-  args: readonly Buffer[],
-  operation: Operation,
-  event: string,
-): Reply {
+function store(keyspace: Keyspace, args: readonly Buffer[], operation: Operation, event: string): Reply {
   const key = arg(args, 1);
   const sets = setsOf(keyspace, args.slice(2));
   keyspace.view.counting = COUNT_NONE;
@@ -73,9 +69,7 @@ function sintercard(keyspace: Keyspace, args: readonly Buffer[]): Reply {
 function bothForms(name: string, operation: Operation): KeyCommand[] {
   const stored = `${name}store`;
   const get: KeyCommand['run'] = (keyspace, args) =>
-    new ReplySet(
-      inIntsetOrder(collectNames(OPERATIONS[operation](setsOf(keyspace, args.slice(1))))),
-    );
+    new ReplySet(inIntsetOrder(collectNames(OPERATIONS[operation](setsOf(keyspace, args.slice(1))))));
   const put: KeyCommand['run'] = (keyspace, args) => store(keyspace, args, operation, stored);
   return [
     keyCommand(name, -2, READ, ALL_ARGUMENTS, get),

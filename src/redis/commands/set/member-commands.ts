@@ -1,18 +1,11 @@
 /** The commands on the members of a set. */
+
 import type { KeyCommand } from '../../command.js';
 import type { Keyspace } from '../../keyspace/keyspace.js';
 import { SYNTAX_ERROR } from '../../protocol/error-text.js';
 import { type Reply, ReplySet } from '../../protocol/reply.js';
 import { MemberTable } from '../../types/table/member-table.js';
-import {
-  GROW_FAST,
-  keyCommand,
-  ONE_KEY,
-  READ,
-  READ_FAST,
-  TWO_KEYS,
-  WRITE_FAST,
-} from '../command-specs.js';
+import { GROW_FAST, keyCommand, ONE_KEY, READ, READ_FAST, TWO_KEYS, WRITE_FAST } from '../command-specs.js';
 import { arg } from '../data-arguments.js';
 import { popCountArg } from '../pop-arguments.js';
 import { randomCountArg, randomMembers, randomNames, randomSlot } from '../table/random-members.js';
@@ -90,25 +83,13 @@ function srandmember(keyspace: Keyspace, args: readonly Buffer[]): Reply {
 
 export const SET_MEMBER_COMMANDS: readonly KeyCommand[] = [
   keyCommand('sadd', -3, GROW_FAST, ONE_KEY, sadd),
-  keyCommand('srem', -3, WRITE_FAST, ONE_KEY, (keyspace, args) =>
-    deleteMembers(keyspace, args, setOf(keyspace, args)),
-  ),
+  keyCommand('srem', -3, WRITE_FAST, ONE_KEY, (keyspace, args) => deleteMembers(keyspace, args, setOf(keyspace, args))),
   keyCommand('smove', 4, WRITE_FAST, TWO_KEYS, smove),
   keyCommand('spop', -2, WRITE_FAST, ONE_KEY, spop),
-  keyCommand('sismember', 3, READ_FAST, ONE_KEY, (keyspace, args) =>
-    Number(setOf(keyspace, args).has(arg(args, 2))),
-  ),
+  keyCommand('sismember', 3, READ_FAST, ONE_KEY, (keyspace, args) => Number(setOf(keyspace, args).has(arg(args, 2)))),
   keyCommand('smismember', -3, READ_FAST, ONE_KEY, smismember),
   keyCommand('scard', 2, READ_FAST, ONE_KEY, (keyspace, args) => setOf(keyspace, args).size),
-  keyCommand(
-    'smembers',
-    2,
-    READ,
-    ONE_KEY,
-    (keyspace, args) => new ReplySet(allNames(setOf(keyspace, args))),
-  ),
+  keyCommand('smembers', 2, READ, ONE_KEY, (keyspace, args) => new ReplySet(allNames(setOf(keyspace, args)))),
   keyCommand('srandmember', -2, READ, ONE_KEY, srandmember),
-  keyCommand('sscan', -3, READ, ONE_KEY, (keyspace, args) =>
-    scanTable(keyspace, args, () => setOf(keyspace, args)),
-  ),
+  keyCommand('sscan', -3, READ, ONE_KEY, (keyspace, args) => scanTable(keyspace, args, () => setOf(keyspace, args))),
 ];

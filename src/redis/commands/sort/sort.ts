@@ -1,4 +1,5 @@
 /** SORT and SORT_RO. ALPHA compares bytes, as Redis does in the C locale. */
+
 import { compareArrays, EMPTY_BYTES } from '../../../base/bytes/bytes.js';
 import { KEY_BYTES_MAX, MIB } from '../../../base/limits.js';
 import { COUNT_NONE, COUNT_VALUES } from '../../backend.js';
@@ -8,20 +9,18 @@ import { type Keyspace, WRONG_TYPE } from '../../keyspace/keyspace.js';
 import { rowKeyOf } from '../../keyspace/row-keys.js';
 import { SYNTAX_ERROR } from '../../protocol/error-text.js';
 import { RedisError, type Reply } from '../../protocol/reply.js';
+import { ELEMENT_STEPS, spend } from '../../time-slice.js';
 import { List } from '../../types/list/list.js';
 import { MemberTable } from '../../types/table/member-table.js';
 import { namesIn } from '../../types/table/table-slots.js';
 import { SortedSet } from '../../types/zset/sorted-set.js';
-import { ELEMENT_STEPS, spend } from '../../time-slice.js';
 import { GROW, keyCommand, ONE_KEY, READ } from '../command-specs.js';
 import { arg, isWord, parseDouble, positionArg } from '../data-arguments.js';
 
 /** Size limits, because a sort happens entirely in memory. */
 const ELEMENTS_MAX = 5_000_000;
 const LOOKED_UP_BYTES_MAX = 1024 * MIB;
-const TOO_LARGE = new RedisError(
-  `ERR SORT takes and gives up to ${ELEMENTS_MAX} elements, and looks up at most 1 GiB`,
-);
+const TOO_LARGE = new RedisError(`ERR SORT takes and gives up to ${ELEMENTS_MAX} elements, and looks up at most 1 GiB`);
 
 const ARROW = '->';
 
@@ -56,19 +55,24 @@ export function optionsOf(args: readonly Buffer[], mayStore: boolean): SortOptio
     gets: [],
   };
   for (let i = 2; i < args.length; i++) {
-    const is = (word: string, values = 0): boolean =>
-      isWord(arg(args, i), word) && i + values < args.length;
-    if (is('asc') || is('desc')) options.isDescending = is('desc');
-    else if (is('alpha')) options.isAlpha = true;
-    else if (is('store', 1) && mayStore) options.store = arg(args, ++i);
-    else if (is('get', 1)) options.gets.push(arg(args, ++i));
-    else if (is('limit', 2)) {
+    const is = (word: string, values = 0): boolean => isWord(arg(args, i), word) && i + values < args.length;
+    if (is('asc') || is('desc')) {
+      options.isDescending = is('desc');
+    } else if (is('alpha')) {
+      options.isAlpha = true;
+    } else if (is('store', 1) && mayStore) {
+      options.store = arg(args, ++i);
+    } else if (is('get', 1)) {
+      options.gets.push(arg(args, ++i));
+    } else if (is('limit', 2)) {
       options.offset = positionArg(args, ++i);
       options.count = positionArg(args, ++i);
     } else if (is('by', 1)) {
       options.by = arg(args, ++i);
       options.keepsOrder ||= !beforeNul(options.by).includes('*');
-    } else throw SYNTAX_ERROR;
+    } else {
+      throw SYNTAX_ERROR;
+    }
   }
   return options;
 }
@@ -93,8 +97,7 @@ export function sourceOf(keyspace: Keyspace, key: Buffer): Source {
   }
   if (type === 'zset') {
     const set = SortedSet.open(keyspace, key);
-    const range: Source['range'] = (from, to) =>
-      Array.from(set.entries(from, to), ({ member }) => member);
+    const range: Source['range'] = (from, to) => Array.from(set.entries(from, to), ({ member }) => member);
     return { size: set.size, isSet: false, range };
   }
   const list = new List(keyspace.openOrCreate(key, 'list'));
@@ -118,14 +121,10 @@ function select(keyspace: Keyspace, source: Source, options: SortOptions): Uint8
   const [from, to] = limitOf(source, options);
   if (size === 0 || (keepsOrder && from === to)) return [];
   if (!keepsOrder) return sorted(keyspace, range(0, size), options).slice(from, to);
-  if (!isSet)
-    return options.isDescending ? range(size - to, size - from).reverse() : range(from, to);
+  if (!isSet) return options.isDescending ? range(size - to, size - from).reverse() : range(from, to);
   if (options.store === undefined && !keyspace.isInScript) return range(from, to);
   // A set has no order to keep. Redis gives it one where the result may be stored.
-  return sorted(keyspace, range(0, size), { ...options, isAlpha: true, by: undefined }).slice(
-    from,
-    to,
-  );
+  return sorted(keyspace, range(0, size), { ...options, isAlpha: true, by: undefined }).slice(from, to);
 }
 
 function sorted(keyspace: Keyspace, elements: Uint8Array[], options: SortOptions): Uint8Array[] {
@@ -137,7 +136,10 @@ function sorted(keyspace: Keyspace, elements: Uint8Array[], options: SortOptions
     .map((i) => elements[i] as Uint8Array);
 }
 
-/** Returns the function that compares two indexes of `elements`. `scores` are the parsed weights, unless the sort is ALPHA. */
+/**
+ * Returns the function that compares two indexes of `elements`. `scores` are the parsed weights, unless the sort is
+ * ALPHA.
+ */
 export function comparisonOf(
   elements: readonly Uint8Array[],
   weights: readonly (Uint8Array | undefined)[],
@@ -167,8 +169,7 @@ export function scoreOf(weight: Uint8Array = EMPTY_BYTES): number {
   if (text.length === 0) return 0;
   const start = text.findIndex((byte) => byte !== 0x20 && (byte < 0x09 || byte > 0x0d));
   const score = parseDouble(start > 0 ? text.subarray(start) : text);
-  if (score === undefined)
-    throw new RedisError("ERR One or more scores can't be converted into double");
+  if (score === undefined) throw new RedisError("ERR One or more scores can't be converted into double");
   return score;
 }
 
@@ -215,16 +216,12 @@ function sort(keyspace: Keyspace, args: readonly Buffer[], mayStore: boolean): R
 
 export const SORT_COMMANDS: readonly KeyCommand[] = [
   {
-    ...keyCommand('sort', -2, [...GROW, 'movablekeys'], ONE_KEY, (keyspace, args) =>
-      sort(keyspace, args, true),
-    ),
+    ...keyCommand('sort', -2, [...GROW, 'movablekeys'], ONE_KEY, (keyspace, args) => sort(keyspace, args, true)),
     counting: COUNT_VALUES,
     findKeys,
   },
   {
-    ...keyCommand('sort_ro', -2, [...READ, 'movablekeys'], ONE_KEY, (keyspace, args) =>
-      sort(keyspace, args, false),
-    ),
+    ...keyCommand('sort_ro', -2, [...READ, 'movablekeys'], ONE_KEY, (keyspace, args) => sort(keyspace, args, false)),
     counting: COUNT_VALUES,
   },
 ];
@@ -236,8 +233,9 @@ function beforeNul<T extends Uint8Array>(bytes: T): T {
 }
 
 /**
- * Yields the value of a BY or GET pattern for each element, or undefined where the key is missing or has another type. The first `*`
- * stands for the element, and the result names a string. `->field` at the end names a field of a hash. `#` is the element itself.
+ * Yields the value of a BY or GET pattern for each element, or undefined where the key is missing or has another type.
+ * The first `*` stands for the element, and the result names a string. `->field` at the end names a field of a hash.
+ * `#` is the element itself.
  */
 function* lookUpAll(
   keyspace: Keyspace,
@@ -280,9 +278,7 @@ function* fieldOfEach(
   // A cluster fetches the rows of all hashes together. A database needs only one hash in memory at a time.
   const step = keyspace.view.prefetch === undefined ? 1 : elements.length;
   for (let start = 0; start < elements.length; start += step) {
-    const hashes = elements
-      .slice(start, start + step)
-      .map((element) => hashAt(keyspace, keyOf(element)));
+    const hashes = elements.slice(start, start + step).map((element) => hashAt(keyspace, keyOf(element)));
     for (const hash of hashes) hash?.rows?.prefetch(() => [field]);
     for (const hash of hashes) hash?.rows?.prefetchValues(() => [field]);
     for (const hash of hashes) yield hash?.get(field);

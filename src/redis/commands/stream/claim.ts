@@ -1,4 +1,5 @@
 /** XCLAIM and XAUTOCLAIM: a consumer takes over pending entries that others have left idle. */
+
 import type { Keyspace } from '../../keyspace/keyspace.js';
 import { SYNTAX_ERROR } from '../../protocol/error-text.js';
 import { RedisError, type Reply } from '../../protocol/reply.js';
@@ -36,12 +37,7 @@ interface Claims {
   examined: number;
 }
 
-function numberArg(
-  args: readonly Buffer[],
-  i: number,
-  what: string,
-  command = 'XCLAIM',
-): number | bigint {
+function numberArg(args: readonly Buffer[], i: number, what: string, command = 'XCLAIM'): number | bigint {
   return integerArg(args, i, new RedisError(`ERR Invalid ${what} argument for ${command}`));
 }
 
@@ -73,13 +69,10 @@ function claim(
     }
     const pending = group.pendingOf(id);
     const isDue =
-      pending === undefined
-        ? rules.isForced === true
-        : idleMs(keyspace, pending.deliveredAt) >= rules.idleMsMin;
+      pending === undefined ? rules.isForced === true : idleMs(keyspace, pending.deliveredAt) >= rules.idleMsMin;
     if (!isDue) continue;
     let { deliveries = -1n } = rules;
-    if (deliveries < 0n)
-      deliveries = (pending?.deliveries ?? 1n) + (rules.isIdsOnly === true ? 0n : 1n);
+    if (deliveries < 0n) deliveries = (pending?.deliveries ?? 1n) + (rules.isIdsOnly === true ? 0n : 1n);
     consumer ??= activeConsumer(keyspace, opened, rules.consumer);
     group.assign(consumer, { id, deliveredAt: rules.deliveredAt, deliveries });
     claimed.push(id);
@@ -144,9 +137,5 @@ export function xautoclaim(keyspace: Keyspace, args: readonly Buffer[]): Reply {
   // Read one extra id, which becomes the next cursor.
   const ids = opened.group.pendingRange(first, ID_MAX, attempts + 1).map(({ id }) => id);
   const claims = claim(keyspace, opened, ids.slice(0, attempts), rules, count);
-  return [
-    idText(ids[claims.examined] ?? 0n),
-    claimedReply(opened, claims, rules),
-    claims.dropped.map(idText),
-  ];
+  return [idText(ids[claims.examined] ?? 0n), claimedReply(opened, claims, rules), claims.dropped.map(idText)];
 }

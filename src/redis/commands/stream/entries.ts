@@ -1,4 +1,5 @@
 /** Commands on the entries of a stream: XADD, XTRIM, XDEL, XLEN, XRANGE, XREVRANGE and XSETID. */
+
 import type { KeyCommand } from '../../command.js';
 import { EVENT_STREAM } from '../../keyspace/events.js';
 import type { Keyspace } from '../../keyspace/keyspace.js';
@@ -14,34 +15,24 @@ import { entryReply } from './replies.js';
 import { openStream, saveStream } from './stream-key.js';
 
 const ZERO_ID = new RedisError('ERR The ID specified in XADD must be greater than 0-0');
-const ID_TOO_SMALL = new RedisError(
-  'ERR The ID specified in XADD is equal or smaller than the target stream top item',
-);
-const EXHAUSTED = new RedisError(
-  'ERR The stream has exhausted the last possible ID, unable to add more items',
-);
+const ID_TOO_SMALL = new RedisError('ERR The ID specified in XADD is equal or smaller than the target stream top item');
+const EXHAUSTED = new RedisError('ERR The stream has exhausted the last possible ID, unable to add more items');
 const TOO_LARGE = new RedisError('ERR Elements are too large to be stored');
 const NEGATIVE_ADDED = new RedisError('ERR entries_added must be positive');
 const BELOW_DELETED = new RedisError(
   'ERR The ID specified in XSETID is smaller than the provided max_deleted_entry_id',
 );
-const BELOW_TOP = new RedisError(
-  'ERR The ID specified in XSETID is smaller than the target stream top item',
-);
+const BELOW_TOP = new RedisError('ERR The ID specified in XSETID is smaller than the target stream top item');
 const BELOW_LENGTH = new RedisError(
   'ERR The entries_added specified in XSETID is smaller than the target stream length',
 );
 
-const TWO_RULES = new RedisError(
-  'ERR syntax error, MAXLEN and MINID options at the same time are not compatible',
-);
+const TWO_RULES = new RedisError('ERR syntax error, MAXLEN and MINID options at the same time are not compatible');
 const NO_RULE = new RedisError('ERR syntax error, XTRIM must be called with a trimming strategy');
 const LIMIT_WITHOUT_RULE = new RedisError(
   'ERR syntax error, LIMIT cannot be used without specifying a trimming strategy',
 );
-const LIMIT_WITHOUT_TILDE = new RedisError(
-  'ERR syntax error, LIMIT cannot be used without the special ~ option',
-);
+const LIMIT_WITHOUT_TILDE = new RedisError('ERR syntax error, LIMIT cannot be used without the special ~ option');
 /** Without LIMIT, a trim with `~` removes at most this many full nodes, and at most this many entries. */
 const DEFAULT_LIMIT_NODES = 100;
 const DEFAULT_LIMIT_MAX = 1_000_000;
@@ -111,7 +102,10 @@ interface Selection {
   readonly ranks: readonly [from: number, to: number];
 }
 
-/** Finds the entries of XRANGE or XREVRANGE. Returns undefined if the key does not exist, and NIL_ARRAY for a count of 0. */
+/**
+ * Finds the entries of XRANGE or XREVRANGE. Returns undefined if the key does not exist, and NIL_ARRAY for a count
+ * of 0.
+ */
 export function selectEntries(
   keyspace: Keyspace,
   args: readonly Buffer[],
@@ -160,9 +154,7 @@ export function xsetid(keyspace: Keyspace, args: readonly Buffer[]): Reply {
   const stream = openStream(keyspace, arg(args, 1));
   if (stream === undefined) throw NO_SUCH_KEY;
   if (lastId < stream.maxDeletedId) {
-    throw new RedisError(
-      'ERR The ID specified in XSETID is smaller than current max_deleted_entry_id',
-    );
+    throw new RedisError('ERR The ID specified in XSETID is smaller than current max_deleted_entry_id');
   }
   if (stream.countBelow(lastId + 1n) < stream.length) throw BELOW_TOP;
   if (entriesAdded !== undefined && entriesAdded < stream.length) throw BELOW_LENGTH;
@@ -184,7 +176,10 @@ class Trimming {
     return this.#lengthMax !== undefined || this.#idMin !== undefined;
   }
 
-  /** Parses the options from `from` on. Returns the index of the first argument that is not an option. @throws RedisError */
+  /**
+   * Parses the options from `from` on. Returns the index of the first argument that is not an option. @throws
+   * RedisError
+   */
   parse(args: readonly Buffer[], from: number): number {
     let i = from;
     for (; i + 1 < args.length; i += 2) {
@@ -220,8 +215,7 @@ class Trimming {
         ? stream.countBelow(this.#idMin ?? 0n)
         : Math.max(stream.length - this.#lengthMax, 0);
     if (this.#isApproximate) {
-      const nodeEntries =
-        nodeEntriesMax === 0 ? DEFAULT_SETTINGS.streamNodeEntries : nodeEntriesMax;
+      const nodeEntries = nodeEntriesMax === 0 ? DEFAULT_SETTINGS.streamNodeEntries : nodeEntriesMax;
       const limit = this.#limit ?? Math.min(DEFAULT_LIMIT_NODES * nodeEntries, DEFAULT_LIMIT_MAX);
       count = stream.countInWholeNodes(limit === 0 ? count : Math.min(count, limit));
     }

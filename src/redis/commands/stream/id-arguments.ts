@@ -1,4 +1,5 @@
 /** Stream ids as arguments: `ms-seq` or `ms`; in ranges also `-`, `+` and `(id`. */
+
 import { RedisError } from '../../protocol/reply.js';
 import { ID_MAX, PART_MAX, type StreamId, streamId } from '../../types/stream/stream-id.js';
 import { INT64_MIN, isWord } from '../data-arguments.js';

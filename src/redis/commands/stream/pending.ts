@@ -1,4 +1,5 @@
 /** XACK and XPENDING: entries that were delivered to a consumer and wait for its acknowledgement. */
+
 import type { Keyspace } from '../../keyspace/keyspace.js';
 import { SYNTAX_ERROR } from '../../protocol/error-text.js';
 import { NIL_ARRAY, type Reply } from '../../protocol/reply.js';
@@ -74,8 +75,7 @@ export function xpending(keyspace: Keyspace, args: readonly Buffer[]): Reply {
   for (let size = count; found.length < count; size = Math.min(4 * size, PORTION_MAX)) {
     const portion = group.pendingRange(first, last, size, consumer);
     for (const entry of portion) {
-      if (found.length < count && idleMs(keyspace, entry.deliveredAt) >= idleMsMin)
-        found.push(entry);
+      if (found.length < count && idleMs(keyspace, entry.deliveredAt) >= idleMsMin) found.push(entry);
       first = entry.id + 1n;
     }
     if (portion.length < size) break;

@@ -1,4 +1,5 @@
 /** The arguments of XREAD and XREADGROUP. */
+
 import type { Keyspace } from '../../keyspace/keyspace.js';
 import { SYNTAX_ERROR } from '../../protocol/error-text.js';
 import { RedisError } from '../../protocol/reply.js';
@@ -50,9 +51,7 @@ export function readRequestOf(
     } else if (option === 'BLOCK') {
       request.timeoutMs = timeoutArg(args, i + 1, 'milliseconds', keyspace.nowMs);
     } else if (command === 'xread') {
-      throw new RedisError(
-        `ERR The ${option} option is only supported by XREADGROUP. You called XREAD instead.`,
-      );
+      throw new RedisError(`ERR The ${option} option is only supported by XREADGROUP. You called XREAD instead.`);
     } else if (option === 'GROUP') {
       request.reader = { group: arg(args, i + 1), consumer: arg(args, i + 2) };
     } else {
@@ -76,16 +75,16 @@ export function readRequestOf(
 
 /** True if the options include BLOCK. The arguments need not be valid. */
 export function hasBlockOption(args: readonly Buffer[]): boolean {
-  for (let i = 1; i < args.length; i += OPTION_LENGTHS.get(word(args[i])) ?? args.length)
+  for (let i = 1; i < args.length; i += OPTION_LENGTHS.get(word(args[i])) ?? args.length) {
     if (isWord(arg(args, i), 'block')) return true;
+  }
   return false;
 }
 
 /** The keys after STREAMS; none when the arguments are malformed. */
 export function findStreamKeys(args: readonly Buffer[]): Buffer[] {
   let i = 1;
-  while (i < args.length && !isWord(arg(args, i), 'streams'))
-    i += OPTION_LENGTHS.get(word(args[i])) ?? args.length;
+  while (i < args.length && !isWord(arg(args, i), 'streams')) i += OPTION_LENGTHS.get(word(args[i])) ?? args.length;
   const keyCount = (args.length - i - 1) / 2;
   return keyCount > 0 && Number.isInteger(keyCount) ? args.slice(i + 1, -keyCount) : [];
 }

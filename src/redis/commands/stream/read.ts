@@ -1,4 +1,8 @@
-/** XREAD and XREADGROUP. A client that is woken and finds nothing writes nothing, so it wakes no other client that waits. */
+/**
+ * XREAD and XREADGROUP. A client that is woken and finds nothing writes nothing, so it wakes no other client that
+ * waits.
+ */
+
 import type { Keyspace } from '../../keyspace/keyspace.js';
 import { NIL_ARRAY, RedisError, type Reply, ReplyMap } from '../../protocol/reply.js';
 import { advance } from '../../types/stream/progress.js';
@@ -8,14 +12,7 @@ import { arg, isWord } from '../data-arguments.js';
 import { idOf } from './id-arguments.js';
 import { type ReadRequest, readRequestOf } from './read-arguments.js';
 import { entryReply, noKeyOrGroup } from './replies.js';
-import {
-  activeConsumer,
-  noteAttempt,
-  type OpenGroup,
-  openGroup,
-  openStream,
-  seenConsumer,
-} from './stream-key.js';
+import { activeConsumer, noteAttempt, type OpenGroup, openGroup, openStream, seenConsumer } from './stream-key.js';
 
 const MISSING_GROUP = new RedisError('ERR Missing GROUP option for XREADGROUP');
 const NEW_WITHOUT_GROUP = new RedisError(
@@ -40,10 +37,7 @@ function beforeLastEntry(stream: Stream | undefined): StreamId {
 }
 
 /** All keys with their ids; after a wait only the key that has changed. */
-function sourcesOf(
-  { readyKey }: Keyspace,
-  { keys, ids }: ReadRequest,
-): [key: Buffer, id: Buffer][] {
+function sourcesOf({ readyKey }: Keyspace, { keys, ids }: ReadRequest): [key: Buffer, id: Buffer][] {
   const all = keys.map((key, i): [Buffer, Buffer] => [key, arg(ids, i)]);
   return readyKey === undefined ? all : all.filter(([key]) => key.equals(readyKey)).slice(0, 1);
 }
@@ -78,8 +72,7 @@ export function xread(keyspace: Keyspace, args: readonly Buffer[]): Reply {
     if (entries.length > 0) found.push([key, entries.map(entryReply)]);
   }
   if (found.length === 0 && timeoutMs !== undefined) {
-    const next =
-      keyspace.readyKey === undefined ? [...args.slice(0, -keys.length), ...resolvedIds] : args;
+    const next = keyspace.readyKey === undefined ? [...args.slice(0, -keys.length), ...resolvedIds] : args;
     keyspace.blocked = { keys, type: 'stream', timeoutMs, timeoutReply: NIL_ARRAY, args: next };
   }
   return foundReply(keyspace, found);
@@ -109,8 +102,7 @@ export function xreadgroup(keyspace: Keyspace, args: readonly Buffer[]): Reply {
         ? deliverNew(keyspace, opened, reader.consumer, request)
         : deliverAgain(keyspace, opened, reader.consumer, after, count);
     if (entries !== undefined) found.push([opened.key, entries]);
-    else if (keyspace.readyKey !== undefined || !noteAttempt(keyspace, opened, reader.consumer))
-      continue;
+    else if (keyspace.readyKey !== undefined || !noteAttempt(keyspace, opened, reader.consumer)) continue;
     opened.stream.save();
   }
   if (found.length === 0 && timeoutMs !== undefined) {
@@ -147,13 +139,7 @@ function deliverNew(
 }
 
 /** The pending entries of the consumer. One that was deleted from the stream has nil for its fields. */
-function deliverAgain(
-  keyspace: Keyspace,
-  opened: OpenGroup,
-  name: Buffer,
-  after: StreamId,
-  count: number,
-): Reply[] {
+function deliverAgain(keyspace: Keyspace, opened: OpenGroup, name: Buffer, after: StreamId, count: number): Reply[] {
   const { stream, group } = opened;
   const consumer = seenConsumer(keyspace, opened, name);
   const pending = group.pendingRange(after + 1n, ID_MAX, count, consumer);
@@ -161,8 +147,7 @@ function deliverAgain(
   const fieldsById = new Map(entries.map(({ id, fields }) => [id, fields]));
   return pending.map(({ id, deliveries }) => {
     const fields = fieldsById.get(id);
-    if (fields !== undefined)
-      group.assign(consumer, { id, deliveredAt: keyspace.nowMs, deliveries: deliveries + 1n });
+    if (fields !== undefined) group.assign(consumer, { id, deliveredAt: keyspace.nowMs, deliveries: deliveries + 1n });
     return [idText(id), fields ?? NIL_ARRAY];
   });
 }

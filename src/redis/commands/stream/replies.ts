@@ -1,4 +1,5 @@
 /** Replies and errors that several stream commands share. */
+
 import { RedisError, type Reply } from '../../protocol/reply.js';
 import { idText } from '../../types/stream/stream-id.js';
 import type { StreamEntry } from '../../types/stream/stream.js';
@@ -22,9 +23,7 @@ export function quotedName(name: Buffer): string {
 }
 
 export function noKeyOrGroup(key: Buffer, group: Buffer, suffix = ''): RedisError {
-  return new RedisError(
-    `NOGROUP No such key ${quotedName(key)} or consumer group ${quotedName(group)}${suffix}`,
-  );
+  return new RedisError(`NOGROUP No such key ${quotedName(key)} or consumer group ${quotedName(group)}${suffix}`);
 }
 
 export function badSubcommand(command: string, args: readonly Buffer[]): RedisError {

@@ -1,4 +1,5 @@
 /** The table of the stream commands. */
+
 import { COUNT_VALUES } from '../../backend.js';
 import type { KeyCommand } from '../../command.js';
 import {

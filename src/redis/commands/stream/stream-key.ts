@@ -1,4 +1,5 @@
 /** Opens and saves the stream of a key, its groups and consumers. */
+
 import { EVENT_STREAM } from '../../keyspace/events.js';
 import type { Keyspace } from '../../keyspace/keyspace.js';
 import { rowKeyOf } from '../../keyspace/row-keys.js';
@@ -50,11 +51,7 @@ export function groupOfSubcommand(stream: Stream, args: readonly Buffer[]): Grou
 }
 
 /** The consumer of this name, created if need be, and marked as seen now. */
-export function seenConsumer(
-  keyspace: Keyspace,
-  { key, group }: OpenGroup,
-  name: Buffer,
-): Consumer {
+export function seenConsumer(keyspace: Keyspace, { key, group }: OpenGroup, name: Buffer): Consumer {
   const consumer = group.consumers.get(name);
   if (consumer === undefined) {
     keyspace.notify(EVENT_STREAM, 'xgroup-createconsumer', key);
@@ -71,7 +68,10 @@ export function activeConsumer(keyspace: Keyspace, opened: OpenGroup, name: Buff
   return consumer;
 }
 
-/** Records a read or a claim that has got nothing. Returns true if that has created the consumer, so that the stream must be saved. */
+/**
+ * Records a read or a claim that has got nothing. Returns true if that has created the consumer, so that the stream
+ * must be saved.
+ */
 export function noteAttempt(keyspace: Keyspace, opened: OpenGroup, name: Buffer): boolean {
   const { db, settings, nowMs } = keyspace;
   const consumer = opened.group.consumers.get(name);
@@ -80,7 +80,10 @@ export function noteAttempt(keyspace: Keyspace, opened: OpenGroup, name: Buffer)
   return consumer === undefined;
 }
 
-/** Returns the time at which a consumer of the stream at `key` was last seen, including the attempts that have got nothing. */
+/**
+ * Returns the time at which a consumer of the stream at `key` was last seen, including the attempts that have got
+ * nothing.
+ */
 export function lastSeenAt({ db, settings }: Keyspace, key: Buffer, consumer: Consumer): number {
   const attemptMs = settings.consumerAttempts?.lastMs(rowKeyOf(db, key), consumer.number);
   return Math.max(consumer.seenAt, attemptMs ?? 0);

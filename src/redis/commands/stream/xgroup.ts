@@ -1,4 +1,5 @@
 /** XGROUP: creates, changes and deletes consumer groups and their consumers. */
+
 import type { KeyCommand } from '../../command.js';
 import type { Keyspace } from '../../keyspace/keyspace.js';
 import { OK, RedisError, type Reply } from '../../protocol/reply.js';
@@ -28,8 +29,7 @@ function optionsOf(args: readonly Buffer[], of: 'create' | 'setid'): Options {
       options.makesStream = true;
       continue;
     }
-    if (!isWord(arg(args, i), 'entriesread') || i + 1 === args.length)
-      throw badSubcommand('XGROUP', args);
+    if (!isWord(arg(args, i), 'entriesread') || i + 1 === args.length) throw badSubcommand('XGROUP', args);
     const value = integerArg(args, ++i);
     if (value < -1) throw BAD_ENTRIES_READ;
     options.entriesRead = value === -1 ? undefined : BigInt(value);
@@ -45,9 +45,7 @@ function streamOf(keyspace: Keyspace, args: readonly Buffer[]): Stream {
 
 function create(keyspace: Keyspace, args: readonly Buffer[]): Reply {
   const { makesStream, entriesRead } = optionsOf(args, 'create');
-  const stream = makesStream
-    ? new Stream(keyspace.openOrCreate(arg(args, 2), 'stream'))
-    : streamOf(keyspace, args);
+  const stream = makesStream ? new Stream(keyspace.openOrCreate(arg(args, 2), 'stream')) : streamOf(keyspace, args);
   if (args.length > 8) throw badSubcommand('XGROUP', args);
   const lastId = isWord(arg(args, 4), '$') ? stream.lastId : idOf(arg(args, 4));
   if (stream.groups.get(arg(args, 3)) !== undefined) throw NAME_TAKEN;

@@ -1,4 +1,5 @@
 /** XINFO: describes a stream, its groups and their consumers. */
+
 import type { KeyCommand } from '../../command.js';
 import type { Keyspace } from '../../keyspace/keyspace.js';
 import { NO_SUCH_KEY } from '../../protocol/error-text.js';
@@ -70,9 +71,7 @@ function describeStream(keyspace: Keyspace, args: readonly Buffer[]): Reply {
     'max-deleted-entry-id': idText(stream.maxDeletedId),
     'entries-added': counterReply(stream.entriesAdded),
     'recorded-first-entry-id': idText(stream.firstId),
-    ...(args.length === 3
-      ? briefContents(stream)
-      : fullContents(stream, fullCountOf(args), seenAt)),
+    ...(args.length === 3 ? briefContents(stream) : fullContents(stream, fullCountOf(args), seenAt)),
   });
 }
 
@@ -88,8 +87,7 @@ function briefContents(stream: Stream): Facts {
 /** FULL [COUNT count] */
 function fullCountOf(args: readonly Buffer[]): number {
   const hasCount = args.length === 6 && word(args[4]) === 'COUNT';
-  if (word(args[3]) !== 'FULL' || (args.length > 4 && !hasCount))
-    throw badSubcommand('XINFO', args);
+  if (word(args[3]) !== 'FULL' || (args.length > 4 && !hasCount)) throw badSubcommand('XINFO', args);
   const count = hasCount ? positionArg(args, 5) : FULL_COUNT_DEFAULT;
   if (count === 0) return Infinity;
   return count < 0 ? FULL_COUNT_DEFAULT : count;
@@ -119,11 +117,7 @@ function fullConsumers(group: Group, count: number, seenAt: SeenAt): Reply {
       'pel-count': consumer.pendingIds.size,
       pending: group
         .pendingRange(0n, ID_MAX, count, consumer)
-        .map(({ id, deliveredAt, deliveries }) => [
-          idText(id),
-          deliveredAt,
-          counterReply(deliveries),
-        ]),
+        .map(({ id, deliveredAt, deliveries }) => [idText(id), deliveredAt, counterReply(deliveries)]),
     }),
   );
 }

@@ -1,16 +1,10 @@
 /** Random members for HRANDFIELD, SRANDMEMBER, SPOP and ZRANDMEMBER. Every member has the same chance. */
+
 import type { Keyspace } from '../../keyspace/keyspace.js';
 import { SYNTAX_ERROR } from '../../protocol/error-text.js';
 import { RedisError, type Reply } from '../../protocol/reply.js';
 import type { MemberTable } from '../../types/table/member-table.js';
-import {
-  arg,
-  INT64_MAX,
-  integerArg,
-  isWord,
-  negatableArg,
-  STRING_BYTES_MAX,
-} from '../data-arguments.js';
+import { arg, INT64_MAX, integerArg, isWord, negatableArg, STRING_BYTES_MAX } from '../data-arguments.js';
 import { allNames, checkReplySize, REPLY_MEMBERS_MAX } from './reply-size.js';
 
 /** With a negative count, a short command can ask for a reply of any size. */
@@ -47,8 +41,8 @@ function distinctSlots(keyspace: Keyspace, size: number, count: number): number[
 }
 
 /**
- * `count` different members, or with a negative count -count members that may repeat. `read` gives the members in some slots,
- * and gets each slot once. Requires count <= size, and size > 0.
+ * `count` different members, or with a negative count -count members that may repeat. `read` gives the members in some
+ * slots, and gets each slot once. Requires count <= size, and size > 0.
  * @throws RedisError when the reply would be too large
  */
 export function randomMembers<T extends Reply>(
@@ -74,11 +68,7 @@ export function randomMembers<T extends Reply>(
 }
 
 /** The reply of SRANDMEMBER, and of HRANDFIELD without values. */
-export function randomNames(
-  keyspace: Keyspace,
-  table: MemberTable,
-  count: number | undefined,
-): Reply {
+export function randomNames(keyspace: Keyspace, table: MemberTable, count: number | undefined): Reply {
   const { size } = table;
   if (count === undefined) return size === 0 ? null : table.nameAt(randomSlot(keyspace, size));
   if (size === 0 || count >= size) return allNames(table);

@@ -1,4 +1,5 @@
 /** A reply must fit in memory as a whole, so one with too many members is refused. */
+
 import { RedisError } from '../../protocol/reply.js';
 import type { Entry, MemberTable } from '../../types/table/member-table.js';
 
@@ -7,9 +8,7 @@ export const REPLY_MEMBERS_MAX = 10_000_000;
 /** A field with its value counts as two. @throws RedisError */
 export function checkReplySize(members: number): void {
   if (members <= REPLY_MEMBERS_MAX) return;
-  throw new RedisError(
-    `ERR a reply has at most ${REPLY_MEMBERS_MAX} members: scan the key in steps`,
-  );
+  throw new RedisError(`ERR a reply has at most ${REPLY_MEMBERS_MAX} members: scan the key in steps`);
 }
 
 export function allNames(table: MemberTable): Uint8Array[] {

@@ -2,6 +2,7 @@
  * HSCAN and SSCAN. A cursor is the number of slots that are left, and a scan walks them downward. Members move to lower
  * slots only, so one that stays is never missed, and the server remembers nothing.
  */
+
 import type { Keyspace } from '../../keyspace/keyspace.js';
 import { matchesGlob } from '../../protocol/glob-pattern.js';
 import type { Reply } from '../../protocol/reply.js';
@@ -13,19 +14,15 @@ import { cursorNumber, scanOptionsOf } from '../scan-arguments.js';
 const STEP_MAX = 1_000_000;
 
 /** The slots of one step. `start` is the next cursor. */
-export function scanStep(
-  size: number,
-  cursor: number,
-  count: number,
-): [start: number, end: number] {
+export function scanStep(size: number, cursor: number, count: number): [start: number, end: number] {
   const end = cursor === 0 ? size : Math.min(cursor, size);
   return [Math.max(0, end - Math.min(count, STEP_MAX)), end];
 }
 
 /**
- * Returns the slot from which a step should read ahead, or undefined if it should not. On a cluster, a script runs again for each
- * fetch, so a loop that fetched only the rows of its next step would take quadratic time. Whenever the number of visited slots has
- * doubled, the step therefore fetches enough rows to reach the next doubling.
+ * Returns the slot from which a step should read ahead, or undefined if it should not. On a cluster, a script runs
+ * again for each fetch, so a loop that fetched only the rows of its next step would take quadratic time. Whenever the
+ * number of visited slots has doubled, the step therefore fetches enough rows to reach the next doubling.
  */
 export function readAheadStart(keyspace: Keyspace, start: number, end: number): number | undefined {
   if (!keyspace.isInScript || keyspace.view.prefetch === undefined) return undefined;
@@ -36,11 +33,7 @@ export function readAheadStart(keyspace: Keyspace, start: number, end: number): 
 }
 
 /** `open` is called after the cursor is parsed, because Redis reports a bad cursor before a wrong type. */
-export function scanTable(
-  keyspace: Keyspace,
-  args: readonly Buffer[],
-  open: () => MemberTable,
-): Reply {
+export function scanTable(keyspace: Keyspace, args: readonly Buffer[], open: () => MemberTable): Reply {
   const cursor = cursorNumber(arg(args, 2));
   const table = open();
   if (table.size === 0) return ['0', []];
@@ -48,8 +41,7 @@ export function scanTable(
   // As in Redis, the first step returns all of a small set.
   const step = cursor === 0 && table.isSmallSet ? table.size : count;
   const [start, end] = scanStep(table.size + table.expiredCount, cursor, step);
-  const isWanted = (name: Uint8Array): boolean =>
-    pattern === undefined || matchesGlob(pattern, name);
+  const isWanted = (name: Uint8Array): boolean => pattern === undefined || matchesGlob(pattern, name);
   const ahead = table.isCompact ? undefined : readAheadStart(keyspace, start, end);
   if (ahead !== undefined) {
     const coming = table.namesInSlots(ahead, end);

@@ -1,4 +1,5 @@
 /** ZADD and ZINCRBY. */
+
 import type { KeyCommand } from '../../command.js';
 import { NOT_A_FLOAT, SYNTAX_ERROR } from '../../protocol/error-text.js';
 import { RedisError } from '../../protocol/reply.js';

@@ -1,4 +1,5 @@
 /** ZUNION, ZINTER and ZDIFF, with their forms that store or count. */
+
 import type { KeyCommand } from '../../command.js';
 import type { Keyspace } from '../../keyspace/keyspace.js';
 import { NEGATIVE_LIMIT, SYNTAX_ERROR } from '../../protocol/error-text.js';
@@ -79,8 +80,7 @@ export function requestOf(
   allowed: readonly Option[],
 ): Request {
   const keyCount = positionArg(args, at);
-  if (keyCount < 1)
-    throw new RedisError(`ERR at least 1 input key is needed for '${name}' command`);
+  if (keyCount < 1) throw new RedisError(`ERR at least 1 input key is needed for '${name}' command`);
   if (at + keyCount >= args.length) throw SYNTAX_ERROR;
   const keys = args.slice(at + 1, at + 1 + keyCount);
   keyspace.prefetch(() => keys);
@@ -91,10 +91,15 @@ export function requestOf(
     const left = args.length - 1 - i;
     if (option === 'weights' && left >= keyCount) {
       for (const operand of operands) operand.weight = weightOf(arg(args, ++i));
-    } else if (option === 'aggregate' && left > 0) request.aggregate = aggregateOf(arg(args, ++i));
-    else if (option === 'limit' && left > 0) request.limit = countArg(args, ++i, 0, NEGATIVE_LIMIT);
-    else if (option === 'withscores') request.withScores = true;
-    else throw SYNTAX_ERROR;
+    } else if (option === 'aggregate' && left > 0) {
+      request.aggregate = aggregateOf(arg(args, ++i));
+    } else if (option === 'limit' && left > 0) {
+      request.limit = countArg(args, ++i, 0, NEGATIVE_LIMIT);
+    } else if (option === 'withscores') {
+      request.withScores = true;
+    } else {
+      throw SYNTAX_ERROR;
+    }
   }
   return request;
 }

@@ -1,4 +1,5 @@
 /** Commands that read, store, count or remove a range of a sorted set. */
+
 import type { KeyCommand } from '../../command.js';
 import type { Keyspace } from '../../keyspace/keyspace.js';
 import { SYNTAX_ERROR } from '../../protocol/error-text.js';
@@ -14,9 +15,7 @@ const NO_LIMIT = -1;
 const LIMIT_BY_RANK = new RedisError(
   'ERR syntax error, LIMIT is only supported in combination with either BYSCORE or BYLEX',
 );
-const SCORES_BY_LEX = new RedisError(
-  'ERR syntax error, WITHSCORES not supported in combination with BYLEX',
-);
+const SCORES_BY_LEX = new RedisError('ERR syntax error, WITHSCORES not supported in combination with BYLEX');
 
 /** The options that a command's name implies, as in ZREVRANGEBYSCORE. The others come from its arguments. */
 export interface Form {
@@ -103,11 +102,17 @@ function optionsOf(args: readonly Buffer[], first: number, form: Form): Options 
     if (isWord(word, 'limit') && i + 2 < args.length) {
       offset = positionArg(args, ++i);
       count = positionArg(args, ++i);
-    } else if (form.isStore !== true && isWord(word, 'withscores')) withScores = true;
-    else if (isReverse === undefined && isWord(word, 'rev')) isReverse = true;
-    else if (by === undefined && isWord(word, 'byscore')) by = 'score';
-    else if (by === undefined && isWord(word, 'bylex')) by = 'lex';
-    else throw SYNTAX_ERROR;
+    } else if (form.isStore !== true && isWord(word, 'withscores')) {
+      withScores = true;
+    } else if (isReverse === undefined && isWord(word, 'rev')) {
+      isReverse = true;
+    } else if (by === undefined && isWord(word, 'byscore')) {
+      by = 'score';
+    } else if (by === undefined && isWord(word, 'bylex')) {
+      by = 'lex';
+    } else {
+      throw SYNTAX_ERROR;
+    }
   }
   by ??= 'rank';
   if (by === 'rank' && count !== NO_LIMIT) throw LIMIT_BY_RANK;
@@ -116,12 +121,7 @@ function optionsOf(args: readonly Buffer[], first: number, form: Form): Options 
 }
 
 /** The set and the ranks of `key start stop`. */
-function select(
-  keyspace: Keyspace,
-  args: readonly Buffer[],
-  keyAt: number,
-  options: Options,
-): [SortedSet, Ranks] {
+function select(keyspace: Keyspace, args: readonly Buffer[], keyAt: number, options: Options): [SortedSet, Ranks] {
   const ranksIn = rangeArg(args, keyAt + 1, options.by, options.isReverse);
   const set = SortedSet.open(keyspace, arg(args, keyAt));
   return [set, options.by === 'rank' ? ranksIn(set) : limited(ranksIn(set), options)];
@@ -135,15 +135,10 @@ function limited([from, to]: Ranks, { offset, count, isReverse }: Options): Rank
 }
 
 /**
- * Reads the bounds in the arguments `at` and `at + 1`, which are indexes, scores or members, and returns a function that turns them into
- * ranks. A reverse range is given from the highest member down. @throws RedisError
+ * Reads the bounds in the arguments `at` and `at + 1`, which are indexes, scores or members, and returns a function
+ * that turns them into ranks. A reverse range is given from the highest member down. @throws RedisError
  */
-function rangeArg(
-  args: readonly Buffer[],
-  at: number,
-  by: RangeBy,
-  isReverse = false,
-): (set: SortedSet) => Ranks {
+function rangeArg(args: readonly Buffer[], at: number, by: RangeBy, isReverse = false): (set: SortedSet) => Ranks {
   if (by === 'rank') {
     const start = positionArg(args, at);
     const stop = positionArg(args, at + 1);
@@ -172,17 +167,15 @@ function scoreBound(bytes: Buffer, isMax: boolean): Bound {
 }
 
 /**
- * Parses a score bound. Redis is more lenient here than for scores: it accepts an empty string, leading blanks, a terminating NUL
- * and numbers out of range.
+ * Parses a score bound. Redis is more lenient here than for scores: it accepts an empty string, leading blanks, a
+ * terminating NUL and numbers out of range.
  */
 function lenientScore(bytes: Buffer): number {
   if (bytes.length > SCORE_CHARACTERS_MAX) return NaN;
   const [whole = ''] = bytes.toString('latin1').split('\0', 1);
   if (whole === '') return 0;
   const text = whole.replace(/^[\t-\r ]+/, '');
-  return /^[\d.e+-]+$/i.test(text)
-    ? Number(text)
-    : (parseDouble(Buffer.from(text, 'latin1')) ?? NaN);
+  return /^[\d.e+-]+$/i.test(text) ? Number(text) : (parseDouble(Buffer.from(text, 'latin1')) ?? NaN);
 }
 
 function memberBound(bytes: Buffer, isMax: boolean): Bound {
@@ -194,9 +187,9 @@ function memberBound(bytes: Buffer, isMax: boolean): Bound {
 }
 
 /**
- * Returns the members that ZRANGESTORE stores for the ranks [from, to), in ascending order. Redis adds them one by one to a listpack
- * until that is full, unless it knows in advance that there are too many. A listpack stores -0 as 0, so the first members lose that sign
- * although the result is large. With `isReverse`, Redis adds the last one first.
+ * Returns the members that ZRANGESTORE stores for the ranks [from, to), in ascending order. Redis adds them one by one
+ * to a listpack until that is full, unless it knows in advance that there are too many. A listpack stores -0 as 0, so
+ * the first members lose that sign although the result is large. With `isReverse`, Redis adds the last one first.
  */
 function copiedRange(
   set: SortedSet,
@@ -213,11 +206,7 @@ function copiedRange(
   return withoutNegativeZero(entries, isReverse ? count - packed : 0, packed);
 }
 
-function* withoutNegativeZero(
-  entries: Iterable<ScoredMember>,
-  start: number,
-  count: number,
-): Generator<ScoredMember> {
+function* withoutNegativeZero(entries: Iterable<ScoredMember>, start: number, count: number): Generator<ScoredMember> {
   let i = 0;
   for (const entry of entries) {
     const isPacked = i >= start && i < start + count;

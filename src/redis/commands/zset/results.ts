@@ -1,4 +1,5 @@
 /** The final steps that sorted set commands share: replying with members, saving a change, and storing a new set. */
+
 import { EVENT_GENERIC, EVENT_ZSET } from '../../keyspace/events.js';
 import type { Keyspace } from '../../keyspace/keyspace.js';
 import { expectWrites } from '../../keyspace/write-limit.js';

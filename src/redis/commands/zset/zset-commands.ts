@@ -1,4 +1,5 @@
 /** The commands of sorted sets. */
+
 import type { CommandFlag, KeyCommand } from '../../command.js';
 import { numKeysAt } from '../../key-positions.js';
 import type { Keyspace } from '../../keyspace/keyspace.js';
@@ -147,8 +148,7 @@ function zscan(keyspace: Keyspace, args: readonly Buffer[]): Reply {
   const set = SortedSet.open(keyspace, arg(args, 1));
   if (set.size === 0) return ['0', []];
   const { pattern, count } = scanOptionsOf(args, 'zset');
-  const isWanted = (member: Uint8Array): boolean =>
-    pattern === undefined || matchesGlob(pattern, member);
+  const isWanted = (member: Uint8Array): boolean => pattern === undefined || matchesGlob(pattern, member);
   const isWhole = set.isCompact || !set.hasSlots;
   const [start, end] = isWhole ? [0, set.size] : scanStep(set.size, cursor, count);
   const ahead = isWhole ? undefined : readAheadStart(keyspace, start, end);
@@ -159,10 +159,7 @@ function zscan(keyspace: Keyspace, args: readonly Buffer[]): Reply {
   const found = isWhole
     ? set.slice(start, end).filter(({ member }) => isWanted(member))
     : set.inSlots(start, end, isWanted);
-  return [
-    String(start),
-    found.flatMap(({ member, score }) => [member, scanText(score, set.isCompact)]),
-  ];
+  return [String(start), found.flatMap(({ member, score }) => [member, scanText(score, set.isCompact)])];
 }
 
 /** Redis returns the stored text of a listpack, but formats the scores of a skip list with `%.17g`. */
@@ -175,8 +172,7 @@ function pop(side: Side): KeyCommand['run'] {
   return (keyspace, args) => {
     if (args.length > 3) throw SYNTAX_ERROR;
     const key = arg(args, 1);
-    if (args.length === 3)
-      return membersReply(keyspace, take(keyspace, key, side, popCountArg(args)), true);
+    if (args.length === 3) return membersReply(keyspace, take(keyspace, key, side, popCountArg(args)), true);
     const entry = take(keyspace, key, side, 1)[0];
     return entry === undefined ? [] : pairReply(entry);
   };
@@ -212,8 +208,7 @@ function takeFromFirst(
     // A reply may outlive the arguments.
     if (entries.length > 0) return [Buffer.from(key), entries.map(pairReply)];
   }
-  if (timeoutMs !== undefined)
-    keyspace.blocked = { keys, type: 'zset', timeoutMs, timeoutReply: NIL_ARRAY };
+  if (timeoutMs !== undefined) keyspace.blocked = { keys, type: 'zset', timeoutMs, timeoutReply: NIL_ARRAY };
   return NIL_ARRAY;
 }
 

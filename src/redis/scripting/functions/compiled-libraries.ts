@@ -1,20 +1,21 @@
 /**
- * The libraries that an interpreter has compiled, with the callbacks that they have registered. This is only a cache: the store has
- * the code (library-rows.ts).
+ * The libraries that an interpreter has compiled, with the callbacks that they have registered. This is only a cache:
+ * the store has the code (library-rows.ts).
  *
- * While the top level of a library runs, its only global is a reduced `redis` table, as in Redis. Registration thus depends on nothing
- * but the code, and gives the same functions on every gateway.
+ * While the top level of a library runs, its only global is a reduced `redis` table, as in Redis. Registration thus
+ * depends on nothing but the code, and gives the same functions on every gateway.
  */
+
 import { RedisError } from '../../protocol/reply.js';
+import { lineOf } from '../lua-to-reply.js';
 import { FUNCTION, GLOBALS, NIL, TABLE } from '../lua/c-api.js';
 import type { Lua } from '../lua/lua.js';
 import { type Proxies, refuseMissingFields } from '../lua/read-only.js';
 import { compileSource } from '../lua/standard-library.js';
-import { lineOf } from '../lua-to-reply.js';
 import { fail } from '../redis-library.js';
 import { FLAGS } from '../script.js';
-import { type FunctionInfo, type LibraryCode, nameProblem } from './library.js';
 import { CATALOG_BYTES_MAX, FUNCTIONS_MAX, TOO_MANY_FUNCTIONS } from './library-rows.js';
+import { type FunctionInfo, type LibraryCode, nameProblem } from './library.js';
 
 /** The members of `redis` that the top level of a library can use, besides `register_function`. */
 const SHARED_MEMBERS = [
@@ -79,7 +80,9 @@ export class CompiledLibraries {
     return undefined;
   }
 
-  /** Runs the top level of a compiled library, which resets its local variables. Returns its functions, or its error. */
+  /**
+   * Runs the top level of a compiled library, which resets its local variables. Returns its functions, or its error.
+   */
   register(name: string): FunctionInfo[] | RedisError {
     const lua = this.#lua;
     const library = this.#libraries.get(name) as Compiled;
@@ -148,15 +151,15 @@ export class CompiledLibraries {
   #registerFunction(): number {
     const lua = this.#lua;
     const functions =
-      this.#loading?.functions ??
-      fail(lua, 'ERR redis.register_function can only be called on FUNCTION LOAD command');
+      this.#loading?.functions ?? fail(lua, 'ERR redis.register_function can only be called on FUNCTION LOAD command');
     const info = readRegistration(lua);
     const name = info.name.toLowerCase();
     if (functions.has(name)) fail(lua, 'ERR Function already exists in the library');
     // The limits are checked early, because Lua can pass one long string many times, and each use is a copy here.
     this.#describedBytes += info.description?.length ?? 0;
-    if (functions.size === FUNCTIONS_MAX || this.#describedBytes > CATALOG_BYTES_MAX)
+    if (functions.size === FUNCTIONS_MAX || this.#describedBytes > CATALOG_BYTES_MAX) {
       fail(lua, TOO_MANY_FUNCTIONS.text);
+    }
     functions.set(name, { info, callback: lua.keep() });
     return 0;
   }
@@ -210,13 +213,17 @@ function readNamed(lua: Lua): FunctionInfo {
   for (lua.pushNil(); lua.next(); lua.pop()) {
     if (!lua.isString(-2)) fail(lua, `ERR named argument key given to ${SELF} is not a string`);
     const key = lua.text(-2).toLowerCase();
-    if (key === 'function_name') name = readString(lua, key);
-    else if (key === 'description') description = readString(lua, key);
-    else if (key === 'flags') flags = readFlags(lua);
-    else if (key !== 'callback') fail(lua, `ERR unknown argument given to ${SELF}`);
-    else if (lua.type(-1) !== FUNCTION)
+    if (key === 'function_name') {
+      name = readString(lua, key);
+    } else if (key === 'description') {
+      description = readString(lua, key);
+    } else if (key === 'flags') {
+      flags = readFlags(lua);
+    } else if (key !== 'callback') {
+      fail(lua, `ERR unknown argument given to ${SELF}`);
+    } else if (lua.type(-1) !== FUNCTION) {
       fail(lua, `ERR callback argument given to ${SELF} must be a function`);
-    else {
+    } else {
       lua.pushCopy(-1);
       lua.replace(2);
     }

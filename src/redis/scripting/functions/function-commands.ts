@@ -1,4 +1,5 @@
 /** FCALL, FCALL_RO and FUNCTION. See docs/guides/redis-scripts.md. */
+
 import { OUT_OF_MEMORY } from '../../cache/admission.js';
 import type { DataCommand } from '../../command.js';
 import { subcommand, word } from '../../commands/arguments.js';
@@ -7,24 +8,16 @@ import { arg, parseInteger } from '../../commands/data-arguments.js';
 import type { Keyspace } from '../../keyspace/keyspace.js';
 import { RedisError } from '../../protocol/reply.js';
 import { Invocation } from '../invocation.js';
-import {
-  bound,
-  endOfKeys,
-  FIRST_KEY,
-  invokingCommand,
-  type Run,
-  WRITING_SCRIPT,
-} from '../script-commands.js';
+import { bound, endOfKeys, FIRST_KEY, invokingCommand, type Run, WRITING_SCRIPT } from '../script-commands.js';
 import type { Scripts } from '../scripts.js';
 import { FUNCTION_SUBCOMMANDS } from './function-subcommands.js';
-import { type FunctionCall, type LibraryCode, nameOf } from './library.js';
 import { readCode, readCounts, readFunction } from './library-rows.js';
+import { type FunctionCall, type LibraryCode, nameOf } from './library.js';
 
 function fcall(isReadOnly: boolean): Run {
   return (scripts, keyspace, args) => {
     const call = findCall(keyspace, args);
-    if (parseInteger(arg(args, 2)) === undefined)
-      throw new RedisError('ERR Bad number of keys provided');
+    if (parseInteger(arg(args, 2)) === undefined) throw new RedisError('ERR Bad number of keys provided');
     const end = endOfKeys(args);
     const hasNoWrites = call.flags.includes('no-writes');
     if (isReadOnly && !hasNoWrites) throw WRITING_SCRIPT;

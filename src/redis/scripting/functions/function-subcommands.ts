@@ -1,18 +1,16 @@
-/** The subcommands of FUNCTION. They are data commands, so they take part in transactions, and the importer can replay them. */
+/**
+ * The subcommands of FUNCTION. They are data commands, so they take part in transactions, and the importer can replay
+ * them.
+ */
+
 import { helpSubcommand, type Subcommands, word } from '../../commands/arguments.js';
 import { arg, isWord } from '../../commands/data-arguments.js';
 import type { Keyspace } from '../../keyspace/keyspace.js';
 import { shown, tooManyArguments } from '../../protocol/error-text.js';
 import { matchesGlob } from '../../protocol/glob-pattern.js';
-import {
-  OK,
-  RedisError,
-  type Reply,
-  ReplyMap,
-  ReplySet,
-  SimpleString,
-} from '../../protocol/reply.js';
+import { OK, RedisError, type Reply, ReplyMap, ReplySet, SimpleString } from '../../protocol/reply.js';
 import { dumpLibraries, librariesInDump } from '../../rdb/function-payload.js';
+import { changeLibraries, readCatalog, readCode, readCounts, type StoredLibrary } from './library-rows.js';
 import {
   type FunctionInfo,
   type LibraryCode,
@@ -21,13 +19,6 @@ import {
   nameOf,
   parseLibrary,
 } from './library.js';
-import {
-  changeLibraries,
-  readCatalog,
-  readCode,
-  readCounts,
-  type StoredLibrary,
-} from './library-rows.js';
 
 const SHOWN_BYTES_MAX = 128;
 
@@ -35,11 +26,7 @@ const SHOWN_BYTES_MAX = 128;
 export interface LibraryLoader {
   readonly sha1: (bytes: Uint8Array) => string;
   /** Runs the top level of each library. `args` identifies the call. @throws RedisError if a library does not load */
-  loadLibraries(
-    keyspace: Keyspace,
-    args: readonly Buffer[],
-    libraries: readonly LibraryCode[],
-  ): LoadedLibrary[];
+  loadLibraries(keyspace: Keyspace, args: readonly Buffer[], libraries: readonly LibraryCode[]): LoadedLibrary[];
   /** Frees the compiled form of a library, or of all libraries if `name` is undefined. */
   forgetLibrary(name: string | undefined): void;
 }
@@ -90,14 +77,11 @@ const restore: Run = (loader, keyspace, args) => {
   if (args.length > 4) throw tooManyArguments('FUNCTION', args);
   const policy = args.length === 4 ? word(args[3]) : 'APPEND';
   if (!['APPEND', 'REPLACE', 'FLUSH'].includes(policy)) {
-    throw new RedisError(
-      'ERR Wrong restore policy given, value should be either FLUSH, APPEND or REPLACE.',
-    );
+    throw new RedisError('ERR Wrong restore policy given, value should be either FLUSH, APPEND or REPLACE.');
   }
   const codes = librariesInDump(arg(args, 2)).map((text) => parseLibrary(text, loader.sha1));
   const names = new Set(codes.map(({ name }) => name));
-  const isRemoved = (name: string): boolean =>
-    policy === 'FLUSH' || (policy === 'REPLACE' && names.has(name));
+  const isRemoved = (name: string): boolean => policy === 'FLUSH' || (policy === 'REPLACE' && names.has(name));
   const catalog = readCatalog(keyspace);
   changeLibraries(keyspace, catalog, isRemoved, loader.loadLibraries(keyspace, args, codes));
   return OK;
@@ -108,11 +92,15 @@ const list: Run = (_loader, keyspace, args) => {
   let pattern: Buffer | undefined;
   for (let i = 2; i < args.length; i++) {
     const option = arg(args, i);
-    if (!hasCode && isWord(option, 'withcode')) hasCode = true;
-    else if (pattern !== undefined || !isWord(option, 'libraryname'))
+    if (!hasCode && isWord(option, 'withcode')) {
+      hasCode = true;
+    } else if (pattern !== undefined || !isWord(option, 'libraryname')) {
       throw new RedisError(`ERR Unknown argument ${shown(option, SHOWN_BYTES_MAX)}`);
-    else if (++i < args.length) pattern = lowerCase(arg(args, i));
-    else throw new RedisError('ERR library name argument was not given');
+    } else if (++i < args.length) {
+      pattern = lowerCase(arg(args, i));
+    } else {
+      throw new RedisError('ERR library name argument was not given');
+    }
   }
   const libraries = readCatalog(keyspace).filter(
     ({ name }) => pattern === undefined || matchesGlob(pattern, Buffer.from(name.toLowerCase())),

@@ -1,14 +1,18 @@
 /**
- * Stores function libraries in rows that belong to no database, so FLUSHALL keeps them. L is the prefix LIBRARY_ROWS.start.
+ * Stores function libraries in rows that belong to no database, so FLUSHALL keeps them. L is the prefix
+ * LIBRARY_ROWS.start.
  *
- *   L                                  the catalog, as JSON: [{name, sha, bytes, functions: [{name, description, flags}]}]
+ *   L                                  the catalog, as JSON: [{name, sha, bytes, functions: [{name, description,
+ *                                      flags}]}]
  *   L 'c', library name                the code
  *   L 'f', function name, lower case   as JSON: {name, flags, library, sha}
  *   L 'n'                              as JSON: {libraries, functions}, the numbers for FUNCTION STATS
  *
- * Every change reads and writes the catalog, so concurrent changes conflict. FCALL reads only the small row of its function, and the
- * code if the gateway has not compiled that SHA-1 yet. A gateway therefore never runs a library that has been replaced.
+ * Every change reads and writes the catalog, so concurrent changes conflict. FCALL reads only the small row of its
+ * function, and the code if the gateway has not compiled that SHA-1 yet. A gateway therefore never runs a library that
+ * has been replaced.
  */
+
 import { asBuffer } from '../../../base/bytes/bytes.js';
 import { MIB } from '../../../base/limits.js';
 import { COUNT_NONE } from '../../backend.js';
@@ -124,8 +128,7 @@ function checkedCatalog(catalog: readonly StoredLibrary[]): Buffer {
   const functions = new Set<string>();
   let characters = 0;
   for (const { name, description = '' } of catalog.flatMap((library) => library.functions)) {
-    if (functions.has(name.toLowerCase()))
-      throw new RedisError(`ERR Function ${name} already exists`);
+    if (functions.has(name.toLowerCase())) throw new RedisError(`ERR Function ${name} already exists`);
     functions.add(name.toLowerCase());
     characters += description.length;
   }
@@ -136,7 +139,10 @@ function checkedCatalog(catalog: readonly StoredLibrary[]): Buffer {
   return encoded;
 }
 
-/** Reads a row with `get`, which detects conflicts. The read is not a lookup of the client, so it is neither counted nor tracked. */
+/**
+ * Reads a row with `get`, which detects conflicts. The read is not a lookup of the client, so it is neither counted nor
+ * tracked.
+ */
 function readJson({ view }: Keyspace, row: Uint8Array): unknown {
   view.counting = COUNT_NONE;
   view.onCommand?.([]);

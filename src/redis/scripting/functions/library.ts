@@ -1,4 +1,7 @@
-/** A function library: its code, the first line that names it (`#!lua name=jobs`), and the functions that it registers. */
+/**
+ * A function library: its code, the first line that names it (`#!lua name=jobs`), and the functions that it registers.
+ */
+
 import { MIB } from '../../../base/limits.js';
 import { shown } from '../../protocol/error-text.js';
 import { splitInline } from '../../protocol/inline-split.js';
@@ -70,8 +73,7 @@ export function parseLibrary(text: Buffer, sha1: (bytes: Uint8Array) => string):
 function nameIn(options: readonly string[]): string {
   let name: string | undefined;
   for (const option of options) {
-    if (!/^name=/i.test(option))
-      throw new RedisError(`ERR Invalid metadata value given: ${option}`);
+    if (!/^name=/i.test(option)) throw new RedisError(`ERR Invalid metadata value given: ${option}`);
     if (name !== undefined) {
       throw new RedisError('ERR Invalid metadata value, name argument was given multiple times');
     }

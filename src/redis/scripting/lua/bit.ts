@@ -1,4 +1,5 @@
 /** The `bit` library (Lua BitOp): operations on signed integers of 32 bits. */
+
 import type { HostFunction, Lua } from './lua.js';
 
 /** Added to a number, it leaves the rounded value in the low bits of the double. */

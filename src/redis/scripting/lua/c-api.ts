@@ -12,9 +12,7 @@ export const NUMBER = 3;
 export const STRING = 4;
 export const TABLE = 5;
 export const FUNCTION = 6;
-export const TYPE_NAMES = 'nil boolean userdata number string table function userdata thread'.split(
-  ' ',
-);
+export const TYPE_NAMES = 'nil boolean userdata number string table function userdata thread'.split(' ');
 
 export const GC_RESTART = 1;
 export const GC_COUNT = 3;

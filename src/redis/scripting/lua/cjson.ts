@@ -1,4 +1,5 @@
 /** The `cjson` library. */
+
 import { GLOBALS } from './c-api.js';
 import { decodeJson } from './json-decoder.js';
 import { encodeJson } from './json-encoder.js';

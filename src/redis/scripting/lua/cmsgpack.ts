@@ -1,4 +1,5 @@
 /** The `cmsgpack` library. */
+
 import { BOOLEAN, NUMBER, STRING, TABLE } from './c-api.js';
 import type { Lua } from './lua.js';
 import { StringBuilder } from './string-builder.js';
@@ -43,8 +44,7 @@ function unpack(lua: Lua, limit: number, offset: number): number {
 function packMessages(lua: Lua): number {
   const { top } = lua;
   if (top === 0) lua.badArgument(0, 'MessagePack pack needs input.');
-  if (!lua.hasRoom(top + 4 * PACK_DEPTH_MAX))
-    lua.badArgument(0, 'Too many arguments for MessagePack pack.');
+  if (!lua.hasRoom(top + 4 * PACK_DEPTH_MAX)) lua.badArgument(0, 'Too many arguments for MessagePack pack.');
   const output = new StringBuilder(lua);
   for (let i = 1; i <= top; i++) {
     lua.pushCopy(i);
@@ -62,10 +62,15 @@ function popValue(lua: Lua, output: StringBuilder, depth: number): void {
     if (length < 32) output.addByte(0xa0 + length);
     else addUnsigned(output, 0xd9, length);
     output.addSpan(address, length);
-  } else if (type === NUMBER) addNumber(output, lua.number(-1));
-  else if (type === BOOLEAN) output.addByte(lua.boolean(-1) ? 0xc3 : 0xc2);
-  else if (type === TABLE && depth < PACK_DEPTH_MAX) addTable(lua, output, depth + 1);
-  else output.addByte(0xc0);
+  } else if (type === NUMBER) {
+    addNumber(output, lua.number(-1));
+  } else if (type === BOOLEAN) {
+    output.addByte(lua.boolean(-1) ? 0xc3 : 0xc2);
+  } else if (type === TABLE && depth < PACK_DEPTH_MAX) {
+    addTable(lua, output, depth + 1);
+  } else {
+    output.addByte(0xc0);
+  }
   lua.pop();
 }
 
@@ -147,9 +152,7 @@ class MsgpackDecoder {
     const tag = lua.heap[this.#take(1)] as number;
     lua.spend(4);
     if (depth > UNPACK_DEPTH_MAX || !lua.hasRoom(2)) {
-      lua.raise(
-        'stack overflow (too many return values at once; use unpack_one or unpack_limit instead.)',
-      );
+      lua.raise('stack overflow (too many return values at once; use unpack_one or unpack_limit instead.)');
     }
     if (tag < 0x80) lua.pushNumber(tag);
     else if (tag < 0x90) this.#pushMap(tag - 0x80, depth);

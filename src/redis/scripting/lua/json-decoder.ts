@@ -1,4 +1,5 @@
 /** `cjson.decode`. It takes what Redis takes (any bytes in strings, numbers as C reads them) and words errors alike. */
+
 import { DECODE_DEPTH, DECODE_INVALID, settingOf } from './json-settings.js';
 import type { Lua } from './lua.js';
 import { StringBuilder } from './string-builder.js';
@@ -29,8 +30,7 @@ const ESCAPES: Readonly<Record<string, string>> = {
 const SPACE = /[ \t\n\r]*/y;
 const WORD = /true|false|null/y;
 const PLAIN_BYTES = /[^"\\\0]*/y;
-const UNICODE_ESCAPE =
-  /\\u(?:[dD][89abAB][\da-fA-F]{2}\\u[dD][c-fC-F][\da-fA-F]{2}|(?![dD][89a-fA-F])[\da-fA-F]{4})/y;
+const UNICODE_ESCAPE = /\\u(?:[dD][89abAB][\da-fA-F]{2}\\u[dD][c-fC-F][\da-fA-F]{2}|(?![dD][89a-fA-F])[\da-fA-F]{4})/y;
 const C_NUMBER =
   /[-+]?(?:0x(?:[\da-f]+\.?[\da-f]*|\.[\da-f]+)(?:p[-+]?\d+)?|(?:\d+\.?\d*|\.\d+)(?:e[-+]?\d+)?|inf(?:inity)?|nan)/iy;
 /** Matches the start of a number that is valid in C but not in JSON. */
@@ -96,9 +96,7 @@ class JsonDecoder {
   }
 
   #expected(what: string): never {
-    return this.#lua.raise(
-      `Expected ${what} but found ${this.#token} at character ${this.#tokenAt + 1}`,
-    );
+    return this.#lua.raise(`Expected ${what} but found ${this.#token} at character ${this.#tokenAt + 1}`);
   }
 
   /** Reads a token. The value of a scalar is pushed. */
@@ -124,9 +122,7 @@ class JsonDecoder {
   #number(beginsAsJson: boolean): string {
     const lua = this.#lua;
     const start = this.#at;
-    const isTaken = this.#skip(NOT_JSON_NUMBER)
-      ? settingOf(lua, DECODE_INVALID) === 1
-      : beginsAsJson;
+    const isTaken = this.#skip(NOT_JSON_NUMBER) ? settingOf(lua, DECODE_INVALID) === 1 : beginsAsJson;
     this.#at = start;
     if (!isTaken) return beginsAsJson ? 'invalid number' : 'invalid token';
     if (!this.#skip(C_NUMBER)) return 'invalid number';

@@ -1,4 +1,5 @@
 /** `cjson.encode`. Bytes above 127 pass as they are; an empty table is an object. */
+
 import { formatG } from '../../protocol/float-text.js';
 import { BOOLEAN, LIGHT_USERDATA, NIL, NUMBER, STRING, TABLE, TYPE_NAMES } from './c-api.js';
 import {

@@ -1,4 +1,5 @@
 /** The settings of one `cjson` table. They are int32s in a userdata, which is the upvalue of its functions. */
+
 import { BOOLEAN, FIRST_UPVALUE } from './c-api.js';
 import type { Lua } from './lua.js';
 
@@ -34,10 +35,7 @@ export const SETTERS: Readonly<Record<string, readonly JsonSetting[]>> = {
   encode_keep_buffer: [KEEP_BUFFER],
 };
 
-export const INITIAL_SETTINGS = Int32Array.from(
-  Object.values(SETTERS).flat(),
-  ({ initial }) => initial,
-);
+export const INITIAL_SETTINGS = Int32Array.from(Object.values(SETTERS).flat(), ({ initial }) => initial);
 
 /** Returns the value of a setting for the running function. */
 export function settingOf(lua: Lua, { slot }: JsonSetting): number {
@@ -62,8 +60,7 @@ function argumentOf(lua: Lua, index: number, setting: JsonSetting): number {
   const { names, min = 0, max = 2 ** 31 - 1 } = setting;
   if (names === undefined) {
     const value = lua.integer(index);
-    if (value < min || value > max)
-      lua.badArgument(1, `expected integer between ${min} and ${max}`);
+    if (value < min || value > max) lua.badArgument(1, `expected integer between ${min} and ${max}`);
     return value;
   }
   if (lua.type(index) === BOOLEAN) return Number(lua.boolean(index));

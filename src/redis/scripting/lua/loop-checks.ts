@@ -5,6 +5,7 @@
  * Lua's own hook sees only Lua instructions. These checks also end a pattern match, a sort or the compiler.
  * Only instructions of WebAssembly 1.0 and sign extension are known; any other one is refused.
  */
+
 import { assert } from '../../../base/assert.js';
 
 /** The address of the counter, an int32. Emscripten leaves the first 1024 bytes of memory unused. */
@@ -138,7 +139,5 @@ function skipOperands(reader: Reader, code: number): void {
 }
 
 function leb128(value: number): Uint8Array {
-  return value < 128
-    ? Uint8Array.of(value)
-    : Uint8Array.of((value & 127) | 128, ...leb128(value >>> 7));
+  return value < 128 ? Uint8Array.of(value) : Uint8Array.of((value & 127) | 128, ...leb128(value >>> 7));
 }

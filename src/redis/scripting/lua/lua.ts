@@ -2,6 +2,7 @@
  * The stack of a Lua thread, for functions written in TypeScript. Indexes are those of Lua's C API. "Text" is a string
  * with one character for each byte (latin1), so it is binary-safe.
  */
+
 import { copyBytes } from '../../../base/bytes/bytes.js';
 import { pooledBytes } from '../../../base/bytes/pooled-bytes.js';
 import { KIB } from '../../../base/limits.js';

@@ -1,9 +1,11 @@
 /**
- * One WebAssembly instance of the interpreter, with its memory and its imports. The imports provide only longjmp, memcpy, memory
- * growth up to a limit, and the time check. Those for files and processes throw. The package's own JavaScript is not used.
+ * One WebAssembly instance of the interpreter, with its memory and its imports. The imports provide only longjmp,
+ * memcpy, memory growth up to a limit, and the time check. Those for files and processes throw. The package's own
+ * JavaScript is not used.
  *
  * Lua catches only a longjmp. Any other exception unwinds through all of Lua's frames, including pcall.
  */
+
 import { GIB, KIB, MIB } from '../../../base/limits.js';
 import type { MemorySize } from '../../../base/memory-size.js';
 import type { CApi, CFunction } from './c-api.js';

@@ -1,10 +1,13 @@
 /** `math.random` and `math.randomseed`. After a seed the numbers are those of Redis: POSIX's lrand48. */
+
 import type { Lua } from './lua.js';
 import { toInt } from './wide-integers.js';
 
 const RANGE = 2 ** 31 - 1;
 
-/** `random` gives numbers in [0, 1), for the seed of a script that sets none. Returns a function that forgets the seed. */
+/**
+ * `random` gives numbers in [0, 1), for the seed of a script that sets none. Returns a function that forgets the seed.
+ */
 export function openRandom(lua: Lua, random: () => number): () => void {
   let state: bigint | undefined;
   const draw = (): bigint => BigInt(Math.floor(random() * 2 ** 24));

@@ -2,12 +2,16 @@
  * Makes the globals and the libraries read-only, so that no script leaves anything for the next one. Scripts see empty
  * proxies whose metatables lead to the real tables. The functions that ignore metatables are wrapped.
  */
+
 import { GLOBALS, TABLE } from './c-api.js';
 import type { HostFunction, Lua } from './lua.js';
 
 const READ_ONLY = 'Attempt to modify a readonly table';
 
-/** Must be called on the main thread, after all libraries are opened. Returns the reference of the real table of globals. */
+/**
+ * Must be called on the main thread, after all libraries are opened. Returns the reference of the real table of
+ * globals.
+ */
 export function protectGlobals(lua: Lua, proxies: Proxies): number {
   lua.pushCopy(GLOBALS);
   const globals = lua.keep();
@@ -32,8 +36,7 @@ export function protectGlobals(lua: Lua, proxies: Proxies): number {
 export function refuseMissingFields(lua: Lua): void {
   lua.pushTable();
   lua.pushFunction(() => {
-    if (!lua.isString(2))
-      lua.raise('Second argument to luaProtectedTableError must be a string or number');
+    if (!lua.isString(2)) lua.raise('Second argument to luaProtectedTableError must be a string or number');
     return lua.raise(`Script attempted to access nonexistent global variable '${lua.text(2)}'`);
   });
   lua.setField('__index');

@@ -1,4 +1,5 @@
 /** Lua's own libraries, as far as Redis gives them to scripts: no files, no process, no debugger, no byte code. */
+
 import { FUNCTION, GLOBALS, TABLE } from './c-api.js';
 import { beforeZero, type HostFunction, type Lua } from './lua.js';
 import { StringBuilder } from './string-builder.js';

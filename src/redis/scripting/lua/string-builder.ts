@@ -1,4 +1,5 @@
 /** A Lua string that a library puts together. It cannot outgrow the memory of a script. */
+
 import type { Lua } from './lua.js';
 import { OutOfMemory } from './machine.js';
 

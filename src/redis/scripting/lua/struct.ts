@@ -1,4 +1,5 @@
 /** The `struct` library: binary records, with the sizes of a little-endian machine of 64 bits. */
+
 import { beforeZero, type Lua } from './lua.js';
 import { StringBuilder } from './string-builder.js';
 import { toUint64 } from './wide-integers.js';
@@ -46,8 +47,9 @@ function* fieldsOf(lua: Lua): Generator<Field> {
     const kind = option.charAt(0);
     const given = option.length > 1 ? Number(option.slice(1)) : undefined;
     if (given !== undefined && given >= 2 ** 31) lua.raise('integral size overflow');
-    if (kind === '<' || kind === '>') isBigEndian = kind === '>';
-    else if (kind === '!') {
+    if (kind === '<' || kind === '>') {
+      isBigEndian = kind === '>';
+    } else if (kind === '!') {
       alignmentMax = given ?? 8;
       const isPower = alignmentMax > 0 && (alignmentMax & (alignmentMax - 1)) === 0;
       if (!isPower) lua.raise(`alignment ${alignmentMax} is not a power of 2`);
@@ -91,7 +93,9 @@ function pack(lua: Lua): number {
       const address = lua.address(index++);
       if (lua.length < size) lua.badArgument(index, 'string too short');
       output.addSpan(address, size === 0 ? lua.length : size);
-    } else if (kind !== 'x') output.addText(encodeNumber(lua.number(index++), field));
+    } else if (kind !== 'x') {
+      output.addText(encodeNumber(lua.number(index++), field));
+    }
     if (kind === 's' || kind === 'x') output.addByte(0);
   }
   output.push();
@@ -119,16 +123,18 @@ function unpack(lua: Lua): number {
     const { kind } = field;
     offset += paddingAt(offset, field);
     let size = kind === 'c' && field.size === 0 ? popSize(lua, top) : field.size;
-    if (offset < 0 || size < 0 || offset + size > length)
-      lua.badArgument(2, 'data string too short');
+    if (offset < 0 || size < 0 || offset + size > length) lua.badArgument(2, 'data string too short');
     if (!lua.hasRoom(2)) lua.raise('stack overflow (too many results)');
     const at = start + offset;
     if (kind === 's') {
       size = lua.heap.indexOf(0, at) - at + 1;
       if (offset + size > length) lua.raise('unfinished string in data');
       lua.pushSpan(at, size - 1);
-    } else if (kind === 'c') lua.pushSpan(at, size);
-    else if (kind !== 'x') lua.pushNumber(decodeNumber(lua.heap, at, field));
+    } else if (kind === 'c') {
+      lua.pushSpan(at, size);
+    } else if (kind !== 'x') {
+      lua.pushNumber(decodeNumber(lua.heap, at, field));
+    }
     offset += size;
   }
   lua.pushNumber(offset + 1);

@@ -1,4 +1,5 @@
 /** What encoders need to know to write a table as an array or as a map. */
+
 import { NUMBER } from './c-api.js';
 import type { Lua } from './lua.js';
 

@@ -1,7 +1,9 @@
 /**
- * A C `long` and Lua's integer type have 32 bits in WebAssembly and 64 bits in Redis. These wrappers give the results of Redis where
- * Lua's libraries use one: `string.format('%d', milliseconds)`, `tonumber(text, 16)`, and all integer arguments.
+ * A C `long` and Lua's integer type have 32 bits in WebAssembly and 64 bits in Redis. These wrappers give the results
+ * of Redis where Lua's libraries use one: `string.format('%d', milliseconds)`, `tonumber(text, 16)`, and all integer
+ * arguments.
  */
+
 import { NUMBER, STRING } from './c-api.js';
 import type { HostFunction, Lua } from './lua.js';
 
@@ -115,12 +117,7 @@ function format(lua: Lua, original: HostFunction): number {
   return original();
 }
 
-function integerText(
-  value: number,
-  kind: string,
-  flags: string,
-  precision: number,
-): [prefix: string, digits: string] {
+function integerText(value: number, kind: string, flags: string, precision: number): [prefix: string, digits: string] {
   const isSigned = kind === 'd' || kind === 'i';
   const integer = isSigned ? toInt64(value) : toUint64(value);
   const bare = integer === 0n ? '' : (integer < 0n ? -integer : integer).toString(RADIX[kind]);

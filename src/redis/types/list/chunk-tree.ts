@@ -1,14 +1,16 @@
 /**
- * A counted B-tree that holds the middle of a long list and finds items by position. Both ends of the list are stored with its
- * key (list.ts). See docs/internals/formats/redis-list.md.
+ * A counted B-tree that holds the middle of a long list and finds items by position. Both ends of the list are stored
+ * with its key (list.ts). See docs/internals/formats/redis-list.md.
  *
- * Each node is one row of the list's collection, that is, one key-value pair, addressed by a tag and a row number. A leaf is a
- * *chunk* and holds one run (consecutive encoded items, run.ts). An inner node is a *page* and holds two varints for each child:
+ * Each node is one row of the list's collection, that is, one key-value pair, addressed by a tag and a row number. A
+ * leaf is a *chunk* and holds one run (consecutive encoded items, run.ts). An inner node is a *page* and holds two
+ * varints for each child:
  * its row number and the number of items under it.
  *
- * All chunks have the same depth. A node is split when it is full and deleted when it is empty. Neighbours are not merged, so a
- * change writes one path.
+ * All chunks have the same depth. A node is split when it is full and deleted when it is empty. Neighbours are not
+ * merged, so a change writes one path.
  */
+
 import { putVarint, varintLength, VarintReader } from '../../../base/bytes/codec.js';
 import { pooledBytes } from '../../../base/bytes/pooled-bytes.js';
 import type { ListRows } from './element-rows.js';
@@ -35,8 +37,8 @@ export class ChunkTree {
   readonly #rows: ListRows;
 
   /**
-   * `height` is the number of page levels; with 0 the root is a chunk. A tree without items has no root. Edits update `count`,
-   * `root` and `height`, and the caller must store them in the list's body.
+   * `height` is the number of page levels; with 0 the root is a chunk. A tree without items has no root. Edits update
+   * `count`, `root` and `height`, and the caller must store them in the list's body.
    */
   constructor(
     rows: ListRows,
@@ -48,8 +50,8 @@ export class ChunkTree {
   }
 
   /**
-   * Reads the items [from, to); either bound may be out of range. It prefetches each level, so on a cluster the rows of a level
-   * are fetched together instead of with one request each.
+   * Reads the items [from, to); either bound may be out of range. It prefetches each level, so on a cluster the rows of
+   * a level are fetched together instead of with one request each.
    */
   read(from: number, to: number): Run[] {
     if (!this.#overlaps(from, to)) return [];
@@ -67,9 +69,7 @@ export class ChunkTree {
           else children.push({ number, count });
         }
       }
-      this.#rows.collection.prefetch(level > 1 ? PAGE : CHUNK, () =>
-        children.map(({ number }) => number),
-      );
+      this.#rows.collection.prefetch(level > 1 ? PAGE : CHUNK, () => children.map(({ number }) => number));
       nodes = children;
     }
     return nodes.map((chunk) => {
@@ -123,8 +123,7 @@ export class ChunkTree {
         else for (const edited of visit(child, level - 1, at)) after.push(edited);
         at += child.count;
       }
-      const isSame =
-        after.length === before.length && after.every((child, i) => child === before[i]);
+      const isSame = after.length === before.length && after.every((child, i) => child === before[i]);
       if (isSame) return [node];
       if (level < this.height || after.length > 1) return this.#writePages(after, node);
       // A root with one child is not needed.
@@ -170,15 +169,14 @@ export class ChunkTree {
   #writePages(children: readonly Node[], old?: Node): Node[] {
     const each = Math.ceil(children.length / Math.ceil(children.length / PAGE_CHILDREN_MAX));
     const contents: Content[] = [];
-    for (let i = 0; i < children.length; i += each)
-      contents.push(encodePage(children.slice(i, i + each)));
+    for (let i = 0; i < children.length; i += each) contents.push(encodePage(children.slice(i, i + each)));
     return this.#write(PAGE, contents, old);
   }
 
   /**
-   * Writes one node for each of `contents`. The first reuses the row of `old`, which is deleted if there are no contents. If the
-   * first node has as many items as `old`, the object `old` itself is returned for it, so that `#edit` can leave the parent as it
-   * is.
+   * Writes one node for each of `contents`. The first reuses the row of `old`, which is deleted if there are no
+   * contents. If the first node has as many items as `old`, the object `old` itself is returned for it, so that `#edit`
+   * can leave the parent as it is.
    */
   #write(tag: number, contents: readonly Content[], old: Node | undefined): Node[] {
     const { collection } = this.#rows;
@@ -206,7 +204,6 @@ function encodePage(children: readonly Node[]): Content {
   }
   const bytes = pooledBytes(size);
   let at = 0;
-  for (const child of children)
-    at = putVarint(bytes, putVarint(bytes, at, child.number), child.count);
+  for (const child of children) at = putVarint(bytes, putVarint(bytes, at, child.number), child.count);
   return { bytes, count };
 }

@@ -5,14 +5,9 @@
  *
  * So a search reads only the rows that are likely to match.
  */
+
 import { compareArrays, equalBytes } from '../../../base/bytes/bytes.js';
-import {
-  putVarint,
-  readU32,
-  varintLength,
-  VarintReader,
-  writeU32,
-} from '../../../base/bytes/codec.js';
+import { putVarint, readU32, varintLength, VarintReader, writeU32 } from '../../../base/bytes/codec.js';
 import { crc32 } from '../../../base/bytes/crc32.js';
 import { pooledBytes, pooledPart } from '../../../base/bytes/pooled-bytes.js';
 import type { Collection } from '../../keyspace/collection.js';
@@ -31,7 +26,10 @@ export interface ListRows {
   nextNumber: number;
 }
 
-/** Returns a run of `before`, the elements and `after`. Long elements get rows, unless all new items fit into `room` bytes. */
+/**
+ * Returns a run of `before`, the elements and `after`. Long elements get rows, unless all new items fit into `room`
+ * bytes.
+ */
 export function storeElements(
   rows: ListRows,
   before: Run,
@@ -166,9 +164,7 @@ export class ElementSearch {
   matches(runs: readonly Run[], isBackward: boolean, limit: number): number[] {
     const candidates = this.#candidates(runs);
     if (isBackward) candidates.reverse();
-    this.#collection.prefetch(ELEMENT, () =>
-      candidates.slice(0, limit).flatMap(({ number }) => number ?? []),
-    );
+    this.#collection.prefetch(ELEMENT, () => candidates.slice(0, limit).flatMap(({ number }) => number ?? []));
     const found: number[] = [];
     for (const { index, number } of candidates) {
       if (found.length === limit) break;

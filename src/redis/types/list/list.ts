@@ -7,12 +7,14 @@
  *
  * Positions count from 0 at the left. Call `save` after changes.
  */
+
 import { copyBytes } from '../../../base/bytes/bytes.js';
 import { putVarint, varintLength, VarintReader } from '../../../base/bytes/codec.js';
 import { MIB } from '../../../base/limits.js';
 import type { Collection } from '../../keyspace/collection.js';
 import type { BulkArray } from '../../protocol/reply.js';
 import { portionsOf } from '../portions.js';
+import { sampledSize } from '../sampled-size.js';
 import { CHUNK_BYTES_MAX, ChunkTree, type RunEdit } from './chunk-tree.js';
 import {
   deleteElements,
@@ -25,16 +27,21 @@ import {
   storedRows,
   storeElements,
 } from './element-rows.js';
-import { sampledSize } from '../sampled-size.js';
 import { EMPTY_RUN, joinRuns, Run } from './run.js';
 
 export type Side = 'left' | 'right';
 
 /** A list without a middle keeps its items in the body up to this total size. */
 export const PACKED_BYTES_MAX = 880;
-/** The size limit of an end. It exceeds a chunk, so that alternating pushes and pops do not move one chunk back and forth. */
+/**
+ * The size limit of an end. It exceeds a chunk, so that alternating pushes and pops do not move one chunk back and
+ * forth.
+ */
 export const END_BYTES_MAX = CHUNK_BYTES_MAX + 64;
-/** A trim that removes at least this many elements, and far more than it keeps, copies the kept ones and drops all rows at once. */
+/**
+ * A trim that removes at least this many elements, and far more than it keeps, copies the kept ones and drops all rows
+ * at once.
+ */
 const REBUILD_REMOVED_MIN = 1024;
 const REBUILD_BYTES_MAX = 8 * MIB;
 const SAMPLE_COUNT = 64;
@@ -146,8 +153,7 @@ export class List {
   /** Keeps the elements [from, to). Requires 0 <= from <= to <= length. */
   trim(from: number, to: number): void {
     const atRight = this.length - to;
-    const isMostRemoved =
-      from === to || from + atRight >= Math.max(REBUILD_REMOVED_MIN, 2 * (to - from));
+    const isMostRemoved = from === to || from + atRight >= Math.max(REBUILD_REMOVED_MIN, 2 * (to - from));
     if (isMostRemoved && this.#maybeRebuild(from, to)) return;
     const { collection } = this.#rows;
     const deletes = this.rowsToWrite(0, from) + this.rowsToWrite(to, this.length);
@@ -225,7 +231,9 @@ export class List {
     const right = this.#right;
     if (left.bytes === right.bytes && left.end === right.start) {
       copyBytes(left.bytes, left.start, target, at, right.end - left.start);
-    } else right.copyTo(target, left.copyTo(target, at));
+    } else {
+      right.copyTo(target, left.copyTo(target, at));
+    }
   }
 
   /** The bytes that the body of a packed list can still take. Negative if the list is not packed. */
@@ -251,9 +259,7 @@ export class List {
     const middleAt = this.#left.count;
     const rightAt = middleAt + this.#middle.count;
     if (from < middleAt) this.#left = edit(this.#left, 0);
-    this.#middle.rewrite(from - middleAt, to - middleAt, (run, start) =>
-      edit(run, middleAt + start),
-    );
+    this.#middle.rewrite(from - middleAt, to - middleAt, (run, start) => edit(run, middleAt + start));
     if (to > rightAt) this.#right = edit(this.#right, rightAt);
   }
 

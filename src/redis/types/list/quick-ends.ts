@@ -1,7 +1,9 @@
 /**
- * Pushes or pops one short element by an edit of the head, without decoding the list. This is the usual case of a queue.
- * Each function returns undefined, and changes nothing, when the work needs a List. The result is the same as with a List.
+ * Pushes or pops one short element by an edit of the head, without decoding the list. This is the usual case of a
+ * queue. Each function returns undefined, and changes nothing, when the work needs a List. The result is the same as
+ * with a List.
  */
+
 import { putVarint, varintLength } from '../../../base/bytes/codec.js';
 import { pooledCopy, pooledShifted } from '../../../base/bytes/pooled-bytes.js';
 import type { Collection } from '../../keyspace/collection.js';
@@ -23,11 +25,7 @@ interface Ends {
 }
 
 /** Returns the new length. */
-export function quickPush(
-  collection: Collection,
-  side: Side,
-  element: Uint8Array,
-): number | undefined {
+export function quickPush(collection: Collection, side: Side, element: Uint8Array): number | undefined {
   const { head } = collection;
   if (head === undefined || element.length > SHORT_BYTES_MAX) return undefined;
   const ends = endsOf(head);
@@ -91,8 +89,7 @@ function resized(head: Uint8Array, ends: Ends, side: Side, added: number): Uint8
   const leftCount = ends.leftCount + Math.sign(addedLeft);
   const rightCount = ends.rightCount + Math.sign(added - addedLeft);
   const leftSize = ends.rightAt - ends.leftAt + addedLeft;
-  const leftAt =
-    ends.leftCountAt + varintLength(leftCount) + varintLength(rightCount) + varintLength(leftSize);
+  const leftAt = ends.leftCountAt + varintLength(leftCount) + varintLength(rightCount) + varintLength(leftSize);
   const changed = pooledShifted(
     head,
     ends.leftAt - Math.min(addedLeft, 0),

@@ -1,9 +1,11 @@
 /**
- * A run: neighbouring items of a list, in one piece of memory. Runs never change. See docs/internals/formats/redis-list.md.
+ * A run: neighbouring items of a list, in one piece of memory. Runs never change. See
+ * docs/internals/formats/redis-list.md.
  *
  *   item       varint (2 * payload length + is reference), of 1 or 2 bytes | payload
  *   payload    the element, or a reference to its row (element-rows.ts)
  */
+
 import { copyBytes } from '../../../base/bytes/bytes.js';
 import { putVarint, varintLength } from '../../../base/bytes/codec.js';
 import { pooledBytes } from '../../../base/bytes/pooled-bytes.js';
@@ -14,12 +16,7 @@ export function itemBytes(payloadLength: number): number {
 }
 
 /** Returns the offset after the item. Requires a payload below 8 KiB. */
-export function putItem(
-  bytes: Uint8Array,
-  at: number,
-  payload: Uint8Array,
-  isReference: boolean,
-): number {
+export function putItem(bytes: Uint8Array, at: number, payload: Uint8Array, isReference: boolean): number {
   const start = putVarint(bytes, at, 2 * payload.length + (isReference ? 1 : 0));
   copyBytes(payload, 0, bytes, start, payload.length);
   return start + payload.length;
@@ -67,12 +64,7 @@ export class Run {
     if (count <= 0) return EMPTY_RUN;
     if (count === this.count) return this;
     const start = this.#skip(this.start, first);
-    return new Run(
-      this.bytes,
-      start,
-      to >= this.count ? this.end : this.#skip(start, count),
-      count,
-    );
+    return new Run(this.bytes, start, to >= this.count ? this.end : this.#skip(start, count), count);
   }
 
   /** How many of the first items it takes to reach `size` bytes; all when the run is shorter. */

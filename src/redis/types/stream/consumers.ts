@@ -1,8 +1,10 @@
 /**
  * The consumers of one group. A tree maps their names to numbers. Under its number a consumer has a row with its name,
- * and a record: time last seen | root of the tree of its pending ids. If the consumer last got an entry at another time, a third
- * row has that time plus 1, or 0 for never. A busy consumer thus needs no third row, and a store of an old format never gets one.
+ * and a record: time last seen | root of the tree of its pending ids. If the consumer last got an entry at another
+ * time, a third row has that time plus 1, or 0 for never. A busy consumer thus needs no third row, and a store of an
+ * old format never gets one.
  */
+
 import { compareArrays, EMPTY_BYTES } from '../../../base/bytes/bytes.js';
 import { Tree } from '../tree/tree.js';
 import { encodeRecord, numberIn, RecordReader } from './record.js';
@@ -82,9 +84,7 @@ export class Consumers {
     const { collection } = this.#rows;
     const distinct = [...new Set(numbers)];
     collection.prefetch(CONSUMER_NAME, () => distinct);
-    const names = new Map(
-      distinct.map((number) => [number, collection.require(CONSUMER_NAME, number)]),
-    );
+    const names = new Map(distinct.map((number) => [number, collection.require(CONSUMER_NAME, number)]));
     return numbers.map((number) => names.get(number) as Uint8Array);
   }
 
@@ -105,8 +105,7 @@ export class Consumers {
     this.#names.tree.delete(name);
     this.#rows.collection.delete(CONSUMER, number);
     this.#rows.collection.delete(CONSUMER_NAME, number);
-    if (this.#opened.get(number)?.storedActiveAt !== undefined)
-      this.#rows.collection.delete(CONSUMER_ACTIVITY, number);
+    if (this.#opened.get(number)?.storedActiveAt !== undefined) this.#rows.collection.delete(CONSUMER_ACTIVITY, number);
     this.#opened.delete(number);
   }
 

@@ -1,4 +1,5 @@
 /** The row of an entry: its names and values in turn, each as length varint | bytes. */
+
 import { bufferOver, copyBytes } from '../../../base/bytes/bytes.js';
 import { putVarint, varintLength } from '../../../base/bytes/codec.js';
 import { pooledBytes } from '../../../base/bytes/pooled-bytes.js';

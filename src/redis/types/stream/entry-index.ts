@@ -2,6 +2,7 @@
  * The ids of the entries of a stream in their order, by key or by rank. The newest ids are in one page in the body and
  * move to the tree together. So most appends, and readers that keep up, touch no page of the tree.
  */
+
 import type { TreeEntry } from '../tree/tree-rows.js';
 import { Tree } from '../tree/tree.js';
 import { ENTRIES_ROOT, StoredTree, type StreamRows } from './stream-rows.js';

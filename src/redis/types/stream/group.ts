@@ -6,6 +6,7 @@
  *
  * Each pending id is also in the tree of exactly that consumer.
  */
+
 import { compareArrays } from '../../../base/bytes/bytes.js';
 import { Tree } from '../tree/tree.js';
 import { type Consumer, Consumers } from './consumers.js';
@@ -69,8 +70,7 @@ export class Group {
     this.consumers.save();
     const fields = [this.number, this.lastId, (this.entriesRead ?? -1n) + 1n, this.consumers.size];
     const record = encodeRecord(fields, this.#pending.root);
-    if (compareArrays(record, this.#stored) !== 0)
-      this.#rows.collection.put(GROUP, this.name, record);
+    if (compareArrays(record, this.#stored) !== 0) this.#rows.collection.put(GROUP, this.name, record);
     this.#stored = record;
   }
 
@@ -89,23 +89,15 @@ export class Group {
   }
 
   /** Up to `count` pending entries with ids in [first, last]: of one consumer, or of all. */
-  pendingRange(
-    first: StreamId,
-    last: StreamId,
-    count: number,
-    consumer?: Consumer,
-  ): PendingEntry[] {
+  pendingRange(first: StreamId, last: StreamId, count: number, consumer?: Consumer): PendingEntry[] {
     if (first > last) return [];
     const tree = consumer?.pendingIds ?? this.#pending;
     const from = first === 0n ? 0 : tree.rank(keyOfId(first));
     const to = last === ID_MAX ? tree.size : tree.rankAfter(keyOfId(last));
     const found = tree.slice(from, Math.min(to, from + count));
-    if (consumer === undefined)
-      return found.map(({ key, value }) => decodePending(idOfKey(key), value));
+    if (consumer === undefined) return found.map(({ key, value }) => decodePending(idOfKey(key), value));
     this.#pending.prefetchKeys(() => found.map(({ key }) => key));
-    return found.map(({ key }) =>
-      decodePending(idOfKey(key), this.#pending.get(key) as Uint8Array),
-    );
+    return found.map(({ key }) => decodePending(idOfKey(key), this.#pending.get(key) as Uint8Array));
   }
 
   /** Announces that these ids will be acknowledged next, or assigned to `receiver`. See Collection.prefetch. */
@@ -122,8 +114,7 @@ export class Group {
       byOwner.set(numberIn(value), owned);
     }
     this.consumers.prefetch(() => byOwner.keys());
-    for (const [owner, owned] of byOwner)
-      this.consumers.byNumber(owner).pendingIds.prefetchKeys(() => owned, true);
+    for (const [owner, owned] of byOwner) this.consumers.byNumber(owner).pendingIds.prefetchKeys(() => owned, true);
     receiver?.pendingIds.prefetchKeys(() => keys);
   }
 
@@ -168,13 +159,11 @@ export class Group {
     const consumers = new Map(
       this.consumers
         .all()
-        .map(([name, { number, seenAt, activeAt }]) => [
-          number,
-          { name, seenAt, activeAt, pending: [] as Delivery[] },
-        ]),
+        .map(([name, { number, seenAt, activeAt }]) => [number, { name, seenAt, activeAt, pending: [] as Delivery[] }]),
     );
-    for (const { owner, ...delivery } of this.pendingRange(0n, ID_MAX, Infinity))
+    for (const { owner, ...delivery } of this.pendingRange(0n, ID_MAX, Infinity)) {
       consumers.get(owner)?.pending.push(delivery);
+    }
     const { name, lastId, entriesRead } = this;
     return { name, lastId, entriesRead, consumers: [...consumers.values()] };
   }

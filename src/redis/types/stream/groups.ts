@@ -1,4 +1,5 @@
 /** The consumer groups of a stream. A group is found by the name of its row; a tree of the names lists them. */
+
 import { Group, type GroupData } from './group.js';
 import { encodeRecord } from './record.js';
 import type { StreamId } from './stream-id.js';

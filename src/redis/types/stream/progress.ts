@@ -1,7 +1,8 @@
 /**
- * How far a group has read: its "entries-read" and "lag". They are unknown in the cases in which Redis 7.4 does not know
- * them, mostly when XDEL has left a gap ahead of the group.
+ * How far a group has read: its "entries-read" and "lag". They are unknown in the cases in which Redis 7.4 does not
+ * know them, mostly when XDEL has left a gap ahead of the group.
  */
+
 import type { Group } from './group.js';
 import type { StreamId } from './stream-id.js';
 import type { Stream } from './stream.js';
@@ -19,10 +20,7 @@ export function lagOf(stream: Stream, { entriesRead, lastId }: Group): bigint | 
   const { length, firstId, maxDeletedId } = stream;
   if (stream.entriesAdded === 0n || length === 0) return 0n;
   if (lastId < firstId && maxDeletedId < firstId) return BigInt(length);
-  const read =
-    entriesRead !== undefined && !hasGapFrom(stream, lastId)
-      ? entriesRead
-      : addedUpTo(stream, lastId);
+  const read = entriesRead !== undefined && !hasGapFrom(stream, lastId) ? entriesRead : addedUpTo(stream, lastId);
   return read === undefined ? undefined : stream.entriesAdded - read;
 }
 

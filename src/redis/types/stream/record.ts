@@ -5,6 +5,7 @@
  *   bigint   "wide": the high and the low 64 bits, each as byte count u8 | big-endian bytes. Wides sort as bytes.
  *   bytes    as they are; the last field only
  */
+
 import { assert } from '../../../base/assert.js';
 import { ByteReader } from '../../../base/bytes/byte-reader.js';
 import { bufferOver, copyBytes } from '../../../base/bytes/bytes.js';
@@ -17,7 +18,9 @@ const FIELD_BYTES_MAX = 18;
 /** A half of more than this many bytes is written with 8. */
 const SHORT_BYTES = 6;
 const HALF_BYTES = 8;
-/** Holds a wide while it is converted. Conversions between bigint and number are slow, and these accessors need none. */
+/**
+ * Holds a wide while it is converted. Conversions between bigint and number are slow, and these accessors need none.
+ */
 const WIDE = new DataView(new ArrayBuffer(2 * HALF_BYTES));
 const WIDE_BYTES = new Uint8Array(WIDE.buffer);
 /** Holds the fields of a record until their length is known. No record has as many as 32. */
@@ -26,8 +29,9 @@ const FIELDS = new Uint8Array(new ArrayBuffer(32 * FIELD_BYTES_MAX));
 export function encodeRecord(fields: readonly (number | bigint)[], rest?: Uint8Array): Uint8Array {
   let at = 0;
   for (const field of fields) {
-    if (typeof field === 'number') at = putVarint(FIELDS, at, field);
-    else {
+    if (typeof field === 'number') {
+      at = putVarint(FIELDS, at, field);
+    } else {
       WIDE.setBigUint64(0, field >> 64n);
       WIDE.setBigUint64(HALF_BYTES, field);
       at = putHalf(putHalf(at, 0), HALF_BYTES);
@@ -72,8 +76,7 @@ export class RecordReader extends ByteReader {
     const count = this.u8();
     if (count === 0) return false;
     requireIntact(count <= HALF_BYTES);
-    for (let i = 0; i < HALF_BYTES; i++)
-      WIDE_BYTES[start + i] = i < HALF_BYTES - count ? 0 : this.u8();
+    for (let i = 0; i < HALF_BYTES; i++) WIDE_BYTES[start + i] = i < HALF_BYTES - count ? 0 : this.u8();
     return true;
   }
 }

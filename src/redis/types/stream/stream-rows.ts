@@ -1,4 +1,5 @@
 /** The kinds of rows of a stream, and trees whose root has a row. See docs/internals/formats/redis-stream.md. */
+
 import type { Collection } from '../../keyspace/collection.js';
 import type { TreeRows } from '../tree/tree-rows.js';
 import { Tree } from '../tree/tree.js';
@@ -42,10 +43,7 @@ export class StoredTree {
   get tree(): Tree {
     if (this.#tree === undefined) {
       const { collection, trees } = this.#rows;
-      this.#tree = new Tree(
-        trees,
-        this.#storedSize === 0 ? undefined : collection.require(this.#tag, this.#number),
-      );
+      this.#tree = new Tree(trees, this.#storedSize === 0 ? undefined : collection.require(this.#tag, this.#number));
       this.#storedRoot = this.#tree.root;
     }
     return this.#tree;

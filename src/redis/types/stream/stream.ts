@@ -5,6 +5,7 @@
  * Redis packs entries into nodes, and a trim with `~` removes whole nodes only. Here a node is just a number that
  * neighbouring entries share, so that such trims come in the same steps.
  */
+
 import { assert } from '../../../base/assert.js';
 import { KIB, MIB } from '../../../base/limits.js';
 import type { Collection } from '../../keyspace/collection.js';
@@ -19,7 +20,10 @@ import type { StreamId } from './stream-id.js';
 import { ENTRY, type StreamRows } from './stream-rows.js';
 
 const NODE_BYTES_MAX = 4 * KIB;
-/** A trim that removes at least this many entries, and far more than it keeps, copies the kept ones and drops all rows at once. */
+/**
+ * A trim that removes at least this many entries, and far more than it keeps, copies the kept ones and drops all rows
+ * at once.
+ */
 const REBUILD_REMOVED_MIN = 1024;
 const REBUILD_BYTES_MAX = 8 * MIB;
 /** An estimated upper bound for the rows per entry: its own row plus its share of the index pages. */
@@ -115,8 +119,7 @@ export class Stream {
   }
 
   *[Symbol.iterator](): Generator<StreamEntry> {
-    for (const [{ key }, row] of this.#storedEntries(0))
-      yield { id: idOfKey(key), fields: decodeFields(row) };
+    for (const [{ key }, row] of this.#storedEntries(0)) yield { id: idOfKey(key), fields: decodeFields(row) };
   }
 
   /** Those of the ids that have an entry. Reads no entry. */
@@ -132,11 +135,7 @@ export class Stream {
   }
 
   /** Appends an entry, whose id must be above `lastId`. With `nodeEntriesMax` 0, nodes are limited by size only. */
-  add(
-    id: StreamId,
-    fields: readonly Uint8Array[],
-    nodeEntriesMax = DEFAULT_SETTINGS.streamNodeEntries,
-  ): void {
+  add(id: StreamId, fields: readonly Uint8Array[], nodeEntriesMax = DEFAULT_SETTINGS.streamNodeEntries): void {
     assert(id > this.lastId, 'stream: ids must ascend');
     const row = encodeFields(fields);
     const isFull = nodeEntriesMax > 0 && this.#nodeEntries >= nodeEntriesMax;
@@ -209,7 +208,10 @@ export class Stream {
     this.#noteFirst();
   }
 
-  /** Rebuilds the stream from the entries at `rank` and later. Returns false, and changes nothing, if too much would be copied. */
+  /**
+   * Rebuilds the stream from the entries at `rank` and later. Returns false, and changes nothing, if too much would be
+   * copied.
+   */
   #maybeRebuildFrom(rank: number): boolean {
     const { collection } = this.#rows;
     // If the deletes do not fit into one write, copying the kept entries is the only option.

@@ -1,6 +1,6 @@
 /**
- * The expiry times of the fields of one hash, valid for one command. One counted tree has two keys for each expiring field, so a
- * time is found by the field's name, and the expired fields are counted and listed by rank. See
+ * The expiry times of the fields of one hash, valid for one command. One counted tree has two keys for each expiring
+ * field, so a time is found by the field's name, and the expired fields are counted and listed by rank. See
  * docs/internals/formats/redis-hash-set.md.
  *
  *   in the body   earliest time varint | next tree row varint | root
@@ -9,12 +9,13 @@
  *
  * A time is the first wall millisecond in which the field is gone, as for keys.
  */
+
 import { putVarint, varintLength } from '../../../base/bytes/codec.js';
 import { NO_EXPIRY } from '../../backend.js';
 import type { Collection } from '../../keyspace/collection.js';
 import { requireIntact } from '../../keyspace/intact.js';
-import { Tree } from '../tree/tree.js';
 import { TreeRows } from '../tree/tree-rows.js';
+import { Tree } from '../tree/tree.js';
 import { NO_VALUE } from './members.js';
 import { varintAt, varintEnd } from './varint-at.js';
 
@@ -48,8 +49,7 @@ export class FieldExpiries {
     requireIntact(rootAt < stored.length);
     this.#pages.next = varintAt(stored, nextAt);
     this.#tree = new Tree(this.#pages, stored.subarray(rootAt));
-    if (varintAt(stored, 0) <= this.#nowMs)
-      this.dueCount = this.#tree.rank(timeKey(this.#nowMs + 1, NO_VALUE));
+    if (varintAt(stored, 0) <= this.#nowMs) this.dueCount = this.#tree.rank(timeKey(this.#nowMs + 1, NO_VALUE));
   }
 
   /** The time of the field that expires first, or NO_EXPIRY if no field expires. */

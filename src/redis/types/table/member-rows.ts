@@ -10,6 +10,7 @@
  *
  * The owner keeps `size` in the body of the collection, and saves it. It keeps `bytes` and `added` if it needs them.
  */
+
 import { copyBytes, equalBytes } from '../../../base/bytes/bytes.js';
 import { putVarint, varintLength } from '../../../base/bytes/codec.js';
 import { pooledBytes, pooledPart } from '../../../base/bytes/pooled-bytes.js';
@@ -40,7 +41,10 @@ export class MemberRows implements Members {
   /** How many members were ever added: the age of the next one. */
   added: number;
   readonly #rows: Collection;
-  /** The name that `get` has read last, and its member row. A `set` that follows needs no second lookup. Any write resets it. */
+  /**
+   * The name that `get` has read last, and its member row. A `set` that follows needs no second lookup. Any write
+   * resets it.
+   */
   #seenName: Uint8Array | undefined = undefined;
   #seenRow: Uint8Array | undefined = undefined;
 
@@ -150,8 +154,7 @@ export class MemberRows implements Members {
 
   /** Call this before `delete` of these names. */
   prefetchDeletes(names: readonly Uint8Array[]): void {
-    const moving = (): Iterable<number> =>
-      slotRange(Math.max(0, this.size - names.length), this.size);
+    const moving = (): Iterable<number> => slotRange(Math.max(0, this.size - names.length), this.size);
     this.#rows.prefetch(SLOT, moving);
     this.#rows.prefetch(MEMBER, () => this.#refsAt(moving()).concat(names.map(refOf)));
   }

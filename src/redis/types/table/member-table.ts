@@ -8,6 +8,7 @@
  *
  * Call `save` after changes.
  */
+
 import { NO_EXPIRY, type View } from '../../backend.js';
 import { parseInteger } from '../../commands/data-arguments.js';
 import type { Collection } from '../../keyspace/collection.js';
@@ -18,15 +19,7 @@ import { FieldExpiries } from './field-expiries.js';
 import { MemberRows, ROWS_PER_MEMBER } from './member-rows.js';
 import { NO_VALUE, slotRange } from './members.js';
 import { PackedMembers } from './packed-members.js';
-import {
-  COMPACT,
-  decodeRows,
-  earliestExpiryOf,
-  encodeRows,
-  expiriesIn,
-  HAS_EXPIRIES,
-  HAS_ROWS,
-} from './table-body.js';
+import { COMPACT, decodeRows, earliestExpiryOf, encodeRows, expiriesIn, HAS_EXPIRIES, HAS_ROWS } from './table-body.js';
 
 /** The defaults of Redis for hash-max-listpack-entries and set-max-intset-entries, and for hash-max-listpack-value. */
 export const COMPACT_MEMBERS_MAX = 512;
@@ -59,8 +52,7 @@ export class MemberTable {
     this.isCompact = (flags & COMPACT) !== 0;
     this.#collection = collection;
     this.#members = flags & HAS_ROWS ? decodeRows(collection, body) : new PackedMembers(body);
-    this.#expiries =
-      flags & HAS_EXPIRIES ? new FieldExpiries(collection, expiriesIn(body)) : undefined;
+    this.#expiries = flags & HAS_EXPIRIES ? new FieldExpiries(collection, expiriesIn(body)) : undefined;
   }
 
   /** A key that does not exist gives an empty table. @throws WRONG_TYPE */
@@ -123,7 +115,10 @@ export class MemberTable {
     return this.#expiries?.get(name) ?? NO_EXPIRY;
   }
 
-  /** Sets the expiry of an existing field to a time in the future, or removes it with NO_EXPIRY. See `requireFieldExpiry`. */
+  /**
+   * Sets the expiry of an existing field to a time in the future, or removes it with NO_EXPIRY. See
+   * `requireFieldExpiry`.
+   */
   setExpiry(name: Uint8Array, expiresAt: number): void {
     if (expiresAt !== NO_EXPIRY) {
       this.#moveToRows();
@@ -143,7 +138,9 @@ export class MemberTable {
     this.#expiries?.prefetchChanges(names());
   }
 
-  /** Checks the write limit before at least `members` members are added or deleted. @throws as Collection.expectWrites */
+  /**
+   * Checks the write limit before at least `members` members are added or deleted. @throws as Collection.expectWrites
+   */
   expectChanges(members: number): void {
     this.#collection.expectWrites(ROWS_PER_MEMBER * members);
   }
@@ -160,8 +157,7 @@ export class MemberTable {
   /** Like `set`, but an existing member is left unchanged and nothing is written. */
   add(name: Uint8Array, value: Uint8Array = NO_VALUE): boolean {
     const { rows } = this;
-    if (rows === undefined || this.expiredCount > 0)
-      return !this.has(name) && this.set(name, value);
+    if (rows === undefined || this.expiredCount > 0) return !this.has(name) && this.set(name, value);
     if (!rows.add(name, value)) return false;
     this.isCompact &&= this.#staysCompact(name, value);
     return true;
@@ -221,9 +217,7 @@ export class MemberTable {
   /** Returns the members in the slots [start, end), for a scan. */
   namesInSlots(start: number, end: number): Uint8Array[] {
     this.rows?.prefetchSlots(() => slotRange(start, end));
-    return this.#withoutExpired(
-      Array.from(slotRange(start, end), (slot) => this.#members.nameAt(slot)),
-    );
+    return this.#withoutExpired(Array.from(slotRange(start, end), (slot) => this.#members.nameAt(slot)));
   }
 
   /** Requires names of members. `names` may be called more than once. */
@@ -245,8 +239,7 @@ export class MemberTable {
       collection.moveFieldDue(before, isEmpty ? NO_EXPIRY : expiries.earliest);
     }
     if (isEmpty) collection.remove();
-    else if (members instanceof PackedMembers)
-      collection.save(members.encode(flags), members.bytes);
+    else if (members instanceof PackedMembers) collection.save(members.encode(flags), members.bytes);
     else collection.save(encodeRows(flags, members, expiries?.encode() ?? NO_VALUE));
   }
 
@@ -267,11 +260,13 @@ export class MemberTable {
     return names.filter((name) => !this.#isExpired(name));
   }
 
-  /** Maps each slot below `size` that holds an expired field to a higher slot with a live one. Undefined if no field has expired. */
+  /**
+   * Maps each slot below `size` that holds an expired field to a higher slot with a live one. Undefined if no field has
+   * expired.
+   */
   #substitutes(): Map<number, number> | undefined {
     const { rows, size } = this;
-    if (this.#expiries === undefined || rows === undefined || this.expiredCount === 0)
-      return undefined;
+    if (this.#expiries === undefined || rows === undefined || this.expiredCount === 0) return undefined;
     const names = this.#expiries.dueNames();
     rows.prefetch(() => names);
     const expired = new Set(names.map((name) => rows.slotOf(name)));
@@ -322,9 +317,7 @@ export function inIntsetOrder(names: Uint8Array[]): Uint8Array[] {
 
 /** True for a small set of short strings, which Redis holds as a listpack. */
 function fitsListpack(table: MemberTable): boolean {
-  return (
-    table.isSmallSet && Array.from(table.names()).every(({ length }) => length <= COMPACT_BYTES_MAX)
-  );
+  return table.isSmallSet && Array.from(table.names()).every(({ length }) => length <= COMPACT_BYTES_MAX);
 }
 
 export const TABLE_KIND: CollectionKind = {

@@ -13,7 +13,9 @@ export interface Members {
   valueLength(name: Uint8Array): number | undefined;
   /** Sets a member and returns true if it is new. A new member takes the slot after the last one. */
   set(name: Uint8Array, value: Uint8Array): boolean;
-  /** Deletes a member and returns true if it existed. Other members may move to lower slots, but never to higher ones. */
+  /**
+   * Deletes a member and returns true if it existed. Other members may move to lower slots, but never to higher ones.
+   */
   delete(name: Uint8Array): boolean;
   nameAt(slot: number): Uint8Array;
   /** All names, the oldest first. */

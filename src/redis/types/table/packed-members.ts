@@ -1,10 +1,12 @@
 /**
- * The small form of a member table: all members in the body, the oldest first. See docs/internals/formats/redis-hash-set.md.
+ * The small form of a member table: all members in the body, the oldest first. See
+ * docs/internals/formats/redis-hash-set.md.
  *
  *   flags u8 | size u8 | for each member: name length varint, name, value length varint, value
  *
  * Bytes of members are never overwritten, so views of them stay valid: a change appends, or makes a new buffer.
  */
+
 import { bufferOver, copyBytes, equalBytes } from '../../../base/bytes/bytes.js';
 import { putVarint, varintLength } from '../../../base/bytes/codec.js';
 import { pooledCopy, pooledShifted } from '../../../base/bytes/pooled-bytes.js';

@@ -1,4 +1,5 @@
 /** Intersection, union and difference of one or more sets. Each gives its members once, and reads as it goes. */
+
 import { portionsOf } from '../portions.js';
 import { NameSet } from './member-ref.js';
 import type { MemberTable } from './member-table.js';
@@ -44,11 +45,7 @@ export function* difference(sets: readonly MemberTable[]): Generator<Uint8Array>
 }
 
 /** The members of `set` that are in all `others`, or in none. */
-function* filtered(
-  set: MemberTable,
-  others: readonly MemberTable[],
-  isInOthers: boolean,
-): Generator<Uint8Array> {
+function* filtered(set: MemberTable, others: readonly MemberTable[], isInOthers: boolean): Generator<Uint8Array> {
   for (const [start, end] of portionsOf(0, set.size, set.isRemote, FIRST_PORTION)) {
     const names = set.namesAt(() => slotRange(start, end));
     // Only a cluster reads the portion more than once.

@@ -3,6 +3,7 @@
  *
  *   flags u8 | size varint | bytes varint | added varint | with HAS_EXPIRIES: the part of field-expiries.ts
  */
+
 import { putVarint, varintLength } from '../../../base/bytes/codec.js';
 import { pooledBytes } from '../../../base/bytes/pooled-bytes.js';
 import { NO_EXPIRY } from '../../backend.js';
@@ -49,8 +50,8 @@ export function earliestExpiryOf(value: Uint8Array): number {
 }
 
 /**
- * Returns the key of the field due row that must be written together with `value`, or undefined if it needs none. The row is not
- * dated before `nowMs`, because the gateways have already passed those times.
+ * Returns the key of the field due row that must be written together with `value`, or undefined if it needs none. The
+ * row is not dated before `nowMs`, because the gateways have already passed those times.
  */
 export function fieldDueKeyOf(value: Uint8Array, nowMs = 0): Uint8Array | undefined {
   const earliest = earliestExpiryOf(value);

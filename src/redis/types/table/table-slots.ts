@@ -1,4 +1,8 @@
-/** Divides the members of a table into ranges that can be read independently. The cost of a range depends only on its length. */
+/**
+ * Divides the members of a table into ranges that can be read independently. The cost of a range depends only on its
+ * length.
+ */
+
 import type { MemberTable } from './member-table.js';
 
 /** The end of the last range. It exceeds the table's size by the expired fields that are still stored. */

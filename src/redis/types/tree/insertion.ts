@@ -1,4 +1,5 @@
 /** Adds entries to a tree: one by one with splits of full pages, or all at once. */
+
 import { assert } from '../../../base/assert.js';
 import { compareArrays, sharedPrefixLength } from '../../../base/bytes/bytes.js';
 import {
@@ -69,12 +70,7 @@ export class Insertion {
     }
     const [left, rightCell] = this.#split(child);
     rows.write(row, left);
-    return spliced(
-      withChildEntries(page, index, entryCount(left)),
-      index + 1,
-      index + 1,
-      rightCell,
-    );
+    return spliced(withChildEntries(page, index, entryCount(left)), index + 1, index + 1, rightCell);
   }
 
   /** Writes the right part of a page. Returns the left part, and the cell for the right one. */
@@ -90,20 +86,15 @@ export class Insertion {
     this.#isLast &&= ~index === cellCount(leaf);
     if (index >= 0) {
       assert(this.#value.length <= VALUE_BYTES_MAX, 'tree: the value is too long');
-      return spliced(
-        leaf,
-        index,
-        index + 1,
-        Buffer.concat([storedKeyAt(leaf, index), this.#value]),
-      );
+      return spliced(leaf, index, index + 1, Buffer.concat([storedKeyAt(leaf, index), this.#value]));
     }
     this.isNew = true;
     return spliced(leaf, ~index, ~index, this.#rows.newCell(this.#key, this.#value));
   }
 
   /**
-   * Chooses where to split. At either end of the tree it leaves a full page, which suits ordered inserts; otherwise it splits
-   * near the middle.
+   * Chooses where to split. At either end of the tree it leaves a full page, which suits ordered inserts; otherwise it
+   * splits near the middle.
    */
   #splitIndex(page: Page): number {
     if (this.#isLast) return cellCount(page) - 1;

@@ -6,9 +6,10 @@
  *   stored key  length u8 | key, or LONG_KEY | first PREFIX_BYTES of the key | first row u40 | length u40
  *   value       of a branch: row of the child u40 | entries under it u40
  *
- * Numbers are little-endian. The key of a branch cell is above all keys of the children before it, and not above any key
- * of its own child. The first cell of a branch has the empty key.
+ * Numbers are little-endian. The key of a branch cell is above all keys of the children before it, and not above any
+ * key of its own child. The first cell of a branch has the empty key.
  */
+
 import { bufferOver, copyBytes } from '../../../base/bytes/bytes.js';
 import { pooledBytes, pooledShifted } from '../../../base/bytes/pooled-bytes.js';
 import { requireIntact } from '../../keyspace/intact.js';
@@ -16,8 +17,8 @@ import { requireIntact } from '../../keyspace/intact.js';
 export type Page = Uint8Array;
 
 /**
- * The page size limit. It keeps a head with a root page out of the value log. A cell takes at least 4 bytes, so the count fits a
- * byte.
+ * The page size limit. It keeps a head with a root page out of the value log. A cell takes at least 4 bytes, so the
+ * count fits a byte.
  */
 export const PAGE_BYTES_MAX = 896;
 /** Two cells of any size fit in a page. */
@@ -173,13 +174,9 @@ export function spliced(page: Page, from: number, to: number, cell = NO_BYTES): 
   const rest = cellStart(page, to);
   const shift = END_BYTES * moreCells;
   // Moving bytes within a copy of the page is cheaper than copying its parts, each of which needs a view.
-  const result = pooledShifted(
-    page,
-    rest,
-    rest + moreBytes + shift,
-    page.length + moreBytes + shift,
-  );
-  // If the cells move left, the rest may already have replaced the last of the kept bytes, which then come from the original.
+  const result = pooledShifted(page, rest, rest + moreBytes + shift, page.length + moreBytes + shift);
+  // If the cells move left, the rest may already have replaced the last of the kept bytes, which then come from the
+  // original.
   const intact = Math.max(0, keptBytes + Math.min(0, shift));
   if (shift !== 0) result.copyWithin(first + shift, first, first + intact);
   copyBytes(page, first + intact, result, first + shift + intact, keptBytes - intact);

@@ -2,6 +2,7 @@
  * Removes entries from a tree. Each function returns the changed page, and writes the pages below it. An empty page is
  * deleted; a sparse one is merged with a sibling when the two fit in one.
  */
+
 import {
   cellCount,
   cellsOf,
@@ -41,8 +42,7 @@ export function withoutKey(rows: TreeRows, page: Page, key: Uint8Array): Page | 
 
 /** The ranks [from, to) count from the first entry of the page, and may reach beyond it on both sides. */
 export function withoutRanks(rows: TreeRows, page: Page, from: number, to: number): Page {
-  if (isLeaf(page))
-    return withoutCells(rows, page, Math.max(from, 0), Math.min(to, cellCount(page)));
+  if (isLeaf(page)) return withoutCells(rows, page, Math.max(from, 0), Math.min(to, cellCount(page)));
   let branch = page;
   const sparse: number[] = [];
   visitCells(page, from, to, (_, oldIndex, before) => {

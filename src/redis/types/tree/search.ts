@@ -1,29 +1,18 @@
 /** Finds the cells of a tree, by key and by rank. */
+
 import { compareBytes } from '../../../base/bytes/bytes.js';
-import {
-  cellCount,
-  cellStart,
-  childEntries,
-  isLeaf,
-  LONG_KEY,
-  type Page,
-  PREFIX_BYTES,
-} from './page.js';
+import { cellCount, cellStart, childEntries, isLeaf, LONG_KEY, type Page, PREFIX_BYTES } from './page.js';
 import type { TreeRows } from './tree-rows.js';
 
-/** Compares a cell's key with `key`. Returns undefined if the key is long and its stored prefix does not decide the order. */
+/**
+ * Compares a cell's key with `key`. Returns undefined if the key is long and its stored prefix does not decide the
+ * order.
+ */
 export function compareInPage(page: Page, index: number, key: Uint8Array): number | undefined {
   const at = cellStart(page, index);
   const length = page[at] as number;
   if (length !== LONG_KEY) return compareBytes(page, at + 1, length, key, 0, key.length);
-  const order = compareBytes(
-    page,
-    at + 1,
-    PREFIX_BYTES,
-    key,
-    0,
-    Math.min(key.length, PREFIX_BYTES),
-  );
+  const order = compareBytes(page, at + 1, PREFIX_BYTES, key, 0, Math.min(key.length, PREFIX_BYTES));
   return order === 0 ? undefined : order;
 }
 
@@ -33,9 +22,7 @@ export function keyIndex(rows: TreeRows, page: Page, key: Uint8Array): number {
   let high = cellCount(page);
   while (low < high) {
     const middle = (low + high) >>> 1;
-    const order =
-      compareInPage(page, middle, key) ??
-      Buffer.compare(rows.keyAt(page, middle, key.length + 1), key);
+    const order = compareInPage(page, middle, key) ?? Buffer.compare(rows.keyAt(page, middle, key.length + 1), key);
     if (order === 0) return middle;
     if (order < 0) low = middle + 1;
     else high = middle;

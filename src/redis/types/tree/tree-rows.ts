@@ -2,6 +2,7 @@
  * The rows of all trees of one collection: pages, and the parts of long keys. They have the tag "T", and numbers that
  * no two of them share. The rows of a long key belong to exactly one cell.
  */
+
 import { assert } from '../../../base/assert.js';
 import { copyBytes } from '../../../base/bytes/bytes.js';
 import { pooledBytes } from '../../../base/bytes/pooled-bytes.js';
@@ -54,7 +55,10 @@ export class TreeRows {
     return this.#collection.isRemote;
   }
 
-  /** Keeps writes in memory until `flush`. Then a page that many changes touch counts once towards the size of the write. */
+  /**
+   * Keeps writes in memory until `flush`. Then a page that many changes touch counts once towards the size of the
+   * write.
+   */
   hold(): void {
     this.#held ??= new Map();
   }

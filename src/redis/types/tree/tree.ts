@@ -10,6 +10,7 @@
  *
  * Keys and values that are returned stay valid, and must not be altered. Those that are given are copied.
  */
+
 import { assert } from '../../../base/assert.js';
 import { buildPages, Insertion } from './insertion.js';
 import {
@@ -112,7 +113,10 @@ export class Tree {
     }
   }
 
-  /** Sets a key and returns true if it is new. The value has at most VALUE_BYTES_MAX bytes. Ordered inserts leave full pages. */
+  /**
+   * Sets a key and returns true if it is new. The value has at most VALUE_BYTES_MAX bytes. Ordered inserts leave full
+   * pages.
+   */
   put(key: Uint8Array, value: Uint8Array = NO_BYTES): boolean {
     const insertion = new Insertion(this.#rows, key, value);
     this.#root = insertion.intoRoot(this.#root);
@@ -164,7 +168,9 @@ export class Tree {
   }
 }
 
-/** Fetches the pages of ranges [from, to) of ranks from a cluster, level by level, and their long keys if `withKeys`. */
+/**
+ * Fetches the pages of ranges [from, to) of ranks from a cluster, level by level, and their long keys if `withKeys`.
+ */
 function prefetchRankRanges(
   rows: TreeRows,
   root: Page,
@@ -197,12 +203,7 @@ interface KeyInPage {
 }
 
 /** Fetches the pages on the way to each key. A delete may merge them with their siblings. */
-function prefetchKeyPaths(
-  rows: TreeRows,
-  root: Page,
-  keys: readonly Uint8Array[],
-  withSiblings: boolean,
-): void {
+function prefetchKeyPaths(rows: TreeRows, root: Page, keys: readonly Uint8Array[], withSiblings: boolean): void {
   let level: KeyInPage[] = keys.map((key) => ({ page: root, key }));
   for (let first = level[0]; first !== undefined; first = level[0]) {
     rows.prefetch(rowsToCompare(level));
@@ -220,7 +221,10 @@ function prefetchKeyPaths(
   }
 }
 
-/** Returns the rows of the long keys that a search must read, because their stored prefix equals that of the searched key. */
+/**
+ * Returns the rows of the long keys that a search must read, because their stored prefix equals that of the searched
+ * key.
+ */
 function rowsToCompare(level: readonly KeyInPage[]): Set<number> {
   const wanted = new Set<number>();
   for (const { page, key } of level) {

@@ -2,6 +2,7 @@
  * Union, intersection and difference of sorted sets and plain sets. Results have no order. Scores are combined from the
  * smallest source on, as in Redis: a sum of doubles depends on the order.
  */
+
 import { watchName } from '../../backend.js';
 import { RedisError } from '../../protocol/reply.js';
 import { ELEMENT_STEPS, spend } from '../../time-slice.js';
@@ -25,10 +26,7 @@ export interface Operand {
 }
 
 export type Aggregate = (total: number, score: number) => number;
-export type Operation = (
-  operands: readonly Operand[],
-  aggregate: Aggregate,
-) => Iterable<ScoredMember>;
+export type Operation = (operands: readonly Operand[], aggregate: Aggregate) => Iterable<ScoredMember>;
 
 export const AGGREGATES = {
   sum: (total, score) => zeroIfNaN(total + score),
@@ -87,10 +85,7 @@ export function addToTotals(
   }
 }
 
-export function* intersection(
-  operands: readonly Operand[],
-  aggregate: Aggregate,
-): Generator<ScoredMember> {
+export function* intersection(operands: readonly Operand[], aggregate: Aggregate): Generator<ScoredMember> {
   const [{ source, weight }, ...others] = smallestFirst(operands) as [Operand, ...Operand[]];
   for (const portion of portions(source)) yield* commonMembers(portion, weight, others, aggregate);
 }
@@ -117,16 +112,17 @@ export function commonMembers(
   return common;
 }
 
-/** Much smaller sources are read once; in the others each member is looked up. The cost is therefore bounded by the input size. */
+/**
+ * Much smaller sources are read once; in the others each member is looked up. The cost is therefore bounded by the
+ * input size.
+ */
 export function* difference(operands: readonly Operand[]): Generator<ScoredMember> {
   const [first, ...others] = operands.map(({ source }) => source) as [Source, ...Source[]];
   const excluded = new NameSet();
   const asked: Source[] = [];
   for (const source of others) {
     if (!isCheaperToList(source, first)) asked.push(source);
-    else
-      for (const portion of portions(source))
-        for (const { member } of portion) excluded.add(member);
+    else for (const portion of portions(source)) for (const { member } of portion) excluded.add(member);
   }
   for (const portion of portions(first)) yield* absentFrom(portion, excluded, asked);
 }
@@ -152,10 +148,7 @@ export function absentFrom(
 }
 
 /** A result in the order of a sorted set. `checkSize` is called as it grows. @throws RedisError when it is too large */
-export function sorted(
-  result: Iterable<ScoredMember>,
-  checkSize?: (size: number) => void,
-): ScoredMember[] {
+export function sorted(result: Iterable<ScoredMember>, checkSize?: (size: number) => void): ScoredMember[] {
   const entries: ScoredMember[] = [];
   for (const entry of result) {
     if (entries.push(entry) > RESULT_MEMBERS_MAX) throw TOO_LARGE;

@@ -2,6 +2,7 @@
  * A member as an entry of the tree of a sorted set. The key is the score in 8 bytes that sort as the numbers do, then
  * the member. -0 sorts as 0, so only the value of the entry tells them apart. See docs/internals/formats/redis-zset.md.
  */
+
 import { copyBytes } from '../../../base/bytes/bytes.js';
 import { pooledBytes } from '../../../base/bytes/pooled-bytes.js';
 import { NO_BYTES, partOf } from '../tree/page.js';

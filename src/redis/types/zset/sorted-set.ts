@@ -8,22 +8,23 @@
  *
  * Call `save` after changes. No score is NaN.
  */
+
 import { compareArrays, equalBytes } from '../../../base/bytes/bytes.js';
 import { putVarint, varintLength } from '../../../base/bytes/codec.js';
 import { pooledPart } from '../../../base/bytes/pooled-bytes.js';
 import { MIB } from '../../../base/limits.js';
 import type { Collection } from '../../keyspace/collection.js';
 import { bodyStart, encodeHead } from '../../keyspace/head.js';
-import type { Keyspace } from '../../keyspace/keyspace.js';
-import type { CollectionKind } from '../collection-kind.js';
 import { requireIntact } from '../../keyspace/intact.js';
+import type { Keyspace } from '../../keyspace/keyspace.js';
 import { ELEMENT_STEPS, spend } from '../../time-slice.js';
+import type { CollectionKind } from '../collection-kind.js';
 import { MemberRows, ROWS_PER_MEMBER } from '../table/member-rows.js';
 import { slotRange } from '../table/members.js';
 import { varintAt, varintEnd } from '../table/varint-at.js';
 import { cellCount, cellStart, type Page } from '../tree/page.js';
-import { Tree } from '../tree/tree.js';
 import { type TreeEntry, TreeRows } from '../tree/tree-rows.js';
+import { Tree } from '../tree/tree.js';
 import {
   decodeScore,
   encodeScore,
@@ -44,7 +45,10 @@ export const COMPACT_MEMBERS_MAX = 128;
 export const COMPACT_BYTES_MAX = 64;
 
 const NEW_HEAD = Buffer.from(encodeHead('zset', undefined, Uint8Array.of(COMPACT), 1));
-/** A delete of at least this many ranks, and of half the set or more, copies the other members and drops all rows at once. */
+/**
+ * A delete of at least this many ranks, and of half the set or more, copies the other members and drops all rows at
+ * once.
+ */
 const REBUILD_REMOVED_MIN = 1024;
 /** The size limit for the members that a rebuild copies. Each is stored three times. */
 const REBUILD_BYTES_MAX = 3 * MIB;
@@ -56,9 +60,9 @@ export class SortedSet {
   #pages: TreeRows;
   #appliedTree: Tree;
   /**
-   * Changes that are not yet applied to the tree; an undefined value is a delete. They are deferred because each one allocates
-   * short-lived pages from a buffer pool. Member rows allocated between those pages would pin all of that memory until the
-   * commit.
+   * Changes that are not yet applied to the tree; an undefined value is a delete. They are deferred because each one
+   * allocates short-lived pages from a buffer pool. Member rows allocated between those pages would pin all of that
+   * memory until the commit.
    */
   #waiting: { key: Uint8Array; value: Uint8Array | undefined }[] = [];
   /** The member rows. Undefined if the set is packed. */
@@ -194,8 +198,7 @@ export class SortedSet {
 
   /** Like `set`, for a caller that has already read the score. `before` is undefined for a new member. */
   change(member: Uint8Array, before: number | undefined, score: number): void {
-    if (before !== undefined)
-      this.#waiting.push({ key: scoreKey(before, member), value: undefined });
+    if (before !== undefined) this.#waiting.push({ key: scoreKey(before, member), value: undefined });
     else this.isCompact &&= this.size < COMPACT_MEMBERS_MAX && member.length <= COMPACT_BYTES_MAX;
     const stored = this.isCompact && score === 0 ? 0 : score;
     this.#waiting.push({ key: scoreKey(stored, member), value: scoreValue(stored) });
@@ -297,8 +300,8 @@ export class SortedSet {
   }
 
   /**
-   * Rebuilds a set with member rows without the ranks [from, to). Returns false, and changes nothing, if too much would be
-   * copied.
+   * Rebuilds a set with member rows without the ranks [from, to). Returns false, and changes nothing, if too much would
+   * be copied.
    */
   #maybeRebuildWithout(from: number, to: number): boolean {
     const kept: ScoredMember[] = [];
@@ -313,9 +316,7 @@ export class SortedSet {
     const before = this.#members as MemberRows;
     before.prefetch(() => kept.map(({ member }) => member));
     // No member may move to a higher slot: a scan that is under way would miss it.
-    const bySlot = kept
-      .map((entry) => ({ entry, slot: before.slotOf(entry.member) }))
-      .sort((a, b) => a.slot - b.slot);
+    const bySlot = kept.map((entry) => ({ entry, slot: before.slotOf(entry.member) })).sort((a, b) => a.slot - b.slot);
     this.#clear();
     this.#members = new MemberRows(this.#collection);
     for (const { entry } of bySlot) this.#members.add(entry.member, encodeScore(entry.score));

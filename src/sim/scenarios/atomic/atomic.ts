@@ -1,7 +1,9 @@
 /**
- * The scenario `atomic`, for atomic operations, transactions on hot keys and rows that expire during transactions. It borrows the cluster
- * and the aimed faults of the scenario `redis`. Its clients run on the machines of the gateways, whose replies those faults lose.
+ * The scenario `atomic`, for atomic operations, transactions on hot keys and rows that expire during transactions. It
+ * borrows the cluster and the aimed faults of the scenario `redis`. Its clients run on the machines of the gateways,
+ * whose replies those faults lose.
  */
+
 import type { Prng } from '../../../base/prng.js';
 import { type ClusterClient, connectWithEnv } from '../../../client/index.js';
 import { pick } from '../../pick.js';
@@ -58,11 +60,8 @@ async function script(site: Site): Promise<void> {
       await site.sleep(1 + random.below(PAUSE_MS_MAX));
     }
   };
-  const fail = (error: unknown): void =>
-    cluster.fail(violationOf(error, 'typed-errors', 'a client'));
-  const workers = clients.flatMap((db) =>
-    Array.from({ length: WORKERS_PER_CLIENT }, () => work(db).catch(fail)),
-  );
+  const fail = (error: unknown): void => cluster.fail(violationOf(error, 'typed-errors', 'a client'));
+  const workers = clients.flatMap((db) => Array.from({ length: WORKERS_PER_CLIENT }, () => work(db).catch(fail)));
   await strikeInTurn(site, undefined, [...STRIKES, muteLeader, stallEngines]);
   storm.isOver = true;
   await Promise.all(workers);

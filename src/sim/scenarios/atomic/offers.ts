@@ -1,9 +1,11 @@
 /**
- * The workload of the scenario `atomic` for rows that expire during transactions. It runs on a cluster and on an embedded database.
+ * The workload of the scenario `atomic` for rows that expire during transactions. It runs on a cluster and on an
+ * embedded database.
  *
- * An offer is a number with a short TTL. The clients update an offer only after they have seen that it exists, and they pause between the
- * read and the write, so that it often expires in between. No offer may ever lack an expiry time.
+ * An offer is a number with a short TTL. The clients update an offer only after they have seen that it exists, and they
+ * pause between the read and the write, so that it often expires in between. No offer may ever lack an expiry time.
  */
+
 import type { Clock } from '../../../base/env.js';
 import { NokvError } from '../../../base/errors.js';
 import type { Prng } from '../../../base/prng.js';

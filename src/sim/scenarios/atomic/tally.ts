@@ -1,4 +1,8 @@
-/** Checks a counter that many clients increment at once: each increment counts at most once, and exactly once if it was acknowledged. */
+/**
+ * Checks a counter that many clients increment at once: each increment counts at most once, and exactly once if it was
+ * acknowledged.
+ */
+
 import { NokvError } from '../../../base/errors.js';
 import type { Counts } from '../../counts.js';
 import { Violation } from '../../violation.js';
@@ -34,8 +38,9 @@ export class Tally {
     this.#counts.operations++;
     this.#counts.increments++;
     if (result === undefined) return;
-    if (this.#results.has(result))
+    if (this.#results.has(result)) {
       throw new Violation('outcomes', `two increments of ${this.key} have returned ${result}`);
+    }
     this.#results.add(result);
     this.#check(result, before + 1);
   }

@@ -1,4 +1,8 @@
-/** The machine that holds the backups of a run. Its process follows the cluster, and takes and prunes full backups beside that. */
+/**
+ * The machine that holds the backups of a run. Its process follows the cluster, and takes and prunes full backups
+ * beside that.
+ */
+
 import { pruneStore } from '../../../backup/prune-backups.js';
 import { openTarget } from '../../../backup/target/target.js';
 import type { Env } from '../../../base/env.js';
@@ -64,11 +68,7 @@ export class BackupHost {
     this.#run.start(this.machine, async (env) => {
       const store = await openTarget(env, TARGET);
       this.store = store;
-      await Promise.all([
-        this.#follow(env, store),
-        this.#takeBackups(env, store),
-        this.#pruneByAge(env, store),
-      ]);
+      await Promise.all([this.#follow(env, store), this.#takeBackups(env, store), this.#pruneByAge(env, store)]);
     });
   }
 
@@ -80,12 +80,13 @@ export class BackupHost {
   /** Starts the process, and waits until its log has passed a time of the world. @throws Violation */
   async pass(timeMs: number): Promise<void> {
     this.start();
-    await this.#run.until('the log does not catch up', CATCH_UP_MS_MAX, () =>
-      this.hasPassed(timeMs),
-    );
+    await this.#run.until('the log does not catch up', CATCH_UP_MS_MAX, () => this.hasPassed(timeMs));
   }
 
-  /** Starts the process, and waits for one more full backup, which gives the replay check an end for the log so far. @throws Violation */
+  /**
+   * Starts the process, and waits for one more full backup, which gives the replay check an end for the log so
+   * far. @throws Violation
+   */
   async takeLastBackup(): Promise<void> {
     const { counts } = this.#run;
     const { backups } = counts;

@@ -1,7 +1,9 @@
 /**
- * The scenario `backup`. A cluster is backed up and followed under faults, splits and merges, while the machine that does so crashes too.
- * Then the cluster is lost. Full backups and random points in time are restored into workdirs and into another cluster.
+ * The scenario `backup`. A cluster is backed up and followed under faults, splits and merges, while the machine that
+ * does so crashes too. Then the cluster is lost. Full backups and random points in time are restored into workdirs and
+ * into another cluster.
  */
+
 import { describeWith } from '../../../backup/list-backups.js';
 import type { CoveredWindow } from '../../../backup/log/coverage.js';
 import type { RestoreChoice } from '../../../backup/restore/restore-source.js';
@@ -16,13 +18,7 @@ import { startReshaping } from '../../workloads/splitter.js';
 import { BackupHost, CLOCK_SLACK_MS, TARGET } from './backup-host.js';
 import { type TimeRange, Receipts } from './receipts.js';
 import { auditReplays } from './replay-audit.js';
-import {
-  drawDeath,
-  restoreCluster,
-  restoreWorkdir,
-  startCluster,
-  STEP_MS_MAX,
-} from './restores.js';
+import { drawDeath, restoreCluster, restoreWorkdir, startCluster, STEP_MS_MAX } from './restores.js';
 
 const CRASH_EVERY_MS = 4000;
 const TELLERS = 2;
@@ -89,18 +85,12 @@ function pointAt(at: number): Point {
 }
 
 /** Returns when the faults are over and the log has caught up. @throws Violation */
-async function backUpUnderFaults(
-  run: SimRun,
-  host: BackupHost,
-  receipts: Receipts,
-  random: Prng,
-): Promise<void> {
+async function backUpUnderFaults(run: SimRun, host: BackupHost, receipts: Receipts, random: Prng): Promise<void> {
   const { world, cluster, plan } = run;
   await startCluster(run, host.machine);
-  for (let i = 1; i <= TELLERS; i++)
-    run.start(run.newMachine(`teller-${i}`), (env) =>
-      receipts.work(env, world.random(`teller ${i}`)),
-    );
+  for (let i = 1; i <= TELLERS; i++) {
+    run.start(run.newMachine(`teller-${i}`), (env) => receipts.work(env, world.random(`teller ${i}`)));
+  }
   host.start();
   await run.until('the log does not begin', STEP_MS_MAX, () => host.checkpointMs > 0);
   const storm = new Storm(run);
@@ -121,23 +111,17 @@ async function backUpUnderFaults(
   await run.until('the log does not catch up', STEP_MS_MAX, () => host.checkpointMs >= calmMs);
 }
 
-/** Checks that the target has everything that was acknowledged, and returns the times that it covers. @throws Violation */
-export async function checkTarget(
-  run: SimRun,
-  host: BackupHost,
-): Promise<readonly CoveredWindow[]> {
+/**
+ * Checks that the target has everything that was acknowledged, and returns the times that it covers. @throws Violation
+ */
+export async function checkTarget(run: SimRun, host: BackupHost): Promise<readonly CoveredWindow[]> {
   const { report, log } = await run.call(host.machine, STEP_MS_MAX, async (env) => ({
     report: await verifyWith(env, TARGET),
     log: (await describeWith(env, TARGET)).log,
   }));
   const windows = log?.windows ?? [];
   const missing = [...host.backups.keys()].filter((id) => !report.backups.includes(id));
-  if (
-    report.isSound &&
-    missing.length === 0 &&
-    windows.some(({ toMs }) => toMs >= host.checkpointMs)
-  )
-    return windows;
+  if (report.isSound && missing.length === 0 && windows.some(({ toMs }) => toMs >= host.checkpointMs)) return windows;
   const found = JSON.stringify({ missing, checkpointMs: host.checkpointMs, report });
   throw new Violation('restored-whole', `the target is not what its writers reported: ${found}`);
 }

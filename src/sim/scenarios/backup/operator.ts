@@ -1,9 +1,12 @@
 /**
- * An operator who gives one cluster many histories. The operator copies its disks, runs clones that back up to the same target, puts any
- * subset of the nodes back to any copy, prunes and restores, in random order. A bank runs between these steps.
+ * An operator who gives one cluster many histories. The operator copies its disks, runs clones that back up to the same
+ * target, puts any subset of the nodes back to any copy, prunes and restores, in random order. A bank runs between
+ * these steps.
  *
- * The disks of a clone count as a copy too. Putting them in place therefore also shows what the clone's own follower would do.
+ * The disks of a clone count as a copy too. Putting them in place therefore also shows what the clone's own follower
+ * would do.
  */
+
 import type { Env } from '../../../base/env.js';
 import type { ObjectStore } from '../../../base/object-store.js';
 import type { Prng } from '../../../base/prng.js';
@@ -73,7 +76,10 @@ export class Operator {
     }
   }
 
-  /** Runs the bank, splits and merges, sometimes under faults. Then it stops their clients, which must not outlive a rollback. */
+  /**
+   * Runs the bank, splits and merges, sometimes under faults. Then it stops their clients, which must not outlive a
+   * rollback.
+   */
   async #work(): Promise<void> {
     const run = this.#run;
     const { world, cluster, plan, counts } = run;
@@ -109,9 +115,7 @@ export class Operator {
     run.cluster = clone;
     await this.#work();
     const access = { addresses: clone.addresses, credentials: {} };
-    const { id } = await this.#call((env) =>
-      insist(env, () => connectAndBackUp(env, access, store, {})),
-    );
+    const { id } = await this.#call((env) => insist(env, () => connectAndBackUp(env, access, store, {})));
     this.#copy(clone);
     run.cluster = original;
     counts.clones++;
@@ -122,8 +126,9 @@ export class Operator {
     const [run, host] = [this.#run, this.#host];
     // The rollback often strikes in the middle of a full backup.
     const { begunBackups } = host;
-    if (host.machine.isRunning && this.#random.chance(2, 3))
+    if (host.machine.isRunning && this.#random.chance(2, 3)) {
       await run.pass(BACKUP_WAIT_MS, () => host.begunBackups > begunBackups);
+    }
     const copy = pick(this.#random, ...this.#copies);
     this.#copy(run.cluster);
     run.cluster.rollBack(copy);
@@ -136,12 +141,12 @@ export class Operator {
   }
 
   /**
-   * Puts some nodes back, which Raft does not survive in general. The cluster runs for a while or until a node fails, and the operator
-   * then puts all nodes back to one copy.
+   * Puts some nodes back, which Raft does not survive in general. The cluster runs for a while or until a node fails,
+   * and the operator then puts all nodes back to one copy.
    *
-   * Stores with disks of different times may serve a torn state, with which no receipts agree. One teller therefore records each state
-   * that they serve, and a restore may also equal one of those. If a node fails before the teller has read anything, the full backups
-   * of that time are the only record.
+   * Stores with disks of different times may serve a torn state, with which no receipts agree. One teller therefore
+   * records each state that they serve, and a restore may also equal one of those. If a node fails before the teller
+   * has read anything, the full backups of that time are the only record.
    *
    * The copy is one that the log has passed. Writes that are lost before the log has read them leave no evidence
    * (docs/internals/backups.md).
@@ -200,13 +205,13 @@ export class Operator {
 
   #startTellers(): void {
     const { world } = this.#run;
-    for (const machine of [this.#newMachine('teller'), this.#newMachine('teller')])
+    for (const machine of [this.#newMachine('teller'), this.#newMachine('teller')]) {
       this.#run.start(machine, (env) => this.#receipts.work(env, world.random(machine.name)));
+    }
   }
 
   #stopClients(): void {
-    for (const machine of this.#run.cluster.clients)
-      if (machine !== this.#host.machine) machine.die({ kind: 'kill' });
+    for (const machine of this.#run.cluster.clients) if (machine !== this.#host.machine) machine.die({ kind: 'kill' });
   }
 
   #newMachine(role: string): Machine {

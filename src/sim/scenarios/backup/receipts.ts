@@ -1,7 +1,9 @@
 /**
- * The workload of the backup scenario, and the audit of a restored state. Each transfer of a bank also writes a receipt in another column
- * family and replaces a ticket in the third, so that a lost, torn or misplaced change shows in the rows.
+ * The workload of the backup scenario, and the audit of a restored state. Each transfer of a bank also writes a receipt
+ * in another column family and replaces a ticket in the third, so that a lost, torn or misplaced change shows in the
+ * rows.
  */
+
 import type { Env } from '../../../base/env.js';
 import type { Prng } from '../../../base/prng.js';
 import { type ClusterClient, connectWithEnv } from '../../../client/index.js';
@@ -47,7 +49,10 @@ const nameOf = (rows: Rows): string => String([...rows].map(String).sort());
 export class Receipts {
   readonly #run: SimRun;
   readonly #transfers: Transfer[] = [];
-  /** The states that a recording teller has read, or has asked to commit. They may be torn, if the disks are of different times. */
+  /**
+   * The states that a recording teller has read, or has asked to commit. They may be torn, if the disks are of
+   * different times.
+   */
   readonly #served = new Set<string>();
 
   constructor(run: SimRun) {
@@ -67,7 +72,9 @@ export class Receipts {
     this.#served.add(nameOf(rows));
   }
 
-  /** Transfers money until the process dies. A teller that `records` must be the only one, so that it sees every state. */
+  /**
+   * Transfers money until the process dies. A teller that `records` must be the only one, so that it sees every state.
+   */
   async work(env: Env, random: Prng, records = false): Promise<never> {
     let client: ClusterClient | undefined;
     for (;;) {
@@ -106,7 +113,10 @@ export class Receipts {
     this.#run.counts.operations++;
   }
 
-  /** Checks that the rows are exactly the result of the transfers whose receipts they include, or a recorded state. @throws Violation */
+  /**
+   * Checks that the rows are exactly the result of the transfers whose receipts they include, or a recorded
+   * state. @throws Violation
+   */
   audit(rows: Rows, { fromMs, toMs }: TimeRange, what: string): void {
     if (this.#served.has(nameOf(rows))) return;
     const fail = (text: string): never => {
@@ -117,8 +127,7 @@ export class Receipts {
     for (const [id, { from, to, amount, begunMs, acknowledgedMs }] of this.#transfers.entries()) {
       const receipt = `write ${receiptOf(id)}`;
       if (!rows.has(receipt)) {
-        if (acknowledgedMs < fromMs)
-          fail(`lacks transfer ${id}, acknowledged at ${acknowledgedMs}`);
+        if (acknowledgedMs < fromMs) fail(`lacks transfer ${id}, acknowledged at ${acknowledgedMs}`);
         continue;
       }
       if (begunMs > toMs) fail(`has transfer ${id}, which began at ${begunMs}`);
@@ -126,14 +135,12 @@ export class Receipts {
       balances.set(from, (balances.get(from) ?? 0) - amount);
       balances.set(to, (balances.get(to) ?? 0) + amount);
     }
-    for (const [account, balance] of balances)
-      expected
-        .set(`default ${account}`, String(balance))
-        .set(`lock ${account}.${balance}`, 'ticket');
+    for (const [account, balance] of balances) {
+      expected.set(`default ${account}`, String(balance)).set(`lock ${account}.${balance}`, 'ticket');
+    }
     for (const name of new Set([...rows.keys(), ...expected.keys()])) {
       const [found, wanted] = [rows.get(name), expected.get(name)];
-      if (found !== wanted)
-        fail(`has ${found ?? 'nothing'} in "${name}", not ${wanted ?? 'nothing'}`);
+      if (found !== wanted) fail(`has ${found ?? 'nothing'} in "${name}", not ${wanted ?? 'nothing'}`);
     }
   }
 }

@@ -1,4 +1,5 @@
 /** The last step of every backup scenario: each stretch of the target's log must turn one full backup into the next. */
+
 import { verifyWith } from '../../../backup/verify-backups.js';
 import type { Env } from '../../../base/env.js';
 import { hasCode } from '../../../base/errors.js';
@@ -8,7 +9,10 @@ import type { SimRun } from '../../run.js';
 import { Violation } from '../../violation.js';
 import { TARGET } from './backup-host.js';
 
-/** A gap may leave a seed without a stretch. The scenarios therefore require `replays` only of a series of seeds. @throws Violation */
+/**
+ * A gap may leave a seed without a stretch. The scenarios therefore require `replays` only of a series of
+ * seeds. @throws Violation
+ */
 export async function auditReplays({ world, counts }: SimRun, env: Env): Promise<void> {
   world.note('the log is replayed');
   const options = { replay: true, tempDirectory: '/' };

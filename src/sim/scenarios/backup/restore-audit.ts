@@ -1,13 +1,10 @@
 /**
- * Restores from the target of a cluster that has had several histories. Every restore must give a state that one of them had, or refuse.
- * A time that the target lists as covered must not be refused.
+ * Restores from the target of a cluster that has had several histories. Every restore must give a state that one of
+ * them had, or refuse. A time that the target lists as covered must not be refused.
  */
+
 import { describeWith, type TargetDescription } from '../../../backup/list-backups.js';
-import {
-  chooseSource,
-  type ChosenBackup,
-  type RestoreChoice,
-} from '../../../backup/restore/restore-source.js';
+import { chooseSource, type ChosenBackup, type RestoreChoice } from '../../../backup/restore/restore-source.js';
 import { openTarget } from '../../../backup/target/target.js';
 import type { Env } from '../../../base/env.js';
 import { hasCode } from '../../../base/errors.js';

@@ -1,4 +1,7 @@
-/** Restores the backups of a run into a workdir or into a new cluster, with crashes in between, and returns the rows. */
+/**
+ * Restores the backups of a run into a workdir or into a new cluster, with crashes in between, and returns the rows.
+ */
+
 import type { RestoreChoice } from '../../../backup/restore/restore-source.js';
 import { restoreWith } from '../../../backup/restore/restore-workdir.js';
 import { openTarget } from '../../../backup/target/target.js';
@@ -31,21 +34,13 @@ export function drawDeath(random: Prng): Death {
 }
 
 /** `host` has the backups on its disk. @throws Violation */
-export async function restoreWorkdir(
-  run: SimRun,
-  host: Machine,
-  choice: RestoreChoice,
-): Promise<Rows> {
+export async function restoreWorkdir(run: SimRun, host: Machine, choice: RestoreChoice): Promise<Rows> {
   const workdir = `/restored-${++run.counts.restores}`;
   const random = run.world.random(workdir);
   const restore = (env: Env): Promise<unknown> => restoreWith(env, TARGET, workdir, choice, ENGINE);
   const interrupted = run.start(host, restore);
   host.dieAtCall(1 + random.below(150), drawDeath(random));
-  await run.until(
-    'the restore does not end',
-    STEP_MS_MAX,
-    () => interrupted.isDone || !host.isRunning,
-  );
+  await run.until('the restore does not end', STEP_MS_MAX, () => interrupted.isDone || !host.isRunning);
   host.die(drawDeath(random));
   if (!interrupted.isDone) await run.call(host, STEP_MS_MAX, restore);
   return run.call(host, STEP_MS_MAX, async (env) =>
@@ -53,13 +48,11 @@ export async function restoreWorkdir(
   );
 }
 
-/** Replaces the cluster of the run with a new one of the given plan, and restores into it under faults. @throws Violation */
-export async function restoreCluster(
-  run: SimRun,
-  oldHost: Machine,
-  choice: RestoreChoice,
-  plan: Plan,
-): Promise<Rows> {
+/**
+ * Replaces the cluster of the run with a new one of the given plan, and restores into it under faults. @throws
+ * Violation
+ */
+export async function restoreCluster(run: SimRun, oldHost: Machine, choice: RestoreChoice, plan: Plan): Promise<Rows> {
   const { world, counts } = run;
   const random = world.random('restore');
   const cluster = new Cluster(world, plan, counts, { nameOf: (name) => `new-${name}` });
@@ -70,9 +63,7 @@ export async function restoreCluster(
   const restore = async (env: Env): Promise<unknown> => {
     const store = await openTarget(env, TARGET);
     const options = { ...choice, regionBytes: 8192, stagingDirectory: '/' };
-    return insist(env, () =>
-      restoreIntoCluster(env, { addresses: cluster.addresses }, store, options),
-    );
+    return insist(env, () => restoreIntoCluster(env, { addresses: cluster.addresses }, store, options));
   };
   const storm = new Storm(run, plan);
   const early = run.start(reader, (env) => readOnceRestored(env, cluster.addresses));
@@ -91,17 +82,16 @@ export async function restoreCluster(
   await run.until('the restore does not end', STEP_MS_MAX, () => task.isDone);
   counts.restores++;
   const rows = await readCluster(run, 'auditor');
-  if (early.result !== undefined && String([...early.result]) !== String(accountsOf(rows)))
+  if (early.result !== undefined && String([...early.result]) !== String(accountsOf(rows))) {
     throw new Violation('restored-whole', 'a client has read a partly restored cluster');
+  }
   return rows;
 }
 
 /** Reads the rows of the run's cluster from a new machine with this name. @throws Violation */
 export function readCluster(run: SimRun, name: string): Promise<Rows> {
   return run.call(run.newMachine(name), STEP_MS_MAX, (env) =>
-    insist(env, async () =>
-      readRows(new ClusterRows(await connectWithEnv(env, run.cluster.addresses), 1)),
-    ),
+    insist(env, async () => readRows(new ClusterRows(await connectWithEnv(env, run.cluster.addresses), 1))),
   );
 }
 
@@ -115,8 +105,7 @@ export async function startCluster(run: SimRun, client: Machine): Promise<void> 
   cluster.endBootstrap();
 }
 
-const accountsOf = (rows: Rows): [string, string][] =>
-  [...rows].filter(([name]) => name.startsWith('default '));
+const accountsOf = (rows: Rows): [string, string][] => [...rows].filter(([name]) => name.startsWith('default '));
 
 /** Scans the default family again and again, and returns the first result that has a row. */
 async function readOnceRestored(env: Env, addresses: readonly string[]): Promise<Rows> {

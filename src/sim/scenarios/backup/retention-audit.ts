@@ -1,7 +1,8 @@
 /**
- * Prunes a target by age while it is in use. Every time of the period that the log covered before the prune must be restorable afterwards,
- * also if the prune was killed.
+ * Prunes a target by age while it is in use. Every time of the period that the log covered before the prune must be
+ * restorable afterwards, also if the prune was killed.
  */
+
 import { recordId } from '../../../backup/format.js';
 import { describeWith, type TargetDescription } from '../../../backup/list-backups.js';
 import type { CoveredWindow } from '../../../backup/log/coverage.js';
@@ -46,7 +47,8 @@ export class RetentionAudit {
   }
 
   /**
-   * Checks a killed prune, prunes with a random period, and checks the result. `onRemove` gets the id of each backup before its deletion.
+   * Checks a killed prune, prunes with a random period, and checks the result. `onRemove` gets the id of each backup
+   * before its deletion.
    * @throws Violation; the errors of `pruneStore`
    */
   async prune(env: Env, store: ObjectStore, onRemove?: (id: number) => void): Promise<void> {
@@ -54,8 +56,7 @@ export class RetentionAudit {
     const begunByCount = this.#begunByCount;
     const before = await describeWith(env, this.#target);
     const keepWithinMs = this.#drawPeriodMs(env, before);
-    if (begunByCount === this.#begunByCount)
-      this.#unchecked = { windows: before.log?.windows ?? [], keepWithinMs };
+    if (begunByCount === this.#begunByCount) this.#unchecked = { windows: before.log?.windows ?? [], keepWithinMs };
     this.#run.world.note(`the target is pruned to ${keepWithinMs} ms`);
     const result = await pruneStore(env, new WatchedStore(store, onRemove), 1, { keepWithinMs });
     if (result.removed.length > 0) this.#run.counts.prunesByAge++;
@@ -67,12 +68,7 @@ export class RetentionAudit {
     const toMs = endOfPeriod(env, target);
     const edges = [...timesOf(target), ...(target.log?.windows ?? []).map((one) => one.toMs)];
     const edgeMs = Math.max(1, toMs - pick(this.#random, toMs, ...edges));
-    return pick(
-      this.#random,
-      edgeMs,
-      edgeMs + 1,
-      1 + this.#random.below(Math.min(edgeMs, 2 ** 31)),
-    );
+    return pick(this.#random, edgeMs, edgeMs + 1, 1 + this.#random.below(Math.min(edgeMs, 2 ** 31)));
   }
 
   async #check(env: Env, store: ObjectStore): Promise<void> {
@@ -90,10 +86,7 @@ export class RetentionAudit {
       const isKept = isCovered && (await canRestore(store, fromMs));
       if (isKept || this.#unchecked !== retained) continue;
       const found = JSON.stringify({ startMs, before: retained.windows, after: windows });
-      throw new Violation(
-        'restored-whole',
-        `a prune by age has lost times from ${fromMs} to ${toMs}: ${found}`,
-      );
+      throw new Violation('restored-whole', `a prune by age has lost times from ${fromMs} to ${toMs}: ${found}`);
     }
     this.oldestKeptMs = wanted[0]?.fromMs;
     this.#unchecked = undefined;

@@ -1,13 +1,15 @@
 /**
- * The scenario `rollback`. An operator clones a followed cluster and puts its nodes back to copies of their disks, while the follower runs
- * or is down (operator.ts). Every restore must give one history, and the end of the log must equal the cluster.
+ * The scenario `rollback`. An operator clones a followed cluster and puts its nodes back to copies of their disks,
+ * while the follower runs or is down (operator.ts). Every restore must give one history, and the end of the log must
+ * equal the cluster.
  */
+
 import type { Prng } from '../../../base/prng.js';
 import type { Plan } from '../../plan.js';
 import type { Scenario, SeedOptions, SimRun } from '../../run.js';
 import { Violation } from '../../violation.js';
-import { checkTarget, drawBackupPlan } from './backup.js';
 import { BackupHost } from './backup-host.js';
+import { checkTarget, drawBackupPlan } from './backup.js';
 import { Operator } from './operator.js';
 import { Receipts, type Rows } from './receipts.js';
 import { auditReplays } from './replay-audit.js';
@@ -22,7 +24,10 @@ export const ROLLBACK: Scenario = {
   run: runRollback,
 };
 
-/** The other replicas mostly repair a store that was put back. In some seeds the regions therefore have none, and lose their writes. */
+/**
+ * The other replicas mostly repair a store that was put back. In some seeds the regions therefore have none, and lose
+ * their writes.
+ */
 function drawRollbackPlan(random: Prng, options: SeedOptions): Plan {
   const plan = drawBackupPlan(random, options);
   if (plan.cuts.length === 0 || plan.isSpread || random.chance(1, 4)) return plan;
@@ -41,8 +46,9 @@ async function runRollback(run: SimRun): Promise<void> {
   host.isCalm = true;
   const live = await rowsOnceLogged(run, host, run.world.random('rollback'));
   await checkTarget(run, host);
-  if (!isSame(await audit.restore({ at: 'latest' }), live))
+  if (!isSame(await audit.restore({ at: 'latest' }), live)) {
     throw new Violation('restored-whole', 'the end of the log differs from the cluster');
+  }
   await audit.restoreSome();
   audit.mustHaveRestored();
   await host.takeLastBackup();
@@ -52,8 +58,9 @@ async function runRollback(run: SimRun): Promise<void> {
 }
 
 /**
- * Kills the backup host as soon as its log has caught up, and returns the rows of the cluster. The last request of a killed client may take
- * effect after a first read, so the rows must be the same before and after the wait. @throws Violation
+ * Kills the backup host as soon as its log has caught up, and returns the rows of the cluster. The last request of a
+ * killed client may take effect after a first read, so the rows must be the same before and after the wait. @throws
+ * Violation
  */
 async function rowsOnceLogged(run: SimRun, host: BackupHost, random: Prng): Promise<Rows> {
   const read = (round: number): Promise<Rows> => readCluster(run, `auditor-${round}`);

@@ -1,10 +1,11 @@
 /**
- * The oracle of the scenario `indexes`. It sorts a full scan by itself and compares each index with the result, so it shares no code with
- * the entries of the layer or with its `check`.
+ * The oracle of the scenario `indexes`. It sorts a full scan by itself and compares each index with the result, so it
+ * shares no code with the entries of the layer or with its `check`.
  */
-import { hasCode } from '../../../base/errors.js';
+
 import type { DefinedTransaction } from '../../../api/database.js';
 import type { Index } from '../../../api/defined.js';
+import { hasCode } from '../../../base/errors.js';
 import type { DefinedRows } from '../../../indexes/defined-rows.js';
 import { IndexReader } from '../../../indexes/read/index-reader.js';
 import { Violation } from '../../violation.js';
@@ -22,17 +23,15 @@ type View = DefinedTransaction<string, User, 'async'>;
 export const readerOf = (users: Users, index: IndexPlan): Reader =>
   new IndexReader((users as unknown as DefinedRows).keys, index) as unknown as Reader;
 
-/** Returns the fields of each entry of a row. All fields are ASCII text without spaces, and an index sorts a missing field first. */
-function fieldsOf(
-  { fields, ignoreCase = [], sparse = false }: IndexPlan,
-  { value }: Row,
-): string[] {
+/**
+ * Returns the fields of each entry of a row. All fields are ASCII text without spaces, and an index sorts a missing
+ * field first.
+ */
+function fieldsOf({ fields, ignoreCase = [], sparse = false }: IndexPlan, { value }: Row): string[] {
   let tuples: string[][] = [[]];
   for (const field of fields) {
     const texts = [value[field] ?? (sparse ? [] : '')].flat();
-    const distinct = new Set(
-      texts.map((text) => (ignoreCase.includes(field) ? text.toLowerCase() : text)),
-    );
+    const distinct = new Set(texts.map((text) => (ignoreCase.includes(field) ? text.toLowerCase() : text)));
     tuples = tuples.flatMap((tuple) => [...distinct].map((text) => [...tuple, text]));
   }
   return tuples.map((tuple) => tuple.join(' '));
@@ -41,9 +40,7 @@ function fieldsOf(
 /** Returns the row of each entry that an index must have, in the order of the index. */
 export const expectedIn = (index: IndexPlan, rows: readonly Row[]): Row[] =>
   rows
-    .flatMap((row) =>
-      fieldsOf(index, row).map((fields) => ({ row, order: `${fields} ${row.key}` })),
-    )
+    .flatMap((row) => fieldsOf(index, row).map((fields) => ({ row, order: `${fields} ${row.key}` })))
     .sort((a, b) => (a.order < b.order ? -1 : 1))
     .map(({ row }) => row);
 
@@ -57,9 +54,7 @@ export function audit(users: Users, history: CallHistory, limit: number): Promis
     for await (const row of view.scan()) rows.push(row);
     for (const { value } of rows) history.see(value.call);
     mustBeUnique(EMAIL, rows);
-    const found = await Promise.all(
-      INDEXES.map((index) => readIndex(view, readerOf(users, index), limit)),
-    );
+    const found = await Promise.all(INDEXES.map((index) => readIndex(view, readerOf(users, index), limit)));
     INDEXES.forEach((index, i) => {
       if (found[i] !== undefined) mustMatch(index, found[i], rows);
     });
@@ -90,26 +85,23 @@ async function readIndex(view: View, reader: Reader, limit: number): Promise<Row
 /** Compares a scan and a count with the rows of the pages. */
 async function mustScanAlike(view: View, reader: Reader, rows: readonly Row[]): Promise<void> {
   const index = view.in(reader);
-  const [scanned, count] = await Promise.all([
-    index.scan({ reverse: true }).take(Infinity),
-    index.count(),
-  ]);
-  if (count !== rows.length || JSON.stringify(scanned.reverse()) !== JSON.stringify(rows))
-    throw new Violation(
-      'indexes',
-      `the scan or the count of ${reader.name} differs from its pages`,
-    );
+  const [scanned, count] = await Promise.all([index.scan({ reverse: true }).take(Infinity), index.count()]);
+  if (count !== rows.length || JSON.stringify(scanned.reverse()) !== JSON.stringify(rows)) {
+    throw new Violation('indexes', `the scan or the count of ${reader.name} differs from its pages`);
+  }
 }
 
 function mustMatch(index: IndexPlan, found: readonly Row[], rows: readonly Row[]): void {
   if (index.unique) mustBeUnique(index, rows);
   const [actual, expected] = [shown(index, found), shown(index, expectedIn(index, rows))];
-  if (actual !== expected)
+  if (actual !== expected) {
     throw new Violation('indexes', `index ${index.name} has [${actual}] instead of [${expected}]`);
+  }
 }
 
 function mustBeUnique(index: IndexPlan, rows: readonly Row[]): void {
   const claims = rows.flatMap((row) => fieldsOf(index, row)).filter((claim) => claim !== '');
-  if (new Set(claims).size < claims.length)
+  if (new Set(claims).size < claims.length) {
     throw new Violation('indexes', `index ${index.name} has a duplicate: ${shown(index, rows)}`);
+  }
 }

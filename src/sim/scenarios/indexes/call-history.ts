@@ -1,4 +1,8 @@
-/** Records the outcome of every write of the scenario `indexes`, and compares the outcomes with the rows that reads have shown. */
+/**
+ * Records the outcome of every write of the scenario `indexes`, and compares the outcomes with the rows that reads have
+ * shown.
+ */
+
 import type { Outcome } from '../../counts.js';
 import { Violation } from '../../violation.js';
 
@@ -29,11 +33,13 @@ export class CallHistory {
     this.#check(call);
   }
 
-  /** Records that a `modify` has replaced the row that `call` wrote. A second one would lose that change. @throws Violation */
+  /**
+   * Records that a `modify` has replaced the row that `call` wrote. A second one would lose that change. @throws
+   * Violation
+   */
   replace(key: string, call: number): void {
     const row = `${key} of call ${call}`;
-    if (this.#replaced.has(row))
-      throw new Violation('outcomes', `two calls of modify have replaced row ${row}`);
+    if (this.#replaced.has(row)) throw new Violation('outcomes', `two calls of modify have replaced row ${row}`);
     this.#replaced.add(row);
     this.see(call);
   }
@@ -53,7 +59,8 @@ export class CallHistory {
   }
 
   #check(call: number): void {
-    if (this.#outcomes[call] === 'none' && this.#seen.has(call))
+    if (this.#outcomes[call] === 'none' && this.#seen.has(call)) {
       throw new Violation('outcomes', `call ${call} has the outcome none, but its row is stored`);
+    }
   }
 }

@@ -1,7 +1,9 @@
 /**
- * The maintainers of the scenario `indexes` also define, fill and drop another collection, with encodings of their choice.
- * Every definition uses the same index ids, so a late step of an earlier `drop` or `dropIndex` would leave an index incomplete.
+ * The maintainers of the scenario `indexes` also define, fill and drop another collection, with encodings of their
+ * choice. Every definition uses the same index ids, so a late step of an earlier `drop` or `dropIndex` would leave an
+ * index incomplete.
  */
+
 import type { Env } from '../../../base/env.js';
 import { hasCode } from '../../../base/errors.js';
 import type { Prng } from '../../../base/prng.js';
@@ -15,8 +17,7 @@ import { Violation } from '../../violation.js';
 const NAME = 'scratch';
 const VALUE_ENCODINGS = ['json', 'msgpack'] as const;
 
-const hasOtherEncodings = (error: unknown): boolean =>
-  isNokvError(error) && 'valueEncoding' in error.details;
+const hasOtherEncodings = (error: unknown): boolean => isNokvError(error) && 'valueEncoding' in error.details;
 
 const { insist } = retryOn(isExpected, 50);
 /** Another maintainer may drop the collection or its index at any time. */
@@ -29,7 +30,10 @@ const { attempt } = retryOn(
   50,
 );
 
-/** Rethrows an error of `define`. With the right encodings, it refuses the name only if a key has outlived its definition. */
+/**
+ * Rethrows an error of `define`. With the right encodings, it refuses the name only if a key has outlived its
+ * definition.
+ */
 function reportOrphans(error: unknown): never {
   const isRefused = hasCode(error, 'NOKV_INVALID') && !hasOtherEncodings(error);
   throw isRefused ? new Violation('indexes', String(error)) : error;
@@ -48,8 +52,7 @@ export async function defineAndDrop(env: Env, client: ClusterClient, random: Prn
     await rows.index('n', { fields: ['n'] });
     await rows.put(`k${random.below(4)}`, { n: random.below(4) });
     const report = await rows.check();
-    if (!report.isConsistent)
-      throw new Violation('indexes', `check of ${NAME} reports ${JSON.stringify(report)}`);
+    if (!report.isConsistent) throw new Violation('indexes', `check of ${NAME} reports ${JSON.stringify(report)}`);
     await (random.chance(1, 3) ? rows.dropIndex('n') : rows.drop());
   });
 }

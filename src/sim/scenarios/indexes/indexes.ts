@@ -1,8 +1,9 @@
 /**
- * The scenario `indexes`. Writers compete for the rows and unique values of a defined collection, while two other programs create, rebuild,
- * damage and drop its indexes. The cluster suffers faults, splits, merges and lost replies, and the programs are killed and paused. An
- * auditor compares the indexes with a full scan all the while.
+ * The scenario `indexes`. Writers compete for the rows and unique values of a defined collection, while two other
+ * programs create, rebuild, damage and drop its indexes. The cluster suffers faults, splits, merges and lost replies,
+ * and the programs are killed and paused. An auditor compares the indexes with a full scan all the while.
  */
+
 import type { Env } from '../../../base/env.js';
 import { hasCode } from '../../../base/errors.js';
 import type { Prng } from '../../../base/prng.js';
@@ -44,10 +45,7 @@ const STRIKE_EVERY_MS = 2000;
 
 const { attempt, insist } = retryOn(isExpected, 50);
 /** The snapshot of `check` can be lost in a fault, like any other. */
-const { attempt: attemptCheck } = retryOn(
-  (error) => isExpected(error) || hasCode(error, 'NOKV_HISTORY_GONE'),
-  50,
-);
+const { attempt: attemptCheck } = retryOn((error) => isExpected(error) || hasCode(error, 'NOKV_HISTORY_GONE'), 50);
 /** The other maintainer may drop or mark an index during its backfill, and a new unique index may meet duplicates. */
 const { attempt: attemptChange } = retryOn(
   (error) =>
@@ -67,9 +65,7 @@ export const INDEXES_SCENARIO: Scenario = {
 
 function drawIndexesPlan(random: Prng, { faults, stormMs }: SeedOptions): Plan {
   const isExact = random.chance(1, 2);
-  const allowed = faults.filter(
-    (kind) => CLOCKLESS_FAULTS.includes(kind) || (!isExact && CLOCK_FAULTS.includes(kind)),
-  );
+  const allowed = faults.filter((kind) => CLOCKLESS_FAULTS.includes(kind) || (!isExact && CLOCK_FAULTS.includes(kind)));
   const plan = drawPlan(random, allowed, stormMs);
   const isSplit = faults.includes('pd') && random.chance(5, 6);
   return {
@@ -151,12 +147,11 @@ async function setUp(run: SimRun, host: Machine): Promise<void> {
   await run.until('the first splits do not end', STEP_MS_MAX, () => splitting.isDone);
 }
 
-/** Starts the programs, and kills and pauses them until the storm is over. Returns a function that is true once all have ended. */
-async function runRoles(
-  run: SimRun,
-  roles: readonly Role[],
-  isOver: () => boolean,
-): Promise<() => boolean> {
+/**
+ * Starts the programs, and kills and pauses them until the storm is over. Returns a function that is true once all have
+ * ended.
+ */
+async function runRoles(run: SimRun, roles: readonly Role[], isOver: () => boolean): Promise<() => boolean> {
   const random = run.world.random('programs');
   let lives = 0;
   const start = ({ machine, work }: Role): Task => run.start(machine, (env) => work(env, ++lives));
@@ -215,41 +210,40 @@ async function maintain({ run, isOver }: Shared, env: Env, name: string): Promis
   }
 }
 
-async function keepAuditing(
-  { run, history, isOver }: Shared,
-  env: Env,
-  name: string,
-): Promise<void> {
+async function keepAuditing({ run, history, isOver }: Shared, env: Env, name: string): Promise<void> {
   const { users } = await openProgram(run, env);
   const random = run.world.random(name);
   while (!isOver()) {
     const indexes = await attempt(env, () => audit(users, history, pick(random, 10, 100)));
     run.counts.indexAudits += indexes ?? 0;
     const report = random.chance(1, 8) ? await attemptCheck(env, () => users.check()) : undefined;
-    const isWrong = report?.indexes.some(
-      ({ state, missing, extra }) => state !== 'stale' && missing + extra > 0,
-    );
-    if (isWrong === true || (report?.strayRows ?? 0) > 0)
+    const isWrong = report?.indexes.some(({ state, missing, extra }) => state !== 'stale' && missing + extra > 0);
+    if (isWrong === true || (report?.strayRows ?? 0) > 0) {
       throw new Violation('indexes', `check reports ${JSON.stringify(report)}`);
+    }
     await env.clock.sleep(random.below(300));
   }
 }
 
-/** Finishes the interrupted backfills, and requires that every index can be read and that no entry or position is left over. */
+/**
+ * Finishes the interrupted backfills, and requires that every index can be read and that no entry or position is left
+ * over.
+ */
 async function auditFinally(run: SimRun, env: Env, history: CallHistory): Promise<void> {
   await env.clock.sleep(TTL_MS_MAX);
   const { client, users } = await openProgram(run, env);
   await dropFinally(env, client);
   // Duplicates may keep the unique ones of these indexes from ever becoming ready.
-  for (const index of OPTIONAL_INDEXES.filter(({ unique }) => unique))
+  for (const index of OPTIONAL_INDEXES.filter(({ unique }) => unique)) {
     await insist(env, () => users.dropIndex(index.name));
-  for (const { name, state } of await insist(env, () => users.indexes()))
+  }
+  for (const { name, state } of await insist(env, () => users.indexes())) {
     if (state === 'stale') await insist(env, () => users.rebuild({ index: name }));
+  }
   const kept = INDEXES.filter((index) => index === EMAIL || !index.unique);
   for (const index of kept) await insist(env, () => declareIndex(users, index));
   const readable = await insist(env, () => audit(users, history, 100));
-  if (readable !== kept.length)
-    throw new Violation('indexes', `${readable} of ${kept.length} indexes can be read`);
+  if (readable !== kept.length) throw new Violation('indexes', `${readable} of ${kept.length} indexes can be read`);
   const counters = client.collection<string, number>('counters', ENCODINGS);
   history.checkCounter((await insist(env, () => counters.get('transactions'))) ?? 0);
   const keys = await insist(env, () => client.scan({ prefix: ALL_PARTS }).take(10_000));
@@ -258,9 +252,7 @@ async function auditFinally(run: SimRun, env: Env, history: CallHistory): Promis
     .map(({ value }) => ({ key: '', value: JSON.parse(Buffer.from(value).toString()) as User }));
   const entries = kept.flatMap((index) => expectedIn(index, rows));
   // The definition is one more key.
-  if (keys.length !== rows.length + entries.length + 1)
-    throw new Violation(
-      'indexes',
-      `${rows.length} rows with ${entries.length} entries take ${keys.length} keys`,
-    );
+  if (keys.length !== rows.length + entries.length + 1) {
+    throw new Violation('indexes', `${rows.length} rows with ${entries.length} entries take ${keys.length} keys`);
+  }
 }

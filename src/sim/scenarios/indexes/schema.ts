@@ -1,22 +1,15 @@
-/** The defined collection of the scenario `indexes`: its rows, its indexes, and the keys at which its regions are split. */
+/**
+ * The defined collection of the scenario `indexes`: its rows, its indexes, and the keys at which its regions are split.
+ */
+
 import type { DefinedCollection } from '../../../api/database.js';
 import type { Env } from '../../../base/env.js';
 import { hasCode, type NokvError } from '../../../base/errors.js';
 import { type ClusterClient, connectWithEnv } from '../../../client/index.js';
 import { collectionPrefix } from '../../../encoding/collection-prefix.js';
 import type { DefinedRows } from '../../../indexes/defined-rows.js';
-import {
-  encodeDefinition,
-  idsOf,
-  type StoredIndex,
-  withStaleIndexes,
-} from '../../../indexes/format/definition.js';
-import {
-  ENTRIES_NAME,
-  internalPrefixOf,
-  META_NAME,
-  ROWS_NAME,
-} from '../../../indexes/format/layout.js';
+import { encodeDefinition, idsOf, type StoredIndex, withStaleIndexes } from '../../../indexes/format/definition.js';
+import { ENTRIES_NAME, internalPrefixOf, META_NAME, ROWS_NAME } from '../../../indexes/format/layout.js';
 import { isExpected, retryOn } from '../../retry.js';
 import type { SimRun } from '../../run.js';
 
@@ -64,8 +57,7 @@ export const ENCODINGS = { keyEncoding: 'utf8', valueEncoding: 'json' } as const
 /** All writers compete for these rows. */
 export const SHARED_KEYS = Array.from({ length: 24 }, (_, i) => `u${String(i).padStart(2, '0')}`);
 
-const partOf = (name: string): Uint8Array =>
-  ['users', name].reduce(collectionPrefix, new Uint8Array(0));
+const partOf = (name: string): Uint8Array => ['users', name].reduce(collectionPrefix, new Uint8Array(0));
 
 /** The common prefix of the entries, the rows and the definition. */
 export const ALL_PARTS = internalPrefixOf(collectionPrefix(new Uint8Array(0), 'users'));
@@ -98,9 +90,9 @@ export function loseEmailEntries(users: Users): Promise<void> {
   const isEmail = ({ name }: StoredIndex): boolean => name === EMAIL.name;
   return keys.transaction(async (transaction) => {
     const definition = keys.definitionOf(await transaction.get(keys.definitionKey));
-    for (const id of definition.indexes.filter(isEmail).flatMap(idsOf))
-      for await (const { key } of transaction.scan({ prefix: keys.entriesPrefix(id), limit: 20 }))
-        transaction.del(key);
+    for (const id of definition.indexes.filter(isEmail).flatMap(idsOf)) {
+      for await (const { key } of transaction.scan({ prefix: keys.entriesPrefix(id), limit: 20 })) transaction.del(key);
+    }
     transaction.put(keys.definitionKey, encodeDefinition(withStaleIndexes(definition, isEmail)));
   });
 }

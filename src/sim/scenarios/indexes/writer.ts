@@ -1,7 +1,8 @@
 /**
- * A writer of the scenario `indexes`. It declares no index, like a program of an older version, so it learns of each new one only from the
- * stored definition. It starts several calls at once, which then share a commit.
+ * A writer of the scenario `indexes`. It declares no index, like a program of an older version, so it learns of each
+ * new one only from the stored definition. It starts several calls at once, which then share a commit.
  */
+
 import type { Env } from '../../../base/env.js';
 import { hasCode, type NokvError } from '../../../base/errors.js';
 import type { Prng } from '../../../base/prng.js';
@@ -63,8 +64,9 @@ export class CollectionWriter {
       if (!isExpected(error) && !isDuplicate) throw error;
       const { outcome, details } = error as NokvError;
       // No other call writes these rows or claims, so such a refusal means that the call has met its own effect.
-      if ((kind === 'insert' || kind === 'own') && (isDuplicate || details.reason === 'condition'))
+      if ((kind === 'insert' || kind === 'own') && (isDuplicate || details.reason === 'condition')) {
         throw new Violation('outcomes', `call ${call} is refused: ${String(error)}`);
+      }
       if (isDuplicate) counts.duplicates++;
       return this.#history.settle(call, counts.tally(outcome));
     }
@@ -109,7 +111,10 @@ export class CollectionWriter {
     }
   }
 
-  /** Runs a transaction of the client under snapshot isolation. The write that it undoes counts as a call with the outcome `none`. */
+  /**
+   * Runs a transaction of the client under snapshot isolation. The write that it undoes counts as a call with the
+   * outcome `none`.
+   */
   #transactWithSavepoint(a: string, b: string, call: number, expiry: object): Promise<void> {
     const { client, users } = this.#program;
     const undone = this.#history.begin(false);
@@ -163,10 +168,7 @@ export class CollectionWriter {
   #user(call: number): User {
     const random = this.#random;
     const words = (choices: number): string[] =>
-      Array.from(
-        { length: random.below(4) },
-        () => `${pick(random, 'w', 'W')}${random.below(choices)}`,
-      );
+      Array.from({ length: random.below(4) }, () => `${pick(random, 'w', 'W')}${random.below(choices)}`);
     return {
       call,
       ...(random.chance(3, 4) && { email: `e${random.below(20)}` }),

@@ -1,10 +1,13 @@
 /**
- * Checks mutual exclusion of one lock by its fencing tokens. The check uses no clock of a simulated machine. If all clocks are true, a
- * second check requires that the previous holder has given up its lease before the next holder starts.
+ * Checks mutual exclusion of one lock by its fencing tokens. The check uses no clock of a simulated machine. If all
+ * clocks are true, a second check requires that the previous holder has given up its lease before the next holder
+ * starts.
  *
- * Each contender has a row, to which its guarded transactions write increasing write ids. After an acquisition, the new holder reads all
- * these rows. Every committed write with a lower token must be there by then, or two holders have overlapped.
+ * Each contender has a row, to which its guarded transactions write increasing write ids. After an acquisition, the new
+ * holder reads all these rows. Every committed write with a lower token must be there by then, or two holders have
+ * overlapped.
  */
+
 import type { Lock } from '../../../locks/types.js';
 import { Violation } from '../../violation.js';
 
@@ -39,11 +42,11 @@ export class FencingHistory {
   acquired(lock: Lock, highestBefore: number): void {
     const { token } = lock;
     if (this.#tokens.has(token)) throw this.#violation(`token ${token} was issued twice`);
-    if (token <= highestBefore)
-      throw this.#violation(`token ${token} follows token ${highestBefore}`);
+    if (token <= highestBefore) throw this.#violation(`token ${token} follows token ${highestBefore}`);
     this.#tokens.add(token);
-    if (this.#hasTrueClocks && this.#newest?.isHeld === true)
+    if (this.#hasTrueClocks && this.#newest?.isHeld === true) {
       throw this.#violation(`tokens ${this.highestToken} and ${token} are held at the same time`);
+    }
     if (token > this.highestToken) this.#newest = lock;
   }
 
@@ -67,13 +70,9 @@ export class FencingHistory {
   check(): void {
     for (const [index, { token, contender, isCommitted }] of this.#writes.entries()) {
       if (!isCommitted) continue;
-      const missed = this.#reads.find(
-        (read) => read.token > token && (read.ids[contender] ?? 0) <= index,
-      );
+      const missed = this.#reads.find((read) => read.token > token && (read.ids[contender] ?? 0) <= index);
       if (missed === undefined) continue;
-      throw this.#violation(
-        `a write with token ${token} committed after token ${missed.token} was issued`,
-      );
+      throw this.#violation(`a write with token ${token} committed after token ${missed.token} was issued`);
     }
   }
 

@@ -1,12 +1,11 @@
-/** The clients of the scenario `locks`: contenders that acquire locks in every way that the API offers, and an observer. */
+/**
+ * The clients of the scenario `locks`: contenders that acquire locks in every way that the API offers, and an observer.
+ */
+
 import type { Env } from '../../../base/env.js';
 import { hasCode } from '../../../base/errors.js';
 import type { Prng } from '../../../base/prng.js';
-import {
-  type ClusterClient,
-  type ClusterTransaction,
-  connectWithEnv,
-} from '../../../client/index.js';
+import { type ClusterClient, type ClusterTransaction, connectWithEnv } from '../../../client/index.js';
 import type { Leadership, Lock } from '../../../locks/types.js';
 import { pick } from '../../pick.js';
 import { isExpected, retryOn } from '../../retry.js';
@@ -90,8 +89,7 @@ export class LockClient {
         lock.token,
         values.map((value) => Number(Buffer.from(value ?? []).toString())),
       );
-      for (let left = 1 + this.#random.below(3); left > 0; left--)
-        await this.#write(env, lock, resource);
+      for (let left = 1 + this.#random.below(3); left > 0; left--) await this.#write(env, lock, resource);
       // Some holders outlast their first lease.
       if (this.#random.chance(1, 10)) await env.clock.sleep(1.2 * this.#ttlMs);
     } finally {
@@ -109,9 +107,7 @@ export class LockClient {
     if (way === 'try') return client.tryLock(name, options);
     if (way === 'campaign') return client.election(name).campaign('elected', options);
     const controller = new AbortController();
-    env.clock.setTimer(this.#random.below(pick(this.#random, 20, 1000)), () =>
-      controller.abort(GAVE_UP),
-    );
+    env.clock.setTimer(this.#random.below(pick(this.#random, 20, 1000)), () => controller.abort(GAVE_UP));
     return client.lock(name, { signal: controller.signal, ...options });
   }
 
@@ -120,7 +116,8 @@ export class LockClient {
     const id = await lock.transaction(async (transaction) => {
       const written = history.beginWrite(lock.token, this.#index);
       transaction.put(keys[this.#index] as string, String(written));
-      // The process pauses after its last check of the lease, as in a long garbage collection. Only the fence can stop this commit.
+      // The process pauses after its last check of the lease, as in a long garbage collection. Only the fence can stop
+      // this commit.
       if (!this.isCalm && this.#random.chance(1, 12)) {
         this.#run.counts.freezes++;
         this.machine.process?.stall((this.#ttlMs + 1000) * 1000);
@@ -134,7 +131,10 @@ export class LockClient {
   }
 }
 
-/** Observes an election until the process is killed. Leaders must appear in the order of their tokens, each with its own value. */
+/**
+ * Observes an election until the process is killed. Leaders must appear in the order of their tokens, each with its own
+ * value.
+ */
 export async function observeLeaders(run: SimRun, env: Env, name: string): Promise<void> {
   const election = (await connect(run, env)).election(name);
   let lastToken = 0;

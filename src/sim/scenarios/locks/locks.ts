@@ -1,7 +1,9 @@
 /**
- * The scenario `locks`. Contenders take turns on two locks while the cluster suffers faults, splits and merges, and while they are
- * killed, paused and cut off themselves. Half of the seeds have wrong and jumping clocks, which must not affect mutual exclusion.
+ * The scenario `locks`. Contenders take turns on two locks while the cluster suffers faults, splits and merges, and
+ * while they are killed, paused and cut off themselves. Half of the seeds have wrong and jumping clocks, which must not
+ * affect mutual exclusion.
  */
+
 import type { Prng } from '../../../base/prng.js';
 import { Storm } from '../../faults/storm.js';
 import { pick } from '../../pick.js';
@@ -19,36 +21,27 @@ const STRIKE_EVERY_MS = 2000;
 const JUMP_MS_MAX = 60_000;
 
 export const LOCKS: Scenario = {
-  mustCount: [
-    'locks',
-    'lostLocks',
-    'transactions',
-    'changes',
-    'clientKills',
-    'clockJumps',
-    'splits',
-  ],
+  mustCount: ['locks', 'lostLocks', 'transactions', 'changes', 'clientKills', 'clockJumps', 'splits'],
   drawPlan: drawLocksPlan,
   run: runLocks,
 };
 
 function drawLocksPlan(random: Prng, { faults, stormMs }: SeedOptions): Plan {
   const isExact = random.chance(1, 2);
-  const allowed = faults.filter(
-    (kind) => CLOCKLESS_FAULTS.includes(kind) || (!isExact && CLOCK_FAULTS.includes(kind)),
-  );
+  const allowed = faults.filter((kind) => CLOCKLESS_FAULTS.includes(kind) || (!isExact && CLOCK_FAULTS.includes(kind)));
   const plan = drawPlan(random, allowed, stormMs);
   return {
     ...plan,
-    ...(isExact
-      ? { wallOffsetMsMax: 0, driftPpmMax: 0 }
-      : { driftPpmMax: pick(random, 200, 50_000) }),
+    ...(isExact ? { wallOffsetMsMax: 0, driftPpmMax: 0 } : { driftPpmMax: pick(random, 200, 50_000) }),
     faultEveryMs: Math.max(plan.faultEveryMs, 1000),
     timeoutMs: pick(random, 1000, 2000, 5000),
   };
 }
 
-/** The rows of the first lock lie in other regions than the lock, if the cluster has several. Those of the second lie next to it. */
+/**
+ * The rows of the first lock lie in other regions than the lock, if the cluster has several. Those of the second lie
+ * next to it.
+ */
 function newResources(hasTrueClocks: boolean): Resource[] {
   return [
     { name: 'k0', keys: CONTENDERS.map((i) => `kt${i}`) },

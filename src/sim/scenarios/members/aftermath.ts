@@ -1,7 +1,9 @@
 /**
- * Checks the costs that no read shows, on the tree that a storm has left. Large values are deleted among small rows and beside a short
- * snapshot, and the database is restarted with a fast clock. Further writes must then free the values, and no live row may be lost.
+ * Checks the costs that no read shows, on the tree that a storm has left. Large values are deleted among small rows and
+ * beside a short snapshot, and the database is restarted with a fast clock. Further writes must then free the values,
+ * and no live row may be lost.
  */
+
 import { KIB } from '../../../base/limits.js';
 import type { Prng } from '../../../base/prng.js';
 import { type Db, openDb } from '../../../engine/db.js';
@@ -19,7 +21,10 @@ const USERS = 300;
 const FILES = 30;
 const FILE_BYTES = 32 * KIB;
 const HOUR_MS = 3_600_000;
-/** Beyond twice the live rows, the files may hold this much: the runs of L0, the active segment and the metadata of small tables. */
+/**
+ * Beyond twice the live rows, the files may hold this much: the runs of L0, the active segment and the metadata of
+ * small tables.
+ */
 const SLACK_BYTES = 256 * KIB;
 /** The further writes come in rounds that each fill about one memtable. */
 const ROUNDS_MAX = 2000;
@@ -28,12 +33,7 @@ const userOf = (i: number): string => `aftermath/${String(i).padStart(3, '0')}`;
 const fileOf = (i: number): string => `${userOf((i * USERS) / FILES)}/file`;
 
 /** @throws (rejects) Violation */
-export async function checkAftermath(
-  disk: MemFs,
-  workdir: string,
-  options: OpenOptions,
-  random: Prng,
-): Promise<void> {
+export async function checkAftermath(disk: MemFs, workdir: string, options: OpenOptions, random: Prng): Promise<void> {
   disk.syncMode = 'microtask';
   const clock = new SimClock();
   // The change history keeps values too, for as long as its own options say.
@@ -50,11 +50,7 @@ export async function checkAftermath(
   await db.settle();
   clock.jumpWall(-8 * HOUR_MS);
   const users = [...db.scan({ prefix: 'aftermath/' })].length;
-  if (users !== USERS)
-    throw new Violation(
-      'fresh-reads',
-      `a start with a fast clock leaves ${users} of ${USERS} rows`,
-    );
+  if (users !== USERS) throw new Violation('fresh-reads', `a start with a fast clock leaves ${users} of ${USERS} rows`);
   await writeUntilSmall(db);
   await db.close();
 }
@@ -95,8 +91,9 @@ async function writeUntilSmall(db: Db): Promise<void> {
   for (let round = 0; ; round++) {
     const bytes = storedBytes(db.parts.tree.current.version);
     if (bytes <= 2 * liveBytes + SLACK_BYTES) return;
-    if (round === ROUNDS_MAX)
+    if (round === ROUNDS_MAX) {
       throw new Violation('space', `the files take ${bytes} bytes for ${liveBytes} bytes of rows`);
+    }
     await db.batch(rows);
     await db.untilUnthrottled();
   }

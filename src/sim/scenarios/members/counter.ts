@@ -1,4 +1,8 @@
-/** A counter that all members increment, read and watch. Its values are 1, 2, 3 and so on, so every gap and every repetition shows. */
+/**
+ * A counter that all members increment, read and watch. Its values are 1, 2, 3 and so on, so every gap and every
+ * repetition shows.
+ */
+
 import { hasCode } from '../../../base/errors.js';
 import type { Db } from '../../../engine/db.js';
 import { Violation } from '../../violation.js';
@@ -29,8 +33,9 @@ export class SharedCounter implements Workload {
     const result = await call(user, () => user.db.add(this.#key, 1));
     if (result.outcome === 'none') this.#most--;
     if (result.outcome !== 'done') return;
-    if (this.#results.has(result.value))
+    if (this.#results.has(result.value)) {
       throw new Violation('outcomes', `two increments have returned ${result.value}`);
+    }
     this.#results.add(result.value);
     this.#saw(`an increment of ${user.name}`, result.value, least);
     user.counts.increments++;
@@ -54,9 +59,7 @@ export class SharedCounter implements Workload {
     const { db, random, slot, name, clock } = user;
     const earlier = this.#positions.get(slot);
     const position =
-      earlier !== undefined && random.chance(2, 3)
-        ? earlier
-        : { token: undefined, value: this.look(user) };
+      earlier !== undefined && random.chance(2, 3) ? earlier : { token: undefined, value: this.look(user) };
     const after = position.token === undefined ? {} : { after: position.token };
     const changes = db.watch({ prefix: this.#key, ...after });
     position.token = changes.token;
@@ -64,8 +67,7 @@ export class SharedCounter implements Workload {
     try {
       for await (const change of changes) {
         const value = change.type === 'put' ? numberOf(change.value) : Number.NaN;
-        if (value !== position.value + 1)
-          throw new Violation('watch', `${name} gets ${value} after ${position.value}`);
+        if (value !== position.value + 1) throw new Violation('watch', `${name} gets ${value} after ${position.value}`);
         [position.token, position.value] = [change.token, value];
         // A member that has been told of a change can read it.
         this.#least = Math.max(this.#least, value);
@@ -79,10 +81,8 @@ export class SharedCounter implements Workload {
   }
 
   #saw(what: string, value: number, least: number): number {
-    if (value < least)
-      throw new Violation('fresh-reads', `${what} shows ${value} instead of at least ${least}`);
-    if (value > this.#most)
-      throw new Violation('outcomes', `${what} shows ${value} after ${this.#most} increments`);
+    if (value < least) throw new Violation('fresh-reads', `${what} shows ${value} instead of at least ${least}`);
+    if (value > this.#most) throw new Violation('outcomes', `${what} shows ${value} after ${this.#most} increments`);
     this.#least = Math.max(this.#least, value);
     return value;
   }

@@ -1,8 +1,10 @@
 /**
- * A fixed sequence of writes to a defined collection, for the simulator and for the drivers with real members. A writer has rows of its
- * own, and starts a *round* of calls without awaiting them. The order of the calls decides each result, so a call that is lost, repeated
- * or reordered shows, and so does a result that reaches another call. The calls of a writer are numbered from 1.
+ * A fixed sequence of writes to a defined collection, for the simulator and for the drivers with real members. A writer
+ * has rows of its own, and starts a *round* of calls without awaiting them. The order of the calls decides each result,
+ * so a call that is lost, repeated or reordered shows, and so does a result that reaches another call. The calls of a
+ * writer are numbered from 1.
  */
+
 import type { DefinedCollection } from '../../../api/database.js';
 import type { ByteDb } from '../../../api/db.js';
 import { Violation } from '../../violation.js';
@@ -48,7 +50,9 @@ const personOf = (writer: string, call: number, address: string): Person => ({
   call,
 });
 
-/** Resolves to the code of a refusal, or to undefined. The error may come from another build, so its class says nothing. */
+/**
+ * Resolves to the code of a refusal, or to undefined. The error may come from another build, so its class says nothing.
+ */
 async function refusalOf(write: Promise<unknown>): Promise<string | undefined> {
   try {
     await write;
@@ -70,11 +74,7 @@ export async function withIndexes(people: People): Promise<People> {
 }
 
 /** Starts a call at once. Resolves to the code of its refusal, or to undefined. */
-export function startCall(
-  people: People,
-  writer: string,
-  number: number,
-): Promise<string | undefined> {
+export function startCall(people: People, writer: string, number: number): Promise<string | undefined> {
   const { row, address, ifAbsent, besides } = callOf(number);
   const key = `${writer}/${row}`;
   if (address === undefined) return refusalOf(people.del(key));
@@ -87,22 +87,18 @@ export function startCall(
 /** Checks a result of `startCall`. @throws Violation */
 export function checkResult(writer: string, number: number, result = 'success'): void {
   const { refusal: expected = 'success' } = callOf(number);
-  if (result !== expected)
-    throw new Violation(
-      'client-order',
-      `call ${number} of ${writer} ends with ${result}, not ${expected}`,
-    );
+  if (result !== expected) {
+    throw new Violation('client-order', `call ${number} of ${writer} ends with ${result}, not ${expected}`);
+  }
 }
 
-/** The writer's rows must show exactly its first calls: at least `least` of them, and at most `most`. @throws Violation */
+/**
+ * The writer's rows must show exactly its first calls: at least `least` of them, and at most `most`. @throws Violation
+ */
 export function checkRows(people: People, writer: string, least: number, most = least): void {
   const found = JSON.stringify(people.getMany(ROWS.map((row) => `${writer}/${row}`)));
-  for (let calls = least; calls <= most; calls++)
-    if (found === JSON.stringify(rowsAfter(writer, calls))) return;
-  throw new Violation(
-    'outcomes',
-    `after ${least} to ${most} calls, ${writer} has the rows ${found}`,
-  );
+  for (let calls = least; calls <= most; calls++) if (found === JSON.stringify(rowsAfter(writer, calls))) return;
+  throw new Violation('outcomes', `after ${least} to ${most} calls, ${writer} has the rows ${found}`);
 }
 
 function rowsAfter(writer: string, calls: number): (Person | undefined)[] {
@@ -110,32 +106,32 @@ function rowsAfter(writer: string, calls: number): (Person | undefined)[] {
   // The calls of one round overwrite all earlier ones.
   for (let number = Math.max(1, calls - ROUND_CALLS); number <= calls; number++) {
     const { row, address, refusal } = callOf(number);
-    if (refusal === undefined)
-      rows.set(row, address === undefined ? undefined : personOf(writer, number, address));
+    if (refusal === undefined) rows.set(row, address === undefined ? undefined : personOf(writer, number, address));
   }
   return ROWS.map((row) => rows.get(row));
 }
 
-/** Competes with all other writers for a few rows and addresses. No two calls may have the same `id`. @throws (rejects) Violation */
+/**
+ * Competes with all other writers for a few rows and addresses. No two calls may have the same `id`. @throws (rejects)
+ * Violation
+ */
 export async function claimAddress(people: People, id: number): Promise<void> {
   const keys = Array.from({ length: SHARED_ROWS }, (_, i) => `shared/${i}`);
   const person = { email: `${id % SHARED_ADDRESSES}@shared`, call: id };
   const refusal = await refusalOf(people.put(keys[id % SHARED_ROWS] as string, person));
   const rows = people.getMany(keys).filter((row) => row !== undefined);
   const what = `claim ${id} ends with ${refusal ?? 'success'} and the rows ${JSON.stringify(rows)}`;
-  if (new Set(rows.map(({ email }) => email)).size < rows.length)
-    throw new Violation('indexes', what);
-  if (
-    refusal === 'NOKV_CONFLICT' ||
-    (refusal !== undefined && rows.some(({ call }) => call === id))
-  )
+  if (new Set(rows.map(({ email }) => email)).size < rows.length) throw new Violation('indexes', what);
+  if (refusal === 'NOKV_CONFLICT' || (refusal !== undefined && rows.some(({ call }) => call === id))) {
     throw new Violation('outcomes', what);
+  }
 }
 
 /** Both indexes must have exactly one entry for each row. @throws (rejects) Violation */
 export async function checkIndexes(people: People): Promise<void> {
   const report = await people.check();
   const complete = report.indexes.filter(({ entries }) => entries === report.rows);
-  if (!report.isConsistent || complete.length !== 2)
+  if (!report.isConsistent || complete.length !== 2) {
     throw new Violation('indexes', `the check of the collection reports ${JSON.stringify(report)}`);
+  }
 }

@@ -1,7 +1,9 @@
 /**
- * The workload on a defined collection. Each step is a new writer that makes one round of calls (defined-rounds.ts). After some calls, it
- * puts their number into a plain row without awaiting them. Such a *checkpoint* must never be visible before those calls.
+ * The workload on a defined collection. Each step is a new writer that makes one round of calls (defined-rounds.ts).
+ * After some calls, it puts their number into a plain row without awaiting them. Such a *checkpoint* must never be
+ * visible before those calls.
  */
+
 import type { ByteDb } from '../../../api/db.js';
 import {
   checkIndexes,
@@ -24,7 +26,10 @@ interface Progress {
 export class DefinedPipelines implements Workload {
   readonly #name: string;
   readonly #handles = new WeakMap<User, People>();
-  /** A writer is removed if a timeout or a close fails one of its calls, because the later calls then have other results. */
+  /**
+   * A writer is removed if a timeout or a close fails one of its calls, because the later calls then have other
+   * results.
+   */
   readonly #writers = new Map<string, Progress>();
   #steps = 0;
 
@@ -33,17 +38,13 @@ export class DefinedPipelines implements Workload {
   }
 
   async step(user: User): Promise<void> {
-    if (!this.#handles.has(user))
-      await call(user, async () =>
-        this.#handles.set(user, await withIndexes(await definePeople(user.db, this.#name))),
-      );
+    if (!this.#handles.has(user)) {
+      await call(user, async () => this.#handles.set(user, await withIndexes(await definePeople(user.db, this.#name))));
+    }
     const people = this.#handles.get(user);
     if (people === undefined) return;
     const id = ++this.#steps;
-    await Promise.all([
-      this.#round(user, people, `w${id}`),
-      call(user, () => claimAddress(people, id)),
-    ]);
+    await Promise.all([this.#round(user, people, `w${id}`), call(user, () => claimAddress(people, id))]);
   }
 
   look(user: User): void {
@@ -69,12 +70,8 @@ export class DefinedPipelines implements Workload {
         else if (this.#writers.has(writer)) checkResult(writer, number, result.value);
         progress.acknowledged = Math.max(progress.acknowledged, number);
       });
-      const checkpoint = (): Promise<void> =>
-        user.db.put(this.#checkpointOf(writer), String(number));
-      const both = Promise.all([
-        checked,
-        user.random.chance(1, 4) ? call(user, checkpoint) : undefined,
-      ]);
+      const checkpoint = (): Promise<void> => user.db.put(this.#checkpointOf(writer), String(number));
+      const both = Promise.all([checked, user.random.chance(1, 4) ? call(user, checkpoint) : undefined]);
       // The failure is reported below.
       both.catch(() => undefined);
       calls.push(both);

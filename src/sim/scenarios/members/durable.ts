@@ -1,4 +1,8 @@
-/** The workloads that aim at the disk: writes that must survive a power loss, and the bulk that keeps the background jobs busy. */
+/**
+ * The workloads that aim at the disk: writes that must survive a power loss, and the bulk that keeps the background
+ * jobs busy.
+ */
+
 import type { Db } from '../../../engine/db.js';
 import { pick } from '../../pick.js';
 import { Violation } from '../../violation.js';
@@ -10,8 +14,8 @@ const RECENT_KEYS = 3;
 const BULK_KEYS = 150;
 
 /**
- * Each process writes increasing numbers to rows of its own, and no row may fall below a number that is known to be durable. A write with
- * durability `disk` is invisible until it is synced, so any read of it proves that it is durable.
+ * Each process writes increasing numbers to rows of its own, and no row may fall below a number that is known to be
+ * durable. A write with durability `disk` is invisible until it is synced, so any read of it proves that it is durable.
  */
 export class DurableRows implements Workload {
   readonly #floors = new Map<string, number>();

@@ -1,10 +1,12 @@
 /**
- * The members of one simulated database, and their supervisor. Each slot has one process at a time, and the last slot is read-only.
+ * The members of one simulated database, and their supervisor. Each slot has one process at a time, and the last slot
+ * is read-only.
  *
- * A power loss may undo writes that were not durable, which no history would explain. It therefore ends an *epoch*: the histories are
- * checked against the disk as it was before the loss, and the workloads start again on new keys. If all writes are durable, there is only
- * one epoch.
+ * A power loss may undo writes that were not durable, which no history would explain. It therefore ends an *epoch*: the
+ * histories are checked against the disk as it was before the loss, and the workloads start again on new keys. If all
+ * writes are durable, there is only one epoch.
  */
+
 import { openMember } from '../../../api/member-db.js';
 import { openBytes } from '../../../api/open-bytes.js';
 import { hasCode } from '../../../base/errors.js';
@@ -15,6 +17,7 @@ import type { MemFs, SimPlatform } from '../../env/mem-fs.js';
 import { createSimEnv } from '../../env/sim-env.js';
 import type { SimRun } from '../../run.js';
 import { type Guarantee, violationOf } from '../../violation.js';
+import { withKeyOfDisk } from '../../world/encryption.js';
 import { EVENT_KINDS } from '../../world/event-kind.js';
 import { isThreadKilled, type Program, SharedMachine } from '../../world/shared-machine.js';
 import { SharedCounter } from './counter.js';
@@ -23,7 +26,6 @@ import { Bulk, DurableRows } from './durable.js';
 import { Pipelines, MemberRegisters } from './registers.js';
 import { MemberBank, Locks, Recorded } from './transactions.js';
 import { type Excuses, isOfClose, type User, type Workload } from './user.js';
-import { withKeyOfDisk } from '../../world/encryption.js';
 
 export const WORKDIR = '/shared';
 /** The time in which a healthy group must finish its calls. It covers a timeout, and the pauses after failures. */
@@ -68,12 +70,7 @@ export class Group {
   constructor(run: SimRun, plan: GroupPlan) {
     this.#run = run;
     this.#plan = plan;
-    this.machine = new SharedMachine(
-      run.world,
-      run.cluster.net,
-      4 * run.plan.syncUs,
-      plan.platform,
-    );
+    this.machine = new SharedMachine(run.world, run.cluster.net, 4 * run.plan.syncUs, plan.platform);
     this.machine.onViolation = (violation) => run.cluster.fail(violation);
     this.machine.onOwner = () => run.counts.owners++;
     this.machine.onFailure = (error) => this.#fail(error, 'store-runs', 'an owner');
@@ -100,8 +97,7 @@ export class Group {
     for (const { user, program } of this.lives) {
       if (user === undefined || user.isLeaving || program.process.isBusy) continue;
       try {
-        for (const one of this.#epoch.workloads)
-          if (user.random.chance(percent, 100)) one.look?.(user);
+        for (const one of this.#epoch.workloads) if (user.random.chance(percent, 100)) one.look?.(user);
       } catch (error) {
         this.#fail(error, 'fresh-reads', `a read of ${user.name}`);
       }
@@ -169,9 +165,7 @@ export class Group {
     const [run, { writers }] = [this.#run, this.#plan];
     await this.endWork();
     await run.until('a watch does not deliver the last change', CALM_MS, () =>
-      [...this.lives].every(
-        ({ slot }) => slot === writers || this.#epoch.counter.hasDelivered(slot),
-      ),
+      [...this.lives].every(({ slot }) => slot === writers || this.#epoch.counter.hasDelivered(slot)),
     );
     this.look(100);
     await run.pass(0);

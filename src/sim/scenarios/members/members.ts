@@ -1,7 +1,9 @@
 /**
- * The scenario `members`: several processes share one embedded database with `multiProcess`. They are killed, frozen, disconnected and
- * closed, and the machine loses power. Most deaths are aimed at a step of the owner, and the members also read between those steps.
+ * The scenario `members`: several processes share one embedded database with `multiProcess`. They are killed, frozen,
+ * disconnected and closed, and the machine loses power. Most deaths are aimed at a step of the owner, and the members
+ * also read between those steps.
  */
+
 import type { Prng } from '../../../base/prng.js';
 import type { OpenOptions } from '../../../engine/options.js';
 import { SILENCE_MS_MAX } from '../../../members/protocol.js';
@@ -40,12 +42,7 @@ export const MEMBERS: Scenario = {
     await group.endWork();
     await checkWaitsIn(run, group, plan.options);
     await group.finish();
-    await checkAftermath(
-      group.machine.disk.killClone(),
-      WORKDIR,
-      plan.options,
-      run.world.random('aftermath'),
-    );
+    await checkAftermath(group.machine.disk.killClone(), WORKDIR, plan.options, run.world.random('aftermath'));
   },
 };
 
@@ -129,9 +126,7 @@ class Storm {
   /** The power fails before the sync of another member can cover what the `close` should have synced. */
   async #cutPowerAfterClose(): Promise<void> {
     const { lives, machine } = this.#group;
-    const life = [...lives].find(
-      ({ program, user }) => user?.isLeaving === false && program !== machine.host,
-    );
+    const life = [...lives].find(({ program, user }) => user?.isLeaving === false && program !== machine.host);
     if (life === undefined) return;
     this.#group.leave(life, () => this.#cutPower());
     await this.#run.until('a member does not close', CALM_MS, () => !lives.has(life));
@@ -175,8 +170,8 @@ class Storm {
   }
 
   /**
-   * Schedules broken connections. If the seed has slow disks, half of the calls also slow the disk down, so that a member reconnects while
-   * its writes still wait for a sync.
+   * Schedules broken connections. If the seed has slow disks, half of the calls also slow the disk down, so that a
+   * member reconnects while its writes still wait for a sync.
    */
   #aimReset(): void {
     if (this.#run.plan.faults.includes('slow') && this.#random.chance(1, 2)) this.#slowDisk();
@@ -197,7 +192,9 @@ class Storm {
       if (random.chance(1, 6)) {
         group.disturb(`the owner's thread of ${host.process.name} ends`);
         group.machine.killOwner(host);
-      } else kill(host);
+      } else {
+        kill(host);
+      }
       // Another process opens the database before the next owner has recovered it.
       const other = pick<Life | undefined>(random, undefined, ...group.lives);
       if (other !== undefined && random.chance(1, 3)) group.kill(other.program, random.below(30));
@@ -223,19 +220,15 @@ class Storm {
     const [group, random] = [this.#group, this.#random];
     const isLong = this.#maySilence && random.chance(1, 4);
     this.#maySilence &&= !isLong;
-    const ms = isLong
-      ? SILENCE_MS_MAX + random.below(5000)
-      : random.below(pick(random, 50, 1500, 6000));
+    const ms = isLong ? SILENCE_MS_MAX + random.below(5000) : random.below(pick(random, 50, 1500, 6000));
     // Only a silent owner leaves writes with an unknown outcome.
-    const program =
-      (isLong && random.chance(2, 3) ? group.machine.host : undefined) ?? life.program;
+    const program = (isLong && random.chance(2, 3) ? group.machine.host : undefined) ?? life.program;
     const threads = random.chance(2, 3) ? [program, program.owner ?? program] : [program];
     for (const { process } of new Set(threads)) process.stall(1000 * ms);
     // Freezes of one process add up.
     const forMs = (program.process.busyUntilUs - this.#run.world.nowUs) / 1000;
     const endMs = group.disturb(`${program.process.name} freezes for ${forMs} ms`, forMs);
-    if (forMs >= SILENCE_MS_MAX - 5000)
-      group.excuses.silentMs = Math.max(group.excuses.silentMs, endMs);
+    if (forMs >= SILENCE_MS_MAX - 5000) group.excuses.silentMs = Math.max(group.excuses.silentMs, endMs);
     this.#run.counts.freezes++;
   }
 }

@@ -1,4 +1,8 @@
-/** The workloads on single rows: registers that all members share, and writes that one member makes without awaiting them. */
+/**
+ * The workloads on single rows: registers that all members share, and writes that one member makes without awaiting
+ * them.
+ */
+
 import type { Db } from '../../../engine/db.js';
 import { History } from '../../check/history.js';
 import type { Value } from '../../check/register.js';
@@ -64,8 +68,8 @@ export class MemberRegisters implements Workload {
 type PipedWrite = { readonly kind: 'add' } | { readonly kind: 'put'; readonly expected?: string };
 
 /**
- * Each step writes new rows of its own, so the order of the calls decides every result. A write that is evaluated twice, or after a later
- * write, gets another result.
+ * Each step writes new rows of its own, so the order of the calls decides every result. A write that is evaluated
+ * twice, or after a later write, gets another result.
  */
 export class Pipelines implements Workload {
   readonly #prefix: string;
@@ -99,29 +103,29 @@ export class Pipelines implements Workload {
     if (results.some(({ outcome }) => outcome === 'unknown')) return;
     const expected = replay(key, writes, results);
     const found = db.getMany([key, `${key}/count`]).map((bytes) => Buffer.from(bytes ?? []));
-    if (found.join() !== expected.join())
+    if (found.join() !== expected.join()) {
       throw new Violation('client-order', `${key} ends as ${found.join()}, not ${expected.join()}`);
+    }
   }
 }
 
 /** Returns the final value and count, each as '' if there is no row. @throws Violation if a result is wrong */
-function replay(
-  key: string,
-  writes: readonly PipedWrite[],
-  results: readonly Result<unknown>[],
-): [string, string] {
+function replay(key: string, writes: readonly PipedWrite[], results: readonly Result<unknown>[]): [string, string] {
   let [value, count] = ['', 0];
   for (const [i, write] of writes.entries()) {
     const result = results[i] as Result<unknown>;
     if (result.outcome !== 'done' && !isRefusal(result.error)) continue;
     const holds = write.kind === 'add' || (write.expected ?? value) === value;
     const what = `write ${i} of ${key}, ${JSON.stringify(writes)},`;
-    if (holds !== (result.outcome === 'done'))
+    if (holds !== (result.outcome === 'done')) {
       throw new Violation('client-order', `${what} is ${holds ? 'refused' : 'accepted'}`);
+    }
     if (result.outcome !== 'done') continue;
-    if (write.kind === 'put') value = String(i);
-    else if (result.value !== ++count)
+    if (write.kind === 'put') {
+      value = String(i);
+    } else if (result.value !== ++count) {
       throw new Violation('outcomes', `${what} counts ${String(result.value)}, not ${count}`);
+    }
   }
   return [value, count === 0 ? '' : String(count)];
 }

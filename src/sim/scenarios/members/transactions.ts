@@ -1,4 +1,8 @@
-/** The workloads with transactions: a bank with a hot account, recorded transactions that must be serializable, and locks. */
+/**
+ * The workloads with transactions: a bank with a hot account, recorded transactions that must be serializable, and
+ * locks.
+ */
+
 import type { NokvError } from '../../../base/errors.js';
 import type { Db } from '../../../engine/db.js';
 import type { Snapshot } from '../../../engine/read/snapshot.js';
@@ -22,7 +26,9 @@ const LOCK_TTL_MS = 1000;
 const isExcused = ({ code }: NokvError, isDisturbed: boolean): boolean =>
   isDisturbed && (code === 'NOKV_CONFLICT' || code === 'NOKV_TIMEOUT');
 
-/** Every transfer pays a fee to one account, so all of them conflict. The balances sum to 0, also after any power loss. */
+/**
+ * Every transfer pays a fee to one account, so all of them conflict. The balances sum to 0, also after any power loss.
+ */
 export class MemberBank implements Workload {
   async step(user: User): Promise<void> {
     const { db, random, clock } = user;
@@ -36,8 +42,9 @@ export class MemberBank implements Workload {
     ]);
     const waitMs = pick(random, 0, 0, 0, 3);
     const transfer = async (txn: Transaction): Promise<void> => {
-      for (const [key, change] of changes)
+      for (const [key, change] of changes) {
         txn.put(key, encodeValue(String(Number(decodeValue(txn.get(key)) ?? 0) + change)));
+      }
       if (waitMs > 0) await clock.sleep(waitMs);
     };
     const { outcome } = await call(user, () => db.transaction(transfer), isExcused);
@@ -61,8 +68,7 @@ export class MemberBank implements Workload {
     if (random.chance(1, 4)) await call(user, () => db.compact());
     const after = balancesIn(db, snapshot);
     snapshot.close();
-    if (before !== after)
-      throw new Violation('transactions', `a snapshot shows ${before}, and later ${after}`);
+    if (before !== after) throw new Violation('transactions', `a snapshot shows ${before}, and later ${after}`);
   }
 }
 
@@ -75,7 +81,10 @@ function balancesIn(db: Pick<Db, 'scan'>, snapshot?: Snapshot): string {
   throw new Violation('transactions', `the accounts have ${text}`);
 }
 
-/** Each attempt also writes a row of its own. That row shows whether the attempt has committed, and its version gives the commit order. */
+/**
+ * Each attempt also writes a row of its own. That row shows whether the attempt has committed, and its version gives
+ * the commit order.
+ */
 export class Recorded implements Workload {
   readonly #prefix: string;
   readonly #keys: readonly string[];
@@ -134,8 +143,7 @@ export class Recorded implements Workload {
   #scan(source: Pick<Db, 'scan'> | Transaction, recorded: RecordedTransaction): void {
     const [gte, lt] = [`${this.#prefix}row/`, `${this.#prefix}row0`];
     const rows = new Map<string, string>();
-    for (const { key, value } of source.scan({ gte, lt }))
-      rows.set(String(textOf(key)), String(textOf(value)));
+    for (const { key, value } of source.scan({ gte, lt })) rows.set(String(textOf(key)), String(textOf(value)));
     recorded.readRange(gte, lt, rows);
   }
 }

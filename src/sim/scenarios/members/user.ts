@@ -1,4 +1,7 @@
-/** A member as the workloads of the scenario `members` see it, and the rules for the errors that its calls may end with. */
+/**
+ * A member as the workloads of the scenario `members` see it, and the rules for the errors that its calls may end with.
+ */
+
 import type { ByteDb } from '../../../api/db.js';
 import type { Clock } from '../../../base/env.js';
 import { hasCode, NokvError, TransactionDoneError } from '../../../base/errors.js';
@@ -45,22 +48,21 @@ export interface User extends UserParts {
   readonly excuses: Readonly<Excuses>;
 }
 
-export const textOf = (bytes: Uint8Array | undefined): string | undefined =>
-  bytes && Buffer.from(bytes).toString();
+export const textOf = (bytes: Uint8Array | undefined): string | undefined => bytes && Buffer.from(bytes).toString();
 
 export const numberOf = (bytes: Uint8Array | undefined): number => Number(textOf(bytes) ?? 0);
 
 /** True if the condition of a write did not hold. After a takeover, the reason of a refusal may be lost. */
-export const isRefusal = (error: unknown): boolean =>
-  hasCode(error, 'NOKV_CONFLICT') || hasCode(error, 'NOKV_CHANGED');
+export const isRefusal = (error: unknown): boolean => hasCode(error, 'NOKV_CONFLICT') || hasCode(error, 'NOKV_CHANGED');
 
 /** True for the errors of the calls that `close` ends. */
 export const isOfClose = (error: unknown): boolean =>
   hasCode(error, 'NOKV_CLOSED') || error instanceof TransactionDoneError;
 
 /**
- * Makes a call, and returns its outcome. `isAllowed` accepts the errors that belong to the call itself, which must have the outcome "none".
- * A takeover is no reason for any error. @throws (rejects) Violation for an error that no fault explains
+ * Makes a call, and returns its outcome. `isAllowed` accepts the errors that belong to the call itself, which must have
+ * the outcome "none". A takeover is no reason for any error. @throws (rejects) Violation for an error that no fault
+ * explains
  */
 export async function call<T>(
   user: User,
@@ -78,9 +80,7 @@ export async function call<T>(
     const outcome = error.outcome === 'none' ? 'none' : 'unknown';
     const tookMs = clock.nowMs() - beganMs;
     const isExplained =
-      (error.code === 'NOKV_TIMEOUT' &&
-        tookMs >= SILENCE_MS_MAX - 1000 &&
-        excuses.silentMs >= beganMs) ||
+      (error.code === 'NOKV_TIMEOUT' && tookMs >= SILENCE_MS_MAX - 1000 && excuses.silentMs >= beganMs) ||
       (outcome === 'none' && isOfClose(error) && user.isLeaving) ||
       (outcome === 'none' && isAllowed(error, excuses.disturbedMs >= beganMs));
     counts.tally(outcome);

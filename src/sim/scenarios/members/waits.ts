@@ -1,6 +1,10 @@
-/** The last part of the scenario `members`, which checks how long transactions wait: first among the members, and then in one process. */
-import { openBytes } from '../../../api/open-bytes.js';
+/**
+ * The last part of the scenario `members`, which checks how long transactions wait: first among the members, and then
+ * in one process.
+ */
+
 import type { ByteDb } from '../../../api/db.js';
+import { openBytes } from '../../../api/open-bytes.js';
 import type { OpenOptions } from '../../../engine/options.js';
 import type { SimRun } from '../../run.js';
 import { violationOf } from '../../violation.js';

@@ -1,13 +1,14 @@
 /**
- * The kinds of call that the scenario `progress` runs against each other. A new method of the client does not compile until it has an
- * entry here, and is then paired with every other kind.
+ * The kinds of call that the scenario `progress` runs against each other. A new method of the client does not compile
+ * until it has an entry here, and is then paired with every other kind.
  */
-import { ingestIntoCluster } from '../../../cluster-backup/ingest-into-cluster.js';
-import { tableOfRows } from '../../../cluster-backup/restore/table-of-rows.js';
+
 import type { Env } from '../../../base/env.js';
 import { hasCode } from '../../../base/errors.js';
-import type { ClusterClient, ClusterTransaction } from '../../../client/index.js';
 import type { ClusterCalls } from '../../../client/cluster-calls.js';
+import type { ClusterClient, ClusterTransaction } from '../../../client/index.js';
+import { ingestIntoCluster } from '../../../cluster-backup/ingest-into-cluster.js';
+import { tableOfRows } from '../../../cluster-backup/restore/table-of-rows.js';
 import { NO_EXPIRY } from '../../../engine/entry.js';
 import { FAMILY_DEFAULT } from '../../../engine/key.js';
 
@@ -46,7 +47,9 @@ type Local =
   | 'status'
   | 'sync'
   | 'untilWritten';
-/** These methods send the same requests as `get`, `getMany`, `add`, `scan`, `watch`, `clear`, `update` or `transaction`. */
+/**
+ * These methods send the same requests as `get`, `getMany`, `add`, `scan`, `watch`, `clear`, `update` or `transaction`.
+ */
 type Alias =
   | 'getAsync'
   | 'getEntry'

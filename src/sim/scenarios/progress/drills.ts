@@ -1,4 +1,5 @@
 /** The checks of the scenario `progress` that are not pairs of calls on a cluster. Each seed ends with one of them. */
+
 import { hasCode } from '../../../base/errors.js';
 import { openDb } from '../../../engine/db.js';
 import { SeedHooks } from '../../hooks.js';
@@ -15,7 +16,10 @@ const BURST = (2 * LEASE_MS * RUNNING_CALLS) / DRILL_ROUND_TRIP_MS;
 
 const BILLING_CLIENTS = 6;
 const BILLS = 6;
-/** A call needs one retry to reserve, and one for each range that it adds. This limit shows a lack of progress sooner than the default. */
+/**
+ * A call needs one retry to reserve, and one for each range that it adds. This limit shows a lack of progress sooner
+ * than the default.
+ */
 const BILL_OPTIONS = { retries: 5 };
 
 /** One order begins per round trip and takes several, so the last ones wait for much longer than this timeout. */
@@ -31,7 +35,9 @@ const readWhileHolding: Drill = async (side, random) => {
   await lock.unlock();
 };
 
-/** Closes a client after each round trip of an acquisition in turn, until one acquisition has finished before the close. */
+/**
+ * Closes a client after each round trip of an acquisition in turn, until one acquisition has finished before the close.
+ */
 const closeWhileAcquiring: Drill = async (side, random) => {
   const { db: other } = await side.connect();
   for (let ms = random.below(DRILL_ROUND_TRIP_MS); ; ms += DRILL_ROUND_TRIP_MS) {
@@ -43,8 +49,9 @@ const closeWhileAcquiring: Drill = async (side, random) => {
     await side.env.clock.sleep(ms);
     await db.close();
     if ((await acquiring) !== undefined) return;
-    if ((await other.election(name).leader()) !== undefined)
+    if ((await other.election(name).leader()) !== undefined) {
       throw new Violation('progress', `a close after ${ms} ms leaves a lock that no client holds`);
+    }
   }
 };
 
@@ -69,7 +76,9 @@ const awaitInEmbeddedTransaction: Drill = async ({ env }, random) => {
   await db.close();
 };
 
-/** Each transaction writes a key that it derives from a counter, in a region that calls reserve before the counter's. */
+/**
+ * Each transaction writes a key that it derives from a counter, in a region that calls reserve before the counter's.
+ */
 const numberBills: Drill = async (side) => {
   const bill = async (): Promise<void> => {
     const { db } = await side.connect();

@@ -1,14 +1,20 @@
-/** Maps the seeds of the scenario `progress` to pairs of calls, so that consecutive seeds run every pair in every layout. */
+/**
+ * Maps the seeds of the scenario `progress` to pairs of calls, so that consecutive seeds run every pair in every
+ * layout.
+ */
+
 import { CALL_KINDS, type CallKind } from './calls.js';
 
 /**
- * The rows of the load. Each of its clients has its own rows among those of the probe, in one region or in two; or all its clients use
- * all rows of the probe; or it shares only a region with the probe.
+ * The rows of the load. Each of its clients has its own rows among those of the probe, in one region or in two; or all
+ * its clients use all rows of the probe; or it shares only a region with the probe.
  */
 export const LAYOUTS = ['two regions', 'one region', 'hot rows', 'separate rows'] as const;
 export type Layout = (typeof LAYOUTS)[number];
 
-/** The round trips between the load and the cluster. Short ones outpace a backoff, and long ones keep locks for long. */
+/**
+ * The round trips between the load and the cluster. Short ones outpace a backoff, and long ones keep locks for long.
+ */
 const ROUND_TRIPS_MS = [50, 1, 50, 10] as const;
 /** The probes are divided among this many seeds, which keeps each seed short. */
 const PROBE_GROUPS = 4;
@@ -40,7 +46,10 @@ export function pairsOf(seed: number): Pairs {
   };
 }
 
-/** Returns the first seed that runs this pair. The number changes whenever a kind of call is added, so tests name the pair instead. */
+/**
+ * Returns the first seed that runs this pair. The number changes whenever a kind of call is added, so tests name the
+ * pair instead.
+ */
 export function seedOfPair(
   load: CallKind,
   layout: Layout,

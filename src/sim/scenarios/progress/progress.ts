@@ -1,7 +1,9 @@
 /**
- * The scenario `progress`. On a cluster without faults, many clients repeat one kind of call, the load, while another client makes calls
- * of other kinds, the probes. Every call must succeed with its default timeout and retries, and so must every call of the load.
+ * The scenario `progress`. On a cluster without faults, many clients repeat one kind of call, the load, while another
+ * client makes calls of other kinds, the probes. Every call must succeed with its default timeout and retries, and so
+ * must every call of the load.
  */
+
 import type { Prng } from '../../../base/prng.js';
 import { pick } from '../../pick.js';
 import { drawPlan, type Plan } from '../../plan.js';
@@ -14,14 +16,26 @@ import { type Layout, pairsOf } from './pairs.js';
 import { CUTS, DRILL_ROUND_TRIP_MS, ROWS, Side } from './side.js';
 
 const SCRIPT_MS = 600_000;
-/** This limit catches the calls that have no timeout, or that repeat their requests after one, such as `lock` and an ingest. */
+/**
+ * This limit catches the calls that have no timeout, or that repeat their requests after one, such as `lock` and an
+ * ingest.
+ */
 const CALL_MS_MAX = 30_000;
-/** A probe must not wait for a load on separate rows. It may take this multiple of its time without the load, plus the slack. */
+/**
+ * A probe must not wait for a load on separate rows. It may take this multiple of its time without the load, plus the
+ * slack.
+ */
 const SEPARATE_FACTOR = 2;
 const SEPARATE_SLACK_MS = 200;
-/** Clients that use the same rows take turns. With many more, their queue alone would outlast the timeout at the longest round trip. */
+/**
+ * Clients that use the same rows take turns. With many more, their queue alone would outlast the timeout at the longest
+ * round trip.
+ */
 const HOT_CLIENTS = 6;
-/** These loads have fewer clients than rows. The first two take turns in every layout, and an ingest costs the stores much CPU time. */
+/**
+ * These loads have fewer clients than rows. The first two take turns in every layout, and an ingest costs the stores
+ * much CPU time.
+ */
 const CLIENTS: Partial<Record<CallKind, number>> = { 'queue consumer': 12, FLUSHDB: 12, ingest: 3 };
 /** The clients start within about the time of one commit, so that their locks leave no common gap. */
 const START_ROUND_TRIPS = 5;
@@ -86,17 +100,13 @@ async function script(run: SimRun): Promise<void> {
   const stop = await startLoad(run, callers, load, loadMs, `one call ${beside}`);
   for (const trial of trials) await mustSucceed(run, { ...trial, what: `${trial.what} ${beside}` });
   await stop();
-  await DRILLS[world.seed % DRILLS.length]?.(
-    new Side(run, 'drill', 'a', DRILL_ROUND_TRIP_MS),
-    random,
-  );
+  await DRILLS[world.seed % DRILLS.length]?.(new Side(run, 'drill', 'a', DRILL_ROUND_TRIP_MS), random);
 }
 
 function loadCallers(side: Side, load: CallKind, layout: Layout, random: Prng): Promise<Caller[]> {
   const isSeparate = layout === 'separate rows';
   const isHot = layout === 'hot rows' || (isSeparate && random.chance(1, 2));
-  const regions =
-    layout === 'one region' ? 1 : layout === 'two regions' ? 2 : pick(random, 1, 2, 2);
+  const regions = layout === 'one region' ? 1 : layout === 'two regions' ? 2 : pick(random, 1, 2, 2);
   const length = Math.min(CLIENTS[load] ?? ROWS, isHot ? HOT_CLIENTS : ROWS);
   return Promise.all(
     Array.from({ length }, async (_, i) => ({
@@ -106,7 +116,9 @@ function loadCallers(side: Side, load: CallKind, layout: Layout, random: Prng): 
   );
 }
 
-/** Resolves once the load is steady, to a function that ends it. The pauses between calls keep the clients out of step. */
+/**
+ * Resolves once the load is steady, to a function that ends it. The pauses between calls keep the clients out of step.
+ */
 async function startLoad(
   run: SimRun,
   callers: readonly Caller[],
@@ -126,9 +138,7 @@ async function startLoad(
     await firstCalls[i];
     while (!state.isOver || state.calls < LOAD_CALLS_MIN) await call(caller);
   });
-  const done = Promise.all(loops).catch((error: unknown) =>
-    run.cluster.fail(violationOf(error, 'progress', what)),
-  );
+  const done = Promise.all(loops).catch((error: unknown) => run.cluster.fail(violationOf(error, 'progress', what)));
   await Promise.all(firstCalls);
   return () => {
     state.isOver = true;

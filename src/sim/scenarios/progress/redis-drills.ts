@@ -1,4 +1,5 @@
 /** The drills of the scenario `progress` in which a slow Redis command must not hold up the clients of other keys. */
+
 import type { Env } from '../../../base/env.js';
 import type { Prng } from '../../../base/prng.js';
 import { WorkerSlots } from '../../../redis/backend/worker/worker-slots.js';
@@ -25,20 +26,15 @@ const withLargeWrites = ({ env }: Side, random: Prng): Env => {
 };
 
 /** @throws (rejects) Violation if `work` takes more than this many round trips */
-async function within(
-  { env }: Side,
-  roundTrips: number,
-  what: string,
-  work: Promise<unknown>,
-): Promise<void> {
+async function within({ env }: Side, roundTrips: number, what: string, work: Promise<unknown>): Promise<void> {
   const ms = roundTrips * DRILL_ROUND_TRIP_MS;
   const isLate = await Promise.race([work.then(() => false), env.clock.sleep(ms).then(() => true)]);
   if (isLate) throw new Violation('progress', `${what} takes more than ${ms} ms`);
 }
 
 /**
- * The updates are a plain write, and a batch across regions, which leaves locks among the scanned keys. The plain write takes one round
- * trip, and its limit allows for slow syncs. A turn of the script would take about ten.
+ * The updates are a plain write, and a batch across regions, which leaves locks among the scanned keys. The plain write
+ * takes one round trip, and its limit allows for slow syncs. A turn of the script would take about ten.
  */
 const scanBesideUpdates: Drill = async (side) => {
   const [{ db, redis }, { db: other }] = [await side.connect(), await side.connect()];
@@ -51,15 +47,16 @@ const scanBesideUpdates: Drill = async (side) => {
   };
   const script = redis('EVAL', SCAN_AND_WRITE, '0', 'z-count');
   await Promise.all([
-    within(side, 200, 'a script with SCAN beside updates', script).finally(
-      () => (state.isOver = true),
-    ),
+    within(side, 200, 'a script with SCAN beside updates', script).finally(() => (state.isOver = true)),
     repeat(() => within(side, 5, 'an update beside a script with SCAN', db.put('a-hot', VALUE))),
     repeat(() => other.batch(batch)),
   ]);
 };
 
-/** The simulator has no threads, and computation takes no simulated time. A script therefore keeps its worker until the drill ends. */
+/**
+ * The simulator has no threads, and computation takes no simulated time. A script therefore keeps its worker until the
+ * drill ends.
+ */
 const largeWriteBesideScripts: Drill = async (side, random) => {
   const env = withLargeWrites(side, random);
   const slots = new WorkerSlots(env.clock);
@@ -73,9 +70,7 @@ const largeWriteBesideScripts: Drill = async (side, random) => {
     };
     return { run: (input, isSlow) => slots.run(isSlow, () => run(input, isSlow)) };
   });
-  const scripts = SLOW_SCRIPTS.map(async (prefix) =>
-    (await side.connect()).redis('EVAL', MOVING_SCRIPT, '0', prefix),
-  );
+  const scripts = SLOW_SCRIPTS.map(async (prefix) => (await side.connect()).redis('EVAL', MOVING_SCRIPT, '0', prefix));
   await env.clock.sleep(40 * DRILL_ROUND_TRIP_MS);
   const { redis } = await side.connect();
   await within(side, 200, 'a large write beside slow scripts', redis(...LARGE_MSET));
@@ -86,11 +81,7 @@ const largeWriteBesideScripts: Drill = async (side, random) => {
 const invalidateBesideLargeWrite: Drill = async (side, random) => {
   const env = withLargeWrites(side, random);
   await side.startGateway(env);
-  const [cache, writer, listener] = [
-    await side.connect(),
-    await side.connect(),
-    await connectToRedis(env),
-  ];
+  const [cache, writer, listener] = [await side.connect(), await side.connect(), await connectToRedis(env)];
   const id = (await listener.call(['CLIENT', 'ID'])) as number;
   await listener.call(['SUBSCRIBE', '__redis__:invalidate']);
   await cache.redis('CLIENT', 'TRACKING', 'ON', 'REDIRECT', String(id));
@@ -102,8 +93,4 @@ const invalidateBesideLargeWrite: Drill = async (side, random) => {
   await writing;
 };
 
-export const REDIS_DRILLS: readonly Drill[] = [
-  scanBesideUpdates,
-  largeWriteBesideScripts,
-  invalidateBesideLargeWrite,
-];
+export const REDIS_DRILLS: readonly Drill[] = [scanBesideUpdates, largeWriteBesideScripts, invalidateBesideLargeWrite];

@@ -1,11 +1,11 @@
-/** One side of a pair in the scenario `progress`: a machine at some distance from the cluster, with its clients, gateway and rows. */
+/**
+ * One side of a pair in the scenario `progress`: a machine at some distance from the cluster, with its clients, gateway
+ * and rows.
+ */
+
 import type { Env } from '../../../base/env.js';
 import type { Prng } from '../../../base/prng.js';
-import {
-  type ConnectOptions,
-  reachCluster,
-  type ReachedCluster,
-} from '../../../client/reach-cluster.js';
+import { type ConnectOptions, reachCluster, type ReachedCluster } from '../../../client/reach-cluster.js';
 import { type ByteClient, EncodedClient } from '../../../client/typed/encoded-client.js';
 import type { Workers } from '../../../redis/backend/worker/worker-call.js';
 import { RedisError } from '../../../redis/protocol/reply.js';
@@ -14,7 +14,10 @@ import { connectToRedis, type ServedRedis, serveRedis } from '../../nodes/gatewa
 import type { SimRun } from '../../run.js';
 import type { Caller } from './calls.js';
 
-/** The rows of a side begin with the name of an area. A region border divides each area, and the two areas share the middle region. */
+/**
+ * The rows of a side begin with the name of an area. A region border divides each area, and the two areas share the
+ * middle region.
+ */
 export type Area = 'a' | 'b';
 export const CUTS = ['a/m', 'b/m'];
 /** The number of rows that an area has in each of its regions. */

@@ -1,7 +1,8 @@
 /**
- * A workload of the scenario `redis`. Pipelining clients of both gateways, a client that uses WATCH, and a native client append to the
- * same few strings.
+ * A workload of the scenario `redis`. Pipelining clients of both gateways, a client that uses WATCH, and a native
+ * client append to the same few strings.
  */
+
 import { NokvError } from '../../../base/errors.js';
 import type { Prng } from '../../../base/prng.js';
 import { RedisError } from '../../../redis/protocol/reply.js';
@@ -16,7 +17,10 @@ const KEYS = ['a1', 'a2', 'z1', 'z2'] as const;
 const CLIENTS_PER_GATEWAY = 3;
 const PAUSE_MS = 150;
 
-/** The second key is not declared, so the leader may find out only after a write and a message that it lies in another region. */
+/**
+ * The second key is not declared, so the leader may find out only after a write and a message that it lies in another
+ * region.
+ */
 const APPEND_TWICE = `local first = redis.call('APPEND', KEYS[1], ARGV[1])
 redis.call('PUBLISH', ARGV[3], ARGV[1])
 return {first, redis.call('APPEND', ARGV[2], ARGV[1])}`;
@@ -109,14 +113,14 @@ export class Appenders implements Workload {
 
   #end(operation: Operation, call: Call, reply: RespReply): void {
     const isError = reply instanceof RedisError;
-    const outcome = this.#site.outcomeOf(
-      call,
-      isError && reply.text.includes('midway') ? null : reply,
-    );
+    const outcome = this.#site.outcomeOf(call, isError && reply.text.includes('midway') ? null : reply);
     this.#ledger.end(operation, outcome, isError ? [] : ([reply].flat() as number[]));
   }
 
-  /** The client overwrites the whole string, so an EXEC that misses a change of its key loses the token of another client. */
+  /**
+   * The client overwrites the whole string, so an EXEC that misses a change of its key loses the token of another
+   * client.
+   */
   async #appendWatching(): Promise<void> {
     const site = this.#site;
     const random = site.run.world.random('watching client');

@@ -1,7 +1,9 @@
 /**
- * The part of the scenario `redis` for collections with element rows. Clients change, rename and copy large hashes, while leaders fail and
- * regions split and merge, also between a key and its rows. No element may be lost, and a flush must leave no row behind.
+ * The part of the scenario `redis` for collections with element rows. Clients change, rename and copy large hashes,
+ * while leaders fail and regions split and merge, also between a key and its rows. No element may be lost, and a flush
+ * must leave no row behind.
  */
+
 import { COLLECTION_FAMILIES } from '../../../engine/key.js';
 import { nameOfFamily } from '../../../requests/families.js';
 import { pick } from '../../pick.js';
@@ -17,8 +19,8 @@ const RESHAPES = 3;
 const PAUSE_MS = 200;
 
 /**
- * Step n adds field n, removes the oldest field, and may move the hash. The step number in the hash makes the script idempotent, so a
- * client can repeat it after an unknown outcome.
+ * Step n adds field n, removes the oldest field, and may move the hash. The step number in the hash makes the script
+ * idempotent, so a client can repeat it after an unknown outcome.
  */
 const STEP = `local step = tonumber(ARGV[1])
 if tonumber(redis.call('HGET', KEYS[1], 'step')) ~= step - 1 then return 0 end
@@ -35,8 +37,7 @@ const valueOf = (step: number): string => `${step}`.padEnd(1000, '.');
 export async function largeCollections(site: Site): Promise<void> {
   const state = { isOver: false };
   const client = await site.connect(0);
-  for (const gateway of [0, 1])
-    await site.call(client, 'HSET', `b-hash${gateway}`, 'step', '0', '0', valueOf(0));
+  for (const gateway of [0, 1]) await site.call(client, 'HSET', `b-hash${gateway}`, 'step', '0', '0', valueOf(0));
   const disturb = async (): Promise<void> => {
     for (let i = 0; i < RESHAPES; i++) await reshape(site);
     await (site.random.below(2) === 0 ? strike(site) : site.sleep(PAUSE_MS));
@@ -91,7 +92,6 @@ async function strike(site: Site): Promise<void> {
 async function untilReaped(site: Site): Promise<void> {
   for (const family of COLLECTION_FAMILIES) {
     const range = { columnFamily: nameOfFamily(family), limit: 1 };
-    while ((await insist(site.env, () => site.client.scan(range).take(1))).length > 0)
-      await site.sleep(500);
+    while ((await insist(site.env, () => site.client.scan(range).take(1))).length > 0) await site.sleep(500);
   }
 }

@@ -1,4 +1,8 @@
-/** Drills in which a gateway must not destroy data on a guess. They need true clocks and an almost empty database, so they run first. */
+/**
+ * Drills in which a gateway must not destroy data on a guess. They need true clocks and an almost empty database, so
+ * they run first.
+ */
+
 import { reachCluster } from '../../../client/reach-cluster.js';
 import type { RedisConnection } from '../../../transfer/redis-import/redis-connection.js';
 import { connectToRedis, serveRedis } from '../../nodes/gateway.js';
@@ -14,7 +18,10 @@ const CUT_MS = 1000;
 const STALL_MS = 3000;
 const CACHE = { bytesMax: 10_000, policy: 'allkeys-lru' } as const;
 
-/** A worker leaves while its pop cannot reach a leader. With `isReset` the gateway repeats the call; otherwise the network delays it. */
+/**
+ * A worker leaves while its pop cannot reach a leader. With `isReset` the gateway repeats the call; otherwise the
+ * network delays it.
+ */
 const departedWorker =
   (isReset: boolean): Drill =>
   async (site) => {
@@ -33,18 +40,17 @@ const departedWorker =
     net.healAll();
     await site.call(await site.connect(1), 'LLEN', 'a-jobs');
     await site.sleep(CUT_MS);
-    if ((await site.call(producer, 'LLEN', 'a-jobs')) === 0)
+    if ((await site.call(producer, 'LLEN', 'a-jobs')) === 0) {
       throw new Violation('outcomes', 'a client has taken a job that was pushed after it had left');
+    }
     await site.call(producer, 'DEL', 'a-jobs');
   };
 
-/** Returns once `to` has a setting that `from` has stored. The cluster then also has the earlier settings of `from`, and lists it. */
-async function shareSetting(
-  site: Site,
-  from: RedisConnection,
-  to: RedisConnection,
-  value: string,
-): Promise<void> {
+/**
+ * Returns once `to` has a setting that `from` has stored. The cluster then also has the earlier settings of `from`, and
+ * lists it.
+ */
+async function shareSetting(site: Site, from: RedisConnection, to: RedisConnection, value: string): Promise<void> {
   await site.call(from, 'CONFIG', 'SET', 'slowlog-max-len', value);
   const read = async (): Promise<string> =>
     String(((await site.call(to, 'CONFIG', 'GET', 'slowlog-max-len')) as Buffer[])[1]);
@@ -74,14 +80,11 @@ const restartBesideStalled: Drill = async (site) => {
   const second = await start();
   await site.call(second.client, 'SET', 'a-ready', '1');
   await site.sleep(STALL_MS);
-  if ((await site.call(other, 'EXISTS', 'a-cached')) !== 1)
+  if ((await site.call(other, 'EXISTS', 'a-cached')) !== 1) {
     throw new Violation('fresh-reads', 'a restarted gateway has evicted a key far below the limit');
+  }
   await site.call(other, 'DEL', 'a-cached');
   await second.stop();
 };
 
-export const GATEWAY_DRILLS: readonly Drill[] = [
-  departedWorker(true),
-  departedWorker(false),
-  restartBesideStalled,
-];
+export const GATEWAY_DRILLS: readonly Drill[] = [departedWorker(true), departedWorker(false), restartBesideStalled];

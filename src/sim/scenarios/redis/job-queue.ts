@@ -1,7 +1,8 @@
 /**
- * A workload of the scenario `redis`. Producers push unique jobs to a list, and workers of both gateways wait for them without a timeout.
- * No job may arrive twice or vanish, and no worker may stay blocked while the list has a job.
+ * A workload of the scenario `redis`. Producers push unique jobs to a list, and workers of both gateways wait for them
+ * without a timeout. No job may arrive twice or vanish, and no worker may stay blocked while the list has a job.
  */
+
 import type { Call } from '../../../transfer/redis-import/redis-connection.js';
 import type { Outcome } from '../../counts.js';
 import { pick } from '../../pick.js';
@@ -32,8 +33,7 @@ export class JobQueue implements Workload {
   start(onFailure: (error: unknown) => void): Promise<void> {
     this.#producing = Promise.all([this.#produce(0), this.#produce(1)]).catch(onFailure);
     // Often all workers use one gateway, which learns of the other's pushes only from the leader.
-    for (const gateway of [1, pick<0 | 1>(this.#site.random, 0, 1)] as const)
-      this.#work(gateway).catch(onFailure);
+    for (const gateway of [1, pick<0 | 1>(this.#site.random, 0, 1)] as const) this.#work(gateway).catch(onFailure);
     return Promise.resolve();
   }
 
@@ -49,10 +49,9 @@ export class JobQueue implements Workload {
     // The reply to the last pop may still be on its way.
     await site.sleep(500);
     const stored: string[] = [];
-    for (const list of TARGETS)
-      stored.push(
-        ...((await site.call(client, 'LRANGE', list, '0', '-1')) as Buffer[]).map(String),
-      );
+    for (const list of TARGETS) {
+      stored.push(...((await site.call(client, 'LRANGE', list, '0', '-1')) as Buffer[]).map(String));
+    }
     this.#check(stored);
   }
 
@@ -60,21 +59,17 @@ export class JobQueue implements Workload {
     const taken = new Set<string>();
     for (const job of [...this.#popped, ...stored]) {
       if (taken.has(job)) throw new Violation('outcomes', `${job} was taken twice`);
-      if (this.#pushed.get(job) === 'none')
+      if (this.#pushed.get(job) === 'none') {
         throw new Violation('outcomes', `${job} was taken, although its push had no effect`);
+      }
       taken.add(job);
     }
     const unstored = this.#moved.find((job) => !stored.includes(job));
-    if (unstored !== undefined)
-      throw new Violation('outcomes', `${unstored} was moved, but is in no list`);
-    const lost = [...this.#pushed].filter(
-      ([job, outcome]) => outcome === 'done' && !taken.has(job),
-    );
-    if (lost.length > this.#popsInDoubt)
-      throw new Violation(
-        'outcomes',
-        `${lost.length} jobs are lost, and only ${this.#popsInDoubt} pops are in doubt`,
-      );
+    if (unstored !== undefined) throw new Violation('outcomes', `${unstored} was moved, but is in no list`);
+    const lost = [...this.#pushed].filter(([job, outcome]) => outcome === 'done' && !taken.has(job));
+    if (lost.length > this.#popsInDoubt) {
+      throw new Violation('outcomes', `${lost.length} jobs are lost, and only ${this.#popsInDoubt} pops are in doubt`);
+    }
   }
 
   async #produce(gateway: 0 | 1): Promise<void> {
@@ -95,8 +90,7 @@ export class JobQueue implements Workload {
     const connection = await site.connect(gateway);
     for (;;) {
       const target = pick<string>(site.random, '', '', ...TARGETS);
-      const call: Call =
-        target === '' ? ['BLPOP', QUEUE, '0'] : ['BLMOVE', QUEUE, target, 'LEFT', 'RIGHT', '0'];
+      const call: Call = target === '' ? ['BLPOP', QUEUE, '0'] : ['BLMOVE', QUEUE, target, 'LEFT', 'RIGHT', '0'];
       const reply = await connection.call(call);
       const outcome = site.outcomeOf(call, reply);
       if (outcome === 'unknown' && target === '') this.#popsInDoubt++;

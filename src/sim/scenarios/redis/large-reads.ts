@@ -1,16 +1,14 @@
 /**
- * The large reads of the scenario `redis`. A gateway with tiny steps and a slow link takes seconds for each of them. Meanwhile a writer
- * replaces all values with those of the next generation, the reaper deletes the rows of replaced hashes, a leader dies and a region splits.
+ * The large reads of the scenario `redis`. A gateway with tiny steps and a slow link takes seconds for each of them.
+ * Meanwhile a writer replaces all values with those of the next generation, the reaper deletes the rows of replaced
+ * hashes, a leader dies and a region splits.
  */
+
 import { hasCode } from '../../../base/errors.js';
 import type { ClusterCalls } from '../../../client/cluster-calls.js';
 import { reachCluster } from '../../../client/reach-cluster.js';
 import type { Call as StoreCall } from '../../../rpc/messages/calls.js';
-import type {
-  Call,
-  RedisConnection,
-  RespReply,
-} from '../../../transfer/redis-import/redis-connection.js';
+import type { Call, RedisConnection, RespReply } from '../../../transfer/redis-import/redis-connection.js';
 import { connectToRedis, serveRedis } from '../../nodes/gateway.js';
 import { pick } from '../../pick.js';
 import { attempt, insist } from '../../retry.js';
@@ -40,8 +38,9 @@ export async function largeReads(site: Site): Promise<void> {
   const writer = await site.connect(0);
   while (workload.acknowledged === 0) await workload.write(writer);
   const leader = await site.gatherLeaders();
-  for (const link of linksBetween(site, cluster.stores, [machine.address]))
+  for (const link of linksBetween(site, cluster.stores, [machine.address])) {
     link.options = { ...link.options, delayUs: LINK_DELAY_US };
+  }
   let isOver = false;
   const write = async (): Promise<void> => {
     for (; !isOver; await site.sleep(WRITE_PAUSE_MS)) await workload.write(writer);
@@ -52,11 +51,10 @@ export async function largeReads(site: Site): Promise<void> {
   };
   const split = async (): Promise<void> => {
     await site.sleep(site.random.below(FAULTS_MS));
-    if (site.hasPd)
-      await attempt(site.env, () => site.operator.split(pick(site.random, HASH, ...KEYS)));
+    if (site.hasPd) await attempt(site.env, () => site.operator.split(pick(site.random, HASH, ...KEYS)));
   };
-  // Only HGETALL is excused. The keys of the MGET are usually in two regions, and it then needs a timestamp before its reply begins.
-  // The part of a reply that has arrived before the connection closes is not checked.
+  // Only HGETALL is excused. The keys of the MGET are usually in two regions, and it then needs a timestamp before its
+  // reply begins. The part of a reply that has arrived before the connection closes is not checked.
   const readHash = async (connection: RedisConnection): Promise<void> => {
     try {
       await workload.readHash(connection, () => witness.reset());
@@ -75,12 +73,16 @@ export async function largeReads(site: Site): Promise<void> {
 }
 
 /**
- * Detects the one case in which the gateway may close the connection of the large HGETALL. If PD does not respond in time, a read within
- * one region uses that region's newest version as its snapshot. The leader refuses that snapshot for a row that was locked at that
- * version and has been committed since. The protocol cannot report an error in the middle of a reply, so the gateway closes the connection.
+ * Detects the one case in which the gateway may close the connection of the large HGETALL. If PD does not respond in
+ * time, a read within one region uses that region's newest version as its snapshot. The leader refuses that snapshot
+ * for a row that was locked at that version and has been committed since. The protocol cannot report an error in the
+ * middle of a reply, so the gateway closes the connection.
  */
 class SnapshotWitness {
-  /** True if, since `reset`, the gateway has lacked a timestamp and a leader has then refused to read a locked row of the hash. */
+  /**
+   * True if, since `reset`, the gateway has lacked a timestamp and a leader has then refused to read a locked row of
+   * the hash.
+   */
   hasLostSnapshot = false;
   /** True if the gateway's latest request for a timestamp has failed. */
   #lacksTimestamp = false;
@@ -100,9 +102,7 @@ class SnapshotWitness {
     calls.run = (name, call, ...rest) => {
       const result = run(name, call, ...rest);
       result.catch((error: unknown) => {
-        const wasLocked =
-          hasCode(error, 'NOKV_CHANGED') &&
-          String(error).includes('a transaction was being committed');
+        const wasLocked = hasCode(error, 'NOKV_CHANGED') && String(error).includes('a transaction was being committed');
         this.hasLostSnapshot ||= wasLocked && this.#hasLackedTimestamp && readsHashInRegion(call);
       });
       return result;
@@ -116,7 +116,10 @@ class SnapshotWitness {
   }
 }
 
-/** True for a read of the hash at a snapshot that is the version of one region. The key of each of its rows contains HASH. */
+/**
+ * True for a read of the hash at a snapshot that is the version of one region. The key of each of its rows contains
+ * HASH.
+ */
 function readsHashInRegion(call: StoreCall): boolean {
   if (call.kind !== 'get' && call.kind !== 'scan') return false;
   const key = call.kind === 'get' ? call.keys[0] : call.start;
@@ -160,8 +163,9 @@ class Generations {
       if (this.#site.outcomeOf(call, reply) !== 'done') continue;
       const items = (reply as Buffer[]).map(String);
       const names = items.filter((_, i) => i % 2 === 0);
-      if (names.sort().join() !== FIELDS.toSorted().join())
+      if (names.sort().join() !== FIELDS.toSorted().join()) {
         throw new Violation('fresh-reads', `a large HGETALL has the fields ${names.join()}`);
+      }
       return this.#check(
         'HGETALL',
         items.filter((_, i) => i % 2 === 1),
@@ -181,18 +185,13 @@ class Generations {
         ['SET', mark, 'after'],
       ];
       connection.send(calls);
-      const replies = [
-        await connection.reply(),
-        await connection.reply(),
-        await connection.reply(),
-      ];
-      const [before, read] = calls.map((call, i) =>
-        this.#site.outcomeOf(call, replies[i] as RespReply),
-      );
+      const replies = [await connection.reply(), await connection.reply(), await connection.reply()];
+      const [before, read] = calls.map((call, i) => this.#site.outcomeOf(call, replies[i] as RespReply));
       if (before !== 'done' || read !== 'done') continue;
       const values = (replies[1] as Buffer[]).map(String);
-      if (values.pop() !== 'before')
+      if (values.pop() !== 'before') {
         throw new Violation('client-order', 'a large MGET has lost its place in its pipeline');
+      }
       return this.#check('MGET', values, floor);
     }
   }
@@ -200,15 +199,11 @@ class Generations {
   #check(name: string, values: readonly string[], floor: number): void {
     const generations = [...new Set(values.map(Number))];
     const [generation = 0] = generations;
-    if (generations.length !== 1)
-      throw new Violation(
-        'transactions',
-        `a large ${name} mixes the generations ${generations.join()}`,
-      );
-    if (generation < floor && !this.#inDoubt.has(generation))
-      throw new Violation(
-        'fresh-reads',
-        `a large ${name} has generation ${generation} after ${floor}`,
-      );
+    if (generations.length !== 1) {
+      throw new Violation('transactions', `a large ${name} mixes the generations ${generations.join()}`);
+    }
+    if (generation < floor && !this.#inDoubt.has(generation)) {
+      throw new Violation('fresh-reads', `a large ${name} has generation ${generation} after ${floor}`);
+    }
   }
 }

@@ -1,17 +1,15 @@
 /**
- * The large writes of the scenario `redis`, which small thresholds make cheap. Each transaction appends a token to many strings and to a
- * busy one, and adds members to a sorted set. Its gateway is sometimes killed in the middle of the commit. Readers on another gateway must
- * see each transaction completely or not at all, and the ledger checks that it took effect as often as its outcome allows.
+ * The large writes of the scenario `redis`, which small thresholds make cheap. Each transaction appends a token to many
+ * strings and to a busy one, and adds members to a sorted set. Its gateway is sometimes killed in the middle of the
+ * commit. Readers on another gateway must see each transaction completely or not at all, and the ledger checks that it
+ * took effect as often as its outcome allows.
  */
+
 import type { Env } from '../../../base/env.js';
 import type { Prng } from '../../../base/prng.js';
 import { reachCluster } from '../../../client/reach-cluster.js';
 import { RedisError } from '../../../redis/protocol/reply.js';
-import type {
-  Call,
-  RedisConnection,
-  RespReply,
-} from '../../../transfer/redis-import/redis-connection.js';
+import type { Call, RedisConnection, RespReply } from '../../../transfer/redis-import/redis-connection.js';
 import type { Outcome } from '../../counts.js';
 import { connectToRedis, inlineWorkers, outcomeOfReply, serveRedis } from '../../nodes/gateway.js';
 import { pick } from '../../pick.js';
@@ -24,9 +22,7 @@ import type { Site, Workload } from './site.js';
 export const LARGE_WRITE_KNOBS = { largeWriteRows: 40, transactionStepRows: 8 } as const;
 
 /** The strings lie on both sides of each key at which the scenario splits a region. */
-const KEYS = ['a1', 'a3', 'z1', 'z3'].flatMap((prefix) =>
-  [0, 1, 2, 3, 4].map((i) => `${prefix}-large-${i}`),
-);
+const KEYS = ['a1', 'a3', 'z1', 'z3'].flatMap((prefix) => [0, 1, 2, 3, 4].map((i) => `${prefix}-large-${i}`));
 const BUSY_KEY = 'a1-large-busy';
 /** A key that the transactions only read, so that their commit has something to validate. */
 const READ_KEY = 'z3-large-read';
@@ -50,17 +46,17 @@ export class LargeWriters implements Workload {
     this.#machine = site.run.newMachine('gateway-of-large-writes');
   }
 
-  /** Starts the clients. It first checks that a large write gets its turn at a key that another client writes without a pause. */
+  /**
+   * Starts the clients. It first checks that a large write gets its turn at a key that another client writes without a
+   * pause.
+   */
   async start(onFailure: (error: unknown) => void): Promise<void> {
     const [writer, other] = [await this.#startGateway(), await this.#site.connect(0)];
     const state = { isDone: false };
     const writing = this.#write(writer).finally(() => (state.isDone = true));
     while (!state.isDone) await this.#appendToBusyKey(other);
-    if ((await writing) !== 'done')
-      throw new Violation('progress', 'a large write fails beside a busy key');
-    this.#running = Promise.all([this.#keepWriting(writer), this.#keepReading(other)]).catch(
-      onFailure,
-    );
+    if ((await writing) !== 'done') throw new Violation('progress', 'a large write fails beside a busy key');
+    this.#running = Promise.all([this.#keepWriting(writer), this.#keepReading(other)]).catch(onFailure);
   }
 
   /** Stops the clients, and checks everything that they have seen. @throws Violation */
@@ -77,12 +73,7 @@ export class LargeWriters implements Workload {
   async #startGateway(): Promise<RedisConnection> {
     const env: Env = this.#machine.start().env;
     const cluster = await insist(env, () => reachCluster(env, this.#site.run.cluster.addresses));
-    await serveRedis(
-      env,
-      cluster,
-      false,
-      this.#random.chance(3, 4) ? inlineWorkers(env, cluster) : undefined,
-    );
+    await serveRedis(env, cluster, false, this.#random.chance(3, 4) ? inlineWorkers(env, cluster) : undefined);
     return connectToRedis(env);
   }
 
@@ -99,8 +90,9 @@ export class LargeWriters implements Workload {
         site.run.counts.kills++;
         this.#machine.die({ kind: 'kill' });
         connection = await this.#startGateway();
-      } else if ((await writing) === 'done')
+      } else if ((await writing) === 'done') {
         usualMs = Math.min(usualMs, 1 + site.env.clock.monotonicMs() - startMs);
+      }
     }
   }
 
@@ -110,10 +102,7 @@ export class LargeWriters implements Workload {
     const large = this.#ledger.begin('the large writer', keys, 'write');
     const small = this.#ledger.begin('the large writer', [BUSY_KEY], 'write');
     const { token = '' } = large;
-    const members = Array.from({ length: MEMBERS }, (_, i) => [
-      `${i}`,
-      `${token}${i}`.padEnd(100, '.'),
-    ]);
+    const members = Array.from({ length: MEMBERS }, (_, i) => [`${i}`, `${token}${i}`.padEnd(100, '.')]);
     const queued = [
       ...keys.map((key) => ['APPEND', key, token]),
       ['ZADD', SET_KEY, ...members.flat()],
@@ -132,7 +121,10 @@ export class LargeWriters implements Workload {
     this.#end(operation, call, await connection.call(call));
   }
 
-  /** Single reads run at the leaders. The ledger checks that none of them misses a transaction that an earlier read has seen. */
+  /**
+   * Single reads run at the leaders. The ledger checks that none of them misses a transaction that an earlier read has
+   * seen.
+   */
   async #keepReading(connection: RedisConnection): Promise<void> {
     while (!this.#isOver) {
       await this.#site.sleep(this.#random.below(PAUSE_MS / 2));
@@ -144,15 +136,13 @@ export class LargeWriters implements Workload {
     }
   }
 
-  /** Returns the strings and the busy key at one snapshot, or undefined after a fault. @throws Violation if they disagree */
+  /**
+   * Returns the strings and the busy key at one snapshot, or undefined after a fault. @throws Violation if they
+   * disagree
+   */
   async #read(connection: RedisConnection): Promise<string[] | undefined> {
     const operation = this.#ledger.begin('the reader', KEYS, 'read');
-    connection.send([
-      ['MULTI'],
-      ['MGET', ...KEYS, BUSY_KEY],
-      ['ZRANGE', SET_KEY, '0', '-1'],
-      ['EXEC'],
-    ]);
+    connection.send([['MULTI'], ['MGET', ...KEYS, BUSY_KEY], ['ZRANGE', SET_KEY, '0', '-1'], ['EXEC']]);
     for (let i = 0; i < 3; i++) await connection.reply();
     const reply = await connection.reply();
     if (reply instanceof RedisError) {
@@ -162,10 +152,10 @@ export class LargeWriters implements Workload {
     const [values, members] = reply as [(Buffer | null)[], RespReply];
     const texts = values.map((value) => value?.toString() ?? '');
     const [first = ''] = texts;
-    const isWhole =
-      Array.isArray(members) && members.length === MEMBERS * (first.split('<').length - 1);
-    if (!isWhole || KEYS.some((_, i) => texts[i] !== first))
+    const isWhole = Array.isArray(members) && members.length === MEMBERS * (first.split('<').length - 1);
+    if (!isWhole || KEYS.some((_, i) => texts[i] !== first)) {
       throw new Violation('transactions', 'a snapshot shows a part of a large write');
+    }
     this.#ledger.end(
       operation,
       'done',

@@ -1,7 +1,9 @@
 /**
- * The checker of the scenario `redis`. Every write appends a unique token to one or two strings, so the final strings show how often and
- * in which order the writes took effect. Each reply is a length, and thus names a place in that order.
+ * The checker of the scenario `redis`. Every write appends a unique token to one or two strings, so the final strings
+ * show how often and in which order the writes took effect. Each reply is a length, and thus names a place in that
+ * order.
  */
+
 import type { Outcome } from '../../counts.js';
 import { Violation } from '../../violation.js';
 
@@ -59,21 +61,23 @@ export class Ledger {
       for (const [i, end] of outcome === 'done' ? ends.entries() : []) {
         const [key, start] = [keys[i] as string, end - token.length];
         const what = `${token || 'a read'} of ${client} in ${key}`;
-        if (lengths.length > 0 && lengths[i] !== end)
-          throw new Violation(
-            'outcomes',
-            `${what} ends at ${end}, but its reply was ${lengths[i]}`,
-          );
-        if (start < (floors[i] as number))
+        if (lengths.length > 0 && lengths[i] !== end) {
+          throw new Violation('outcomes', `${what} ends at ${end}, but its reply was ${lengths[i]}`);
+        }
+        if (start < (floors[i] as number)) {
           throw new Violation('fresh-reads', `${what} is at ${start}, but ${floors[i]} was seen`);
-        if (start < (places.get(`${client} ${key}`) ?? 0))
+        }
+        if (start < (places.get(`${client} ${key}`) ?? 0)) {
           throw new Violation('client-order', `${what} has overtaken an earlier command`);
+        }
         places.set(`${client} ${key}`, end);
       }
     }
   }
 
-  /** Checks that a write took effect as often as its outcome allows. Returns where its token ends in each of its keys. */
+  /**
+   * Checks that a write took effect as often as its outcome allows. Returns where its token ends in each of its keys.
+   */
   #endsOf(operation: Operation, token: string, values: ReadonlyMap<string, string>): number[] {
     const { keys, outcome, isPublished } = operation;
     const texts = keys.map((key) => values.get(key) ?? '');
@@ -85,11 +89,9 @@ export class Ledger {
       throw new Violation('outcomes', `${token} has the outcome "${outcome}", and is ${found}`);
     }
     const heard = this.#received.get(token) ?? 0;
-    if (heard > count || (isPublished && outcome === 'done' && heard === 0 && !this.hasGap))
-      throw new Violation(
-        'messages',
-        `${token} is stored ${count} times, and heard ${heard} times`,
-      );
+    if (heard > count || (isPublished && outcome === 'done' && heard === 0 && !this.hasGap)) {
+      throw new Violation('messages', `${token} is stored ${count} times, and heard ${heard} times`);
+    }
     return texts.map((text) => text.indexOf(token) + token.length);
   }
 }

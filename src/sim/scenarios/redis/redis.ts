@@ -1,7 +1,9 @@
 /**
- * The scenario `redis`, for commands that run at the leader of their region. Two gateways serve a cluster of one region, or of several
- * with a PD. The script first runs short drills (*drills.ts), and then WORKLOADS under aimed faults (strikes.ts).
+ * The scenario `redis`, for commands that run at the leader of their region. Two gateways serve a cluster of one
+ * region, or of several with a PD. The script first runs short drills (*drills.ts), and then WORKLOADS under aimed
+ * faults (strikes.ts).
  */
+
 import type { Prng } from '../../../base/prng.js';
 import { pick } from '../../pick.js';
 import type { Plan } from '../../plan.js';
@@ -24,17 +26,7 @@ const STRIKE_MS = 4_000;
 const WORKLOADS: readonly (new (site: Site) => Workload)[] = [LargeWriters, Appenders, JobQueue];
 
 export const REDIS: Scenario = {
-  mustCount: [
-    'operations',
-    'transactions',
-    'kills',
-    'cuts',
-    'replyLosses',
-    'splits',
-    'merges',
-    'pdFaults',
-    'unknown',
-  ],
+  mustCount: ['operations', 'transactions', 'kills', 'cuts', 'replyLosses', 'splits', 'merges', 'pdFaults', 'unknown'],
   drawPlan: drawRedisPlan,
   async run(run) {
     await runOnSite(run, script);
@@ -70,8 +62,9 @@ async function script(site: Site): Promise<void> {
   await lockAcrossElection(site);
   await clocksGoBack(site);
   const workloads = WORKLOADS.map((Kind) => new Kind(site));
-  for (const workload of workloads)
+  for (const workload of workloads) {
     await workload.start((error) => cluster.fail(violationOf(error, 'typed-errors', 'a client')));
+  }
   await strikeInTurn(site, STRIKE_MS);
   await Promise.all(workloads.map((workload) => workload.finish()));
   await largeReads(site);

@@ -1,22 +1,14 @@
 /** The cluster with two gateways on which the scenarios `redis`, `atomic` and `order` run their scripts. */
+
 import type { Env } from '../../../base/env.js';
 import type { Prng } from '../../../base/prng.js';
 import { type ClusterClient, connectWithEnv } from '../../../client/index.js';
 import { reachCluster } from '../../../client/reach-cluster.js';
-import type {
-  Call,
-  RedisConnection,
-  RespReply,
-} from '../../../transfer/redis-import/redis-connection.js';
+import type { Call, RedisConnection, RespReply } from '../../../transfer/redis-import/redis-connection.js';
 import { SimAdmin } from '../../admin.js';
 import type { Store } from '../../cluster.js';
 import type { Outcome } from '../../counts.js';
-import {
-  connectToRedis,
-  outcomeOfReply,
-  type ServedRedis,
-  serveRedis,
-} from '../../nodes/gateway.js';
+import { connectToRedis, outcomeOfReply, type ServedRedis, serveRedis } from '../../nodes/gateway.js';
 import { pick } from '../../pick.js';
 import { drawPlan, type Plan } from '../../plan.js';
 import { insist } from '../../retry.js';
@@ -60,9 +52,7 @@ export function drawSitePlan(random: Prng, { stormMs }: SeedOptions): Plan {
 export function runOnSite(run: SimRun, script: (site: Site) => Promise<void>): Promise<void> {
   run.cluster.startAll();
   const limitMs = SCRIPT_MS + 5 * run.plan.stormMs;
-  return run.call(run.newMachine('script'), limitMs, async (env) =>
-    script(await Site.open(run, env)),
-  );
+  return run.call(run.newMachine('script'), limitMs, async (env) => script(await Site.open(run, env)));
 }
 
 export class Site {
@@ -110,7 +100,10 @@ export class Site {
     return insist(this.env, () => connectToRedis(this.gateways[gateway].env));
   }
 
-  /** Repeats a command that is safe to repeat until it has a result. @throws Violation for an error that no fault explains */
+  /**
+   * Repeats a command that is safe to repeat until it has a result. @throws Violation for an error that no fault
+   * explains
+   */
   async call(connection: RedisConnection, ...call: Call): Promise<RespReply> {
     for (;;) {
       const reply = await connection.call(call);
@@ -129,8 +122,7 @@ export class Site {
     const { stores } = this.run.cluster;
     const store = pick(this.random, ...stores);
     await insist(this.env, async () => {
-      for (const regionId of await this.operator.regions())
-        await this.operator.lead(regionId, store.id);
+      for (const regionId of await this.operator.regions()) await this.operator.lead(regionId, store.id);
     });
     return store;
   }

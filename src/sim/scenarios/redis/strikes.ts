@@ -1,4 +1,8 @@
-/** The faults of the scenario `redis`. Each is aimed at the leaders, or at the replies to the gateways, and ends by itself. */
+/**
+ * The faults of the scenario `redis`. Each is aimed at the leaders, or at the replies to the gateways, and ends by
+ * itself.
+ */
+
 import type { Store } from '../../cluster.js';
 import { pick } from '../../pick.js';
 import { attempt } from '../../retry.js';
@@ -13,30 +17,30 @@ const CALM_MS = 200;
 
 export function linksBetween({ run }: Site, from: readonly Store[], to: readonly string[]) {
   return from.flatMap(({ machine }) =>
-    to
-      .filter((one) => one !== machine.address)
-      .map((one) => run.cluster.net.link(machine.address, one)),
+    to.filter((one) => one !== machine.address).map((one) => run.cluster.net.link(machine.address, one)),
   );
 }
 
-export const storeAddresses = ({ run }: Site): string[] =>
-  run.cluster.stores.map(({ machine }) => machine.address);
+export const storeAddresses = ({ run }: Site): string[] => run.cluster.stores.map(({ machine }) => machine.address);
 
 /** Delays the messages between the stores, but not so much that an election times out. */
 export function slowStoreLinks(site: Site): void {
-  for (const link of linksBetween(site, site.run.cluster.stores, storeAddresses(site)))
+  for (const link of linksBetween(site, site.run.cluster.stores, storeAddresses(site))) {
     link.options = { ...link.options, delayUs: 35_000 };
+  }
 }
 
 /** Breaks the connections between the gateways and the stores, but not those of the gateways' own clients. */
 function resetGateways({ run, gateways }: Site): void {
   run.cluster.net.breakConnections(
-    (from, to) =>
-      from !== to && gateways.some(({ machine }) => [from, to].includes(machine.address)),
+    (from, to) => from !== to && gateways.some(({ machine }) => [from, to].includes(machine.address)),
   );
 }
 
-/** Slow links between the survivors keep the next leader from applying its first entry, while the gateways already find it. */
+/**
+ * Slow links between the survivors keep the next leader from applying its first entry, while the gateways already find
+ * it.
+ */
 const killLeader: Strike = async (site, leader) => {
   const { cluster, counts } = site.run;
   counts.kills++;
@@ -54,7 +58,10 @@ const isolateLeader: Strike = async (site, leader) => {
   await site.sleep(OUTAGE_MS);
 };
 
-/** The leader's messages are lost until another store leads. Its entries are then overwritten while their callers are still waiting. */
+/**
+ * The leader's messages are lost until another store leads. Its entries are then overwritten while their callers are
+ * still waiting.
+ */
 export const muteLeader: Strike = async (site, leader) => {
   const { cluster, counts } = site.run;
   counts.cuts++;
@@ -63,9 +70,7 @@ export const muteLeader: Strike = async (site, leader) => {
   for (const link of linksBetween(site, [leader], addresses)) link.cut();
   const { elections } = counts;
   for (let ms = 0; ms < OUTAGE_MS && counts.elections === elections; ms += 10) await site.sleep(10);
-  cluster.net.breakConnections(
-    (from, to) => from === leader.machine.address && addresses.includes(to),
-  );
+  cluster.net.breakConnections((from, to) => from === leader.machine.address && addresses.includes(to));
 };
 
 /** The engines stall while responses are lost, so that calls are repeated between their commit and their apply. */
@@ -106,13 +111,14 @@ const loseReplies: Strike = async (site, leader) => {
   await site.sleep(300);
   const next = pick(site.random, 'nothing', 'kill', 'restart all', 'range', 'range');
   if (next === 'kill') cluster.kill(leader, { kind: 'kill' }, 200);
-  if (next === 'restart all')
-    for (const store of cluster.stores) cluster.kill(store, { kind: 'kill' }, 200);
+  if (next === 'restart all') for (const store of cluster.stores) cluster.kill(store, { kind: 'kill' }, 200);
   if (next === 'range' && site.hasPd) await changeRange(site);
   resetGateways(site);
 };
 
-/** Calls wait in the leader's queue while its range changes, or while the regions assign their own versions without PD. */
+/**
+ * Calls wait in the leader's queue while its range changes, or while the regions assign their own versions without PD.
+ */
 const disturbRegions: Strike = async (site) => {
   const { cluster, counts } = site.run;
   const [pd] = cluster.pdMembers;

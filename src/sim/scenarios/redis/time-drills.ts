@@ -1,4 +1,8 @@
-/** The drills of the scenario `redis` for the expiry of keys and hash fields (rule 5 of docs/internals/leader-execution.md). */
+/**
+ * The drills of the scenario `redis` for the expiry of keys and hash fields (rule 5 of
+ * docs/internals/leader-execution.md).
+ */
+
 import { attempt } from '../../retry.js';
 import { Violation } from '../../violation.js';
 import type { Drill } from './drills.js';
@@ -21,8 +25,9 @@ const timeToLive: Drill = async (site) => {
   const ttlMs = Number(await site.call(client, 'PTTL', 'a-ttl'));
   // The leader may change in between.
   const slackMs = clock.monotonicMs() - startMs + 2 * site.run.plan.wallOffsetMsMax + 50;
-  if (Math.abs(ttlMs - TTL_MS) > slackMs)
+  if (Math.abs(ttlMs - TTL_MS) > slackMs) {
     throw new Violation('fresh-reads', `a key with a TTL of ${TTL_MS} ms has ${ttlMs} ms left`);
+  }
 };
 
 /** A snapshot judges expiry by its timestamp from PD, and a write by the time of its region. */
@@ -34,23 +39,16 @@ const expiredForWrite: Drill = async (site) => {
   const values = await attempt(site.env, () =>
     site.client.view((snapshot) => snapshot.getMany(['a-brief', 'z-ready'])),
   );
-  if (values?.[0] !== undefined)
+  if (values?.[0] !== undefined) {
     throw new Violation('fresh-reads', 'a snapshot shows a key that had expired for a write');
+  }
 };
 
 const expiredField: Drill = async (site) => {
   const [reader, writer] = [await site.connect(0), await site.connect(1)];
   const last = FIELDS.at(-1) as string;
   await site.call(writer, 'HSET', 'a-hash', ...['kept', ...FIELDS].flatMap((name) => [name, '1']));
-  await site.call(
-    writer,
-    'HPEXPIRE',
-    'a-hash',
-    `${SHORT_TTL_MS}`,
-    'FIELDS',
-    `${FIELDS.length}`,
-    ...FIELDS,
-  );
+  await site.call(writer, 'HPEXPIRE', 'a-hash', `${SHORT_TTL_MS}`, 'FIELDS', `${FIELDS.length}`, ...FIELDS);
   while ((await site.call(reader, 'HGET', 'a-hash', last)) !== null) await site.sleep(20);
   const [state] = (await site.call(writer, 'HPERSIST', 'a-hash', 'FIELDS', '1', last)) as number[];
   if (state !== -2) throw new Violation('fresh-reads', 'a field is back after it had expired');
@@ -75,18 +73,16 @@ const TAKE_LOCK = `if not redis.call('SET', KEYS[1], '1', 'NX', 'PX', ARGV[1]) t
 redis.call('INCR', KEYS[2])
 return redis.call('PEXPIRETIME', KEYS[1])`;
 
-/** Each of these takes the lock at a key with a write across regions. It resolves to the lock's expiry time, if it can tell. */
+/**
+ * Each of these takes the lock at a key with a write across regions. It resolves to the lock's expiry time, if it can
+ * tell.
+ */
 const LOCK_TAKERS: Readonly<Record<string, (site: Site, key: string) => Promise<unknown>>> = {
   'a script': async (site, key) =>
     site.call(await site.connect(0), 'EVAL', TAKE_LOCK, '2', key, 'z-token', `${LEASE_MS}`),
   'a transaction of SETs': async (site, key) => {
     const client = await site.connect(1);
-    const commands = [
-      'MULTI',
-      `SET ${key} 1 PX ${LEASE_MS}`,
-      'SET z-holder 1',
-      `PEXPIRETIME ${key}`,
-    ];
+    const commands = ['MULTI', `SET ${key} 1 PX ${LEASE_MS}`, 'SET z-holder 1', `PEXPIRETIME ${key}`];
     for (const command of commands) await client.call(command.split(' '));
     const replies = await client.call(['EXEC']);
     return Array.isArray(replies) ? replies.at(-1) : undefined;
@@ -104,8 +100,9 @@ const LOCK_TAKERS: Readonly<Record<string, (site: Site, key: string) => Promise<
 };
 
 /**
- * A write across regions asks for a lock while the lock's region has no leader. The lease must not start before the region is back,
- * because the lock would be granted already expired. PD keeps running, so the write gets its first timestamp at once.
+ * A write across regions asks for a lock while the lock's region has no leader. The lease must not start before the
+ * region is back, because the lock would be granted already expired. PD keeps running, so the write gets its first
+ * timestamp at once.
  */
 export const lockAcrossElection: Drill = async (site) => {
   if (!site.hasPd) return;
@@ -124,17 +121,19 @@ export const lockAcrossElection: Drill = async (site) => {
   // This is a lower bound on the cluster's time.
   const backMs = cutMs + 2 * OUTAGE_MS;
   net.healAll();
-  for (const { name, expiresAt } of await Promise.all(taking))
-    if (typeof expiresAt === 'number' && expiresAt < backMs - 2 * site.run.plan.wallOffsetMsMax)
+  for (const { name, expiresAt } of await Promise.all(taking)) {
+    if (typeof expiresAt === 'number' && expiresAt < backMs - 2 * site.run.plan.wallOffsetMsMax) {
       throw new Violation(
         'fresh-reads',
         `${name} is granted a lock that had expired ${backMs - expiresAt} ms before its region was back`,
       );
+    }
+  }
 };
 
 /**
- * A key or a field expires because all clocks jump ahead. It stays expired when the stores restart with their clocks set back. No other
- * client may be active, because any log entry replicates the time.
+ * A key or a field expires because all clocks jump ahead. It stays expired when the stores restart with their clocks
+ * set back. No other client may be active, because any log entry replicates the time.
  */
 export const clocksGoBack: Drill = async (site) => {
   if (site.hasPd) return;
@@ -153,6 +152,7 @@ export const clocksGoBack: Drill = async (site) => {
     cluster.kill(store, { kind: 'kill' }, 10);
     store.machine.jumpClock(-TTL_MS);
   }
-  if ((await site.call(client, ...read)) !== null)
+  if ((await site.call(client, ...read)) !== null) {
     throw new Violation('fresh-reads', `${read.join(' ')} finds a value after it had expired`);
+  }
 };

@@ -1,4 +1,5 @@
 /** The types, limits and steps that the checks of the scenario `rounds` share. */
+
 import type { SimAdmin } from '../../admin.js';
 import { insist } from '../../retry.js';
 import type { SimRun } from '../../run.js';
@@ -7,7 +8,10 @@ import type { Client } from '../progress/side.js';
 
 /** The keys `a`, `i` and `r` lie in the first, the second and the third region. */
 export const CUTS = ['h', 'p'];
-/** A call that waits for no round takes at most this long. It is less than ROUND_MS_MAX, so that one full wait exceeds it. */
+/**
+ * A call that waits for no round takes at most this long. It is less than ROUND_MS_MAX, so that one full wait exceeds
+ * it.
+ */
 export const PROMPT_MS = 20;
 
 export interface Context extends Client {
@@ -18,8 +22,7 @@ export interface Context extends Client {
 /** `value` is different in each call. @throws (rejects) Violation */
 export type Check = (context: Context, value: string) => Promise<void>;
 
-export const textOf = (value: Uint8Array | undefined): string =>
-  Buffer.from(value ?? []).toString();
+export const textOf = (value: Uint8Array | undefined): string => Buffer.from(value ?? []).toString();
 
 /** Lets the first store lead all regions, so that they share its rounds. */
 export async function gatherLeaders({ env, admin, db }: Context): Promise<void> {
@@ -37,6 +40,5 @@ export async function within(
   const startUs = world.nowUs;
   await work;
   const tookMs = (world.nowUs - startUs) / 1000;
-  if (tookMs > limitMs)
-    throw new Violation('progress', `${what} takes ${tookMs} ms instead of at most ${limitMs}`);
+  if (tookMs > limitMs) throw new Violation('progress', `${what} takes ${tookMs} ms instead of at most ${limitMs}`);
 }

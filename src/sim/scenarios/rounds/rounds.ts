@@ -1,7 +1,9 @@
 /**
- * The scenario `rounds`. It aims calls at the moments when writes wait for a round of replication, when a round cannot commit, and when a
- * leader has answered writes that it has not applied. These last only milliseconds, so random faults and calls rarely meet them.
+ * The scenario `rounds`. It aims calls at the moments when writes wait for a round of replication, when a round cannot
+ * commit, and when a leader has answered writes that it has not applied. These last only milliseconds, so random faults
+ * and calls rarely meet them.
  */
+
 import type { Prng } from '../../../base/prng.js';
 import { SimAdmin } from '../../admin.js';
 import { pick } from '../../pick.js';

@@ -1,7 +1,9 @@
 /**
- * The check of the scenario `rounds` that reads while prewrites wait for their syncs. Such a read finds no lock, although its timestamp is
- * above the versions of all prewrites. Only a commitTs that PD issues after the prewrites keeps the transaction out of that snapshot.
+ * The check of the scenario `rounds` that reads while prewrites wait for their syncs. Such a read finds no lock,
+ * although its timestamp is above the versions of all prewrites. Only a commitTs that PD issues after the prewrites
+ * keeps the transaction out of that snapshot.
  */
+
 import { Violation } from '../../violation.js';
 import { type Context, gatherLeaders, textOf } from './check.js';
 
@@ -24,8 +26,9 @@ export async function readDuringSlowPrewrites(context: Context): Promise<void> {
       db.view(async (txn) => {
         const first = textOf(await txn.get(KEYS[0]));
         await batch;
-        if (textOf(await txn.get(KEYS[1])) !== first)
+        if (textOf(await txn.get(KEYS[1])) !== first) {
           throw new Violation('transactions', 'a view sees only a part of a batch');
+        }
       }),
     );
     await Promise.all([batch, view]);

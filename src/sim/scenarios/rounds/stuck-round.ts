@@ -1,4 +1,8 @@
-/** The checks of the scenario `rounds` that run while a round cannot commit. Only plain writes may wait for it, and not for long. */
+/**
+ * The checks of the scenario `rounds` that run while a round cannot commit. Only plain writes may wait for it, and not
+ * for long.
+ */
+
 import { hasCode } from '../../../base/errors.js';
 import { ROUND_MS_MAX } from '../../../raftstore/write/rounds.js';
 import { linksAcross } from '../../faults/actions.js';
@@ -6,7 +10,10 @@ import { violationOf } from '../../violation.js';
 import type { Client } from '../progress/side.js';
 import { type Check, type Context, gatherLeaders, PROMPT_MS, within } from './check.js';
 
-/** The stores of each region. The first region shares only its leader with the others, so that it can lose its quorum alone. */
+/**
+ * The stores of each region. The first region shares only its leader with the others, so that it can lose its quorum
+ * alone.
+ */
 export const PLACEMENTS = [
   [1, 4, 5],
   [1, 2, 3],
@@ -32,12 +39,13 @@ const rollBack: Check = async ({ db }, value) => {
   await db.put('i', value);
 };
 
-/** This check waits for the new region itself, because `admin.split` polls too rarely to show when the split has taken effect. */
+/**
+ * This check waits for the new region itself, because `admin.split` polls too rarely to show when the split has taken
+ * effect.
+ */
 const split: Check = async ({ admin, run }) => {
   const { length } = await admin.regions();
-  admin
-    .split('x')
-    .catch((error: unknown) => run.cluster.fail(violationOf(error, 'progress', 'a split')));
+  admin.split('x').catch((error: unknown) => run.cluster.fail(violationOf(error, 'progress', 'a split')));
   while ((await admin.regions()).length === length);
 };
 
@@ -48,14 +56,16 @@ const CALLS = [
   ['a split', split, PROMPT_MS],
 ] as const;
 
-/** For each call, `rival` starts a round in the first region, whose leader is cut off from its followers. @throws (rejects) Violation */
+/**
+ * For each call, `rival` starts a round in the first region, whose leader is cut off from its followers. @throws
+ * (rejects) Violation
+ */
 export async function callDuringStuckRounds(context: Context, rival: Client): Promise<void> {
   const { net, stores } = context.run.cluster;
   for (const [name, call, limitMs] of CALLS) {
     await gatherLeaders(context);
     await rival.redis('SET', 'a', 'committed');
-    for (const link of linksAcross(net, stores.slice(0, 1), stores.slice(3), 'both ways'))
-      link.cut();
+    for (const link of linksAcross(net, stores.slice(0, 1), stores.slice(3), 'both ways')) link.cut();
     context.run.counts.cuts++;
     const stuck = rival.redis('SET', 'a', 'stuck');
     await context.env.clock.sleep(ARRIVAL_MS);

@@ -1,4 +1,5 @@
 /** The charts of the overview. Each is a table whose bars repeat its numbers. */
+
 import type { JSX } from 'preact';
 import { bytesText, countText } from '../../../pd/ui/format.js';
 import type { Level, PlaceSize, Space, Storage } from '../../shared/messages.js';
@@ -10,19 +11,12 @@ const PLACES_STEP = 12;
 const RECLAIMABLE_BYTES_MIN = 1024 * 1024;
 
 /** Draws `parts` side by side, as shares of `whole`. */
-export function Bar({
-  parts,
-  whole,
-}: {
-  readonly parts: readonly number[];
-  readonly whole: number;
-}): JSX.Element {
+export function Bar({ parts, whole }: { readonly parts: readonly number[]; readonly whole: number }): JSX.Element {
   return (
     <td class="bar" aria-hidden="true">
       <div>
         {parts.map(
-          (part, at) =>
-            part > 0 && <span class={`part-${at}`} style={{ width: `${(100 * part) / whole}%` }} />,
+          (part, at) => part > 0 && <span class={`part-${at}`} style={{ width: `${(100 * part) / whole}%` }} />,
         )}
       </div>
     </td>
@@ -73,9 +67,7 @@ export function PlaceSizes({ sizes }: { readonly sizes: readonly PlaceSize[] }):
 }
 
 export function DiskUse({ space }: { readonly space: Space }): JSX.Element {
-  const used = space.categories
-    .filter(({ bytes }) => bytes > 0)
-    .toSorted((a, b) => b.bytes - a.bytes);
+  const used = space.categories.filter(({ bytes }) => bytes > 0).toSorted((a, b) => b.bytes - a.bytes);
   const actions = space.actions.filter(
     ({ action, returns_bytes: bytes }) => action !== 'open' && bytes >= RECLAIMABLE_BYTES_MIN,
   );
@@ -107,12 +99,11 @@ export function DiskUse({ space }: { readonly space: Space }): JSX.Element {
 }
 
 export function Levels({ levels }: { readonly levels: readonly Level[] }): JSX.Element {
-  if (levels.every(({ tables }) => tables === 0))
+  if (levels.every(({ tables }) => tables === 0)) {
     return (
-      <p class="soft">
-        There are no tables yet. All rows are in memory and in the log, until they fill a memtable.
-      </p>
+      <p class="soft">There are no tables yet. All rows are in memory and in the log, until they fill a memtable.</p>
     );
+  }
   return (
     <table class="chart">
       <tbody>
@@ -120,9 +111,7 @@ export function Levels({ levels }: { readonly levels: readonly Level[] }): JSX.E
           <tr class={tables === 0 ? 'soft' : ''}>
             <th>L{level}</th>
             <Bar parts={[bytes]} whole={largest(levels.map((one) => one.bytes))} />
-            <td class="numeric">
-              {tables === 0 ? '' : `${countText(tables)} ${tables === 1 ? 'table' : 'tables'}`}
-            </td>
+            <td class="numeric">{tables === 0 ? '' : `${countText(tables)} ${tables === 1 ? 'table' : 'tables'}`}</td>
             <td class="numeric">{tables === 0 ? '–' : bytesText(bytes)}</td>
           </tr>
         ))}
@@ -162,8 +151,7 @@ export function Stores({ cluster }: { readonly cluster: Storage['cluster'] }): J
       </table>
       {cluster?.pageUrl === undefined && (
         <p class="soft">
-          For regions and traffic, start PD with <code>--http</code>. It then serves the cluster
-          page.
+          For regions and traffic, start PD with <code>--http</code>. It then serves the cluster page.
         </p>
       )}
     </>

@@ -1,4 +1,5 @@
 /** The overview: the space by collection, the levels, and the findings of the doctor. Each card loads on its own. */
+
 import type { ComponentChildren, JSX } from 'preact';
 import { useState } from 'preact/hooks';
 import { backupTexts, bytesText, countText } from '../../../pd/ui/format.js';
@@ -41,10 +42,7 @@ export function OverviewPage({ status, menu }: OverviewProps): JSX.Element {
           isWide
         >
           {(value) => (
-            <Findings
-              health={value}
-              onThorough={isWorkdir && !isThorough ? () => setThorough(true) : undefined}
-            />
+            <Findings health={value} onThorough={isWorkdir && !isThorough ? () => setThorough(true) : undefined} />
           )}
         </Card>
         <Card
@@ -156,9 +154,7 @@ export function Card<T>(props: {
         <h2>{props.title}</h2>
         <p class="soft">{props.note}</p>
       </header>
-      {problem && (
-        <ProblemNotice problem={problem} tone={problem.code === 'NOKV_DENIED' ? 'info' : 'error'} />
-      )}
+      {problem && <ProblemNotice problem={problem} tone={problem.code === 'NOKV_DENIED' ? 'info' : 'error'} />}
       {!problem && value !== undefined && props.children(value)}
       {!problem && value === undefined && (
         <p class="progress" role="status">
@@ -180,12 +176,8 @@ function Findings({
 }): JSX.Element {
   return (
     <div class="findings">
-      {health.findings.length === 0 && (
-        <Notice tone="good" title="The doctor has found nothing wrong" />
-      )}
-      {typeof health.backups?.notice === 'string' && (
-        <Notice tone="warning">{health.backups.notice}</Notice>
-      )}
+      {health.findings.length === 0 && <Notice tone="good" title="The doctor has found nothing wrong" />}
+      {typeof health.backups?.notice === 'string' && <Notice tone="warning">{health.backups.notice}</Notice>}
       {health.findings.map(({ severity, summary, evidence, advice, commands }) => (
         <Notice tone={TONES[severity]} title={summary}>
           <ul>
@@ -201,8 +193,7 @@ function Findings({
       ))}
       {onThorough && (
         <p class="soft">
-          This quick check has not read the rows.{' '}
-          <Button label="Check every row" look="link" onClick={onThorough} />
+          This quick check has not read the rows. <Button label="Check every row" look="link" onClick={onThorough} />
         </p>
       )}
     </div>

@@ -1,12 +1,10 @@
-/** The editor of a value, which is CodeMirror. The Tab key leaves it, so that the form works with the keyboard alone. */
+/**
+ * The editor of a value, which is CodeMirror. The Tab key leaves it, so that the form works with the keyboard alone.
+ */
+
 import { defaultKeymap, history, historyKeymap } from '@codemirror/commands';
 import { json } from '@codemirror/lang-json';
-import {
-  bracketMatching,
-  HighlightStyle,
-  indentOnInput,
-  syntaxHighlighting,
-} from '@codemirror/language';
+import { bracketMatching, HighlightStyle, indentOnInput, syntaxHighlighting } from '@codemirror/language';
 import { EditorState } from '@codemirror/state';
 import { EditorView, highlightSpecialChars, keymap, lineNumbers } from '@codemirror/view';
 import { tags } from '@lezer/highlight';
@@ -42,9 +40,7 @@ export function CodeEditor(props: EditorProps): JSX.Element {
       parent: parent.current as HTMLElement,
       doc: props.initial,
       extensions: [
-        EditorView.cspNonce.of(
-          document.querySelector<HTMLElement>('link[rel=stylesheet]')?.nonce ?? '',
-        ),
+        EditorView.cspNonce.of(document.querySelector<HTMLElement>('link[rel=stylesheet]')?.nonce ?? ''),
         // By default, CodeMirror would turn the carriage returns of a stored text into line feeds.
         props.isJson
           ? [json(), indentOnInput(), bracketMatching(), syntaxHighlighting(COLOURS)]

@@ -1,4 +1,5 @@
 /** Shows the difference between two texts, line by line. Long runs of unchanged lines are folded. */
+
 import { diffArrays } from 'diff';
 import type { JSX } from 'preact';
 import { useMemo } from 'preact/hooks';
@@ -6,7 +7,9 @@ import { countText } from '../../../pd/ui/format.js';
 import { useMore } from './value-view.js';
 
 const LINES_STEP = 500;
-/** The cost of a comparison grows with the square of the changed lines. Beyond this many, the rest counts as replaced. */
+/**
+ * The cost of a comparison grows with the square of the changed lines. Beyond this many, the rest counts as replaced.
+ */
 const EDITS_MAX = 1000;
 
 interface Run {

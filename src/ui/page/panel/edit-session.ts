@@ -1,17 +1,9 @@
 /** The steps of one change: the user edits a text, reviews the difference, and saves. No failure discards the text. */
+
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { prettyJson } from '../../shared/json-tree.js';
 import { mergeEdit, WHOLE_VALUE } from '../../shared/merge-edit.js';
-import type {
-  Doubt,
-  Edit,
-  LastEdit,
-  Place,
-  Preview,
-  Problem,
-  RowDetail,
-  ValueForm,
-} from '../../shared/messages.js';
+import type { Doubt, Edit, LastEdit, Place, Preview, Problem, RowDetail, ValueForm } from '../../shared/messages.js';
 import { call, problemIn, UNREACHABLE } from '../api.js';
 import { placeId, unsaved } from '../view.js';
 import { zonedTime } from './value-view.js';
@@ -69,28 +61,25 @@ export const isJson = (form: ValueForm): boolean => form === 'json' || form === 
 export function editableText({ form, text }: Pick<RowDetail, 'form' | 'text'>): string {
   if (isJson(form)) return prettyJson(text);
   if (form === 'text') return text;
-  return (text.match(/.{1,32}/g) ?? [])
-    .map((line) => line.replaceAll(/..(?!$)/g, '$& '))
-    .join('\n');
+  return (text.match(/.{1,32}/g) ?? []).map((line) => line.replaceAll(/..(?!$)/g, '$& ')).join('\n');
 }
 
-export const editableExpiry = (expiresAt: number): string =>
-  expiresAt === 0 ? 'never' : zonedTime(expiresAt);
+export const editableExpiry = (expiresAt: number): string => (expiresAt === 0 ? 'never' : zonedTime(expiresAt));
 
 /** The encodings that the user has confirmed with a save since the page was loaded. */
 const confirmed = new Set<string>();
-const confirmationOf = (place: Place, { part }: Doubt): string =>
-  JSON.stringify([placeId(place), part, place[part]]);
+const confirmationOf = (place: Place, { part }: Doubt): string => JSON.stringify([placeId(place), part, place[part]]);
 
 /** Returns the doubts about the encodings that the user has neither chosen above the table nor confirmed before. */
 function openDoubts(preview: Preview | undefined, place: Place, chosen: Place): Doubt[] {
   return (preview?.doubts ?? []).filter(
-    (doubt) =>
-      chosen[doubt.part] !== place[doubt.part] && !confirmed.has(confirmationOf(place, doubt)),
+    (doubt) => chosen[doubt.part] !== place[doubt.part] && !confirmed.has(confirmationOf(place, doubt)),
   );
 }
 
-/** After the review, the edit names the time that the review has shown, because a duration would count from the save. */
+/**
+ * After the review, the edit names the time that the review has shown, because a duration would count from the save.
+ */
 function editOf(place: Place, { kind }: Intent, state: EditState): Edit {
   const { base, key, form, text, expiresAt, expiry, preview } = state;
   const reviewedMs = expiry === undefined ? 0 : (preview?.expiresAt ?? 0);
@@ -105,11 +94,7 @@ function editOf(place: Place, { kind }: Intent, state: EditState): Edit {
 function firstState({ row }: Intent, { valueEncoding }: Place): EditState {
   const form =
     row?.form ??
-    (valueEncoding === 'json'
-      ? 'json'
-      : valueEncoding === 'bytes' || valueEncoding === 'utf8'
-        ? 'text'
-        : 'tagged');
+    (valueEncoding === 'json' ? 'json' : valueEncoding === 'bytes' || valueEncoding === 'utf8' ? 'text' : 'tagged');
   const text = row === undefined ? (isJson(form) ? '{\n  \n}' : '') : editableText(row);
   const none = { preview: undefined, current: undefined, problem: undefined };
   return {
@@ -127,32 +112,29 @@ function firstState({ row }: Intent, { valueEncoding }: Place): EditState {
   };
 }
 
-/** The fields that the user has not touched get their current values, so the edit does not undo the other writer's change. */
-function rebased({
-  base,
-  current,
-  form,
-  text,
-  expiry,
-  replacements,
-}: EditState): Partial<EditState> {
+/**
+ * The fields that the user has not touched get their current values, so the edit does not undo the other writer's
+ * change.
+ */
+function rebased({ base, current, form, text, expiry, replacements }: EditState): Partial<EditState> {
   const next = { base: current ?? undefined, current: undefined, problem: undefined };
   if (!base) return next;
   if (!current) return { ...next, expiresAt: base.expiresAt > Date.now() ? base.expiresAt : 0 };
-  const ofExpiry =
-    expiry !== undefined && current.expiresAt !== base.expiresAt ? ['the expiry'] : [];
-  if (current.form === form && text === editableText(base))
+  const ofExpiry = expiry !== undefined && current.expiresAt !== base.expiresAt ? ['the expiry'] : [];
+  if (current.form === form && text === editableText(base)) {
     return {
       ...next,
       text: editableText(current),
       overwritten: ofExpiry,
       replacements: replacements + 1,
     };
-  if (!isJson(form) || current.form !== form)
+  }
+  if (!isJson(form) || current.form !== form) {
     return {
       ...next,
       overwritten: current.text === base.text ? ofExpiry : [WHOLE_VALUE, ...ofExpiry],
     };
+  }
   try {
     JSON.parse(text);
   } catch {
@@ -209,7 +191,8 @@ export function useEditSession(
       .catch((error: unknown): Partial<EditState> => ({ problem: problemIn(error) }))
       .then((change) =>
         setState((last) => {
-          // The user may have typed meanwhile, and a preview of the earlier text must not lead to a save of the new one.
+          // The user may have typed meanwhile, and a preview of the earlier text must not lead to a save of the new
+          // one.
           const isSame = last.text === text && last.key === key && last.expiry === expiry;
           return {
             ...last,
@@ -223,17 +206,16 @@ export function useEditSession(
   const save = async (): Promise<Partial<EditState>> => {
     try {
       unsaved.isSaving = true;
-      const saved = await call('save', edit).finally(
-        () => isOpen.current && (unsaved.isSaving = false),
-      );
+      const saved = await call('save', edit).finally(() => isOpen.current && (unsaved.isSaving = false));
       for (const doubt of doubts) confirmed.add(confirmationOf(place, doubt));
       // If the user has left the form, another row may be open.
       if (isOpen.current) onSaved(saved);
       return {};
     } catch (error) {
       const problem = problemIn(error);
-      if (problem.code !== 'NOKV_CHANGED' || base === undefined)
+      if (problem.code !== 'NOKV_CHANGED' || base === undefined) {
         return { problem: problem === UNREACHABLE ? LOST_RESPONSE : problem };
+      }
       const current = await call('row', { place, id: base.id });
       return current?.revision === base.revision ? { problem } : { current };
     }

@@ -1,4 +1,5 @@
 /** Asks the user to confirm an encoding that the page has guessed, and that the stored bytes do not prove. */
+
 import type { JSX } from 'preact';
 import type { Doubt, Place } from '../../shared/messages.js';
 import { Notice } from '../controls.js';
@@ -12,13 +13,10 @@ export function EncodingCheck(props: {
 }): JSX.Element {
   const { doubts, place } = props;
   const nounOf = ({ part }: Doubt): string => (part === 'keyEncoding' ? 'key' : 'value');
-  const claim = doubts
-    .map((doubt) => `${nounOf(doubt)}s as ${place[doubt.part] ?? ''}`)
-    .join(' and ');
+  const claim = doubts.map((doubt) => `${nounOf(doubt)}s as ${place[doubt.part] ?? ''}`).join(' and ');
   return (
     <Notice tone="warning" title="The encoding is a guess">
-      If it is wrong, your application cannot read this row. To use another one, cancel, and choose
-      it above the table.
+      If it is wrong, your application cannot read this row. To use another one, cancel, and choose it above the table.
       {doubts
         .filter(({ readings }) => readings.length > 1)
         .map((doubt) => (

@@ -1,7 +1,8 @@
 /**
- * The bar that reports the last edit beside its row. It reverts the edit only after it has shown the difference. The server remembers the
- * edit, so the bar survives a reload.
+ * The bar that reports the last edit beside its row. It reverts the edit only after it has shown the difference. The
+ * server remembers the edit, so the bar survives a reload.
  */
+
 import type { JSX } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import type { LastEdit, Place, Problem, Status } from '../../shared/messages.js';
@@ -67,11 +68,7 @@ export function LastEditBar({ edit, onChanged }: BarProps): JSX.Element {
       </div>
       {problem && <ProblemNotice problem={problem} />}
       {isReview && (
-        <RevertReview
-          {...{ edit, isBusy }}
-          onRevert={() => send('revert')}
-          onCancel={() => review(false)}
-        />
+        <RevertReview {...{ edit, isBusy }} onRevert={() => send('revert')} onCancel={() => review(false)} />
       )}
     </section>
   );

@@ -1,4 +1,5 @@
 /** The controls that page through a large Redis value. Positions count from 0, as in Redis. */
+
 import type { JSX } from 'preact';
 import { countText } from '../../../pd/ui/format.js';
 import type { ValuePart } from '../../shared/messages.js';
@@ -37,12 +38,7 @@ export function PartPager(props: {
       />
       <div class="pager">
         {buttons.map(([label, icon, isPossible, position]) => (
-          <Button
-            {...{ label, icon }}
-            look="icon"
-            isDisabled={!isPossible}
-            onClick={() => onGo(position)}
-          />
+          <Button {...{ label, icon }} look="icon" isDisabled={!isPossible} onClick={() => onGo(position)} />
         ))}
       </div>
     </form>

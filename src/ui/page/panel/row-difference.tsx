@@ -1,4 +1,5 @@
 /** Shows how two states of a row differ in their values and in their expiry times. */
+
 import type { JSX } from 'preact';
 import type { RowDetail } from '../../shared/messages.js';
 import { Difference } from './difference.js';
@@ -19,11 +20,7 @@ export function RowDifference(props: {
         <Difference before={expiryOf(before)} after={expiryOf(after)} />
       )}
       {(before?.text !== after?.text || before?.form !== after?.form) && (
-        <Difference
-          before={before && editableText(before)}
-          after={after && editableText(after)}
-          context={context}
-        />
+        <Difference before={before && editableText(before)} after={after && editableText(after)} context={context} />
       )}
     </>
   );

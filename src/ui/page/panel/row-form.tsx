@@ -1,16 +1,11 @@
 /** The form that adds, edits or deletes a row. It always shows the difference before it writes. */
+
 import type { JSX } from 'preact';
 import { useLayoutEffect, useRef } from 'preact/hooks';
 import type { LastEdit, Place, PlaceInfo, RowDetail } from '../../shared/messages.js';
 import { Button, Notice, ProblemNotice } from '../controls.js';
 import { CodeEditor } from './code-editor.js';
-import {
-  editableExpiry,
-  type EditSession,
-  type Intent,
-  isJson,
-  useEditSession,
-} from './edit-session.js';
+import { editableExpiry, type EditSession, type Intent, isJson, useEditSession } from './edit-session.js';
 import { EncodingCheck } from './encoding-check.js';
 import { RowDifference } from './row-difference.js';
 import { expiryText } from './value-view.js';
@@ -39,24 +34,14 @@ interface FormProps {
 const isSameRow = (a: RowDetail, b: RowDetail): boolean =>
   a.text === b.text && a.form === b.form && a.expiresAt === b.expiresAt;
 
-export function RowForm({
-  place,
-  chosen,
-  info,
-  intent,
-  onSaved,
-  onCancel,
-}: FormProps): JSX.Element {
+export function RowForm({ place, chosen, info, intent, onSaved, onCancel }: FormProps): JSX.Element {
   const session = useEditSession(place, chosen, intent, onSaved);
   const { base, preview, current, problem, isBusy, set } = session;
   const isDelete = intent.kind === 'delete';
   const isReview = isDelete || preview !== undefined;
   const isUnchanged = base !== undefined && preview !== undefined && isSameRow(base, preview);
   const isBlocked =
-    isBusy ||
-    current !== undefined ||
-    isUnchanged ||
-    (session.doubts.length > 0 && !session.isConfirmed);
+    isBusy || current !== undefined || isUnchanged || (session.doubts.length > 0 && !session.isConfirmed);
   const submit = (event: Event): void => {
     event.preventDefault();
     if (!isBlocked) (isReview ? session.save : session.review)();
@@ -67,8 +52,7 @@ export function RowForm({
   };
   const onClick = (event: MouseEvent): void => {
     // The same holds for a double click, whose second half lands on the button of the next step.
-    if (event.detail > 1 && (event.target as Element).closest('[type=submit]'))
-      event.preventDefault();
+    if (event.detail > 1 && (event.target as Element).closest('[type=submit]')) event.preventDefault();
   };
   const label = isDelete ? 'Delete the row' : !isReview ? 'Review' : base ? 'Save' : 'Add the row';
   return (
@@ -77,17 +61,12 @@ export function RowForm({
         {current !== undefined && <Conflict session={session} isDelete={isDelete} />}
         {problem && <ProblemNotice problem={problem} />}
         {!isDelete && current === undefined && session.overwritten.length > 0 && (
-          <Notice
-            tone="warning"
-            title={`Your edit replaces the other change of ${session.overwritten.join(', ')}`}
-          >
+          <Notice tone="warning" title={`Your edit replaces the other change of ${session.overwritten.join(', ')}`}>
             Both have changed it, and only your version remains.
           </Notice>
         )}
         {!isDelete && <Fields session={session} isHidden={isReview} onCancel={onCancel} />}
-        {isReview && current === undefined && (
-          <Review {...{ session, info, isDelete, isUnchanged }} />
-        )}
+        {isReview && current === undefined && <Review {...{ session, info, isDelete, isUnchanged }} />}
       </div>
       <footer>
         <Button
@@ -96,9 +75,7 @@ export function RowForm({
           title={`${label} (Ctrl+Enter)`}
           isDisabled={isBlocked}
         />
-        {preview && (
-          <Button label="Back" isDisabled={isBusy} onClick={() => set({ preview: undefined })} />
-        )}
+        {preview && <Button label="Back" isDisabled={isBusy} onClick={() => set({ preview: undefined })} />}
         <Button label="Cancel" isDisabled={isBusy} onClick={onCancel} />
         {isBusy && <span class="spinner" role="status" aria-label="Waiting for the server" />}
       </footer>
@@ -153,9 +130,7 @@ function Fields(props: {
           title="never, a duration such as 30m, 12h or 7d, or a time such as 2030-01-31 12:00:00Z"
           readOnly={isBusy}
           value={expiry ?? keptExpiry}
-          onInput={({ currentTarget: { value } }) =>
-            set({ expiry: value === keptExpiry ? undefined : value })
-          }
+          onInput={({ currentTarget: { value } }) => set({ expiry: value === keptExpiry ? undefined : value })}
           onKeyDown={(event) => event.key === 'Escape' && props.onCancel()}
         />
       </label>
@@ -191,10 +166,7 @@ function Review(props: {
         <RowDifference before={base} after={preview} />
       )}
       {doubts.length > 0 && !props.isUnchanged && (
-        <EncodingCheck
-          {...{ doubts, place, isConfirmed }}
-          onChange={(isSet) => set({ isConfirmed: isSet })}
-        />
+        <EncodingCheck {...{ doubts, place, isConfirmed }} onChange={(isSet) => set({ isConfirmed: isSet })} />
       )}
       {preview && preview.text !== base?.text && (
         <Notice tone="warning" title="Your application's schema is not applied">
@@ -202,8 +174,8 @@ function Review(props: {
           {!props.info.isDefined && doubts.length === 0 && (
             <>
               {' '}
-              It is stored with the encoding <code>{valueEncoding}</code>. If your application uses
-              another one, cancel, and choose it above the table.
+              It is stored with the encoding <code>{valueEncoding}</code>. If your application uses another one, cancel,
+              and choose it above the table.
             </>
           )}
         </Notice>
@@ -220,19 +192,11 @@ function Review(props: {
   );
 }
 
-function Conflict({
-  session,
-  isDelete,
-}: {
-  readonly session: EditSession;
-  readonly isDelete: boolean;
-}): JSX.Element {
+function Conflict({ session, isDelete }: { readonly session: EditSession; readonly isDelete: boolean }): JSX.Element {
   const { base, current, form, rebase } = session;
   const box = useRef<HTMLDivElement>(null);
   useLayoutEffect(() => box.current?.querySelector('button')?.focus(), []);
-  const kept = isDelete
-    ? 'Nothing was deleted.'
-    : 'Nothing was written, and your edit is still below.';
+  const kept = isDelete ? 'Nothing was deleted.' : 'Nothing was written, and your edit is still below.';
   const onward = isDelete
     ? 'Review the current row'
     : isJson(form)
@@ -243,18 +207,12 @@ function Conflict({
     <div ref={box} class="conflict">
       <Notice
         tone="error"
-        title={
-          current ? 'The row has changed meanwhile' : 'The row has been deleted, or has expired'
-        }
+        title={current ? 'The row has changed meanwhile' : 'The row has been deleted, or has expired'}
       >
-        {kept}{' '}
-        {current &&
-          (isSameValue ? 'Only its expiry time has changed.' : 'This is the other change:')}
+        {kept} {current && (isSameValue ? 'Only its expiry time has changed.' : 'This is the other change:')}
       </Notice>
       {base && current && <RowDifference before={base} after={current} context={1} />}
-      {(current || !isDelete) && (
-        <Button label={current ? onward : 'Add my edit as a new row'} onClick={rebase} />
-      )}
+      {(current || !isDelete) && <Button label={current ? onward : 'Add my edit as a new row'} onClick={rebase} />}
     </div>
   );
 }

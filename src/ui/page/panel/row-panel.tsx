@@ -1,4 +1,5 @@
 /** The panel beside the table. It shows one row, or the form that changes it. */
+
 import type { JSX } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { bytesText } from '../../../pd/ui/format.js';
@@ -26,7 +27,10 @@ interface PanelProps {
   readonly onChanged: () => void;
 }
 
-/** Moves the focus into the panel, unless the form takes it. A visible table keeps it, so that the arrow keys move from row to row. */
+/**
+ * Moves the focus into the panel, unless the form takes it. A visible table keeps it, so that the arrow keys move from
+ * row to row.
+ */
 export function usePanelFocus(hasForm: boolean): { current: HTMLElement | null } {
   const panel = useRef<HTMLElement>(null);
   useLayoutEffect(() => {
@@ -49,15 +53,7 @@ function useRow(
   return { ...loaded, value: shown.current, goTo };
 }
 
-export function RowPanel({
-  view,
-  place,
-  info,
-  status,
-  version,
-  navigate,
-  onChanged,
-}: PanelProps): JSX.Element {
+export function RowPanel({ view, place, info, status, version, navigate, onChanged }: PanelProps): JSX.Element {
   const id = view.row as string;
   const isNew = id === NEW_ROW;
   const [retries, retry] = useCounter();
@@ -69,8 +65,7 @@ export function RowPanel({
     if (isNew) close();
     else if (mayDiscard()) setIntent(undefined);
   };
-  const isEditable =
-    status !== undefined && !status.refusal && row && !row.refusal && intent === undefined;
+  const isEditable = status !== undefined && !status.refusal && row && !row.refusal && intent === undefined;
   const begin = (kind: 'edit' | 'delete'): (() => void) | undefined =>
     isEditable ? () => setIntent({ kind, row }) : undefined;
   useShortcuts({ Escape: intent ? cancel : close, e: begin('edit') });
@@ -81,28 +76,16 @@ export function RowPanel({
     unsaved.isSet = false;
     setIntent(undefined);
     onChanged();
-    navigate(
-      { ...latestView.current, row: saved.kind === 'deleted' ? undefined : saved.id },
-      { replace: true },
-    );
+    navigate({ ...latestView.current, row: saved.kind === 'deleted' ? undefined : saved.id }, { replace: true });
   };
   const edit = lastEditIn(status, place);
   const title = isNew ? 'New row' : (intent?.row?.key ?? row?.key ?? 'Row');
   const body = (): JSX.Element => {
-    if (intent)
-      return (
-        <RowForm
-          {...{ place, info, intent, onSaved }}
-          chosen={view.query.place}
-          onCancel={cancel}
-        />
-      );
+    if (intent) return <RowForm {...{ place, info, intent, onSaved }} chosen={view.query.place} onCancel={cancel} />;
     if (problem) return <Failed problem={problem} onRetry={retry} />;
     if (row === undefined) return <Blank title="Loading the row" />;
     if (row === null) return <Blank icon="search" title="This row does not exist" text={GONE} />;
-    return (
-      <RowContent {...{ row, status, goTo }} onEdit={begin('edit')} onDelete={begin('delete')} />
-    );
+    return <RowContent {...{ row, status, goTo }} onEdit={begin('edit')} onDelete={begin('delete')} />;
   };
   return (
     <aside ref={panel} class="panel" aria-label="Row" tabIndex={-1}>
@@ -146,24 +129,14 @@ function RowContent(props: {
           <dd>{expiresAt === 0 ? 'never' : `${expiryText(expiresAt)}, ${zonedTime(expiresAt)}`}</dd>
         </div>
       </dl>
-      {part && (
-        <PartPager part={part} noun={type === 'string' ? 'bytes' : 'elements'} onGo={props.goTo} />
-      )}
+      {part && <PartPager part={part} noun={type === 'string' ? 'bytes' : 'elements'} onGo={props.goTo} />}
       <div key={part?.from} class="panel-body" tabIndex={0} role="group" aria-label="Value">
         {notice !== undefined && <Notice tone="warning" title={notice} />}
         <ValueView row={row} />
       </div>
       <footer>
         {refusal && <ProblemNotice problem={refusal} tone="info" />}
-        {onEdit && (
-          <Button
-            label="Edit"
-            icon="pencil"
-            look="primary"
-            title="Edit this row (e)"
-            onClick={onEdit}
-          />
-        )}
+        {onEdit && <Button label="Edit" icon="pencil" look="primary" title="Edit this row (e)" onClick={onEdit} />}
         {onDelete && <Button label="Delete" icon="trash" onClick={onDelete} />}
       </footer>
     </>

@@ -1,16 +1,9 @@
 /** Shows a value in the panel: JSON as a tree, text as it is, and bytes as a dump. Large parts appear step by step. */
+
 import type { JSX } from 'preact';
 import { useMemo, useState } from 'preact/hooks';
 import { bytesText, countText, durationText } from '../../../pd/ui/format.js';
-import {
-  bytesInBase64,
-  cellOf,
-  cut,
-  type JsonNode,
-  parseTree,
-  typed,
-  type TypedNode,
-} from '../../shared/json-tree.js';
+import { bytesInBase64, cellOf, cut, type JsonNode, parseTree, typed, type TypedNode } from '../../shared/json-tree.js';
 import type { RowDetail } from '../../shared/messages.js';
 import { Button, Icon } from '../controls.js';
 
@@ -34,7 +27,10 @@ export function localTime(time: number | string): string {
   return date.toLocaleString(undefined, { dateStyle: 'medium', timeStyle: 'long' });
 }
 
-/** Formats a time in the zone of the browser, in a form that searches and the field of the expiry accept: 2026-01-31 13:00:00+01:00. */
+/**
+ * Formats a time in the zone of the browser, in a form that searches and the field of the expiry accept: 2026-01-31
+ * 13:00:00+01:00.
+ */
 export function zonedTime(time: number | string): string {
   const date = new Date(time);
   // The offsets of historical times have seconds, which this form lacks.
@@ -49,45 +45,37 @@ export function zonedTime(time: number | string): string {
     .replace(/(?:\.000)?Z$/, zone);
 }
 
-export function ValueView({
-  row,
-}: {
-  readonly row: Pick<RowDetail, 'form' | 'text' | 'part'>;
-}): JSX.Element {
+export function ValueView({ row }: { readonly row: Pick<RowDetail, 'form' | 'text' | 'part'> }): JSX.Element {
   const { form, text } = row;
   const isJson = form === 'json' || form === 'tagged';
   const tree = useMemo(() => (isJson ? parseTree(text) : undefined), [isJson, text]);
   if (text === '') return <p class="soft">The value is empty.</p>;
-  if (form === 'bytes')
-    return (
-      <Dump size={text.length / 2} byteAt={(at) => parseInt(text.slice(2 * at, 2 * at + 2), 16)} />
-    );
-  if (tree === undefined)
+  if (form === 'bytes') {
+    return <Dump size={text.length / 2} byteAt={(at) => parseInt(text.slice(2 * at, 2 * at + 2), 16)} />;
+  }
+  if (tree === undefined) {
     return (
       <pre class="text">
         <LongText text={text} />
       </pre>
     );
+  }
   const value = typed(tree, form === 'tagged');
-  if (!value.children?.length)
+  if (!value.children?.length) {
     return (
       <div class="tree">
         <Leaf value={value} />
       </div>
     );
-  return (
-    <Members parent={value} isTagged={form === 'tagged'} depth={0} first={row.part?.from ?? 0} />
-  );
+  }
+  return <Members parent={value} isTagged={form === 'tagged'} depth={0} first={row.part?.from ?? 0} />;
 }
 
 /** Returns how many of `total` items to show, and the button that shows more. */
 export function useMore(total: number, step: number, noun: string): [number, JSX.Element | false] {
   const [shown, setShown] = useState(step);
   const label = `Show more of ${countText(total)} ${noun}`;
-  return [
-    shown,
-    shown < total && <Button label={label} look="link" onClick={() => setShown(4 * shown)} />,
-  ];
+  return [shown, shown < total && <Button label={label} look="link" onClick={() => setShown(4 * shown)} />];
 }
 
 function LongText({ text }: { readonly text: string }): JSX.Element {
@@ -101,24 +89,14 @@ function LongText({ text }: { readonly text: string }): JSX.Element {
   );
 }
 
-function Dump({
-  size,
-  byteAt,
-}: {
-  readonly size: number;
-  readonly byteAt: (at: number) => number;
-}): JSX.Element {
+function Dump({ size, byteAt }: { readonly size: number; readonly byteAt: (at: number) => number }): JSX.Element {
   const [shown, more] = useMore(size, DUMP_STEP, 'bytes');
   const end = Math.min(size, shown);
   const lines: string[] = [];
   for (let start = 0; start < end; start += DUMP_LINE_BYTES) {
-    const bytes = Array.from({ length: Math.min(DUMP_LINE_BYTES, end - start) }, (_, i) =>
-      byteAt(start + i),
-    );
+    const bytes = Array.from({ length: Math.min(DUMP_LINE_BYTES, end - start) }, (_, i) => byteAt(start + i));
     const digits = bytes.map((byte) => byte.toString(16).padStart(2, '0')).join(' ');
-    const letters = bytes
-      .map((byte) => (byte >= 0x20 && byte < 0x7f ? String.fromCharCode(byte) : '·'))
-      .join('');
+    const letters = bytes.map((byte) => (byte >= 0x20 && byte < 0x7f ? String.fromCharCode(byte) : '·')).join('');
     lines.push(`${digits.padEnd(3 * Math.min(DUMP_LINE_BYTES, size))} ${letters}`);
   }
   return (
@@ -141,11 +119,7 @@ function Members({
   ...props
 }: TreeProps & { readonly parent: TypedNode; readonly first?: number }): JSX.Element {
   const { children = [], kind } = parent;
-  const [shown, more] = useMore(
-    children.length,
-    CHILDREN_STEP,
-    kind === 'object' ? 'fields' : 'elements',
-  );
+  const [shown, more] = useMore(children.length, CHILDREN_STEP, kind === 'object' ? 'fields' : 'elements');
   return (
     <ul class="tree">
       {children.slice(0, shown).map((node, at) => (
@@ -170,13 +144,14 @@ function Member({
       {cut(name)}
     </span>
   );
-  if (count === 0)
+  if (count === 0) {
     return (
       <li class="leaf">
         {label}
         <Leaf value={value} />
       </li>
     );
+  }
   const size = `${value.text} ${countText(count)} ${value.kind === 'object' ? 'field' : 'element'}${count === 1 ? '' : 's'}`;
   return (
     <li>
@@ -192,27 +167,31 @@ function Member({
 
 function Leaf({ value }: { readonly value: TypedNode }): JSX.Element {
   const { kind, text } = value;
-  if (kind === 'string')
+  if (kind === 'string') {
     return (
       <div class="value string">
         "<LongText text={text} />"
       </div>
     );
-  if (kind === 'date')
+  }
+  if (kind === 'date') {
     return (
       <div class="value date">
         {text}
         <small>{zonedTime(text)}</small>
       </div>
     );
-  if (kind === 'object' || kind === 'array')
+  }
+  if (kind === 'object' || kind === 'array') {
     return <div class="value constant">{kind === 'object' ? '{}' : `${text} []`.trim()}</div>;
-  if (kind !== 'bytes')
+  }
+  if (kind !== 'bytes') {
     return (
       <div class={`value ${kind}`}>
         <LongText text={text} />
       </div>
     );
+  }
   const bytes = atob(text);
   return (
     <div class="value bytes">

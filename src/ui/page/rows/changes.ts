@@ -1,4 +1,5 @@
 /** Compares two reads of a page, and marks the rows that are new, changed or gone. */
+
 import { TABLE_ROWS_MAX } from '../../shared/limits.js';
 import type { ListedRow } from '../../shared/messages.js';
 
@@ -20,8 +21,8 @@ export const isListed = (row: ListedRow, marks: Marks): boolean =>
   row.isExcluded !== true && marks.get(row.id)?.kind !== 'gone';
 
 /**
- * `fresh` is the new page, and `elsewhere` has the other rows of `old` that still exist. A row that was deleted or no longer matches keeps
- * its place while it is marked. A row that has merely moved to another page disappears.
+ * `fresh` is the new page, and `elsewhere` has the other rows of `old` that still exist. A row that was deleted or no
+ * longer matches keeps its place while it is marked. A row that has merely moved to another page disappears.
  */
 export function withChanges(
   old: readonly ListedRow[],
@@ -40,23 +41,25 @@ export function withChanges(
     const fields = was === undefined ? new Set<string>() : changedFields(was, row);
     marks.set(row.id, { kind: was === undefined ? 'new' : 'changed', fields, sinceMs });
   }
-  for (const { id } of old)
+  for (const { id } of old) {
     if (!now.has(id) && !wasGone(id)) marks.set(id, { kind: 'gone', fields: new Set(), sinceMs });
+  }
   const rows = fresh.filter(({ isExcluded }) => isExcluded !== true);
   let at = 0;
   for (const row of old) {
     const found = rows.findIndex(({ position }) => position === row.position);
     const latest = { ...(now.get(row.id) ?? row), position: row.position };
-    if (found >= 0) at = found + 1;
-    else if (marks.has(row.id) && !isListed(latest, marks) && rows.length < TABLE_ROWS_MAX)
+    if (found >= 0) {
+      at = found + 1;
+    } else if (marks.has(row.id) && !isListed(latest, marks) && rows.length < TABLE_ROWS_MAX) {
       rows.splice(at++, 0, latest);
+    }
   }
   return { rows, marks };
 }
 
 function changedFields(before: ListedRow, after: ListedRow): Set<string> {
   const [was, is] = [new Map(before.fields), new Map(after.fields)];
-  const differs = (name: string): boolean =>
-    JSON.stringify(was.get(name)) !== JSON.stringify(is.get(name));
+  const differs = (name: string): boolean => JSON.stringify(was.get(name)) !== JSON.stringify(is.get(name));
   return new Set([...was.keys(), ...is.keys()].filter(differs));
 }

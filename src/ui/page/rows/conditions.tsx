@@ -1,4 +1,5 @@
 /** Shows and edits the conditions of a filter. The server parses them, exactly as it does for `--where`. */
+
 import type { JSX } from 'preact';
 import { useLayoutEffect, useRef } from 'preact/hooks';
 import { Button, fieldOf } from '../controls.js';
@@ -18,8 +19,7 @@ const COMPARISONS = [
 const PARTS = /^((?:"(?:[^"\\]|\\.)*"|[^"=!<>~])*)(!=|<=|>=|[=<>~])(.*)$/s;
 
 /** Returns the name of a field as a condition needs it. */
-const fieldText = (name: string): string =>
-  /^[\p{L}\p{N}_$-]+$/u.test(name) ? name : JSON.stringify(name);
+const fieldText = (name: string): string => (/^[\p{L}\p{N}_$-]+$/u.test(name) ? name : JSON.stringify(name));
 
 interface ConditionsProps {
   readonly view: View;
@@ -35,8 +35,7 @@ export function Conditions(props: ConditionsProps): JSX.Element | null {
   const { view, draft, setDraft, navigate } = props;
   const { where } = view.query;
   if (where.length === 0 && draft === undefined) return null;
-  const remove = (gone: string): void =>
-    navigate(withQuery(view, { where: where.filter((one) => one !== gone) }));
+  const remove = (gone: string): void => navigate(withQuery(view, { where: where.filter((one) => one !== gone) }));
   return (
     <div class="conditions">
       {where
@@ -46,12 +45,7 @@ export function Conditions(props: ConditionsProps): JSX.Element | null {
             <button type="button" title="Change this condition" onClick={() => setDraft(condition)}>
               {condition}
             </button>
-            <Button
-              label={`Remove ${condition}`}
-              icon="close"
-              look="icon"
-              onClick={() => remove(condition)}
-            />
+            <Button label={`Remove ${condition}`} icon="close" look="icon" onClick={() => remove(condition)} />
           </span>
         ))}
       {draft !== undefined && <ConditionForm key={draft} {...props} draft={draft} />}
@@ -59,12 +53,13 @@ export function Conditions(props: ConditionsProps): JSX.Element | null {
   );
 }
 
-/** Puts the parts of a condition into the controls of the form, and focuses the part that the user will probably type. */
+/**
+ * Puts the parts of a condition into the controls of the form, and focuses the part that the user will probably type.
+ */
 function fill(form: HTMLFormElement, condition: string): void {
   const [, field = condition, comparison = '=', value = ''] = PARTS.exec(condition) ?? [];
   const controls = [...form.querySelectorAll<HTMLInputElement>('input, select')];
-  for (const [at, control] of controls.entries())
-    control.value = [field, comparison, value][at] ?? '';
+  for (const [at, control] of controls.entries()) control.value = [field, comparison, value][at] ?? '';
   controls.at(condition === '' ? 0 : -1)?.focus();
 }
 
@@ -80,13 +75,11 @@ function ConditionForm({
   const submit = (event: Event): void => {
     event.preventDefault();
     const [name = '', sign = '', given = ''] = fieldOf(event, 'part');
-    // A whole condition may also be typed into the first field. Without a field, the condition applies to the whole value.
-    const condition =
-      given === '' && PARTS.test(name) ? name : `${name || '.'}${sign}${given || '""'}`;
+    // A whole condition may also be typed into the first field. Without a field, the condition applies to the whole
+    // value.
+    const condition = given === '' && PARTS.test(name) ? name : `${name || '.'}${sign}${given || '""'}`;
     const { where } = view.query;
-    const next = where.includes(draft)
-      ? where.map((one) => (one === draft ? condition : one))
-      : [...where, condition];
+    const next = where.includes(draft) ? where.map((one) => (one === draft ? condition : one)) : [...where, condition];
     navigate(withQuery(view, { where: [...new Set(next)] }));
     setDraft(undefined);
   };
@@ -125,12 +118,7 @@ function ConditionForm({
         ))}
       </datalist>
       <Button label="Apply" look="primary" />
-      <Button
-        label="Close the filter"
-        icon="close"
-        look="icon"
-        onClick={() => setDraft(undefined)}
-      />
+      <Button label="Close the filter" icon="close" look="icon" onClick={() => setDraft(undefined)} />
     </form>
   );
 }

@@ -1,4 +1,7 @@
-/** Downloads the matches of a query. The browser saves the file itself, and the page shows the progress and any error. */
+/**
+ * Downloads the matches of a query. The browser saves the file itself, and the page shows the progress and any error.
+ */
+
 import type { JSX } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { countText } from '../../../pd/ui/format.js';
@@ -21,12 +24,14 @@ export function useDownload(query: Query): Download {
     setState({ rows: 0 });
     try {
       for await (const event of stream('download', { query }, signal)) {
-        if (event.ticket === undefined) setState(event);
-        else
+        if (event.ticket === undefined) {
+          setState(event);
+        } else {
           Object.assign(document.createElement('a'), {
             href: `/download/${event.ticket}`,
             download: '',
           }).click();
+        }
       }
     } catch (error) {
       if (!signal.aborted) setState({ problem: problemIn(error) });
@@ -50,9 +55,7 @@ export function useDownload(query: Query): Download {
 export function DownloadNotice({ download }: { readonly download: Download }): JSX.Element | null {
   const { state, start, dismiss } = download;
   if (state === undefined) return null;
-  const button = (
-    <Button label={start ? 'Dismiss' : 'Cancel the download'} look="link" onClick={dismiss} />
-  );
+  const button = <Button label={start ? 'Dismiss' : 'Cancel the download'} look="link" onClick={dismiss} />;
   if (state.problem !== undefined) {
     const problem = {
       ...state.problem,

@@ -1,4 +1,5 @@
 /** The line below the table: the progress of a search, the shortcuts, and the buttons for other pages. */
+
 import type { JSX } from 'preact';
 import { countText } from '../../../pd/ui/format.js';
 import type { Anchor, RowCount } from '../../shared/messages.js';
@@ -99,9 +100,7 @@ function Progress({
           {isFrozen && '. Following these rows; reload to find new matches'}
         </span>
       )}
-      {isPartial && (phase === 'stopped' || read > 0) && (
-        <Button label="Continue" onClick={onContinue} />
-      )}
+      {isPartial && (phase === 'stopped' || read > 0) && <Button label="Continue" onClick={onContinue} />}
     </p>
   );
 }

@@ -1,4 +1,8 @@
-/** Loads one page of the table, and keeps it current. A search delivers its matches as it finds them, and can stop and continue. */
+/**
+ * Loads one page of the table, and keeps it current. A search delivers its matches as it finds them, and can stop and
+ * continue.
+ */
+
 import { PAGE_ROWS } from '../../shared/limits.js';
 import type { Anchor, ListedRow, PlaceInfo, Problem, Query } from '../../shared/messages.js';
 import { call, problemIn, stream } from '../api.js';
@@ -41,8 +45,7 @@ export const NO_PAGE: PageState = {
 export const isSearch = ({ where, text }: Query): boolean => where.length > 0 || text !== '';
 
 /** True if a refresh also finds new rows. */
-export const isRepeatable = ({ phase, read }: PageState): boolean =>
-  phase === 'done' && read <= REPEATED_ROWS_MAX;
+export const isRepeatable = ({ phase, read }: PageState): boolean => phase === 'done' && read <= REPEATED_ROWS_MAX;
 
 export class PageLoader {
   readonly #query: Query;
@@ -57,12 +60,7 @@ export class PageLoader {
   #needsRefresh = false;
 
   /** The rows of `previous` stay visible until the first response, so that paging does not flicker. */
-  constructor(
-    query: Query,
-    anchor: Anchor,
-    previous: PageState,
-    onState: (state: PageState) => void,
-  ) {
+  constructor(query: Query, anchor: Anchor, previous: PageState, onState: (state: PageState) => void) {
     this.#query = query;
     this.#anchor = anchor;
     this.#isBackward = anchor.kind === 'before' || anchor.kind === 'last';
@@ -87,11 +85,7 @@ export class PageLoader {
     const request = { query: this.#query, anchor: isContinued ? rest : this.#anchor };
     this.#set({ phase: 'loading', problem: undefined });
     try {
-      for await (const event of stream(
-        'rows',
-        { ...request, limit: PAGE_ROWS - rows.length },
-        signal,
-      )) {
+      for await (const event of stream('rows', { ...request, limit: PAGE_ROWS - rows.length }, signal)) {
         if (event.info !== undefined) this.#set({ info: event.info });
         if (event.progress === undefined) continue;
         this.#reached = event.progress.position;
@@ -99,14 +93,11 @@ export class PageLoader {
         const undecodable = before.skipped + (event.undecodable ?? 0);
         this.#set({ rows, isStale: false, read: before.read + event.progress.rows, undecodable });
         if (event.end === undefined) continue;
-        const hasBehind = isContinued
-          ? /after|before|key/.test(this.#anchor.kind)
-          : event.end.hasBehind;
+        const hasBehind = isContinued ? /after|before|key/.test(this.#anchor.kind) : event.end.hasBehind;
         this.#set({ phase: 'done', ...this.#neighbours(event.end.hasMore, hasBehind) });
       }
     } catch (error) {
-      if (!signal.aborted)
-        this.#set({ phase: 'failed', rows, isStale: false, problem: problemIn(error) });
+      if (!signal.aborted) this.#set({ phase: 'failed', rows, isStale: false, problem: problemIn(error) });
     }
     if (this.#needsRefresh && !signal.aborted) await this.refresh();
   }
@@ -131,7 +122,9 @@ export class PageLoader {
     this.#set({ phase: 'stopped', rows: isStale ? [] : rows, isStale: false });
   }
 
-  /** Reads the visible rows again, and marks the differences. If a load or a refresh is running, this one follows it. */
+  /**
+   * Reads the visible rows again, and marks the differences. If a load or a refresh is running, this one follows it.
+   */
   async refresh(): Promise<void> {
     this.#needsRefresh = this.#isRefreshing || this.#state.phase === 'loading';
     if (this.#needsRefresh || this.#state.phase === 'failed') return;
@@ -168,20 +161,17 @@ export class PageLoader {
     if (!isRepeatable(this.#state)) return withChanges(old, marks, await lookUp(old), []);
     let change: Partial<PageState> = {};
     let fresh: readonly ListedRow[] = [];
-    for await (const event of stream(
-      'rows',
-      { query, anchor: this.#anchor, limit: PAGE_ROWS },
-      signal,
-    )) {
+    for await (const event of stream('rows', { query, anchor: this.#anchor, limit: PAGE_ROWS }, signal)) {
       fresh = this.#joined(fresh, event.rows);
       const { info: now, end, progress } = event;
       if (now) change = { info: now };
-      if (end)
+      if (end) {
         change = {
           ...change,
           read: progress?.rows ?? 0,
           ...this.#neighbours(end.hasMore, end.hasBehind),
         };
+      }
     }
     const missing = old.filter(({ id }) => !fresh.some((row) => row.id === id));
     return { ...change, ...withChanges(old, marks, fresh, await lookUp(missing)) };

@@ -1,4 +1,5 @@
 /** The table of one page, with a column for each field. The arrow keys move through its rows, and Enter opens one. */
+
 import type { JSX } from 'preact';
 import { useLayoutEffect, useRef } from 'preact/hooks';
 import { COLUMNS_MAX } from '../../shared/limits.js';
@@ -46,11 +47,8 @@ export function RowTable({ view, page, navigate }: TableProps): JSX.Element {
   const box = useRef<HTMLDivElement>(null);
   const { rows, marks, isStale } = page;
   const columns = columnsOf(rows);
-  const lines = (): HTMLElement[] => [
-    ...(box.current?.querySelectorAll<HTMLElement>('tbody tr') ?? []),
-  ];
-  const open = (id: string | undefined): void =>
-    navigate({ ...view, row: id }, { replace: view.row !== undefined });
+  const lines = (): HTMLElement[] => [...(box.current?.querySelectorAll<HTMLElement>('tbody tr') ?? [])];
+  const open = (id: string | undefined): void => navigate({ ...view, row: id }, { replace: view.row !== undefined });
   const selected = rows.findIndex(({ id }) => id === view.row);
   const move = (step: number): void => {
     // Within the panel, the arrow keys scroll.
@@ -71,11 +69,7 @@ export function RowTable({ view, page, navigate }: TableProps): JSX.Element {
     lastSelected.current = selected;
   }, [view.row, selected]);
   return (
-    <div
-      ref={box}
-      class={`table-box ${isStale ? 'is-stale' : ''}`}
-      aria-busy={page.phase === 'loading'}
-    >
+    <div ref={box} class={`table-box ${isStale ? 'is-stale' : ''}`} aria-busy={page.phase === 'loading'}>
       <table class="rows">
         <thead>
           <Headings {...{ view, page, navigate, columns }} />
@@ -99,25 +93,14 @@ export function RowTable({ view, page, navigate }: TableProps): JSX.Element {
   );
 }
 
-function Headings({
-  view,
-  page,
-  navigate,
-  columns,
-}: TableProps & { readonly columns: Columns }): JSX.Element {
+function Headings({ view, page, navigate, columns }: TableProps & { readonly columns: Columns }): JSX.Element {
   const { index, isDescending } = view.query;
   const indexes = page.info?.indexes ?? [];
   const sortable = (name: string, order: string | undefined, className: string): JSX.Element => {
     const isActive = order === index;
-    const change = isActive
-      ? { isDescending: !isDescending }
-      : { index: order, ...NO_BOUNDS, isDescending: false };
+    const change = isActive ? { isDescending: !isDescending } : { index: order, ...NO_BOUNDS, isDescending: false };
     return (
-      <th
-        scope="col"
-        class={className}
-        aria-sort={isActive ? (isDescending ? 'descending' : 'ascending') : undefined}
-      >
+      <th scope="col" class={className} aria-sort={isActive ? (isDescending ? 'descending' : 'ascending') : undefined}>
         <button
           type="button"
           title={order === undefined ? 'Order by the key' : `Order by the index ${order}`}
@@ -175,11 +158,7 @@ function Cells(props: {
       class={`${found?.kind ?? ''} ${more} ${isChanged ? 'is-changed' : ''}`}
       title={found && found.text.length > 30 ? found.text : undefined}
     >
-      {found?.kind === 'string' && found.text === '' ? (
-        <i>empty</i>
-      ) : (
-        found?.text.replaceAll(/\r?\n/g, '↵')
-      )}
+      {found?.kind === 'string' && found.text === '' ? <i>empty</i> : found?.text.replaceAll(/\r?\n/g, '↵')}
     </td>
   );
   // Among numbers, the text "5" would look like the number.
@@ -202,16 +181,10 @@ function Cells(props: {
       {row.fields === undefined
         ? cell(row.value, mark?.kind === 'changed', 'whole', Math.max(1, columns.names.length))
         : columns.names.map((name) =>
-            cell(
-              quoted(fields.get(name)),
-              mark?.fields.has(name) === true,
-              columns.numeric.has(name) ? 'numeric' : '',
-            ),
+            cell(quoted(fields.get(name)), mark?.fields.has(name) === true, columns.numeric.has(name) ? 'numeric' : ''),
           )}
       {columns.isCut && <td />}
-      {columns.hasExpiry && (
-        <td class="constant">{row.expiresAt > 0 && expiryText(row.expiresAt)}</td>
-      )}
+      {columns.hasExpiry && <td class="constant">{row.expiresAt > 0 && expiryText(row.expiresAt)}</td>}
       <td class="rest" />
     </>
   );

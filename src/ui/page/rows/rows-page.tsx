@@ -1,4 +1,5 @@
 /** The page of one place: its controls, the table, and the panel of the selected row. */
+
 import type { JSX } from 'preact';
 import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { countText } from '../../../pd/ui/format.js';
@@ -33,11 +34,7 @@ interface RowsPageProps {
 }
 
 /** Returns the state of the view's page. A new `reloads` loads it again, and a new `changes` only refreshes it. */
-function usePage(
-  view: View,
-  reloads: number,
-  changes: number,
-): [PageState, PageLoader | undefined] {
+function usePage(view: View, reloads: number, changes: number): [PageState, PageLoader | undefined] {
   const [state, setState] = useState(NO_PAGE);
   const loader = useRef<PageLoader | undefined>(undefined);
   const seenChanges = useRef(changes);
@@ -55,14 +52,9 @@ function usePage(
 }
 
 /** Changes when the open row may have changed. The revision of a large Redis value covers only its first page. */
-function rowVersion(
-  { row: id = '' }: View,
-  { rows, marks, refreshes }: PageState,
-): string | number {
+function rowVersion({ row: id = '' }: View, { rows, marks, refreshes }: PageState): string | number {
   const listed = rows.find((row) => row.id === id);
-  return listed && listed.type === undefined && marks.get(id)?.kind !== 'gone'
-    ? listed.revision
-    : refreshes;
+  return listed && listed.type === undefined && marks.get(id)?.kind !== 'gone' ? listed.revision : refreshes;
 }
 
 export function RowsPage(props: RowsPageProps): JSX.Element {
@@ -92,20 +84,13 @@ export function RowsPage(props: RowsPageProps): JSX.Element {
   return (
     <div class={`rows-page ${view.row === undefined ? '' : 'has-panel'}`}>
       <section class="listing" aria-label="Rows">
-        <PageHead
-          {...{ ...props, page, count, onAdd }}
-          onReload={reload}
-          onDownload={download.start}
-        />
+        <PageHead {...{ ...props, page, count, onAdd }} onReload={reload} onDownload={download.start} />
         <Toolbar {...{ view, info, navigate }} columns={columnsOf(rows).names} />
         <DownloadNotice download={download} />
-        {problem && problem !== UNREACHABLE && rows.length > 0 && (
-          <ProblemNotice problem={problem} />
-        )}
+        {problem && problem !== UNREACHABLE && rows.length > 0 && <ProblemNotice problem={problem} />}
         {undecodable > 0 && (
           <Notice tone="warning">
-            {countText(undecodable)} of the searched rows cannot be decoded, so no condition saw
-            their fields.
+            {countText(undecodable)} of the searched rows cannot be decoded, so no condition saw their fields.
           </Notice>
         )}
         {rows.length > 0 ? (
@@ -149,17 +134,14 @@ function PageHead({ view, page, count, menu, navigate, ...actions }: PageHeadPro
       : view.query.index === undefined
         ? ['row', 'rows']
         : ['entry', 'entries'];
-  const follow = (isFollowing: boolean): void =>
-    navigate({ ...view, isFollowing }, { replace: true });
+  const follow = (isFollowing: boolean): void => navigate({ ...view, isFollowing }, { replace: true });
   return (
     <header class="page-head">
       <span class="only-narrow">{menu}</span>
       <h1 title={placeName(place)}>{placeName(place)}</h1>
       {count && (
         <span class="count">
-          {count.isExact
-            ? countText(count.rows)
-            : `about ${countText(Number(count.rows.toPrecision(2)))}`}{' '}
+          {count.isExact ? countText(count.rows) : `about ${countText(Number(count.rows.toPrecision(2)))}`}{' '}
           {count.rows === 1 ? one : many}
         </span>
       )}
@@ -182,9 +164,7 @@ function PageHead({ view, page, count, menu, navigate, ...actions }: PageHeadPro
           isDisabled={actions.onDownload === undefined || page.info === undefined}
           onClick={() => actions.onDownload?.()}
         />
-        {actions.onAdd && (
-          <Button label="Add row" icon="plus" look="compact" onClick={actions.onAdd} />
-        )}
+        {actions.onAdd && <Button label="Add row" icon="plus" look="compact" onClick={actions.onAdd} />}
       </div>
     </header>
   );

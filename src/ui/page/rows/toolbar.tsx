@@ -1,4 +1,5 @@
 /** The controls that order and narrow the rows. Each applies when the user presses Enter. */
+
 import type { JSX } from 'preact';
 import { useRef, useState } from 'preact/hooks';
 import type { EncodingName, IndexSummary, PlaceInfo } from '../../shared/messages.js';
@@ -13,9 +14,7 @@ interface ControlProps {
   readonly navigate: Navigate;
 }
 
-export function Toolbar(
-  props: ControlProps & { readonly columns: readonly string[] },
-): JSX.Element {
+export function Toolbar(props: ControlProps & { readonly columns: readonly string[] }): JSX.Element {
   const { view, info, navigate, columns } = props;
   const { query } = view;
   const search = useRef<HTMLInputElement>(null);
@@ -50,9 +49,7 @@ export function Toolbar(
           />
         </form>
         <Button label="Filter" icon="filter" onClick={() => setDraft('')} />
-        {info && !info.isDefined && query.place.redis === undefined && (
-          <Encodings {...props} info={info} />
-        )}
+        {info && !info.isDefined && query.place.redis === undefined && <Encodings {...props} info={info} />}
       </div>
       <Conditions {...{ view, navigate, columns, draft, setDraft }} />
     </div>
@@ -82,9 +79,7 @@ function TextField(props: {
         setTyped({ over: props.value, text });
         if (text === '' && props.value !== '') props.onClear();
       }}
-      onKeyDown={({ key, currentTarget }) =>
-        key === 'Escape' && currentTarget.value === '' && currentTarget.blur()
-      }
+      onKeyDown={({ key, currentTarget }) => key === 'Escape' && currentTarget.value === '' && currentTarget.blur()}
     />
   );
 }
@@ -93,8 +88,7 @@ function Order({ view, info, navigate }: ControlProps): JSX.Element {
   const { index, isDescending } = view.query;
   const names = (info?.indexes ?? []).map(({ name }) => name);
   const orders = [undefined, ...new Set(index === undefined ? names : [...names, index])];
-  const choose = (at: number): void =>
-    navigate(withQuery(view, { index: orders[at], ...NO_BOUNDS }));
+  const choose = (at: number): void => navigate(withQuery(view, { index: orders[at], ...NO_BOUNDS }));
   return (
     <div class="group">
       {orders.length > 1 && (
@@ -137,11 +131,7 @@ function KeyField({ view, navigate }: ControlProps): JSX.Element {
   };
   return (
     <form class="group key-field" onSubmit={submit}>
-      <select
-        aria-label="Use of the key"
-        value={mode}
-        onChange={({ currentTarget }) => switchTo(currentTarget.value)}
-      >
+      <select aria-label="Use of the key" value={mode} onChange={({ currentTarget }) => switchTo(currentTarget.value)}>
         <option value="key">Go to</option>
         <option value="prefix">Prefix</option>
       </select>
@@ -151,11 +141,7 @@ function KeyField({ view, navigate }: ControlProps): JSX.Element {
 }
 
 /** An index can be searched only by its first fields, so each field appears once those before it have values. */
-function IndexValues({
-  view,
-  navigate,
-  index,
-}: ControlProps & { readonly index: IndexSummary }): JSX.Element {
+function IndexValues({ view, navigate, index }: ControlProps & { readonly index: IndexSummary }): JSX.Element {
   const { values } = view.query;
   const apply = (given: readonly string[]): void => {
     const end = given.indexOf('');
@@ -170,11 +156,7 @@ function IndexValues({
   return (
     <form class="group index-values" onSubmit={submit}>
       {index.fields.slice(0, values.length + 1).map((field, at) => (
-        <TextField
-          label={`${field} is`}
-          value={values[at] ?? ''}
-          onClear={() => apply(values.slice(0, at))}
-        />
+        <TextField label={`${field} is`} value={values[at] ?? ''} onClear={() => apply(values.slice(0, at))} />
       ))}
       <button type="submit" hidden />
     </form>
@@ -182,11 +164,7 @@ function IndexValues({
 }
 
 /** A range applies to the first field that has no value. */
-function IndexRange({
-  view,
-  navigate,
-  index,
-}: ControlProps & { readonly index: IndexSummary }): JSX.Element | null {
+function IndexRange({ view, navigate, index }: ControlProps & { readonly index: IndexSummary }): JSX.Element | null {
   const { values, from = '', below = '' } = view.query;
   const field = index.fields[values.length];
   if (field === undefined) return null;
@@ -198,11 +176,7 @@ function IndexRange({
   return (
     <form key={field} class="group index-range" onSubmit={submit}>
       <span aria-hidden="true">≥</span>
-      <TextField
-        label={`${field} from`}
-        value={from}
-        onClear={() => navigate(withQuery(view, { from: undefined }))}
-      />
+      <TextField label={`${field} from`} value={from} onClear={() => navigate(withQuery(view, { from: undefined }))} />
       <span aria-hidden="true">&lt;</span>
       <TextField
         label={`${field} below`}
@@ -214,11 +188,7 @@ function IndexRange({
   );
 }
 
-function Encodings({
-  view,
-  info,
-  navigate,
-}: ControlProps & { readonly info: PlaceInfo }): JSX.Element {
+function Encodings({ view, info, navigate }: ControlProps & { readonly info: PlaceInfo }): JSX.Element {
   const choose = (part: 'keyEncoding' | 'valueEncoding', name: string): void => {
     const place = { ...view.query.place, [part]: name as EncodingName };
     navigate(withQuery(view, { place }));

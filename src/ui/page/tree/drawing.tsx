@@ -1,15 +1,8 @@
 /** Draws the levels over the key space as they were after one edit, and lets the user zoom. */
+
 import type { ComponentChildren, JSX } from 'preact';
 import { useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
-import {
-  type Block,
-  isPresent,
-  pixelOf,
-  type Scale,
-  WHOLE,
-  type Zoom,
-  zoomAround,
-} from '../../shared/tree-layout.js';
+import { type Block, isPresent, pixelOf, type Scale, WHOLE, type Zoom, zoomAround } from '../../shared/tree-layout.js';
 import type { Span, Tree, TreeTable } from '../../shared/tree-messages.js';
 import { Button } from '../controls.js';
 import { useShortcuts } from '../hooks.js';
@@ -32,18 +25,13 @@ export function Drawing({ tree, edit, selected, onOpen }: DrawingProps): JSX.Ele
   const [zoom, setZoom] = useState(WHOLE);
   const [width, setWidth] = useState(0);
   const levels = useMemo(() => levelsOf(tables), [tables]);
-  const largest = useMemo(
-    () => largestOf(tables.filter((one) => isPresent(one, edit))),
-    [tables, edit],
-  );
+  const largest = useMemo(() => largestOf(tables.filter((one) => isPresent(one, edit))), [tables, edit]);
   const scale = { positions, zoom, width };
-  const endsOf = ({ lower, upper }: Span): [number, number] =>
-    [positions[lower], positions[upper]] as [number, number];
+  const endsOf = ({ lower, upper }: Span): [number, number] => [positions[lower], positions[upper]] as [number, number];
   // The panel can step to a table outside the view.
   useLayoutEffect(() => {
     const [start, end] = selected ? endsOf(selected) : [0, 1];
-    if (end <= zoom.start || start >= zoom.end)
-      setZoom(zoomAround((start + end) / 2, zoom.end - zoom.start));
+    if (end <= zoom.start || start >= zoom.end) setZoom(zoomAround((start + end) / 2, zoom.end - zoom.start));
   }, [selected?.number]);
   const onPick = (block: Block<TreeTable>): void => {
     const [start, end] = endsOf(block);
@@ -57,17 +45,13 @@ export function Drawing({ tree, edit, selected, onOpen }: DrawingProps): JSX.Ele
     <section class="card" aria-label="Levels">
       <header class="has-actions">
         <h2>Levels</h2>
-        <p class="soft">
-          Keys ascend from left to right. Drag to zoom, and select a table to inspect it.
-        </p>
+        <p class="soft">Keys ascend from left to right. Drag to zoom, and select a table to inspect it.</p>
         <ZoomButtons zoom={zoom} onZoom={setZoom} />
       </header>
       <Plot scale={scale} onWidth={setWidth} onZoom={setZoom}>
         {width > 0 && (
           <>
-            {selected && (
-              <Band left={pixelOf(scale, selected.lower)} right={pixelOf(scale, selected.upper)} />
-            )}
+            {selected && <Band left={pixelOf(scale, selected.lower)} right={pixelOf(scale, selected.upper)} />}
             {tree.regions.length > 0 && <Regions {...{ tree, scale }} />}
             {levels.map(([level, history]) => (
               <Level key={level} {...{ level, history }} {...shared} />
@@ -151,10 +135,7 @@ function Plot(props: {
   );
 }
 
-function ZoomButtons(props: {
-  readonly zoom: Zoom;
-  readonly onZoom: (zoom: Zoom) => void;
-}): JSX.Element {
+function ZoomButtons(props: { readonly zoom: Zoom; readonly onZoom: (zoom: Zoom) => void }): JSX.Element {
   const { start, end } = props.zoom;
   const length = end - start;
   const change = (shift: number, factor: number) => (): void =>
@@ -166,20 +147,8 @@ function ZoomButtons(props: {
       {length < 1 && (
         <>
           <Button label="All keys" onClick={all} />
-          <Button
-            label="Earlier keys"
-            icon="left"
-            look="icon"
-            isDisabled={start <= 0}
-            onClick={change(-0.5, 1)}
-          />
-          <Button
-            label="Later keys"
-            icon="right"
-            look="icon"
-            isDisabled={end >= 1}
-            onClick={change(0.5, 1)}
-          />
+          <Button label="Earlier keys" icon="left" look="icon" isDisabled={start <= 0} onClick={change(-0.5, 1)} />
+          <Button label="Later keys" icon="right" look="icon" isDisabled={end >= 1} onClick={change(0.5, 1)} />
         </>
       )}
       <Button label="Zoom out" icon="minus" look="icon" isDisabled={length >= 1} onClick={wider} />

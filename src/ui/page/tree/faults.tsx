@@ -1,4 +1,5 @@
 /** Lists corrupt and missing files. */
+
 import type { ComponentChildren, JSX } from 'preact';
 import { Notice } from '../controls.js';
 import { useMore } from '../panel/value-view.js';

@@ -1,4 +1,5 @@
 /** The rows of the drawing: the tables of one level, the regions, and the keys below them. */
+
 import type { JSX } from 'preact';
 import { bytesText } from '../../../pd/ui/format.js';
 import {
@@ -15,7 +16,10 @@ import {
 import type { Tree, TreeTable } from '../../shared/tree-messages.js';
 import { amountText, counted, percentText } from './tree-text.js';
 
-/** The heights in pixels of the largest table and of an empty one. The lanes of a deep L0 shrink until they fit L0_PIXELS_MAX. */
+/**
+ * The heights in pixels of the largest table and of an empty one. The lanes of a deep L0 shrink until they fit
+ * L0_PIXELS_MAX.
+ */
 const [TABLE_PIXELS_MAX, TABLE_PIXELS_MIN, L0_PIXELS_MAX] = [56, 8, 190];
 /** A block has a label if it is at least this high, and has this width for each character. */
 const [LABEL_PIXELS, CHARACTER_PIXELS] = [15, 7.5];
@@ -69,11 +73,7 @@ export function Level(
         {lanes.map((lane, index) => (
           <div class="lane" style={{ height: `${heightIn(index, largestOf(lane))}px` }}>
             {blocksOf(lane, scale).map((block) =>
-              tableBlock(
-                props,
-                block,
-                heightIn(index, totalsOf(block.items).bytes / block.items.length),
-              ),
+              tableBlock(props, block, heightIn(index, totalsOf(block.items).bytes / block.items.length)),
             )}
           </div>
         ))}
@@ -113,18 +113,13 @@ function tableBlock(
     `${tree.keys[block.lower]} .. ${tree.keys[block.upper]}`,
     isOne && fault,
   ];
-  const labels = isOne
-    ? [`${number} · ${bytesText(bytes)}`, String(number)]
-    : [name, counted(items.length, 'table')];
+  const labels = isOne ? [`${number} · ${bytesText(bytes)}`, String(number)] : [name, counted(items.length, 'table')];
   const label = labels.find(({ length }) => (length + 1) * CHARACTER_PIXELS <= right - left);
   return (
     <button
       type="button"
       tabIndex={-1}
-      class={[
-        'block',
-        ...Object.entries(classes).flatMap(([one, isSet]) => (isSet ? one : [])),
-      ].join(' ')}
+      class={['block', ...Object.entries(classes).flatMap(([one, isSet]) => (isSet ? one : []))].join(' ')}
       aria-label={height === undefined ? `${name}, removed` : name}
       title={[name, ...notes].filter(Boolean).join('\n')}
       style={{
@@ -143,16 +138,12 @@ function tableBlock(
 export function Regions({ tree, scale }: Pick<LevelProps, 'tree' | 'scale'>): JSX.Element {
   return (
     <div class="level of-regions" role="group" aria-label="Regions">
-      <div
-        class="level-head"
-        title="The regions that the store has now, whichever edit is selected"
-      >
+      <div class="level-head" title="The regions that the store has now, whichever edit is selected">
         <span>Regions now</span>
       </div>
       <div class="lanes">
         {blocksOf(tree.regions, scale).map(({ items, lower, upper, left, right }) => {
-          const name =
-            items.length === 1 ? `Region ${items[0]?.id}` : counted(items.length, 'region');
+          const name = items.length === 1 ? `Region ${items[0]?.id}` : counted(items.length, 'region');
           const labels = items.length === 1 ? [name, String(items[0]?.id)] : [];
           return (
             <div
@@ -178,9 +169,9 @@ export function Keys({ tree, scale }: Pick<LevelProps, 'tree' | 'scale'>): JSX.E
   };
   const last = countBefore(positions, (one) => one <= zoom.end) - 1;
   const bounds: number[] = [];
-  for (let bound = boundAt(0); bound < last; bound = boundAt(pixelOf(scale, bound) + KEY_PIXELS))
-    if (pixelOf(scale, last) - pixelOf(scale, bound) >= Math.min(2 * KEY_PIXELS - 20, 0.9 * width))
-      bounds.push(bound);
+  for (let bound = boundAt(0); bound < last; bound = boundAt(pixelOf(scale, bound) + KEY_PIXELS)) {
+    if (pixelOf(scale, last) - pixelOf(scale, bound) >= Math.min(2 * KEY_PIXELS - 20, 0.9 * width)) bounds.push(bound);
+  }
   const label = (bound: number, side: 'left' | 'right'): JSX.Element => {
     const pixel = pixelOf(scale, bound);
     return (

@@ -1,4 +1,5 @@
 /** The segments of the value log with their garbage, as `nokv vlog` lists them. */
+
 import type { JSX } from 'preact';
 import { bytesText } from '../../../pd/ui/format.js';
 import type { ValueLog } from '../../shared/tree-messages.js';
@@ -14,10 +15,7 @@ export function Segments({ valueLog }: { readonly valueLog: ValueLog }): JSX.Ele
   const [shown, more] = useMore(segments.length, SEGMENTS_STEP, 'segments');
   return (
     <>
-      <Faults
-        title="These figures may be wrong, because files are missing or corrupt"
-        faults={faults}
-      />
+      <Faults title="These figures may be wrong, because files are missing or corrupt" faults={faults} />
       {segments.length > 0 && <SegmentTable {...{ valueLog, shown }} />}
       {more}
       {verdicts.length > 0 && (
@@ -41,8 +39,7 @@ function SegmentTable(props: { readonly valueLog: ValueLog; readonly shown: numb
   const sum = (field: 'bytes' | 'liveBytes' | 'garbageBytes'): number =>
     segments.reduce((total, segment) => total + segment[field], 0);
   const [live, garbage] = [sum('liveBytes'), sum('garbageBytes')];
-  const sizes = (...all: number[]): JSX.Element[] =>
-    all.map((bytes) => <td class="numeric">{bytesText(bytes)}</td>);
+  const sizes = (...all: number[]): JSX.Element[] => all.map((bytes) => <td class="numeric">{bytesText(bytes)}</td>);
   return (
     <table class="chart segments">
       <thead>
@@ -72,9 +69,7 @@ function SegmentTable(props: { readonly valueLog: ValueLog; readonly shown: numb
             {sizes(segment.bytes, segment.liveBytes, segment.garbageBytes)}
             <td class="numeric">{percentText(segment.garbageShare)}</td>
             <td>
-              <span
-                class={`badge ${/^(?:collect|remove)$/.test(segment.verdict) ? 'warning' : ''}`}
-              >
+              <span class={`badge ${/^(?:collect|remove)$/.test(segment.verdict) ? 'warning' : ''}`}>
                 {segment.verdict}
               </span>
             </td>

@@ -1,4 +1,7 @@
-/** The panel beside the tree. It shows the history and the overlaps of one table, and what `sst inspect` knows of it. */
+/**
+ * The panel beside the tree. It shows the history and the overlaps of one table, and what `sst inspect` knows of it.
+ */
+
 import type { JSX } from 'preact';
 import { countText } from '../../../pd/ui/format.js';
 import { isPresent, overlap } from '../../shared/tree-layout.js';
@@ -24,14 +27,10 @@ export function TablePanel(props: PanelProps): JSX.Element {
   const { tree, edit, table, version, onOpen } = props;
   const panel = usePanelFocus(false);
   const { value, problem } = useCall('table', table ? { number: table.number } : null, version);
-  const row = tree.tables.filter(
-    (one) => one === table || (one.level === table?.level && isPresent(one, edit)),
-  );
+  const row = tree.tables.filter((one) => one === table || (one.level === table?.level && isPresent(one, edit)));
   const step = (label: string, icon: 'left' | 'right', by: number): JSX.Element => {
     const next = table && row[row.indexOf(table) + by];
-    return (
-      <Button {...{ label, icon }} look="icon" isDisabled={!next} onClick={() => onOpen(next)} />
-    );
+    return <Button {...{ label, icon }} look="icon" isDisabled={!next} onClick={() => onOpen(next)} />;
   };
   const close = (): void => onOpen(undefined);
   useShortcuts({ Escape: close });
@@ -81,9 +80,7 @@ function Life({ tree, edit, table, onEdit }: PanelProps & { table: TreeTable }):
       </dd>
     </div>
   );
-  const others = tree.tables.filter(
-    (one) => one !== table && isPresent(one, edit) && overlap(one, table),
-  );
+  const others = tree.tables.filter((one) => one !== table && isPresent(one, edit) && overlap(one, table));
   return (
     <dl class="properties">
       <div>
@@ -94,10 +91,7 @@ function Life({ tree, edit, table, onEdit }: PanelProps & { table: TreeTable }):
         <dt>to</dt>
         <dd>{tree.keys[table.upper]}</dd>
       </div>
-      {link(
-        table.added === 0 ? `already in L${table.level} at` : `entered L${table.level}`,
-        table.added,
-      )}
+      {link(table.added === 0 ? `already in L${table.level} at` : `entered L${table.level}`, table.added)}
       {table.removed !== undefined && link(`left L${table.level}`, table.removed)}
       {isPresent(table, edit) && (
         <div>

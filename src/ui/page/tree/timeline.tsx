@@ -1,4 +1,5 @@
 /** The slider over the edits of the manifest, and the description of the selected edit. */
+
 import type { JSX } from 'preact';
 import { useMemo, useState } from 'preact/hooks';
 import { countText } from '../../../pd/ui/format.js';
@@ -63,11 +64,7 @@ export function Timeline({ tree, edit, onEdit }: TimelineProps): JSX.Element {
   );
 }
 
-function Steps({
-  last,
-  edit,
-  onEdit,
-}: Omit<TimelineProps, 'tree'> & { last: number }): JSX.Element {
+function Steps({ last, edit, onEdit }: Omit<TimelineProps, 'tree'> & { last: number }): JSX.Element {
   const [isPlaying, setPlaying] = useState(false);
   const go = (to: number) => (): void => {
     setPlaying(false);
@@ -100,7 +97,9 @@ function Steps({
   );
 }
 
-/** Draws a stroke for each edit, in the colour of its kind. Its height shows the size of the tables that the edit added. */
+/**
+ * Draws a stroke for each edit, in the colour of its kind. Its height shows the size of the tables that the edit added.
+ */
 function EditChart({ tree: { edits, tables } }: { readonly tree: Tree }): JSX.Element {
   const sizes = edits.map(() => 0);
   for (const { added, bytes } of tables) if (added > 0) sizes[added] = (sizes[added] ?? 0) + bytes;
@@ -138,7 +137,5 @@ function effectOf({ tables, edits }: Tree, edit: number): string {
   );
   if (edit === 0) return `The manifest begins with ${added || 'no tables'}.`;
   const sentences = [removed && `Removed ${removed}.`, added && `Added ${added}.`];
-  return (
-    [...sentences, edits[edit]?.logs].filter(Boolean).join(' ') || 'No table was added or removed.'
-  );
+  return [...sentences, edits[edit]?.logs].filter(Boolean).join(' ') || 'No table was added or removed.';
 }

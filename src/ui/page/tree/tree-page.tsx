@@ -1,4 +1,5 @@
 /** The storage of a workdir: the history of its manifest, its levels after the selected edit, and its value log. */
+
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
 import type { Problem } from '../../shared/messages.js';
@@ -23,7 +24,10 @@ interface TreeProps {
   readonly rowsProblem: Problem | undefined;
 }
 
-/** Returns the index of the selected edit, and its setter. A reload keeps an earlier edit selected, unless the manifest was rewritten. */
+/**
+ * Returns the index of the selected edit, and its setter. A reload keeps an earlier edit selected, unless the manifest
+ * was rewritten.
+ */
 function useEdit(tree: Tree | undefined): [number, (edit: number) => void] {
   const [chosen, setChosen] = useState<{ history: string; edit: number } | undefined>(undefined);
   const history = `${tree?.manifest} ${tree?.edits[0]?.timeMs}`;
@@ -42,8 +46,7 @@ export function TreePage({ view, navigate, menu, rowsProblem }: TreeProps): JSX.
   // A table that has moved is shown in the level that it had at the selected edit.
   const placements = tree?.tables.filter(({ number }) => String(number) === view.row) ?? [];
   const table = placements.find((one) => isPresent(one, edit)) ?? placements[0];
-  const onOpen = (next: TreeTable | undefined): void =>
-    navigate({ ...view, row: next?.number.toString() });
+  const onOpen = (next: TreeTable | undefined): void => navigate({ ...view, row: next?.number.toString() });
   const hasPanel = tree !== undefined && view.row !== undefined;
   const present = tree?.tables.filter((one) => isPresent(one, edit));
   return (

@@ -1,4 +1,5 @@
 /** The phrases that several parts of the tree's view share. */
+
 import { bytesText, countText } from '../../../pd/ui/format.js';
 import { totalsOf } from '../../shared/tree-layout.js';
 import type { TreeTable } from '../../shared/tree-messages.js';

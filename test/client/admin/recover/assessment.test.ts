@@ -1,12 +1,15 @@
 /** Tests the choice of the replica from which each key is recovered, and of the ids of the new regions. */
+
 import { expect, it } from 'vitest';
+import { Prng } from '../../../../src/base/prng.js';
 import { assess, type Replica } from '../../../../src/client/admin/recover/assessment.js';
 import { shownSpan, spanText } from '../../../../src/client/admin/recover/plan.js';
 import { rebuildSteps } from '../../../../src/client/admin/recover/rebuild-steps.js';
-import { Prng } from '../../../../src/base/prng.js';
 import type { ReplicaRange } from '../../../../src/rpc/messages/recover.js';
 
-/** `range` is such as "a-m", where a missing key is an open bound. The peer of region R on store S has the id 10 R + S. */
+/**
+ * `range` is such as "a-m", where a missing key is an open bound. The peer of region R on store S has the id 10 R + S.
+ */
 function replica(
   [storeId, regionId]: readonly [number, number],
   range: string,
@@ -25,30 +28,17 @@ function replica(
 }
 
 const choices = (...replicas: Replica[]): string[] =>
-  assess(replicas).unserved.map(
-    (range) => `${spanText(shownSpan(range))} ${range.source?.replica.storeId ?? 'none'}`,
-  );
+  assess(replicas).unserved.map((range) => `${spanText(shownSpan(range))} ${range.source?.replica.storeId ?? 'none'}`);
 
 it('prefers the later term to the longer log, and a healthy replica to both', () => {
-  const [long, late] = [
-    replica([1, 1], '-', { lastIndex: 9 }),
-    replica([2, 1], '-', { lastTerm: 2 }),
-  ];
+  const [long, late] = [replica([1, 1], '-', { lastIndex: 9 }), replica([2, 1], '-', { lastTerm: 2 })];
   expect(choices(long, late)).toEqual(['[(start), (end)) 2']);
   expect(choices(long, { ...late, isCorrupt: true })).toEqual(['[(start), (end)) 1']);
 });
 
 it('takes from a replica that missed splits only the keys that no newer one has, and finds the gaps', () => {
-  const [stale, newer] = [
-    replica([1, 1], '-x', { lastTerm: 9 }),
-    replica([2, 2], 'f-m', { rangeVersion: 3 }),
-  ];
-  expect(choices(stale, newer)).toEqual([
-    '[(start), f) 1',
-    '[f, m) 2',
-    '[m, x) 1',
-    '[x, (end)) none',
-  ]);
+  const [stale, newer] = [replica([1, 1], '-x', { lastTerm: 9 }), replica([2, 2], 'f-m', { rangeVersion: 3 })];
+  expect(choices(stale, newer)).toEqual(['[(start), f) 1', '[f, m) 2', '[m, x) 1', '[x, (end)) none']);
 });
 
 it('believes a leader only if most voters of both halves survive, and none is frozen or has a later term', () => {
@@ -56,8 +46,7 @@ it('believes a leader only if most voters of both halves survive, and none is fr
   const leader = replica([1, 1], '-', {}, { state: 'leading', stores });
   const follower = replica([2, 1], '-', {}, { stores });
   expect(choices(leader, follower)).toEqual([]);
-  const mayReturn = (...replicas: Replica[]) =>
-    assess(replicas).unserved.map((range) => range.mayReturn);
+  const mayReturn = (...replicas: Replica[]) => assess(replicas).unserved.map((range) => range.mayReturn);
   expect(mayReturn(leader)).toEqual([false]);
   expect(mayReturn({ ...leader, outgoing: [11, 18, 19] }, follower)).toEqual([false]);
   expect(mayReturn(leader, { ...follower, state: 'frozen' })).toEqual([false]);

@@ -1,8 +1,9 @@
 /** The outcome of a transaction on which the survivors' evidence differs. */
+
 import { expect, it } from 'vitest';
+import type { AdminSession } from '../../../../src/client/admin/admin-session.js';
 import type { UnservedRange } from '../../../../src/client/admin/recover/assessment.js';
 import { decideTransactions } from '../../../../src/client/admin/recover/decide-transactions.js';
-import type { AdminSession } from '../../../../src/client/admin/admin-session.js';
 import type { TxnEvidence } from '../../../../src/rpc/messages/recover.js';
 
 const TRANSACTION = { startTs: 5, primary: { family: 0, key: Buffer.from('a') } };

@@ -1,30 +1,27 @@
 /** Recovery from a lost majority, on simulated machines. The scenario `recover` adds random faults. */
+
 import { expect, it } from 'vitest';
-import {
-  type ApplyOptions,
-  applyRecovery,
-  type RecoveryReport,
-} from '../../../../src/client/admin/recover/apply.js';
-import { planRecovery, type RecoveryPlan } from '../../../../src/client/admin/recover/plan.js';
 import type { Env } from '../../../../src/base/env.js';
-import { diagnoseCluster } from '../../../../src/diagnose/checks/cluster-checks.js';
 import { AdminSession } from '../../../../src/client/admin/admin-session.js';
 import { ClusterAdmin } from '../../../../src/client/admin/cluster-admin.js';
-import { connectWithEnv } from '../../../../src/client/index.js';
+import { type ApplyOptions, applyRecovery, type RecoveryReport } from '../../../../src/client/admin/recover/apply.js';
+import { planRecovery, type RecoveryPlan } from '../../../../src/client/admin/recover/plan.js';
 import type { ClusterFlags } from '../../../../src/client/connect-to.js';
+import { connectWithEnv } from '../../../../src/client/index.js';
+import { reachCluster } from '../../../../src/client/reach-cluster.js';
+import { diagnoseCluster } from '../../../../src/diagnose/checks/cluster-checks.js';
+import { ClusterSurveyor } from '../../../../src/diagnose/cluster-surveyor.js';
+import { ClusterBackend } from '../../../../src/redis/backend/cluster/cluster-backend.js';
 import type { RebuildStep } from '../../../../src/rpc/messages/recover.js';
 import type { Store } from '../../../../src/sim/cluster.js';
 import { drawPlan, type Plan } from '../../../../src/sim/plan.js';
-import { RECOVER } from '../../../../src/sim/scenarios/recover.js';
 import { runSeed, type SimRun } from '../../../../src/sim/run.js';
+import { RECOVER } from '../../../../src/sim/scenarios/recover.js';
 import type { Machine } from '../../../../src/sim/world/machine.js';
-import { ClusterSurveyor } from '../../../../src/diagnose/cluster-surveyor.js';
-import { reachCluster } from '../../../../src/client/reach-cluster.js';
-import { ClusterBackend } from '../../../../src/redis/backend/cluster/cluster-backend.js';
 import { recoverAndMark } from '../../../../src/transfer/defined/mark-recovered.js';
-import { seeds } from '../../../support/depth.js';
 import { defineUsers, EMAIL, putUsers } from '../../../indexes/fixture.js';
 import { run as runRedis } from '../../../redis/keyspace/keyspace-fixture.js';
+import { seeds } from '../../../support/depth.js';
 
 const OPERATOR = '10.0.4.1';
 const OPTIONS = { faults: [], stormMs: 1000 };
@@ -88,14 +85,9 @@ class Stage {
     }
   }
 
-  plan = (env: Env, lost: number[]): Promise<RecoveryPlan> =>
-    planRecovery(env, lost, { addresses: [this.address(1)] });
+  plan = (env: Env, lost: number[]): Promise<RecoveryPlan> => planRecovery(env, lost, { addresses: [this.address(1)] });
 
-  apply = (
-    env: Env,
-    plan: RecoveryPlan,
-    options: Partial<ApplyOptions> = {},
-  ): Promise<RecoveryReport> =>
+  apply = (env: Env, plan: RecoveryPlan, options: Partial<ApplyOptions> = {}): Promise<RecoveryReport> =>
     applyRecovery(env, plan, { addresses: [this.address(1)], ...options });
 }
 
@@ -128,10 +120,7 @@ async function onStage(shape: Partial<Plan>, play: (stage: Stage) => Promise<voi
 /** Commits a and z together. Store 1 gets the commit of z, but only the lock of the primary key a. */
 async function loseCommitRecord(stage: Stage): Promise<void> {
   const { hooks, cluster } = stage.run;
-  await stage.admin(async (admin) => [
-    await admin.transferLeader(1, 2),
-    await admin.transferLeader(2, 3),
-  ]);
+  await stage.admin(async (admin) => [await admin.transferLeader(1, 2), await admin.transferLeader(2, 3)]);
   await stage.call(async (env) => {
     const client = await connectWithEnv(env, stage.address(1));
     await client.batch(['a', 'z'].map((key) => ({ type: 'put', key, value: 'old' })));
@@ -182,10 +171,7 @@ it('marks the indexes in the rebuilt ranges, also in an interrupted run and in t
           if (run === 0 && text.startsWith('rebuilding')) stop.abort(new Error('interrupted'));
         };
         const options = { onMarked: note, onUnmarked: note, onProgress, signal: stop.signal };
-        const end = await recoverAndMark(env, plan, { addresses }, options).then(
-          () => 'done',
-          String,
-        );
+        const end = await recoverAndMark(env, plan, { addresses }, options).then(() => 'done', String);
         expect(end).toBe(run === 0 ? 'Error: interrupted' : 'done');
         expect(reports).toEqual([{ path: ['users'], indexes: ['email'] }]);
         const users = await usersOf(env);
@@ -207,9 +193,7 @@ it('commits a transaction whose record was lost, and makes PD forget the lost st
       ['m', null, 1],
     ]);
     const { transactions } = await stage.call((env) => stage.apply(env, plan));
-    expect(transactions.map(({ primaryKey, commitTs }) => [primaryKey, commitTs > 0])).toEqual([
-      ['a', true],
-    ]);
+    expect(transactions.map(({ primaryKey, commitTs }) => [primaryKey, commitTs > 0])).toEqual([['a', true]]);
     expect(await stage.rows(['a', 'z'])).toEqual(['new', 'new']);
     expect(await stage.call((env) => stage.apply(env, plan))).toMatchObject({ regions: [] });
     expect(await stage.problems()).toContain('not-redundant');
@@ -229,23 +213,15 @@ it('refuses wrong lists of stores and a stale plan, and keeps banned stores out'
     await stage.put('a', 'old');
     expect(await stage.problems()).toEqual([]);
     stage.lose(2);
-    expect(await stage.refusal((env) => stage.plan(env, [2, 3]))).toContain(
-      'store 3 answers at 10.0.0.3',
-    );
+    expect(await stage.refusal((env) => stage.plan(env, [2, 3]))).toContain('store 3 answers at 10.0.0.3');
     stage.lose(3);
     expect(await stage.refusal((env) => stage.plan(env, [2]))).toContain('no answer from store 3');
-    expect(await stage.refusal((env) => stage.plan(env, [2, 3, 33]))).toContain(
-      'no node knows of store 33',
-    );
+    expect(await stage.refusal((env) => stage.plan(env, [2, 3, 33]))).toContain('no node knows of store 33');
     const options = { addresses: [stage.address(1)], allowUnknownStores: true };
     expect(await stage.refusal((env) => planRecovery(env, [2, 3, 33], options))).toBe('no refusal');
     const plan = await stage.call((env) => stage.plan(env, [2, 3]));
-    expect(await stage.refusal((env) => stage.apply(env, { ...plan, identity: '1' }))).toContain(
-      'another cluster',
-    );
-    expect(await stage.refusal((env) => stage.apply(env, { ...plan, ranges: [] }))).toContain(
-      'out of date',
-    );
+    expect(await stage.refusal((env) => stage.apply(env, { ...plan, identity: '1' }))).toContain('another cluster');
+    expect(await stage.refusal((env) => stage.apply(env, { ...plan, ranges: [] }))).toContain('out of date');
     await stage.call((env) => stage.apply(env, plan));
     await stage.put('a', 'new');
     expect(await stage.problems()).toEqual(['not-redundant']);
@@ -303,9 +279,7 @@ it('ends the watches that may have seen lost writes, and refuses invalid steps',
       );
     expect(await send({})).toContain('another replica is in the way');
     expect(await send({ frozen: [5] })).toContain('other replicas are frozen');
-    expect(await send({ regions: [region, { ...region, regionId: 8 }] })).toContain(
-      'the ranges overlap',
-    );
+    expect(await send({ regions: [region, { ...region, regionId: 8 }] })).toContain('the ranges overlap');
     expect(await send({ epoch: 2 ** 52 })).toContain('out of range');
     expect(await stage.rows(['a'])).toEqual(['1']);
   });
@@ -313,38 +287,30 @@ it('ends the watches that may have seen lost writes, and refuses invalid steps',
 
 it('gives up a range without a survivor only if asked, and lets PD refill all regions', async () => {
   // The regions are on the stores 1-3, 2-4, 3-5 and 4, 5, 1.
-  await onStage(
-    { stores: 5, pdMembers: 1, isSpread: true, cuts: ['f', 'm', 't'] },
-    async (stage) => {
-      for (const key of ['a', 'g', 'n', 'u']) await stage.put(key, '1');
-      stage.lose(2, 3, 4);
-      const plan = await stage.call((env) => stage.plan(env, [2, 3, 4]));
-      expect(await stage.refusal((env) => stage.apply(env, plan))).toContain(
-        'no surviving store has the keys in [f, m)',
-      );
-      await stage.call((env) => stage.apply(env, plan, { allowEmptyRanges: true }));
-      expect(await stage.rows(['a', 'g', 'n', 'u'])).toEqual(['1', undefined, '1', '1']);
-      await stage.run.pass(30_000);
-      const { stores } = await stage.admin((admin) => admin.stores());
-      // PD also merges the small regions.
-      const regions =
-        (await stage.admin((admin) => admin.statuses())).get(stage.address(1))?.regions ?? [];
-      const live = regions.filter(({ rangeVersion }) => rangeVersion > 0).length;
-      expect(stores.map(({ storeId, replicas }) => [storeId, replicas])).toEqual([
-        [1, live],
-        [5, live],
-      ]);
-    },
-  );
+  await onStage({ stores: 5, pdMembers: 1, isSpread: true, cuts: ['f', 'm', 't'] }, async (stage) => {
+    for (const key of ['a', 'g', 'n', 'u']) await stage.put(key, '1');
+    stage.lose(2, 3, 4);
+    const plan = await stage.call((env) => stage.plan(env, [2, 3, 4]));
+    expect(await stage.refusal((env) => stage.apply(env, plan))).toContain('no surviving store has the keys in [f, m)');
+    await stage.call((env) => stage.apply(env, plan, { allowEmptyRanges: true }));
+    expect(await stage.rows(['a', 'g', 'n', 'u'])).toEqual(['1', undefined, '1', '1']);
+    await stage.run.pass(30_000);
+    const { stores } = await stage.admin((admin) => admin.stores());
+    // PD also merges the small regions.
+    const regions = (await stage.admin((admin) => admin.statuses())).get(stage.address(1))?.regions ?? [];
+    const live = regions.filter(({ rangeVersion }) => rangeVersion > 0).length;
+    expect(stores.map(({ storeId, replicas }) => [storeId, replicas])).toEqual([
+      [1, live],
+      [5, live],
+    ]);
+  });
 });
 
 it('refuses to ban stores that only the operator cannot reach', async () => {
   await onStage({}, async (stage) => {
     await stage.put('a', '1');
     for (const host of ['10.0.0.2', '10.0.0.3']) stage.run.cluster.net.link(OPERATOR, host).cut();
-    expect(await stage.refusal((env) => stage.plan(env, [2, 3]))).toContain(
-      'connected to stores 2, 3',
-    );
+    expect(await stage.refusal((env) => stage.plan(env, [2, 3]))).toContain('connected to stores 2, 3');
   });
 });
 
@@ -366,9 +332,7 @@ it('includes a store that joins meanwhile, and does not apply the same plan to a
     await run.until('the region is not rebuilt', 10_000, () => isCut);
     run.cluster.startToJoin(stage.store(4));
     await run.pass(500);
-    await stage.admin((admin) =>
-      admin.addPeer({ region: 1, store: 4, addr: stage.address(4), wait: 10_000 }),
-    );
+    await stage.admin((admin) => admin.addPeer({ region: 1, store: 4, addr: stage.address(4), wait: 10_000 }));
     run.cluster.net.healAll();
     await run.until('the recovery does not end', 60_000, () => task.isDone);
     expect(task.result?.regions).toHaveLength(1);
@@ -391,9 +355,7 @@ it('does not overlook a silent survivor that no other store mentions', async () 
     const unknown = { storeId: 6, address: stage.address(6) };
     const options = { addresses, allowEmptyRanges: true };
     const larger = { ...plan, survivors: [...plan.survivors, unknown] };
-    expect(await stage.refusal((env) => applyRecovery(env, larger, options))).toContain(
-      'no answer from store 6',
-    );
+    expect(await stage.refusal((env) => applyRecovery(env, larger, options))).toContain('no answer from store 6');
     const all = { addresses: [...addresses, unknown.address] };
     expect(await stage.refusal((env) => planRecovery(env, [2, 3, 4], all))).toContain(
       `no answer from ${unknown.address}`,

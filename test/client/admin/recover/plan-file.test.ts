@@ -1,7 +1,8 @@
 /** A plan file survives what editors and shells do to text, and nothing else. */
+
 import { expect, it } from 'vitest';
-import type { RecoveryPlan } from '../../../../src/client/admin/recover/plan.js';
 import { decodePlan, encodePlan } from '../../../../src/client/admin/recover/plan-file.js';
+import type { RecoveryPlan } from '../../../../src/client/admin/recover/plan.js';
 
 const PLAN: RecoveryPlan = {
   clusterId: 'c-1',

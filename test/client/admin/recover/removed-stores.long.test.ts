@@ -1,12 +1,9 @@
 /** A recovery does without a silent store only if PD shows that the store has been removed. */
+
 import { expect, it } from 'vitest';
 import { applyRecovery } from '../../../../src/client/admin/recover/apply.js';
 import { planRecovery, type RecoveryPlan } from '../../../../src/client/admin/recover/plan.js';
-import {
-  type SimulatedCluster,
-  startCluster,
-  timesOf,
-} from '../../../support/simulated-cluster.js';
+import { type SimulatedCluster, startCluster, timesOf } from '../../../support/simulated-cluster.js';
 
 /** Only store 1 and PD survive. Store 4 has no replicas, and the configuration of store 1 names it. */
 async function afterLoss({ isRemoved }: { isRemoved: boolean }): Promise<SimulatedCluster> {
@@ -18,8 +15,7 @@ async function afterLoss({ isRemoved }: { isRemoved: boolean }): Promise<Simulat
   await world.pass(3000);
   world.kill(4);
   await world.pass(11_000);
-  if (isRemoved)
-    await world.settled(world.admin().stores({ kind: 'stores', step: 'remove', storeId: 4 }));
+  if (isRemoved) await world.settled(world.admin().stores({ kind: 'stores', step: 'remove', storeId: 4 }));
   for (const storeId of [2, 3]) world.kill(storeId);
   await world.pass(3000);
   return world;
@@ -39,9 +35,7 @@ it('recovers without a removed store, which may still be named as lost', async (
 });
 
 it('waits for an empty store that PD still lists', async () => {
-  await expect(planOf(await afterLoss({ isRemoved: false }))).rejects.toThrow(
-    'no answer from store 4',
-  );
+  await expect(planOf(await afterLoss({ isRemoved: false }))).rejects.toThrow('no answer from store 4');
 });
 
 it('takes neither a silent nor a rebuilt PD as proof of a removal', async () => {

@@ -1,29 +1,23 @@
 /** A majority is lost while the cluster is being upgraded, ingests rows, restores a backup or has corrupt rows. */
+
 import { afterEach, expect, it, vi } from 'vitest';
-import { ingestIntoCluster } from '../../../../src/cluster-backup/ingest-into-cluster.js';
+import { openTarget } from '../../../../src/backup/target/target.js';
+import { CorruptionError } from '../../../../src/base/errors.js';
+import { writeWhole } from '../../../../src/base/files/write-whole.js';
+import { MIB } from '../../../../src/base/limits.js';
 import { applyRecovery } from '../../../../src/client/admin/recover/apply.js';
 import { planRecovery } from '../../../../src/client/admin/recover/plan.js';
-import {
-  abandonRestore,
-  restoreIntoCluster,
-} from '../../../../src/cluster-backup/restore/restore-cluster.js';
-import { CorruptionError } from '../../../../src/base/errors.js';
-import { MIB } from '../../../../src/base/limits.js';
 import { connectWithEnv } from '../../../../src/client/index.js';
 import { reachCluster } from '../../../../src/client/reach-cluster.js';
-import { openTarget } from '../../../../src/backup/target/target.js';
+import { ingestIntoCluster } from '../../../../src/cluster-backup/ingest-into-cluster.js';
+import { abandonRestore, restoreIntoCluster } from '../../../../src/cluster-backup/restore/restore-cluster.js';
 import { encodedRangeOf } from '../../../../src/engine/region/lost-ranges.js';
-import { writeWhole } from '../../../../src/base/files/write-whole.js';
 import type * as Identity from '../../../../src/raftstore/region/cluster-identity.js';
 import { Store } from '../../../../src/raftstore/store.js';
 import type * as Records from '../../../../src/rpc/messages/cluster-record.js';
-import { wrapMethod } from '../../../support/patch.js';
 import { tableOf } from '../../../cluster-backup/plain-tables.js';
-import {
-  linesOfCluster,
-  sampleRows,
-  writeBackup,
-} from '../../../cluster-backup/restore-fixture.js';
+import { linesOfCluster, sampleRows, writeBackup } from '../../../cluster-backup/restore-fixture.js';
+import { wrapMethod } from '../../../support/patch.js';
 import { SimulatedCluster, timesOf } from '../../../support/simulated-cluster.js';
 import { text } from '../../../support/utf8.js';
 
@@ -85,13 +79,14 @@ it('gives a cluster of version 1 an identity and version 2 together with the ban
   await world.settled(db.batch(rows));
   await world.pass(2000);
   const identity = Number.parseInt(plan.identity, 16);
-  for (const node of [...world.nodes.values(), world.pd])
+  for (const node of [...world.nodes.values(), world.pd]) {
     expect(node?.cluster.record).toMatchObject({
       identity,
       version: 2,
       isolation: 'snapshot',
       bannedStores: [3, 4, 5],
     });
+  }
 });
 
 const LARGE = 'v'.repeat(4 * MIB + 1);
@@ -133,9 +128,7 @@ it.each([
   const [survivor = 0] = world.nodes.keys();
   world.kill(survivor, 1);
   await world.restart(survivor);
-  expect(text(await world.settled((await world.connectToSurvivor()).get('a'))) === value).toBe(
-    true,
-  );
+  expect(text(await world.settled((await world.connectToSurvivor()).get('a'))) === value).toBe(true);
 });
 
 it('fails while a piece of a large value is unreadable, and keeps the value when it is run again', async () => {
@@ -190,9 +183,7 @@ it('ends a restore, which would otherwise finish without the rows that the survi
   world.loseAllBut(1);
   await world.recover();
   expect(await world.settled(outcome)).toContain('Cannot go on with the restore');
-  await expect(world.settled(restoreIntoCluster(env, cluster, store, options))).rejects.toThrow(
-    'abandoned',
-  );
+  await expect(world.settled(restoreIntoCluster(env, cluster, store, options))).rejects.toThrow('abandoned');
   await world.settled(abandonRestore(env, cluster));
   await world.settled(restoreIntoCluster(env, cluster, store, { stagingDirectory: '/staging' }));
   const { calls } = await world.settled(reachCluster(env, world.addresses));

@@ -1,8 +1,12 @@
-/** How a batch of the general path waits after a conflict, and which clients it holds up. The tests run in simulated time. */
+/**
+ * How a batch of the general path waits after a conflict, and which clients it holds up. The tests run in simulated
+ * time.
+ */
+
 import { expect, it, vi } from 'vitest';
 import { Prng } from '../../../../src/base/prng.js';
-import { RUNNING_MAX } from '../../../../src/client/routing/call-queue.js';
 import { reachCluster } from '../../../../src/client/reach-cluster.js';
+import { RUNNING_MAX } from '../../../../src/client/routing/call-queue.js';
 import { FAMILY_DEFAULT } from '../../../../src/engine/key.js';
 import { reservedConflict } from '../../../../src/engine/shown-key.js';
 import { refusedFor } from '../../../../src/raftstore/responses.js';
@@ -83,8 +87,7 @@ it('sends the reads of a batch at its turn past a burst of other reads', async (
   const burst: Promise<unknown>[] = [];
   const reserve = calls.reserve.bind(calls);
   vi.spyOn(calls, 'reserve').mockImplementationOnce(async (...request) => {
-    while (burst.length < RUNNING_MAX + 10)
-      burst.push(calls.run('read', { keys: [Buffer.from('stuck')], ...get }, 5));
+    while (burst.length < RUNNING_MAX + 10) burst.push(calls.run('read', { keys: [Buffer.from('stuck')], ...get }, 5));
     await world.nap(10);
     return reserve(...request);
   });
@@ -195,14 +198,9 @@ it.each(['set', 'increment'] as const)(
       [firstAttempts, turns] = [0, 0];
       for (const end = value + count; value < end;) {
         const next = String(++value);
-        await world.settled<unknown>(
-          command === 'set' ? set(['a', 'z'], next) : increment(['a', 'z']),
-        );
+        await world.settled<unknown>(command === 'set' ? set(['a', 'z'], next) : increment(['a', 'z']));
       }
-      expect((await world.settled(rival.getMany(['a', 'z']))).map(text)).toEqual([
-        `${value}`,
-        `${value}`,
-      ]);
+      expect((await world.settled(rival.getMany(['a', 'z']))).map(text)).toEqual([`${value}`, `${value}`]);
       return { firstAttempts, turns };
     };
     expect(await send(4 + 32)).toEqual({ firstAttempts: 4 + 2, turns: 36 });
@@ -220,12 +218,9 @@ it('gives a skipped attempt the lease of a real one, and reports an outage as no
   const { world, set } = await start(1000, 2000);
   const [silent, leases] = [gate(), [] as number[]];
   intercept(async (call, handle) => {
-    if (
-      call.kind === 'reserve' &&
-      'key' in (call.reads[0]?.rows ?? {}) &&
-      leases.push(call.leaseMs) > 8
-    )
+    if (call.kind === 'reserve' && 'key' in (call.reads[0]?.rows ?? {}) && leases.push(call.leaseMs) > 8) {
       await silent.opened;
+    }
     if (call.kind !== 'prewrite' || call.holder !== undefined) return handle();
     await world.nap(300);
     return RESERVED;

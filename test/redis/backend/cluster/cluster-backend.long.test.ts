@@ -1,4 +1,5 @@
 /** The gateway's store on a cluster: several gateways at once, and what each promises. */
+
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { Contention } from '../../../../src/client/write/contention.js';
 import type { KeyspaceView, Stamp, View } from '../../../../src/redis/backend.js';
@@ -26,9 +27,7 @@ describe.each([
     backend.update([bytes(key)], (view) => text(view.get(bytes(key))?.bytes));
 
   const set = (backend: ClusterBackend, key: string, value: string, ttlMs = 0): Promise<void> =>
-    backend.update([bytes(key)], (view) =>
-      view.set(bytes(key), bytes(value), ttlMs === 0 ? 0 : view.nowMs + ttlMs),
-    );
+    backend.update([bytes(key)], (view) => view.set(bytes(key), bytes(value), ttlMs === 0 ? 0 : view.nowMs + ttlMs));
 
   const increment = (view: View, key: string): number => {
     const value = Number(text(view.get(bytes(key))?.bytes) ?? 0) + 1;
@@ -45,22 +44,19 @@ describe.each([
     return [first, ...(await Promise.all(others))];
   }
 
-  it.runIf(hasLargeTests)(
-    'refuses a body at the first row that does not fit, and serves those beside it',
-    async () => {
-      const backend = await cluster.serve();
-      let rows = 0;
-      const large = backend.update([bytes('a')], (view) => {
-        increment(view, 'a');
-        for (rows = 0; rows < 2_000_000; rows++) view.putRow(bytes(`a${rows}`), bytes('v'));
-      });
-      const beside = backend.update([bytes('a')], (view) => increment(view, 'a'));
-      await expect(large).rejects.toThrow(/^ERR too large for a cluster: .* in parts/);
-      expect(rows).toBeLessThanOrEqual(1_000_000);
-      expect(await beside).toBe(1);
-      expect(await keysOf(backend)).toEqual(['a']);
-    },
-  );
+  it.runIf(hasLargeTests)('refuses a body at the first row that does not fit, and serves those beside it', async () => {
+    const backend = await cluster.serve();
+    let rows = 0;
+    const large = backend.update([bytes('a')], (view) => {
+      increment(view, 'a');
+      for (rows = 0; rows < 2_000_000; rows++) view.putRow(bytes(`a${rows}`), bytes('v'));
+    });
+    const beside = backend.update([bytes('a')], (view) => increment(view, 'a'));
+    await expect(large).rejects.toThrow(/^ERR too large for a cluster: .* in parts/);
+    expect(rows).toBeLessThanOrEqual(1_000_000);
+    expect(await beside).toBe(1);
+    expect(await keysOf(backend)).toEqual(['a']);
+  });
 
   it('1,000 increments by three gateways at once end at 1,000, each answer once', async () => {
     const all = await gateways(3);
@@ -90,7 +86,7 @@ describe.each([
   });
 
   // With reservations, later batches do not wait for a slow one.
-  if (version === 1)
+  if (version === 1) {
     it('the commands of one gateway never conflict with each other', async () => {
       const backend = await cluster.serve();
       const conflicts = vi.spyOn(Contention.prototype, 'onConflict');
@@ -104,14 +100,14 @@ describe.each([
       expect([await get(backend, 'a'), await get(backend, 'z')]).toEqual(['30', '30']);
       expect(conflicts).not.toHaveBeenCalled();
     });
+  }
 
   it('a command that needs a batch of its own is not passed forever by later ones', async () => {
     const backend = await cluster.serve();
     const state = { isOver: false };
     const others = ['a', 'b'].map(async (key) => {
       const client = {};
-      while (!state.isOver)
-        await backend.update([bytes(key)], (view) => increment(view, key), client);
+      while (!state.isOver) await backend.update([bytes(key)], (view) => increment(view, key), client);
     });
     const slow = backend.update([bytes('a')], (view) => (view as KeyspaceView).size(1), {});
     expect(await slow.finally(() => (state.isOver = true))).toBe(0);
@@ -151,8 +147,7 @@ describe.each([
     void set(here, 'watched', 'y');
     expect(await exec(() => Promise.resolve())).toBe(3);
     await set(here, 'watched', 'x', 1_000);
-    const expired = (): Promise<void> =>
-      expect.poll(() => get(there, 'watched'), { timeout: 10_000 }).toBeUndefined();
+    const expired = (): Promise<void> => expect.poll(() => get(there, 'watched'), { timeout: 10_000 }).toBeUndefined();
     expect(await exec(expired)).toBe(CHANGED);
   });
 
@@ -184,24 +179,13 @@ describe.each([
       sizeNow(),
       get(backend, 'c'),
     ]);
-    expect(answers).toEqual([
-      undefined,
-      1,
-      undefined,
-      undefined,
-      ['', 'a', 'b'],
-      undefined,
-      undefined,
-      1,
-      '1',
-    ]);
+    expect(answers).toEqual([undefined, 1, undefined, undefined, ['', 'a', 'b'], undefined, undefined, 1, '1']);
   });
 
   it('a command over all keys does not see what was sent behind it', async () => {
     const [backend] = (await gateways(1)) as [ClusterBackend];
     for (const key of ['', 'a', 'd', 'z']) await set(backend, key, '1');
-    const remove = (key: string): Promise<boolean> =>
-      backend.update([bytes(key)], (view) => view.delete(bytes(key)));
+    const remove = (key: string): Promise<boolean> => backend.update([bytes(key)], (view) => view.delete(bytes(key)));
     const [found, isThere] = await Promise.all([keysOf(backend), remove('d')]);
     expect([found, isThere]).toEqual([['', 'a', 'd', 'z'], true]);
   });
@@ -251,11 +235,7 @@ describe.each([
       view.delete(bytes('a'));
       view.set(bytes('ab'), bytes('1'), view.nowMs + 60_000);
       view.set(bytes('c'), bytes('2'), 0);
-      const before = [
-        view.size(0),
-        view.expiring(0),
-        Array.from(view.keysAfter(0, undefined), text),
-      ];
+      const before = [view.size(0), view.expiring(0), Array.from(view.keysAfter(0, undefined), text)];
       view.clear(0);
       view.set(bytes('d'), bytes('1'), 0);
       return [...before, view.size(0), Array.from(view.keysAfter(0, undefined), text)];
@@ -304,16 +284,14 @@ describe.each([
     };
   }
 
-  const all = (view: KeyspaceView): string =>
-    Array.from(view.keysAfter(0, undefined), text).join('');
+  const all = (view: KeyspaceView): string => Array.from(view.keysAfter(0, undefined), text).join('');
   const twoAfterA = (view: KeyspaceView): string => {
     const [first, second] = view.keysAfter(0, bytes('a'));
     return `${text(first)}${text(second)}`;
   };
   const count = (view: KeyspaceView): string => `${view.size(0)} ${view.expiring(0)}`;
   const size = (view: KeyspaceView): string => `${view.size(0)}`;
-  const valueOfD = (view: KeyspaceView): string =>
-    `${all(view)}${text(view.get(bytes('d'))?.bytes)}`;
+  const valueOfD = (view: KeyspaceView): string => `${all(view)}${text(view.get(bytes('d'))?.bytes)}`;
   const put =
     (key: string, ttlMs = 0) =>
     (view: View) =>
@@ -325,14 +303,11 @@ describe.each([
     ['a listing', 'an update in the region of its write', all, put('z'), 'adlz'],
     ['a page', 'an update', twoAfterA, put('l'), 'dl'],
     ['a count', 'an update', size, put('z'), '4'],
-  ])(
-    '%s conflicts with %s only below cluster version 3',
-    async (_read, _change, read, change, result) => {
-      const { reruns, ...rest } = await readBeside(read, change);
-      expect(rest).toEqual({ result, reservedRanges: 0 });
-      expect(reruns > 0).toBe(version === 1);
-    },
-  );
+  ])('%s conflicts with %s only below cluster version 3', async (_read, _change, read, change, result) => {
+    const { reruns, ...rest } = await readBeside(read, change);
+    expect(rest).toEqual({ result, reservedRanges: 0 });
+    expect(reruns > 0).toBe(version === 1);
+  });
 
   it.each([
     ['an insert after it', put('m')],
@@ -375,32 +350,29 @@ describe.each([
     expect((await readBeside(read, change)).result).toBe(result);
   });
 
-  it.runIf(hasLargeTests)(
-    'deletes more keys than one write can, and draws one of many',
-    async () => {
-      const [backend] = (await gateways(1)) as [ClusterBackend];
-      const names = Array.from({ length: 60_000 }, (_, i) => bytes(`k${i}`));
-      for (let i = 0; i < names.length; i += 20_000) {
-        const some = names.slice(i, i + 20_000);
-        await backend.update([], (view) => {
-          for (const key of some) view.set(key, bytes(''), 0);
-        });
-      }
-      expect(await backend.update(ALL_KEYS, (view) => view.size(0))).toBe(60_000);
-      // A slow count is reported once it has finished.
-      await expect.poll(async () => (await backend.aboutCounts())[0]?.keys).toBe(60_000);
-      const drawn = new Set<string | undefined>();
-      for (let i = 0; i < 10; i++) drawn.add(text(await backend.drawKey(0, () => (i + 0.5) / 10)));
-      expect(drawn.size).toBeGreaterThan(5);
-      const watched = new Map([['k7', await backend.stamp(bytes('k7'))]]);
-      const flush = (view: KeyspaceView): boolean => {
-        const isThere = view.has(bytes('k8'));
-        view.clear(0);
-        view.set(bytes('k9'), bytes('new'), 0);
-        return isThere;
-      };
-      expect(await backend.updateUnchanged(watched, flush, ALL_KEYS)).toBe(true);
-      expect(await keysOf(backend)).toEqual(['k9']);
-    },
-  );
+  it.runIf(hasLargeTests)('deletes more keys than one write can, and draws one of many', async () => {
+    const [backend] = (await gateways(1)) as [ClusterBackend];
+    const names = Array.from({ length: 60_000 }, (_, i) => bytes(`k${i}`));
+    for (let i = 0; i < names.length; i += 20_000) {
+      const some = names.slice(i, i + 20_000);
+      await backend.update([], (view) => {
+        for (const key of some) view.set(key, bytes(''), 0);
+      });
+    }
+    expect(await backend.update(ALL_KEYS, (view) => view.size(0))).toBe(60_000);
+    // A slow count is reported once it has finished.
+    await expect.poll(async () => (await backend.aboutCounts())[0]?.keys).toBe(60_000);
+    const drawn = new Set<string | undefined>();
+    for (let i = 0; i < 10; i++) drawn.add(text(await backend.drawKey(0, () => (i + 0.5) / 10)));
+    expect(drawn.size).toBeGreaterThan(5);
+    const watched = new Map([['k7', await backend.stamp(bytes('k7'))]]);
+    const flush = (view: KeyspaceView): boolean => {
+      const isThere = view.has(bytes('k8'));
+      view.clear(0);
+      view.set(bytes('k9'), bytes('new'), 0);
+      return isThere;
+    };
+    expect(await backend.updateUnchanged(watched, flush, ALL_KEYS)).toBe(true);
+    expect(await keysOf(backend)).toEqual(['k9']);
+  });
 });

@@ -1,15 +1,18 @@
-/** A cluster of one node in this process, on the real disk, and gateways' backends on it. All goes with the test file. */
+/**
+ * A cluster of one node in this process, on the real disk, and gateways' backends on it. All goes with the test file.
+ */
+
 import { join } from 'node:path';
 import { afterAll, beforeAll } from 'vitest';
 import { type Env, SILENT_LOG } from '../../../../src/base/env.js';
+import { Prng } from '../../../../src/base/prng.js';
 import { type ReachedCluster, reachCluster } from '../../../../src/client/reach-cluster.js';
 import { createNodeEnv } from '../../../../src/env/node-env.js';
-import { ALL_KEYS } from '../../../../src/redis/backend.js';
-import { DATABASES } from '../../../../src/redis/keyspace/row-keys.js';
-import { ClusterBackend } from '../../../../src/redis/backend/cluster/cluster-backend.js';
-import { type ClusterNode, evaluatorsOf, startNode } from '../../../../src/node/store/node.js';
 import { type PdMember, startPdMember } from '../../../../src/node/pd/member.js';
-import { Prng } from '../../../../src/base/prng.js';
+import { type ClusterNode, evaluatorsOf, startNode } from '../../../../src/node/store/node.js';
+import { ALL_KEYS } from '../../../../src/redis/backend.js';
+import { ClusterBackend } from '../../../../src/redis/backend/cluster/cluster-backend.js';
+import { DATABASES } from '../../../../src/redis/keyspace/row-keys.js';
 import { SeedHooks } from '../../../../src/sim/hooks.js';
 import { suiteDirectory } from '../../../env/temp-directory.js';
 import { freePort } from '../../../support/ports.js';
@@ -26,8 +29,9 @@ export class OneNodeCluster {
   address = '';
 
   /**
-   * Starts a cluster before the tests of the file, and closes it afterwards. `prepare` creates a replica of store 1 in a workdir. `cuts`
-   * are the split keys of a cluster with several regions and PD. `evaluatorEnv` is for the commands that run at the leader.
+   * Starts a cluster before the tests of the file, and closes it afterwards. `prepare` creates a replica of store 1 in
+   * a workdir. `cuts` are the split keys of a cluster with several regions and PD. `evaluatorEnv` is for the commands
+   * that run at the leader.
    */
   static forTests(
     prepare?: (workdir: string) => Promise<void>,
@@ -69,9 +73,7 @@ export class OneNodeCluster {
       stores: [{ storeId: 1, address: this.address }],
       isFirstStart: prepare === undefined,
       evaluators: evaluatorEnv && evaluatorsOf(evaluatorEnv),
-      ...(cuts.length === 0
-        ? {}
-        : { regions: regionsCutAt(cuts, [1]), pd: [await this.#choosePd()] }),
+      ...(cuts.length === 0 ? {} : { regions: regionsCutAt(cuts, [1]), pd: [await this.#choosePd()] }),
     });
   }
 
@@ -114,7 +116,8 @@ export class OneNodeCluster {
     await backend.update(ALL_KEYS, (view) => {
       for (let db = 0; db < DATABASES; db++) view.clear(db);
     });
-    // A gateway that has connected before the region started has no route yet, and would run its first commands on the general path.
+    // A gateway that has connected before the region started has no route yet, and would run its first commands on the
+    // general path.
     if (cluster.nodes.routes.list.length === 0) await cluster.nodes.refresh();
     return backend;
   }

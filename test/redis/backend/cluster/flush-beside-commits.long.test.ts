@@ -1,4 +1,5 @@
 /** A flush must not need an instant at which its database has no lock. */
+
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect, it, onTestFinished } from 'vitest';
 import { Commit } from '../../../../src/client/write/two-phase-commit.js';

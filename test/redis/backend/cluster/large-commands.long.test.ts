@@ -1,7 +1,15 @@
-/** Commands on collections that are larger than one write of a cluster. The rows are in memory, and the limit is scaled down. */
+/**
+ * Commands on collections that are larger than one write of a cluster. The rows are in memory, and the limit is scaled
+ * down.
+ */
+
 import { describe, expect, it } from 'vitest';
 import { MIB } from '../../../../src/base/limits.js';
 import type { StoredValue } from '../../../../src/redis/backend.js';
+import { Changes } from '../../../../src/redis/backend/cluster/changes.js';
+import { ClusterView, type ViewParts } from '../../../../src/redis/backend/cluster/cluster-view.js';
+import { ONE_ENTRY } from '../../../../src/redis/backend/cluster/command-limits.js';
+import { MISSING, SnapshotReads, Wants } from '../../../../src/redis/backend/cluster/snapshot-reads.js';
 import { type DataCommand, runData } from '../../../../src/redis/command.js';
 import { DATA_COMMANDS } from '../../../../src/redis/commands/data-commands.js';
 import { Keyspace } from '../../../../src/redis/keyspace/keyspace.js';
@@ -9,14 +17,6 @@ import { TOO_MANY_ROWS } from '../../../../src/redis/keyspace/write-limit.js';
 import { OVERSIZED } from '../../../../src/redis/oversized.js';
 import { ScanCursors } from '../../../../src/redis/scan-cursors.js';
 import { portionsOf } from '../../../../src/redis/types/portions.js';
-import { Changes } from '../../../../src/redis/backend/cluster/changes.js';
-import { ClusterView, type ViewParts } from '../../../../src/redis/backend/cluster/cluster-view.js';
-import { ONE_ENTRY } from '../../../../src/redis/backend/cluster/command-limits.js';
-import {
-  MISSING,
-  SnapshotReads,
-  Wants,
-} from '../../../../src/redis/backend/cluster/snapshot-reads.js';
 
 const SIZE = 5000;
 const ROWS_MAX = 2000;
@@ -49,9 +49,7 @@ class Store {
         this.written = view.changes.byName.size;
         return replies
           .flat(4)
-          .map((one) =>
-            Buffer.isBuffer(one) || typeof one === 'string' ? String(one) : JSON.stringify(one),
-          );
+          .map((one) => (Buffer.isBuffer(one) || typeof one === 'string' ? String(one) : JSON.stringify(one)));
       } catch (error) {
         if (error !== MISSING) throw error;
         for (const name of wants.keys.keys()) reads.rows.set(name, this.rows.get(name));
@@ -72,22 +70,14 @@ function run(keyspace: Keyspace, line: string): unknown {
   );
 }
 
-const each = (make: (i: number) => string, length = SIZE): string[] =>
-  Array.from({ length }, (_, i) => make(i));
+const each = (make: (i: number) => string, length = SIZE): string[] => Array.from({ length }, (_, i) => make(i));
 
 const filled = new Store();
 filled.ask(`sadd s ${each((i) => `m${i}`).join(' ')}`);
 filled.ask(`hset h ${each((i) => `m${i} v`).join(' ')}`);
-filled.ask(
-  `zadd z ${each((i) => `${(i * 7919) % SIZE} m${i}`).join(' ')}`,
-  'pexpireat z 9000000000',
-);
+filled.ask(`zadd z ${each((i) => `${(i * 7919) % SIZE} m${i}`).join(' ')}`, 'pexpireat z 9000000000');
 filled.ask(`rpush l ${each((i) => String(i).padEnd(60, 'x')).join(' ')}`);
-filled.ask(
-  ...each((i) => `xadd x ${i + 1} f v`),
-  'xgroup create x g 0',
-  'xreadgroup group g c count 9 streams x >',
-);
+filled.ask(...each((i) => `xadd x ${i + 1} f v`), 'xgroup create x g 0', 'xreadgroup group g c count 9 streams x >');
 const copy = (): Store => new Store(new Map(filled.rows));
 
 describe('a command above the limit of one write', () => {
@@ -175,8 +165,6 @@ describe('BITOP NOT, which fills the holes of a sparse bitmap', () => {
     const store = sparse(17 * MIB, limits);
     expect(() => store.ask('bitop not to sparse')).toThrow(OVERSIZED);
     expect(store.assembledBytes).toBe(0);
-    expect(sparse(MIB, limits).ask('bitop not to sparse', 'bitcount to')).toEqual(
-      [MIB, 8 * MIB - 1].map(String),
-    );
+    expect(sparse(MIB, limits).ask('bitop not to sparse', 'bitcount to')).toEqual([MIB, 8 * MIB - 1].map(String));
   });
 });

@@ -1,12 +1,13 @@
 /** Batches with a command that reads very much. The cluster is a stand-in that has the same value in every row. */
+
 import { expect, it } from 'vitest';
 import type { Env } from '../../../../src/base/env.js';
 import { MIB } from '../../../../src/base/limits.js';
+import { AMPLE_MEMORY } from '../../../../src/base/memory-size.js';
 import type { ClusterCalls } from '../../../../src/client/cluster-calls.js';
 import { NO_EXPIRY, type View } from '../../../../src/redis/backend.js';
-import { Batch } from '../../../../src/redis/backend/cluster/batch.js';
 import { BatchHost } from '../../../../src/redis/backend/cluster/batch-host.js';
-import { AMPLE_MEMORY } from '../../../../src/base/memory-size.js';
+import { Batch } from '../../../../src/redis/backend/cluster/batch.js';
 import { readLimitsOf } from '../../../../src/redis/backend/cluster/command-limits.js';
 import { Caller, Job } from '../../../../src/redis/backend/cluster/request.js';
 import { ScanCursors } from '../../../../src/redis/scan-cursors.js';
@@ -17,8 +18,7 @@ const FULL_PAGE = { value: new Uint8Array(4 * MIB), expiresAt: NO_EXPIRY };
 function callerOf(closures: readonly Job['closure'][], answer: (result: unknown) => void): Caller {
   const caller = new Caller(() => undefined);
   const completion = { resolve: answer, reject: answer };
-  for (const closure of closures)
-    new Job({ keys: [], closure, watched: undefined }, 1).join(caller, 0, completion);
+  for (const closure of closures) new Job({ keys: [], closure, watched: undefined }, 1).join(caller, 0, completion);
   return caller;
 }
 

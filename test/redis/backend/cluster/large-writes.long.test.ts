@@ -1,4 +1,5 @@
 /** Commands that exceed one log entry, with small thresholds. The simulator's scenario `redis` adds faults. */
+
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { type Env, SILENT_LOG } from '../../../../src/base/env.js';
 import { GIB } from '../../../../src/base/limits.js';
@@ -205,8 +206,7 @@ describe.each([
 
   it('returns a script to the gateway if the worker cannot run one of its commands', async () => {
     const { client, moves } = await gateway();
-    const script =
-      "for/i=1,200/do/redis.call('INCR','k'..i)end/return/redis.call('OBJECT','REFCOUNT','k1')";
+    const script = "for/i=1,200/do/redis.call('INCR','k'..i)end/return/redis.call('OBJECT','REFCOUNT','k1')";
     await client.ask(`EVAL ${script.replaceAll('/', '\t')} 0`);
     expect(await client.ask('GET k1', 'GET k200')).toBe('1, 1');
     expect(moves).toHaveBeenCalledTimes(1);
@@ -230,8 +230,7 @@ describe.each([
     let reads = 0;
     const hops = await backend.update([keyOf(0)], (view) => {
       let count = 0;
-      for (let key: Uint8Array | undefined = keyOf(0); key !== undefined; count++, reads++)
-        key = view.get(key)?.bytes;
+      for (let key: Uint8Array | undefined = keyOf(0); key !== undefined; count++, reads++) key = view.get(key)?.bytes;
       return count;
     });
     expect(hops).toBe(length);

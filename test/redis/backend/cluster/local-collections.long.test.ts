@@ -1,23 +1,22 @@
 /** Collections that lie beside their keys, on simulated clusters and through the tools that move data. */
+
 import { join } from 'node:path';
 import { expect, it, vi } from 'vitest';
-import { digestDatabase } from '../../../../src/migrate/digest-database.js';
-import { exportedPages } from '../../../../src/transfer/redis-empty-key.js';
+import { followBackup } from '../../../../src/backup/log/follow-database.js';
+import { openBorrowing } from '../../../../src/backup/restore/database-sink.js';
 import { restoreWith } from '../../../../src/backup/restore/restore-workdir.js';
-import type { RowRange, RowSnapshot, RowStore } from '../../../../src/transfer/rows/row-store.js';
-import { repairWorkdir } from '../../../../src/transfer/salvage.js';
-import { restoreIntoCluster } from '../../../../src/cluster-backup/restore/restore-cluster.js';
+import { openTarget } from '../../../../src/backup/target/target.js';
 import { SILENT_LOG } from '../../../../src/base/env.js';
 import { Prng } from '../../../../src/base/prng.js';
 import { ClusterAdmin } from '../../../../src/client/admin/cluster-admin.js';
 import { reachCluster } from '../../../../src/client/reach-cluster.js';
-import { openTarget } from '../../../../src/backup/target/target.js';
+import { restoreIntoCluster } from '../../../../src/cluster-backup/restore/restore-cluster.js';
 import { openDb } from '../../../../src/engine/db.js';
 import { openInspection } from '../../../../src/engine/inspect/open-inspection.js';
 import { Salvage } from '../../../../src/engine/inspect/salvage.js';
 import { rangeOf } from '../../../../src/engine/requests.js';
-import { familyOf } from '../../../../src/requests/families.js';
 import { createNodeEnv } from '../../../../src/env/node-env.js';
+import { digestDatabase } from '../../../../src/migrate/digest-database.js';
 import { initWorkdir, rollBackWorkdir } from '../../../../src/migrate/migrate-workdir.js';
 import type { Backend, View } from '../../../../src/redis/backend.js';
 import { ClusterBackend } from '../../../../src/redis/backend/cluster/cluster-backend.js';
@@ -33,14 +32,18 @@ import {
   LOCAL_OWNER_ROWS,
   OWNER_ROWS,
 } from '../../../../src/redis/keyspace/row-keys.js';
+import { familyOf } from '../../../../src/requests/families.js';
 import { SeedHooks } from '../../../../src/sim/hooks.js';
-import { ClusterRows } from '../../../../src/transfer/rows/cluster-rows.js';
-import { KeyWriter } from '../../../../src/transfer/redis-import/key-writer.js';
 import { ClusterRowSnapshot } from '../../../../src/transfer/cluster-snapshot.js';
 import { DamagedCollections } from '../../../../src/transfer/damaged-collections.js';
-import { DbRows } from '../../../../src/transfer/rows/db-rows.js';
 import { withCollections } from '../../../../src/transfer/export-collections.js';
 import { encodeRow } from '../../../../src/transfer/lines/row-line.js';
+import { exportedPages } from '../../../../src/transfer/redis-empty-key.js';
+import { KeyWriter } from '../../../../src/transfer/redis-import/key-writer.js';
+import { ClusterRows } from '../../../../src/transfer/rows/cluster-rows.js';
+import { DbRows } from '../../../../src/transfer/rows/db-rows.js';
+import type { RowRange, RowSnapshot, RowStore } from '../../../../src/transfer/rows/row-store.js';
+import { repairWorkdir } from '../../../../src/transfer/salvage.js';
 import { StoreSnapshot } from '../../../../src/transfer/store-snapshot.js';
 import { FollowedWorld } from '../../../cluster-backup/followed-world.js';
 import { temporaryDirectory } from '../../../env/temp-directory.js';
@@ -50,12 +53,12 @@ import { ENGINE } from '../../../support/simulated-world.js';
 import { importChecked } from '../../../transfer/import-rows.js';
 import { countRows, run } from '../../keyspace/keyspace-fixture.js';
 import { serve } from '../embedded/backend-fixture.js';
-import { openBorrowing } from '../../../../src/backup/restore/database-sink.js';
-import { followBackup } from '../../../../src/backup/log/follow-database.js';
 
 const times = timesOf(250);
 const MEMBERS = Array.from({ length: 30 }, (_, i) => `${i}`.padEnd(40, 'm'));
-/** The empty key, a key that is a prefix of others, one with the bytes that end a place, and one of the greatest length. */
+/**
+ * The empty key, a key that is a prefix of others, one with the bytes that end a place, and one of the greatest length.
+ */
 const KEYS = ['', 'a', 'a\0', 'a\0\0\xf8nx', 'a:1', 'z'.repeat(65_535)];
 
 async function gatewayOn(world: SimulatedCluster, addresses = world.addresses) {
@@ -99,8 +102,9 @@ async function expectedContent(): Promise<string[]> {
 
 async function exportOf(source: RowSnapshot, range: RowRange = {}) {
   const lines: string[] = [];
-  for await (const page of withCollections(exportedPages(source, range), range, source))
+  for await (const page of withCollections(exportedPages(source, range), range, source)) {
     lines.push(...page.map(encodeRow));
+  }
   return lines;
 }
 
@@ -140,8 +144,7 @@ it('are created only at cluster version 2, are hidden from scans, and leave olde
 
 it('follow their keys through splits, merges and Raft snapshots', async () => {
   const { world, backend, admin, redis, count, reap } = await filledCluster([1, 2, 3]);
-  for (const key of ['a\0', 'a\0\0\xf8n\xc0', 'a:1'])
-    await world.settled(admin.split(Buffer.from(key, 'latin1')));
+  for (const key of ['a\0', 'a\0\0\xf8n\xc0', 'a:1']) await world.settled(admin.split(Buffer.from(key, 'latin1')));
   await world.settled(admin.transferLeader(3, 1));
   await world.settled(admin.removePeer({ region: 3, store: 2, wait: 20_000 }));
   await world.settled(admin.addPeer({ region: 3, store: 2, wait: 20_000 }));
@@ -174,9 +177,7 @@ it('are cleaned up although their hints were lost', async () => {
   restore();
   await world.pass(15_000);
   const counts = () =>
-    Promise.all(
-      [LOCAL_OWNER_ROWS, DUE_ROWS, FIELD_DUE_ROWS].map((span) => countRows(backend, span)),
-    );
+    Promise.all([LOCAL_OWNER_ROWS, DUE_ROWS, FIELD_DUE_ROWS].map((span) => countRows(backend, span)));
   expect(await world.settled(counts())).toEqual([3, 1, 0]);
   const reaper = new Reaper(backend, env.clock, env.log);
   // The round takes two steps over these regions.
@@ -207,8 +208,7 @@ it('get the place of their real key when an import builds them under a temporary
   const { backend, redis } = await gatewayOn(world);
   const writer = new KeyWriter(backend, false);
   writer.begin({ type: 'key', db: 0, key: Buffer.from('big'), expiresAt: undefined });
-  for (let i = 0; i < 3; i++)
-    writer.add({ type: 'hash', name: Buffer.from(`${i}`), value: Buffer.alloc(2 ** 20) });
+  for (let i = 0; i < 3; i++) writer.add({ type: 'hash', name: Buffer.from(`${i}`), value: Buffer.alloc(2 ** 20) });
   writer.end();
   await world.settled(writer.finish());
   const { keys } = await world.settled(backend.listRows(LOCAL_OWNER_ROWS, 10));
@@ -268,9 +268,7 @@ it('pass through exports of a cluster, of a key range and of a store, and throug
   const other = await startCluster({ seed: 2, cuts: ['m'], stores: [1], times });
   const [gateway, client] = [await gatewayOn(other), await other.connect()];
   const rows = new ClusterRows(client, 1, {}, () => 2);
-  await expect(other.settled(importInto(new ClusterRows(client, 1), lines))).rejects.toThrow(
-    'older storage format',
-  );
+  await expect(other.settled(importInto(new ClusterRows(client, 1), lines))).rejects.toThrow('older storage format');
   await other.settled(importInto(rows, lines));
   expect(await gateway.exported()).toEqual(lines);
   expect(await other.settled(contentOf(gateway.backend))).toEqual(await expectedContent());
@@ -308,8 +306,9 @@ it('are marked in the export of a corrupt workdir if they may lack elements', as
   const salvage = new Salvage(openInspection(env, db.workdir, {}), false, damaged.onLoss);
   const scan = (range: RowRange) => [[...salvage.read(rangeOf(familyOf(range), range))]];
   const lines: string[] = [];
-  for await (const page of damaged.filter(withCollections(scan({}), {}, { scan }), false))
+  for await (const page of damaged.filter(withCollections(scan({}), {}, { scan }), false)) {
     lines.push(...page.map(encodeRow));
+  }
   expect(damaged.found.length).toBeGreaterThan(0);
   await expect(importInto(new DbRows((await serve()).db), lines)).rejects.toThrow('lacks elements');
 });

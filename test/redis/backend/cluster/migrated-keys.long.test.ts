@@ -1,17 +1,17 @@
-/** The keys that Redis clients have written to a database survive its migration to a cluster, including the empty key. */
+/**
+ * The keys that Redis clients have written to a database survive its migration to a cluster, including the empty key.
+ */
+
 import { expect, it } from 'vitest';
 import { SILENT_LOG } from '../../../../src/base/env.js';
 import { openDb } from '../../../../src/engine/db.js';
 import { createNodeEnv } from '../../../../src/env/node-env.js';
+import { initWorkdir } from '../../../../src/migrate/migrate-workdir.js';
 import { ALL_KEYS, type Backend } from '../../../../src/redis/backend.js';
 import { openEmbeddedBackend } from '../../../../src/redis/backend/embedded/embedded-backend.js';
-import { initWorkdir } from '../../../../src/migrate/migrate-workdir.js';
-import { answerLines, runCommand } from '../../commands/command-runner.js';
 import { parseLibrary } from '../../../../src/redis/scripting/functions/library.js';
-import {
-  ImportLoader,
-  storeLibraries,
-} from '../../../../src/transfer/redis-import/import-libraries.js';
+import { ImportLoader, storeLibraries } from '../../../../src/transfer/redis-import/import-libraries.js';
+import { answerLines, runCommand } from '../../commands/command-runner.js';
 import { ScriptFixture } from '../../scripting/script-fixture.js';
 import { OneNodeCluster } from './cluster-fixture.js';
 
@@ -26,13 +26,7 @@ const cluster = OneNodeCluster.forTests(async (workdir) => {
   const env = newEnv();
   const db = await openDb(env, workdir, {});
   const backend = await openEmbeddedBackend(env, db);
-  for (const line of [
-    'SET a 1',
-    'SET "" empty',
-    'SET b 2 PXAT 4000000000000',
-    'SET c 3',
-    'DEL c',
-  ]) {
+  for (const line of ['SET a 1', 'SET "" empty', 'SET b 2 PXAT 4000000000000', 'SET c 3', 'DEL c']) {
     await run(backend, line);
   }
   const loader = new ImportLoader();
@@ -45,9 +39,7 @@ const cluster = OneNodeCluster.forTests(async (workdir) => {
 
 it('keys, values and times are those of before, and can be written on', async () => {
   const { backend } = await cluster.reach();
-  expect(await backend.update(ALL_KEYS, (view) => [view.size(0), view.expiring(0)])).toEqual([
-    3, 1,
-  ]);
+  expect(await backend.update(ALL_KEYS, (view) => [view.size(0), view.expiring(0)])).toEqual([3, 1]);
   expect(await run(backend, 'KEYS *')).toBe('array   ""   "a"   "b"');
   expect(await run(backend, 'MGET a "" b c')).toBe('array   "1"   "empty"   "2"   nil');
   expect(await run(backend, 'PEXPIRETIME b')).toBe('4000000000000');

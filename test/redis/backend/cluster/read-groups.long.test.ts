@@ -1,4 +1,5 @@
 /** The consecutive reads of a pipeline, which a gateway submits to a cluster as one closure. */
+
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { SILENT_LOG } from '../../../../src/base/env.js';
 import type { ClusterCalls } from '../../../../src/client/cluster-calls.js';
@@ -183,28 +184,21 @@ it('divides a group whose rows exceed the memory of a batch', async () => {
 
 it('divides a group that has to delete expired fields, and sends each of its events once', async () => {
   const { peers, client, update } = await start();
-  await client.ask(
-    'CONFIG SET notify-keyspace-events Em',
-    'HSET ah f 1 g 2',
-    'HPEXPIRE ah 1 FIELDS 1 f',
-  );
+  await client.ask('CONFIG SET notify-keyspace-events Em', 'HSET ah f 1 g 2', 'HPEXPIRE ah 1 FIELDS 1 f');
   const subscriber = await peers.after('PSUBSCRIBE *');
   await env.clock.sleep(5);
   update.mockClear();
-  expect(await client.ask('GET missing', ...GETS, 'HGET ah f')).toBe(
-    `nil, ${KEYS.join(', ')}, nil`,
-  );
+  expect(await client.ask('GET missing', ...GETS, 'HGET ah f')).toBe(`nil, ${KEYS.join(', ')}, nil`);
   expect(update.mock.calls.length).toBeGreaterThan(KEYS.length);
   await client.ask('PUBLISH end 1');
-  expect(await subscriber.read(2)).toBe(
-    '[pmessage * __keyevent@0__:keymiss missing], [pmessage * end 1]',
-  );
+  expect(await subscriber.read(2)).toBe('[pmessage * __keyevent@0__:keymiss missing], [pmessage * end 1]');
 });
 
 it('drops the messages of a discarded run of a script that then moves to a worker', async () => {
   const { peers, client } = await start();
   const subscriber = await peers.after('SUBSCRIBE news');
-  // The gateway guesses that the later keys are absent, so one of its runs publishes. The real run is too large for its thread.
+  // The gateway guesses that the later keys are absent, so one of its runs publishes. The real run is too large for its
+  // thread.
   const script = `for i = 0, 6, 2 do
     if not (redis.call('GET', 'a' .. i) and redis.call('GET', 'z' .. i + 1)) then return redis.call('PUBLISH', 'news', 'wrong') end
   end

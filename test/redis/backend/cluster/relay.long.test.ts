@@ -1,4 +1,5 @@
 /** Messages, events and wake-ups between the gateways of a cluster. Leaders die in scripts/drivers/redis-relay.mjs. */
+
 import { describe, expect, it, vi } from 'vitest';
 import { SILENT_LOG } from '../../../../src/base/env.js';
 import { NokvError } from '../../../../src/base/errors.js';
@@ -17,8 +18,7 @@ describe.each([
 
   async function gateways(): Promise<[Peers, Peers]> {
     const env = createNodeEnv({ log: SILENT_LOG });
-    const one = async (): Promise<Peers> =>
-      new Peers(env, await cluster.serve(), () => env.clock.sleep(1));
+    const one = async (): Promise<Peers> => new Peers(env, await cluster.serve(), () => env.clock.sleep(1));
     return [await one(), await one()];
   }
 
@@ -116,18 +116,8 @@ describe.each([
   it('deliver the events of each other, and one event for each expired key', async () => {
     const [here, there] = await gateways();
     const enable = 'CONFIG SET notify-keyspace-events E$x';
-    const listeners = [
-      await here.after(enable, 'PSUBSCRIBE __*'),
-      await there.after(enable, 'PSUBSCRIBE __*'),
-    ];
-    await here.after(
-      'MULTI',
-      'SET kept v PX 100',
-      'PERSIST kept',
-      'SELECT 2',
-      'SET k v PX 200',
-      'EXEC',
-    );
+    const listeners = [await here.after(enable, 'PSUBSCRIBE __*'), await there.after(enable, 'PSUBSCRIBE __*')];
+    await here.after('MULTI', 'SET kept v PX 100', 'PERSIST kept', 'SELECT 2', 'SET k v PX 200', 'EXEC');
     for (const listener of listeners) {
       expect((await listener.read(3)).replaceAll('pmessage __* __keyevent', '')).toBe(
         '[@0__:set kept], [@2__:set k], [@2__:expired k]',
@@ -144,11 +134,7 @@ describe.each([
     (await there.blocked('BLPOP a 0')).socket.sendEnd();
     const last = await there.blocked('BLPOP g a 0');
     await here.after('RPUSH a 1 2 3');
-    expect([await mover.read(2), await chained.read(), await last.read()]).toEqual([
-      '1, 1',
-      '[z 1]',
-      '[a 2]',
-    ]);
+    expect([await mover.read(2), await chained.read(), await last.read()]).toEqual(['1, 1', '[z 1]', '[a 2]']);
   });
 
   it('give each element to one client, while timeouts race the pushes', async () => {
@@ -189,9 +175,7 @@ describe.each([
       await client.ask('XADD s 1-1 f v');
       expect(await first.read()).toBe('[[s [[1-1 [f v]]]]]');
       await client.ask(command);
-      expect(await second.read()).toMatch(
-        command === 'SET s v' ? /^WRONGTYPE/ : /^NOGROUP No such key/,
-      );
+      expect(await second.read()).toMatch(command === 'SET s v' ? /^WRONGTYPE/ : /^NOGROUP No such key/);
     },
   );
 

@@ -1,4 +1,5 @@
 /** A command that has had an effect, or may have had one, is never run again and never reported as not done. */
+
 import { describe, expect, it, vi } from 'vitest';
 import { SILENT_LOG } from '../../../../src/base/env.js';
 import { ConflictError, NokvError, TimeoutError } from '../../../../src/base/errors.js';
@@ -9,10 +10,7 @@ import { CLEAR_REFUSED, type WriteCall } from '../../../../src/rpc/messages/kv.j
 import { embedded, type Peer, Peers } from '../../push/peers.js';
 import { OneNodeCluster } from './cluster-fixture.js';
 
-type OnWrite = (
-  call: Pick<WriteCall, 'clears' | 'operations'>,
-  send: () => Promise<Result>,
-) => Promise<Result>;
+type OnWrite = (call: Pick<WriteCall, 'clears' | 'operations'>, send: () => Promise<Result>) => Promise<Result>;
 
 const FLUSHES = ['FLUSHDB', 'FLUSHALL', "EVAL return(redis.call('FLUSHDB')) 0"];
 const tooManyRows = (outcome: 'none' | 'unknown'): NokvError =>
@@ -50,9 +48,7 @@ describe.each([
       if (operations.length > 0 && operations.every(({ type }) => type === 'del')) return send();
       throw new NokvError('NOKV_NO_SPACE', 'Cannot write', { outcome: 'none' });
     });
-    expect(await client.ask('SET b 1', 'DEL a', 'SET c 1', 'GET b')).toMatch(
-      /^MISCONF .*, 1, MISCONF .*, nil$/,
-    );
+    expect(await client.ask('SET b 1', 'DEL a', 'SET c 1', 'GET b')).toMatch(/^MISCONF .*, 1, MISCONF .*, nil$/);
     expect(await other.ask('EXISTS a b c')).toBe('0');
   });
 
@@ -82,9 +78,7 @@ describe.each([
   });
 
   it('a large flush answers UNKNOWN when a watched key changes after it has begun', async () => {
-    const { client, other }: { client: Peer; other: Peer } = await clients(
-      largeDatabase(() => other.ask('INCR k')),
-    );
+    const { client, other }: { client: Peer; other: Peer } = await clients(largeDatabase(() => other.ask('INCR k')));
     await client.ask('WATCH k');
     expect(await exec(client, 'FLUSHDB', 'SET k 0')).toMatch(/^UNKNOWN .*deleted some or all/);
     expect(await other.ask('MGET a k z')).toBe('[nil 3 nil]');

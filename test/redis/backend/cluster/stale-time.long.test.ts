@@ -1,12 +1,15 @@
-/** When the TTLs of commands start that wait on the general path, or for Lua to load. The tests run in simulated time. */
+/**
+ * When the TTLs of commands start that wait on the general path, or for Lua to load. The tests run in simulated time.
+ */
+
 import { expect, it, onTestFinished } from 'vitest';
 import { reachCluster } from '../../../../src/client/reach-cluster.js';
 import { SCRIPT_TOOLS } from '../../../../src/env/script-tools.js';
 import { ClusterBackend } from '../../../../src/redis/backend/cluster/cluster-backend.js';
+import { RedisEvaluator } from '../../../../src/redis/backend/leader/redis-evaluator.js';
 import { DATA_COMMANDS } from '../../../../src/redis/commands/data-commands.js';
 import { GatewayConfig } from '../../../../src/redis/config.js';
 import { Gateway } from '../../../../src/redis/gateway.js';
-import { RedisEvaluator } from '../../../../src/redis/backend/leader/redis-evaluator.js';
 import type { Call } from '../../../../src/rpc/messages/calls.js';
 import { intercept, isCommitOf } from '../../../client/support/intercept.js';
 import { wrapMethod } from '../../../support/patch.js';

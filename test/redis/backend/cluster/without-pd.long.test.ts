@@ -1,4 +1,5 @@
 /** Redis commands on a cluster of four regions whose PD is down. */
+
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { TimeoutError } from '../../../../src/base/errors.js';
@@ -7,8 +8,8 @@ import { ALL_KEYS, watchName } from '../../../../src/redis/backend.js';
 import { Batch } from '../../../../src/redis/backend/cluster/batch.js';
 import type { ClusterBackend } from '../../../../src/redis/backend/cluster/cluster-backend.js';
 import { SharedSnapshots } from '../../../../src/redis/backend/cluster/shared-snapshots.js';
-import { KEYSPACE_COMMANDS } from '../../../../src/redis/commands/keyspace.js';
 import type { KeyspaceCommand } from '../../../../src/redis/command.js';
+import { KEYSPACE_COMMANDS } from '../../../../src/redis/commands/keyspace.js';
 import { patch } from '../../../support/patch.js';
 import { bytes } from '../embedded/backend-fixture.js';
 import { OneNodeCluster } from './cluster-fixture.js';
@@ -38,8 +39,7 @@ function setBoth(backend: ClusterBackend, value: string, client?: object): Promi
 
 it('concurrent commands within one region continue, and one across regions fails with the reason', async () => {
   const backend = await cluster.serve();
-  const incrementAll = (): Promise<number[]> =>
-    Promise.all(KEYS.map((key) => increment(backend, key)));
+  const incrementAll = (): Promise<number[]> => Promise.all(KEYS.map((key) => increment(backend, key)));
   expect(await incrementAll()).toEqual(KEYS.map(() => 1));
   await cluster.stopPd();
   expect(await incrementAll()).toEqual(KEYS.map(() => 2));
@@ -90,9 +90,7 @@ it.each([
     return async function (this: Batch) {
       // The later command arrives while the first one is running.
       await nextTurn();
-      later ??= backend
-        .update(keys.map(bytes), () => undefined, client)
-        .then(() => ends.push('later'));
+      later ??= backend.update(keys.map(bytes), () => undefined, client).then(() => ends.push('later'));
       for (let turns = 0; turns < 3; turns++) await nextTurn();
       await run.call(this);
       isStranded();
@@ -158,13 +156,9 @@ it.each(['keys', 'randomkey'])('%s stays behind the held commands of its client'
   const backend = await cluster.serve();
   const client = { isClosed: false };
   const findPd = missPd();
-  const read = (): Promise<unknown> =>
-    backend.update([bytes('a')], (view) => view.get(bytes('a')), client);
+  const read = (): Promise<unknown> => backend.update([bytes('a')], (view) => view.get(bytes('a')), client);
   // The regions alternate, so each of these commands waits for the reply to the one before it.
-  const earlier = ['l', 'z', 'l', 'z'].flatMap((key) => [
-    read(),
-    backend.update([bytes(key)], () => 0, client),
-  ]);
+  const earlier = ['l', 'z', 'l', 'z'].flatMap((key) => [read(), backend.update([bytes(key)], () => 0, client)]);
   earlier.push(increment(backend, 'd', client));
   await nextTurn();
   findPd();
@@ -209,7 +203,8 @@ it('a command across regions completes when PD is slow but answers', async () =>
   let requests = 0;
   const undo = patch(CallQueue.prototype, 'run', (run) => {
     return async function (this: CallQueue, context, call, ...rest) {
-      // A timestamp takes 600 ms. From the eighth on they are fast, so that a command that loops fails the test and does not hang.
+      // A timestamp takes 600 ms. From the eighth on they are fast, so that a command that loops fails the test and
+      // does not hang.
       if (call.kind === 'timestamp' && ++requests < 8) {
         const { leftMs } = context;
         await sleep(Math.min(600, leftMs));

@@ -1,12 +1,10 @@
 /** An embedded backend on a simulated machine, and short words for what tests do with it. */
+
 import type { Db } from '../../../../src/engine/db.js';
 import type { OpenOptions } from '../../../../src/engine/options.js';
-import type { SimEnv } from '../../../../src/sim/env/sim-env.js';
 import { ALL_KEYS } from '../../../../src/redis/backend.js';
-import {
-  type EmbeddedBackend,
-  openEmbeddedBackend,
-} from '../../../../src/redis/backend/embedded/embedded-backend.js';
+import { type EmbeddedBackend, openEmbeddedBackend } from '../../../../src/redis/backend/embedded/embedded-backend.js';
+import type { SimEnv } from '../../../../src/sim/env/sim-env.js';
 import { killAndReopen, openSim, reopen } from '../../../engine/db-fixture.js';
 
 export interface Served {

@@ -1,13 +1,7 @@
 import { expect, it } from 'vitest';
-import {
-  ALL_KEYS,
-  CHANGED,
-  UNSETTLED,
-  type View,
-  watchName,
-} from '../../../../src/redis/backend.js';
-import { kept } from '../../../../src/redis/protocol/reply.js';
+import { ALL_KEYS, CHANGED, UNSETTLED, type View, watchName } from '../../../../src/redis/backend.js';
 import { openEmbeddedBackend } from '../../../../src/redis/backend/embedded/embedded-backend.js';
+import { kept } from '../../../../src/redis/protocol/reply.js';
 import { reopen, text } from '../../../engine/db-fixture.js';
 import {
   bytes,
@@ -108,9 +102,7 @@ it('borrow and find agree with get: pending, in memory, in a table, in a row, ex
 
 it('10,000 parallel increments end at 10,000, and each reply is unique', async () => {
   const { backend, db } = await serve();
-  const answers = await Promise.all(
-    Array.from({ length: 10_000 }, async () => increment(backend, 'n')),
-  );
+  const answers = await Promise.all(Array.from({ length: 10_000 }, async () => increment(backend, 'n')));
   expect(new Set(answers).size).toBe(10_000);
   expect(Math.max(...answers)).toBe(10_000);
   expect(text(db.get('n'))).toBe('10000');
@@ -191,8 +183,7 @@ it('the empty key behaves like any other key', async () => {
 it('size is exact through overwrites, deletes, expiry and a kill', async () => {
   let served = await serve();
   const now = served.env.clock.nowMs();
-  for (let i = 0; i < 100; i++)
-    void set(served.backend, `k${i}`, 'v', i % 2 === 0 ? now + 1000 : 0);
+  for (let i = 0; i < 100; i++) void set(served.backend, `k${i}`, 'v', i % 2 === 0 ? now + 1000 : 0);
   expect(await size(served.backend)).toBe(100);
   void set(served.backend, 'k0', 'v', now + 5000);
   void set(served.backend, 'k2', 'v');
@@ -256,8 +247,7 @@ it('clear deletes any number of keys, and keeps later writes', async () => {
   for (const count of [10, 3000]) {
     let served = await serve();
     const now = served.env.clock.nowMs();
-    for (let i = 0; i < count; i++)
-      void set(served.backend, `k${i}`, 'v', i % 2 === 0 ? now + 9999 : 0);
+    for (let i = 0; i < count; i++) void set(served.backend, `k${i}`, 'v', i % 2 === 0 ? now + 9999 : 0);
     await set(served.backend, '', 'v');
     await set(served.backend, '\xff'.repeat(70), 'v');
     await set(served.backend, '\xff'.repeat(65_535), 'v', now + 9999);

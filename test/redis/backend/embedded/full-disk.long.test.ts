@@ -1,4 +1,5 @@
 /** Deletes work on a full disk, and their space comes back. */
+
 import { describe, expect, it } from 'vitest';
 import { MIB } from '../../../../src/base/limits.js';
 import { openEmbeddedBackend } from '../../../../src/redis/backend/embedded/embedded-backend.js';
@@ -9,15 +10,12 @@ const SMALL = 'x'.repeat(1500);
 /** A value of this size goes to the value log. */
 const LARGE = 'x'.repeat(4000);
 
-const names = (count: number, from = 0): string[] =>
-  Array.from({ length: count }, (_, i) => `k${from + i}`);
+const names = (count: number, from = 0): string[] => Array.from({ length: count }, (_, i) => `k${from + i}`);
 
 /** Writes the keys k`from` and on until a write fails, and returns how many were stored. */
 async function fill(client: Peer, value: string, from = 0): Promise<number> {
   for (let count = 0; ; count += 10) {
-    const replies = await client.ask(
-      ...names(10, from + count).map((key) => `SET ${key} ${value}`),
-    );
+    const replies = await client.ask(...names(10, from + count).map((key) => `SET ${key} ${value}`));
     if (replies.includes('MISCONF')) return count;
   }
 }
@@ -80,12 +78,10 @@ describe('a gateway on a full disk', () => {
     const { client } = await full(LARGE, `HSET h f ${LARGE}`, 'SET t 1 EX 1000');
     const size = Number(await client.ask('DBSIZE'));
     const [before, after] = [`SET a ${LARGE}`, `SET k1 y${LARGE}`];
-    expect(
-      await client.ask(before, 'DEL k0 h t', after, 'EXISTS a k0 h t', 'STRLEN k1', 'DBSIZE'),
-    ).toMatch(new RegExp(`^MISCONF .*NOKV_NO_SPACE.*, 3, MISCONF .*, 0, 4000, ${size - 3}$`));
-    expect(await client.ask('MULTI', 'DEL k1', before, 'EXEC', 'EXISTS k1')).toMatch(
-      /MISCONF .*, 1$/,
+    expect(await client.ask(before, 'DEL k0 h t', after, 'EXISTS a k0 h t', 'STRLEN k1', 'DBSIZE')).toMatch(
+      new RegExp(`^MISCONF .*NOKV_NO_SPACE.*, 3, MISCONF .*, 0, 4000, ${size - 3}$`),
     );
+    expect(await client.ask('MULTI', 'DEL k1', before, 'EXEC', 'EXISTS k1')).toMatch(/MISCONF .*, 1$/);
   });
 
   it('starts although it has to count the keys again, and accepts a delete as the first command', async () => {

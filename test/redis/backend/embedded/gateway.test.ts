@@ -1,11 +1,12 @@
 /** The gateway on an embedded database with all its commands, on a simulated machine. */
+
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { DeadRanges } from '../../../../src/engine/read/dead-ranges.js';
-import { MemNet, type MemClient } from '../../mem-net.js';
 import { DATA_COMMANDS } from '../../../../src/redis/commands/data-commands.js';
 import { GatewayConfig } from '../../../../src/redis/config.js';
 import { Gateway } from '../../../../src/redis/gateway.js';
 import { FACTS } from '../../gateway-fixture.js';
+import { MemNet, type MemClient } from '../../mem-net.js';
 import { killAndServe, serve, type Served } from './backend-fixture.js';
 
 interface Connected {
@@ -94,9 +95,7 @@ describe('a gateway on an embedded database', () => {
     expect(await ask(served, client, 1, 'DEL a')).toBe(':1\r\n');
     await ask(served, client, 1, 'CONFIG SET slowlog-log-slower-than 0');
     expect(await askGets(2, '')).toBe('$-1\r\n$-1\r\n');
-    expect(await ask(served, client, 14, 'SLOWLOG GET 1')).toContain(
-      '*2\r\n$3\r\nGET\r\n$1\r\na\r\n',
-    );
+    expect(await ask(served, client, 14, 'SLOWLOG GET 1')).toContain('*2\r\n$3\r\nGET\r\n$1\r\na\r\n');
     const { calls, failed } = gateway.table.find(Buffer.from('get'))!;
     expect([calls, failed]).toEqual([14, 0]);
     expect(served.backend.lookups).toEqual({ hits: 8, misses: 6 });
@@ -136,14 +135,10 @@ describe('a gateway on an embedded database', () => {
     const served = await serve();
     const { client } = await connected(served);
     const lines = ['SET n 41', 'MULTI', 'INCR n', 'SET a 1', 'DEL a', 'SET b 1', 'EXEC'];
-    expect(await ask(served, client, 11, ...lines)).toMatch(
-      /\*4\r\n:42\r\n\+OK\r\n:1\r\n\+OK\r\n$/,
-    );
+    expect(await ask(served, client, 11, ...lines)).toMatch(/\*4\r\n:42\r\n\+OK\r\n:1\r\n\+OK\r\n$/);
     const again = await killAndServe(served);
     const { client: other } = await connected(again);
-    expect(await ask(again, other, 4, 'GET n', 'EXISTS a b', 'DBSIZE')).toBe(
-      '$2\r\n42\r\n:1\r\n:2\r\n',
-    );
+    expect(await ask(again, other, 4, 'GET n', 'EXISTS a b', 'DBSIZE')).toBe('$2\r\n42\r\n:1\r\n:2\r\n');
   });
 
   it('counts the hits and misses of reads, but not the lookups of writes', async () => {
@@ -153,17 +148,7 @@ describe('a gateway on an embedded database', () => {
       [...(await ask(served, client, 17, 'INFO stats')).matchAll(/keyspace_\w+:(\d+)/g)].map(
         ([, count]) => count as string,
       );
-    await ask(
-      served,
-      client,
-      6,
-      'SET a 1',
-      'INCR a',
-      'SET b 1 NX',
-      'APPEND c x',
-      'DEL c no',
-      'TTL a',
-    );
+    await ask(served, client, 6, 'SET a 1', 'INCR a', 'SET b 1 NX', 'APPEND c x', 'DEL c no', 'TTL a');
     expect(await figures()).toEqual(['1', '0']);
     await ask(served, client, 7, 'GET a', 'GET no', 'EXISTS a no', 'GETSET a 2', 'COPY a d');
     expect(await figures()).toEqual(['5', '2']);
@@ -178,19 +163,11 @@ describe('a gateway on an embedded database', () => {
     const { client } = await connected(served);
     const { clock } = served.env;
     const endMs = clock.nowMs() + 100;
-    const writes = [
-      'SET a 1 PX 100',
-      `SET b 1 PXAT ${endMs}`,
-      'PSETEX c 100 1',
-      'SET d 1',
-      'SET e 1',
-    ];
+    const writes = ['SET a 1 PX 100', `SET b 1 PXAT ${endMs}`, 'PSETEX c 100 1', 'SET d 1', 'SET e 1'];
     await ask(served, client, 7, ...writes, 'PEXPIRE d 100', `PEXPIREAT e ${endMs}`);
     expect(await ask(served, client, 2, 'PTTL a', 'PEXPIRETIME e')).toBe(`:100\r\n:${endMs}\r\n`);
     clock.advance(100);
-    expect(await ask(served, client, 3, 'EXISTS a b c d e', 'PTTL a', 'DBSIZE')).toBe(
-      ':5\r\n:0\r\n:5\r\n',
-    );
+    expect(await ask(served, client, 3, 'EXISTS a b c d e', 'PTTL a', 'DBSIZE')).toBe(':5\r\n:0\r\n:5\r\n');
     clock.advance(1);
     expect(await ask(served, client, 2, 'EXISTS a b c d e', 'DBSIZE')).toBe(':0\r\n:0\r\n');
   });

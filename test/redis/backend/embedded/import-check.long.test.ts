@@ -1,7 +1,7 @@
 import { expect, it, vi } from 'vitest';
 import type { Db } from '../../../../src/engine/db.js';
-import { DbRows } from '../../../../src/transfer/rows/db-rows.js';
 import { encodeRow } from '../../../../src/transfer/lines/row-line.js';
+import { DbRows } from '../../../../src/transfer/rows/db-rows.js';
 import { importChecked } from '../../../transfer/import-rows.js';
 import { run } from '../../keyspace/keyspace-fixture.js';
 import { ScriptFixture } from '../../scripting/script-fixture.js';

@@ -1,19 +1,16 @@
 /** Tests ordered, cursor-based and random access to the stored and pending keys of an embedded backend. */
+
 import { expect, it } from 'vitest';
 import { Prng } from '../../../../src/base/prng.js';
 import { ALL_KEYS } from '../../../../src/redis/backend.js';
 import type { EmbeddedBackend } from '../../../../src/redis/backend/embedded/embedded-backend.js';
-import { runCommand } from '../../commands/command-runner.js';
 import { TINY } from '../../../engine/db-fixture.js';
+import { runCommand } from '../../commands/command-runner.js';
 import { bytes, clear, del, keys, serve, serveAgain, set } from './backend-fixture.js';
 
 const nameOf = (key: Uint8Array | undefined): string => Buffer.from(key ?? []).toString('latin1');
 
-async function scanPart(
-  backend: EmbeddedBackend,
-  cursor: string,
-  count: number,
-): Promise<[string, string[]]> {
+async function scanPart(backend: EmbeddedBackend, cursor: string, count: number): Promise<[string, string[]]> {
   const args = ['SCAN', cursor, 'COUNT', String(count)].map(bytes);
   const [next, found] = (await runCommand(backend, args)) as [Buffer, Buffer[]];
   return [String(next), found.map((key) => key.toString('latin1'))];

@@ -1,10 +1,11 @@
 /** Tests bit and range operations on large values, and their cost. */
+
 import { describe, expect, it } from 'vitest';
 import { MIB } from '../../../../src/base/limits.js';
 import { Prng } from '../../../../src/base/prng.js';
 import { ALL_KEYS } from '../../../../src/redis/backend.js';
-import { LargeValues } from '../../../../src/redis/backend/embedded/large-values.js';
 import type { EmbeddedBackend } from '../../../../src/redis/backend/embedded/embedded-backend.js';
+import { LargeValues } from '../../../../src/redis/backend/embedded/large-values.js';
 import { seeds } from '../../../support/depth.js';
 import { runCommand } from '../../commands/command-runner.js';
 import { bytes, serve, serveAgain } from './backend-fixture.js';
@@ -30,13 +31,7 @@ describe('LargeValues', () => {
     for (let i = 0; i < 64; i++) values.keep(`k${i}`, i, new Uint8Array(MIB));
     values.find('k0', 0);
     values.keep('new', 1, new Uint8Array(2 * MIB));
-    expect(['k0', 'k1', 'k2', 'k3', 'new'].map((name) => values.has(name))).toEqual([
-      true,
-      false,
-      false,
-      true,
-      true,
-    ]);
+    expect(['k0', 'k1', 'k2', 'k3', 'new'].map((name) => values.has(name))).toEqual([true, false, false, true, true]);
   });
 });
 
@@ -109,13 +104,11 @@ describe('bits of a large value', () => {
         if (choice < 5) {
           const isOn = random.chance(1, 2);
           const answer = run(served.backend, 'SETBIT', key, String(bit), isOn ? '1' : '0');
-          value[bit >> 3] = isOn
-            ? (value[bit >> 3] as number) | mask
-            : (value[bit >> 3] as number) & ~mask;
+          value[bit >> 3] = isOn ? (value[bit >> 3] as number) | mask : (value[bit >> 3] as number) & ~mask;
           if (random.chance(1, 4)) expect(await answer).toBe(before);
-        } else if (choice === 5)
+        } else if (choice === 5) {
           expect(await run(served.backend, 'GETBIT', key, String(bit))).toBe(before);
-        else if (choice === 6) {
+        } else if (choice === 6) {
           void run(served.backend, 'COPY', 'a', 'b', 'REPLACE');
           model.set('b', Buffer.from(model.get('a') as Buffer));
         } else if (random.chance(1, 5)) {

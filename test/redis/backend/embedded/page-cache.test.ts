@@ -1,4 +1,5 @@
 /** The cache of tree pages: its slots, and its invalidation by the embedded backend. */
+
 import { describe, expect, it, vi } from 'vitest';
 import { ALL_KEYS, type KeyspaceView } from '../../../../src/redis/backend.js';
 import { Keyspace } from '../../../../src/redis/keyspace/keyspace.js';
@@ -24,11 +25,7 @@ describe('the page cache', () => {
     }
     const first = cache.get(ID, 1);
     cache.add(ID, 1 + PAGE_SLOTS, bytes('two'));
-    expect([first, cache.get(ID, 1), cache.get(ID, 1 + PAGE_SLOTS)]).toEqual([
-      bytes('one'),
-      undefined,
-      bytes('two'),
-    ]);
+    expect([first, cache.get(ID, 1), cache.get(ID, 1 + PAGE_SLOTS)]).toEqual([bytes('one'), undefined, bytes('two')]);
   });
 
   it.each([

@@ -1,11 +1,12 @@
 /** The fast path takes only commands that arrive as arrays, so the same commands sent inline show what it has to do. */
+
 import { describe, expect, it, vi } from 'vitest';
-import { MemNet } from '../../mem-net.js';
 import { DATA_COMMANDS } from '../../../../src/redis/commands/data-commands.js';
 import { GatewayConfig } from '../../../../src/redis/config.js';
 import { Gateway } from '../../../../src/redis/gateway.js';
 import { encodeHead } from '../../../../src/redis/keyspace/head.js';
 import { FACTS, request } from '../../gateway-fixture.js';
+import { MemNet } from '../../mem-net.js';
 import { killAndServe, serve, type Served } from './backend-fixture.js';
 
 /** A pipeline of the client `a` or `b`, or an action on the machine. The words of a command are Latin-1 text. */
@@ -17,11 +18,12 @@ const TURNS = 20;
 
 const asArray: Encode = (words) => request(...words);
 const inline: Encode = (words) =>
-  Buffer.from(
-    `${words.map((word) => `"${word.toString('hex').replace(/../g, '\\x$&')}"`).join(' ')}\r\n`,
-  );
+  Buffer.from(`${words.map((word) => `"${word.toString('hex').replace(/../g, '\\x$&')}"`).join(' ')}\r\n`);
 
-/** Returns what both clients have received after each step, the statistics of SET, and the number of SETs on the fast path. */
+/**
+ * Returns what both clients have received after each step, the statistics of SET, and the number of SETs on the fast
+ * path.
+ */
 async function play(served: Served, steps: readonly Step[], encode: Encode) {
   const { backend, env } = served;
   const { clock, random, log } = env;
@@ -37,12 +39,11 @@ async function play(served: Served, steps: readonly Step[], encode: Encode) {
   const clients = { a: net.connect('/socket'), b: net.connect('/socket') };
   const received: string[] = [];
   for (const step of steps) {
-    if (typeof step === 'function') step(served);
-    else {
+    if (typeof step === 'function') {
+      step(served);
+    } else {
       const [client, ...commands] = step;
-      const words = commands.map((line) =>
-        line.split(' ').map((word) => Buffer.from(word, 'latin1')),
-      );
+      const words = commands.map((line) => line.split(' ').map((word) => Buffer.from(word, 'latin1')));
       clients[client].send(Buffer.concat(words.map(encode)));
     }
     for (let turn = 0; turn < TURNS; turn++) await clock.nextTurn();
@@ -61,17 +62,7 @@ const LONG = 'x'.repeat(900);
 const CASES: Record<string, readonly [quick: number, ...steps: Step[]]> = {
   'keys of any state': [
     5,
-    [
-      'a',
-      'HSET h f v',
-      'SET t 1 EX 9',
-      'SET n 1',
-      'set n 2',
-      'GET n',
-      'SET h 1',
-      'SET t 2',
-      'SET e ',
-    ],
+    ['a', 'HSET h f v', 'SET t 1 EX 9', 'SET n 1', 'set n 2', 'GET n', 'SET h 1', 'SET t 2', 'SET e '],
     ['a', 'GET n', 'GET h', 'TTL t', 'GET e', 'DBSIZE', 'INFO keyspace'],
   ],
   'keys and values that need escaping': [
@@ -81,31 +72,19 @@ const CASES: Record<string, readonly [quick: number, ...steps: Step[]]> = {
   ],
   'other databases': [0, ['a', 'SELECT 1', 'SET k 1', 'SELECT 99', 'SET k 2'], ['b', 'GET k']],
   transactions: [1, ['a', 'WATCH k', 'MULTI', 'SET k 1'], ['b', 'SET k 2'], ['a', 'EXEC', 'GET k']],
-  'reply modes': [
-    1,
-    ['a', 'CLIENT REPLY SKIP', 'SET k 1', 'SET k 2', 'CLIENT REPLY OFF', 'SET k 3'],
-  ],
+  'reply modes': [1, ['a', 'CLIENT REPLY SKIP', 'SET k 1', 'SET k 2', 'CLIENT REPLY OFF', 'SET k 3']],
   subscribers: [0, ['a', 'SUBSCRIBE c', 'SET k 1']],
   events: [0, ['a', 'CONFIG SET notify-keyspace-events KEAn', 'PSUBSCRIBE *'], ['b', 'SET k 1']],
   tracking: [0, ['a', 'HELLO 3', 'CLIENT TRACKING ON', 'GET k'], ['b', 'SET k 1']],
   monitors: [0, ['a', 'MONITOR'], ['b', 'SET k 1']],
-  'a pause': [
-    0,
-    ['a', 'CLIENT PAUSE 1000 WRITE'],
-    ['b', 'SET k 1'],
-    ['a', 'GET k', 'CLIENT UNPAUSE'],
-  ],
+  'a pause': [0, ['a', 'CLIENT PAUSE 1000 WRITE'], ['b', 'SET k 1'], ['a', 'GET k', 'CLIENT UNPAUSE']],
   'blocked clients': [
     0,
     ['a', 'XGROUP CREATE k g $ MKSTREAM', 'XREADGROUP GROUP g c BLOCK 0 STREAMS k >'],
     ['b', 'SET k 1'],
   ],
   'a size limit': [0, ['a', 'CONFIG SET maxmemory 1', `SET k ${LONG}`], ['a', 'SET l 1']],
-  'the slow log': [
-    1,
-    ['a', 'CONFIG SET slowlog-log-slower-than 0', 'set k 1'],
-    ['a', 'get k', 'SLOWLOG GET 2'],
-  ],
+  'the slow log': [1, ['a', 'CONFIG SET slowlog-log-slower-than 0', 'set k 1'], ['a', 'get k', 'SLOWLOG GET 2']],
   'a full disk': [
     9,
     ['a', 'SET k 1'],
@@ -117,14 +96,11 @@ const CASES: Record<string, readonly [quick: number, ...steps: Step[]]> = {
 };
 
 describe('the fast path of GET and SET', () => {
-  it.each(Object.entries(CASES))(
-    'does what the normal path does: %s',
-    async (_, [quick, ...steps]) => {
-      const normal = await play(await serve(), steps, inline);
-      expect(normal.quick).toBe(0);
-      expect(await play(await serve(), steps, asArray)).toEqual({ outcome: normal.outcome, quick });
-    },
-  );
+  it.each(Object.entries(CASES))('does what the normal path does: %s', async (_, [quick, ...steps]) => {
+    const normal = await play(await serve(), steps, inline);
+    expect(normal.quick).toBe(0);
+    expect(await play(await serve(), steps, asArray)).toEqual({ outcome: normal.outcome, quick });
+  });
 
   it('keeps acknowledged writes and the key count when the process is killed', async () => {
     const served = await serve();

@@ -1,22 +1,20 @@
 /**
- * Runs random commands on the embedded backend and on a simple model. Each run of the simulated machine ends with a kill or a power loss at
- * a random disk operation. The recovered data must be a state of the history that includes all acknowledged writes, and the key count must
- * be right.
+ * Runs random commands on the embedded backend and on a simple model. Each run of the simulated machine ends with a
+ * kill or a power loss at a random disk operation. The recovered data must be a state of the history that includes all
+ * acknowledged writes, and the key count must be right.
  */
+
 import { describe, expect, it } from 'vitest';
 import { Prng } from '../../../../src/base/prng.js';
 import { openDb } from '../../../../src/engine/db.js';
 import { startJob } from '../../../../src/engine/jobs.js';
+import { ALL_KEYS } from '../../../../src/redis/backend.js';
+import { type EmbeddedBackend, openEmbeddedBackend } from '../../../../src/redis/backend/embedded/embedded-backend.js';
 import type { MemFs } from '../../../../src/sim/env/mem-fs.js';
 import { SimClock } from '../../../../src/sim/env/sim-clock.js';
 import { createSimEnv, type SimEnv } from '../../../../src/sim/env/sim-env.js';
-import { ALL_KEYS } from '../../../../src/redis/backend.js';
-import {
-  type EmbeddedBackend,
-  openEmbeddedBackend,
-} from '../../../../src/redis/backend/embedded/embedded-backend.js';
-import { seeds } from '../../../support/depth.js';
 import { TINY, WORKDIR } from '../../../engine/db-fixture.js';
+import { seeds } from '../../../support/depth.js';
 
 const LIVES = 4;
 const COMMANDS = 120;
@@ -114,10 +112,7 @@ class Life {
   }
 
   /** Applies a change to both the store and the model. */
-  #change(
-    rows: (state: Map<string, Row>) => void,
-    body: Parameters<EmbeddedBackend['update']>[1],
-  ): void {
+  #change(rows: (state: Map<string, Row>) => void, body: Parameters<EmbeddedBackend['update']>[1]): void {
     const state = new Map(this.#history.newest);
     rows(state);
     const done = this.#backend.update(ALL_KEYS, body);
@@ -200,12 +195,7 @@ interface Crash {
 }
 
 /** Runs commands until the crash or the end of the run, and returns the disk in that state. */
-async function live(
-  env: SimEnv,
-  random: Prng,
-  history: History,
-  isPowerCut: boolean,
-): Promise<Crash> {
+async function live(env: SimEnv, random: Prng, history: History, isPowerCut: boolean): Promise<Crash> {
   let crash: Crash | undefined;
   const copy = (): Crash => ({
     disk: isPowerCut ? env.fs.crashClone({ seed: random.u32() }) : env.fs.killClone(),

@@ -1,12 +1,13 @@
 /** The gateway on an embedded database whose disk is slow. */
+
 import { describe, expect, it } from 'vitest';
 import { SCRIPT_TOOLS } from '../../../../src/env/script-tools.js';
 import { DATA_COMMANDS } from '../../../../src/redis/commands/data-commands.js';
 import { GatewayConfig } from '../../../../src/redis/config.js';
 import { Gateway } from '../../../../src/redis/gateway.js';
-import { MemNet, type MemClient } from '../../mem-net.js';
 import { HeldReads, nextTurn, slowDown } from '../../../engine/async/held-reads.js';
 import { FACTS, request } from '../../gateway-fixture.js';
+import { MemNet, type MemClient } from '../../mem-net.js';
 import { serve } from './backend-fixture.js';
 
 const KEYS = Array.from({ length: 8 }, (_, i) => `k${i}`);
@@ -14,8 +15,7 @@ const FIELDS = Array.from({ length: 200 }, (_, i) => `f${i} ${String(i).padEnd(7
 
 /** Sends commands, and returns the replies that have arrived when nothing but the disk is left to wait for. */
 async function ask(client: MemClient, ...lines: string[]): Promise<string> {
-  if (lines.length > 0)
-    client.send(Buffer.concat(lines.map((line) => request(...line.split(' ')))));
+  if (lines.length > 0) client.send(Buffer.concat(lines.map((line) => request(...line.split(' ')))));
   for (let i = 0; i < 3; i++) await nextTurn();
   return client.takeReceived().toString('latin1');
 }

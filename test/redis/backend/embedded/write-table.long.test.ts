@@ -31,10 +31,13 @@ it('WriteTable finds the last write of each key, and the previous one after writ
       for (const write of added.reverse()) table.undo(write);
       model.clear();
       for (const [name, write] of before) model.set(name, write);
-    } else for (const write of added) write.previous = undefined;
+    } else {
+      for (const write of added) write.previous = undefined;
+    }
     expect(table.all).toEqual([...model.values()]);
-    for (const write of added)
+    for (const write of added) {
       expect(table.has(write)).toBe(model.has(nameOf(write)) && model.get(nameOf(write)) === write);
+    }
   }
   expect(table.all.length).toBeGreaterThan(500);
   for (let i = 0; i < 900; i++) {

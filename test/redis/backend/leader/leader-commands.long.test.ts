@@ -1,4 +1,8 @@
-/** Commands that run at the leader, as a client of the gateway sees them. The scenario `redis` of the simulator adds faults. */
+/**
+ * Commands that run at the leader, as a client of the gateway sees them. The scenario `redis` of the simulator adds
+ * faults.
+ */
+
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { SILENT_LOG } from '../../../../src/base/env.js';
 import { CallQueue } from '../../../../src/client/routing/call-queue.js';
@@ -23,7 +27,10 @@ describe.each([
 ])('on %s', (_name, cuts) => {
   const cluster = OneNodeCluster.forTests(undefined, cuts, { ...env, clock: stoppedClock });
 
-  /** `paths` counts the batches of the general path. The next `repeats` calls are sent twice, and get the second response. */
+  /**
+   * `paths` counts the batches of the general path. The next `repeats` calls are sent twice, and get the second
+   * response.
+   */
   async function gateway() {
     const peers = new Peers(env, await cluster.serve(), () => env.clock.sleep(1));
     const paths = { general: 0, repeats: 0 };
@@ -73,9 +80,7 @@ describe.each([
 
   it('a leader changes a sparse bitmap, but leaves it to the gateway to assemble much of it', async () => {
     const { client, paths } = await gateway();
-    expect(await client.ask('SETBIT a 4294967295 1', 'STRLEN a', 'BITPOS a 1')).toBe(
-      '0, 536870912, 4294967295',
-    );
+    expect(await client.ask('SETBIT a 4294967295 1', 'STRLEN a', 'BITPOS a 1')).toBe('0, 536870912, 4294967295');
     expect(paths.general).toBe(0);
     expect((await client.ask('GETRANGE a 1 4200000')).length).toBe(4_200_000);
     expect(paths.general).toBeGreaterThan(0);

@@ -21,12 +21,7 @@ const ALL: Reply = [
   ...[bytes, Buffer.of(), 'ü', [], [[OK]], new SimpleString('string')],
   NIL_ARRAY,
   ...[new RedisError('ERR no'), new ReplySet([1, bytes]), new ReplyMap([[bytes, new Double(0.1)]])],
-  ...[
-    new Double(-Infinity),
-    new Double(1, '1.0'),
-    new BigNumber('12'),
-    new VerbatimText('a', 'mkd'),
-  ],
+  ...[new Double(-Infinity), new Double(1, '1.0'), new BigNumber('12'), new VerbatimText('a', 'mkd')],
   new BulkArray(2, 0, (sink) => [0, 2].forEach((start) => sink.writeBytes(bytes, start, 2))),
 ];
 
@@ -40,8 +35,7 @@ function resp(reply: Reply, protocol: Protocol): string {
   const writer = Object.assign(new RespWriter(), { protocol });
   writer.write(reply);
   let text = '';
-  const write = (part: Uint8Array): boolean =>
-    (text += Buffer.from(part).toString('latin1')) !== '';
+  const write = (part: Uint8Array): boolean => (text += Buffer.from(part).toString('latin1')) !== '';
   writer.send({ bufferedBytes: 0, write, cork: () => undefined, uncork: () => undefined });
   return text;
 }
@@ -53,8 +47,9 @@ it.each([2, 3] as const)('a decoded reply is the same in RESP%i', (protocol) => 
 it('refuses truncated input, unknown tags and deep nesting', () => {
   const whole = encoded(ALL);
   const truncated = Array.from(whole.keys(), (length) => whole.subarray(0, length));
-  for (const input of [...truncated, Uint8Array.of(200), Buffer.alloc(100_000, '0801', 'hex')])
+  for (const input of [...truncated, Uint8Array.of(200), Buffer.alloc(100_000, '0801', 'hex')]) {
     expect(() => new ValueReader(input).value()).toThrow('malformed');
+  }
 });
 
 it('stops at its limit before it copies a value', () => {

@@ -1,7 +1,8 @@
 /**
- * The processes of an application with an embedded database: one that opens it alone, or two with `multiProcess`. The script of a
- * scenario makes one call at a time in them, and a fault may end the process before any change of the disk.
+ * The processes of an application with an embedded database: one that opens it alone, or two with `multiProcess`. The
+ * script of a scenario makes one call at a time in them, and a fault may end the process before any change of the disk.
  */
+
 import { ByteDb } from '../../../../api/db.js';
 import { openMember } from '../../../../api/member-db.js';
 import { removeDirectorySteps } from '../../../../backup/restore/restore-directory.js';
@@ -108,7 +109,10 @@ export class Application {
     return task;
   }
 
-  /** Returns the result of `work`, or undefined if the process dies first. `meanwhile` runs after a few events. @throws Violation */
+  /**
+   * Returns the result of `work`, or undefined if the process dies first. `meanwhile` runs after a few events. @throws
+   * Violation
+   */
   async call<T>(
     program: Program,
     what: string,
@@ -137,7 +141,10 @@ export class Application {
     for (const instance of sample(this.#random, this.#instances)) await this.close(instance);
   }
 
-  /** Kills all processes, deletes the workdir, and restores it from the target, as a container does on a new disk. @throws Violation */
+  /**
+   * Kills all processes, deletes the workdir, and restores it from the target, as a container does on a new
+   * disk. @throws Violation
+   */
   async replaceWorkdir(at: number | 'latest'): Promise<void> {
     for (const program of this.machine.programs) this.machine.kill(program);
     const program = this.machine.start('restore');
@@ -167,7 +174,10 @@ export class Application {
     }
   }
 
-  /** Runs `work`, and crashes before one of its first `stepsMax` changes of the disk or messages of an owner. @throws Violation */
+  /**
+   * Runs `work`, and crashes before one of its first `stepsMax` changes of the disk or messages of an owner. @throws
+   * Violation
+   */
   async crashDuring(stepsMax: number, work: () => Promise<unknown>): Promise<void> {
     this.#stepsLeft = 1 + this.#random.below(stepsMax);
     await work();
@@ -187,12 +197,7 @@ export class Application {
     const db = await this.call(program, 'open', (env) =>
       options.multiProcess
         ? openMember(env, WORKDIR, options)
-        : openFor(
-            env,
-            WORKDIR,
-            options,
-            (core) => new ByteDb(env, core.workdir, core.options, core),
-          ),
+        : openFor(env, WORKDIR, options, (core) => new ByteDb(env, core.workdir, core.options, core)),
     );
     if (db !== undefined) this.#instances.push({ program, db });
   }

@@ -1,7 +1,8 @@
 /**
- * Restores from a copy of the application's target. A restore must equal the database at the time that its result names, and `latest`
- * must refuse or warn if the target has a later state.
+ * Restores from a copy of the application's target. A restore must equal the database at the time that its result
+ * names, and `latest` must refuse or warn if the target has a later state.
  */
+
 import { describeWith } from '../../../../backup/list-backups.js';
 import { openChains } from '../../../../backup/log/chain.js';
 import type { RestoredBackup } from '../../../../backup/restore/restore-result.js';
@@ -32,7 +33,10 @@ interface Restored extends RestoredBackup {
   readonly timeMs: number;
 }
 
-/** The files of a killed backup cause a warning until they are pruned. That warning neither is wrong, nor reports any other data. */
+/**
+ * The files of a killed backup cause a warning until they are pruned. That warning neither is wrong, nor reports any
+ * other data.
+ */
 const UNFINISHED_FILES = /\d+ files? of a backup that is unfinished[^;]*; /;
 /** The items about an earlier log that has writes which the restored database lacks, and those about full backups. */
 const LOST_WRITES = /(?:the changes up to |\d+ more of these)[^;]*; /g;
@@ -54,7 +58,10 @@ export class TimelineAudit {
     this.#machine = run.newMachine('restore-host');
   }
 
-  /** Restores a log that has just caught up. It needs no warning, unless the target has writes that a power loss has taken back. */
+  /**
+   * Restores a log that has just caught up. It needs no warning, unless the target has writes that a power loss has
+   * taken back.
+   */
   restoreCheckpoint(disk: MemFs, checkpointMs: number): Promise<void> {
     return this.#onCopy(disk, async (env) => {
       const at = pick<number | 'latest'>(this.#random, checkpointMs, 'latest');
@@ -84,7 +91,10 @@ export class TimelineAudit {
     await this.#onCopy(disk, (env) => this.#restore(env, { id }));
   }
 
-  /** Restores `latest` from a target that may have something newer than its last covered time, or the logs of several sources. */
+  /**
+   * Restores `latest` from a target that may have something newer than its last covered time, or the logs of several
+   * sources.
+   */
   restoreLatest(disk: MemFs): Promise<void> {
     return this.#onCopy(disk, async (env) => {
       const { backups, log } = await describeWith(env, TARGET);
@@ -94,8 +104,7 @@ export class TimelineAudit {
         ...chains.map(({ tip }) => tip?.end.checkpointMs ?? 0),
       );
       const mayRefuse =
-        newestMs > (log?.windows.at(-1)?.toMs ?? 0) ||
-        chains.some(({ source }) => source.kind === 'cluster');
+        newestMs > (log?.windows.at(-1)?.toMs ?? 0) || chains.some(({ source }) => source.kind === 'cluster');
       const restored = await this.#restore(env, { at: 'latest' }).catch((error: unknown) => {
         if (mayRefuse && hasCode(error, 'NOKV_INVALID')) return undefined;
         throw error;
@@ -123,7 +132,10 @@ export class TimelineAudit {
     return this.#onCopy(disk, (env) => auditReplays(this.#run, env));
   }
 
-  /** True if a warning reports more than the files of a killed backup, and the logged writes that a power loss has taken back. */
+  /**
+   * True if a warning reports more than the files of a killed backup, and the logged writes that a power loss has taken
+   * back.
+   */
   #isSerious(warning: string | undefined): warning is string {
     if (warning === undefined) return false;
     const rest = warning.replace(UNFINISHED_FILES, '');
@@ -142,8 +154,7 @@ export class TimelineAudit {
     const db = await openDb(env, RESTORED, { ...ENGINE, readOnly: true });
     const rows = await scanRows(db.scan());
     const timeMs = result.atMs ?? result.createdMs;
-    if (typeof choice.at === 'number' && timeMs !== choice.at)
-      throw wrong(`${what} names ${timeMs}`);
+    if (typeof choice.at === 'number' && timeMs !== choice.at) throw wrong(`${what} names ${timeMs}`);
     const slackMs = result.cluster === undefined ? 0 : CLOCK_SLACK_MS;
     const difference = this.#timeline.differenceAt(timeMs, rows, slackMs);
     if (difference !== '') throw wrong(`${what} is not the database at ${timeMs}: ${difference}`);

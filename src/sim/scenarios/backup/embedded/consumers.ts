@@ -1,7 +1,9 @@
 /**
- * The two consumers of the application's change history: the backup follower, and a watch that resumes from its token. Each may lose its
- * position only if that position is older than the retention, or if a power loss has taken back writes.
+ * The two consumers of the application's change history: the backup follower, and a watch that resumes from its token.
+ * Each may lose its position only if that position is older than the retention, or if a power loss has taken back
+ * writes.
  */
+
 import type { BackupFollower } from '../../../../backup/log/follow-database.js';
 import { hasCode } from '../../../../base/errors.js';
 import { mayBlock } from '../../../env/worker-thread.js';
@@ -72,8 +74,9 @@ export class Follower implements Consumer {
       .map((one) => one.stats())
       .reduce((sum, { gaps, fullBackups }) => sum + gaps + fullBackups, 0);
     if (restarts > this.#restarts) {
-      if (!this.#mayNeedBase())
+      if (!this.#mayNeedBase()) {
         throw new Violation('history-kept', 'the follower has begun from a new base without need');
+      }
       this.#run.counts.backups++;
     }
     this.#restarts = restarts;
@@ -115,8 +118,7 @@ export class Watcher implements Consumer {
     const instance = await app.instance();
     if (this.#isRunning) return;
     if (this.#gone !== undefined) {
-      if (!this.#mayBeGone())
-        throw new Violation('history-kept', `a watch has ended without need: ${this.#gone}`);
+      if (!this.#mayBeGone()) throw new Violation('history-kept', `a watch has ended without need: ${this.#gone}`);
       this.#run.counts.lostWatches++;
       this.#gone = this.#token = undefined;
     }
@@ -132,9 +134,7 @@ export class Watcher implements Consumer {
   }
 
   async #open(instance: Instance): Promise<void> {
-    this.#app.start(instance.program, `a watch after ${this.#token ?? 'now'}`, () =>
-      this.#watch(instance),
-    );
+    this.#app.start(instance.program, `a watch after ${this.#token ?? 'now'}`, () => this.#watch(instance));
     await this.#run.pass(0);
   }
 
@@ -142,10 +142,7 @@ export class Watcher implements Consumer {
     do {
       await this.start();
       const { changes } = this.#app.timeline;
-      await this.#run.pass(
-        STEP_MS_MAX,
-        () => !this.#isRunning || this.#changes.at(-1) === changes.at(-1),
-      );
+      await this.#run.pass(STEP_MS_MAX, () => !this.#isRunning || this.#changes.at(-1) === changes.at(-1));
       if (this.#isRunning) this.#mustHave(changes);
     } while (this.#gone !== undefined);
   }
@@ -161,7 +158,10 @@ export class Watcher implements Consumer {
     return this.#running !== undefined && isAlive(this.#running) && this.#gone === undefined;
   }
 
-  /** Calls `write`, which must make a change, and catches up. The token is then as young as that change. @throws Violation */
+  /**
+   * Calls `write`, which must make a change, and catches up. The token is then as young as that change. @throws
+   * Violation
+   */
   async advance(write: () => Promise<void>): Promise<void> {
     await this.#app.instance();
     const expiry = expiryOfPosition(this.#app);

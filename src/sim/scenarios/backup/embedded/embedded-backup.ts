@@ -1,7 +1,8 @@
 /**
- * The scenario `embedded-backup`. An application logs its changes to a target through pauses, ingests and crashes (operator.ts). Its
- * database is then migrated to a cluster, which is backed up to the same target.
+ * The scenario `embedded-backup`. An application logs its changes to a target through pauses, ingests and crashes
+ * (operator.ts). Its database is then migrated to a cluster, which is backed up to the same target.
  */
+
 import { ABANDONED_MS } from '../../../../backup/log/bases.js';
 import { openTarget } from '../../../../backup/target/target.js';
 import type { Prng } from '../../../../base/prng.js';
@@ -36,9 +37,9 @@ export const EMBEDDED_BACKUP: Scenario = {
     const app = new Application(run);
     const audit = new TimelineAudit(run, app.timeline);
     await new EmbeddedOperator(run, app, audit).run();
-    for (const name of ['changes', 'backups', 'restores'] as const)
-      if (run.counts[name] === 0)
-        throw new Violation('progress', `a run without ${name} proves nothing`);
+    for (const name of ['changes', 'backups', 'restores'] as const) {
+      if (run.counts[name] === 0) throw new Violation('progress', `a run without ${name} proves nothing`);
+    }
     await backUpAsCluster(run, app, audit);
   },
 };
@@ -54,7 +55,10 @@ function drawEmbeddedPlan(random: Prng, { faults, stormMs }: SeedOptions): Plan 
   };
 }
 
-/** Migrates the closed database, and writes to the cluster. The target gets a full backup of it, and in some seeds a log first. */
+/**
+ * Migrates the closed database, and writes to the cluster. The target gets a full backup of it, and in some seeds a log
+ * first.
+ */
 async function backUpAsCluster(run: SimRun, app: Application, audit: TimelineAudit): Promise<void> {
   const { world, cluster } = run;
   const { addresses } = cluster;

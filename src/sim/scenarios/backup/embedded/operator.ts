@@ -1,7 +1,8 @@
 /**
- * The operator of an application that logs its changes to a target. In each round, the application writes, restarts and crashes, while
- * its follower and its watch run or pause. Both then catch up, and the operator restores the log.
+ * The operator of an application that logs its changes to a target. In each round, the application writes, restarts and
+ * crashes, while its follower and its watch run or pause. Both then catch up, and the operator restores the log.
  */
+
 import type { Prng } from '../../../../base/prng.js';
 import { pick, sample } from '../../../pick.js';
 import type { SimRun } from '../../../run.js';
@@ -96,17 +97,24 @@ export class EmbeddedOperator {
     }
   }
 
-  /** Takes a full backup and then ingests on a slow disk, as a program does for a bulk load. No later backup hides a fault of the log. */
+  /**
+   * Takes a full backup and then ingests on a slow disk, as a program does for a bulk load. No later backup hides a
+   * fault of the log.
+   */
   async #load(): Promise<void> {
     const [app, random] = [this.#app, this.#random];
     const ingest = (): Promise<void> => app.slowSyncs.during(() => this.#writer.ingest());
     await this.#follower.start();
     await this.#backUp();
-    for (let left = 1 + random.below(3); left > 0; left--)
+    for (let left = 1 + random.below(3); left > 0; left--) {
       await (random.chance(1, 4) ? app.crashDuring(60, ingest) : ingest());
+    }
   }
 
-  /** Restores, follows and stops in quick succession. The log must go on without a new base, unless the restore has left out writes. */
+  /**
+   * Restores, follows and stops in quick succession. The log must go on without a new base, unless the restore has left
+   * out writes.
+   */
   async #redeploy(): Promise<void> {
     const [app, follower, random] = [this.#app, this.#follower, this.#random];
     await this.#watcher.stop();
@@ -163,8 +171,9 @@ export class EmbeddedOperator {
   async #restart(): Promise<void> {
     const app = this.#app;
     const instance = await app.instance();
-    if (this.#random.chance(1, 2)) await app.close(instance);
-    else {
+    if (this.#random.chance(1, 2)) {
+      await app.close(instance);
+    } else {
       await app.closeAll();
       if (this.#random.chance(1, 2)) app.isShared = !app.isShared;
     }
@@ -201,11 +210,7 @@ export class EmbeddedOperator {
       await follower.catchUp();
       await this.#audit.restoreCheckpoint(this.#app.machine.disk, follower.checkpointMs);
     };
-    const steps: Step[] = [
-      restore,
-      () => watcher.catchUp(),
-      () => watcher.advance(() => this.#writer.batches()),
-    ];
+    const steps: Step[] = [restore, () => watcher.catchUp(), () => watcher.advance(() => this.#writer.batches())];
     for (const step of sample(random, steps)) await step();
   }
 }

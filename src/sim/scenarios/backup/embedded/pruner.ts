@@ -1,4 +1,5 @@
 /** Prunes the application's target by age from one of its processes, and restores the start of the period. */
+
 import { withTarget } from '../../../../backup/target/target.js';
 import type { SimRun } from '../../../run.js';
 import { insist, TARGET } from '../backup-host.js';

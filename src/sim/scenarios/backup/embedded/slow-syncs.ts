@@ -1,4 +1,8 @@
-/** Lets any sync of the application's disk outlast a poll of the follower, which then sees a flush, an ingest or a backup half done. */
+/**
+ * Lets any sync of the application's disk outlast a poll of the follower, which then sees a flush, an ingest or a
+ * backup half done.
+ */
+
 import { STOP_TIMEOUT_MS } from '../../../../backup/log/follower.js';
 import type { Clock } from '../../../../base/env.js';
 import { hasCode } from '../../../../base/errors.js';
@@ -47,7 +51,10 @@ export class SlowSyncs implements SyncStalls {
     while (this.#run.world.nowUs - 1000 * ms < this.#endUs);
   }
 
-  /** Runs a call that waits for a follower's last checkpoint. It may time out only if stalls have used up half of its time. */
+  /**
+   * Runs a call that waits for a follower's last checkpoint. It may time out only if stalls have used up half of its
+   * time.
+   */
   async excusingTimeout(stop: () => Promise<void>): Promise<void> {
     const beforeUs = this.#stalledUs;
     await stop().catch((error: unknown) => {

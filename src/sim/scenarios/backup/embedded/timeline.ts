@@ -1,7 +1,8 @@
 /**
- * The model of a database that takes one write at a time. It records every state, and the wall times at which a read may have shown it.
- * Each write stores its own number in a row, so no two states are equal.
+ * The model of a database that takes one write at a time. It records every state, and the wall times at which a read
+ * may have shown it. Each write stores its own number in a row, so no two states are equal.
  */
+
 import type { Prng } from '../../../../base/prng.js';
 import type { Value } from '../../../check/register.js';
 import { pick } from '../../../pick.js';
@@ -71,11 +72,9 @@ export class Timeline {
     const [random, parent] = [this.#random, this.#current.state];
     const number = ++this.#writes;
     const drawn = new Map<string, Value>([[`${prefix}last`, `${number}`]]);
-    for (let i = random.below(pick(random, 3, KEYS)); i > 0; i--)
-      drawn.set(
-        `${prefix}${random.below(KEYS)}`,
-        random.chance(1, 5) ? undefined : `${number}.${i}`,
-      );
+    for (let i = random.below(pick(random, 3, KEYS)); i > 0; i--) {
+      drawn.set(`${prefix}${random.below(KEYS)}`, random.chance(1, 5) ? undefined : `${number}.${i}`);
+    }
     const write = [...drawn].sort(([a], [b]) => (a < b ? -1 : 1));
     const rows = new Map(parent.rows);
     for (const [key, value] of write) {
@@ -115,15 +114,19 @@ export class Timeline {
     if (!hasLostPower && has(this.#current.state)) return this.reject();
     let state = newest.state.parent;
     while (state !== undefined && !has(state)) state = state.parent;
-    if (state === undefined || !hasLostPower)
+    if (state === undefined || !hasLostPower) {
       throw new Violation('outcomes', `after a fault, ${this.differenceAt(this.#nowMs(), rows)}`);
+    }
     this.losses++;
     // A log that had not read the lost writes continues as if they had never happened.
     const { fromMs } = this.#periods.find((period) => period.state === state) as Period;
     this.#continueWith(this.#add(state, fromMs));
   }
 
-  /** Returns '' if the database may have had these rows within `slackMs` of a time. Otherwise it describes the difference. */
+  /**
+   * Returns '' if the database may have had these rows within `slackMs` of a time. Otherwise it describes the
+   * difference.
+   */
   differenceAt(timeMs: number, rows: FoundRows, slackMs = 0): string {
     const [nearest] = this.#periods
       .filter(({ fromMs, toMs }) => fromMs <= timeMs + slackMs && timeMs - slackMs <= toMs)
@@ -140,8 +143,9 @@ export class Timeline {
   }
 
   #continueWith(next: Period): void {
-    for (const period of [this.#current, this.#pending])
+    for (const period of [this.#current, this.#pending]) {
       if (period !== undefined && period !== next) period.toMs = this.#nowMs();
+    }
     this.#current = next;
     this.#pending = undefined;
   }

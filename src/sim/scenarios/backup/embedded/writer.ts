@@ -1,4 +1,7 @@
-/** The writes of the application: batches, ingests, and calls that fail after they may have used up sequence numbers. */
+/**
+ * The writes of the application: batches, ingests, and calls that fail after they may have used up sequence numbers.
+ */
+
 import type { ByteDb } from '../../../../api/db.js';
 import type { Env } from '../../../../base/env.js';
 import type { Prng } from '../../../../base/prng.js';
@@ -9,10 +12,10 @@ import { pick } from '../../../pick.js';
 import { isExpected } from '../../../retry.js';
 import type { SimRun } from '../../../run.js';
 import { encodeValue } from '../../../workloads/values.js';
+import { EXTERNAL_TABLES } from '../../../world/encryption.js';
 import { insist } from '../backup-host.js';
 import type { Application } from './application.js';
 import type { Write } from './timeline.js';
-import { EXTERNAL_TABLES } from '../../../world/encryption.js';
 
 type Operation = { type: 'put'; key: string; value: string } | { type: 'del'; key: string };
 type Apply = (db: ByteDb, write: Write, env: Env) => Promise<unknown>;
