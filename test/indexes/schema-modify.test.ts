@@ -190,8 +190,10 @@ describe('computed fields', () => {
   ])('adds a required field beside %s', async (title, field, value) => {
     // Beside an enum, a field that follows no tested value cannot be told from a computed one.
     const roles = /catch|constant/.test(title) ? [text] : [text, z.enum(['user', 'admin'])];
-    for (const role of roles)
-      {expect(await modified(z.object({ role, field }), { field: value }, set({ role: 'user' }))).toEqual({ field: value, role: 'user' });}
+    for (const role of roles) {
+      const result = await modified(z.object({ role, field }), { field: value }, set({ role: 'user' }));
+      expect(result).toEqual({ field: value, role: 'user' });
+    }
   });
 
   it('ignores no dropped input of which a field uses only a part', async () => {
@@ -295,8 +297,10 @@ describe('dates and bytes', () => {
     ['a Buffer', z.object({ n, at: z.instanceof(Buffer) }), Buffer.from('salt')],
     ['several forms', z.object({ n, at: z.tuple([parsed, z.date(), z.instanceof(Buffer)]) }), [noon, noon, Buffer.of(1)]],
   ])('converts for a schema that takes %s', async (_title, schema, at) => {
-    for (const encoding of ['msgpack', 'json'] as const)
-      {expect(await modified(schema, asStored({ n: 1, at }, encoding), set({ n: 2 }), encoding)).toEqual(asStored({ n: 2, at }, encoding));}
+    for (const encoding of ['msgpack', 'json'] as const) {
+      const result = await modified(schema, asStored({ n: 1, at }, encoding), set({ n: 2 }), encoding);
+      expect(result).toEqual(asStored({ n: 2, at }, encoding));
+    }
   });
 
   it('takes a new date in either form, and names another invalid field', async () => {

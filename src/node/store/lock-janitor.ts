@@ -59,6 +59,8 @@ export class LockJanitor {
       for (const { start: startTs, primaryFamily, primaryKey, key } of due) {
         if (this.#isClosed) break;
         const transaction = { startTs, primary: { family: primaryFamily, key: primaryKey } };
+        // A transaction that two scans have seen has outlived the TTL of a lock. A renewed primary lock still
+        // protects it.
         await calls.resolveAllLocks({ transaction, key, isExpired: true });
       }
     } catch (error) {
