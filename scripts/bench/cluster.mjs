@@ -36,8 +36,7 @@
  *   --connections LIST  the numbers of connections that all clients share, for both stores. 1 is a program that
  *                       connects once, and the default, 0, gives each client its own
  *   --warm-up-seconds N how long 64 clients load the servers before each of the first four operations is measured. A
- *   lone client
- *                       would otherwise measure code that V8 has not optimized yet; default: 10
+ *                       lone client would otherwise measure code that V8 has not optimized yet; default: 10
  *   --warm-seconds N    how long the clients of the first four operations run before each measurement; default: 3
  *   --json              prints one line per measurement
  *

@@ -2,14 +2,11 @@
  * MODE.json records which kind of process owns a workdir. A migration or the first start of a node writes it. A workdir
  * without the file is standalone.
  *
- *   {"mode":"standalone"}                                                                for open() and the data
- *                                                                                        commands
- *   {"mode":"preparing","cluster_id":"prod","store_id":1,"region_id":1,"peer_id":101}    nokv migrate init is in
- *                                                                                        progress
- *   {"mode":"seeded", ...}                                                               a store that has never been
- *                                                                                        served
- *   {"mode":"cluster","cluster_id":"1f0c...","store_id":1}                               a store of a cluster (nokv
- *                                                                                        serve)
+ *   for open() and the data commands     {"mode":"standalone"}
+ *   nokv migrate init is in progress     {"mode":"preparing","cluster_id":"prod","store_id":1,"region_id":1,
+ *                                         "peer_id":101}
+ *   a store that has never been served   {"mode":"seeded", ...}
+ *   a store of a cluster (nokv serve)    {"mode":"cluster","cluster_id":"1f0c...","store_id":1}
  */
 
 import type { Fs } from '../../base/env.js';

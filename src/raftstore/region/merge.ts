@@ -6,8 +6,7 @@
  *   commit    An entry of the target, proposed once every store has applied the prepare. The target takes over the
  *             source's range.
  *   rollback  An entry of either region, which increments its epoch version. In the target it makes the commit
- *             impossible; in the
- *   source it ends the freeze.
+ *             impossible; in the source it ends the freeze.
  *
  * The target can commit only at the epoch version that the prepare recorded. A store that sees the target at a later
  * version, and still has the source, therefore knows that the commit will never happen.
