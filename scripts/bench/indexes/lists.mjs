@@ -10,13 +10,16 @@ import { median } from '../../lib/rounds.mjs';
 import { below } from '../app-reads/data-sets.mjs';
 import { CITIES, ENCODINGS, keyOf, PAGE_ROWS } from './users.mjs';
 
-/** Each workload has a number of calls in a round, and may name the workload that NoKV's time is compared with. */
+/**
+ * Each workload has a number of calls in a round, and may name the workload that NoKV's time is compared with. A round
+ * of pages lasts long enough that one garbage collection or compilation does not decide its time.
+ */
 const WORKLOADS = {
-  page: { calls: 400 },
-  find: { calls: 400, beside: 'page' },
-  'page by key': { calls: 1000 },
-  'find by key': { calls: 1000, beside: 'page by key' },
-  'late find': { calls: 400, beside: 'find' },
+  page: { calls: 3000 },
+  find: { calls: 3000, beside: 'page' },
+  'page by key': { calls: 3000 },
+  'find by key': { calls: 3000, beside: 'page by key' },
+  'late find': { calls: 3000, beside: 'find' },
   'find 1 in 20': { calls: 40 },
   'scan, per row': { calls: 5 },
   'async scan, per row': { calls: 5 },
