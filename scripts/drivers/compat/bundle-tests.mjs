@@ -71,6 +71,8 @@ export async function replacementsOf(root, scratch) {
     // These private classes extend the released engine. Only an excused test imports them.
     'src/api/db.ts': () => 'export const Db = undefined;',
     'src/api/typed-db.ts': () => 'export const TypedDb = undefined;',
+    // This test reaches the write queue through a private member, which has another name in this build.
+    'test/api/modify-order.test.ts': (code) => code.replace('parts.mustWrite', 'parts.writeQueueOrThrow'),
     // The released fixture runs `npm pack` for each test file, which takes seconds.
     'test/package/project.ts': (code) => code.replace('of packedFiles()', `of ${JSON.stringify(PACKED)}`),
   };

@@ -192,11 +192,12 @@ describe('a key', () => {
 });
 
 describe('a program', () => {
+  // src/base/encryption-keys has only the options and errors for keys, which every program loads.
   const PROGRAM = `
 const { open, startMetricsServer, verifyBackups } = require(${JSON.stringify(ROOT)});
 const chunks = require(${JSON.stringify(join(ROOT, 'dist/chunks.json'))});
 const isLoaded = () => Object.keys(require.cache).some((file) =>
-  chunks[require('node:path').basename(file)]?.some((source) => /crypto|sealed|encryption/.test(source)));
+  chunks[require('node:path').basename(file)]?.some((source) => /crypto|sealed|encryption(?!-keys)/.test(source)));
 open('library').then(async (db) => {
   const server = await startMetricsServer(db, { port: 0 });
   const report = async () => console.log(isLoaded(), (await fetch(server.url + '/debug/pprof/profile?seconds=0.001')).status);
