@@ -38,6 +38,11 @@ const OF_INDEXES = [
   'ClusterTransaction.visitRange',
   'ClusterTransaction.visitRows',
 ];
+/**
+ * Only `find`, `count` and `live` call these internal members. test/lists/random-lists.long.test.ts runs those calls on
+ * a simulated cluster with failovers.
+ */
+const OF_LISTS = ['ClusterClient.liveHost', 'ClusterScan.setPageRows', 'TransactionScan.setPageRows'];
 /** The scenario `locks` calls these methods. */
 const IN_SCENARIO = ['ClusterClient.lock', 'ClusterClient.tryLock', 'ClusterClient.election'];
 /**
@@ -73,7 +78,7 @@ it('has a workload for every public call of the client', async () => {
       .map((key) => spyOn(prototype, key, `${name}.${String(key)}`, unused)),
   );
   try {
-    const exempt = [...INTERNAL, ...OF_INDEXES, ...IN_SCENARIO];
+    const exempt = [...INTERNAL, ...OF_INDEXES, ...OF_LISTS, ...IN_SCENARIO];
     expect(exempt.filter((name) => !unused.delete(name))).toEqual([]);
     const atomic = await runSeed(ATOMIC, 1, { faults: [], stormMs: 3000 });
     expect(atomic.violation).toBeUndefined();

@@ -79,13 +79,13 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'a region that has assigned versions without PD refuses no timestamps',
-    seed: 16,
+    seed: 24,
     faults: ['pd'],
     plant: () => switchOff(/^an old moment is refused/),
   },
   {
     name: 'commit records are forgotten',
-    seed: 22,
+    seed: 23,
     stormMs: 5000,
     faults: ['pd', 'replies'],
     plant: () => switchOff(/^the mark of a rollback/),
@@ -115,7 +115,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'an entry is acknowledged before its sync',
-    seed: 11,
+    seed: 37,
     faults: ['power', 'cut'],
     plant: () => plantHastySyncs((hasEntries) => hasEntries),
   },
@@ -145,7 +145,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'a read skips ReadIndex',
-    seed: 62,
+    seed: 63,
     faults: ['freeze'],
     plant: () => plantInCore('a read is answered without asking a quorum'),
   },
@@ -214,7 +214,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   {
     name: "a waiter is answered with another entry's result",
     faults: ['cut', 'freeze'],
-    seed: 187,
+    seed: 225,
     plant: () =>
       patch(
         Proposals.prototype,
