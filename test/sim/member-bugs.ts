@@ -42,7 +42,8 @@ export const MEMBER_BUGS: readonly KnownBug[] = [
     "FLAG_DISK ? 'disk' : 'os'",
     "FLAG_DISK ? 'os' : 'os'",
   ]),
-  bug('a member closes without a sync', ['member/member.ts', '() => this.syncOwn(),', '']),
+  // Few seeds lose power after the close and before any other sync.
+  { ...bug('a member closes without a sync', ['member/member.ts', '() => this.syncOwn(),', '']), seed: 28 },
   bug(
     'a watch continues from its start after a takeover',
     ['member/remote-watch.ts', 'this.#pull = { ...this.#pull, after, skipped };', ''],
