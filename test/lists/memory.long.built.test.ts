@@ -51,7 +51,9 @@ const SCRIPT = `
 it.each([false, true])('a thousand ended lists leave no memory behind (multiProcess: %s)', (multiProcess) => {
   const library = pathToFileURL(`${ROOT}/dist/index.js`).href;
   const args = [SCRIPT, library, temporaryDirectory(), String(multiProcess)];
-  const { stdout, stderr } = runNode(['--expose-gc', '--input-type=module', '--eval', ...args]);
+  // V8 holds a closure while a background thread optimizes it, which would keep that list's filter alive.
+  const flags = ['--expose-gc', '--no-concurrent-recompilation', '--input-type=module'];
+  const { stdout, stderr } = runNode([...flags, '--eval', ...args]);
   // Node would also warn here if each list added its own listener to the shared signal.
   expect(stderr).toBe('');
   const { alive, bytesPerList } = JSON.parse(stdout) as { alive: number; bytesPerList: number };
