@@ -5,7 +5,7 @@ kind: Kustomization
 namespace: nokv
 resources: [store.yaml, pd.yaml]
 images:
-  - { name: nokv, newName: registry.example.com/nokv, newTag: 0.10.0 }
+  - { name: nokv, newName: registry.example.com/nokv, newTag: 0.11.0 }
 configMapGenerator:
   - name: nokv-topology
     files: [raft_config.json]

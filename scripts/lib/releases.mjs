@@ -33,6 +33,7 @@ const NO_CHECK_OF_EXPORTS = 'export const checkExports = () => {};';
  * The latest release comes first. A test compares the table of versions in docs/operations/upgrading.md with this list.
  */
 export const RELEASES = [
+  { version: '0.10.0', commit: '05ef54dd', reports: '0.10.0', clusterVersion: 4 },
   { version: '0.9.0', commit: '3a45eaf3', reports: '0.9.0', clusterVersion: 3 },
   { version: '0.8.0', commit: '03c01f11', reports: '0.8.0', clusterVersion: 3 },
   { version: '0.7.0', commit: '6d7a771e', reports: '0.6.0', clusterVersion: 3 },

@@ -9,7 +9,6 @@ import { describe, expect, it } from 'vitest';
 import { outputOf, ROOT, runAsync, runNode } from '../commands/support/spawn.js';
 import { V8_FLAGS } from '../support/v8-flags.js';
 import { packedFiles, Project } from './project.js';
-import { RELEASED_PROGRAM } from './released-program.js';
 import { TYPED_PROGRAM } from './typed-program.js';
 
 interface Manifest {
@@ -154,7 +153,6 @@ describe('types', () => {
   project.write('entries.mts', [...imports, ...uses].join('\n'));
 
   project.write('typed.mts', TYPED_PROGRAM);
-  project.write('released.mts', RELEASED_PROGRAM);
 
   // Declare the globals that both @types/node and the DOM library have, because loading either takes seconds.
   project.write('globals.d.ts', 'interface AbortSignal {} interface URL {}');
