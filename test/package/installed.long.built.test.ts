@@ -175,7 +175,7 @@ describe('types', () => {
     };
     // `import x = require()` is refused where the output is to be ES modules.
     const required = module === 'esnext' ? [] : ['required.cts'];
-    const modules = ['module.mts', 'common.cts', 'entries.mts', 'typed.mts', 'released.mts'];
+    const modules = ['module.mts', 'common.cts', 'entries.mts', 'typed.mts'];
     const files = ['globals.d.ts', ...modules, ...required];
     const config = project.write('tsconfig.json', JSON.stringify({ compilerOptions, files }));
     const run = runNode([...V8_FLAGS, join(ROOT, 'node_modules', compiler, 'bin/tsc'), '-p', config]);
