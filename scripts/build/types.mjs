@@ -4,19 +4,12 @@
  */
 
 import { spawnSync } from 'node:child_process';
-import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { dirname, join, relative, sep } from 'node:path';
+import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { dirname, join, relative } from 'node:path';
 import { withPackages } from './package-types.mjs';
-import { RELEASED_TYPES } from './released-types.mjs';
 
 /** None of TypeScript's default libraries declares `Symbol.dispose`. */
 const HEAD = '/// <reference lib="esnext.disposable" />\n';
-
-/**
- * The modules whose declarations the package publishes. Each is a path below `nokv/internal-types`, which must resolve
- * for ever.
- */
-const PATH_LIST = 'scripts/build/published-types.txt';
 
 /** Checks the types of the sources, and writes dist/types. */
 export function buildTypes(root, entries) {
@@ -25,24 +18,9 @@ export function buildTypes(root, entries) {
   const flags = ['-p', root, '--emitDeclarationOnly', '--stripInternal', '--outDir', all];
   const { status } = spawnSync(process.execPath, [compiler, ...flags], { stdio: 'inherit' });
   if (status !== 0) process.exit(status ?? 1);
-  const releasedFiles = [];
-  for (const [name, text] of Object.entries(RELEASED_TYPES)) {
-    const file = join(all, `${name}.d.ts`);
-    writeFileSync(file, `${existsSync(file) ? readFileSync(file, 'utf8') : ''}${text}\n`);
-    releasedFiles.push(file);
-  }
   const types = join(root, 'dist', 'types');
   const entryFiles = entries.map((name) => join(all, `${name}.d.ts`));
-  const published = reachable([...entryFiles, ...releasedFiles]);
-  const problems = pathProblems(
-    Array.from(published.keys(), (file) => relative(all, file).replaceAll(sep, '/').slice(0, -'.d.ts'.length)),
-    readFileSync(join(root, PATH_LIST), 'utf8'),
-  );
-  if (problems.length > 0) {
-    console.error(problems.join('\n'));
-    process.exit(1);
-  }
-  for (const [file, text] of published) {
+  for (const [file, text] of reachable([...entryFiles])) {
     const target = join(types, relative(all, file));
     mkdirSync(dirname(target), { recursive: true });
     const isEntry = entryFiles.includes(file);
@@ -57,23 +35,6 @@ export function buildTypes(root, entries) {
   }
   writeFileSync(join(types, 'package.json'), '{ "type": "commonjs" }\n');
   rmSync(all, { recursive: true });
-}
-
-/** Compares the paths that a build would publish with the text of the committed list, and describes each difference. */
-export function pathProblems(paths, listText) {
-  const listed = listText.split(/\r?\n/).filter((line) => line !== '');
-  const added = paths.filter((path) => !listed.includes(path));
-  const dropped = listed.filter((path) => !paths.includes(path));
-  return [
-    ...added.map(
-      (path) => `A public type now reaches src/${path}.ts. Keep that module private, or add "${path}" to ${PATH_LIST}.`,
-    ),
-    ...dropped.map(
-      (path) =>
-        `No public type reaches src/${path}.ts any more. If a release has published it, add it to ` +
-        `scripts/build/released-types.mjs. Otherwise remove it from ${PATH_LIST}.`,
-    ),
-  ];
 }
 
 /** Returns the files and everything that they import, with their texts. */

@@ -157,17 +157,14 @@ type Body<K, V, T> = (transaction: DatabaseTransaction<K, V>) => T | Promise<T>;
 
 /**
  * A group of reads and writes that commits atomically. See docs/guides/transactions.md.
- *
- * Every transaction of NoKV has `modify` and `find`. This type declares them as optional, because a program that
- * implements `DatabaseRows` may lack them.
  */
 export interface DatabaseTransaction<K = Uint8Array, V = Uint8Array>
   extends
     Reads<K, V, InFamily>,
     Pages<K, V, InFamily>,
     BufferedWrites<K, V, BufferedOptions<K>>,
-    Partial<Finds<K, V, InFamily & KeysOnly>>,
-    Partial<BufferedModify<K, V, 'either'>> {
+    Finds<K, V, InFamily & KeysOnly>,
+    BufferedModify<K, V, 'either'> {
   readonly isOpen: boolean;
   /** Returns a view of this transaction on a plain collection, a defined collection or an index. */
   in<CK, CV, B extends ViewBox = [unknown]>(place: Place<CK, CV> | HasView<B>): ViewOf<B, DatabaseTransaction<CK, CV>>;
@@ -187,17 +184,27 @@ export interface DatabaseTransaction<K = Uint8Array, V = Uint8Array>
   [Symbol.dispose](): void;
 }
 
-/**
- * The methods that a database and its collections share, apart from `page`, `find`, `live`, `modify` and `define`. The
- * adapters take this type, so a program may implement it.
- */
-export interface DatabaseRows<K = Uint8Array, V = Uint8Array>
+/** The methods that a database and its plain collections share. */
+interface SharedCalls<K, V>
   extends
     Reads<K, V, AtSnapshot>,
+    Pages<K, V, AtSnapshot>,
+    Finds<K, V, AtSnapshot & KeysOnly>,
+    HandleCalls<K, V, ReadTiming>,
     RowMethods<K, V, Awaitable<{ readonly rows: number; readonly bytes: number }>, RowOptions<K, V>>,
     LockCalls<DatabaseTransaction<K, V>>,
     Place<K, V> {
   /** Applies all operations atomically and in order. */
+  batch<const P extends readonly unknown[]>(
+    operations: readonly [...{ [I in keyof P]: OperationIn<P[I], K, V> }],
+    options?: WriteOptions,
+  ): Promise<void>;
+  batch<KE extends Asked = undefined, VE extends Asked = undefined>(
+    operations: readonly DatabaseOperation<As<K, KE>, As<V, VE>>[],
+    options: WriteOptions & SomeEncodings<KE, VE>,
+  ): Promise<void>;
+  batch(operations: readonly OperationThatFitsItsCollection<K, V>[], options?: WriteOptions): Promise<void>;
+  // `RowCalls.batch` explains why the first overload is repeated.
   batch<const P extends readonly unknown[]>(
     operations: readonly [...{ [I in keyof P]: OperationIn<P[I], K, V> }],
     options?: WriteOptions,
@@ -238,20 +245,7 @@ export interface DatabaseRows<K = Uint8Array, V = Uint8Array>
   collections(): Awaitable<string[]>;
 }
 
-// These overloads stand apart for the sake of the compiler's messages. See the second declaration of `RowCalls`.
-export interface DatabaseRows<K = Uint8Array, V = Uint8Array> {
-  batch<const P extends readonly unknown[]>(
-    operations: readonly [...{ [I in keyof P]: OperationIn<P[I], K, V> }],
-    options?: WriteOptions,
-  ): Promise<void>;
-  batch<KE extends Asked = undefined, VE extends Asked = undefined>(
-    operations: readonly DatabaseOperation<As<K, KE>, As<V, VE>>[],
-    options: WriteOptions & SomeEncodings<KE, VE>,
-  ): Promise<void>;
-  batch(operations: readonly OperationThatFitsItsCollection<K, V>[], options?: WriteOptions): Promise<void>;
-}
-
-/** The calls that all databases, clients and plain collections declare alike, and that `DatabaseRows` lacks. */
+/** The calls that all databases, clients and plain collections declare alike. */
 export interface HandleCalls<K, V, T extends ReadTiming> extends DefineCalls<T> {
   /**
    * Yields the first page of the rows that match a filter, and then each new state of that page: after a write, a
@@ -305,12 +299,7 @@ export interface HandleCalls<K, V, T extends ReadTiming> extends DefineCalls<T> 
 }
 
 /** A named key space of an embedded database or a cluster. */
-export interface DatabaseCollection<K = Uint8Array, V = Uint8Array>
-  extends
-    DatabaseRows<K, V>,
-    Pages<K, V, AtSnapshot>,
-    Finds<K, V, AtSnapshot & KeysOnly>,
-    HandleCalls<K, V, ReadTiming> {
+export interface DatabaseCollection<K = Uint8Array, V = Uint8Array> extends SharedCalls<K, V> {
   /** The name that was passed to `collection`. */
   readonly name: string;
 }
@@ -320,18 +309,16 @@ export interface DatabaseCollection<K = Uint8Array, V = Uint8Array>
  * program that uses this interface and awaits every read runs on both. docs/reference/open-and-connect.md lists the
  * options that it leaves out.
  */
-export interface Database<K = Uint8Array, V = Uint8Array>
-  extends
-    DatabaseRows<K, V>,
-    Pages<K, V, AtSnapshot>,
-    Finds<K, V, AtSnapshot & KeysOnly>,
-    HandleCalls<K, V, ReadTiming> {
+export interface Database<K = Uint8Array, V = Uint8Array> extends SharedCalls<K, V> {
   readonly isClosed: boolean;
   /** Resolves when every earlier write that succeeds is on disk. */
   sync(): Promise<void>;
   close(): Promise<void>;
   [Symbol.asyncDispose](): Promise<void>;
 }
+
+/** The methods that a database and its plain collections share. The adapters take this type. */
+export type DatabaseRows<K = Uint8Array, V = Uint8Array> = Pick<Database<K, V>, keyof SharedCalls<K, V>>;
 
 /**
  * The type of the keys for the option `keyEncoding`, or `string` without it. `NonNullable` preserves an explicit `any`.
@@ -456,7 +443,7 @@ export interface DefinedCollection<K, V, T extends ReadTiming = ReadTiming, I = 
     options?: Pick<BeginOptions, 'timeoutMs'>,
   ): { sync: R; async: Promise<Awaited<R>> }[T];
   /** Returns a plain collection that is nested in this one. It inherits the encodings that `options` does not set. */
-  collection: DatabaseRows<K, V>['collection'];
+  collection: SharedCalls<K, V>['collection'];
   /** Returns the sorted names of the non-empty collections that are nested in this one. */
   collections(): Timed<string[], T>;
 }
@@ -475,7 +462,5 @@ export interface DefinedTransaction<K, V, T extends ReadTiming = ReadTiming, I =
    */
   in<CK, CV, CI = CV>(collection: DefinedCollection<CK, CV, ReadTiming, CI>): DefinedTransaction<CK, CV, T, CI>;
   in<CK, CV, F extends readonly unknown[]>(index: Index<CK, CV, F>): IndexReads<CK, CV, F, T>;
-  in<CK, CV>(
-    collection: Place<CK, CV>,
-  ): DefinedReads<CK, CV, T, InFamily> & BufferedModify<CK, CV, 'either'> & DatabaseTransaction<CK, CV>;
+  in<CK, CV>(collection: Place<CK, CV>): DefinedReads<CK, CV, T, InFamily> & DatabaseTransaction<CK, CV>;
 }

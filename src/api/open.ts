@@ -7,7 +7,6 @@ import type { EncodingOptions } from '../encoding/row-format.js';
 import type { As, Asked, CallEncodings, TypedEncodings } from '../encoding/types.js';
 import type { BuiltTable } from '../engine/external/built-table.js';
 import type { ExportTablesOptions } from '../engine/external/export-tables.js';
-import type { WithAnyCompression } from '../engine/external/table-writer.js';
 import { type OpenOptions, resolveOptions } from '../engine/options.js';
 import type { ByteDb } from './db.js';
 import { openBytes } from './open-bytes.js';
@@ -28,11 +27,6 @@ export interface Db<K = Uint8Array, V = Uint8Array>
    * Writes a consistent snapshot of a range to SST files, for `ingest`. See docs/guides/external-tables.md.
    * @throws NOKV_INVALID, NOKV_CORRUPTION or NOKV_IO. A failed export leaves no files behind.
    */
-  exportTables(
-    range: KeyRange<K>,
-    directory: string,
-    options?: WithAnyCompression<ExportTablesOptions>,
-  ): Promise<BuiltTable[]>;
   exportTables(range: KeyRange<K>, directory: string, options?: ExportTablesOptions): Promise<BuiltTable[]>;
 }
 

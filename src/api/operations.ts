@@ -52,9 +52,9 @@ export type BatchInput<K = Uint8Array, V = Uint8Array> =
   | (UncheckedOperation & { readonly in: Place<unknown, unknown> });
 
 /**
- * What the last overload of `batch` takes, which is the overload that `Parameters<Db['batch']>` sees. A declared
- * `BatchInput` fits it. A literal operation that names a collection does not, because a collection has `batch`; so the
- * first overload remains the only one for such an operation, and the compiler checks its key and value.
+ * What the overload of `batch` without type parameters takes, which a union such as `Db | Client` needs to be callable.
+ * A declared `BatchInput` fits it. A literal operation that names a collection does not, because a collection has
+ * `batch`; so only the overload with `OperationIn` takes such an operation, and the compiler checks its key and value.
  */
 export type OperationThatFitsItsCollection<K, V> =
   | OwnOperation<K, V>

@@ -161,6 +161,17 @@ export interface RowCalls<K, V>
     operations: readonly [...{ [I in keyof P]: OperationIn<P[I], K, V> }],
     options?: WriteOptions,
   ): Promise<void>;
+  batch<KE extends Asked = undefined, VE extends Asked = undefined>(
+    operations: readonly OwnOperation<As<K, KE>, As<V, VE>>[],
+    options: WriteOptions & CallEncodings<KE, VE>,
+  ): Promise<void>;
+  batch(operations: readonly OperationThatFitsItsCollection<K, V>[], options?: WriteOptions): Promise<void>;
+  // The first overload is repeated. The first attempt decides the inferred type of a nested generic call such as
+  // `rows.map(…)`, and TypeScript 7 explains only the last attempt, which must name the wrong field of a row.
+  batch<const P extends readonly unknown[]>(
+    operations: readonly [...{ [I in keyof P]: OperationIn<P[I], K, V> }],
+    options?: WriteOptions,
+  ): Promise<void>;
 
   /**
    * Streams the committed changes to a range in order, starting now or after the token `after`. The loop ends when the
@@ -303,22 +314,6 @@ export interface RowCalls<K, V>
 
   /** Returns the sorted names of the non-empty collections at this level, without their nested collections. */
   collections(): string[];
-}
-
-// The compiler tries the overloads of a later declaration first, so the overload above is its last attempt. TypeScript
-// 7 explains only that attempt, and thus names the wrong field of a row, while `Parameters<Db['batch']>` still sees the
-// last overload here. The overload above is repeated so that it is also the first attempt, which decides the inferred
-// type of a nested generic call such as `rows.map(…)`.
-export interface RowCalls<K, V> {
-  batch<const P extends readonly unknown[]>(
-    operations: readonly [...{ [I in keyof P]: OperationIn<P[I], K, V> }],
-    options?: WriteOptions,
-  ): Promise<void>;
-  batch<KE extends Asked = undefined, VE extends Asked = undefined>(
-    operations: readonly OwnOperation<As<K, KE>, As<V, VE>>[],
-    options: WriteOptions & CallEncodings<KE, VE>,
-  ): Promise<void>;
-  batch(operations: readonly OperationThatFitsItsCollection<K, V>[], options?: WriteOptions): Promise<void>;
 }
 
 /** A named key space within a database. `Db.collection` returns it. */

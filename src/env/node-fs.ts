@@ -195,8 +195,7 @@ export class NodeFs implements Fs {
     this.#mustLeadTo(directory, 'mkdir');
     this.#mustHold(directory);
     try {
-      // A program for release 0.6.0 may pass this method to `forEach`, whose second argument is a number.
-      mkdirWithParents(directory, typeof limit === 'object' ? limit : undefined);
+      mkdirWithParents(directory, limit);
     } catch (error) {
       throw toIoError('mkdir', directory, error);
     }

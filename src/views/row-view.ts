@@ -2,9 +2,6 @@
  * Applies a key prefix and encodings to the rows of an embedded database, a cluster client or a transaction of either.
  * Each method encodes its arguments, calls the byte-level method and decodes the result. Keys and values are `unknown`
  * here, because programs see a view only through the interfaces in src/api and src/client/typed.
- *
- * Programs may wrap a view in a `Proxy`, which is then the `this` of its methods. A `#private` member would make those
- * methods throw.
  */
 
 import { isPromiseLike } from '../base/realms.js';

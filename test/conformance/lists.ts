@@ -111,7 +111,7 @@ export function testFind(test: Test): void {
     await fill(db);
     const commitBeside = async (key: string): Promise<void> => {
       const txn = db.begin({ isolation: 'serializable' });
-      await txn.find!({ filter: isEven, limit: 2 });
+      await txn.find({ filter: isEven, limit: 2 });
       txn.put('result', 1);
       await db.put(key, 1);
       await txn.commit();

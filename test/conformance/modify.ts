@@ -103,18 +103,18 @@ export function testModify(test: Test): void {
     const jobs = db.collection('jobs');
     await Promise.all([db.put('a', 1), jobs.put('a', 10), bytes.put('b', '1')]);
     await db.transaction(async (txn) => {
-      expect(await txn.modify!('a', increment)).toBe(2);
-      expect(await txn.in(jobs).modify!('a', (n) => Promise.resolve(n + 5))).toBe(15);
-      expect(await txn.modify!('absent', () => expect.fail('the row is absent'))).toBeUndefined();
+      expect(await txn.modify('a', increment)).toBe(2);
+      expect(await txn.in(jobs).modify('a', (n) => Promise.resolve(n + 5))).toBe(15);
+      expect(await txn.modify('absent', () => expect.fail('the row is absent'))).toBeUndefined();
       expect([await txn.get('a'), await db.get('a')]).toEqual([2, 1]);
     });
     expect([await db.get('a'), await jobs.get('a'), await db.has('absent')]).toEqual([2, 15, false]);
     await bytes.transaction(async (txn) => {
       const key = Buffer.from('b');
-      const call = txn.modify!(key, (value) => `${value.length}2`);
+      const call = txn.modify(key, (value) => `${value.length}2`);
       key.fill(0);
       expect(await call).toEqual(Buffer.from('12'));
-      const text = await txn.modify!('b', (value) => value.concat('3'), { valueEncoding: 'utf8' });
+      const text = await txn.modify('b', (value) => value.concat('3'), { valueEncoding: 'utf8' });
       expectTypeOf(text).toEqualTypeOf<string | undefined>();
     });
     expect(await bytes.get('b', { valueEncoding: 'utf8' })).toBe('123');
@@ -124,7 +124,7 @@ export function testModify(test: Test): void {
     await db.put('a', 1);
     const txn = db.begin();
     const attempt = async (fn: unknown, options?: unknown): Promise<unknown> =>
-      txn.modify!('a', fn as never, options as never);
+      txn.modify('a', fn as never, options as never);
     await expect(attempt(2)).rejects.toThrow(/pass a function/);
     await expect(attempt(() => undefined)).rejects.toThrow(/returned undefined/);
     await expect(attempt(() => Promise.reject(new Error('own')))).rejects.toThrow('own');
@@ -135,7 +135,7 @@ export function testModify(test: Test): void {
     await txn.commit();
     await expect(attempt(increment)).rejects.toMatchObject({ code: 'NOKV_TXN_DONE' });
     const reading = db.begin({ readOnly: true });
-    await expect(async () => reading.modify!('a', increment)).rejects.toMatchObject({
+    await expect(async () => reading.modify('a', increment)).rejects.toMatchObject({
       code: 'NOKV_READ_ONLY',
     });
     reading.rollback();

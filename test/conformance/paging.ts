@@ -1,7 +1,7 @@
 /** The part of the conformance suite for `page` and `endOf`. The keys lie in different regions. */
 
 import { expect } from 'vitest';
-import type { Database, DatabaseRows, DatabaseScan } from '../../src/api/database.js';
+import type { DatabaseRows, DatabaseScan } from '../../src/api/database.js';
 import { endOf } from '../../src/base/prefix-end.js';
 import { Prng } from '../../src/base/prng.js';
 import type { Range } from '../../src/encoding/types.js';
@@ -10,7 +10,7 @@ import { repetitions } from '../support/depth.js';
 import type { Shape } from './shapes.js';
 
 type Test = (title: string, body: (shape: Shape) => Promise<void>) => void;
-type Rows = DatabaseRows<string, number> & Pick<Database<string, number>, 'page'>;
+type Rows = DatabaseRows<string, number>;
 type Order = Range<string> & { readonly reverse: boolean };
 
 const LETTERS = 'achmpuz';

@@ -3,8 +3,6 @@
 import type { ClusterClient, TypedClient } from '../../src/client/index.js';
 import type {
   Database,
-  DatabaseRows,
-  DatabaseTransaction,
   Db,
   DefinedCollection,
   FoundPage,
@@ -66,13 +64,3 @@ export const inferred = (
   // @ts-expect-error a transaction has no live lists
   db.begin().live,
 ];
-
-/** A fake of release 0.9.0 has none of the new calls, and its `count` knows no filter. */
-export const fakeRows = (
-  rows: Omit<DatabaseRows<string, Ticket>, 'find' | 'live' | 'count' | 'begin'>,
-  transaction: Omit<DatabaseTransaction<string, Ticket>, 'find' | 'modify'>,
-): DatabaseRows<string, Ticket> => ({
-  ...rows,
-  count: (_range?: { readonly columnFamily?: string }) => Promise.resolve(0),
-  begin: () => transaction,
-});

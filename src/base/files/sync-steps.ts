@@ -18,15 +18,10 @@ export interface Syncable {
 
 export type SyncSteps<T = void> = Generator<Syncable, T, void>;
 
-/**
- * Returns the sync of a directory, to be yielded. It always blocks on a user's `Fs` that lacks `syncDirectoryLater`.
- */
+/** Returns the sync of a directory, to be yielded. */
 export function directorySync(fs: Fs, directory: string): Syncable {
   return {
-    async sync(): Promise<void> {
-      if (fs.syncDirectoryLater === undefined) fs.syncDirectory(directory);
-      else await fs.syncDirectoryLater(directory);
-    },
+    sync: () => fs.syncDirectoryLater(directory),
     syncBlocking: () => fs.syncDirectory(directory),
   };
 }

@@ -221,7 +221,7 @@ export class TransactionScan implements AsyncIterable<Row> {
     if (!this.#isClosed) this.#end(false);
   }
 
-  /** Closes the scan because its transaction has ended. Every later read calls `fail`, which throws. @hidden */
+  /** Closes the scan because its transaction has ended. Every later read calls `fail`, which throws. @internal */
   abort(fail: () => void): void {
     this.#mustNotBeAborted = fail;
     this.close();

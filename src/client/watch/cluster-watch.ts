@@ -37,7 +37,7 @@ const DONE = { done: true, value: undefined } as const;
 
 /** A watch on a range of keys. Iterate over it with `for await`; leaving the loop or aborting its signal ends it. */
 export class ClusterWatch implements Watch, Watcher {
-  /** @hidden */
+  /** @internal */
   readonly requests = new Map<PendingCall, (reason: Error) => void>();
   readonly #calls: WatchCalls;
   readonly #family: number;
@@ -194,7 +194,7 @@ export class ClusterWatch implements Watch, Watcher {
     this.#end({ reason: this.#signal?.reason });
   };
 
-  /** @hidden */
+  /** @internal */
   stop(reason: Error | undefined): void {
     this.#end(reason && { reason });
   }

@@ -17,7 +17,7 @@ import type { Key, PutOptions, Value } from '../../requests/types.js';
 import { KIND_DELETE, KIND_PUT, NO_EXPIRY } from '../entry.js';
 import { settledPath } from '../files/settled-path.js';
 import { FAMILY_DEFAULT, KeyBuffer } from '../key.js';
-import type { Compression, FamilyName, OpenOptions } from '../options.js';
+import type { Compression, FamilyName } from '../options.js';
 import { rangeToDelete } from '../requests.js';
 import { BLOCK_BYTES_DEFAULT, FILTER_BITS_PER_KEY_DEFAULT, TABLE_BYTES_LIMIT } from '../sst/format.js';
 import { type BuiltTable, builtTableOf } from './built-table.js';
@@ -36,15 +36,9 @@ export interface TableWriterOptions {
   readonly blockBytes?: number;
   /** Bloom filter bits per key, 0 to 32; 0 writes no filter. Default 10. */
   readonly filterBitsPerKey?: number;
-  /** Block compression. Default `none`. */
-  readonly compression?: Compression;
+  /** Block compression. `auto` means `lz4`, so `db.options.compression` is a valid value. Default `none`. */
+  readonly compression?: Compression | 'auto';
 }
-
-/**
- * The options `O`, whose `compression` may also be `db.options.compression`. In an external table, `auto` means `lz4`.
- */
-export type WithAnyCompression<O> = Omit<O, 'compression'> & Pick<OpenOptions, 'compression'>;
-type GivenOptions = WithAnyCompression<TableWriterOptions>;
 
 /**
  * The options of `TableWriter.put`.
@@ -82,7 +76,7 @@ export class TableWriter {
   #isDone = false;
 
   /** Use `openTableWriter`. @throws NokvError NOKV_INVALID for a bad option, TypeError for an unknown one */
-  constructor(env: Env, directory: string, options: GivenOptions = {}, limit?: FileAccess) {
+  constructor(env: Env, directory: string, options: TableWriterOptions = {}, limit?: FileAccess) {
     checkNames(options, TABLE_OPTION_NAMES);
     this.#env = env;
     this.#outputs = new ExternalOutputs(env, {
@@ -186,7 +180,7 @@ export class TableWriter {
 }
 
 /** The plan that options mean. @throws NokvError NOKV_INVALID naming a bad one */
-export function outputPlanOf(fs: Fs, directory: string, options: GivenOptions): OutputPlan {
+export function outputPlanOf(fs: Fs, directory: string, options: TableWriterOptions): OutputPlan {
   if (typeof directory !== 'string' || directory === '') throw badOption('the directory', 'a path');
   const { name = 'table', compression: given = 'none' } = options;
   const compression = given === 'auto' ? 'lz4' : given;
@@ -206,7 +200,7 @@ export function outputPlanOf(fs: Fs, directory: string, options: GivenOptions): 
 }
 
 function numberIn(
-  options: GivenOptions,
+  options: TableWriterOptions,
   name: 'blockBytes' | 'filterBitsPerKey' | 'tableBytes',
   initial: number,
   min: number,

@@ -18,7 +18,7 @@ export class Snapshot {
   /**
    * In a read-only database, the memtables and tables at the time of the snapshot. The writing process does not keep
    * old versions for this snapshot, so the snapshot pins the files itself. Undefined in a writable database, where
-   * reads use the current state. @hidden
+   * reads use the current state. @internal
    */
   readonly state: ReadState | undefined;
   #registry: SnapshotRegistry | undefined;
@@ -40,7 +40,7 @@ export class Snapshot {
   /**
    * Checks that the snapshot is open and belongs to `registry`. Its sequence number is meaningless in another database.
    * @throws ClosedError; RangeError if it belongs to another database
-   * @hidden
+   * @internal
    */
   mustBeOpenOf(registry: SnapshotRegistry): void {
     if (this.#registry === registry) return;

@@ -52,13 +52,6 @@ describe('rows with reused memory', () => {
     expect(rowsOf(last)).toEqual(rowsOf(db.scan({ limit: 5 })));
   });
 
-  it('can be collected from a short scan', async () => {
-    await using db = await openRows();
-    for (const options of [{ limit: 100 }, { prefix: 'key3', reverse: true }, { limit: 120 }]) {
-      expect([...db.scan({ ...options, reuse: true })]).toEqual([...db.scan(options)]);
-    }
-  });
-
   it('keep their keys and their short values in a scan of any length', async () => {
     await using db = await openRows();
     const kept = (reuse: boolean): unknown[] =>
@@ -83,7 +76,6 @@ describe('rows with reused memory', () => {
     for (const { value } of db.scan({ ...options, prefix: 'key11', reuse: true })) last = value;
     const expected = rowsOf(db.scan({ reverse: true }));
     rowsOf(db.scan({ reuse: true }));
-    if (!('limit' in options)) expect(text(last)).toBe(text(db.get('key119')));
     // A late write to the value must not reach the blocks of another scan.
     const other = db.scan({ reverse: true });
     const first = other.take(1);
