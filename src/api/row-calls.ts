@@ -175,7 +175,8 @@ export interface RowCalls<K, V>
 
   /**
    * Streams the committed changes to a range in order, starting now or after the token `after`. The loop ends when the
-   * database closes. See docs/guides/watch.md.
+   * database closes, and throws NOKV_CLOSED if it has not received the changes from before that call. See
+   * docs/guides/watch.md.
    * @example
    * ```ts
    * const watch = db.watch({ prefix: 'user:' });

@@ -18,7 +18,8 @@ export interface OpenWatch extends Watch {
   visibleEnd(): Place;
   /** True if a change before `place` may not have been delivered yet. The watch must be open. */
   isBehind(place: Place): boolean;
-  end(): void;
+  /** Ends the watch. With an error, the consumer's next call of `next` rejects with it. */
+  end(error?: unknown): void;
 }
 
 export interface WatchStart {

@@ -5,8 +5,12 @@
  * A loop may need any time for a change, and may itself await `settle` or `close`. Both calls therefore wait at most
  * WATCH_BODY_MS for one run of a loop's body, and WATCH_DELIVERY_MS in all. A loop may call `settle` for each change,
  * so `settle` does not wait at all for a body that was already running at its call.
+ *
+ * A watch that still lacks one of those changes when the database closes ends with NOKV_CLOSED, so a loop that ends
+ * without an error has received them all.
  */
 
+import { NokvError } from '../../base/errors.js';
 import { WATCH_BODY_MS, WATCH_DELIVERY_MS } from '../../base/limits.js';
 import { Poller } from '../../base/time/poll.js';
 import type { OpenWatch } from '../member-link.js';
@@ -50,26 +54,32 @@ export class OpenWatches {
    */
   close(closeDatabase: () => Promise<void>): Promise<void> {
     if (this.#closing !== undefined) return this.#closing;
+    const owed = new Map(Array.from(this.#watches, (watch) => [watch, watch.visibleEnd()]));
+    const failIfBehind = (watch: OpenWatch): void => {
+      const end = owed.get(watch);
+      if (end !== undefined && watch.isOpen && watch.isBehind(end)) watch.end(changesDropped());
+    };
+    const finish = (): Promise<void> => {
+      for (const watch of owed.keys()) failIfBehind(watch);
+      return closeDatabase();
+    };
     const isStarting = this.#parts.core.history.starting !== undefined;
     const isBusy = (watch: OpenWatch): boolean =>
       isStarting || (watch.consumer.isLoop && !watch.consumer.isWaiting) || watch.isBehind(watch.visibleEnd());
     const consumed = [...this.#watches].filter(({ consumer }) => consumer.isLoop || consumer.requested > 0);
-    if (!consumed.some(isBusy)) return (this.#closing = closeDatabase());
+    if (!consumed.some(isBusy)) return (this.#closing = finish());
     // A loop that computes without awaiting anything would keep the polls from running.
     const { clock } = this.#parts.env;
     let endMs: number | undefined;
     for (const watch of consumed) {
       watch.consumer.onRequest = () => {
-        if (clock.monotonicMs() > (endMs ??= clock.monotonicMs() + WATCH_DELIVERY_MS)) watch.end();
+        if (clock.monotonicMs() <= (endMs ??= clock.monotonicMs() + WATCH_DELIVERY_MS)) return;
+        failIfBehind(watch);
+        watch.end();
       };
     }
     const deliveries = consumed.map((watch) => new Delivery(watch, true));
-    return (this.#closing = this.#deliver(deliveries).then(() => {
-      // If `closeDatabase` throws, as it does behind a Proxy, the database is still open and a later call must close
-      // it.
-      this.#closing = undefined;
-      return (this.#closing = closeDatabase());
-    }));
+    return (this.#closing = this.#deliver(deliveries).then(finish));
   }
 
   /** Never rejects. */
@@ -90,6 +100,13 @@ export class OpenWatches {
       if (running.length === 0 || poller.isOver) return;
     }
   }
+}
+
+function changesDropped(): NokvError {
+  return new NokvError('NOKV_CLOSED', 'Cannot watch on: the database has closed before the loop received all changes', {
+    hint: 'Open the database again and resume after watch.token, or leave the loop before you call close',
+    details: { call: 'watch', what: 'database' },
+  });
 }
 
 /** The wait of one call of `settle` or `close` for one watch. */

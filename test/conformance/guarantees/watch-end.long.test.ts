@@ -9,6 +9,7 @@ const guarantee = guaranteeUnless('has no workdir');
 const KEYS = keysOf(20);
 /** The time that a call may need beside its wait for a loop. */
 const SLACK_MS = 500;
+const DROPPED = { code: 'NOKV_CLOSED', message: expect.stringContaining('before the loop received all changes') };
 
 /** Starts a loop. `handled` gets each key after `body` has finished with it. */
 function follow(rows: Rows, body: (key: string) => unknown = () => undefined) {
@@ -77,12 +78,15 @@ for (const call of ['settle', 'close'] as const) {
   guarantee(`${call} gives up on a loop that is slow`, async (scene) => {
     const { db, rows, form, advance } = scene;
     const resume = form.holdSyncs();
-    const { handled } = follow(rows, () => advance(WATCH_BODY_MS / 2));
-    await fill(rows, KEYS);
+    const { handled, ended } = follow(rows, () => advance(WATCH_BODY_MS / 2));
+    const failed = expect(ended).rejects.toMatchObject(DROPPED);
+    await fill(rows, keysOf(40));
     void advance(10).then(resume);
     const waitedMs = await durationOf(scene, () => asDb(db)[call]());
     expect(waitedMs).toBeLessThan(WATCH_DELIVERY_MS + SLACK_MS);
     expect(handled.length).toBeGreaterThanOrEqual(9);
+    await db.close();
+    await failed;
   });
 }
 
@@ -104,7 +108,7 @@ guarantee('a loop may itself write, settle and close', async (scene) => {
     if (key === KEYS[9]) await db.close();
   });
   await fill(rows, KEYS);
-  await ended;
+  await expect(ended).rejects.toMatchObject(DROPPED);
   expect(handled).toEqual(KEYS.slice(0, 10));
   expect(Math.max(...settleMs)).toBeLessThan(SLACK_MS);
 });
@@ -118,7 +122,15 @@ guarantee('close refuses writes at once if no loop lacks a change', async (scene
   const closing = db.close();
   await expect(rows.put('b', { n: 1 })).rejects.toMatchObject({ code: 'NOKV_CLOSED' });
   await Promise.all([closing, ended]);
+  await expect(unread.next()).rejects.toMatchObject(DROPPED);
   expect(await unread.next()).toMatchObject({ done: true });
+});
+
+guarantee('close reports no loss to a loop whose range has not changed', async ({ db, plain, other }) => {
+  const { handled, ended } = follow(plain as unknown as Rows);
+  await fill(other.rows, KEYS);
+  await Promise.all([db.close(), ended]);
+  expect(handled).toEqual([]);
 });
 
 guarantee('close lets a loop finish its last change', async ({ db, rows, plain, advance }) => {
@@ -150,10 +162,12 @@ guarantee('close gives up on a loop that blocks the thread', async ({ db, rows, 
   const monotonicMs = clock.monotonicMs.bind(clock);
   let blockedMs = 0;
   const spy = vi.spyOn(clock, 'monotonicMs').mockImplementation(() => monotonicMs() + blockedMs);
-  const { handled } = follow(rows, () => (blockedMs += WATCH_DELIVERY_MS / 4));
+  const { handled, ended } = follow(rows, () => (blockedMs += WATCH_DELIVERY_MS / 4));
+  const failed = expect(ended).rejects.toMatchObject(DROPPED);
   await fill(rows, KEYS);
   void advance(10).then(resume);
   await db.close();
   spy.mockRestore();
   expect(handled.length).toBeLessThan(8);
+  await failed;
 });
