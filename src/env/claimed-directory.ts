@@ -10,6 +10,7 @@ import { mkdirSync, readdirSync, readFileSync, rmdirSync, rmSync, statSync, unli
 import { join } from 'node:path';
 import { type DirectoryLock, SILENT_LOG } from '../base/env.js';
 import { NokvError } from '../base/errors.js';
+import { OWNER_ONLY } from '../base/files/file-access.js';
 import { mustHaveNoMembers } from '../base/files/living-members.js';
 import { BACKUPS_NAME, CURRENT_NAME } from '../base/files/marker-names.js';
 import { lockPatiently } from '../base/files/patient-lock.js';
@@ -36,7 +37,7 @@ export async function claimDirectory(directory: string, isOverwriting: boolean):
 /** Removes everything but the marker from a claimed directory. @throws LockedError if it is open elsewhere */
 export async function emptyDirectory(directory: string): Promise<void> {
   const path = realPathOf(directory);
-  mkdirSync(path, { recursive: true });
+  mkdirSync(path, { recursive: true, mode: OWNER_ONLY.mode });
   const lock = await lockOf(path);
   try {
     removeContent(path);
@@ -80,7 +81,7 @@ export class ClaimedDirectory {
 /** Empties and marks a directory, and returns its lock. */
 async function takeDirectory(directory: string, isOverwriting: boolean): Promise<DirectoryLock> {
   const path = realPathOf(directory);
-  mkdirSync(path, { recursive: true });
+  mkdirSync(path, { recursive: true, mode: OWNER_ONLY.mode });
   // Check before locking too, so that a rejected directory is left untouched.
   const check = isOverwriting ? checkNoRows : checkFree;
   check(path);

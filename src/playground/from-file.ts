@@ -8,6 +8,7 @@
  */
 
 import { NokvError } from '../base/errors.js';
+import { OWNER_ONLY } from '../base/files/file-access.js';
 import { isStrayName } from '../base/files/stray-names.js';
 import { shellWord } from '../base/text/shell-word.js';
 import { readTopology, writeTopology } from '../config/topology-file.js';
@@ -159,7 +160,7 @@ async function create(
     writeOrigin(home, origin);
   }
   for (const { name } of nodes) {
-    fs.makeDirectory(fs.join(home, name));
+    fs.makeDirectory(fs.join(home, name), OWNER_ONLY);
     writeText(fs.join(home, name, 'member'), '');
   }
   fs.rename(draft, completed);

@@ -8,6 +8,7 @@
  */
 
 import { IoError } from '../base/errors.js';
+import { OWNER_ONLY } from '../base/files/file-access.js';
 import { lockOfPid } from '../env/lock/held-by-pid.js';
 import { createNodeEnv } from '../env/node-env.js';
 import { type KnownProcess, pathSeenFrom, processState, signalProcess, startDetached } from '../env/node-processes.js';
@@ -45,7 +46,7 @@ export class NodeProcess {
   /** Runs this program with `args` as the node `name`. The caller must hold the lock of the home folder. */
   static start(home: string, name: string, args: readonly string[]): void {
     const stopFile = fs.join(home, name, 'stop');
-    fs.makeDirectory(fs.join(home, name));
+    fs.makeDirectory(fs.join(home, name), OWNER_ONLY);
     removeText(stopFile);
     const { pid, start } = startDetached(args, fs.join(home, name, 'log'), home, stopFile);
     writeText(fs.join(home, name, 'pid'), `${pid} ${start}\n`);

@@ -19,6 +19,8 @@ import { BACKUPS_NAME } from '../../src/engine/files/file-names.js';
 import { limitOfWorkdir } from '../../src/engine/files/workdir-access.js';
 import { OutputFile } from '../../src/env/output-file.js';
 import { replaceFiles } from '../../src/env/private-files.js';
+import { open } from '../../src/index.js';
+import { createExportFile } from '../../src/transfer/export-file.js';
 import { repairWorkdir } from '../../src/transfer/salvage.js';
 import { realDisk } from '../env/real-disk.js';
 import { temporaryDirectory } from '../env/temp-directory.js';
@@ -50,6 +52,36 @@ async function workdirWith(mode: number) {
   await db.put('card', '4111');
   return { env, db, at };
 }
+
+describe.runIf(hasPosix())('a directory that NoKV creates', () => {
+  it.each([0o700, 0o755, 0o2770])('is private, while an existing workdir keeps the mode %o', async (mode) => {
+    const [env, root] = [realDisk(), temporaryDirectory()];
+    const at = (name: string): string => join(root, name);
+    await (await openDb(realDisk(), at('new'))).close();
+    mkdirSync(at('db'));
+    chmodSync(at('db'), mode);
+    const db = await openDb(env, at('db'));
+    await db.put('card', '4111');
+    await db.backup(at('target'));
+    await (await db.followBackup(at('log'))).checkpoint();
+    await db.close();
+    await restoreWith(realDisk(), at('target'), at('restored'));
+    expect(['new', 'target', 'log', 'restored'].map((name) => modeOf(at(name)))).toEqual([0o700, 0o700, 0o700, 0o700]);
+    expect(modeOf(at('db'))).toBe(mode & 0o777);
+  });
+
+  it('is private as the target of a database in memory, and so is the export of a cluster', async () => {
+    const root = temporaryDirectory();
+    await using db = await open(':memory:');
+    await db.put('card', '4111');
+    await db.backup(join(root, 'target'));
+    expect(modeOf(join(root, 'target'))).toBe(0o700);
+    const file = await createExportFile(join(root, 'rows.jsonl'), undefined);
+    await file.commit();
+    await file.dispose();
+    expect(modeOf(join(root, 'rows.jsonl'))).toBe(0o600);
+  });
+});
 
 describe.runIf(hasPosix())('the copies of a private workdir', () => {
   it.each([false, true])('are private (the directories exist: %s)', async (exist) => {

@@ -9,7 +9,7 @@
 
 import type { Env, FileAccess, FileStat, Fs } from '../../base/env.js';
 import { refineHint } from '../../base/errors.js';
-import { limitOfCopies } from '../../base/files/file-access.js';
+import { limitOfCopies, privateLimit } from '../../base/files/file-access.js';
 import { KEY_NAME } from '../../base/files/marker-names.js';
 import { lockPatiently } from '../../base/files/patient-lock.js';
 import { isStrayName } from '../../base/files/stray-names.js';
@@ -92,6 +92,8 @@ export class DirectoryStore implements ObjectStore {
     const markers = [BACKUPS_NAME, KEY_NAME].map((name) => this.pathOf(name));
     const isMarker = markers.some((marker) => path === `${marker}.tmp`);
     const limit = isMarker ? this.limit && { ...this.limit, mode: 0o777 } : this.limit;
+    // A new target gets a marker or a lock first, so other objects need not pay for this call.
+    if (isMarker) await this.#create(signal);
     await disk.call(signal, 'prepareDraft', path, limit);
     // An earlier process may have created the target, and been killed before it synced the parents.
     if (isMarker) await disk.call(signal, 'syncNames', this.directory);
@@ -166,7 +168,8 @@ export class DirectoryStore implements ObjectStore {
     const { clock, log, random } = this.#env;
     // Several stores may share the thread that holds the locks.
     const [path, id] = [this.pathOf(folder), newIdentity(random)];
-    await disk.call(signal, 'makeDirectory', path, folder === '' ? limit : undefined);
+    await this.#create(signal);
+    if (folder !== '') await disk.call(signal, 'makeDirectory', path, undefined);
     const release = (): Promise<void> => disk.cleanUp('unlock', id);
     try {
       await lockPatiently(() => disk.call(signal, 'lock', path, id), clock, log);
@@ -186,6 +189,11 @@ export class DirectoryStore implements ObjectStore {
 
   close(): void {
     this.disk.close();
+  }
+
+  /** Creates the directory if it does not exist, for its owner alone. */
+  #create(signal: AbortSignal | undefined): Promise<void> {
+    return this.disk.call(signal, 'makeDirectory', this.directory, privateLimit(this.limit));
   }
 
   /**

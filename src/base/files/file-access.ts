@@ -11,8 +11,16 @@ import { IoError } from '../errors.js';
 
 export const SET_GROUP_ID = 0o2000;
 
-/** The limit of a temporary copy, which only this process reads. */
+/**
+ * The limit of a new workdir or backup target, of a copy whose source has no permissions, and of a temporary copy. A
+ * user who wants to share a workdir or target creates its directory first.
+ */
 export const OWNER_ONLY: FileAccess = { mode: 0o700, uid: -1, gid: -1 };
+
+/** Like OWNER_ONLY, but root gives the new directory to the owner of `limit`, as it does with other copies. */
+export function privateLimit(limit: FileAccess | undefined): FileAccess {
+  return { ...(limit ?? OWNER_ONLY), mode: OWNER_ONLY.mode };
+}
 
 /**
  * Returns the limit for copies of a file, or undefined if all users may read the file, or the file system has no

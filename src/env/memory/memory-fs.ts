@@ -8,7 +8,16 @@
  */
 
 import { posix } from 'node:path';
-import type { Clock, DirectoryLock, DirectoryThreads, FileStat, Fs, FsFile, OpenMode } from '../../base/env.js';
+import type {
+  Clock,
+  DirectoryLock,
+  DirectoryThreads,
+  FileAccess,
+  FileStat,
+  Fs,
+  FsFile,
+  OpenMode,
+} from '../../base/env.js';
 import { IoError } from '../../base/errors.js';
 import { directorySync } from '../../base/files/sync-steps.js';
 import { sortNames } from '../names.js';
@@ -33,8 +42,8 @@ export class MemoryFs implements Fs {
     this.#clock = clock;
   }
 
-  open(path: string, mode: OpenMode): FsFile {
-    if (!this.#isInMemory(path)) return this.#disk.open(path, mode);
+  open(path: string, mode: OpenMode, limit?: FileAccess): FsFile {
+    if (!this.#isInMemory(path)) return this.#disk.open(path, mode, limit);
     if (mode === 'create') {
       this.#add('open', path, { pages: [], size: 0, modifiedMs: this.#clock.nowMs() });
     }
@@ -69,8 +78,8 @@ export class MemoryFs implements Fs {
     return sortNames(paths.map((path) => posix.basename(path)));
   }
 
-  makeDirectory(directory: string): void {
-    if (!this.#isInMemory(directory)) return this.#disk.makeDirectory(directory);
+  makeDirectory(directory: string, limit?: FileAccess): void {
+    if (!this.#isInMemory(directory)) return this.#disk.makeDirectory(directory, limit);
     if (this.#entries.get(directory) === 'directory') return;
     if (directory !== this.#root) this.makeDirectory(posix.dirname(directory));
     this.#add('mkdir', directory, 'directory');
