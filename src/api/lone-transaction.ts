@@ -117,6 +117,10 @@ export class LoneTransaction implements StandIn {
     return this.#real?.isOpen ?? this.#outcome === undefined;
   }
 
+  get snapshot(): Pick<Transaction['snapshot'], 'seq'> {
+    return this.#real?.snapshot ?? { seq: this.#lastSeq };
+  }
+
   get commitSeq(): number {
     return this.#real?.commitSeq ?? this.#commitSeq;
   }

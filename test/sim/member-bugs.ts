@@ -24,7 +24,7 @@ export const MEMBER_BUGS: readonly KnownBug[] = [
   ]),
   bug('the owner welcomes a member before its earlier writes are visible', [
     'owner/member-server.ts',
-    'await queue.untilVisible().catch(() => undefined);',
+    'await queue.untilPlacedSynced().catch(() => undefined);',
     '',
   ]),
   bug('the owner acknowledges a write before it has published the head', [

@@ -71,7 +71,8 @@ export class PinnedState {
 
   /** `onEnd` is called if the database closes while the state is pinned. */
   constructor(parts: DbParts, state: ReadState, onEnd: () => void) {
-    this.seq = parts.visibleSeq();
+    // A write that waits for its sync has not been acknowledged, and the workdir may yet lose it.
+    this.seq = parts.syncedSeq();
     this.createdMs = parts.env.clock.nowMs();
     // The tables of an ingest can be in the tree before they are visible, and in a member's tree even before they are
     // durable.

@@ -211,8 +211,7 @@ export class Ticket {
   }
 
   /**
-   * Called when the function has ended. The turn then lasts until `leave`, because a commit ends by itself, even on a
-   * slow disk.
+   * Called when the function has ended. The turn then lasts until `leave`, because a commit makes progress by itself.
    */
   stopLease(): void {
     this.#leaseMs ||= leaseMsFor(this.#lines.clock.monotonicMs() - this.#startedMs);

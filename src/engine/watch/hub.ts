@@ -1,6 +1,7 @@
 /**
- * Notifies watchers of writes as they become visible. A database has one hub, which is hooked into the write queue only
- * while there are watchers.
+ * Notifies watchers of writes once they are as durable as they have asked to be. In this folder, "visible" means visible
+ * to watchers, which ends at the queue's `syncedSeq`. No change and no token therefore names a `disk` write that a power
+ * loss can take. A database has one hub, which is hooked into the write queue only while there are watchers.
  *
  * The writer looks up each key once in an index of the watched ranges, and gives each matching watcher the entry's
  * position in the log. No data is copied.
@@ -125,8 +126,8 @@ export class WatchHub implements Audience {
       if (!core.tree.hasSyncedNames) core.history.startAfter(namesOf(core.tree));
       this.#visible = visibleEnd(this.#parts, this.#reader);
       this.#queue = queue;
-      queue.onVisible = (group) => {
-        this.#onVisible(group);
+      queue.onSynced = (group) => {
+        this.#onSynced(group);
       };
     }
     this.#listeners.add(listener);
@@ -141,7 +142,7 @@ export class WatchHub implements Audience {
     if (listener.isTransient !== true) this.#parts.core.history.watchEnded();
     if (this.#listeners.size > 0) return;
     this.#visible = undefined;
-    if (this.#queue !== undefined) this.#queue.onVisible = undefined;
+    if (this.#queue !== undefined) this.#queue.onSynced = undefined;
   }
 
   get neededLog(): number {
@@ -187,10 +188,10 @@ export class WatchHub implements Audience {
   }
 
   /**
-   * Announces a group that has become visible. This runs on the write path, so an error ends the watches instead of
+   * Announces a group that has been synced. This runs on the write path, so an error ends the watches instead of
    * failing the write.
    */
-  #onVisible(group: WriteGroup): void {
+  #onSynced(group: WriteGroup): void {
     if (group.entries === 0) return;
     const { view, logNumber: log } = group.memtable;
     const start = group.recordStart;
@@ -277,24 +278,24 @@ export function visibleEnd(parts: DbParts, reader: LogReader): Place {
   const state = parts.state();
   const memtables = state === undefined ? [] : [...state.sealed].reverse().concat(state.active);
   const logged = memtables.filter(({ logNumber }) => logNumber > 0);
-  const unseen = logged.find(({ pendingEntries }) => pendingEntries > 0);
+  const unseen = logged.find(({ unsyncedEntries }) => unsyncedEntries > 0);
   const last = unseen ?? logged.at(-1);
   assert(last !== undefined, 'watch: there is a log');
   if (unseen === undefined && last.wal !== undefined) {
     const { fileNumber: log, bytes, chain } = last.wal.position;
     return { log, bytes, chain, skip: 0 };
   }
-  return seenPart(last, parts.visibleSeq(), reader);
+  return seenPart(last, parts.syncedSeq(), reader);
 }
 
-/** Returns the position of a memtable's first record that is not visible yet. */
-function seenPart(memtable: LoggedMemtable, visibleSeq: number, reader: LogReader): Place {
+/** Returns the position of a memtable's first record that waits for a sync. */
+function seenPart(memtable: LoggedMemtable, syncedSeq: number, reader: LogReader): Place {
   const { view, logNumber } = memtable;
   const end = memtable.wal?.bytes ?? memtable.cursor;
   let place = reader.start(logNumber);
   while (place.bytes < end) {
     const first = place.bytes + RECORD_HEADER_BYTES + BATCH_COUNT_BYTES;
-    if (entrySeq(view, first) > visibleSeq) break;
+    if (entrySeq(view, first) > syncedSeq) break;
     place = behind(reader.recordAt(place));
   }
   return place;

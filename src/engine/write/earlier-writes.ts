@@ -1,5 +1,5 @@
 /**
- * Lets a read wait for the writes of one key that are in the write queue, without waiting for the syncs of other keys.
+ * Lets a read wait for the writes of one key that are in the write queue, without waiting for any sync.
  */
 
 import type { Key } from '../../requests/types.js';
@@ -13,12 +13,10 @@ import type { WriteQueue } from './write-queue.js';
  */
 export function untilVisible(queue: WriteQueue, key: Key, buffer: KeyBuffer): Promise<unknown> | undefined {
   const untilSettled = (): Promise<unknown> | undefined => {
-    const groups = queue.pending.groups();
-    if (groups.length === 0) return undefined;
+    const open = queue.pending.open();
+    if (open === undefined) return undefined;
     buffer.encode(FAMILY_DEFAULT, key);
-    // Groups become visible in their order, but a group can fail while an earlier one still waits for its sync.
-    const outcome = findPending(groups, buffer)?.group.outcome();
-    return outcome?.then((isVisible) => isVisible || untilSettled());
+    return findPending(open, buffer) && open.untilVisible();
   };
   // The keys of the stalled writes are not known, but a commit would have to wait behind all of them anyway.
   return queue.untilPassed()?.then(untilSettled) ?? untilSettled();

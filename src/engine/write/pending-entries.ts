@@ -1,5 +1,5 @@
 /**
- * Finds the newest entry of a key among the write groups that are not visible yet (write-queue.ts). Their entries lie
+ * Finds the newest entry of a key in the open write group, which is not visible yet (write-queue.ts). Its entries lie
  * in a memtable's arena, but are not in its index. A group is indexed on its first lookup, so writes pay nothing while
  * no update or condition needs one.
  */
@@ -22,7 +22,6 @@ import { keyText } from '../txn/write-set.js';
 import type { WriteGroup } from './write-group.js';
 
 export interface PendingEntry {
-  readonly group: WriteGroup;
   /** KIND_RANGE_DELETE stands for a range delete that covers the key. */
   readonly kind: number;
   readonly version: number;
@@ -99,30 +98,23 @@ function indexOf(group: WriteGroup): GroupIndex {
   return index;
 }
 
-/** Returns the user keys in a range that the groups put or delete. */
-export function pendingKeys(groups: readonly WriteGroup[], { lower, upper }: EncodedRange): Uint8Array[] {
+/** Returns the user keys in a range that the group puts or deletes. */
+export function pendingKeys(group: WriteGroup | undefined, { lower, upper }: EncodedRange): Uint8Array[] {
   const [from, to] = [keyText(lower, 0, lower.length), keyText(upper, 0, upper.length)];
-  const texts = new Set(groups.flatMap((group) => [...indexOf(group).texts()]));
+  const texts = group === undefined ? [] : indexOf(group).texts();
   return [...texts].filter((text) => text >= from && text < to).map((text) => userKeyOf(Buffer.from(text, 'latin1')));
 }
 
-/** `groups` are in the order in which they were opened. No batch may be in the middle of being encoded. */
-export function findPending(groups: readonly WriteGroup[], key: KeyBuffer): PendingEntry | undefined {
-  if (groups.length === 0) return undefined;
-  const text = keyText(key.bytes, 0, key.length);
-  let [newest, newestAt, version]: [WriteGroup | undefined, number, number] = [undefined, 0, 0];
-  for (const group of groups) {
-    const at = indexOf(group).find(key, text);
-    if (at === 0 || entryVersion(group.memtable.view, at) < version) continue;
-    [newest, newestAt, version] = [group, at, entryVersion(group.memtable.view, at)];
-  }
-  if (newest === undefined) return undefined;
-  const { data, view } = newest.memtable;
+/** No batch may be in the middle of being encoded. */
+export function findPending(group: WriteGroup | undefined, key: KeyBuffer): PendingEntry | undefined {
+  if (group === undefined) return undefined;
+  const newestAt = indexOf(group).find(key, keyText(key.bytes, 0, key.length));
+  if (newestAt === 0) return undefined;
+  const { data, view } = group.memtable;
   const start = entryValueStart(view, newestAt);
   return {
-    group: newest,
     kind: entryKind(view, newestAt),
-    version,
+    version: entryVersion(view, newestAt),
     expiresAt: entryExpiresAt(view, newestAt),
     value: data.subarray(start, start + entryValueLength(view, newestAt)),
   };

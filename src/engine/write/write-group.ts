@@ -1,7 +1,7 @@
 /**
  * One group of a group commit (write-queue.ts). Its entries lie contiguously in one memtable's arena, after space
  * reserved for the WAL record header, and all its writers share one promise. The first write creates the group, which
- * is then written, synced and made visible as a unit.
+ * is then written, made visible and synced as a unit.
  */
 
 import { RECORD_HEADER_BYTES } from '../../log/record-log.js';
@@ -23,6 +23,19 @@ export interface WriteTracker {
   noteRange(lower: Uint8Array, upper: Uint8Array, seq: number): void;
 }
 
+/**
+ * A step of a group that others than its writers wait for. They must add no handler to the group's promise, so that the
+ * failure of a write that the program has not awaited remains an unhandled rejection.
+ */
+class Step {
+  end!: () => void;
+  readonly ended: Promise<void>;
+
+  constructor() {
+    this.ended = new Promise((resolve) => (this.end = resolve));
+  }
+}
+
 /** Entries that are written and acknowledged together. */
 export class WriteGroup {
   readonly memtable: LoggedMemtable;
@@ -32,11 +45,15 @@ export class WriteGroup {
   readonly separatedBefore: number;
   entries = 0;
   lastSeq = 0;
+  /** The size of the record. It is set when the group becomes visible. */
+  bytes = 0;
+  /** True from the first write with durability `disk` until a sync has covered the record. */
   needsSync = false;
   readonly promise: Promise<void>;
   resolve!: () => void;
-  reject!: (error: unknown) => void;
-  #outcome: Promise<boolean> | undefined = undefined;
+  #reject!: (error: unknown) => void;
+  #visible: Step | undefined = undefined;
+  #synced: Step | undefined = undefined;
 
   constructor(memtable: LoggedMemtable, valueLogMark: number) {
     this.memtable = memtable;
@@ -45,26 +62,32 @@ export class WriteGroup {
     this.separatedBefore = memtable.separatedBytes;
     this.promise = new Promise<void>((resolve, reject) => {
       this.resolve = resolve;
-      this.reject = reject;
+      this.#reject = reject;
     });
   }
 
-  /**
-   * Resolves to true when this unsettled group succeeds, and to false when it fails. It adds no handler to `promise`,
-   * so the failure of a write that the program has not awaited remains an unhandled rejection.
-   */
-  outcome(): Promise<boolean> {
-    return (this.#outcome ??= new Promise((report) => {
-      const { resolve, reject } = this;
-      this.resolve = () => {
-        resolve();
-        report(true);
-      };
-      this.reject = (error) => {
-        reject(error);
-        report(false);
-      };
-    }));
+  reject(error: unknown): void {
+    this.#reject(error);
+    this.#visible?.end();
+    this.#synced?.end();
+  }
+
+  /** Resolves when this open group is visible or has failed. */
+  untilVisible(): Promise<void> {
+    return (this.#visible ??= new Step()).ended;
+  }
+
+  /** Resolves when this unsynced group is synced or has failed. */
+  untilSynced(): Promise<void> {
+    return (this.#synced ??= new Step()).ended;
+  }
+
+  markVisible(): void {
+    this.#visible?.end();
+  }
+
+  markSynced(): void {
+    this.#synced?.end();
   }
 
   /** Arena offset of its first entry; the others follow one another. */

@@ -92,13 +92,13 @@ export class QueueRows implements RowAccess {
     const parts = this.#parts;
     // A group that has been written can only fail with the whole queue.
     this.#pending.writeOpen();
-    const groups = this.#pending.groups();
+    const open = this.#pending.open();
     const at = { state: parts.state() as ReadState, seq: this.#seqMax, nowMs: this.#nowMs };
     visitRows(parts, at, range, (key, value) => {
       parts.key.encode(FAMILY_DEFAULT, key);
-      if (findPending(groups, parts.key) === undefined) visit(key, value);
+      if (findPending(open, parts.key) === undefined) visit(key, value);
     });
-    for (const key of pendingKeys(groups, rangeToClear(range))) {
+    for (const key of pendingKeys(open, rangeToClear(range))) {
       const row = this.#read(key, false);
       if (row !== undefined) visit(key, row.value);
     }

@@ -25,7 +25,6 @@ const RETRIES = 100;
 const LEASE_MARGIN_MS = 500;
 
 const NOTHING_PENDING: PendingGroups<never> = {
-  groups: () => [],
   open: () => undefined,
   writeOpen: () => undefined,
   readOpenValue: () => unreachable('member: no group is open'),

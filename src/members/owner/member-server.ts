@@ -171,7 +171,7 @@ export class MemberServer {
     const { queue, publisher } = this.#writes;
     const { channel } = joined.member;
     // The writes of the member's earlier connection must be visible, or their receipts would be missed.
-    await queue.untilVisible().catch(() => undefined);
+    await queue.untilPlacedSynced().catch(() => undefined);
     parts.tree.checkManifest();
     if (sinceMs >= this.#startedMs) this.#retireIfFailed();
     if (channel.isClosed || this.retired.aborted) return;

@@ -51,7 +51,7 @@ export async function runOwner(
     serve,
     () => listener?.close(),
     // Responses that are due save their members the wait for the next owner.
-    () => queue.untilVisible().catch(() => undefined),
+    () => queue.untilPlacedSynced().catch(() => undefined),
     () => env.clock.nextTurn(),
     () => server?.close(),
     () => db.close(),
