@@ -9,7 +9,7 @@ export interface Release {
 }
 
 export const RELEASES: readonly [Release, ...Release[]];
-export function releaseOf(name: string, choices?: readonly Release[]): Release;
+export function releaseOf(name: string): Release;
 export function isAtLeast(release: Release, version: string): boolean;
 export function isInClone(commit: string): boolean;
 export function extractSources(commit: string, folder: string): void;

@@ -45,11 +45,11 @@ export const RELEASES = [
   { version: '0.1', commit: '1a77a8e', reports: '0.0.0', clusterVersion: 0 },
 ];
 
-/** Returns the release with this version or commit. Throws a RangeError if `choices` has none. */
-export function releaseOf(name, choices = RELEASES) {
-  const release = choices.find(({ version, commit }) => name === version || name === commit);
+/** Returns the release with this version or commit. Throws a RangeError if there is none. */
+export function releaseOf(name) {
+  const release = RELEASES.find(({ version, commit }) => name === version || name === commit);
   if (release !== undefined) return release;
-  const versions = choices.map(({ version }) => version).join(', ');
+  const versions = RELEASES.map(({ version }) => version).join(', ');
   throw new RangeError(`the release must be one of ${versions}, not ${name}`);
 }
 

@@ -12,11 +12,6 @@ export interface Client {
   readonly db: Db;
   /** True if its timeout is so short that it may complete nothing on a busy machine. */
   readonly isHasty: boolean;
-  /**
-   * True if a known bug of an earlier release explains this error of a watch. The watcher then resumes, and must still
-   * miss nothing.
-   */
-  readonly excusesWatchError?: (error: unknown) => boolean;
 }
 
 /** How an operation ended. `none` means that it has had no effect and never will. */

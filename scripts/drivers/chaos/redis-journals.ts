@@ -7,7 +7,7 @@
 import type { Redis } from 'ioredis';
 import { Ledger } from './ledger.js';
 import type { Load, Outcome } from './load.js';
-import { type MayPipeline, outcomeOf, RedisConnection } from './redis.js';
+import { outcomeOf, RedisConnection } from './redis.js';
 import { checkEqual, padded, range } from './run.js';
 
 /** With entries of this length, a collection outgrows the row of its key after about 20 writes. */
@@ -100,10 +100,10 @@ class Journal {
  * Starts one worker for each gateway. The returned function checks the journals through every gateway, once the load
  * has stopped.
  */
-export function startJournals(load: Load, ports: readonly number[], mayPipeline?: MayPipeline): () => Promise<void> {
+export function startJournals(load: Load, ports: readonly number[]): () => Promise<void> {
   const journals = Object.entries(TYPES).map(([name, type]) => new Journal(name, type));
   const connections = ports.map((port, i) => {
-    const connection = new RedisConnection(load.run, port, mayPipeline);
+    const connection = new RedisConnection(load.run, port);
     const client = { name: `gateway ${i + 1}`, isHasty: false };
     load.expect('Redis journals', client);
     load.spawn(async () => {

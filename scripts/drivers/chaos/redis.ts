@@ -14,19 +14,15 @@ export const REDIS_CUT = 'redis/m';
 const WORKERS = 6;
 const GATEWAY = { name: 'gateway', isHasty: false };
 
-/**
- * Returns whether the gateway that now listens on a port may be sent a command before it has answered the previous one.
- */
-export type MayPipeline = (port: number) => boolean;
-
 /** A connection that never sends a command twice. */
 export class RedisConnection {
   readonly #run: Run;
   readonly #port: number;
-  readonly #mayPipeline: MayPipeline;
+  readonly #mayPipeline: boolean;
   #redis: Redis | undefined;
 
-  constructor(run: Run, port: number, mayPipeline: MayPipeline = () => true) {
+  /** `mayPipeline` says whether the gateway may get a command before it has answered the previous one. */
+  constructor(run: Run, port: number, mayPipeline = true) {
     this.#run = run;
     this.#port = port;
     this.#mayPipeline = mayPipeline;
@@ -74,7 +70,7 @@ export class RedisConnection {
   async forAll<T, R>(items: readonly T[], work: (item: T, connection: RedisConnection) => Promise<R>): Promise<R[]> {
     // The connection is opened first, so that the items do not race to open it.
     await this.open();
-    if (this.#mayPipeline(this.#port)) return Promise.all(items.map((item) => work(item, this)));
+    if (this.#mayPipeline) return Promise.all(items.map((item) => work(item, this)));
     return Promise.all(
       items.map((item) => {
         const own = new RedisConnection(this.#run, this.#port);

@@ -47,25 +47,18 @@ class Watcher {
   async #watch(after: string | undefined, signal: AbortSignal): Promise<string> {
     const options = { prefix: COUNTER_PREFIX, signal, ...(after === undefined ? {} : { after }) };
     let taken = 0;
-    const watch = this.#client.db.watch(options);
-    try {
-      for await (const change of watch) {
-        check(change.type === 'put', () => `${this.name} got a change of type ${change.type}`);
-        const calls = this.calls.get(change.key) ?? [];
-        const [count, id] = change.value.split(' ').map(Number);
-        check(
-          count === calls.length + 1,
-          () => `${this.name} got count ${count} of ${change.key} after count ${calls.length}`,
-        );
-        calls.push(id!);
-        this.calls.set(change.key, calls);
-        this.#load.count('watched changes', this.#client, 'acknowledged');
-        if (++taken >= this.#changesMax) return change.token;
-      }
-    } catch (error) {
-      if (this.#client.excusesWatchError?.(error) !== true || watch.token === undefined) throw error;
-      this.#load.run.progress(`the ${this.name} resumes after ${String(error)}`);
-      return watch.token;
+    for await (const change of this.#client.db.watch(options)) {
+      check(change.type === 'put', () => `${this.name} got a change of type ${change.type}`);
+      const calls = this.calls.get(change.key) ?? [];
+      const [count, id] = change.value.split(' ').map(Number);
+      check(
+        count === calls.length + 1,
+        () => `${this.name} got count ${count} of ${change.key} after count ${calls.length}`,
+      );
+      calls.push(id!);
+      this.calls.set(change.key, calls);
+      this.#load.count('watched changes', this.#client, 'acknowledged');
+      if (++taken >= this.#changesMax) return change.token;
     }
     throw new Violation(`${this.name} ended without an error`);
   }

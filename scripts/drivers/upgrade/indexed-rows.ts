@@ -47,7 +47,7 @@ export class IndexedRows {
   readonly #hasAliasIndex: boolean;
   #stages: number;
 
-  private constructor(name: string, hasAliasIndex: boolean, stages: number) {
+  constructor(name: string, hasAliasIndex = true, stages = 0) {
     this.#name = name;
     this.#hasAliasIndex = hasAliasIndex;
     this.#stages = stages;

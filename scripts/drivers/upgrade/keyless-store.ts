@@ -7,7 +7,7 @@ import { operate } from './operator.js';
 
 const KEY_FLAG = '--encryption-key-file';
 
-/** Replaces the disk of the last store. Call it after the cluster version has been raised. */
+/** Replaces the disk of the last store. */
 export async function checkKeylessStoreIsRefused(bed: Testbed): Promise<void> {
   const { cluster, run } = bed;
   await run.until(

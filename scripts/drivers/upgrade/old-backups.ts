@@ -7,7 +7,6 @@ import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import type * as Library from '../../../src/index.js';
 import { THIS_BUILD } from '../../lib/cluster-plan.js';
-import type { Release } from '../../lib/releases.mjs';
 import { dataOf, nokv, type Output, startNokvOf } from '../chaos/commands.js';
 import type { Db } from '../chaos/load.js';
 import { check, checkEqual, padded, range } from '../chaos/run.js';
@@ -32,23 +31,19 @@ const rowsOf = (stage: number): Row[] =>
   }));
 
 /** The plain rows come last, so a restore that has them must have the whole stage. */
-async function writeStage(
-  db: Library.Database<string, string>,
-  stage: number,
-  indexed: IndexedRows | undefined,
-): Promise<void> {
-  await indexed?.write(db, stage);
+async function writeStage(db: Library.Database<string, string>, stage: number, indexed: IndexedRows): Promise<void> {
+  await indexed.write(db, stage);
   await db.batch(rowsOf(stage).map((row) => ({ type: 'put', ...row })));
 }
 
 /** Returns false if the workdir lacks the last of the first `stages` stages. Otherwise it must hold exactly those. */
-async function hasStages(workdir: string, stages: number, indexed: IndexedRows | undefined): Promise<boolean> {
+async function hasStages(workdir: string, stages: number, indexed: IndexedRows): Promise<boolean> {
   await using db = await embeddedOf(THIS_BUILD).open(workdir, TEXT);
   const rows = Array.from(db.scan({ prefix: PREFIX }), ({ key, value }) => ({ key, value }));
   const expected = range(stages).flatMap(rowsOf);
   if (rows.at(-1)?.key !== expected.at(-1)?.key) return false;
   checkEqual(rows, expected, `the rows of ${workdir}`);
-  await indexed?.verify(db);
+  await indexed.verify(db);
   return true;
 }
 
@@ -64,10 +59,10 @@ export async function restore(build: string, target: string): Promise<[Output<un
  * The old release, this build and the old release again open one workdir and follow it into one target. Each restores
  * the other's log.
  */
-export async function checkEmbedded({ run }: Testbed, oldBuild: string, release: Release): Promise<void> {
+export async function checkEmbedded({ run }: Testbed, oldBuild: string): Promise<void> {
   const home = mkdtempSync(join(run.home, 'embedded-'));
   const [workdir, target] = [join(home, 'db'), join(home, 'target')];
-  const indexed = IndexedRows.of(release, 'backed-up');
+  const indexed = new IndexedRows('backed-up');
   let stages = 0;
   for (const build of [oldBuild, THIS_BUILD, oldBuild]) {
     const db = await embeddedOf(build).open(workdir, TEXT);
@@ -95,11 +90,10 @@ export async function checkEmbedded({ run }: Testbed, oldBuild: string, release:
 export class ClusterTarget {
   readonly #bed: Testbed;
   readonly #target: string;
-  readonly #indexed: IndexedRows | undefined;
+  readonly #indexed = new IndexedRows('backed-up');
   #stages = 0;
 
-  constructor(bed: Testbed, release: Release) {
-    this.#indexed = IndexedRows.of(release, 'backed-up');
+  constructor(bed: Testbed) {
     this.#bed = bed;
     this.#target = join(mkdtempSync(join(bed.run.home, 'backups-')), 'target');
   }

@@ -64,17 +64,6 @@ export class OldData {
     );
   }
 
-  /** `verifyRedis` then shows that the refused command has changed nothing. */
-  async checkCollectionsAreReadOnly(): Promise<void> {
-    const reply = await this.#redis.retry((redis) =>
-      redis.hset('old:hash:small', 'a', 'changed').catch((error: unknown) => {
-        if (/^ERR /.test((error as Error).message)) return 'refused';
-        throw error;
-      }),
-    );
-    checkEqual(reply, 'refused', 'HSET through the old gateway');
-  }
-
   async verifyRedis(): Promise<void> {
     // The leader converts wall time to cluster time, so the stored expiry may differ a little from the requested one.
     const expiresAt = await this.#redis.retry((redis) => redis.pexpiretime('old/lasting'));

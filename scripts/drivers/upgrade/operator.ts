@@ -7,7 +7,6 @@ import type { Testbed } from '../chaos/testbed.js';
 
 interface Info {
   readonly version?: number;
-  readonly identity?: string | null;
   readonly rule?: string;
 }
 

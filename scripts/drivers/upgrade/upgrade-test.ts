@@ -1,33 +1,31 @@
 /**
- * The cross-version test: a cluster of the old release is upgraded to this build, first all at once and then node by
- * node under load.
+ * The cross-version test: a cluster of the previous release is upgraded to this build, first all at once and then node
+ * by node under load.
  */
 
 import { cpSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { CLUSTER_VERSION_MAX } from '../../../src/rpc/messages/cluster-record.js';
 import { type Node, THIS_BUILD } from '../../lib/cluster-plan.js';
-import { isAtLeast, type Release as ListedRelease } from '../../lib/releases.mjs';
+import { RELEASES } from '../../lib/releases.mjs';
 import { type Db, Load } from '../chaos/load.js';
 import { startJournals } from '../chaos/redis-journals.js';
-import { type MayPipeline, RedisConnection } from '../chaos/redis.js';
-import { check, checkEqual, codeOf, type Run } from '../chaos/run.js';
-import type { ScanRead } from '../chaos/scans.js';
+import { RedisConnection } from '../chaos/redis.js';
+import { check, checkEqual, type Run } from '../chaos/run.js';
 import { Testbed } from '../chaos/testbed.js';
 import { CLUSTER, CUTS, startWorkloads } from '../chaos/workloads.js';
 import { abandonLocks, checkLocksResolve, LOCK_CUTS } from './abandoned-locks.js';
 import { checkSharedHistory } from './change-history.js';
-import { filesOfNewerFormat } from './disk-formats.js';
 import { IndexedRows } from './indexed-rows.js';
-import { defaultIsolation } from './isolation.js';
 import { checkKeylessStoreIsRefused } from './keyless-store.js';
 import { checkEmbedded, ClusterTarget } from './old-backups.js';
 import { DATA_CUT, OldData } from './old-data.js';
 import { checkRaisingIsRefused, operate } from './operator.js';
 import { RedisData } from './redis-data.js';
-import { checkMixedMembers, checkSharedWorkdir } from './shared-workdir.js';
+import { checkMixedMembers } from './shared-workdir.js';
 
 const TIMEOUT_MS = 30_000;
+const HAS_NEWER_VERSION = RELEASES[0].clusterVersion < CLUSTER_VERSION_MAX;
 /** This row compresses well, and its value goes to the value log. */
 const LARGE = { key: 'new/large', value: 'compressible '.repeat(1000) };
 type Release = 'old' | 'new';
@@ -42,7 +40,6 @@ interface Settings {
   readonly isEncrypted: boolean;
   /** A built checkout of the old release. */
   readonly oldBuild: string;
-  readonly oldRelease: ListedRelease;
 }
 
 export function test(run: Run, settings: Settings): Promise<void> {
@@ -61,7 +58,7 @@ class UpgradeTest {
   readonly #builds: Readonly<Record<Release, string>>;
   readonly #bed: Testbed;
   readonly #data: OldData;
-  readonly #indexed: IndexedRows | undefined;
+  readonly #indexed = new IndexedRows('old');
   #load: Load | undefined;
   /**
    * Connections to the two gateways. The second gateway is upgraded first of all processes, and the first one after
@@ -70,78 +67,33 @@ class UpgradeTest {
   readonly #gateways: readonly [RedisConnection, RedisConnection];
   /** The Redis data that is changed during the upgrade, from each stage so far. */
   readonly #redisData: RedisData[] = [];
-  /**
-   * A gateway of cluster version 1 can stop answering a connection for good if it waits 500 ms for PD in the middle of
-   * a pipeline. A command that turns out to need a second region is then queued behind the later commands of its
-   * connection, which wait for its reply.
-   */
-  readonly #mayPipeline: MayPipeline = (port) =>
-    !this.#isFromVersion1 ||
-    this.#bed.cluster.gateways.some((node) => node.port === port && node.build === this.#builds.new);
-  /** True from the SIGTERM of an old store until the clients have made progress with its replacement. */
-  #isOldStoreLeaving = false;
-  /**
-   * A store of 0.4 that shuts down while it scans for changes does not mark its refusal as retryable, which ends the
-   * watch of a 0.4 client. This build takes no part in that failure. The same error at any other time, or at a new
-   * client, still fails the test.
-   */
-  readonly #isShutdownBug = (error: unknown): boolean =>
-    this.#settings.oldRelease.version === '0.4' &&
-    this.#isOldStoreLeaving &&
-    codeOf(error) === 'NOKV_CLOSED' &&
-    String(error).includes('Cannot export: the database is closed');
 
   constructor(bed: Testbed, settings: Settings) {
     this.#bed = bed;
     this.#settings = settings;
     this.#builds = { old: settings.oldBuild, new: THIS_BUILD };
-    const [first, second] = bed.cluster.gateways.map(
-      ({ port }) => new RedisConnection(bed.run, port, this.#mayPipeline),
-    );
+    const [first, second] = bed.cluster.gateways.map(({ port }) => new RedisConnection(bed.run, port));
     this.#gateways = [first!, second!];
     this.#data = new OldData(bed.run, first!);
-    this.#indexed = IndexedRows.of(settings.oldRelease, 'old');
-  }
-
-  /** Version 2 changed the format of workdirs, the default isolation and the layout of Redis collections. */
-  get #isFromVersion1(): boolean {
-    return this.#settings.oldRelease.clusterVersion === 1;
-  }
-
-  get #hasNewerVersion(): boolean {
-    return this.#settings.oldRelease.clusterVersion < CLUSTER_VERSION_MAX;
   }
 
   async run(): Promise<void> {
-    const { cluster } = this.#bed;
-    const { oldRelease } = this.#settings;
-    const target = isAtLeast(oldRelease, '0.6.0') ? new ClusterTarget(this.#bed, oldRelease) : undefined;
-    if (target !== undefined) {
-      await this.#step('an embedded workdir and its change log are upgraded', () =>
-        checkEmbedded(this.#bed, this.#builds.old, oldRelease),
-      );
-      await this.#step('the backups of an old follower are restored', () => this.#follow(target, 'old'));
-    }
-    if (isAtLeast(oldRelease, '0.8.0')) {
-      await this.#step('both releases resume a watch across the ingests of the other', () =>
-        checkSharedHistory(this.#bed.run.home, this.#builds.old),
-      );
-    }
-    if (isAtLeast(oldRelease, '0.7.0')) {
-      await this.#step('members of both releases share a workdir, and take it over', () =>
-        checkMixedMembers(this.#bed.run.home, this.#builds.old, oldRelease),
-      );
-    } else if (!this.#isFromVersion1) {
-      await this.#step('the old release uses a workdir after its members, but not beside them', () =>
-        checkSharedWorkdir(this.#bed.run.home, this.#builds.old),
-      );
-    }
+    const { cluster, run } = this.#bed;
+    const target = new ClusterTarget(this.#bed);
+    await this.#step('an embedded workdir and its change log are upgraded', () =>
+      checkEmbedded(this.#bed, this.#builds.old),
+    );
+    await this.#step('the backups of an old follower are restored', () => this.#follow(target, 'old'));
+    await this.#step('both releases resume a watch across the ingests of the other', () =>
+      checkSharedHistory(run.home, this.#builds.old),
+    );
+    await this.#step('members of both releases share a workdir, and take it over', () =>
+      checkMixedMembers(run.home, this.#builds.old),
+    );
     await this.#step('the old release writes rows, TTL rows, Redis data and locks', () => this.#writeOldData());
     await this.#step('new nodes open the workdirs of a killed old cluster', () => this.#upgradeAllAtOnce());
     await this.#upgradeUnderLoad();
-    if (target !== undefined) {
-      await this.#step('a new follower continues the old target', () => this.#follow(target, 'new'));
-    }
+    await this.#step('a new follower continues the old target', () => this.#follow(target, 'new'));
     await cluster.stop();
   }
 
@@ -162,9 +114,7 @@ class UpgradeTest {
       await this.#data.verifyRedis();
       await this.#verifyRedisData();
     });
-    if (!isShort) {
-      await this.#step('an old gateway changes collections only if it knows their layout', () => this.#tryOldGateway());
-    }
+    if (!isShort) await this.#step('an old gateway changes the data of new ones', () => this.#tryOldGateway());
     await this.#step('the old data is whole', () => this.#verifyOldData());
   }
 
@@ -174,16 +124,13 @@ class UpgradeTest {
       this.#upgradeLastStore(),
     );
     await this.#step('a store and a PD member go back to the old release', () => this.#goBack());
-    if (this.#hasNewerVersion) {
+    if (HAS_NEWER_VERSION) {
       await this.#step('the version is raised, and old nodes are refused', async () => {
         await this.#raiseVersion();
         await this.#refuseOldNodes();
       });
     }
     await this.#step('Redis data of all stages is changed at the new version', () => this.#changeRedisData('new', 'b'));
-    if (this.#isFromVersion1) {
-      await this.#step('snapshot isolation stays until the operator changes it', () => this.#changeIsolation());
-    }
   }
 
   async #upgradeOneOfEach(): Promise<void> {
@@ -219,11 +166,9 @@ class UpgradeTest {
   async #writeOldData(): Promise<void> {
     await this.#addRedisData('released');
     await this.#withClient('old', (db) => this.#data.write(db));
-    if (this.#indexed !== undefined) {
-      await this.#withClient('old', (db) =>
-        this.#bed.run.retry('writing indexed rows', () => this.#indexed!.write(db, 0)),
-      );
-    }
+    await this.#withClient('old', (db) =>
+      this.#bed.run.retry('writing indexed rows', () => this.#indexed.write(db, 0)),
+    );
     await abandonLocks(this.#bed, this.#builds.old);
   }
 
@@ -254,9 +199,7 @@ class UpgradeTest {
       await this.#withClient(release, async (db) => {
         await checkLocksResolve((key) => this.#bed.run.retry(`reading ${key}`, () => db.get(key)));
         await this.#data.verify(db);
-        if (this.#indexed !== undefined) {
-          await this.#bed.run.retry('reading the indexes', () => this.#indexed!.verify(db));
-        }
+        await this.#bed.run.retry('reading the indexes', () => this.#indexed.verify(db));
       });
     }
     await this.#data.verifyRedis();
@@ -296,15 +239,12 @@ class UpgradeTest {
         name: `${release} release`,
         db: await this.#connect(release),
         isHasty: false,
-        ...(release === 'old' && { excusesWatchError: this.#isShutdownBug }),
       });
     }
     this.#load = new Load(this.#bed.run, clients, this.#settings.pauseMs);
     const ports = this.#bed.cluster.gateways.map(({ port }) => port);
-    const verifyJournals = startJournals(this.#load, ports, this.#mayPipeline);
-    // In 0.4, a scan or count outside a transaction can miss a batch that was just acknowledged.
-    const reads: ScanRead[] = this.#isFromVersion1 ? ['view'] : ['scan', 'count', 'view'];
-    const finish = await startWorkloads(this.#load, clients[0]!.db, ports[0]!, reads);
+    const verifyJournals = startJournals(this.#load, ports);
+    const finish = await startWorkloads(this.#load, clients[0]!.db, ports[0]!, ['scan', 'count', 'view']);
     return () => finish().then(verifyJournals);
   }
 
@@ -314,14 +254,11 @@ class UpgradeTest {
    */
   async #replace(node: Node, release: Release, signal: 'SIGTERM' | 'SIGKILL' = 'SIGTERM'): Promise<void> {
     this.#bed.run.note(`  ${node.name}: ${signal}, then the ${release} release`);
-    this.#isOldStoreLeaving =
-      signal === 'SIGTERM' && node.build === this.#builds.old && this.#bed.cluster.stores.includes(node);
     await this.#bed.cluster.end(node, signal);
     node.build = this.#builds[release];
     await this.#bed.start(node);
     await this.#bed.untilReady();
     await this.#load!.untilProgress();
-    this.#isOldStoreLeaving = false;
   }
 
   /** Old and new stores both lead regions on the way, and regions split and merge while the releases are mixed. */
@@ -355,23 +292,17 @@ class UpgradeTest {
 
   async #upgradeLastStore(): Promise<void> {
     const store = this.#bed.cluster.stores[2]!;
-    if (this.#hasNewerVersion) await checkRaisingIsRefused(this.#bed, store);
+    if (HAS_NEWER_VERSION) await checkRaisingIsRefused(this.#bed, store);
     await this.#replace(store, 'new');
-    await this.#bed.run.until(
-      'the cluster has an identity',
-      async () => (await operate(this.#bed, 'info')).identity !== null,
-    );
   }
 
-  /**
-   * The workdirs now hold everything that new nodes write before the version is raised, including the cluster identity.
-   */
+  /** The workdirs now hold everything that new nodes write before the version is raised. */
   async #goBack(): Promise<void> {
     const { cluster, run } = this.#bed;
     const [store, pd] = [cluster.stores[0]!, await cluster.busiest(cluster.pds)];
     await this.#withClient('new', (db) => run.retry('writing a large row', () => db.put(LARGE.key, LARGE.value)));
     await this.#replace(pd, 'old');
-    if (this.#hasNewerVersion) await checkRaisingIsRefused(this.#bed, pd);
+    if (HAS_NEWER_VERSION) await checkRaisingIsRefused(this.#bed, pd);
     await this.#replace(store, 'old');
     await run.until('the old store leads', () => this.#bed.moveLeader(LARGE.key, 1));
     const value = await this.#withClient('old', (db) => run.retry('reading the large row', () => db.get(LARGE.key)));
@@ -382,15 +313,8 @@ class UpgradeTest {
   }
 
   async #raiseVersion(): Promise<void> {
-    const { cluster, run } = this.#bed;
-    const newerFiles = (): string[][] => cluster.nodes.map((node) => filesOfNewerFormat(cluster.workdirOf(node)));
-    if (this.#isFromVersion1) checkEqual(newerFiles().flat(), [], 'the files of a newer format before the upgrade');
-    const { version = 0 } = await operate(this.#bed, 'upgrade');
-    check(
-      version > this.#settings.oldRelease.clusterVersion,
-      () => `the cluster version is ${version} after the upgrade`,
-    );
-    await run.until('every workdir has the new format', () => newerFiles().every((files) => files.length > 0));
+    const { version } = await operate(this.#bed, 'upgrade');
+    checkEqual(version, CLUSTER_VERSION_MAX, 'the cluster version after the upgrade');
   }
 
   async #refuseOldNodes(): Promise<void> {
@@ -418,23 +342,11 @@ class UpgradeTest {
     await this.#bed.start(node);
   }
 
-  async #changeIsolation(): Promise<void> {
-    const { run } = this.#bed;
-    const isolationOf = (release: Release): Promise<string> =>
-      this.#withClient(release, (db) => defaultIsolation(run, db));
-    checkEqual(await isolationOf('new'), 'snapshot', 'the default isolation after the upgrade');
-    await operate(this.#bed, 'isolation', 'serializable');
-    await run.until('new clients default to serializable', async () => (await isolationOf('new')) === 'serializable');
-    checkEqual(await isolationOf('old'), 'snapshot', 'the default isolation of an old client');
-    await this.#load!.untilProgress();
-  }
-
   async #tryOldGateway(): Promise<void> {
     const { cluster, gateway } = this.#bed;
     await cluster.end(gateway, 'SIGTERM');
     gateway.build = this.#builds.old;
     await this.#bed.start(gateway);
-    if (this.#isFromVersion1) await this.#data.checkCollectionsAreReadOnly();
-    else await this.#changeRedisData('returned', 'c');
+    await this.#changeRedisData('returned', 'c');
   }
 }

@@ -89,7 +89,8 @@ async function writeCluster(bed: Testbed, settings: Settings, files: Files): Pro
   const { run, cluster } = bed;
   const { release, build } = settings;
   const target = join(run.home, 'cluster-backups');
-  const flags = ['--cluster', cluster.addresses.join(','), '--to', target];
+  const clusterFlag = ['--cluster', cluster.addresses.join(',')];
+  const flags = [...clusterFlag, '--to', target];
   const follower = isAtLeast(release, '0.5.0') ? startNokvOf(build, 'backup', 'follow', ...flags) : undefined;
   const db = await bed.connect({ build, timeoutMs: 60_000 });
   for (const stage of range(GOLDEN_STAGES)) {
@@ -103,7 +104,12 @@ async function writeCluster(bed: Testbed, settings: Settings, files: Files): Pro
     dataOf(await follower.ended);
     pack(files, target, '/cluster-backups');
   }
-  const gateway = new RedisConnection(run, bed.gateway.port, () => release.clusterVersion > 1);
+  if (isAtLeast(release, '0.10.0')) {
+    // This is the only encryption rule that a cluster without keys can store.
+    dataOf(await startNokvOf(build, 'cluster', 'encryption', 'lift', ...clusterFlag).ended);
+  }
+  // A gateway of cluster version 1 can stop answering for good if it waits for PD in the middle of a pipeline.
+  const gateway = new RedisConnection(run, bed.gateway.port, release.clusterVersion > 1);
   await goldenRedisData(release).write(gateway);
   gateway.close();
   await abandonLocks(bed, build);

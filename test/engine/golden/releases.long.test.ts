@@ -23,6 +23,7 @@ import { connectWithEnv } from '../../../src/client/index.js';
 import { reachCluster } from '../../../src/client/reach-cluster.js';
 import { RedisError } from '../../../src/redis/protocol/reply.js';
 import { CLUSTER_VERSION_MAX } from '../../../src/rpc/messages/cluster-record.js';
+import { encryptionRuleOf } from '../../../src/rpc/messages/key-rule.js';
 import { connectToRedis, serveRedis } from '../../../src/sim/nodes/gateway.js';
 import type { Machine } from '../../../src/sim/world/machine.js';
 import { WORLD_START_MS } from '../../../src/sim/world/world.js';
@@ -135,10 +136,12 @@ describe.each(RELEASES)('release $version', (release) => {
       const call = await startGateway(env, cluster.addresses);
       const redisData = goldenRedisData(release);
       await redisData.verifyWith(call);
-      expect(await cluster.admin().raiseVersion()).toMatchObject({
+      const raised = await cluster.admin().raiseVersion();
+      expect(raised).toMatchObject({
         before: { record: { version: release.clusterVersion } },
         after: { record: { version: CLUSTER_VERSION_MAX } },
       });
+      expect(encryptionRuleOf(raised.after.record)).toBe(isAtLeast(release, '0.10.0') ? 'lifted' : 'unset');
       await writeGoldenStage(db, release, GOLDEN_STAGES);
       await checkGoldenRows(db, release, GOLDEN_STAGES + 1);
       // Changing the Redis keys takes several times as long as everything else.
