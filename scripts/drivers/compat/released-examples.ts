@@ -79,7 +79,7 @@ export function installBuild(root: string, folder: string): void {
 }
 
 /** Runs the tests of `files` whose titles match. The edits are undone afterwards. Throws if one finds no text. */
-export function runExamples(folder: string, edits: readonly Edit[], files: readonly string[], titles = ''): Outcome {
+export function runExamples(folder: string, edits: readonly Edit[], files: readonly string[], titles = '.'): Outcome {
   const originals = new Map<string, string>();
   try {
     for (const { file, from, to } of [...FIXTURE_EDITS, ...edits]) {
