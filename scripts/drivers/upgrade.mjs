@@ -33,8 +33,9 @@ const { old, short, encrypted, ...settings } = settingsOf(import.meta.url, {
 });
 const oldBuild = orUsage(import.meta.url, () => {
   builtCheckout(ROOT);
-  if (encrypted && short)
+  if (encrypted && short) {
     throw new RangeError('--encrypted needs a whole upgrade, so it cannot be combined with --short');
+  }
   return builtCheckout(old ?? buildOf(RELEASES[0].commit));
 });
 await runDriver('upgrade/upgrade-test.ts', {

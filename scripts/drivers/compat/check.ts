@@ -48,8 +48,9 @@ function problemsOfExamples(folder: string, { isShort, titles }: Selection): str
     const file = fileOf(entry.test);
     if (!files.includes(file) && ALL_FILES.includes(file)) continue;
     const status = statuses.get(entry.test);
-    if (status === undefined) problems.push(`The release has no such test: ${entry.test}`);
-    else if (status === 'passed' && !failsWithout(folder, entry)) {
+    if (status === undefined) {
+      problems.push(`The release has no such test: ${entry.test}`);
+    } else if (status === 'passed' && !failsWithout(folder, entry)) {
       problems.push(`Accepted, but does not occur: ${entry.test} passes without the edit of "${entry.from}"`);
     }
   }
