@@ -165,6 +165,7 @@ function addTable(table: OpenTable, span: EncodedRange, tombstones: readonly Tom
     rows -= hidden.rows;
     bytes -= hidden.bytes;
   }
+  rows = Math.max(0, rows);
   sum.puts += rows * (meta.entries - meta.tombstones);
   sum.deletes += rows * meta.tombstones;
   sum.bytes += Math.max(0, bytes) * bytesOf(table);

@@ -25,12 +25,15 @@ export function sharesOf(table: OpenTable, { lower, upper }: EncodedRange): Tabl
   const samples = isFromStart && isToEnd ? undefined : table.sizeSamples();
   if (samples === undefined || samples.length === 0) return { rows: blocks, bytes: blocks };
   const all = (table.sampleTotals ??= totalsOf(samples));
-  const own = totalsOf(samples.slice(indexOf(samples, lower), indexOf(samples, upper)));
+  const inRange = samples.slice(indexOf(samples, lower), indexOf(samples, upper));
+  const own = totalsOf(inRange);
   // For inline rows, the finer figure of the index stands as long as it is within the error of the samples: one step of
   // both classes.
   const error = (2 * all.inline) / TABLE_SAMPLES_MAX + TABLE_STEP_MIN;
   const inline = Math.min(own.inline + error, Math.max(own.inline - error, blocks * all.inline));
-  return { rows: blocks, bytes: (inline + own.separated) / (all.inline + all.separated || 1) };
+  // The pointers to many large values fit into one block, where the index cannot see them. Each sample is a row.
+  const rows = Math.max(blocks, inRange.length / meta.entries);
+  return { rows, bytes: (inline + own.separated) / (all.inline + all.separated || 1) };
 }
 
 /** Returns the index of the first sample at or after an encoded key. */
