@@ -38,8 +38,8 @@ export interface SweepHost {
   /** Describes the memtables that are not flushed yet. */
   memtables(): MemtableMetrics[];
   /**
-   * Flushes the memtables and seals the active value-log segment, ahead of the waiting writes. @throws NokvError,
-   * RangeError
+   * Flushes the memtables and seals the active value-log segment, ahead of the waiting writes. A flush that has failed
+   * is repeated at once. @throws NokvError, RangeError
    */
   flush(): Promise<void>;
   /** @see Background.compactAll */
@@ -75,12 +75,13 @@ export class ExpirySweep {
 
   /**
    * Starts a sweep for a write that needs `bytes`, unless it could not help. Returns true if the write must wait for
-   * it. `missingBytes` returns how much space that write lacks at the time of its call.
+   * it. `missingBytes` returns how much space that write lacks at the time of its call. If another job has made room
+   * meanwhile, the sweep removes nothing, and the write is retried after it.
    */
   begin(bytes: number, missingBytes: () => number): boolean {
     if (this.#running !== undefined) return true;
     const isPaused = bytes >= this.#pause.bytes && this.#core.env.clock.monotonicMs() < this.#pause.untilMs;
-    if (isPaused || !this.isPossible() || missingBytes() <= 0) return false;
+    if (isPaused || !this.isPossible()) return false;
     this.#running = this.#run(bytes, missingBytes);
     return true;
   }

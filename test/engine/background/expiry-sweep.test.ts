@@ -130,6 +130,43 @@ it.each([
   }
 });
 
+it('stores a write for which room appears between its check and the start of a sweep', async () => {
+  await using opened = await openFull(INLINE);
+  const { sweep } = opened.db.parts.background();
+  vi.spyOn(sweep, 'isPossible').mockImplementationOnce(() => {
+    leaveFree(opened.env.fs, 100 * MIB);
+    return true;
+  });
+  await opened.db.put('large', new Uint8Array(200 * KIB));
+  expect([opened.db.has('large'), countsOf(opened)]).toEqual([true, [100, 100, 100]]);
+});
+
+describe.each(['before the write', 'while the write waits'])('a flush that lacks room %s', (when) => {
+  async function putBesideFlush(opened: OpenedDb, times: number): Promise<void> {
+    const { db, env } = opened;
+    leaveFree(env.fs, 1536 * KIB);
+    await db.put('unflushed', 'v');
+    env.fs.injectFault({ op: 'write', path: '.sst', errno: 'ENOSPC', times });
+    await db.parts.writeQueueOrThrow('test').rotateLater();
+    if (when === 'before the write') await expect(db.parts.background().flushed()).rejects.toMatchObject(FULL);
+    leaveFree(env.fs, 300 * KIB);
+    await db.put('large', new Uint8Array(200 * KIB), { ttlMs: HOUR });
+  }
+  const FULL = { code: 'NOKV_NO_SPACE' };
+
+  it('is repeated, and expired rows then make room', async () => {
+    await using opened = await openFull(INLINE);
+    await putBesideFlush(opened, 1);
+    expect([opened.db.has('large'), countsOf(opened)]).toEqual([true, [0, 100, 100]]);
+  });
+
+  it('fails the write if it lacks room again', async () => {
+    await using opened = await openFull(INLINE);
+    await expect(putBesideFlush(opened, 2)).rejects.toMatchObject(FULL);
+    expect(countsOf(opened)).toEqual([100, 100, 100]);
+  });
+});
+
 it('uses the corrected time if the clock was ahead at the open', async () => {
   await using opened = await openFull(SEPARATED, 8 * HOUR);
   opened.env.clock.jumpWall(-8 * HOUR);
