@@ -155,7 +155,10 @@ export class LoneTransaction implements StandIn {
   /** The caller must not change the bytes of a key later. The value is copied. */
   put(key: Key, value: Value, expiry: Pick<TxnPutOptions, 'ttlMs' | 'expiresAt'> = {}): void {
     if (!this.#admits(key)) return this.#promoted().put(key, value, expiry);
-    const expiresAt = expiryOf(expiry, expiry.ttlMs === undefined ? 0 : this.#parts.env.clock.nowMs());
+    const expiresAt = expiryOf(
+      expiry,
+      (expiry.ttlMs ?? expiry.expiresAt) === undefined ? 0 : this.#parts.env.clock.nowMs(),
+    );
     const bytes = valueBytes(value);
     if (bytes.length > VALUE_BYTES_MAX) return this.#promoted().put(key, bytes, { expiresAt });
     this.#buffer(KIND_PUT, key, bytes === value ? pooledCopy(bytes, 0, bytes.length) : bytes, expiresAt);

@@ -81,7 +81,7 @@ export interface PutOptions extends WriteOptions, WriteConditions {
   readonly ttlMs?: number;
   /**
    * The key expires at this time, in milliseconds since 1970. As in `getEntry`, 0 means that it does not expire. Give
-   * either this or `ttlMs`.
+   * either this or `ttlMs`. A time in seconds is refused.
    */
   readonly expiresAt?: number;
   /** If true, an existing key keeps its expiry. `ttlMs` or `expiresAt` then applies only if the key is absent. */

@@ -109,6 +109,23 @@ export function testAtomicOperations(test: Test): void {
     for (const key of 'ahpz') expect(await db.getEntry(key)).toMatchObject({ value: 3, expiresAt: 0 });
   });
 
+  test('refuses an expiry time in seconds, and accepts other times of the past', async ({ db }) => {
+    const expiry = { expiresAt: 1_800_000_000 };
+    await db.put('a', 1);
+    const writes: (() => Promise<unknown>)[] = [
+      () => db.put('a', 2, expiry),
+      () => db.batch([{ type: 'put', key: 'a', value: 2, ...expiry }]),
+      () => db.add('a', 1, expiry),
+      () => db.modify('a', (n) => n + 1, expiry),
+      () => db.update((txn) => txn.put('a', 2, expiry)),
+      () => db.update((txn) => txn.add('a', 1, expiry)),
+    ];
+    for (const write of writes) await expect(write()).rejects.toThrow('is a time in seconds');
+    expect(await db.get('a')).toBe(1);
+    for (const expiresAt of [1, Date.UTC(2000, 0, 1)]) await db.put('a', 2, { expiresAt });
+    expect(await db.get('a')).toBeUndefined();
+  });
+
   testExpiryDuringTransactions(test);
 
   test('keeps the expiry of an existing key', async ({ db, advance }) => {
