@@ -24,6 +24,7 @@ import type { CallQueue } from './routing/call-queue.js';
 import { ClusterReads } from './routing/cluster-reads.js';
 import type { LockInfo } from './routing/lock-resolver.js';
 import type { Nodes } from './routing/nodes.js';
+import type { SnapshotUse } from './routing/pd-snapshots.js';
 import { RegionCalls } from './routing/region-calls.js';
 import { resultOf, type ResultOf, throwReadError } from './routing/results.js';
 import { noRoute } from './routing/routes.js';
@@ -136,14 +137,14 @@ export class ClusterCalls {
 
   /**
    * Returns a snapshot of the present that is valid for all keys. Returns undefined if the cluster has a single region,
-   * whose response to the first read then names the snapshot. See `PdSnapshots.take` for `range`.
+   * whose response to the first read then names the snapshot.
    * @throws (rejects) TimeoutError if PD does not respond within `timeoutMs`
    */
-  async snapshot(timeoutMs = this.#queue.timeoutMs, range?: UserRange): Promise<ReadSnapshot | undefined> {
+  async snapshot(timeoutMs = this.#queue.timeoutMs, use?: SnapshotUse): Promise<ReadSnapshot | undefined> {
     // There are no routes if the client connected before any region had started.
     if (this.#nodes.routes.list.length === 0) await this.#regions.reloadRoutes();
     if (!this.isSplit) return undefined;
-    return this.#regions.snapshots.take(this.nowMs() + timeoutMs, range);
+    return this.#regions.snapshots.take(this.nowMs() + timeoutMs, use);
   }
 
   /** See `validateAtNewSnapshot`. */

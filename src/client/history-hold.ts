@@ -89,7 +89,7 @@ async function snapshotOf(env: HoldEnv, calls: ClusterCalls, { asOf, timestamp }
   if (asOf !== undefined) return snapshotAsOf(calls, asOf);
   const context = new CallContext(env, NAME, calls.nowMs() + calls.timeoutMs);
   for (;;) {
-    const fromPd = await calls.snapshot(calls.timeoutMs, ALL_KEYS);
+    const fromPd = await calls.snapshot(calls.timeoutMs, { range: ALL_KEYS });
     if (fromPd !== undefined) return fromPd;
     // The newest version of an idle region may be far below PD's safe point, so the snapshot is that of the leader's
     // time instead.

@@ -90,7 +90,7 @@ export class PageWalk {
       const early = ahead.shift();
       const part = early?.part ?? this.#partOf(this.#rest, await this.#nextRoute());
       if (part.rest !== undefined) {
-        this.#at ??= await regions.snapshots.take(context.deadlineMs, this.#call);
+        this.#at ??= await regions.snapshots.take(context.deadlineMs, { range: this.#call });
         regions.scopes.markSpanning(this.#at);
       }
       const reading = early?.page ?? this.#send(context, part);

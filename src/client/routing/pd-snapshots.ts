@@ -4,7 +4,8 @@
  * A region that has lost PD refuses all timestamps below the first one that its leader receives afterwards, and a
  * client that has waited for PD usually gets its timestamp before that leader does (docs/internals/transactions.md).
  * After such a wait, the client therefore probes the regions until each has accepted a timestamp, and only then takes
- * the snapshot. A probe is a read of no keys.
+ * the snapshot. A probe is a read of no keys. Most waits are mere pauses of PD, after which no region refuses anything,
+ * so a caller that can recover from a refusal probes only once a region has refused a request of this client.
  *
  * All calls share the probes of one outage. Probes only make refusals rare, and no snapshot depends on them for its
  * consistency. A region that is unreachable, or that still cannot reach PD, is therefore left out after a short time.
@@ -31,6 +32,14 @@ export interface ProbeHost {
   reloadRoutes(): Promise<void>;
 }
 
+/** What a caller will do with its snapshot. */
+export interface SnapshotUse {
+  /** The keys that it will read, if it knows them. */
+  readonly range?: UserRange;
+  /** True if it starts again, or moves to a later snapshot, when a region refuses this one. */
+  readonly canRecover?: boolean;
+}
+
 export const ALL_KEYS: UserRange = { start: undefined, end: undefined };
 
 /** For this long after a wait for PD has ended, the calls that have not waited themselves also await the probes. */
@@ -50,18 +59,24 @@ const NAME = 'take a snapshot';
 export class PdSnapshots {
   readonly #regions: ProbeHost;
   #probes: Probes | undefined = undefined;
+  /** The monotonic time at which a region last refused the snapshot of a call. */
+  #refusedMs = Number.NEGATIVE_INFINITY;
 
   constructor(regions: ProbeHost) {
     this.#regions = regions;
   }
 
+  /** Takes the error of a request to a region, and records it if the region has refused a snapshot. */
+  noteError(error: unknown): void {
+    if (isSnapshotUnavailable(error)) this.#refusedMs = this.#regions.nowMs();
+  }
+
   /**
-   * Returns a snapshot of the present, with a timestamp that no other caller gets. `range` has the keys that the caller
-   * will read. Without it, a large cluster is probed only as far as its routes are cached, because a probe wakes a
-   * hibernating region.
+   * Returns a snapshot of the present, with a timestamp that no other caller gets. Without `use.range`, a large cluster is
+   * probed only as far as its routes are cached, because a probe wakes a hibernating region.
    * @throws (rejects) TimeoutError if PD does not respond before the monotonic time `endMs`
    */
-  async take(endMs: number, range?: UserRange): Promise<ReadSnapshot> {
+  async take(endMs: number, { range, canRecover }: SnapshotUse = {}): Promise<ReadSnapshot> {
     const regions = this.#regions;
     const { timestamps } = regions;
     const requestedMs = regions.nowMs();
@@ -70,6 +85,7 @@ export class PdSnapshots {
       this.#probes = undefined;
       return snapshotAt(first);
     }
+    if (canRecover === true && this.#refusedMs < timestamps.waitBeganMs) return snapshotAt(first);
     // A wait that began after the probes belongs to a new outage.
     if (this.#probes === undefined || this.#probes.beganMs < timestamps.waitBeganMs) this.#probes = new Probes(regions);
     const probes = this.#probes;

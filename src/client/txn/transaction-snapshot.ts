@@ -17,6 +17,7 @@ import { keyAfter } from '../../engine/key-range.js';
 import type { Call, Result } from '../../rpc/messages/calls.js';
 import type { FoundValue, ReadSnapshot, ScanCall, ScanResult, Unchanged } from '../../rpc/messages/kv.js';
 import type { CallContext } from '../routing/call-context.js';
+import type { SnapshotUse } from '../routing/pd-snapshots.js';
 import { resultOf } from '../routing/results.js';
 import type { Contention } from '../write/contention.js';
 import { ReadSet } from './read-set.js';
@@ -61,6 +62,7 @@ export interface SnapshotHost {
     keys: readonly Uint8Array[],
     contention?: Contention,
     onTimestamp?: (at: ReadSnapshot) => void,
+    use?: SnapshotUse,
   ): Promise<ReadValues>;
 }
 
@@ -68,6 +70,8 @@ export interface SnapshotHost {
 interface Owner {
   readonly isReadOnly: boolean;
   isRunning(): boolean;
+  /** True if its function runs again after a conflict. */
+  mayRerun(): boolean;
   /** Protects a snapshot from garbage collection, in place of any earlier one. */
   hold(at: ReadSnapshot): void;
   /** Called when a snapshot at which reads have returned is replaced. */
@@ -122,7 +126,8 @@ export class TransactionSnapshot {
   #readFirst(name: string, family: number, keys: readonly Uint8Array[], contention?: Contention): Promise<ReadValues> {
     let reading!: Promise<ReadValues>;
     const taking = new Promise<ReadSnapshot>((resolve, reject) => {
-      reading = this.#host.readFirst(name, family, keys, contention, resolve);
+      const canRecover = this.#owner.isReadOnly || this.#owner.mayRerun();
+      reading = this.#host.readFirst(name, family, keys, contention, resolve, { canRecover });
       reading.then(({ at }) => resolve(at), reject);
     });
     this.#taking = taking;

@@ -65,12 +65,38 @@ const CALLS: Record<string, (db: ClusterClient) => Promise<string | undefined>> 
     await db.getMany(['a', 'm']);
     return readSnapshot('z')(db);
   },
-  'view of a row that changes': (db) =>
+  view: (db) =>
     db.view(async (txn) => {
+      await txn.get('a');
+      return text(await txn.get('z'));
+    }),
+  'view of a row that changes, after a refusal': async (db) => {
+    await db.view((txn) => txn.get('z'));
+    return db.view(async (txn) => {
       await txn.get('a');
       await db.put('a', 'new');
       return text(await txn.get('z'));
-    }),
+    });
+  },
+  'transaction whose read is refused': (db) =>
+    db.transaction(
+      async (txn) => {
+        await txn.get('a');
+        txn.put('b', 'new');
+        return text(await txn.get('z'));
+      },
+      { retries: 1 },
+    ),
+  'transaction whose commit is refused': async (db) => {
+    await db.transaction(
+      async (txn) => {
+        await txn.get('a');
+        for (const key of ['b', 'y']) txn.put(key, 'new');
+      },
+      { retries: 2 },
+    );
+    return text(await db.get('y'));
+  },
   'update without retries': (db) =>
     db.update(async (txn) => {
       await txn.get('a');
@@ -195,4 +221,18 @@ it.each([120, 300])('sends no probes if the stores are %i ms away', async (round
   const db = await world.settled(connectWithEnv(machine.start().env, world.addresses));
   for (let i = 0; i < 3; i++) await world.settled(db.view((txn) => txn.get('a')));
   expect(probes).toBe(0);
+});
+
+it.each(['view', 'transaction'] as const)('sends no probes for a %s that no region refuses', async (name) => {
+  const { world, db } = await started(['g', 'n']);
+  let probes = 0;
+  intercept((call, handle) => {
+    if (isProbe(call)) probes++;
+    return handle();
+  });
+  world.kill('pd');
+  const reading = db[name]((txn) => txn.get('a'));
+  await world.pass(400);
+  await world.restart('pd');
+  expect([text(await world.settled(reading)), probes]).toEqual(['old', 0]);
 });

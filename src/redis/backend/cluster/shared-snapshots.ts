@@ -43,7 +43,7 @@ export class SharedSnapshots {
 
   /** Requests a snapshot. The default timeout is that of any client call. */
   async #request(timeoutMs?: number): Promise<ReadSnapshot | undefined> {
-    const snapshot = await this.#calls.snapshot(timeoutMs);
+    const snapshot = await this.#calls.snapshot(timeoutMs, { canRecover: true });
     this.#isUnavailable = false;
     return snapshot;
   }
