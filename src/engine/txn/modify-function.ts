@@ -1,12 +1,13 @@
 /**
  * Calls the user's function of `modify`, and refuses a result that is not meant as the new value. The arrow function
- * `(ticket) => ticket.done = true` returns `true`, which would replace the whole row.
+ * `(ticket) => ticket.done = true` returns `true`, and `(queue) => queue.jobs.pop()` returns a job. Either would replace
+ * the whole row.
  */
 
 import { isDeepStrictEqual } from 'node:util';
+import { isMap, isSet } from 'node:util/types';
 import { typeError } from '../../base/errors.js';
 import { isPromiseLike } from '../../base/realms.js';
-import { assignsField, returnsImplicitly } from './function-source.js';
 
 export type Modifier = (value: unknown) => unknown;
 
@@ -15,9 +16,7 @@ export function whenResolved(value: unknown, next: (value: unknown) => unknown):
   return isPromiseLike(value) ? Promise.resolve(value).then(next) : next(value);
 }
 
-/** True for a value that has fields. Bytes have none, and the encoding `bytes` accepts a string in their place. */
-const hasFields = (value: unknown): value is Record<string, unknown> =>
-  typeof value === 'object' && value !== null && !ArrayBuffer.isView(value);
+const isObject = (value: unknown): value is object => typeof value === 'object' && value !== null;
 
 /**
  * Calls `fn` once, and returns its result, as a promise if `fn` returns one. `decode` returns a new copy of the stored
@@ -26,38 +25,45 @@ const hasFields = (value: unknown): value is Record<string, unknown> =>
  */
 export function resultOf(fn: Modifier, decode: () => unknown): unknown {
   const argument = decode();
+  // The parts are listed before the call, because the function may remove the one that it returns.
+  const parts = isObject(argument) ? partsOf(argument) : undefined;
   return whenResolved(fn(argument), (result) => {
     if (result === undefined) {
       throw typeError('Cannot modify: the function returned undefined instead of the new value');
     }
-    if (!hasFields(argument) || result === argument) return result;
-    const isObject = typeof result === 'object' && result !== null;
-    if (isObject && !hasPart(argument, result)) return result;
-    const source = Function.prototype.toString.call(fn);
-    // A function that says `return row.data` means to unwrap the row.
-    if (isObject && !returnsImplicitly(source)) return result;
-    if (assignsField(source) || !isDeepStrictEqual(argument, decode())) throw changedInPlace(result);
+    if (parts === undefined || result === argument) return result;
+    if (!isObject(result)) {
+      // The encoding `bytes` accepts a string in place of bytes.
+      if (typeof result === 'string' && ArrayBuffer.isView(argument)) return result;
+      throw notTheRow(`returned ${result === null ? 'null' : `a ${typeof result}`} in place of an object`);
+    }
+    // A result that has become a part during the call proves a change, even if it equals the part that it has replaced.
+    const isNewPart = !parts.has(result) && partsOf(argument as object).has(result);
+    // `splice` returns the parts that it has removed in a new array.
+    const isOldPart = parts.has(result) || (Array.isArray(result) && !Array.isArray(argument));
+    if (isNewPart || (isOldPart && !isDeepStrictEqual(argument, decode()))) {
+      throw notTheRow('changed its argument in place, but returned a part of it');
+    }
     return result;
   });
 }
 
-/** True if a field of the row, at any depth, is that very object. */
-function hasPart(row: object, wanted: object): boolean {
+/** Returns a row and the objects in it, at any depth. */
+function partsOf(row: object): Set<object> {
   // The set grows during the loop. It also ends a cycle, which a custom encoding can decode.
   const parts = new Set([row]);
   for (const part of parts) {
-    for (const value of Object.values(part) as unknown[]) {
-      if (value === wanted) return true;
-      if (hasFields(value)) parts.add(value);
-    }
+    for (const value of childrenOf(part)) if (isObject(value)) parts.add(value);
   }
-  return false;
+  return parts;
 }
 
-function changedInPlace(result: unknown): TypeError {
-  const what = typeof result === 'object' ? 'one of its fields' : `a ${typeof result}`;
-  return typeError(
-    `Cannot modify: the function changed its argument in place, but returned ${result === null ? 'null' : what}. ` +
-      'Return the whole row, as in (row) => ({ ...row, done: true })',
-  );
+function childrenOf(part: object): readonly unknown[] {
+  if (Array.isArray(part)) return part;
+  if (part.constructor === Object) return Object.values(part);
+  if (isMap(part) || isSet(part)) return [...part.keys(), ...part.values()];
+  return ArrayBuffer.isView(part) ? [] : Object.values(part);
 }
+
+const notTheRow = (mistake: string): TypeError =>
+  typeError(`Cannot modify: the function ${mistake}. Return the whole row, as in (row) => ({ ...row, done: true })`);

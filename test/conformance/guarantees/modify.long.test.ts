@@ -33,9 +33,9 @@ guarantee('modify sees a put that was not awaited', async ({ rows, form, advance
   expect([fn.mock.calls, await contentOf(rows)]).toEqual([[[{ n: 10 }]], 'a=11']);
 });
 
-guarantee('modify refuses a function that changes its object and returns a primitive or a field', async ({ rows }) => {
+guarantee('modify refuses a primitive for an object, and a part of an object that was changed', async ({ rows }) => {
   type Ticket = Row & { done: unknown; tags: string[]; sub: { done: unknown } };
-  const ticket: Ticket = { n: 1, done: false, tags: [], sub: { done: true } };
+  const ticket: Ticket = { n: 1, done: false, tags: ['new'], sub: { done: true } };
   const mistakes: ((row: Ticket) => unknown)[] = [
     (row) => (row.done = true),
     (row) => (row.done = null),
@@ -44,10 +44,12 @@ guarantee('modify refuses a function that changes its object and returns a primi
     (row) => (row.done = new Date(0)),
     (row) => Promise.resolve((row.sub.done = ['b'])),
     (row) => Object.assign(row.sub, { done: false }),
-    // These assignments change nothing.
+    (row) => row.tags.splice(0, 1),
+    // These functions leave every value as it is.
+    (row) => row.n,
     (row) => (row.done = false),
     (row) => (row.sub.done = true),
-    (row) => (row.tags ??= []),
+    (row) => (row.tags = ['new']),
     (row) => Promise.resolve().then(() => (row.sub.done = true)),
     function (ticket) {
       return (ticket.done = false);
@@ -55,7 +57,7 @@ guarantee('modify refuses a function that changes its object and returns a primi
   ];
   await rows.put('a', ticket);
   for (const fn of mistakes as Parameters<Rows['modify']>[1][]) {
-    await expect(rows.modify('a', fn)).rejects.toThrow('changed its argument in place');
+    await expect(rows.modify('a', fn)).rejects.toThrow('Return the whole row');
     await expect(rows.transaction((txn) => txn.modify('a', fn))).rejects.toMatchObject({
       code: 'NOKV_INVALID',
     });
@@ -64,23 +66,15 @@ guarantee('modify refuses a function that changes its object and returns a primi
     ...ticket,
     n: 2,
   });
-  const unwrap = vi.fn((row: Row) => row.n as never);
-  expect([await rows.modify('a', unwrap), unwrap.mock.calls.length]).toEqual([2, 1]);
-  await rows.put('a', ticket);
-  expect(await rows.modify('a', (row) => (row as Ticket).sub as never)).toEqual(ticket.sub);
-  await rows.put('a', ticket);
-  const count = (row: Row) => {
-    let length = 0;
-    for (const tag of (row as Ticket).tags) length += tag.length;
-    return length as never;
-  };
-  expect(await rows.modify('a', count)).toBe(0);
+  const unwrap = vi.fn((row: Row) => (row as Ticket).sub as never);
+  expect([await rows.modify('a', unwrap), unwrap.mock.calls.length]).toEqual([ticket.sub, 1]);
   await rows.put('a', ticket);
   const migrate = (row: Row) => {
     (row as Ticket).sub.done = 2;
     return (row as Ticket).sub as never;
   };
-  expect(await rows.modify('a', migrate)).toEqual({ done: 2 });
+  await expect(rows.modify('a', migrate)).rejects.toThrow('returned a part of it');
+  expect(await rows.get('a')).toEqual(ticket);
 });
 
 guarantee('modify of a transaction commits with it, and applies once', async ({ rows, second, other }) => {

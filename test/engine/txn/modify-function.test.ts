@@ -1,41 +1,63 @@
-/**
- * The search for assignments in the source of a function of `modify`. Each assignment here stores the value that its
- * field has already.
- */
+/** Tests which results of a function of `modify` count as the new value. */
 
-import { expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { type Modifier, resultOf } from '../../../src/engine/txn/modify-function.js';
 
-const decode = (): unknown => ({
-  größe: true,
-  ids: [0],
-  seen: { 0: true, ']': true },
-  items: [{ id: ')', done: true }],
+const decode = () => ({
+  done: true,
+  jobs: [{ id: 2 }, { id: 1 }],
+  tags: [] as string[],
+  meta: { n: 1 } as object | undefined,
+  byId: new Map([[1, { id: 1 }]]),
+  chunks: [Uint8Array.of(1)],
+});
+type Fn = (row: ReturnType<typeof decode>) => unknown;
+const run = (fn: Fn): unknown => resultOf(fn as Modifier, decode);
+
+describe('a function that has changed its argument', () => {
+  it.each<Fn>([
+    (row) => row.jobs.pop(),
+    (row) => row.jobs.splice(0, 1),
+    (row) => row.jobs.reverse(),
+    (row) => row.chunks.shift(),
+    (row) => (row.tags = []),
+    (row) => Object.assign(row.byId.get(1) as object, { id: 2 }),
+    (row) => {
+      const { meta } = row;
+      row.meta = undefined;
+      return meta;
+    },
+  ])('may not return a part of it: %s', async (fn) => {
+    expect(() => run(fn)).toThrow('changed its argument in place, but returned a part of it');
+    await expect(run((row) => Promise.resolve(row).then(fn))).rejects.toThrow('returned a part of it');
+  });
+
+  it('may return the argument or a new object', () => {
+    expect(run((row) => (row.jobs.pop(), row))).toMatchObject({ jobs: [{ id: 2 }] });
+    expect(run((row) => ({ ...row, last: row.jobs.pop() }))).toMatchObject({ jobs: [{ id: 2 }], last: { id: 1 } });
+    const append = (list: unknown): unknown => ((list as number[]).push(3), (list as number[]).slice(1));
+    expect(resultOf(append, () => [1, 2])).toEqual([2, 3]);
+  });
 });
 
-/** The test runner would reformat a function that is written as code. */
-const run = (source: string): unknown => resultOf((0, eval)(source) as Modifier, decode);
-
-it.each([
-  `(r) => r.items.find((x) => x.id === ')').done = true`,
-  `(r) => r.items\n  .find((x) => /\\)/.test(x.id))\n  .done = true`,
-  `(r) => r.items.at(Number('0')).done = true`,
-  `(r) => r.seen[r.ids[0]] = true`,
-  `(r) => r.seen[']'] ||= true`,
-  `(r) => r.größe = true`,
-  `(/* row */ r) => (r.größe = true)`,
-  `(ü) => ü.größe = true`,
-  `$ => delete $.missing`,
-])('refuses %j', (source) => {
-  expect(() => run(source)).toThrow('changed its argument in place');
+it('lets a function that changes nothing unwrap the row', () => {
+  expect(run((row) => row.meta)).toEqual({ n: 1 });
+  expect(run((row) => row.jobs.map(({ id }) => id))).toEqual([2, 1]);
 });
 
-it.each([
-  `(r) => { let n = 0; for (const id of r.ids) n += id; return n === 0; }`,
-  `(r) => { let n; if (r.items.some((x) => x.done)) [n] = [true]; return n; }`,
-  `(r) => { let n = 0; // Count r.\n n += 1; /* delete */ r.größe; return n > 0; }`,
-  `(r) => { const für = {}; für.done = r.größe; return für.done; }`,
-  `(r) => r.ids[0] <= 0 && r.ids[0] >= 0 && r.ids[0] == 0 && r.ids[0] != 1`,
-])('accepts %j', (source) => {
-  expect(run(source)).toBe(true);
+it.each<Fn>([(row) => (row.done = true), (row) => row.jobs.length, () => null, () => 'text', () => 1n])(
+  'refuses a primitive in place of an object: %s',
+  (fn) => {
+    expect(() => run(fn)).toThrow('in place of an object');
+  },
+);
+
+it('accepts only a string in place of bytes, and anything in place of a primitive', () => {
+  const replace = (stored: unknown, result: unknown): unknown =>
+    resultOf(
+      () => result,
+      () => stored,
+    );
+  expect([replace(Uint8Array.of(1), 'a'), replace(null, 1), replace(1, { a: 1 })]).toEqual(['a', 1, { a: 1 }]);
+  expect(() => replace(Uint8Array.of(1), 1)).toThrow('in place of an object');
 });
