@@ -1,149 +1,196 @@
 /**
- * Finds content that `json` or `msgpack` accepts but does not store. Both store an unknown object as its own enumerable
- * fields, so an object that keeps its content elsewhere, such as a File, becomes `{}`.
+ * Finds content that `json` or `msgpack` would not store. Both store an unknown object as its own enumerable fields, so
+ * an object that keeps its content elsewhere, such as a File, would become `{}`. The encoder of `msgpack` visits every
+ * part of a value anyway, and calls `lossOfInstance`. `JSON.stringify` has no cheap hook, so `json` needs a second pass.
  *
  * A change of form is no loss. So these pass: a date or any other object with `toJSON`, a typed array, an instance with
- * public fields, an empty Map or Set, and the `undefined` and the functions that JSON omits. Private fields cannot be
- * seen, so an instance that only has those and ordinary methods passes too. Under `msgpack` every error passes, because
- * a program that records a failure must not fail again. Its name, message, cause and code are stored.
+ * public fields, an empty Map or Set, and the `undefined` and the functions that JSON omits.
  */
 
 import { isBoxedPrimitive, isDate, isMap, isSet } from 'node:util/types';
-import { isError } from '../base/realms.js';
+import { isError, isPromiseLike } from '../base/realms.js';
 
-export interface LostContent {
+/** The refusal of an encoder. `RowFormat` makes it the cause of an error that names the key. */
+export class LostContentError extends TypeError {
   /** The names and positions that lead to the content. In a Map, a step is the key. */
-  readonly path: unknown[];
+  path: readonly unknown[] = [];
   /** A phrase such as "the content of this File". */
   readonly what: string;
   readonly hint: string;
+
+  constructor(what: string, hint = CONVERT) {
+    super(`the encoding cannot store ${what}`);
+    this.what = what;
+    this.hint = hint;
+  }
+
+  /** Prepends steps to the path. An encoder calls this while the error unwinds, so a valid value needs no path. */
+  within(steps: readonly unknown[]): this {
+    this.path = [...steps, ...this.path];
+    return this;
+  }
+
+  /** The message with the field and the hint. */
+  get reason(): string {
+    return `${this.message}${this.path.length === 0 ? '' : ` in field "${dottedPath(this.path)}"`}. ${this.hint}`;
+  }
 }
 
-const USE_MSGPACK = "Convert it to plain JSON in the schema, or use a collection with valueEncoding 'msgpack'";
+/** Formats the path of a field. The key of a Map may be an object, and Valibot gives an element of a Set the key null. */
+export const dottedPath = (path: readonly unknown[]): string =>
+  path.map((step) => (typeof step === 'object' ? '*' : String(step as PropertyKey))).join('.');
+
+const USE_MSGPACK = "Convert it to plain JSON, or use the valueEncoding 'msgpack'";
 const READ_BYTES =
   'Store its bytes instead, as from Buffer.from(await file.arrayBuffer()), and its name and type in fields of their own';
 const COPY_FIELDS = 'Copy the fields of the error into a plain object';
-const CONVERT = 'Convert it to plain data in the schema, or give its class a toJSON method';
-/**
- * The tags of the built-in objects, other than containers, dates, errors and views, for which MessagePack has a type.
- */
-const MSGPACK_TAGS: readonly string[] = ['ArrayBuffer', 'SharedArrayBuffer', 'RegExp'];
-/** A class that defines one of these, or a getter, presents content. */
-const READERS: readonly PropertyKey[] = [Symbol.iterator, Symbol.toStringTag, 'toString'];
-
-/** A value, and the step that leads to it from its parent. */
-interface Place {
-  readonly value: unknown;
-  readonly step: unknown;
-  readonly parent: Place | undefined;
-}
-
-/** Schedules the check of a part of the current value. */
-type Visit = (step: unknown, value: unknown) => void;
+const CONVERT = 'Convert it to plain data';
+/** The tags of the built-in objects, other than containers and errors, that only MessagePack stores. */
+const MSGPACK_TAGS: readonly string[] = ['ArrayBuffer', 'SharedArrayBuffer', 'RegExp', 'DataView'];
+/** The recursive pass leaves deeper parts to `searchJson`. */
+const RECURSION_MAX = 100;
 
 /**
- * Returns a loss, or undefined if it finds none. The encoding must have accepted the value, which proves that it has no
- * cycle. The search does not recurse, because `JSON.stringify` accepts deeper values than the call stack would.
+ * Judges an object that the encoding would store as its own enumerable fields, but not the values of those fields.
+ * Private fields cannot be seen, so an instance without any public field counts as lost if its class has a method.
  */
-export function lostContent(value: unknown, isJson: boolean): LostContent | undefined {
-  const pending: Place[] = [{ value, step: '', parent: undefined }];
-  let place: Place | undefined;
-  const visit: Visit = (step, part) => {
-    if (typeof part !== 'string' && !Number.isFinite(part)) pending.push({ value: part, step, parent: place });
-  };
-  while ((place = pending.pop()) !== undefined) {
-    const found = lostIn(place.value, place.step, isJson, visit);
-    if (found === undefined) continue;
-    const steps: unknown[] = [];
-    for (let at = place; at.parent !== undefined; at = at.parent) steps.push(at.step);
-    return { ...found, path: [...steps.reverse(), ...found.path] };
-  }
-  return undefined;
-}
-
-/** Judges the value itself, and passes its parts to `visit`. */
-function lostIn(value: unknown, step: unknown, isJson: boolean, visit: Visit): LostContent | undefined {
-  if (typeof value !== 'object' || value === null) return lostInPrimitive(value, isJson);
-  const { toJSON } = value as { toJSON?: unknown };
-  const isPlain = Array.isArray(value) || Object.getPrototypeOf(value) === Object.prototype;
-  if (isPlain && toJSON === undefined) return visitFields(value, visit);
-  if (isDate(value)) return Number.isNaN(value.getTime()) ? lost('an invalid date', 'Correct the date') : undefined;
-  if (ArrayBuffer.isView(value) && !(isJson && tagOf(value) === 'DataView')) return undefined;
-  if (!isJson) {
-    if (Array.isArray(value)) return visitFields(value, visit);
-    if (isMap(value) || isSet(value)) return visitEntries(value, visit);
-    if (isError(value) || MSGPACK_TAGS.includes(tagOf(value))) return undefined;
-  }
-  if (typeof toJSON !== 'function') return lostInInstance(value, isJson, visit);
-  if (!isJson) return lostIn(toJSON.call(value), step, false, visit);
-  // JSON.stringify passes the key, and does not call `toJSON` again on the result, which may be the object itself.
-  const converted: unknown = toJSON.call(value, String(step));
-  const isObject = typeof converted === 'object' && converted !== null;
-  return isObject ? lostInInstance(converted, true, visit) : lostInPrimitive(converted, true);
-}
-
-function lostInPrimitive(value: unknown, isJson: boolean): LostContent | undefined {
-  if (typeof value === 'symbol') return lost('a symbol', 'Store a string instead');
-  if (isJson && typeof value === 'number' && !Number.isFinite(value)) return lost(`the number ${value}`, USE_MSGPACK);
-  return undefined;
-}
-
-/** True for the `errors` of an AggregateError, which JSON drops. `names` are the enumerable fields. */
-function hidesErrors(error: Error, names: readonly string[]): boolean {
-  const { errors } = error as { errors?: unknown };
-  return Array.isArray(errors) && errors.length > 0 && !names.includes('errors');
-}
-
-/** Judges an object that the encoding stores as its own enumerable fields. */
-function lostInInstance(value: object, isJson: boolean, visit: Visit): LostContent | undefined {
-  if (isBoxedPrimitive(value)) return lostInPrimitive(value.valueOf(), isJson);
-  if (Array.isArray(value)) return visitFields(value, visit);
+export function lossOfInstance(value: object): LostContentError | undefined {
   const tag = tagOf(value);
-  const content = (hint: string): LostContent => {
-    const name = (value.constructor as { name?: string } | undefined)?.name;
-    return lost(`the content of this ${tag === 'Object' && name ? name : tag}`, hint);
-  };
-  if (isMap(value) || isSet(value)) return value.size === 0 ? undefined : content(USE_MSGPACK);
-  if (tag === 'File' || tag === 'Blob') return content(READ_BYTES);
-  if (Symbol.asyncIterator in value) return content('Read the stream, and store its bytes');
-  const names = Object.keys(value);
-  if (isError(value)) {
-    if (hidesErrors(value, names)) return { ...lost('this field of an error', COPY_FIELDS), path: ['errors'] };
-    if (value.message !== '' && !names.includes('message')) return content(USE_MSGPACK);
-  }
-  if (names.length > 0 || !presentsContent(value)) return visitFields(value, visit);
-  return content(MSGPACK_TAGS.includes(tag) || tag === 'DataView' ? USE_MSGPACK : CONVERT);
+  if (isPromiseLike(value)) return new LostContentError('a promise', 'Await it first');
+  if (tag === 'File' || tag === 'Blob') return lostContentOf(value, READ_BYTES);
+  if (Symbol.asyncIterator in value) return lostContentOf(value, 'Read the stream, and store its bytes');
+  for (const name in value) if (Object.prototype.hasOwnProperty.call(value, name)) return undefined;
+  if (!hasMethods(value)) return undefined;
+  return lostContentOf(
+    value,
+    MSGPACK_TAGS.includes(tag) ? USE_MSGPACK : `${CONVERT}, or give its class a toJSON method`,
+  );
 }
 
-/** Tells an object with private state from an instance whose optional fields are all missing. */
-function presentsContent(value: object): boolean {
+function hasMethods(value: object): boolean {
   const parentOf = (child: object): object | null => Object.getPrototypeOf(child) as object | null;
   // The last prototype is the Object.prototype of some realm.
   for (let type = parentOf(value); type !== null && parentOf(type) !== null; type = parentOf(type)) {
-    for (const name of Reflect.ownKeys(type)) {
-      const isGetter = Object.getOwnPropertyDescriptor(type, name)?.get !== undefined;
-      if (isGetter || READERS.includes(name)) return true;
-    }
+    if (Reflect.ownKeys(type).some((name) => name !== 'constructor')) return true;
   }
   return false;
 }
 
-/**
- * Visits the parts from last to first, so that the search takes the first one next. The container itself loses nothing.
- */
-function visitFields(value: object, visit: Visit): undefined {
-  if (Array.isArray(value)) for (let i = value.length - 1; i >= 0; i--) visit(i, value[i]);
-  else for (const name of Object.keys(value).reverse()) visit(name, (value as Record<string, unknown>)[name]);
+function lostContentOf(value: object, hint: string): LostContentError {
+  return new LostContentError(`the content of this ${classOf(value)}`, hint);
 }
 
-/** Only MessagePack stores these entries. */
-function visitEntries(value: ReadonlyMap<unknown, unknown> | ReadonlySet<unknown>, visit: Visit): undefined {
-  if (!isMap(value)) return visitFields([...value], visit);
-  for (const [key, item] of [...value].reverse()) {
-    visit(key, item);
-    visit(key, key);
-  }
+/** Returns the name of an object's class for a message. */
+export function classOf(value: object): string {
+  const [tag, name] = [tagOf(value), (value.constructor as { name?: string } | undefined)?.name];
+  return tag === 'Object' && name ? name : tag;
 }
 
 const tagOf = (value: object): string => Object.prototype.toString.call(value).slice(8, -1);
-const lost = (what: string, hint: string): LostContent => ({ path: [], what, hint });
+
+/**
+ * Refuses a value of which `JSON.stringify` drops content. That function must have accepted the value, which proves
+ * that it has no cycle. @throws LostContentError
+ */
+export function checkJsonContent(value: unknown): void {
+  const loss = lossInJson(value, '', 0);
+  if (loss !== undefined) throw loss;
+}
+
+/** This pass runs for every write, and allocates nothing for plain data. It leaves all other parts to `searchJson`. */
+function lossInJson(value: unknown, step: string | number, depth: number): LostContentError | undefined {
+  if (typeof value !== 'object' || value === null) return lossOfPrimitive(value);
+  if (depth === RECURSION_MAX) return searchJson(value, step);
+  if ((value as { toJSON?: unknown }).toJSON !== undefined) {
+    return value instanceof Date && !Number.isNaN(value.getTime()) ? undefined : searchJson(value, step);
+  }
+  if (Array.isArray(value)) {
+    for (let i = 0; i < value.length; i++) {
+      const item: unknown = value[i];
+      if (typeof item === 'string' || Number.isFinite(item)) continue;
+      const loss = lossInJson(item, i, depth + 1);
+      if (loss !== undefined) return loss.within([i]);
+    }
+    return undefined;
+  }
+  // `Object.getPrototypeOf` calls into the runtime of V8, which takes several times as long as reading this property.
+  if (value.constructor !== Object && !isOrdinary(value)) return searchJson(value, step);
+  let isEmpty = true;
+  // In this form of loop, V8 reads each property by its position, and does not look up its name.
+  for (const name in value) {
+    if (!Object.prototype.hasOwnProperty.call(value, name)) continue;
+    isEmpty = false;
+    const field = (value as Record<string, unknown>)[name];
+    if (typeof field === 'string' || Number.isFinite(field)) continue;
+    if (typeof field === 'function') return searchJson(value, step);
+    const loss = lossInJson(field, name, depth + 1);
+    if (loss !== undefined) return loss.within([name]);
+  }
+  // An iterator has no fields, and may inherit the constructor of a plain object.
+  return isEmpty && Object.getPrototypeOf(value) !== Object.prototype ? lossOfInstance(value) : undefined;
+}
+
+/** True for an instance of a program's own class, or a plain object of another realm, that has no special role. */
+const isOrdinary = (value: object): boolean =>
+  Object.prototype.toString.call(value) === '[object Object]' &&
+  !(value instanceof Error || Symbol.asyncIterator in value || isPromiseLike(value));
+
+function lossOfPrimitive(value: unknown): LostContentError | undefined {
+  if (typeof value === 'symbol') return new LostContentError('a symbol', 'Store a string instead');
+  if (typeof value !== 'number' || Number.isFinite(value)) return undefined;
+  return new LostContentError(`the number ${value}`, USE_MSGPACK);
+}
+
+/** A value, and the step that leads to it from its parent. */
+interface Place {
+  readonly value: unknown;
+  readonly step: string | number;
+  readonly parent: Place | undefined;
+}
+
+/** Judges any value. The search does not recurse, because `JSON.stringify` accepts deeper values than the stack would. */
+function searchJson(root: object, step: string | number): LostContentError | undefined {
+  const pending: Place[] = [{ value: root, step, parent: undefined }];
+  for (let place = pending.pop(); place !== undefined; place = pending.pop()) {
+    const value = convertedOf(place);
+    const isObject = typeof value === 'object' && value !== null;
+    const loss = isObject ? lossOfObject(value) : lossOfPrimitive(value);
+    if (loss !== undefined) {
+      const steps: unknown[] = [];
+      for (let at = place; at.parent !== undefined; at = at.parent) steps.push(at.step);
+      return loss.within(steps.reverse());
+    }
+    if (!isObject || ArrayBuffer.isView(value)) continue;
+    // The parts are pushed from last to first, so that the search takes the first one next.
+    for (const name of (Array.isArray(value) ? [...value.keys()] : Object.keys(value)).reverse()) {
+      pending.push({ value: (value as Record<string, unknown>)[name], step: name, parent: place });
+    }
+  }
+  return undefined;
+}
+
+/** Applies `toJSON` as `JSON.stringify` does: it passes the key, and does not convert the result again. */
+function convertedOf({ value, step }: Place): unknown {
+  if (typeof value !== 'object' || value === null || isDate(value) || ArrayBuffer.isView(value)) return value;
+  const { toJSON } = value as { toJSON?: unknown };
+  return typeof toJSON === 'function' ? toJSON.call(value, String(step)) : value;
+}
+
+/** Judges an object under `json`, but not its parts. */
+function lossOfObject(value: object): LostContentError | undefined {
+  if (Array.isArray(value) || (ArrayBuffer.isView(value) && tagOf(value) !== 'DataView')) return undefined;
+  if (isDate(value)) return lossOfDate(value);
+  if (isBoxedPrimitive(value)) return lossOfPrimitive(value.valueOf());
+  if (isMap(value) || isSet(value)) return value.size === 0 ? undefined : lostContentOf(value, USE_MSGPACK);
+  if (isError(value)) {
+    const [names, { errors }] = [Object.keys(value), value as { errors?: unknown }];
+    const hidesErrors = Array.isArray(errors) && errors.length > 0 && !names.includes('errors');
+    if (hidesErrors) return new LostContentError('the errors of an AggregateError', COPY_FIELDS).within(['errors']);
+    if (value.message !== '' && !names.includes('message')) return lostContentOf(value, USE_MSGPACK);
+  }
+  return lossOfInstance(value);
+}
+
+export function lossOfDate(date: Date): LostContentError | undefined {
+  return Number.isNaN(date.getTime()) ? new LostContentError('an invalid date', 'Correct the date') : undefined;
+}

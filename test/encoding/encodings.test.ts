@@ -97,22 +97,22 @@ describe('msgpack', () => {
     const heir = Object.assign(Object.create({ method: () => 1 }) as object, { a: 1 });
     expect(roundTrip('msgpack', heir)).toEqual({ a: 1 });
     const bare = Object.assign(Object.create(null) as object, { a: () => 1 });
-    expect(() => roundTrip('msgpack', bare)).toThrow('a function in it');
+    expect(() => roundTrip('msgpack', bare)).toThrow('cannot store a function');
   });
 
   it.each([
-    [() => 1, 'a function in it'],
-    [{ a: [Symbol('x')] }, 'a symbol in it'],
+    [() => 1, 'cannot store a function'],
+    [{ a: [Symbol('x')] }, 'cannot store a symbol'],
     [new Date(NaN), 'invalid date'],
     ['\ud800', 'surrogate'],
     [JSON.parse('{"__proto__": 1}'), '__proto__'],
     [{ '\ud800': 1 }, 'surrogate'],
     [{ [`\uFEFF${'x'.repeat(100)}`]: 1 }, 'byte order mark'],
-    [{ user: Promise.resolve(1) }, 'a promise in it'],
+    [{ user: Promise.resolve(1) }, 'cannot store a promise'],
     [new WeakMap(), 'weak collection'],
-    [new Float16Array(2), 'a Float16Array in it'],
-    [{ a: [new Map([[1, new Set([new Float16Array(2)])]])] }, 'a Float16Array in it'],
-    [new Error('x', { cause: new Float16Array(2) }), 'a Float16Array in it'],
+    [new Float16Array(2), 'cannot store a Float16Array'],
+    [{ a: [new Map([[1, new Set([new Float16Array(2)])]])] }, 'cannot store a Float16Array'],
+    [new Error('x', { cause: new Float16Array(2) }), 'cannot store a Float16Array'],
     [new Error('\ud800'), 'surrogate'],
     [new RegExp(String.fromCharCode(0xd800)), 'surrogate'],
   ])('refuses what it would change: case %#', (value, reason) => {

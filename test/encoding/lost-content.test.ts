@@ -3,8 +3,20 @@
 import { Readable } from 'node:stream';
 import { runInNewContext } from 'node:vm';
 import { expect, it } from 'vitest';
+import { BYTE_ROWS } from '../../src/encoding/call-options.js';
 import { coderOf } from '../../src/encoding/encoding.js';
-import { lostContent } from '../../src/encoding/lost-content.js';
+import { checkJsonContent, LostContentError } from '../../src/encoding/lost-content.js';
+
+/** Returns the refusal of the encoder, if it refuses the value. */
+function lossOf(value: unknown, encoding: 'json' | 'msgpack', hasSchema = false): LostContentError | undefined {
+  try {
+    coderOf(encoding, 'valueEncoding').encode(value, hasSchema);
+    return undefined;
+  } catch (error) {
+    if (error instanceof LostContentError) return error;
+    throw error;
+  }
+}
 
 class Money {
   readonly #cents = 5;
@@ -18,19 +30,16 @@ class Point {
     return 2 * this.x;
   }
 }
-class Settings {
-  declare readonly theme?: string;
-  isDark(): boolean {
-    return this.theme === 'dark';
+class Secret {
+  readonly #text = 'a';
+  reveal(): string {
+    return this.#text;
   }
 }
+class Settings {
+  declare readonly theme?: string;
+}
 const file = new File(['hello'], 'a.txt');
-const itself = {
-  a: 1,
-  toJSON(): object {
-    return this;
-  },
-};
 
 type Example = [name: string, value: unknown, losing: string, path?: unknown[]];
 
@@ -38,10 +47,13 @@ it.each<Example>([
   ['a File', file, 'json msgpack'],
   ['a File with a field', Object.assign(new File([], 'a'), { path: 'a' }), 'json msgpack'],
   ['a Blob', new Blob(['a']), 'json msgpack'],
-  ['a stream', Readable.from([]), 'json'],
+  ['a stream', Readable.from([]), 'json msgpack'],
   ['headers', new Headers({ a: 'b' }), 'json msgpack'],
   ['search parameters', new URLSearchParams('a=b'), 'json msgpack'],
   ['private fields', new Money(), 'json msgpack'],
+  ['private fields behind a method', new Secret(), 'json msgpack'],
+  ['an iterator', new Map([[1, 2]]).values(), 'json msgpack'],
+  ['an iterator of an array', [1].values(), 'json msgpack'],
   ['a Set', new Set([1]), 'json'],
   ['a Map of another realm', runInNewContext('new Map([[1, 2]])'), 'json'],
   ['a RegExp', /a/, 'json'],
@@ -50,11 +62,13 @@ it.each<Example>([
   ['an AggregateError', new AggregateError([new Error('a')]), 'json', ['errors']],
   ['an ArrayBuffer', new ArrayBuffer(1), 'json'],
   ['a DataView', new DataView(new ArrayBuffer(1)), 'json'],
-  ['a promise', Promise.resolve(), 'json'],
+  ['a promise', Promise.resolve(), 'json msgpack'],
+  ['a promise with a field', Object.assign(Promise.resolve(), { id: 1 }), 'json msgpack'],
+  ['an error with an opaque cause', new Error('a', { cause: new Headers({ a: 'b' }) }), 'json'],
   ['Infinity', Infinity, 'json'],
   ['a boxed NaN', Object(NaN), 'json'],
-  ['an invalid date', new Date(NaN), 'json'],
-  ['a symbol', Symbol('a'), 'json'],
+  ['an invalid date', new Date(NaN), 'json msgpack'],
+  ['a symbol', Symbol('a'), 'json msgpack'],
   ['a Set from toJSON', { toJSON: () => ({ a: new Set([1]) }) }, 'json', ['a']],
   ['a File in an instance', Object.assign(new Point(), { file }), 'json msgpack', ['file']],
   ['a date', new Date(0), ''],
@@ -63,40 +77,57 @@ it.each<Example>([
   ['empty containers', [new Set(), new Map(), {}, [], Object.create(null)], ''],
   ['objects of another realm', runInNewContext('[{}, [], { a: new Date(0) }]'), ''],
   ['instances', [new Point(), new Settings(), Object(1), Object('a')], ''],
-  ['what JSON omits', { a: undefined, b: [undefined], c: () => 1 }, ''],
-  ['a toJSON that returns its object', itself, ''],
+  ['what JSON omits', { a: undefined, b: [undefined] }, ''],
+  ['a method', { a: 1, c: () => 1 }, 'msgpack', ['c']],
 ])('%s', (_, value, losing, path = []) => {
   const row = { list: [0, value] };
   for (const encoding of ['json', 'msgpack'] as const) {
-    try {
-      coderOf(encoding, 'valueEncoding').encode(row);
-    } catch {
-      // MessagePack refuses some of these values by itself.
-      expect([encoding, losing.includes(encoding)]).toEqual(['msgpack', false]);
-      continue;
-    }
     const expected = losing.includes(encoding) ? ['list', 1, ...path] : undefined;
-    expect(lostContent(row, encoding === 'json')?.path, encoding).toEqual(expected);
+    expect(lossOf(row, encoding)?.path, encoding).toEqual(expected);
   }
 });
 
 it('looks into the containers that MessagePack stores', () => {
   const row = new Map([['a', new Set([1, { cause: file }])]]);
-  expect(lostContent(row, false)).toMatchObject({
+  expect(lossOf(row, 'msgpack')).toMatchObject({
     path: ['a', 1, 'cause'],
     what: 'the content of this File',
   });
-  expect(lostContent(new Map([[new Money(), 1]]), false)?.what).toBe('the content of this Money');
+  expect(lossOf(new Map([[new Money(), 1]]), 'msgpack')?.what).toBe('the content of this Money');
 });
 
 it('passes the key to toJSON, as JSON.stringify does', () => {
   const keyed = { toJSON: (key: string) => (['a', '0'].includes(key) ? key : file) };
-  expect(lostContent({ a: keyed, list: [keyed] }, true)).toBeUndefined();
-  expect(lostContent({ a: keyed, b: keyed }, true)?.path).toEqual(['b']);
+  expect(lossOf({ a: keyed, list: [keyed] }, 'json')).toBeUndefined();
+  expect(lossOf({ a: keyed, b: keyed }, 'json')?.path).toEqual(['b']);
 });
 
 it('searches a value of any depth', () => {
   let value: unknown = file;
   for (let depth = 0; depth < 50_000; depth++) value = [value];
-  expect(lostContent(value, true)?.path).toHaveLength(50_000);
+  const path: unknown = expect.objectContaining({ length: 50_000 });
+  expect(() => checkJsonContent(value)).toThrow(expect.objectContaining({ path }));
+});
+
+it('refuses a thenable under json, and accepts a toJSON that returns its own object', () => {
+  const itself = { a: 1, toJSON: (): object => itself };
+  expect(lossOf({ user: { id: 1, then: () => undefined } }, 'json')).toMatchObject({ path: ['user'] });
+  expect(lossOf({ itself }, 'json')).toBeUndefined();
+});
+
+it('refuses an object that returns as a primitive only under msgpack with a schema', () => {
+  for (const price of [{ toJSON: () => '19.99' }, { toJSON: () => 19.99 }, new URL('https://example.com')]) {
+    expect(lossOf({ price }, 'msgpack', true)?.path).toEqual(['price']);
+    expect([lossOf({ price }, 'msgpack'), lossOf({ price }, 'json', true)]).toEqual([undefined, undefined]);
+  }
+  const error = new Error('a', { cause: new URL('https://example.com') });
+  expect(lossOf([new Date(0), Buffer.from('a'), error, { toJSON: () => ({}) }], 'msgpack', true)).toBeUndefined();
+});
+
+it('names the key and the field', () => {
+  const format = BYTE_ROWS.with({ keyEncoding: 'json', valueEncoding: 'json' });
+  expect(() => format.valueOf({ users: [{ roles: new Set([1]) }] }, 'k')).toThrow(
+    `Cannot use the value of key 'k' as json: the encoding cannot store the content of this Set in field "users.0.roles"`,
+  );
+  expect(() => format.keyOf([NaN])).toThrow('cannot store the number NaN');
 });

@@ -3,6 +3,7 @@
 import { type Details, SchemaError, typeError } from '../../base/errors.js';
 import { SCHEMA_ISSUES_MAX } from '../../base/limits.js';
 import { isPromiseLike } from '../../base/realms.js';
+import { dottedPath } from '../../encoding/lost-content.js';
 import type { CollectionLayout } from '../collection-keys.js';
 import { keyDetail } from '../index-errors.js';
 import type { SchemaIssue, SchemaResult, StandardSchema } from '../standard-schema.js';
@@ -43,10 +44,6 @@ export function validate(schema: StandardSchema, value: unknown): SchemaResult {
 export const pathOf = ({ path }: SchemaIssue): Path =>
   Array.from(path ?? [], (step) => (typeof step === 'object' ? step.key : step));
 
-/** Valibot gives an element of a `Set` the key null, and the key of a `Map` may be an object. */
-const dotted = (path: Path): string =>
-  path.map((step) => (typeof step === 'object' ? '*' : String(step as PropertyKey))).join('.');
-
 /** Returns the error of a refused write. Its message has only the first issue. */
 export function invalidRow(
   layout: CollectionLayout,
@@ -56,7 +53,7 @@ export function invalidRow(
 ): SchemaError {
   const issues = found
     .slice(0, SCHEMA_ISSUES_MAX)
-    .map((issue) => ({ path: dotted(pathOf(issue)), message: issue.message }));
+    .map((issue) => ({ path: dottedPath(pathOf(issue)), message: issue.message }));
   const { path: field, message } = issues[0] ?? { path: '', message: 'the schema refuses it' };
   const row = { collection: layout.name, key: keyDetail(layout, layout.format.pooledKeyOf(key)) };
   const what = field === '' ? 'the row' : `field "${field}"`;
