@@ -9,7 +9,7 @@ import { AbstractChainedBatch } from './abstract.js';
 import type { Data } from './format.js';
 
 export interface WriteOptions {
-  /** Resolves when the write survives a power loss: durability `disk`. */
+  /** `true` selects the durability `disk`, and `false` selects `os`. Default: the durability of the database. */
   readonly sync?: boolean;
   readonly ttlMs?: number;
   readonly expiresAt?: number;

@@ -3,6 +3,8 @@
 import type { DatabaseRows, DatabaseSnapshot } from '../api/database.js';
 import { isEmptyRange } from '../base/key-range.js';
 import { keyRangeOf } from '../engine/key-range.js';
+import { NO_SYNC } from '../requests/checks.js';
+import type { Durability } from '../requests/types.js';
 import type { Range } from './rows.js';
 
 /** The maximum batch size when keys are deleted individually. */
@@ -10,12 +12,13 @@ const KEYS_MAX = 10_000;
 
 /**
  * Deletes the rows of a range with `db.clear`. With a limit or a snapshot only some rows qualify, so they are deleted
- * key by key.
+ * key by key, in batches that share one sync at the end.
  */
 export async function clearRange(
   db: DatabaseRows,
   range: Range,
   snapshot: DatabaseSnapshot | undefined,
+  durability: Durability = 'disk',
 ): Promise<void> {
   const { limit, reverse, ...bounds } = range;
   // `db.clear` refuses such a range; abstract-level does not.
@@ -33,10 +36,14 @@ export async function clearRange(
       // An embedded database starts the first batch within this call, so that no later write precedes it.
       const taken = rows.take(KEYS_MAX);
       const keys = Array.isArray(taken) ? taken : await taken;
-      if (keys.length === 0) return;
-      await db.batch(keys.map(({ key }) => ({ type: 'del', key }) as const));
+      if (keys.length === 0) break;
+      await db.batch(
+        keys.map(({ key }) => ({ type: 'del', key }) as const),
+        NO_SYNC,
+      );
     }
   } finally {
     rows.close();
   }
+  await db.batch([], { durability });
 }

@@ -11,6 +11,7 @@ import { typeError } from '../base/errors.js';
 import { MIB } from '../base/limits.js';
 import type { Snapshot } from '../engine/read/snapshot.js';
 import { createNodeEnv } from '../env/node-env.js';
+import { NO_SYNC } from '../requests/checks.js';
 import type { PutOptions } from '../requests/types.js';
 import { AbstractLevel, AbstractSnapshot } from './abstract.js';
 import { batchOperation, ChainedBatch, type Operation, type WriteOptions } from './batch.js';
@@ -46,7 +47,7 @@ const MANIFEST = {
   signals: { iterators: true },
 };
 
-const SYNCED: PutOptions = { durability: 'disk' };
+const SYNCED = { durability: 'disk' } as const;
 
 const FILES_AT_LEVEL = 'leveldb.num-files-at-level';
 
@@ -245,16 +246,16 @@ export class Level<K = string, V = string> extends AbstractLevel<Data, K, V> {
   }
 
   /** @internal */
-  _del(key: Data, { sync }: WriteOptions): Promise<void> {
-    return this.nokv.del(key, sync === true ? SYNCED : undefined).catch(rethrow);
+  _del(key: Data, options: WriteOptions): Promise<void> {
+    return this.nokv.del(key, syncOptionsOf(options)).catch(rethrow);
   }
 
   /** @internal */
-  _batch(operations: readonly Operation[], { sync }: WriteOptions): Promise<void> {
+  _batch(operations: readonly Operation[], options: WriteOptions): Promise<void> {
     const db = this.nokv;
     const nowMs = db.parts.env.clock.nowMs();
     const checked = operations.map((operation) => batchOperation(operation, nowMs));
-    return db.commit(checked, sync === true ? 'disk' : db.options.durability).catch(rethrow);
+    return db.commit(checked, syncOptionsOf(options)?.durability ?? db.options.durability).catch(rethrow);
   }
 
   /** @internal */
@@ -265,7 +266,8 @@ export class Level<K = string, V = string> extends AbstractLevel<Data, K, V> {
   /** @internal */
   _clear(options: Range & { snapshot?: AbstractSnapshotClass }): Promise<void> {
     const { snapshot } = pinnedBy(options.snapshot) ?? {};
-    return clearRange(this.nokv, rangeOf(options), snapshot).catch(rethrow);
+    const db = this.nokv;
+    return clearRange(db, rangeOf(options), snapshot, db.options.durability).catch(rethrow);
   }
 
   /** @internal */
@@ -302,10 +304,17 @@ function pinnedBy(snapshot: AbstractSnapshotClass | null | undefined): { readonl
   throw typeError('Cannot read from this snapshot: it belongs to another database');
 }
 
-function putOptionsOf({ sync, ttlMs, expiresAt }: WriteOptions): PutOptions | undefined {
-  if (ttlMs === undefined && expiresAt === undefined) return sync === true ? SYNCED : undefined;
+/** Translates the option `sync`. A write without it has the durability of the database. */
+function syncOptionsOf({ sync }: WriteOptions): Pick<PutOptions, 'durability'> | undefined {
+  if (sync === true) return SYNCED;
+  return sync === false ? NO_SYNC : undefined;
+}
+
+function putOptionsOf(options: WriteOptions): PutOptions | undefined {
+  const { ttlMs, expiresAt } = options;
+  if (ttlMs === undefined && expiresAt === undefined) return syncOptionsOf(options);
   return {
-    ...(sync === true ? SYNCED : {}),
+    ...syncOptionsOf(options),
     ...(ttlMs === undefined ? {} : { ttlMs }),
     ...(expiresAt === undefined ? {} : { expiresAt }),
   };

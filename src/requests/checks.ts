@@ -37,6 +37,9 @@ const IS_OWN_SYNC = Symbol('isOwnSync');
  */
 export const OWN_SYNC = { durability: 'disk', [IS_OWN_SYNC]: true } as WriteOptions;
 
+/** The options of an internal write that a later sync covers, or that a power loss may take without harm. */
+export const NO_SYNC: WriteOptions = { durability: 'os' };
+
 /** True if a call with these options promises that all earlier calls are durable too. */
 export function coversEarlierWrites(options: WriteOptions | null): boolean {
   return options?.durability === 'disk' && !(IS_OWN_SYNC in options);

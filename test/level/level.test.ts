@@ -30,17 +30,35 @@ it.each<[string, (db: SimLevel, options: object) => Promise<void>]>([
   ['del', (db, options) => db.del('b', options)],
   ['batch', (db, options) => db.batch([{ type: 'del', key: 'b' }], options)],
   ['chained batch', (db, options) => db.batch().del('b').write(options)],
-])('a %s makes the writes survive a power loss only with sync', async (name, write) => {
-  for (const sync of [false, true]) {
-    const db = new SimLevel(`/${name} ${sync}`);
-    await db.put('a', '1');
-    await write(db, { sync });
+])('a %s makes the writes survive a power loss, unless it or the database opts out', async (name, write) => {
+  for (const [open, options, survives] of [
+    [{}, {}, true],
+    [{}, { sync: false }, false],
+    [{ durability: 'os' }, {}, false],
+    [{ durability: 'os' }, { sync: true }, true],
+  ] as const) {
+    const db = new SimLevel(`/${name} ${JSON.stringify([open, options])}`, open);
+    await db.put('a', '1', { sync: false });
+    await write(db, options);
     disks.set(db.location, disks.get(db.location)!.crashClone(LOSE_UNSYNCED));
     await db.close();
     await db.open();
-    expect(await db.get('a')).toBe(sync ? '1' : undefined);
+    expect(await db.get('a')).toBe(survives ? '1' : undefined);
     await db.close();
   }
+});
+
+it('clears rows one by one with a single sync at the end', async () => {
+  const db = new SimLevel('/limited clear');
+  await db.batch(Array.from({ length: 25_000 }, (_, i) => ({ type: 'put', key: String(i), value: '' }) as const));
+  const before = db.nokv.stats().write.sync_count;
+  await db.clear({ limit: 24_999 });
+  expect(db.nokv.stats().write.sync_count - before).toBe(1);
+  disks.set(db.location, disks.get(db.location)!.crashClone(LOSE_UNSYNCED));
+  await db.close();
+  await db.open();
+  expect(await db.keys().all()).toEqual(['9999']);
+  await db.close();
 });
 
 it('shares its location with another process', async () => {
