@@ -10,6 +10,9 @@
  * token. This needs no clock. Expiry only decides when the next compare-and-swap is tried, and the queue only decides
  * which waiter tries it.
  *
+ * A power loss ends all holders and waiters of an embedded database, so queue rows and renewals need no sync. An
+ * acquisition is always synced.
+ *
  * The first condition of a holder's write is on the lease row. That gives the write priority on a cluster
  * (rpc/request-cost.ts).
  */
@@ -18,7 +21,7 @@ import { ConflictError, NokvError, type NokvErrorCode, rangeError, typeError } f
 import { parseObject } from '../base/files/json-file.js';
 import type { Watch } from '../base/rows/change.js';
 import { isUtf8Text } from '../base/text/utf8.js';
-import { OWN_SYNC } from '../requests/checks.js';
+import { NO_SYNC, OWN_SYNC } from '../requests/checks.js';
 import type { WriteOptions } from '../requests/types.js';
 import type { LockHost, LockReads, LockWrite } from './host.js';
 import type { LocalEvents } from './local-events.js';
@@ -132,11 +135,11 @@ export class LockRows<Txn = unknown> {
 
   /** Writes or renews a queue row. */
   enqueue({ key }: QueuePlace, ttlMs: number): Promise<void> {
-    return this.host.store.batch([{ type: 'put', key, value: '', ttlMs, ...FAMILY }]);
+    return this.host.store.batch([{ type: 'put', key, value: '', ttlMs, ...FAMILY }], NO_SYNC);
   }
 
   async dequeue({ key }: QueuePlace): Promise<void> {
-    await this.host.store.batch([{ type: 'del', key, ...FAMILY }]);
+    await this.host.store.batch([{ type: 'del', key, ...FAMILY }], NO_SYNC);
   }
 
   /** Makes `next` the holder and removes its queue row. Returns false if the lock is no longer in the state `seen`. */

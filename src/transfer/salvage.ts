@@ -132,7 +132,7 @@ export async function repairWorkdir(workdir: string, out: string, options: Repai
     await restoreIntoDirectory(env, out, limitOfWorkdir(env.fs, workdir), async (directory) => {
       const build = env.fs.join(directory, BUILD_DIRECTORY);
       const make = (core: Core): Db => new Db(env, core.workdir, core.options, core);
-      const db = await openFor(env, build, { errorIfExists: true }, make, [STANDALONE], format);
+      const db = await openFor(env, build, { errorIfExists: true, durability: 'os' }, make, [STANDALONE], format);
       try {
         await writeRows(salvage, db, options);
         marked = await markLosses(db, salvage, lost);

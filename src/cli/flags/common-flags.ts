@@ -139,7 +139,7 @@ export const keepDoubtfulFlag = toggle({
 
 /** `--durability`: when a write is acknowledged. It overrides the options file. */
 export const durabilityFlag = option({
-  description: 'what an acknowledged write survives: os, a process crash; disk, a power loss (default os)',
+  description: 'what an acknowledged write survives: os, a process crash; disk, a power loss (default disk)',
   env: 'NOKV_DURABILITY',
   options: ['os', 'disk'] as const,
 });

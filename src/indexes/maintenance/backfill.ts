@@ -4,11 +4,12 @@
  * An index is stored before its backfill starts. Every writer validates the definition at its commit, so from then on
  * all writes maintain the index, and the backfill needs to visit only the rows up to the key that was then the last.
  * Each step is a transaction that also stores its position, so any program can resume the backfill. Of several that run
- * it at once, one works (backfill-position.ts).
+ * it at once, one works (backfill-position.ts). The steps share one sync at the end.
  */
 
 import { hasCode, NokvError } from '../../base/errors.js';
 import { INDEXES_MAX } from '../../base/limits.js';
+import { NO_SYNC } from '../../requests/checks.js';
 import { type CollectionKeys, idOf, type LiveIndex } from '../collection-keys.js';
 import {
   type Definition,
@@ -138,14 +139,15 @@ async function runSteps(
   for (;;) {
     signal?.throwIfAborted();
     if (await worker.mayLeave()) return;
-    const step = await keys.transaction((transaction) => backfillStep(keys, index, worker, transaction));
-    if (step === undefined) return;
+    const step = await keys.transaction((transaction) => backfillStep(keys, index, worker, transaction), NO_SYNC);
+    if (step === undefined) return keys.syncSteps();
     report(step.rows);
     if (step.outcome === 'done') break;
     worker.note(step.id, step.rows);
     if (step.outcome === 'overtaken') await worker.wait(step.id, signal, report);
     else await keys.host.env.clock.nextTurn();
   }
+  await keys.syncSteps();
   await sweep(keys, keys.definitionOf(await keys.host.store.get(keys.definitionKey)));
 }
 

@@ -5,10 +5,13 @@
  * Each step is a transaction that reads the definition. The collection may be dropped and defined again between two
  * steps, with the same key prefixes and index ids. The steps then end, because everything that they had to delete is
  * gone.
+ *
+ * The steps of a call share one sync at its end. A power loss before that leaves a prefix of them, like any other
+ * interruption.
  */
 
 import { NokvError } from '../../base/errors.js';
-import { OWN_SYNC } from '../../requests/checks.js';
+import { NO_SYNC, OWN_SYNC } from '../../requests/checks.js';
 import type { WriteOptions } from '../../requests/types.js';
 import type { Awaitable } from '../awaitable.js';
 import { type CollectionKeys, idOf } from '../collection-keys.js';
@@ -37,7 +40,7 @@ class Steps {
   /** Runs a step. Returns undefined without running it if the collection has been dropped since the first step. */
   async run<T>(
     step: (transaction: ByteTransaction, bytes: Uint8Array) => Awaitable<T>,
-    options?: WriteOptions,
+    options = NO_SYNC,
   ): Promise<T | undefined> {
     const { keys } = this;
     if (this.#hasCommitted) await keys.host.env.clock.nextTurn();
@@ -64,14 +67,15 @@ class Steps {
 /** Implements `clear`. `range` has stored keys as its bounds. */
 export function clearRows(keys: CollectionKeys, range: ByteRange, options: WriteOptions): Promise<void> {
   const steps = new Steps(keys);
-  return steps.report(
-    deleteRows(steps, range, options.durability === 'disk' ? OWN_SYNC : options),
-    'A part of the range has been deleted; call clear again',
-  );
+  const deleteAll = async (): Promise<void> => {
+    await deleteRows(steps, range);
+    if ((options.durability ?? keys.host.durability) === 'disk') await keys.syncSteps();
+  };
+  return steps.report(deleteAll(), 'A part of the range has been deleted; call clear again');
 }
 
 /** The entries of every row must be found, so the rows are deleted one by one. */
-async function deleteRows(steps: Steps, range: ByteRange, options?: WriteOptions): Promise<void> {
+async function deleteRows(steps: Steps, range: ByteRange): Promise<void> {
   const { keys } = steps;
   let after: Uint8Array | undefined;
   do {
@@ -82,7 +86,7 @@ async function deleteRows(steps: Steps, range: ByteRange, options?: WriteOptions
       const deletes = rows.map(({ key }) => plainWrite(Buffer.from(key), undefined));
       await new IndexedRowWriter(keys, transaction, indexes).apply([deletes]);
       return last;
-    }, options);
+    });
   } while (after !== undefined);
 }
 
@@ -94,7 +98,8 @@ export async function dropCollection(keys: CollectionKeys): Promise<void> {
   const steps = new Steps(keys, keys.definitionOf(bytes));
   const deleteAll = async (): Promise<void> => {
     do await deleteRows(steps, { prefix: keys.format.prefix });
-    while (await steps.run((transaction) => deleteRest(keys, transaction), OWN_SYNC));
+    while (await steps.run((transaction) => deleteRest(keys, transaction)));
+    await keys.syncSteps();
   };
   await steps.report(deleteAll(), 'A part of the collection has been deleted; call drop again');
 }

@@ -9,6 +9,8 @@ import type { CollectionKeys } from '../../indexes/collection-keys.js';
 import type { ByteTransaction, ReadRow } from '../../indexes/host.js';
 import { IndexedRowWriter } from '../../indexes/write/row-writer.js';
 import { fixedExpiry, type Write } from '../../indexes/write/writes.js';
+import { NO_SYNC } from '../../requests/checks.js';
+import type { WriteOptions } from '../../requests/types.js';
 import { type CheckpointAfter, stopsImport } from '../import.js';
 import type { RowWrite } from '../rows/row-store.js';
 import { writeOf } from './defined-writer.js';
@@ -71,9 +73,10 @@ export class ImportWriter {
     const write = async (from: number, to: number): Promise<void> => {
       if (isStopped) return;
       try {
-        const errors = await this.#commit(writes.slice(from, to), isSkipping, (refused) =>
-          checkpointAfter(to, refusals.size + refused),
-        );
+        const checkpointOf = (refused: number): RowWrite | undefined => checkpointAfter(to, refusals.size + refused);
+        // The sync of the last step covers the earlier ones.
+        const options = to < writes.length ? NO_SYNC : undefined;
+        const errors = await this.#commit(writes.slice(from, to), isSkipping, checkpointOf, options);
         for (const [i, error] of errors.entries()) if (error) refusals.set(from + i, error);
       } catch (error) {
         if (!isFaultOfRows(error)) throw error;
@@ -111,6 +114,7 @@ export class ImportWriter {
     given: readonly LineWrite[],
     isSkipping: boolean,
     checkpointOf: (refused: number) => RowWrite | undefined,
+    options: WriteOptions | undefined,
   ): Promise<Refusals> {
     const { stored, planned, errors } = await this.#keys.transaction(async (transaction) => {
       const stored = this.#readsRows ? await transaction.getEntries(given.map(({ key }) => key)) : [];
@@ -122,7 +126,7 @@ export class ImportWriter {
         (transaction as unknown as FamilyWrites).put(key, value, { columnFamily });
       }
       return { stored, planned, errors };
-    });
+    }, options);
     for (const [i, write] of planned.entries()) {
       if (write instanceof NokvError || errors[i] !== undefined) continue;
       this.#options.onWritten?.(stored[i]?.value, valueOf(write));
