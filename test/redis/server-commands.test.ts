@@ -116,16 +116,16 @@ describe('CONFIG', () => {
   it('GET accepts one or more patterns', async () => {
     const { fixture, client } = connectedGateway();
     expect(await fixture.ask(client, 'CONFIG GET append*')).toBe(
-      '*4\r\n$11\r\nappendfsync\r\n$8\r\neverysec\r\n$10\r\nappendonly\r\n$3\r\nyes\r\n',
+      '*4\r\n$11\r\nappendfsync\r\n$6\r\nalways\r\n$10\r\nappendonly\r\n$3\r\nyes\r\n',
     );
     expect(await fixture.ask(client, 'CONFIG GET SAVE nothing')).toBe('*2\r\n$4\r\nsave\r\n$0\r\n\r\n');
   });
 
   it('SET appendfsync reaches the store', async () => {
     const { fixture, client } = connectedGateway();
-    expect(fixture.backend.durability).toBe('os');
-    expect(await fixture.ask(client, 'CONFIG SET appendfsync always')).toBe('+OK\r\n');
     expect(fixture.backend.durability).toBe('disk');
+    expect(await fixture.ask(client, 'CONFIG SET appendfsync everysec')).toBe('+OK\r\n');
+    expect(fixture.backend.durability).toBe('os');
   });
 
   it('SET changes all or nothing', async () => {
@@ -238,7 +238,7 @@ describe('saving', () => {
   });
 
   it('happens every second under everysec, when something was written', async () => {
-    const { fixture, client } = connectedGateway();
+    const { fixture, client } = connectedGateway({ appendFsync: 'everysec' });
     await fixture.env.clock.run(3000);
     expect(fixture.backend.syncs).toBe(0);
     await fixture.ask(client, 'SET a 1');
@@ -249,7 +249,8 @@ describe('saving', () => {
 
 describe('the sync once a second', () => {
   it('is repeated for a write that was in flight during the previous one', async () => {
-    const { fixture, client } = gatewayWithHeldCommits();
+    const { fixture, client } = connectedGateway({ appendFsync: 'everysec' });
+    fixture.commits.isHeld = true;
     await fixture.ask(client, 'SET a 1');
     await fixture.env.clock.run(1000);
     expect(fixture.backend.syncs).toBe(1);

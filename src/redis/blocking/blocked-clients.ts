@@ -5,6 +5,7 @@
 
 import { runSoon } from '../../base/time/microtask.js';
 import { ALL_KEYS, type CommitSignal, type CommitWaiter } from '../backend.js';
+import { rowKeyOf } from '../keyspace/row-keys.js';
 import { setLongTimer } from '../long-timer.js';
 import type { Reply } from '../protocol/reply.js';
 import { ServeAtOnce } from './serve-at-once.js';
@@ -56,7 +57,11 @@ export class BlockedClients implements CommitWaiter {
     const lines = waitLines.add(waiter);
     this.#waits.set(client, { waiter, lines });
     if (blocked.timeoutMs > 0) {
-      waiter.timer = setLongTimer(clock, blocked.timeoutMs, () => this.unblock(client));
+      // A timeout reports that the keys have no elements, which may rest on a pop that is not committed yet.
+      waiter.timer = setLongTimer(clock, blocked.timeoutMs, () => {
+        const signal = backend.commitOf?.(lines.map(({ db, key }) => rowKeyOf(db, key)));
+        this.#end(waiter, blocked.timeoutReply, signal);
+      });
     }
     this.#dependOn(signal);
     // On a cluster, the keys may have changed since the command read them.
@@ -108,9 +113,9 @@ export class BlockedClients implements CommitWaiter {
     signal.notify(this);
   }
 
-  #end(waiter: Waiter, reply: Reply | undefined): void {
+  #end(waiter: Waiter, reply: Reply | undefined, signal?: CommitSignal): void {
     waiter.ending ??= { reply };
-    if (waiter.trying === undefined) this.#finish(waiter, reply, undefined);
+    if (waiter.trying === undefined) this.#finish(waiter, reply, signal);
   }
 
   #finish(waiter: Waiter, reply: Reply | undefined, signal: CommitSignal | undefined): void {

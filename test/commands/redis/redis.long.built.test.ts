@@ -96,7 +96,7 @@ describe('clients with their default settings', () => {
     expect(answers).toEqual(Array.from({ length: 200 }, (_, i) => i + 1));
     expect(await client.multi().set('a', '1').incr('a').get('a').exec()).toEqual(['OK', 2, '2']);
     expect(await client.mGet(['hello', 'nothing'])).toEqual(['world', null]);
-    expect(await client.configGet('appendfsync')).toEqual({ appendfsync: 'everysec' });
+    expect(await client.configGet('appendfsync')).toEqual({ appendfsync: 'always' });
     const keys: string[] = [];
     for await (const some of client.scanIterator()) keys.push(...some);
     expect(keys.sort()).toEqual(['a', 'counter', 'hello']);

@@ -4,8 +4,9 @@
  * Each command is a closure that runs to completion on this thread, with synchronous reads, so nothing is locked or
  * retried. Its changes go to an in-memory overlay (pending.ts), which is committed in batches (commit-queue.ts). Only
  * the reply waits: until the batch with the command's changes, or with changes that it has read, has the configured
- * durability. A read that has seen no pending change is answered at once, without a promise. While the disk is slow, a
- * command first has its rows fetched (rehearsal.ts).
+ * durability. The engine shows a batch before its sync, so the batch stays in the overlay until then. A read that has
+ * seen no pending change is answered at once, without a promise. While the disk is slow, a command first has its rows
+ * fetched (rehearsal.ts).
  *
  * Other code in the process may read the database at any time. It must not write while the gateway serves it, or the
  * key counts and the cached pages of collections are wrong until the next open. See docs/internals/redis.md.
@@ -50,7 +51,7 @@ import { EmbeddedSnapshot } from './embedded-snapshot.js';
 import { EmbeddedView } from './embedded-view.js';
 import { ExpiryIndex } from './expiry-index.js';
 import { FullDisk } from './full-disk.js';
-import { type Counts, keyOfIndexKey, rangeOfSpan } from './layout.js';
+import { type Counts, familyOfKey, keyOfIndexKey, rangeOfSpan, storedKey } from './layout.js';
 import { type KeySource, PASSED_MAX, visitStoredKeys } from './live-keys.js';
 import { reportKeyWrites } from './pending-write.js';
 import { type PendingBatch, PendingWrites } from './pending.js';
@@ -248,8 +249,17 @@ export class EmbeddedBackend implements Backend {
     watched: ReadonlyMap<string, Stamp>,
     closure: (view: KeyspaceView) => T,
   ): T | typeof CHANGED | Promise<T | typeof CHANGED> {
-    if (!this.#watched.isUnchanged(watched, this.#time.nowMs())) return CHANGED;
-    return this.update([], closure as (view: View) => T);
+    if (this.#watched.isUnchanged(watched, this.#time.nowMs())) return this.update([], closure as (view: View) => T);
+    const keys = Array.from(watched.keys(), (name) => Buffer.from(name, 'latin1'));
+    return this.commitOf(keys)?.answer(CHANGED) ?? CHANGED;
+  }
+
+  commitOf(keys: readonly Uint8Array[]): PendingBatch | undefined {
+    const pending = this.#pending;
+    assert(!this.#isRunning, 'embedded backend: a command closure must not call the backend');
+    pending.begin();
+    for (const key of keys) pending.find(familyOfKey(key), storedKey(key));
+    return pending.met;
   }
 
   stamp(key: Uint8Array): Stamp {
@@ -271,7 +281,8 @@ export class EmbeddedBackend implements Backend {
     await this.#commits.settled();
     const inFlight = this.#pending.batches[0]?.promise;
     await visitStoredKeys(this.#source, db, this.#clock, this.#time.nowMs(), visit);
-    await inFlight;
+    // The engine shows a batch before its sync, and the visit opens each span of the database only when it gets there.
+    await Promise.all([inFlight, this.#pending.batches[0]?.promise]);
   }
 
   listRows(span: RowSpan, max: number): Promise<RowPage> {
