@@ -164,7 +164,7 @@ async function compare(data, base) {
       if (WRITES.includes(workload)) flushTimes ??= await measureFlushes(processes);
       addFigures(table, workload, await measure(processes, workload, flushTimes));
     }
-    printTable(`${data}: microseconds of CPU per row`, table, flags.json);
+    printTable(`${data}, durability os: microseconds of CPU per row`, table, flags.json);
   } finally {
     await killAll(children);
     for (const name of readdirSync(base)) rmSync(join(base, name), { recursive: true });

@@ -62,5 +62,5 @@ await inTemporaryDirectory(async (base) => {
     },
   );
   const withRatio = (row) => ({ ...row, 'idle / this': medians.idle[RATE] / row[RATE] });
-  printTable('Workload E', mapValues(medians, withRatio), flags.json);
+  printTable('Workload E, durability os', mapValues(medians, withRatio), flags.json);
 });

@@ -321,6 +321,7 @@ async function compare(servers) {
     servers.push({ name: 'base', pids, load: (...args) => load(...args, resolve(flags.baseline)) });
   }
   if (!flags.json) {
+    console.log('Durability disk: every write is synced on a majority.');
     if (!flags['without-etcd']) console.log(`${versionOf(flags.etcd, '--version')}\n`);
     if (regions > 1) {
       console.log(`${flags.spread ? 'All nodes lead' : 'One node leads'} the ${regions} regions of nokv.\n`);

@@ -112,7 +112,7 @@ class SlowLevel extends Level {
 }
 
 async function fill(workdir) {
-  const db = await open(workdir);
+  const db = await open(workdir, { durability: 'os' });
   for (let first = 0; first < rows; first += BATCH_ROWS) {
     const length = Math.min(BATCH_ROWS, rows - first);
     const put = (_, i) => ({ type: 'put', key: keyOf(first + i), value: randomBytes(ROW_BYTES) });

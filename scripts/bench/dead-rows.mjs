@@ -75,7 +75,7 @@ async function compare(base, workload, otherRows) {
     if (sums.add(sum).size > 1) throw new Error(`${engine} has read different rows in "${workload}"`);
     return figures;
   };
-  const title = `${workload} beside ${otherRows} other rows`;
+  const title = `${workload} beside ${otherRows} other rows, durability os`;
   const contenders = Object.fromEntries(engines.map((engine) => [engine, contender(engine)]));
   printTable(title, await alternate({ title, rounds, base }, contenders), flags.json);
 }

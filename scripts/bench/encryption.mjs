@@ -55,7 +55,7 @@ await inTemporaryDirectory(async (base) => {
     contenders[`${engine}, plain`] = contender(engine, false);
     contenders[`${engine}, encrypted`] = contender(engine, true);
   }
-  const title = `${settings.rows} rows. Microseconds of CPU time per row`;
+  const title = `${settings.rows} rows, durability os. Microseconds of CPU time per row`;
   const medians = await alternate({ title, rounds, base }, contenders);
   for (const engine of engines) {
     medians[`${engine}, encrypted / plain`] = mapValues(

@@ -18,6 +18,7 @@
  *   --better-sqlite3 PATH   the directory of that package, which is left out by default because it may need a compiler
  *   --engines LIST          default NoKV,lmdb,classic-level
  *   --loads LIST            default all
+ *   --durable               makes all engines wait for the disk in every load, as NoKV does by default
  *   --sync-ms N             the delay of each sync; default 50
  *   --hashing               keeps 32 password hashes in Node's thread pool during the load
  *   --encrypted             gives NoKV a key for its workdir and its backups; the other engines stay plain
@@ -44,6 +45,7 @@ const flags = flagsOf(import.meta.url, {
   engines: { type: 'string' },
   loads: { type: 'string' },
   'sync-ms': { type: 'string', default: '50' },
+  durable: { type: 'boolean', default: false },
   hashing: { type: 'boolean', default: false },
   encrypted: { type: 'boolean', default: false },
   percent: { type: 'string', default: '100' },
@@ -60,6 +62,7 @@ const { engines, loads, syncMs, rounds, ...settings } = orUsage(import.meta.url,
     syncMs: integerOf(flags, 'sync-ms', 0, 1000),
     rounds: integerOf(flags, 'rounds', 1, 1000),
     percent: integerOf(flags, 'percent', 1, 100_000),
+    isDurable: flags.durable,
     isHashing: flags.hashing,
     isEncrypted: flags.encrypted,
     checkout: resolve(flags.checkout),
@@ -76,7 +79,8 @@ async function compare(base, load, env) {
   const able = engines.filter((engine) => engine === 'NoKV' || LOADS[load].beside === undefined);
   if (able.length === 0) return;
   const notes = [settings.isHashing && 'with hashing', settings.isEncrypted && 'NoKV with a key'];
-  const title = [load, `syncs of ${syncMs} ms`, ...notes.filter(Boolean)].join(', ');
+  const durability = settings.isDurable || LOADS[load].isDurable ? 'disk' : 'os';
+  const title = [load, `durability ${durability}`, `syncs of ${syncMs} ms`, ...notes.filter(Boolean)].join(', ');
   const contenders = Object.fromEntries(able.map((engine) => [engine, contender(engine)]));
   printTable(title, await alternate({ title, rounds, base }, contenders), flags.json);
 }

@@ -63,9 +63,9 @@ await inTemporaryDirectory(async (base) => {
   const file = join(base, 'rows.jsonl');
   for (const order of flags.order === undefined ? ORDERS : [flags.order]) {
     writeRows(file, order);
-    const title = `${rows} ${order} rows, ${regions} regions`;
+    const title = `${rows} ${order} rows, ${regions} regions, durability os in the workdir and disk in the cluster`;
     const contenders = {
-      workdir: (directory) => measure(ROOT, [file, '--workdir', directory], []),
+      workdir: (directory) => measure(ROOT, [file, '--workdir', directory, '--durability', 'os'], []),
       cluster: () => intoCluster(ROOT, file),
     };
     if (flags.compare !== undefined) {

@@ -174,7 +174,7 @@ async function compare(base) {
       processes.set(engine, fork(join(ROOT, 'scripts/bench/indexes/process.mjs'), [given]));
       await ask(processes.get(engine));
     }
-    const title = `${settings.count} users: microseconds of CPU per call`;
+    const title = `${settings.count} users, durability os: microseconds of CPU per call`;
     const table = flags.lists ? measureLists(processes, WARM_ROUNDS, settings.rounds) : measure(processes);
     printTable(title, await table, flags.json);
   } finally {
@@ -184,7 +184,7 @@ async function compare(base) {
 
 if (flags.cluster) {
   const { measureCluster } = await import('./indexes/cluster.mjs');
-  const title = `64 writers, 3 stores, ${settings.regions === 1 ? '1 region' : '4 regions'}`;
+  const title = `64 writers, 3 stores, ${settings.regions === 1 ? '1 region' : '4 regions'}, durability disk`;
   printTable(title, await measureCluster(settings), flags.json);
 } else {
   await inTemporaryDirectory(compare);

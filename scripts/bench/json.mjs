@@ -121,7 +121,7 @@ await inTemporaryDirectory(async (base) => {
       const contenders = contendersOf(values, file, dataBytes, goProgram);
       const medians = await alternate({ title, rounds: settings.rounds, base }, contenders);
       printTable(
-        `${title}${values === 'decoded' ? ', decoded' : ''}: ${rows} of ${Math.round(dataBytes / rows)} bytes. Rates in thousands per second`,
+        `${title}${values === 'decoded' ? ', decoded' : ''}: ${rows} of ${Math.round(dataBytes / rows)} bytes, durability os. Rates in thousands per second`,
         { ...medians, 'NoKV / best': ratiosOf(medians) },
         flags.json,
       );

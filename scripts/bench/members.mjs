@@ -115,7 +115,7 @@ await inTemporaryDirectory(async (base) => {
   const { NoKV, lmdb } = medians;
   const ratios = NoKV && lmdb && { 'NoKV / lmdb': mapValues(lmdb, (figure, workload) => NoKV[workload] / figure) };
   printTable(
-    `${PROCESSES} processes. Microseconds of CPU per operation; the pause in milliseconds`,
+    `${PROCESSES} processes, durability os. Microseconds of CPU per operation; the pause in milliseconds`,
     { ...medians, ...ratios },
     flags.json,
   );

@@ -65,7 +65,7 @@ async function wholePath() {
 
 async function fill(mib) {
   // The filler would compress to almost nothing, and the size of the workdir is what is measured.
-  const db = await open(workdir, { compression: 'none' });
+  const db = await open(workdir, { compression: 'none', durability: 'os' });
   const value = Buffer.alloc(8000);
   let bytes = 0;
   for (let i = 0; bytes < mib * 2 ** 20; i++) {

@@ -1,8 +1,9 @@
 /**
- * Measures `nokv redis` in turns with redis-server, both with appendfsync everysec.
+ * Measures `nokv redis` in turns with redis-server, both with the same --appendfsync, by default everysec.
  * Needs redis-server, redis-benchmark, redis-cli and a build.
  *
  *   npm run bench:redis -- [--pipeline 1,16] [--requests 200000] [--rounds 5] [--random 100000] [--tests set,get]
+ *   npm run bench:redis -- --appendfsync always
  *   npm run bench:redis -- --rival kvrocks --tests set,get,incr,lpush,hset,zadd
  *   npm run bench:redis -- --tests bullmq [--seconds 5]
  *   npm run bench:redis -- --elements 10000000
@@ -46,6 +47,7 @@ const flags = flagsOf(import.meta.url, {
   random: { type: 'string' },
   tests: { type: 'string' },
   rival: { type: 'string', default: 'redis' },
+  appendfsync: { type: 'string', default: 'everysec' },
   elements: { type: 'string' },
   cluster: { type: 'boolean', default: false },
   access: { type: 'boolean', default: false },
@@ -57,7 +59,7 @@ const flags = flagsOf(import.meta.url, {
 });
 const MEMBERS_PER_CALL = 1000;
 const RIVALS = {
-  redis: (directory) => startRedis(directory, '--appendonly', 'yes'),
+  redis: (directory) => startRedis(directory, '--appendonly', 'yes', '--appendfsync', flags.appendfsync),
   kvrocks: async (directory) => {
     const started = await startKvrocks(directory);
     return {
@@ -112,7 +114,8 @@ async function compareOnWorkdir(home, servers) {
   const { rival } = workdirOptions;
   mkdirSync(join(home, rival));
   servers[rival] = await RIVALS[rival](join(home, rival));
-  servers.nokv = await startNokv('--workdir', join(home, 'nokv'));
+  servers.nokv = await startNokv('--workdir', join(home, 'nokv'), '--appendfsync', flags.appendfsync);
+  console.log(`appendfsync ${flags.appendfsync}${rival === 'kvrocks' ? '; Kvrocks does not sync' : ''}`);
   if (flags.elements === undefined) {
     await compareSpeed(servers, workdirOptions);
   } else {

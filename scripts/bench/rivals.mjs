@@ -150,6 +150,6 @@ await inTemporaryDirectory(async (base) => {
     for (const [name, figures] of Object.entries(found)) medians[name] = { ...medians[name], ...figures };
   }
   for (const mode of settings.modes) {
-    printTable(`Thousand operations per second, ${mode} reads`, tableOf(medians, mode), flags.json);
+    printTable(`Thousand operations per second, ${mode} reads, durability os`, tableOf(medians, mode), flags.json);
   }
 });

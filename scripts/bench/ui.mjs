@@ -141,7 +141,7 @@ async function measureRows(page, link) {
  * tables.
  */
 async function fillTree(workdir) {
-  const options = { tableBytes: 16 * 1024, memtableBytes: 16 << 20, baseLevelBytes: 16 << 20 };
+  const options = { tableBytes: 16 * 1024, memtableBytes: 16 << 20, baseLevelBytes: 16 << 20, durability: 'os' };
   const count = () => readdirSync(workdir).filter((name) => name.endsWith('.sst')).length;
   const put = () => ({
     type: 'put',
@@ -199,7 +199,7 @@ await inTemporaryDirectory(async (base) => {
   });
   try {
     for (const count of sizes) {
-      const db = await open(join(base, `rows-${count}`), { multiProcess: true });
+      const db = await open(join(base, `rows-${count}`), { multiProcess: true, durability: 'os' });
       const orders = await fill(db, count);
       let written = 0;
       const write = (i) => orders.put(keyOf(i), { ...orderOf(i), status: `update ${written}` });
@@ -219,5 +219,5 @@ await inTemporaryDirectory(async (base) => {
   } finally {
     await browser.close();
   }
-  printTable('nokv ui', { ...table, ...tree }, flags.json);
+  printTable('nokv ui, durability os', { ...table, ...tree }, flags.json);
 });

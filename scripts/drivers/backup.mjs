@@ -62,6 +62,7 @@ const options = {
   tableBytes: 4 << 20,
   valueLogFileBytes: 16 << 20,
   baseLevelBytes: 16 << 20,
+  durability: 'os',
 };
 const db = await open(workdir, options);
 const report = {

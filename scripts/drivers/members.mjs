@@ -26,14 +26,16 @@
  *   --kills N     kills the owner N times, instead of the two parts
  *   --rate N      plain writes per second of each process, default 100; half as many go to the defined collection
  *   --every N     seconds between the faults, default 3
+ *   --durability os|disk   default: that of the library
  */
 
-import { integer, runDriver, settingsOf } from './chaos/flags.mjs';
+import { integer, runDriver, settingsOf, text } from './chaos/flags.mjs';
 
 const settings = settingsOf(import.meta.url, {
   seconds: integer(600, 1),
   kills: integer(undefined, 1),
   rate: integer(100, 1),
   every: integer(3, 1),
+  durability: text(undefined),
 });
 await runDriver('members/test.ts', settings);

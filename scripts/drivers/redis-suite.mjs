@@ -62,7 +62,7 @@ const values = flagsOf(import.meta.url, {
   'kill-every': { type: 'string', default: '0' },
   unit: { type: 'string', multiple: true },
   without: { type: 'string', multiple: true, default: [] },
-  appendfsync: { type: 'string', default: 'everysec' },
+  appendfsync: { type: 'string', default: 'always' },
   all: { type: 'boolean', default: false },
   verbose: { type: 'boolean', default: false },
   quick: { type: 'boolean', default: false },

@@ -34,6 +34,7 @@ function withExpiry({ get, put, deleteIf }) {
 async function openNokv({ directory, checkout }) {
   const db = await require(join(checkout, 'entry/index.cjs')).open(directory, {
     keyEncoding: 'utf8',
+    durability: 'os',
   });
   function table(name) {
     const rows = db.collection(name);

@@ -18,7 +18,7 @@ const encryptionKey = randomBytes(engine === 'NoKV' ? 32 : 16).toString('hex');
 const keyOption = isEncrypted ? { encryptionKey } : {};
 
 async function openNokv() {
-  const db = await require(join(checkout, 'entry/index.cjs')).open(directory, keyOption);
+  const db = await require(join(checkout, 'entry/index.cjs')).open(directory, { durability: 'os', ...keyOption });
   return {
     db,
     batch: (operations) => db.batch(operations),

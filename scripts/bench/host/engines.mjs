@@ -17,7 +17,7 @@ async function openNokv({ directory, checkout, isDurable, isEncrypted, beside })
   const db = await require(join(checkout, 'entry/index.cjs')).open(directory, {
     keyEncoding: 'utf8',
     valueEncoding: 'utf8',
-    ...(isDurable && { durability: 'disk' }),
+    durability: isDurable ? 'disk' : 'os',
     ...(isEncrypted && { encryptionKey: randomBytes(32) }),
   });
   if (beside === 'watch') void db.watch({ prefix: 'settings:' }).next();

@@ -14,7 +14,7 @@ const CACHE_MIB = 64;
 
 async function openNokv({ directory, checkout }) {
   const { open } = await import(pathToFileURL(join(checkout, 'dist/index.js')).href);
-  const db = await open(directory, { cacheBytes: CACHE_MIB * MIB });
+  const db = await open(directory, { cacheBytes: CACHE_MIB * MIB, durability: 'os' });
   const { indexed, plain, byEmail, byCity } = await collectionsOf(db);
   const tableOf = (collection) => ({
     get: (key) => collection.get(key),

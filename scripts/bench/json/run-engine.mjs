@@ -33,6 +33,7 @@ const ENGINES = {
   async nokv() {
     const { open } = await import('../../../dist/index.js');
     const db = await open(directory, {
+      durability: 'os',
       cacheBytes,
       memtableBytes: WRITE_BUFFER_BYTES,
       ...(isDecoded && { keyEncoding: 'utf8', valueEncoding: 'json' }),

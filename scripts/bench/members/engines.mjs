@@ -22,7 +22,7 @@ function change(rows, amounts) {
 }
 
 async function openNokv(directory) {
-  const db = await require(ROOT).open(directory, { multiProcess: true });
+  const db = await require(ROOT).open(directory, { multiProcess: true, durability: 'os' });
   return {
     get: (key) => db.get(key),
     put: (key, value) => db.put(key, value),

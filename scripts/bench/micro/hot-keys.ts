@@ -2,7 +2,8 @@
  * Micro benchmark of hot-key tracking: `npx tsx scripts/bench/micro/hot-keys.ts`. It measures a touch alone, and the
  * overhead of tracking on reads and writes. Two databases, with and without tracking, alternate within one run in a
  * varying order, and their medians are compared. Values have 100 bytes. Rows are read from the row cache or, without
- * one, from blocks. `off/off` compares two databases without tracking, which shows the noise.
+ * one, from blocks. `off/off` compares two databases without tracking, which shows the noise. Writes have the
+ * durability `os`.
  */
 
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -51,7 +52,7 @@ function touches(sampling: number, keys: number): void {
 
 async function filled(options: OpenOptions): Promise<{ db: Db; path: string }> {
   const path = mkdtempSync(join(tmpdir(), 'nokv-hot-'));
-  const db = await open(path, options);
+  const db = await open(path, { durability: 'os', ...options });
   for (let i = 0; i < KEYS; i += 1000) {
     await Promise.all(names.slice(i, i + 1000).map((name) => db.put(name, value)));
   }

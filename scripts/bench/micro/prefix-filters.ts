@@ -38,7 +38,7 @@ interface Made {
 
 async function make(options: OpenOptions): Promise<Made> {
   const path = mkdtempSync(join(tmpdir(), 'nokv-prefix-'));
-  const db = await open(path, { autoCompaction: false, ...options });
+  const db = await open(path, { autoCompaction: false, durability: 'os', ...options });
   const put = async (from: number, to: number): Promise<void> => {
     for (let i = from; i < to; i++) {
       const user = userOf(i);

@@ -19,6 +19,8 @@ const RPC_LOAD = fileURLToPath(new URL('../cluster/nokv-load.mjs', import.meta.u
 const KEY = 'k:__rand_int__';
 const VALUE = 'v'.repeat(100);
 const FIRST_REQUESTS = 2000;
+/** Syncs would hide the cost of the checks. */
+const GATEWAY_FLAGS = ['--appendfsync', 'everysec', '--log-level', 'error'];
 
 async function addUser(home, ...target) {
   const file = join(home, 'password');
@@ -105,7 +107,7 @@ async function startLoads(home, servers, seconds) {
   const workdir = join(home, 'workdir');
   await nokv('put', 'k', 'v', '--create', '-w', workdir);
   await addUser(home, '-w', workdir);
-  const gateway = (servers.gateway = await startNokv('--workdir', workdir, '--log-level', 'error'));
+  const gateway = (servers.gateway = await startNokv('--workdir', workdir, ...GATEWAY_FLAGS));
   const open = await startStore(servers, join(home, 'open'));
   const secured = await startStore(servers, join(home, 'secured'), '--secret', SECRET);
   await addUser(home, '--cluster', secured.address, '--secret', SECRET);
@@ -147,5 +149,8 @@ export async function compareAccess(home, servers, { seconds, rounds, tests }) {
       }
     }
   }
-  printTable(`Medians of ${rounds} rounds`, mapValues(rows, summaryOf));
+  printTable(
+    `Medians of ${rounds} rounds; the workdir has appendfsync everysec, and the store syncs every write`,
+    mapValues(rows, summaryOf),
+  );
 }

@@ -87,7 +87,7 @@ export async function compareClusters(home, options) {
       const nokv = { ports: stores.map(({ redisPort }) => redisPort), hasReplicas: false };
       return withReplicatedRedis(own, async (redis) => {
         const rates = await compare(nokv, redis, options);
-        if (Object.keys(rates).length > 0) printTable(`Per second, ${where}`, rates);
+        if (Object.keys(rates).length > 0) printTable(`Per second, ${where}, every write synced`, rates);
         if (options.tests?.includes('hgetall') === false) return;
         const wait = await paired(options.rounds, nokv, redis, longestWait);
         printTable(`Longest wait of a GET in ms, ${where}`, {

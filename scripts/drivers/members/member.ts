@@ -55,7 +55,7 @@ let isResting = true;
 let pauseMs = 0;
 
 async function join(): Promise<void> {
-  db = await open(plan.workdir, OPTIONS);
+  db = await open(plan.workdir, { ...OPTIONS, ...(plan.durability && { durability: plan.durability }) });
   people = await withIndexes(await definePeople(db));
   const { token } = journal.watch;
   const watch = db.watch({ prefix: 'total', ...(token !== undefined && { after: token }) });

@@ -33,6 +33,7 @@ interface Settings {
   readonly kills?: number;
   readonly rate: number;
   readonly every: number;
+  readonly durability?: Library.Durability;
 }
 
 type Samples = Record<'member' | 'owner', Sample[]>;
@@ -77,6 +78,7 @@ class Members {
       seed: settings.seed,
       life: number,
       rate: this.#settings.rate,
+      durability: this.#settings.durability,
       watch,
     });
     this.lives.push(life);

@@ -13,6 +13,7 @@
  */
 
 import { Prng } from '../../../src/base/prng.js';
+import type { Durability } from '../../../src/index.js';
 
 export const ACCOUNTS = 20;
 export const OPENING_BALANCE = 1000;
@@ -52,6 +53,8 @@ export interface Plan {
   readonly seed: number;
   readonly life: number;
   readonly rate: number;
+  /** Undefined for the default of the library. */
+  readonly durability: Durability | undefined;
   /** Where the watch of the life's predecessor has ended. */
   readonly watch: Position;
 }

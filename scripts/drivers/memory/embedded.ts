@@ -13,6 +13,6 @@ const [library, workdir, seed, plan] = process.argv.slice(2) as [string, string,
 // The channel closes if the driver dies.
 process.once('disconnect', () => process.exit());
 const { open } = createRequire(import.meta.url)(library) as typeof Library;
-const db = await open(workdir, { memtableBytes: MIB, valueLogFileBytes: 4 * MIB });
+const db = await open(workdir, { memtableBytes: MIB, valueLogFileBytes: 4 * MIB, durability: 'os' });
 const random = new Random(Number(seed));
 process.send!(await runLoad(databaseTarget(db), JSON.parse(plan) as LoadPlan, random));

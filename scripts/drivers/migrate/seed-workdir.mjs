@@ -4,7 +4,7 @@ import { open } from '../../../dist/index.js';
 
 const [workdir, count = '4000'] = process.argv.slice(2);
 const DAY_MS = 86_400_000;
-const db = await open(workdir, { memtableBytes: 1 << 20, tableBytes: 1 << 18 });
+const db = await open(workdir, { memtableBytes: 1 << 20, tableBytes: 1 << 18, durability: 'os' });
 const families = ['default', 'lock', 'write'];
 let state = 7;
 const below = (n) => {

@@ -6,7 +6,7 @@ import { NokvError, open } from 'nokv';
 
 async function main(workdir, multiProcess) {
   const db = await open(workdir, { memtableBytes: 1024 * 1024, multiProcess });
-  for (let i = 0; i < 3000; i++) await db.put(`row${i}`, 'x'.repeat(1000));
+  for (let i = 0; i < 3000; i++) await db.put(`row${i}`, 'x'.repeat(1000), { durability: 'os' });
   await db.close();
   const refusal = await open(workdir, { unheardOf: 1 }).catch((error) => error);
   console.log(refusal instanceof NokvError ? 'works' : refusal);

@@ -9,7 +9,7 @@ const { NokvError, open } = require('nokv');
 test('writes, flushes, reads and refuses', async () => {
   const workdir = mkdtempSync(join(tmpdir(), 'nokv-jest-'));
   const db = await open(workdir, { memtableBytes: 1024 * 1024 });
-  for (let i = 0; i < 3000; i++) await db.put(`row${i}`, 'x'.repeat(1000));
+  for (let i = 0; i < 3000; i++) await db.put(`row${i}`, 'x'.repeat(1000), { durability: 'os' });
   await db.put(new Uint8Array([1, 2]), Buffer.from('abc'));
   expect(db.get('row7')).toHaveLength(1000);
   expect(db.get('row7')).toBeInstanceOf(Uint8Array);

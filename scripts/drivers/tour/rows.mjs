@@ -25,7 +25,7 @@ export const valueOf = (n) =>
     .digest('hex');
 
 export async function fill(db) {
-  for (let n = 0; n < ROWS; n++) await db.put(keyOf(n), valueOf(n));
+  for (let n = 0; n < ROWS; n++) await db.put(keyOf(n), valueOf(n), { durability: 'os' });
 }
 
 export function checkRows(db, count = ROWS) {
