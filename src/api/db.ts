@@ -6,9 +6,24 @@
 
 import { type BackupOptions, type BackupResult, createBackup } from '../backup/create-backup.js';
 import { type BackupFollower, followBackup, type FollowBackupOptions } from '../backup/log/follow-database.js';
+import type { IngestOptions, IngestResult } from '../engine/external/ingest.js';
 import { EncodedDb } from './encoded-db.js';
+import { ingestTables } from './ingest/ingest-tables.js';
 
 export class ByteDb extends EncodedDb {
+  /**
+   * Adds external SST files, from `openTableWriter` or `exportTables`, atomically and durably. The files must not
+   * overlap each other. Their rows are newer than every write before the call. If they have keys of a defined
+   * collection, its indexes cannot be read until you call its `rebuild`. See docs/guides/external-tables.md.
+   * @throws NOKV_INVALID if the files overlap, or if a higher custom version would hide one of their rows.
+   * @throws NOKV_NOT_FOUND if a file does not exist.
+   * @throws NOKV_CORRUPTION or NOKV_FORMAT if a file is corrupt or too new. The error names it.
+   * @throws NOKV_IO or NOKV_READ_ONLY if the workdir cannot be written.
+   */
+  override ingest(paths: readonly string[], options: IngestOptions = {}): Promise<IngestResult> {
+    return ingestTables(this, paths, options, (files, own) => super.ingest(files, own));
+  }
+
   /**
    * Adds a backup to `directory`, which is created if needed and may be `s3://bucket/prefix`. The backup has every
    * write that was acknowledged before the call. Writes continue meanwhile, and a failure does not affect earlier

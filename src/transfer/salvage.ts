@@ -3,6 +3,7 @@
  * modified.
  */
 
+import { userRangeOf } from '../api/ingest/encoded-range.js';
 import { CATALOG_KEY } from '../auth/catalog-codec.js';
 import { joinAncestors, notedDatabase, type Origin, OriginNote } from '../backup/history/origin.js';
 import { BUILD_DIRECTORY, publishBuildSteps, restoreIntoDirectory } from '../backup/restore/restore-directory.js';
@@ -35,7 +36,6 @@ import { FORMAT_VERSION_COMPATIBLE } from '../log/format-version.js';
 import { corruptionHint } from '../raftstore/repair/corruption-hint.js';
 import { familyOf, nameOfFamily, SYSTEM_FAMILY } from '../requests/families.js';
 import type { BatchInput } from '../requests/types.js';
-import { userRangeOf } from './defined/encoded-range.js';
 import { asRedisRow, coversEmptyKey } from './redis-empty-key.js';
 import type { RowRange, StoredRow } from './rows/row-store.js';
 

@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { string as stringArg } from '@oclif/core/args';
 import { boolean } from '@oclif/core/flags';
+import type { IngestMarks } from '../../api/ingest/mark-ingested.js';
 import { openWorkdir } from '../../api/open-workdir.js';
 import type { Env } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
@@ -24,7 +25,6 @@ import type { IngestedTable } from '../../engine/external/ingest.js';
 import { settledFile } from '../../engine/files/settled-path.js';
 import type { TableMeta } from '../../engine/table-meta.js';
 import { FORMAT_REDIS_7_4 } from '../../engine/write/format-gate.js';
-import type { IngestMarks } from '../../transfer/defined/mark-ingested.js';
 
 /** The interval between progress updates. */
 const POLL_MS = 200;
@@ -133,35 +133,22 @@ export default class SstIngest extends BaseCommand<typeof SstIngest> {
     return summary;
   }
 
-  /**
-   * Runs `ingest` on the files, with a marked copy in place of each that holds a definition. The result names the given
-   * files. `ingest` never sees the original of a copy, so `checkOriginal` must refuse one that --move may not remove.
-   */
+  /** Runs `ingestMarkedTables` with copies in the temporary directory. */
   async #withMarkedTables(
     env: Env,
     files: readonly string[],
     ingest: (paths: readonly string[]) => Promise<Ingested>,
     checkOriginal?: (file: string, meta: TableMeta) => void,
   ): Promise<Ingested> {
-    const { markedTable } = await import('../../transfer/defined/marked-tables.js');
+    const { ingestMarkedTables } = await import('../../api/ingest/marked-tables.js');
     const directories: string[] = [];
+    const newPath = async (file: string, meta: TableMeta): Promise<string> => {
+      checkOriginal?.(file, meta);
+      directories.push(await mkdtemp(join(tmpdir(), 'nokv-ingest-')));
+      return join(directories.at(-1) as string, basename(file));
+    };
     try {
-      const paths: string[] = [];
-      for (const file of files) {
-        const newPath = async (meta: TableMeta): Promise<string> => {
-          checkOriginal?.(file, meta);
-          directories.push(await mkdtemp(join(tmpdir(), 'nokv-ingest-')));
-          return join(directories.at(-1) as string, basename(file));
-        };
-        paths.push(await markedTable(env, file, newPath, this.signal));
-      }
-      const result = await ingest(paths);
-      const copied = files.filter((file, i) => file !== paths[i]);
-      return {
-        ...result,
-        tables: result.tables.map((table, i) => ({ ...table, file: files[i] as string })),
-        leftBehind: [...result.leftBehind, ...(await this.#moveAway(env, copied))],
-      };
+      return await ingestMarkedTables(env, files, { newPath, move: this.flags.move, signal: this.signal }, ingest);
     } finally {
       for (const directory of directories) await rm(directory, { recursive: true, force: true });
     }
@@ -197,7 +184,7 @@ export default class SstIngest extends BaseCommand<typeof SstIngest> {
   }
 
   async #marks(openPlace: () => Promise<object>): Promise<IngestMarks> {
-    const { IngestMarks } = await import('../../transfer/defined/mark-ingested.js');
+    const { IngestMarks } = await import('../../api/ingest/mark-ingested.js');
     return new IngestMarks(
       openPlace,
       markReporter((text) => this.caution(text)),

@@ -62,6 +62,9 @@ export interface StagedName {
   readonly stagedMs: number;
 }
 
+/** A staged file whose process may still be alive, such as a member that has not connected yet, is kept this long. */
+export const STAGED_MS_MAX = 3_600_000;
+
 const STAGED_PATTERN = /^staged-([0-9a-f]{16})-(\d+)-\d+-(?:receipt-)?\d+\.sst$/;
 
 /** Returns the start of the names of one ingest's staged tables. `number` counts the ingests of the member. */

@@ -14,14 +14,11 @@ import type { Db } from '../../engine/db.js';
 import type { Ingester } from '../../engine/external/ingest.js';
 import { writeSystemRows } from '../../engine/external/system-rows.js';
 import { ROW_SEQ } from '../../engine/external/table-writer.js';
-import { parseStagedName, stagedPrefix } from '../../engine/files/file-names.js';
+import { parseStagedName, STAGED_MS_MAX, stagedPrefix } from '../../engine/files/file-names.js';
 import { RECEIPT_PREFIX } from '../../engine/receipt-keys.js';
 import { SYSTEM_FAMILY } from '../../requests/families.js';
 import type { Ingest, Ingested } from '../calls.js';
 import { PROOF_MS, RECEIPT_MS, receiptPut } from '../receipts.js';
-
-/** After a takeover, the staged files of a member that has not connected yet are kept until they have this age. */
-const STAGED_MS_MAX = 3_600_000;
 
 export class IngestServer {
   readonly #db: Db;

@@ -24,16 +24,49 @@ import { collectionStartsIn, keyOfRow } from './table-collections.js';
 /** The copy yields to the event loop after this many rows, so that it can be aborted. */
 const YIELD_ROWS = 10_000;
 
+interface CopyOptions {
+  /**
+   * Returns the path for the copy of a file. The ingest never sees that file, so this function must refuse one that
+   * `move` may not remove. The caller removes the copies.
+   */
+  readonly newPath: (file: string, meta: TableMeta) => string | Promise<string>;
+  /** Removes the originals of the copies after the ingest. */
+  readonly move: boolean | undefined;
+  readonly signal: AbortSignal | undefined;
+}
+
+/**
+ * Runs `ingest` on the files, with a marked copy in place of each that holds a definition. The result names the given
+ * files. @throws (rejects) the errors of `markedTable` and of `ingest`
+ */
+export async function ingestMarkedTables<
+  Result extends { readonly tables: readonly { readonly file: string }[]; readonly leftBehind: readonly string[] },
+>(
+  env: Env,
+  files: readonly string[],
+  { newPath, move, signal }: CopyOptions,
+  ingest: (paths: readonly string[]) => Promise<Result>,
+): Promise<Result> {
+  const paths: string[] = [];
+  for (const file of files) paths.push(await markedTable(env, file, (meta) => newPath(file, meta), signal));
+  const result = await ingest(paths);
+  const leftBehind = [...result.leftBehind];
+  for (const file of move === true ? new Set(files.filter((one, i) => one !== paths[i])) : []) {
+    await env.fs.removeLater(file).catch(() => leftBehind.push(file));
+  }
+  return { ...result, tables: result.tables.map((table, i) => ({ ...table, file: files[i] as string })), leftBehind };
+}
+
 /**
  * Returns `path` itself if the table needs no marks. Otherwise it writes a marked copy to the path that `newPath`
  * returns, and returns that path. `newPath` gets the metadata of the original.
  * @throws (rejects) CorruptionError, FormatError, IoError; the errors of `newPath`; the reason of `signal`
  */
-export async function markedTable(
+async function markedTable(
   env: Env,
   path: string,
-  newPath: (original: TableMeta) => Promise<string>,
-  signal: AbortSignal,
+  newPath: (original: TableMeta) => string | Promise<string>,
+  signal: AbortSignal | undefined,
 ): Promise<string> {
   const reader = TableReader.openAlone(env.fs, path, new BlockCache(0));
   try {
@@ -69,11 +102,10 @@ async function writeCopy(
   { fs, clock, random }: Env,
   reader: TableReader,
   path: string,
-  signal: AbortSignal,
+  signal: AbortSignal | undefined,
 ): Promise<void> {
   const { meta, options, external } = reader.properties();
-  // The copy is an external table outside the workdir, so it is plain like its original.
-  const file = (fs.plain ?? fs).open(path, 'create', limitOfFile(fs, reader.path));
+  const file = fs.open(path, 'create', limitOfFile(fs, reader.path));
   const row = reader.newCursor();
   try {
     const builder = new TableBuilder(file, {
@@ -97,7 +129,7 @@ async function writeCopy(
       builder.add(keyBytes, keyStart, keyLength, version, seq, kind, expiresAt, bytes, start, length);
       if (builder.entries % YIELD_ROWS !== 0) continue;
       await clock.nextTurn();
-      signal.throwIfAborted();
+      signal?.throwIfAborted();
     }
     builder.finish(meta.lower, meta.upper);
   } finally {
