@@ -144,6 +144,18 @@ describe.each([
   );
 
   it(
+    'stores an error text with half of an emoji, and runs the next job',
+    scenario(async (form, own, other) => {
+      const worker = own.start((payload) => payload === 'first' && Promise.reject(new Error('token \ud83d')));
+      const [id] = [await other.add('first', -2), await other.add('second')];
+      await form.advance(SOON_MS);
+      expect(worker.runs.map(({ payload }) => payload)).toEqual(['first', 'second']);
+      expect(await other.jobs.get(id)).toMatchObject({ attempts: 1, error: 'Error: token \ufffd' });
+      await worker.stop();
+    }),
+  );
+
+  it(
     'retries with growing delays, keeps the failed job, and runs it again on request',
     scenario(async (form, own, other) => {
       let isBroken = true;
