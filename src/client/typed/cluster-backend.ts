@@ -5,7 +5,7 @@ import { ChunkSource } from '../../lists/chunk-source.js';
 import { encodeCursor } from '../../paging/cursor.js';
 import type { Backend } from '../../views/backend.js';
 import type { Row } from '../cluster-scan.js';
-import { type ByteScan, decodeRow, DecodingScan } from './typed-scan.js';
+import { type ByteScan, decodeRow, decodeTypedRow, DecodingScan } from './typed-scan.js';
 
 export const CLUSTER_BACKEND: Backend<ByteScan> = {
   isAsync: true,
@@ -17,7 +17,7 @@ export const CLUSTER_BACKEND: Backend<ByteScan> = {
     const cursor = last && encodeCursor(plan, last.key);
     // Without encodings, a keys-only row has an empty value, as in a scan of bytes.
     const hasNoValue = plan.scan.keysOnly === true && !format.isPlain;
-    const rows = stored.slice(0, plan.limit).map((row) => decodeRow(row, format, hasNoValue));
+    const rows = stored.slice(0, plan.limit).map((row) => decodeTypedRow(row, format, hasNoValue));
     return { rows, cursor };
   },
   listRows(scan, format, plan, maxRead) {

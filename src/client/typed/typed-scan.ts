@@ -7,7 +7,10 @@ import type { ClusterScan, Row } from '../cluster-scan.js';
 
 export type ByteScan = Pick<ClusterScan, 'next' | 'take' | 'seek' | 'close'> & AsyncIterable<Row>;
 
-/** A row of a `TypedScan`. */
+/**
+ * A row of a `TypedScan` or a `ClusterPage`. Its `expiresAt` is not enumerable, so the row is printed, serialized and
+ * compared like that of an embedded database.
+ */
 export interface TypedRow<K, V> extends Pick<Row, 'expiresAt'> {
   /** The decoded key. */
   readonly key: K;
@@ -22,9 +25,15 @@ export interface ClusterPage<K = Uint8Array, V = Uint8Array> extends Page<K, V> 
 }
 
 /** Decodes a row of a byte-level scan. @throws NokvError NOKV_ENCODING */
-export function decodeRow<K, V>(row: Row, format: RowFormat, isKeysOnly: boolean): TypedRow<K, V> {
+export function decodeRow<K, V>(row: Row, format: RowFormat, isKeysOnly: boolean): Page<K, V>['rows'][number] {
   const key = format.keyFrom(row.key) as K;
-  return { ...row, key, value: (isKeysOnly ? undefined : format.valueFrom(row.value, key)) as V };
+  return { key, value: (isKeysOnly ? undefined : format.valueFrom(row.value, key)) as V };
+}
+
+/** Like `decodeRow`, but adds the expiry time. */
+export function decodeTypedRow<K, V>(row: Row, format: RowFormat, isKeysOnly: boolean): TypedRow<K, V> {
+  const decoded = decodeRow<K, V>(row, format, isKeysOnly);
+  return Object.defineProperty(decoded, 'expiresAt', { value: row.expiresAt }) as TypedRow<K, V>;
 }
 
 // This is an interface, so that a wrapper of a client may return a scan of bytes where a `TypedScan` of bytes is
@@ -51,7 +60,7 @@ export class DecodingScan<K, V> implements TypedScan<K, V> {
   constructor(scan: ByteScan, format: RowFormat, isKeysOnly: boolean) {
     this.#scan = scan;
     this.#format = format;
-    this.#decode = (row) => decodeRow(row, format, isKeysOnly);
+    this.#decode = (row) => decodeTypedRow(row, format, isKeysOnly);
   }
 
   async next(): Promise<TypedRow<K, V> | undefined> {
