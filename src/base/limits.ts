@@ -23,7 +23,7 @@ export const KEY_TUPLES_DEPTH_MAX = 100;
 /** Name of a collection, bytes of its UTF-8. */
 export const COLLECTION_NAME_BYTES_MAX = 1024;
 
-/** The maximum `limit` of `page`, in rows. */
+/** The maximum `limit` of `page`, and the maximum size of a live list without a `limit`, in rows. */
 export const PAGE_ROWS_MAX = 10_000;
 
 /** The maximum number of a schema's issues that an error lists. */

@@ -1,4 +1,4 @@
-/** Real time. Timers do not keep the process alive, sleeps do. */
+/** Real time. A sleep keeps the process alive, and a timer does so only on request. */
 
 import { performance } from 'node:perf_hooks';
 import type { Clock, Timer } from '../base/env.js';
@@ -46,6 +46,7 @@ class NodeTimer implements Timer {
   readonly #callback: () => void;
   #restMs: number;
   #handle: NodeJS.Timeout | undefined = undefined;
+  #keepsAlive = false;
 
   constructor(timers: Timers, delayMs: number, callback: () => void) {
     this.#timers = timers;
@@ -59,6 +60,12 @@ class NodeTimer implements Timer {
     this.#handle = undefined;
   }
 
+  keepAlive(isOn: boolean): void {
+    this.#keepsAlive = isOn;
+    if (isOn) this.#handle?.ref();
+    else this.#handle?.unref();
+  }
+
   #arm(): void {
     const delay = Math.min(this.#restMs, DELAY_MS_MAX);
     this.#restMs -= delay;
@@ -66,6 +73,7 @@ class NodeTimer implements Timer {
     this.#handle = setTimeout(() => {
       if (this.#restMs > 0) this.#arm();
       else this.#callback();
-    }, delay).unref();
+    }, delay);
+    this.keepAlive(this.#keepsAlive);
   }
 }

@@ -1,5 +1,6 @@
 /**
- * A live list: the first page of a search, which is read again whenever a change may have altered it.
+ * A live list: the first page of a search, which is read again whenever a change may have altered it. Without a
+ * `limit`, that page has all matching rows.
  *
  * The list subscribes to its range before its first read, so every write is either in a snapshot or arrives as a
  * change. A change matters if its key is shown, or if its new value matches and sorts within the page. A change lacks
@@ -14,7 +15,7 @@ import { compareArrays } from '../base/bytes/bytes.js';
 import type { Timer } from '../base/env.js';
 import { ClosedError, hasCode, NokvError } from '../base/errors.js';
 import { containsKey, successorOf, type UserRange } from '../base/key-range.js';
-import { MIB } from '../base/limits.js';
+import { MIB, PAGE_ROWS_MAX } from '../base/limits.js';
 import type { PutChange } from '../base/rows/change.js';
 import { Backoff } from '../base/time/backoff.js';
 import { Poller } from '../base/time/poll.js';
@@ -34,7 +35,7 @@ import {
 } from './feeds.js';
 import { type AnyFilter, examine, matches, type Search } from './find.js';
 import type { ListedRow, RowSource } from './row-source.js';
-import type { LiveList, LivePage } from './types.js';
+import type { LiveList, LiveOptions, LivePage } from './types.js';
 
 /** A decoded row with its stored form, which the list compares because the consumer may change the decoded one. */
 export interface ShownRow extends ListedRow {
@@ -87,6 +88,7 @@ export class LivePages implements LiveList<unknown, unknown> {
   readonly #host: LiveHost;
   readonly #subject: Subject;
   readonly #filter: AnyFilter | undefined;
+  readonly #limit: number;
   /** Aborts when the list ends, which stops a running read. */
   readonly #ended = new AbortController();
   readonly #releases: (() => void)[] = [];
@@ -105,10 +107,11 @@ export class LivePages implements LiveList<unknown, unknown> {
   readonly #overdue = new Backoff(RETRY_MS_MIN, RETRY_MS_MAX);
 
   /** @throws ClosedError, ReadOnlyError */
-  constructor(host: LiveHost, { filter, signal }: Search, subject: Subject) {
+  constructor(host: LiveHost, { filter, signal, page }: Search, subject: Subject) {
     this.#host = host;
     this.#subject = subject;
     this.#filter = filter;
+    this.#limit = (page as LiveOptions).limit ?? Infinity;
     const { events } = host;
     if (events.isClosing) throw new ClosedError('open a live list');
     const onGap = (): void => this.#markStale();
@@ -132,6 +135,7 @@ export class LivePages implements LiveList<unknown, unknown> {
   next(): Promise<Step> {
     return new Promise((resolve, reject) => {
       this.#waiters.push({ resolve, reject });
+      this.#holdProcess();
       if (this.#isEnded) this.#answerEnd();
       else this.#refreshIfDue();
     });
@@ -226,7 +230,7 @@ export class LivePages implements LiveList<unknown, unknown> {
     const search = { filter, maxRead: Infinity, signal: this.#ended.signal };
     let read: { page: Page; state: State };
     try {
-      read = await this.#subject.open((source, of) => readPage(source, search, of));
+      read = await this.#subject.open((source, of) => readPage(source, search, this.#limit, of));
     } catch (error) {
       if (hasFilterFailed || !isPassing(error)) throw error;
       this.#isStale = true;
@@ -241,6 +245,7 @@ export class LivePages implements LiveList<unknown, unknown> {
     // A rebuild of the index keeps the rows, but invalidates the cursor that the consumer holds.
     if (previous === undefined || previous.cursor !== state.cursor || !haveSameRows(previous, state)) {
       this.#waiters.shift()?.resolve({ done: false, value: page });
+      this.#holdProcess();
     }
     if (kept.some((change) => this.#matters(change, state))) this.#isStale = true;
     return true;
@@ -258,6 +263,12 @@ export class LivePages implements LiveList<unknown, unknown> {
       if (expiresAt > this.#host.nowMs()) this.#awaitExpiry(expiresAt);
       else this.#markStale();
     });
+    this.#holdProcess();
+  }
+
+  /** An expiry will end the wait of the consumer, so the process must not exit during that wait. */
+  #holdProcess(): void {
+    this.#timer?.keepAlive?.(this.#waiters.length > 0);
   }
 
   #end(failure?: { readonly error: unknown }): void {
@@ -282,6 +293,7 @@ export class LivePages implements LiveList<unknown, unknown> {
 async function readPage(
   source: RowSource<ShownRow>,
   search: Omit<Search, 'page'>,
+  limit: number,
   positionsOf: PositionsOf,
 ): Promise<{ page: Page; state: State }> {
   const { plan } = source;
@@ -289,7 +301,8 @@ async function readPage(
   let expiresAt = Infinity;
   const { isStopped: isFull } = await examine(source, search, (row) => {
     if (source.expiresAt !== 0) expiresAt = Math.min(expiresAt, source.expiresAt);
-    return shown.push(row) < plan.limit;
+    if (shown.length === PAGE_ROWS_MAX) throw tooManyRows();
+    return shown.push(row) < limit;
   });
   const last = isFull ? shown.at(-1)?.position : undefined;
   let { start, end } = keyRangeOf(plan.scan);
@@ -309,6 +322,13 @@ async function readPage(
       expiresAt,
     },
   };
+}
+
+function tooManyRows(): NokvError {
+  return new NokvError('NOKV_INVALID', `Cannot read live list: more than ${PAGE_ROWS_MAX} rows match`, {
+    details: { option: 'limit' },
+    hint: 'Pass a limit, narrow the range or the filter, or process the changes with watch',
+  });
 }
 
 function haveSameRows({ rows: before }: State, { rows: after }: State): boolean {

@@ -48,7 +48,10 @@ export interface FoundPage<K = Uint8Array, V = Uint8Array> {
 export interface LiveOptions<K = Uint8Array, V = Uint8Array> extends Filtered<K, V> {
   /** Lists the rows in descending order. Default: false. */
   readonly reverse?: boolean;
-  /** The maximum number of rows of the list, from 1 to 10,000. Default: 100. */
+  /**
+   * The maximum number of rows of the list, from 1 to 10,000. Without it, the list has all matching rows, and its loop
+   * throws NOKV_INVALID if there are more than 10,000.
+   */
   readonly limit?: number;
   /** Ends the list. The loop then throws the signal's reason. */
   readonly signal?: AbortSignal | undefined;
@@ -56,10 +59,11 @@ export interface LiveOptions<K = Uint8Array, V = Uint8Array> extends Filtered<K,
 
 /** One state of a live list, read from one snapshot. */
 export interface LivePage<K = Uint8Array, V = Uint8Array> {
-  /** The first matching rows in scan order. */
+  /** The matching rows in scan order, up to the `limit`. */
   readonly rows: Page<K, V>['rows'];
   /**
-   * Pass it to `find` for the rows that follow, of which there may be none. It is undefined unless the page is full.
+   * Pass it to `find` for the rows that follow, of which there may be none. It is undefined unless the page has
+   * reached its `limit`.
    */
   readonly cursor: string | undefined;
 }

@@ -60,6 +60,15 @@ export function testFind(test: Test): void {
     await expect(db.find({ cursor, reverse: true })).rejects.toMatchObject(INVALID);
   });
 
+  test('returns rows of the same shape as page, scan and live', async ({ db }) => {
+    await db.put('a', 1, { ttlMs: 60_000 });
+    const list = db.live();
+    const results = [await db.find(), await db.page(), (await list.next()).value!, { rows: await db.scan().take(2) }];
+    await list.return();
+    expect(results.map(({ rows }) => JSON.stringify(rows))).toEqual(Array(4).fill('[{"key":"a","value":1}]'));
+    expect(results[0]!.rows[0]).not.toHaveProperty('expiresAt');
+  });
+
   test('stops at its last match, whose key the cursor names', async ({ db }) => {
     await fill(db);
     const { cursor } = await db.page({ limit: 3 });
@@ -206,6 +215,15 @@ export function testLive(test: Test): void {
     expect(await after(() => db.clear())).toBe('');
     await list.return();
     expect(await list.next()).toEqual({ done: true, value: undefined });
+  });
+
+  test('has all matching rows if it has no limit', async ({ db }) => {
+    await fill(db, manyKeys(300));
+    const list = db.live({ filter: isEven });
+    expect((await list.next()).value).toMatchObject({ rows: { length: 150 }, cursor: undefined });
+    await db.put('zz', 0);
+    expect((await list.next()).value!.rows).toHaveLength(151);
+    await list.return();
   });
 
   test('gives a slow consumer only the newest state', async ({ db, advance }) => {

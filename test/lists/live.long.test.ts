@@ -22,6 +22,23 @@ describe.each(FORMS)('on %s', (_name, start) => {
   describe('the end of a list', () => testEnds(start));
 });
 
+it('a list without a limit fails when more than 10,000 rows match', async () => {
+  const form = await startEmbedded('one process');
+  const run = async (): Promise<void> => {
+    const rows = await form.db.define<number, { n: number }>('rows');
+    const byN = await rows.index('n', { fields: ['n'] });
+    await rows.batch(Array.from({ length: 10_000 }, (_, n) => ({ type: 'put', key: n, value: { n } })));
+    const lists = [rows.live(), byN.live()];
+    for (const list of lists) expect((await list.next()).value!.rows).toHaveLength(10_000);
+    await rows.put(10_000, { n: 10_000 });
+    for (const list of lists) await expect(list.next()).rejects.toMatchObject({ code: 'NOKV_INVALID' });
+    const limited = byN.live({ limit: 10_000 });
+    expect((await limited.next()).value!.rows).toHaveLength(10_000);
+    await limited.return();
+  };
+  await form.settled(run());
+});
+
 function testChanges(start: () => Promise<Form>): void {
   testOn(
     start,
