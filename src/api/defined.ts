@@ -73,7 +73,11 @@ export interface DefinedRangeDelete<K> {
   readonly end: Given<K>;
 }
 
-/** A range of an index. A bound has the values of the first fields, and `F` is the tuple of all of them. */
+/**
+ * A range of an index. A bound has the values of the first fields, and `F` is the tuple of all of them. A bound matches
+ * only values of its own type, unless it names null. It must begin with the values of `prefix`. A bound with several
+ * values needs a `prefix` or an opposite bound. See docs/guides/indexes.md.
+ */
 export interface IndexRange<F extends readonly unknown[]> {
   /** Only rows whose first fields have exactly these values. */
   readonly prefix?: Readonly<PrefixOf<F>>;
@@ -122,18 +126,17 @@ export type IndexScan<K, V, T extends ReadTiming = ReadTiming> = Omit<DatabaseSc
 export interface IndexReads<K, V, F extends readonly unknown[], T extends ReadTiming = ReadTiming, R = unknown> {
   /**
    * Returns the row whose indexed fields have these values, or undefined. If several rows match, it returns the one
-   * with the first key. A unique index finds nothing if all values are null.
+   * with the first key. A unique index finds nothing if any of the values is null.
    * @throws NOKV_CHANGED if the first backfill of the index, or the rebuild of an unhealthy one, has not finished.
    * @throws NOKV_UNHEALTHY if the index needs a rebuild.
    * @throws NOKV_NOT_FOUND if the index has been dropped.
    * @throws NOKV_CORRUPTION if an entry contradicts its row.
    */
-  // A program may pass this method to `map`, whose second argument is a number. With `& R`, a wrapper can still read
-  // the options.
-  get(fields: F, options?: R | (number & R)): Timed<Page<K, V>['rows'][number] | undefined, T>;
+  get(fields: F, options?: R): Timed<Page<K, V>['rows'][number] | undefined, T>;
   /**
    * Returns one page of rows in the order of their indexed fields, and a cursor for the next page. Each page reads its
    * own snapshot.
+   * @throws NOKV_INVALID if a bound breaks a rule of `IndexRange`, or if its field holds only other types and nulls.
    * @throws NOKV_INVALID if the cursor is malformed, belongs to another index or direction, or is older than a rebuild.
    * @throws the errors of `get`
    */
@@ -150,20 +153,15 @@ export interface IndexReads<K, V, F extends readonly unknown[], T extends ReadTi
    * Opens a scan over the rows of a range, in the order of their indexed fields. It reads one snapshot, and ignores
    * later writes, even those of its transaction. With `each`, a row appears once for each element in the range. Close
    * the scan if you do not finish it. The option `snapshot` must stay open until then.
-   * @throws the errors of `get`, also while the rows are read
+   * @throws the errors of `page`, also while the rows are read
    */
   scan(options?: IndexScanOptions<F> & R): IndexScan<K, V, T>;
   /**
    * Counts the entries of a range exactly, in one snapshot and without reading rows. With `each`, a row counts once for
    * each element in the range. With a `filter`, it reads the rows too, and counts the entries whose rows match.
-   * @throws the errors of `get`, the reason of `options.signal`, and whatever the filter throws
+   * @throws the errors of `page`, the reason of `options.signal`, and whatever the filter throws
    */
-  // The second member of the union exists only if a program has chosen an `R` with a `filter` of its own, which release
-  // 0.9.0 allows.
-  count(
-    range?: (IndexQuery<K, V, F> & R) | (IndexRange<F> & Extract<R, { filter: unknown }>),
-    options?: Abortable,
-  ): Promise<number>;
+  count(range?: IndexQuery<K, V, F> & R, options?: Abortable): Promise<number>;
 }
 
 /**
@@ -175,8 +173,8 @@ export interface Index<K, V, F extends readonly unknown[], T extends ReadTiming 
     Omit<IndexInfo, 'state' | 'backfilledRows'>,
     HasView<[IndexReads<K, V, F, T>]> {
   /**
-   * Yields the first page that `find` would return, and then each new state of that page. It watches all rows of the
-   * collection, and reads again only after a change that affects the page. See docs/guides/lists.md.
+   * Yields the matching rows, or the first `limit` of them, and then each new state of that list. It watches all rows
+   * of the collection, and reads again only after a change that affects the list. See docs/guides/lists.md.
    * @throws NOKV_READ_ONLY if the database is read-only.
    * @throws NOKV_NOT_FOUND, from the loop, if the index is dropped.
    * @throws the errors of `find`, from the loop. The list itself retries after a timeout or a lost snapshot.
@@ -330,7 +328,7 @@ export interface DefinedMethods<K, V, T extends ReadTiming, R, I = V> extends De
    * match.
    */
   count(range?: Range<K> & Filtered<K, V> & R, options?: Abortable): Promise<number>;
-  /** Yields the first page that `find` would return, and then each new state of that page. See docs/guides/lists.md. */
+  /** Yields the matching rows, or the first `limit` of them, and then each new state. See docs/guides/lists.md. */
   live(options?: Range<K> & LiveOptions<K, V>): LiveList<K, V>;
   /** Estimates the number of rows in a range and their size from metadata. The index entries do not count. */
   estimate(range?: Range<K>): Timed<{ readonly rows: number; readonly bytes: number }, T>;

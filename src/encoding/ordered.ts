@@ -37,6 +37,27 @@ const TEXT = 0xb0;
 const BYTES = 0xc0;
 const TUPLE = 0xd0;
 
+/** A type of value. The head bytes of its values lie from `start` up to but excluding `end`. */
+export interface ValueType {
+  /** The name of the type in a message, with its article. */
+  readonly name: string;
+  readonly start: number;
+  readonly end: number;
+}
+
+const VALUE_TYPES: readonly ValueType[] = [
+  { name: 'null', start: NULL, end: FALSE },
+  { name: 'a boolean', start: FALSE, end: TRUE + 1 },
+  { name: 'a number', start: TRUE + 1, end: DATE },
+  { name: 'a date', start: DATE, end: TEXT },
+  { name: 'a string', start: TEXT, end: BYTES },
+  { name: 'bytes', start: BYTES, end: TUPLE },
+  { name: 'a tuple', start: TUPLE, end: 0x100 },
+];
+
+/** Returns the type of the value that begins with this byte. Numbers and bigints are one type. */
+export const valueTypeOf = (head: number): ValueType => VALUE_TYPES.find(({ end }) => head < end) as ValueType;
+
 /** A byte up to ESCAPE is written as ESCAPE, followed by the byte plus this offset. */
 const ESCAPED_BY = 4;
 const ASCII_END = 0x80;

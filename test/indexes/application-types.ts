@@ -172,7 +172,7 @@ export async function helpers(db: Db): Promise<void> {
   const declared = await declareIndex(await db.define<string, Ticket>('a'), { unique: true });
   const byText = await db.define('b', { keyEncoding: 'utf8', schema: Ticket });
   typeOf(byText.page().rows[0]!.key).is<string>(true);
-  void [['ada'] as const].map(declared.get.bind(declared));
+  void declared.get(['ada']);
 }
 
 export async function mistakes(db: Db, either: Database): Promise<unknown> {

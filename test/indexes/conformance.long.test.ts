@@ -47,19 +47,20 @@ describe.each(FORMS)('on %s', (_name, start) => {
     };
   };
 
-  test('finds no row by a unique lookup whose values are all null', async () => {
+  test('finds no row by a unique lookup with a null value', async () => {
     const { users, byEmail, byCity } = await withIndexes();
     const byBoth = await users.index('both', { fields: ['email', 'joined'], unique: true });
     await Promise.all([users.put('a', {}), users.put('b', { email: 'b@x' })]);
     const found = [
       await byEmail.get([null]),
       await byBoth.get([null, null]),
+      await byBoth.get(['b@x', null]),
       await users.transaction((txn) => txn.in(byEmail).get([null])),
     ];
-    expect(found).toEqual([undefined, undefined, undefined]);
+    expect(found).toEqual([undefined, undefined, undefined, undefined]);
 
     // In all other reads, null is an ordinary value.
-    expect(await byBoth.get(['b@x', null])).toMatchObject({ key: 'b' });
+    expect(keysOf(await byBoth.page({ prefix: ['b@x', null] }))).toEqual(['b']);
     expect(await byCity.get([null, null])).toMatchObject({ key: 'a' });
     expect(keysOf(await byEmail.page({ prefix: [null] }))).toEqual(['a']);
     await users.dropIndex('email');

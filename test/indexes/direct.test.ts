@@ -167,7 +167,7 @@ describe('a read without a transaction', () => {
       if (i % 40 === 20) await db.flush();
       env.clock.advance(random.below(20));
       const [email, city] = [`${random.below(20)}@x`, `c${random.below(3)}`];
-      const range = [{}, { prefix: [city] }, { gt: [city, 1] }, { lte: [city] }][random.below(4)];
+      const range = [{}, { prefix: [city] }, { prefix: [], gt: [city, 1] }, { lte: [city] }][random.below(4)];
       const options = {
         ...(range as object),
         reverse: random.chance(1, 2),

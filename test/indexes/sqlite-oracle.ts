@@ -45,7 +45,7 @@ const TABLES = `
   CREATE TRIGGER removed AFTER DELETE ON tickets BEGIN DELETE FROM codes WHERE id = old.id; END;`;
 
 const OPERATORS = { prefix: '=', gte: '>=', gt: '>', lte: '<=', lt: '<' } as const;
-/** In a bound, NoKV treats null as the lowest value. This number sorts below all values of the test. */
+/** Null sorts first in an index, and in a bound that names it. This number sorts below all values of the test. */
 const LOWEST = -999;
 
 export class Oracle {
@@ -86,14 +86,20 @@ export class Oracle {
 
   /** Returns one row for each entry that the index should have in the range. */
   range({ fields, each, ignoreCase = [], sparse }: Shape, bounds: Bounds<Tuple>) {
-    const columns = fields.map((field) => {
-      const collation = ignoreCase.includes(field) ? 'NOCASE' : 'BINARY';
-      return `ifnull(${field === each ? 'value' : field}, ${LOWEST}) COLLATE ${collation}`;
-    });
-    const conditions = Object.entries(bounds).map(([name, values]) => {
-      const operator = OPERATORS[name as keyof typeof OPERATORS];
-      return `(${columns.slice(0, values.length).join()}) ${operator} (${values.map(() => '?').join()})`;
-    });
+    const collations = fields.map((field) => (ignoreCase.includes(field) ? 'NOCASE' : 'BINARY'));
+    const columns = fields.map(
+      (field, i) => `ifnull(${field === each ? 'value' : field}, ${LOWEST}) COLLATE ${collations[i]}`,
+    );
+    const conditions = Object.entries(bounds)
+      .filter(([, values]) => values.length > 0)
+      .map(([name, values]) => {
+        const operator = OPERATORS[name as keyof typeof OPERATORS];
+        // As in SQL, the comparison of a value with null is not true.
+        const compared = values.map((value, i) =>
+          value === null ? columns[i] : `nullif(${columns[i]}, ${LOWEST}) COLLATE ${collations[i]}`,
+        );
+        return `(${compared.join()}) ${operator} (${values.map(() => '?').join()})`;
+      });
     if (sparse) conditions.push(...columns.map((column) => `${column} != ${LOWEST}`));
     return this.#select(
       `SELECT DISTINCT tickets.id, doc, ${columns.join()} FROM tickets ${each ? `, json_each(doc, '$.${each}')` : ''}

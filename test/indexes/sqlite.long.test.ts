@@ -8,6 +8,7 @@ import { hasCode } from '../../src/base/errors.js';
 import { Prng } from '../../src/base/prng.js';
 import { startClusterForm, startEmbedded } from '../conformance/forms.js';
 import { IS_FULL, seeds } from '../support/depth.js';
+import { confined } from './bounds-model.js';
 import { type Form, storedKey } from './fixture.js';
 import { type Bounds, type Field, Oracle, type Shape, SHAPES, type Ticket, type Tuple } from './sqlite-oracle.js';
 
@@ -194,12 +195,13 @@ class Program {
 
   async #read(shape: Shape, index: IndexReads<number, Ticket, Tuple>): Promise<void> {
     const tuple = (): Tuple => shape.fields.map((field) => this.#pick(VALUES[field]));
-    const bounds: Bounds<Tuple> = {};
+    const given: Bounds<Tuple> = {};
     for (const names of [['prefix'], ['gte', 'gt'], ['lte', 'lt']] as const) {
       if (this.#random.chance(1, 3)) {
-        bounds[this.#pick<keyof Bounds<Tuple>>(names)] = tuple().slice(0, 1 + this.#random.below(2));
+        given[this.#pick<keyof Bounds<Tuple>>(names)] = tuple().slice(0, 1 + this.#random.below(2));
       }
     }
+    const bounds = confined(given);
     const [reverse, limit, fields] = [this.#random.chance(1, 2), 2 + this.#random.below(8), tuple()];
     const range: object = { reverse, ...bounds };
     const query = JSON.stringify({ shape, range, limit, fields });
@@ -216,7 +218,7 @@ class Program {
       cursor = page.cursor;
     } while (cursor !== undefined);
     expect(paged, query).toEqual(rows);
-    const isVoid = shape.unique === true && fields.every((value) => value === null);
+    const isVoid = shape.unique === true && fields.includes(null);
     expect(await index.get(fields), query).toEqual(isVoid ? undefined : this.#sql.range(shape, { prefix: fields })[0]);
   }
 

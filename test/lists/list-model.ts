@@ -5,6 +5,7 @@
  */
 
 import type { Prng } from '../../src/base/prng.js';
+import { confined } from '../indexes/bounds-model.js';
 
 type Scalar = string | number | Date | null;
 type Tuple = readonly Scalar[];
@@ -101,9 +102,10 @@ export function randomQuery(random: Prng, index: IndexShape | undefined): Query 
   const names = ([['prefix'], ['gte', 'gt'], ['lte', 'lt']] as const)
     .filter(() => random.chance(1, 4))
     .map((choices) => pick<Bound>(random, choices));
+  const bounds = Object.fromEntries(names.map((name) => [name, boundOf(name)]));
   return {
     index,
-    bounds: Object.fromEntries(names.map((name) => [name, boundOf(name)])),
+    bounds: index === undefined ? bounds : confined<Tuple>(bounds),
     filter: pick(random, Object.keys(FILTERS) as Query['filter'][]),
     reverse: random.chance(1, 2),
     limit: pick(random, [1, 2, 3, 5, 8, 30]),
@@ -138,7 +140,11 @@ function positionsOf(index: IndexShape | undefined, key: string, ticket: Ticket)
 function isInRange({ index, bounds }: Query, { key, position }: Entry): boolean {
   return Object.entries(bounds).every(([name, bound]) => {
     if (typeof bound === 'string' && name === 'prefix') return key.startsWith(bound);
-    const order = compare(position, typeof bound === 'string' ? [bound] : folded(index!, bound));
+    const values = typeof bound === 'string' ? [bound] : folded(index!, bound);
+    // A null decides the comparison only if the bound names it.
+    if (position[values.findIndex((value, i) => compareValues(position[i] ?? null, value) !== 0)] === null)
+      return false;
+    const order = compare(position, values);
     return { prefix: order === 0, gte: order >= 0, gt: order > 0, lte: order <= 0, lt: order < 0 }[name];
   });
 }

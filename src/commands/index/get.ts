@@ -24,8 +24,9 @@ export default class IndexGet extends ListingCommand<typeof IndexGet> {
     'An index with the option each takes one element as the value, and lists a row once for each matching element. A sparse index ' +
     'has no rows with null.\n\n' +
     '--where and --contains filter the rows that the index selects, and --limit then counts the matches. See docs/guides/filters.md.\n\n' +
-    '--from and --to take a JSON array with the values of the first fields, or the value of the first field. A long listing reads ' +
-    'several snapshots. A workdir is opened read-only, so it may be in use.';
+    '--from and --to take a JSON array with the values of the first fields, or the value of the first field. A bound matches only ' +
+    'values of its own type, and must begin with the given values. Without such values, a bound on several fields needs the other ' +
+    'bound too, for which [] means no end. A long listing reads several snapshots. A workdir is opened read-only, so it may be in use.';
   static override examples = [
     '<%= config.bin %> index get email ada@example.com --collection users --workdir ./data',
     '<%= config.bin %> index get city London --reverse --limit 10 --collection users --workdir ./data',

@@ -89,6 +89,7 @@ export class ClusterIndexScan implements AsyncIterable<IndexRow> {
       const count = Math.min(Math.max(wanted, this.#batchRows), BATCH_ROWS_MAX, this.#left);
       this.#unread = await source.entries.take(count);
       this.#batchRows = BATCH_GROWTH * count;
+      if (this.#unread.length === 0 && this.#left > 0) await source.checkEnd();
     }
     if (this.#unread.length === 0) this.#left = 0;
     if (this.#left === 0) return;

@@ -63,6 +63,7 @@ export class EmbeddedIndexScan implements Iterable<IndexRow>, AsyncIterable<Inde
     const found = this.#read(() => (isAsync ? entries.nextAsync() : entries.next()));
     return andThen<EngineRow | undefined, Step>(found, (entry) => {
       if (entry === undefined || this.#left === 0) {
+        if (this.#left > 0) void this.#read(() => this.#source.checkEnd());
         this.close();
         return undefined;
       }

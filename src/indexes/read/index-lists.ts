@@ -5,6 +5,7 @@
 
 import { detach } from '../../base/bytes/bytes.js';
 import { successorOf } from '../../base/key-range.js';
+import { BYTE_ROWS } from '../../encoding/call-options.js';
 import { keyRangeOf } from '../../engine/key-range.js';
 import { ChunkSource } from '../../lists/chunk-source.js';
 import { closing, planSearch, type Search, type WithRows } from '../../lists/find.js';
@@ -16,8 +17,9 @@ import type { CollectionKeys, LiveIndex } from '../collection-keys.js';
 import { addEntries, type Entry } from '../format/entries.js';
 import type { ByteRange, ByteReads, DirectAccess, IndexRow, JoinedEntry } from '../host.js';
 import type { Scope } from '../txn/scope.js';
-import type { Checks } from './index-range.js';
-import { joinedEntry, readsAt } from './joined-reads.js';
+import type { IndexBounds } from './index-bounds.js';
+import type { Checks, Selection } from './index-range.js';
+import { joinedEntry, readsAt, readsOf } from './joined-reads.js';
 
 /** Decodes and verifies the row of an entry. Returns undefined for an entry that has outlived its row. */
 type RowOf<R> = (index: LiveIndex, entry: JoinedEntry) => R | undefined;
@@ -31,13 +33,15 @@ export class IndexLists {
   readonly #keys: CollectionKeys;
   readonly #checks: Checks;
   readonly #search: Search;
+  readonly #bounds: IndexBounds;
   readonly #snapshot: unknown;
 
-  /** The bounds in `search` must be tuples as the entries hold them. */
-  constructor(keys: CollectionKeys, checks: Checks, search: Search, snapshot: unknown) {
+  /** The selection takes the place of `search.page`. */
+  constructor(keys: CollectionKeys, checks: Checks, search: Search, { bounds, options, snapshot }: Selection) {
     this.#keys = keys;
     this.#checks = checks;
-    this.#search = search;
+    this.#search = { ...search, page: options };
+    this.#bounds = bounds;
     this.#snapshot = snapshot;
   }
 
@@ -50,10 +54,10 @@ export class IndexLists {
     const { transaction } = scope;
     const { direct } = this.#keys.host;
     const { prefix } = this.#keys.format;
-    const open = (): Awaitable<Opened<IndexRow>> => {
+    const open = (rowOf: RowOf<IndexRow>): Awaitable<Opened<IndexRow>> => {
       if (direct === undefined) {
         const getMany = transaction.pinReads?.(prefix) as ByteReads['getMany'];
-        return this.#openOnCluster(transaction, getMany, this.#checks.rowOf);
+        return this.#openOnCluster(transaction, getMany, rowOf);
       }
       const pinned = direct.pinReads(transaction, prefix);
       return this.#checks.withIndex(transaction, (index) => {
@@ -61,18 +65,24 @@ export class IndexLists {
         const source = direct.listEntries(transaction.scan(plan.scan as ByteRange), plan, (entry) => {
           const key = this.#keys.rowKey(entry.value);
           const value = pinned.get(key) as Uint8Array | undefined;
-          return this.#checks.rowOf(index, joinedEntry(pinned, entry, key, value)) ?? SKIPPED;
+          return rowOf(index, joinedEntry(pinned, entry, key, value)) ?? SKIPPED;
         });
         return { source, index };
       });
     };
-    return async (read) => closing((await scope.readIndex(open, undefined)).source, read);
+    return (read) =>
+      this.#withinBounds(
+        transaction,
+        this.#checks.rowOf,
+        (rowOf) => scope.readIndex(() => open(rowOf), undefined),
+        ({ source }) => closing(source, read),
+      );
   }
 
   live(): LiveList<unknown, unknown> {
     const { host, format, definitionKey } = this.#keys;
-    // The prefix of the entries is known only after a read, but bad bounds and a bad limit must throw at the call.
-    planSearch(format.with({ keyEncoding: 'ordered' }), this.#search);
+    // The prefix of the entries is known only after a read, but a bad limit must throw at the call.
+    planSearch(BYTE_ROWS, this.#search);
     const rowOf: RowOf<ShownRow> = (index, entry) => {
       const row = this.#checks.rowOf(index, entry);
       return row && shownRow(row, entry);
@@ -109,17 +119,36 @@ export class IndexLists {
     const { store, direct } = this.#keys.host;
     const given = this.#snapshot;
     if (direct === undefined) {
-      const read = async (reads: ByteReads): Promise<T> =>
-        use(await this.#openOnCluster(reads, (keys) => reads.getMany(keys), rowOf));
+      const read = (reads: ByteReads): Promise<T> =>
+        this.#withinBounds(reads, rowOf, (own) => this.#openOnCluster(reads, (keys) => reads.getMany(keys), own), use);
       // A view is several times cheaper for the cluster than a snapshot, which must hold back the history.
       return given === undefined ? this.#keys.read(read) : read(readsAt(store, given));
     }
     const own = given === undefined ? (store.snapshot() as { close(): void }) : undefined;
     try {
-      return await use(this.#openEmbedded(direct, own, rowOf));
+      const reads = readsAt(store, own ?? given);
+      return await this.#withinBounds(reads, rowOf, (bounded) => this.#openEmbedded(direct, own, bounded), use);
     } finally {
       own?.close();
     }
+  }
+
+  /** Opens the rows without those in the gaps of the bounds, and checks the types of the bounds after `use`. */
+  async #withinBounds<R extends IndexRow, T>(
+    reads: ByteReads,
+    rowOf: RowOf<R>,
+    open: (rowOf: RowOf<R>) => Awaitable<Opened<R>>,
+    use: (opened: Opened<R>) => Promise<T>,
+  ): Promise<T> {
+    let isEmpty = true;
+    const opening = open((index, entry) => {
+      isEmpty = false;
+      return this.#bounds.excludes(index, entry) ? undefined : rowOf(index, entry);
+    });
+    const opened = opening instanceof Promise ? await opening : opening;
+    const result = await use(opened);
+    await this.#bounds.checkTypes(readsOf(reads), opened.index, this.#keys.format.prefix, isEmpty);
+    return result;
   }
 
   #openEmbedded<R extends IndexRow>(direct: DirectAccess, own: object | undefined, rowOf: RowOf<R>): Opened<R> {

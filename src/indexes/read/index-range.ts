@@ -7,6 +7,7 @@ import { checkCallbacks } from '../../base/arguments.js';
 import { unlessAborted } from '../../base/time/aborted.js';
 import { rangeOptions } from '../../encoding/call-options.js';
 import type { ScanOptions } from '../../engine/requests.js';
+import type { PagePosition } from '../../paging/types.js';
 import { scanLimitOf } from '../../requests/checks.js';
 import { checkNames } from '../../requests/option-names.js';
 import { andThen, type Awaitable } from '../awaitable.js';
@@ -25,10 +26,14 @@ import type {
   RowScan,
 } from '../host.js';
 import type { Scope } from '../txn/scope.js';
-import { joinedEntry, readsAt } from './joined-reads.js';
+import type { IndexBounds } from './index-bounds.js';
+import { joinedEntry, readsAt, readsOf } from './joined-reads.js';
 
-/** The options of a read of an index, apart from its bounds. */
-export interface ReadOptions extends Pick<ScanOptions, 'reverse' | 'limit'> {
+/** The arguments of a read of an index. */
+export interface Selection {
+  readonly bounds: IndexBounds;
+  /** The options of the read without `snapshot`. Their range is `bounds.range`. */
+  readonly options: ByteRange & Pick<ScanOptions, 'reverse' | 'limit'> & PagePosition;
   readonly snapshot?: unknown;
 }
 
@@ -48,6 +53,12 @@ interface CountOptions {
   readonly signal?: AbortSignal;
 }
 
+/** The keys-only scans of the parts of a range. */
+interface OpenedKeys {
+  readonly scans: readonly RowScan[];
+  readonly index: LiveIndex;
+}
+
 const COUNT_NAMES: ReadonlySet<string> = new Set(['signal']);
 /** A count yields to the event loop after this many entries. */
 const TURN_ENTRIES = 1024;
@@ -55,16 +66,18 @@ const TURN_ENTRIES = 1024;
 export class IndexRange {
   readonly #keys: CollectionKeys;
   readonly #checks: Checks;
-  /** The bounds as tuples, and the direction. */
+  readonly #bounds: IndexBounds;
+  /** The range of the bounds, and the direction. */
   readonly #range: object;
   readonly #limit: number;
   readonly #snapshot: unknown;
 
   /** @throws RangeError */
-  constructor(keys: CollectionKeys, { snapshot, ...options }: ReadOptions, checks: Checks) {
+  constructor(keys: CollectionKeys, { bounds, options, snapshot }: Selection, checks: Checks) {
     const { limit: _, ...range } = options;
     this.#keys = keys;
     this.#checks = checks;
+    this.#bounds = bounds;
     this.#range = range;
     this.#limit = scanLimitOf(options);
     this.#snapshot = snapshot;
@@ -115,31 +128,28 @@ export class IndexRange {
 
   /** `pinned` reads the expiry time of an entry that contradicts its row. */
   #open(reads: ByteReads, pinned: Pick<ByteReads, 'getEntry'>): Awaitable<EntryScan> {
-    return andThen(this.#openEntries(reads), ({ entries, index }): EntryScan => ({
-      entries,
-      keyOf: ({ value }) => this.#keys.rowKey(value),
-      rowOf: (entry, key, value) => this.#checks.rowOf(index, joinedEntry(pinned, entry, key, value)),
-    }));
-  }
-
-  /** On a cluster, the request for the first entries travels together with that for the definition. */
-  #openEntries(
-    reads: ByteReads,
-    options?: { readonly keysOnly: boolean },
-  ): Awaitable<{ readonly entries: RowScan; readonly index: LiveIndex }> {
+    const open = (index: LiveIndex): EntryScan => {
+      let isEmpty = true;
+      return {
+        entries: entriesIn(reads, index, this.#range),
+        keyOf: ({ value }) => this.#keys.rowKey(value),
+        rowOf: (stored, key, value) => {
+          isEmpty = false;
+          const entry = joinedEntry(pinned, stored, key, value);
+          return this.#bounds.excludes(index, entry) ? undefined : this.#checks.rowOf(index, entry);
+        },
+        checkEnd: () => (isEmpty ? this.#checkTypes(reads, index, true) : undefined),
+      };
+    };
     return this.#checks.withIndex(
       reads,
-      (index) => {
-        const entries = reads.scan({ ...options, ...this.#boundsIn(index) });
-        entries.readAhead?.();
-        return { entries, index };
-      },
+      (index) => andThen(this.#checkTypes(reads, index, false), () => open(index)),
       ({ entries }) => entries.close(),
     );
   }
 
-  #boundsIn(index: LiveIndex): ByteRange {
-    return rangeOptions(index.format, this.#range);
+  #checkTypes(reads: ByteReads, index: LiveIndex, isEmpty: boolean): Awaitable<unknown> {
+    return this.#bounds.checkTypes(readsOf(reads), index, this.#keys.format.prefix, isEmpty);
   }
 
   count(options: CountOptions): Awaitable<number> {
@@ -147,15 +157,21 @@ export class IndexRange {
       const { store, isEmbedded } = this.#keys.host;
       const given = this.#snapshot;
       if (!isEmbedded) {
-        const count = (reads: ByteReads): Promise<number> => this.#countOf(this.#openKeys(reads), signal);
+        const count = (reads: ByteReads): Promise<number> => this.#countWith(reads, this.#openKeys(reads), signal);
         return given === undefined ? this.#keys.read(count) : count(readsAt(store, given));
       }
       const own = given === undefined ? (store.snapshot() as { close(): void }) : undefined;
       const at = { snapshot: own ?? given };
       try {
-        return await this.#checks.withIndex(readsAt(store, at.snapshot), (index) =>
-          store.count({ ...at, ...this.#boundsIn(index) }, options),
-        );
+        const reads = readsAt(store, at.snapshot);
+        return await this.#checks.withIndex(reads, async (index) => {
+          let count = 0;
+          for (const range of this.#bounds.ranges) {
+            count += await store.count({ ...at, ...(rangeOptions(index.format, range) as ByteRange) }, options);
+          }
+          await this.#checkTypes(reads, index, count === 0);
+          return count;
+        });
       } finally {
         own?.close();
       }
@@ -163,27 +179,50 @@ export class IndexRange {
   }
 
   countIn(scope: Scope, options: CountOptions): Awaitable<number> {
-    const open = (): Awaitable<RowScan> => this.#openKeys(scope.transaction);
-    return abortable(options, (signal) => this.#countOf(scope.readIndex(open, undefined), signal));
+    const { transaction } = scope;
+    const open = (): Awaitable<OpenedKeys> => this.#openKeys(transaction);
+    return abortable(options, (signal) => this.#countWith(transaction, scope.readIndex(open, undefined), signal));
   }
 
-  #openKeys(reads: ByteReads): Awaitable<RowScan> {
-    return andThen(this.#openEntries(reads, { keysOnly: true }), ({ entries }) => entries);
+  #openKeys(reads: ByteReads): Awaitable<OpenedKeys> {
+    const open = (index: LiveIndex): OpenedKeys => ({
+      index,
+      scans: this.#bounds.ranges.map((range) => entriesIn(reads, index, { keysOnly: true, ...range })),
+    });
+    return this.#checks.withIndex(reads, open, closeScans);
   }
 
-  async #countOf(opening: Awaitable<RowScan>, signal: AbortSignal | undefined): Promise<number> {
-    const scan = await opening;
+  async #countWith(reads: ByteReads, opening: Awaitable<OpenedKeys>, signal: AbortSignal | undefined): Promise<number> {
+    const opened = await opening;
+    let count = 0;
     try {
-      for (let count = 0; ; await this.#keys.host.env.clock.nextTurn()) {
-        signal?.throwIfAborted();
-        const { length } = await scan.take(TURN_ENTRIES);
-        count += length;
-        if (length < TURN_ENTRIES) return count;
-      }
+      for (const scan of opened.scans) count += await this.#countOf(scan, signal);
     } finally {
-      scan.close();
+      closeScans(opened);
+    }
+    await this.#checkTypes(reads, opened.index, count === 0);
+    return count;
+  }
+
+  async #countOf(scan: RowScan, signal: AbortSignal | undefined): Promise<number> {
+    for (let count = 0; ; await this.#keys.host.env.clock.nextTurn()) {
+      signal?.throwIfAborted();
+      const { length } = await scan.take(TURN_ENTRIES);
+      count += length;
+      if (length < TURN_ENTRIES) return count;
     }
   }
+}
+
+/** On a cluster, the request for the first entries travels together with that for the definition. */
+function entriesIn(reads: ByteReads, index: LiveIndex, options: object): RowScan {
+  const entries = reads.scan(rangeOptions(index.format, options));
+  entries.readAhead?.();
+  return entries;
+}
+
+function closeScans({ scans }: OpenedKeys): void {
+  for (const scan of scans) scan.close();
 }
 
 /**

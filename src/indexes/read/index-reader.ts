@@ -6,7 +6,6 @@
 import { isDate } from 'node:util/types';
 import { detach } from '../../base/bytes/bytes.js';
 import { typeError } from '../../base/errors.js';
-import { endOf, isPrefixEnd, prefixIn } from '../../base/prefix-end.js';
 import { KeyWriter } from '../../encoding/key-writer.js';
 import { countIn, countSearchOf, findIn, type Search, searchOf } from '../../lists/find.js';
 import { encodeCursor } from '../../paging/cursor.js';
@@ -24,8 +23,9 @@ import { kindOf } from '../format/index-kinds.js';
 import type { ByteReads, ByteTransaction, DirectReads, IndexReads, IndexScan, JoinedEntry } from '../host.js';
 import { contradiction, missingIndex, unreadableIndex } from '../index-errors.js';
 import { Scope } from '../txn/scope.js';
+import { type GivenRange, IndexBounds } from './index-bounds.js';
 import { IndexLists } from './index-lists.js';
-import { type Checks, IndexRange, type ReadOptions } from './index-range.js';
+import { type Checks, IndexRange, type Selection } from './index-range.js';
 import { joinedEntry, readsAt, readsOf } from './joined-reads.js';
 
 type Row = Page<unknown, unknown>['rows'][number];
@@ -94,7 +94,8 @@ export class IndexReader implements IndexShape {
     const fields = this.#tupleOf(given, true);
     const reads = direct.read();
     const index = this.#readyNow(reads);
-    if (!index.unique || fields.includes(null)) return this.#first(reads, index, fields);
+    if (!index.unique) return this.#first(reads, index, fields);
+    if (fields.includes(null)) return undefined;
     const claim = this.#claimOf(index, fields);
     const entry = reads.joinOne(claim.bytes, claim.length, keys.format.prefix);
     if (entry === undefined) return undefined;
@@ -134,18 +135,19 @@ export class IndexReader implements IndexShape {
 
   page(given: unknown = {}): Awaitable<Page<unknown, unknown>> {
     const { direct } = this.keys.host;
-    if (direct === undefined) return this.#pageLater(copied(given));
+    if (direct === undefined) return this.#pageLater(given);
     // The getters of the options may use the database, so they must run before the direct reads begin.
-    const options = this.#optionsOf(given, NAMES.page);
-    if (options.snapshot !== undefined) return this.#pageAt(readsAt(this.keys.host.store, options.snapshot), options);
+    const selection = this.#select(given, NAMES.page);
+    const { snapshot } = selection;
+    if (snapshot !== undefined) return this.#pageAt(readsAt(this.keys.host.store, snapshot), selection);
     const reads = direct.read();
-    return this.#page(reads, this.#readyNow(reads), options);
+    return this.#page(reads, this.#readyNow(reads), selection);
   }
 
   async #pageLater(given: unknown): Promise<Page<unknown, unknown>> {
-    const { snapshot, ...options } = this.#optionsOf(given, NAMES.page);
-    if (snapshot === undefined) return this.keys.read((reads) => this.#pageAt(reads, options));
-    return this.#pageAt(readsAt(this.keys.host.store, snapshot), options);
+    const selection = this.#select(given, NAMES.page);
+    if (selection.snapshot === undefined) return this.keys.read((reads) => this.#pageAt(reads, selection));
+    return this.#pageAt(readsAt(this.keys.host.store, selection.snapshot), selection);
   }
 
   scan(given: unknown = {}): IndexScan {
@@ -174,18 +176,11 @@ export class IndexReader implements IndexShape {
   }
 
   live(given: object = {}): unknown {
-    const search = searchOf(given, LIVE_NAMES);
-    return this.#lists({ ...search, page: copied(search.page) }).live();
+    return this.#lists(searchOf(given, LIVE_NAMES)).live();
   }
 
   #lists(search: Search): IndexLists {
-    const { isEmbedded } = this.keys.host;
-    const given = isEmbedded ? search.page : copied(search.page);
-    const page: { snapshot?: unknown } = this.#optionsOf(given, NAMES.page);
-    const { snapshot } = page;
-    if ('snapshot' in page) delete page.snapshot;
-    const { filter, maxRead, signal } = search;
-    return new IndexLists(this.keys, this.#checks, { filter, maxRead, signal, page }, snapshot);
+    return new IndexLists(this.keys, this.#checks, search, this.#select(search.page, NAMES.page));
   }
 
   /** Implements `LayeredPlace`. */
@@ -194,7 +189,7 @@ export class IndexReader implements IndexShape {
     return {
       get: (fields: unknown, options?: object) =>
         scope.readIndex((own) => {
-          if (isOptions(options)) checkNames(options, names.get);
+          if (options !== undefined) checkNames(options, names.get);
           return this.getIn(transaction, own);
         }, fields),
       page: (given: unknown = {}) => scope.readIndex((own) => this.pageIn(transaction, own), given),
@@ -208,12 +203,12 @@ export class IndexReader implements IndexShape {
   }
 
   #range(given: unknown, names: ReadonlySet<string>): IndexRange {
-    return new IndexRange(this.keys, this.#optionsOf(copied(given), names), this.#checks);
+    return new IndexRange(this.keys, this.#select(given, names), this.#checks);
   }
 
   /** Returns the reads of the snapshot that the options of a lookup name, if any. */
-  #readsFor(options: ReadOptions | undefined): ByteReads | undefined {
-    if (!isOptions(options)) return undefined;
+  #readsFor(options: Pick<Selection, 'snapshot'> | undefined): ByteReads | undefined {
+    if (options === undefined) return undefined;
     checkNames(options, NAMES.get);
     const { snapshot } = options;
     return snapshot === undefined ? undefined : readsAt(this.keys.host.store, snapshot);
@@ -221,11 +216,11 @@ export class IndexReader implements IndexShape {
 
   getIn(transaction: ByteReads, given: unknown): Awaitable<Row | undefined> {
     const fields = this.#tupleOf(given, true);
-    return this.#withIndex(transaction, (index) =>
-      index.unique && !fields.includes(null)
-        ? this.#holderIn(transaction, index, fields)
-        : this.#first(readsOf(transaction), index, fields),
-    );
+    return this.#withIndex(transaction, (index) => {
+      if (!index.unique) return this.#first(readsOf(transaction), index, fields);
+      // Any number of rows may have null in a field, so the first would be a stranger, such as a user without a token.
+      return fields.includes(null) ? undefined : this.#holderIn(transaction, index, fields);
+    });
   }
 
   /**
@@ -270,7 +265,7 @@ export class IndexReader implements IndexShape {
   }
 
   pageIn(transaction: ByteReads, given: unknown = {}): Awaitable<Page<unknown, unknown>> {
-    return this.#pageAt(transaction, this.#optionsOf(given, NAMES_IN_TRANSACTION.page));
+    return this.#pageAt(transaction, this.#select(given, NAMES_IN_TRANSACTION.page));
   }
 
   /**
@@ -283,13 +278,13 @@ export class IndexReader implements IndexShape {
     given: object,
     after: Uint8Array | undefined,
   ): Awaitable<{ rows: IndexPosition[]; next: Uint8Array | undefined }> {
-    const options = this.#optionsOf(given, NAMES_IN_TRANSACTION.scan);
+    const { bounds, options } = this.#select(given, NAMES_IN_TRANSACTION.scan);
     return this.#withIndex(transaction, (index) => {
       const { format, prefix } = index;
       const cursor = after && encodeCursor(planPage(format, options), joined(prefix, after));
       const plan = planPage(format, { cursor, ...options });
       const rows: IndexPosition[] = [];
-      const reading = readsOf(transaction).join(plan, this.keys.format.prefix, (entry) => {
+      const reading = bounds.join(readsOf(transaction), index, plan, this.keys.format.prefix, (entry) => {
         if (this.#verified(index, entry, this.#decode(entry)) === undefined) return;
         const position = detach(entry.key, prefix.length, entry.keyLength - prefix.length);
         rows.push({ position, key: detach(entry.rowKey, 0, entry.rowKeyLength) });
@@ -298,8 +293,8 @@ export class IndexReader implements IndexShape {
     });
   }
 
-  #pageAt(transaction: ByteReads, options: object): Awaitable<Page<unknown, unknown>> {
-    return this.#withIndex(transaction, (index) => this.#page(readsOf(transaction), index, options));
+  #pageAt(transaction: ByteReads, selection: Selection): Awaitable<Page<unknown, unknown>> {
+    return this.#withIndex(transaction, (index) => this.#page(readsOf(transaction), index, selection));
   }
 
   /**
@@ -307,19 +302,17 @@ export class IndexReader implements IndexShape {
    * row.
    */
   #first(reads: IndexReads, index: LiveIndex, prefix: readonly unknown[], after?: string): Awaitable<Row | undefined> {
-    // Any number of rows may lack all the fields, so the first of them would be a stranger, such as a user without a
-    // token.
-    if (index.unique && prefix.every((value) => value === null)) return undefined;
-    const page = this.#page(reads, index, { prefix, limit: 1, cursor: after });
+    const bounds = new IndexBounds(this, { prefix }, () => prefix);
+    const page = this.#page(reads, index, { bounds, options: { limit: 1, cursor: after, ...bounds.range } });
     return andThen(page, ({ rows, cursor }) =>
       rows.length > 0 || cursor === undefined ? rows[0] : this.#first(reads, index, prefix, cursor),
     );
   }
 
-  #page(reads: IndexReads, index: LiveIndex, options: object): Awaitable<Page<unknown, unknown>> {
+  #page(reads: IndexReads, index: LiveIndex, { bounds, options }: Selection): Awaitable<Page<unknown, unknown>> {
     const plan = planPage(index.format, options);
     const rows: Row[] = [];
-    const reading = reads.join(plan, this.keys.format.prefix, (entry) => {
+    const reading = bounds.join(reads, index, plan, this.keys.format.prefix, (entry) => {
       const row = this.#verified(index, entry, this.#decode(entry));
       if (row !== undefined) rows.push(row);
     });
@@ -375,21 +368,12 @@ export class IndexReader implements IndexShape {
     return (this.#known = readable);
   }
 
-  /**
-   * The key of an entry may continue after its fields, so `lte` and `gt` must lie behind all keys that begin with their
-   * tuple.
-   */
-  #optionsOf(given: unknown, names: ReadonlySet<string>): ReadOptions {
+  /** The result shares no memory with the bounds of the caller. @throws TypeError */
+  #select(given: unknown, names: ReadonlySet<string>): Selection {
     checkNames(given as object, names);
-    const options: Record<string, unknown> = { ...(given as object) };
-    for (const name of BOUNDS) {
-      const bound = options[name];
-      if (bound === undefined) continue;
-      const isEnd = name !== 'prefix' && isPrefixEnd(bound);
-      const tuple = this.#tupleOf(isEnd ? prefixIn(bound) : bound, false);
-      options[name] = isEnd || name === 'lte' || name === 'gt' ? endOf(tuple) : tuple;
-    }
-    return options;
+    const { prefix, gte, gt, lte, lt, snapshot, ...options } = given as GivenRange & Pick<Selection, 'snapshot'>;
+    const bounds = new IndexBounds(this, { prefix, gte, gt, lte, lt }, (bound) => this.#tupleOf(bound, false));
+    return { bounds, snapshot, options: Object.assign(options, bounds.range) };
   }
 
   /**
@@ -425,9 +409,6 @@ export class IndexReader implements IndexShape {
     }
   }
 }
-
-/** `map` passes a position as the second argument of a lookup, which release 0.7.0 ignores. */
-const isOptions = (options: unknown): options is object => options !== undefined && typeof options !== 'number';
 
 /** A lookup of a value that no row can hold would silently find nothing. */
 function whyNoFieldValue(value: unknown, isJson: boolean): string | undefined {

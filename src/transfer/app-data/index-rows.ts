@@ -153,7 +153,9 @@ function rangeOf({ index, values, from, to }: IndexQuery, fields: readonly strin
   const boundOf = (json: string | undefined): unknown[] | undefined =>
     json === undefined ? undefined : [parsed(json)].flat();
   const prefix = values.length === 0 ? undefined : values.map(parsed);
-  const bounds = Object.entries({ prefix, gte: boundOf(from), lt: boundOf(to) });
+  const end = boundOf(to);
+  // An empty array leaves either side of the range open, which takes the place of the library's empty prefix.
+  const bounds = Object.entries({ prefix, gte: boundOf(from), [end?.length === 0 ? 'lte' : 'lt']: end });
   if (bounds.some(([, tuple = []]) => tuple.length > fields.length)) throw invalid('there are more values than fields');
   return Object.fromEntries(bounds.filter(([, tuple]) => tuple !== undefined));
 }
@@ -165,7 +167,9 @@ async function orInvalid<T>(read: () => Promise<T>): Promise<T> {
   } catch (cause) {
     if (!(cause instanceof TypeError || cause instanceof RangeError)) throw cause;
     throw new NokvError('NOKV_INVALID', cause.message, {
-      hint: 'Give each value as its own argument. docs/reference/cli.md describes how values are written',
+      hint:
+        'Give each value of the prefix as its own argument, and repeat those values in --from and --to. ' +
+        'docs/guides/application-data.md describes the bounds, and docs/reference/cli.md how values are written',
       cause,
     });
   }

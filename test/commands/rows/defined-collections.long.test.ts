@@ -312,6 +312,11 @@ it('reads beside a program that holds the workdir', async () => {
     expect(await keys('city c1 --reverse --limit 2')).toEqual(['u0298', 'u0295']);
     expect(await keys('city --from ["c2",5] --to ["c2",11]')).toEqual(['u0005', 'u0008']);
     expect(await keys('city --from c2')).toHaveLength(100);
+    expect(await keys('city c1 --from ["c1",295]')).toEqual(['u0295', 'u0298']);
+    expect(await keys('city --from ["c1",295] --to []')).toHaveLength(102);
+    expectFailure(await run(IndexGet, 'city --from ["c1",295]'), 2, 'no opposite bound');
+    expectFailure(await run(IndexGet, 'city c1 --from 295'), 2, 'must begin with the values of prefix');
+    expectFailure(await run(IndexGet, 'city --to 7'), 2, 'holds only other types');
     expect(await keys('city nowhere')).toEqual([]);
     expect(await out(IndexGet, 'city c0 0 --json')).toBe(`${lineAt(0)}{"end":true,"rows":1}\n`);
     expectFailure(await run(IndexGet, 'city c0 "0"'), 3, 'no row has this address.city and joined');
