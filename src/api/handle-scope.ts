@@ -109,6 +109,7 @@ export class HandleScope {
       workdir: shared.workdir,
       options: shared.options,
       recovery: shared.recovery,
+      strayWrites: shared.strayWrites,
       get ingester() {
         return shared.ingester;
       },

@@ -10,6 +10,7 @@ import type { Timer } from '../base/env.js';
 import { ConflictError, NokvError } from '../base/errors.js';
 import { checkBody } from '../engine/txn/attempts.js';
 import { checkNames } from '../requests/option-names.js';
+import { guardWrites } from '../requests/stray-writes.js';
 import type { Grant } from './contender.js';
 import type { LockReads } from './host.js';
 import { CLOSING } from './local-events.js';
@@ -49,6 +50,10 @@ export class HeldLock<Txn> implements Lock<Txn> {
   /** The error of the last renewal, or undefined if that succeeded. */
   #failure: unknown;
 
+  static {
+    guardWrites(this, ['transaction'], (lock) => lock.#rows.host.store.strayWrites);
+  }
+
   /** @throws NokvError NOKV_LOCK_LOST if the lease has ended before its write was acknowledged */
   constructor(rows: LockRows<Txn>, { holder, sentMs }: Grant, ttlMs: number) {
     this.name = rows.name;
@@ -77,7 +82,7 @@ export class HeldLock<Txn> implements Lock<Txn> {
       return await host.transaction(
         async (reads, transaction) => {
           await this.#mustBeHolderIn(reads);
-          return fn(transaction);
+          return host.store.strayWrites.run(reads, fn, transaction);
         },
         { ...options, isolation: 'serializable' },
       );

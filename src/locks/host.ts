@@ -2,6 +2,7 @@
 
 import type { Env } from '../base/env.js';
 import type { Watch } from '../base/rows/change.js';
+import type { Caller, StrayWrites } from '../requests/stray-writes.js';
 import type { BatchInput, WriteOptions } from '../requests/types.js';
 import type { LocalEvents } from './local-events.js';
 import type { GuardedTransactionOptions } from './types.js';
@@ -26,6 +27,7 @@ export interface LockReads {
 }
 
 export interface LockStore extends LockReads {
+  readonly strayWrites: StrayWrites;
   scan(
     options: KeyBounds & { readonly reverse: boolean; readonly limit: number },
   ): AsyncIterable<{ readonly key: Uint8Array }>;
@@ -56,7 +58,7 @@ export interface LockHost<Txn = unknown> {
   };
   /** Runs a transaction. `fn` gets it twice: for reads of bytes, and with the encodings that the application uses. */
   transaction<T>(
-    fn: (reads: LockReads, transaction: Txn) => Promise<T>,
+    fn: (reads: LockReads & Caller, transaction: Txn) => Promise<T>,
     options: GuardedTransactionOptions & { readonly isolation: 'serializable' },
   ): Promise<T>;
 }

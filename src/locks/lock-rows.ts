@@ -135,11 +135,11 @@ export class LockRows<Txn = unknown> {
 
   /** Writes or renews a queue row. */
   enqueue({ key }: QueuePlace, ttlMs: number): Promise<void> {
-    return this.host.store.batch([{ type: 'put', key, value: '', ttlMs, ...FAMILY }], NO_SYNC);
+    return this.#write([{ type: 'put', key, value: '', ttlMs, ...FAMILY }], NO_SYNC);
   }
 
   async dequeue({ key }: QueuePlace): Promise<void> {
-    await this.host.store.batch([{ type: 'del', key, ...FAMILY }], NO_SYNC);
+    await this.#write([{ type: 'del', key, ...FAMILY }], NO_SYNC);
   }
 
   /** Makes `next` the holder and removes its queue row. Returns false if the lock is no longer in the state `seen`. */
@@ -191,13 +191,19 @@ export class LockRows<Txn = unknown> {
     return isWritten;
   }
 
+  /** A lock belongs to no transaction, so the function of one may take or release it. */
+  #write(writes: readonly LockWrite[], options?: WriteOptions): Promise<void> {
+    const { store } = this.host;
+    return store.strayWrites.exempt(() => store.batch(writes, options));
+  }
+
   async #writeIf(
     writes: readonly LockWrite[],
     options?: WriteOptions,
     write?: LockHost['writeRenewal'],
   ): Promise<boolean> {
     try {
-      await (write?.(writes) ?? this.host.store.batch(writes, options));
+      await (write?.(writes) ?? this.#write(writes, options));
       return true;
     } catch (error) {
       if (error instanceof ConflictError && error.details['reason'] === 'condition') return false;

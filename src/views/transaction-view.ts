@@ -37,7 +37,7 @@ export abstract class TransactionView<X extends ByteTransaction> extends RowView
   modify(key: unknown, fn: (value: unknown) => unknown, options?: CallOptions): unknown {
     try {
       const { rows } = this;
-      const row = plainRow(this.formatOf(options), key);
+      const row = plainRow(rows.strayWrites, this.formatOf(options), key);
       const id = Buffer.from(row.storedKey).toString('latin1');
       const own = { id, ownWrite: () => rows.ownWrite(row.storedKey), ...row };
       return modifyInTransaction<X>(rows, rows, own, fn, plainOptions(options));

@@ -93,10 +93,10 @@ class Program {
         const next = { n: row.n + 1, email: kind % 2 === 0 ? row.email : email };
         if (kind === 0) throw new Error('refused');
         if (kind === 1) return undefined;
-        if (kind === 2) write();
+        if (kind === 2) void ticks(0).then(write);
         if (kind === 3) return ticks(this.below(5)).then(() => next);
         if (kind === 4) return { toJSON: () => (this.note(id, 'encodes'), write(), next) };
-        if (kind === 5 && runs === 1) this.modify(rows, other);
+        if (kind === 5 && runs === 1) void ticks(0).then(() => this.modify(rows, other));
         return next;
       };
       // A result with `toJSON` must not be encoded again for the trace.

@@ -55,12 +55,13 @@ export function testModify(test: Test): void {
     await db.modify('a', slow);
     expect(slow).toHaveBeenCalledOnce();
     await db.put('z', 1);
-    expect(await db.modify('z', () => db.del('z').then(() => 2))).toBeUndefined();
+    expect(await db.modify('z', () => Promise.resolve().then(() => db.del('z').then(() => 2)))).toBeUndefined();
     expect(await db.count()).toBe(0);
   });
 
   test('runs again after a conflict, within its retries and its timeout', async ({ db, advance }) => {
     const overtaken = async (n: number): Promise<number> => {
+      await Promise.resolve();
       if (n === 1) await db.put('a', 10);
       return n + 1;
     };

@@ -117,6 +117,7 @@ describe('a write without a transaction', () => {
     const transaction = users.transaction(
       async (txn) => {
         txn.put('a', { email: 'transaction' });
+        await Promise.resolve();
         if (++attempts === 1) return users.put('a', { email: 'first' });
         await new Promise<void>((resolve) => (resume = resolve));
       },

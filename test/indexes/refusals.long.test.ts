@@ -166,14 +166,15 @@ describe.each(FORMS)('on %s', (_name, start) => {
       update: () => users.update((txn) => race(txn, users)),
       plainUpdate: () => plain.update((txn) => race(txn, plain)),
       joined: () => db.update((txn) => race(txn.in(users), users)),
-      modify: () => users.modify('a', () => users.put('a', ADA).then(() => ({})), { retries: 0 }),
+      modify: () =>
+        users.modify('a', () => Promise.resolve().then(() => users.put('a', ADA).then(() => ({}))), { retries: 0 }),
       commit: manual(users),
       plainCommit: manual(plain),
     };
     await expectCallerIn(calls, 'NOKV_CONFLICT', 'Cannot commit');
   });
 
-  test('every write refuses validated content that the encoding would lose', async ({ db }) => {
+  test('every write refuses content that the encoding would lose', async ({ db }) => {
     const examples = [
       ['msgpack', new File(['hello'], 'a.txt')],
       ['json', new Set(['admin'])],
@@ -200,8 +201,21 @@ describe.each(FORMS)('on %s', (_name, start) => {
         expect(await rows.get('a')).toEqual(before);
       }
       const bare = await db.define(`rows${i}`, { valueEncoding });
-      await bare.put('b', { content });
-      expect(await bare.get('b')).toEqual({ content: {} });
+      const plain = db.collection<string, object>(`plain${i}`, { keyEncoding: 'utf8', valueEncoding });
+      for (const rows of [bare as unknown as typeof plain, plain]) {
+        await rows.put('b', {});
+        const errors = await errorsOf({
+          put: () => rows.put('b', { content }),
+          batch: () => rows.batch([{ type: 'put', key: 'b', value: { content } }]),
+          transaction: () => rows.transaction((txn) => txn.put('b', { content })),
+          modify: () => rows.modify('b', () => ({ content })),
+        });
+        for (const [name, error] of errors) {
+          expect(error, name).toMatchObject({ code: 'NOKV_INVALID' });
+          expect(String(error), name).toContain('in field "content"');
+        }
+        expect(await rows.get('b')).toEqual({});
+      }
     }
   });
 });

@@ -197,7 +197,8 @@ describe.each(FORMS)('on %s', (formName, start) => {
   test('waits only once for the clears of a collection', async ({ db }) => {
     const { users } = await open(db);
     const clears: Promise<void>[] = [];
-    await db.transaction((txn) => {
+    await db.transaction(async (txn) => {
+      await Promise.resolve();
       if (clears.length < 5) clears.push(users.clear({ prefix: 'k' }));
       txn.in(users).put('z', {});
     });

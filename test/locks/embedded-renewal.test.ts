@@ -16,6 +16,7 @@ it('keeps a lock whose lease is shorter than a reservation', async () => {
     await db.transaction(
       async (txn) => {
         txn.put('k', 'slow');
+        await Promise.resolve();
         writes.push(db.put('k', 'plain'));
         await world.nap(1000);
       },
@@ -39,6 +40,7 @@ it('keeps the lease of renewals that have passed a stalled proclaim', async () =
     await db.transaction(
       async (txn) => {
         txn.put('k', 'slow');
+        await Promise.resolve();
         writes.push(db.put('k', 'plain'), leadership.proclaim('new'));
         await world.nap(1000);
       },

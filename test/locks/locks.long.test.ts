@@ -140,6 +140,7 @@ describe.each([
     const late = lock.transaction(
       async (txn) => {
         txn.put('row', 'late');
+        await Promise.resolve();
         await bytes.del(keyOf('job', 'l'), { columnFamily: 'lock' });
         await bytes.lock('job');
       },
@@ -154,6 +155,7 @@ describe.each([
     let next: Lock | undefined;
     const late = old.transaction(async (txn) => {
       txn.put('row', 'late');
+      await Promise.resolve();
       await bytes.del(keyOf('job', 'l'), { columnFamily: 'lock' });
       next = await bytes.lock('job');
     });
@@ -354,6 +356,7 @@ it('fences a transaction that has only atomic operations', async () => {
   const old = await world.settled(bytes.lock('job'));
   const late = old.transaction(async (txn) => {
     txn.add('count', 1);
+    await Promise.resolve();
     await bytes.del(keyOf('job', 'l'), { columnFamily: 'lock' });
     await bytes.lock('job');
   });

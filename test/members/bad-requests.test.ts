@@ -180,6 +180,7 @@ test('the owner stops reading from a member whose waiting requests take too much
   const done = db.transaction(async (txn) => {
     txn.get('key');
     txn.put('key', 'txn');
+    await Promise.resolve();
     await (++attempts === 1 ? db.put('key', 'rival') : resumed);
   });
   await machine.quiet();

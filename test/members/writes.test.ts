@@ -29,6 +29,7 @@ function contended(db: ByteDb, rival: ByteDb, inTurn: () => Promise<unknown>) {
   let attempts = 0;
   const done = db.transaction(async (txn) => {
     txn.put('hot', `${text(txn.get('hot'))}+txn`);
+    await Promise.resolve();
     await (++attempts === 1 ? rival.put('hot', 'rival') : inTurn());
   });
   return { done, attempts: () => attempts };
@@ -271,6 +272,7 @@ describe('a defined write that has timed out at an owner of version 1', () => {
     await others.transaction(async (txn) => {
       txn.get('a');
       txn.put('b', person('b'));
+      await Promise.resolve();
       await (attempts++ === 0 ? others.put('b', person('b', 2)) : resume());
     });
     expect(await later).toEqual(person('a'));

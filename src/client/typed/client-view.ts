@@ -14,6 +14,7 @@ import { listedNames, notACollection } from '../../indexes/format/layout.js';
 import type { DecodedReads, IndexHost, PlainView } from '../../indexes/host.js';
 import type { LiveHost } from '../../lists/feeds.js';
 import type { LockHost } from '../../locks/host.js';
+import { guardWrites } from '../../requests/stray-writes.js';
 import type { Key, WriteOptions } from '../../requests/types.js';
 import type { RangeEstimate } from '../../rpc/messages/kv.js';
 import { HandleView } from '../../views/handle-view.js';
@@ -27,6 +28,10 @@ export class ClientView extends HandleView<ClusterClient, ClusterTransaction> {
   /** The name of a collection. It is empty for a client. */
   readonly name: string;
   readonly client: ClusterClient;
+
+  static {
+    guardWrites(this, ['clear'], (view) => view.rows.strayWrites);
+  }
 
   constructor(client: ClusterClient, format: RowFormat, name = '') {
     super(client, format, CLUSTER_BACKEND);

@@ -22,11 +22,11 @@ import {
 import type { TransactionLayer } from '../../base/rows/transaction-layer.js';
 import { backoffMs, withJitter } from '../../base/time/backoff.js';
 import { rejectedWith } from '../../requests/checks.js';
+import type { Caller, StrayWrites } from '../../requests/stray-writes.js';
 import { Ticket, type WaitLines } from './wait-lines.js';
 
 /** What an attempt needs of a transaction. */
-export interface Attempted<C> {
-  readonly isOpen: boolean;
+export interface Attempted<C> extends Caller {
   /** @internal */
   readonly layer?: TransactionLayer | undefined;
   /**
@@ -46,6 +46,10 @@ export interface Attempted<C> {
 
 export interface AttemptSource<X> {
   readonly lines: WaitLines;
+  /** Absent if `fn` is no function of the program. */
+  readonly strayWrites?: StrayWrites;
+  /** The transaction whose function has started this one. */
+  readonly enclosing?: Caller | undefined;
   /** The age of the transaction in `lines`. Default: that of its first wait. */
   readonly age?: number;
   /** `attempt` counts from 0. */
@@ -103,16 +107,21 @@ export async function runAttempts<T, C, X extends Attempted<C>>(
   fn: (transaction: X) => T | Promise<T>,
   { retries, commit }: { readonly retries: number; readonly commit: C },
 ): Promise<T> {
+  const { strayWrites, enclosing } = source;
   const ticket = new Ticket(source.lines, source.age);
   try {
     for (let attempt = 0; ; attempt++) {
       const transaction = source.begin(attempt);
       transaction.run(ticket);
+      if (enclosing !== undefined) transaction.enclosing = enclosing;
       // Only the last attempt is sure not to yield, so a caller without one could yield forever, each time on another
       // key.
       ticket.startLease(attempt < retries && retries !== Infinity);
       try {
-        const result = await fn(transaction);
+        const result = await (strayWrites === undefined
+          ? fn(transaction)
+          : strayWrites.run(transaction, fn, transaction));
+        if (transaction.refusal !== undefined) throw transaction.refusal;
         ticket.stopLease();
         if (!mustRestart(transaction, retries)) {
           await transaction.conclude(commit);
@@ -150,8 +159,8 @@ export async function runAttempts<T, C, X extends Attempted<C>>(
   }
 }
 
-const mustRestart = ({ layer }: Pick<Attempted<unknown>, 'layer'>, retries: number): boolean =>
-  retries > 0 && layer?.isTooEarly === true;
+const mustRestart = ({ layer, refusal }: Pick<Attempted<unknown>, 'layer' | 'refusal'>, retries: number): boolean =>
+  retries > 0 && layer?.isTooEarly === true && refusal === undefined;
 
 /** Returns the error for a setting under which a transaction could not keep the indexes correct. */
 export const unfitForLayer = (setting: string): RangeError =>

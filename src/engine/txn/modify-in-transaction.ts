@@ -14,6 +14,7 @@
  */
 
 import { typeError } from '../../base/errors.js';
+import type { Caller } from '../../requests/stray-writes.js';
 import type { RowEntry } from '../../requests/types.js';
 import { type Modifier, resultOf, whenResolved } from './modify-function.js';
 import { checkModify, type ModifiedRow, type TxnModifyOptions } from './modify.js';
@@ -104,7 +105,7 @@ export class RunningModifies {
  * Returns the new value, or undefined if the row is absent. The result is a promise if the read or `fn` returns one.
  */
 export function modifyInTransaction<X>(
-  owner: { modifies: RunningModifies | undefined },
+  owner: Caller & { modifies: RunningModifies | undefined },
   transaction: X,
   row: ModifiedRow<X> & OwnKey,
   fn: Modifier,
@@ -119,7 +120,10 @@ export function modifyInTransaction<X>(
   };
   const change = ({ value, expiresAt }: RowEntry, seen: unknown): unknown =>
     whenResolved(
-      resultOf(fn, () => row.decode(value)),
+      resultOf(
+        (argument) => row.strayWrites.run(owner, fn, argument),
+        () => row.decode(value),
+      ),
       (result) => {
         if (ownWrite() !== seen) {
           throw typeError(

@@ -8,6 +8,7 @@ import { Prng } from '../../../src/base/prng.js';
 import { CallContext } from '../../../src/client/routing/call-context.js';
 import { type ClusterIsolation, ClusterTransaction } from '../../../src/client/txn/transaction.js';
 import { Peer } from '../../../src/raftstore/peer.js';
+import { StrayWrites } from '../../../src/requests/stray-writes.js';
 import type { Call, Result } from '../../../src/rpc/messages/calls.js';
 import type { ReadSnapshot } from '../../../src/rpc/messages/kv.js';
 import type { Found, Op, Txn } from '../../../src/sim/check/transactions.js';
@@ -79,6 +80,7 @@ export class TransactionRun {
     return new ClusterTransaction(
       {
         env: { clock, log },
+        strayWrites: new StrayWrites(),
         begin: (name) => CallContext.begin({ clock }, name, 10_000),
         run: (_, call) => this.#ask(call),
         keyBytes: (_, key) => Buffer.from(key as string),

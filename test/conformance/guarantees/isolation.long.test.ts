@@ -176,6 +176,7 @@ describe('a transaction', () => {
 
   guarantee('takes its snapshot once, and never conflicts if it only reads', async ({ rows, other, differs }) => {
     const body = async (txn: Txn): Promise<string> => {
+      await Promise.resolve();
       await fill(other.rows, 'az', 2);
       await txn.get('a');
       await fill(other.rows, 'az', 3);

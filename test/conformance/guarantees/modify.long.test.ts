@@ -10,7 +10,12 @@ guarantee('modify loses no change of another program, and creates no row', async
   const results = await times(8, (i) => (i % 2 === 0 ? rows : other.rows).modify('a', increment));
   expect(new Set(results.map((row) => row?.n)).size).toBe(8);
   await rows.put('z', { n: 0 });
-  expect(await rows.modify('z', (row) => other.rows.del('z').then(() => row))).toBeUndefined();
+  const deleting = async (row: Row): Promise<Row> => {
+    await Promise.resolve();
+    await other.rows.del('z');
+    return row;
+  };
+  expect(await rows.modify('z', deleting)).toBeUndefined();
   expect(await contentOf(rows)).toBe('a=8');
 });
 

@@ -58,6 +58,7 @@ async function hold(
   const fn = async (txn: Transaction): Promise<void> => {
     txn.get(key);
     body(txn, attempts > 0);
+    await Promise.resolve();
     if (attempts++ === 0) return db.put(key, 'rival');
     onHolding();
     await new Promise<void>((resolve) => (proceed = resolve));
@@ -192,6 +193,7 @@ it('lets the last attempt await a write of another key, however often it has los
   let attempts = 0;
   const audited = async (txn: Transaction): Promise<void> => {
     const key = jobKey(attempts++ % 4);
+    await Promise.resolve();
     await db.put('audit', '');
     void db.put(key, 'rival');
     await env.clock.sleep(IO_MS);
@@ -358,6 +360,7 @@ describe('a reservation', () => {
     const [seen, startMs] = [[] as (string | undefined)[], env.clock.monotonicMs()];
     const fn = async (txn: Transaction): Promise<void> => {
       txn.put('k', 'holder');
+      await Promise.resolve();
       void db.put('k', `rival ${seen.length}`);
       await db.put('other', '');
       seen.push(text(db.get('k')));
@@ -421,6 +424,7 @@ describe('a reservation', () => {
     for (const ms of [300, 1200]) {
       const slow = async (txn: Transaction): Promise<void> => {
         txn.put('k', 'slow');
+        await Promise.resolve();
         void db.put('k', 'plain');
         await env.clock.sleep(ms);
       };
@@ -590,6 +594,7 @@ describe('a function that awaits a write of its own key', () => {
     const { db, env } = await openSim();
     const running = db.transaction(async (txn) => {
       txn.put('k', 'outer');
+      await Promise.resolve();
       await write(db);
     });
     await expect(patiently(env.clock, 'the transaction', running)).rejects.toMatchObject({

@@ -89,6 +89,7 @@ describe('a run', () => {
     let attempts = 0;
     const run = db.transaction(async (txn) => {
       txn.put('k', 'mine');
+      await Promise.resolve();
       if (attempts++ === 0) await db.put('k', 'other');
       await then(txn.commit());
       return attempts;
@@ -105,6 +106,7 @@ describe('a run', () => {
     await expect(full).rejects.toMatchObject({ code: 'NOKV_NO_SPACE' });
     const lost = db.update(async (txn) => {
       txn.put('k', 'mine');
+      await Promise.resolve();
       await db.put('k', 'other');
       void txn.commit();
     });
@@ -129,6 +131,7 @@ describe('a run', () => {
       txn.put('mine', '1');
       const other = db.begin();
       other.put('k', '1');
+      await Promise.resolve();
       await db.put('k', '2');
       await other.commit();
     });

@@ -485,6 +485,7 @@ describe('Db.transaction, update and view', () => {
       async (txn) => {
         attempts++;
         txn.put('k', 'mine');
+        await Promise.resolve();
         await db.put('k', 'other');
       },
       { retries: 3 },
@@ -497,6 +498,7 @@ describe('Db.transaction, update and view', () => {
   it('update makes one attempt; view returns the result of the function and then ends', async () => {
     const run = db.update(async (txn) => {
       txn.put('k', 'mine');
+      await Promise.resolve();
       await db.put('k', 'other');
     });
     await conflictOf(run);

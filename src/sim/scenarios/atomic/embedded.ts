@@ -39,6 +39,8 @@ async function writeDuringStall({ clock }: Env, db: Db, random: Prng): Promise<v
   let attempts = 0;
   const reserve = async (txn: Transaction): Promise<void> => {
     txn.put(KEY, 'reserved');
+    // Only after its first await may the function write outside its transaction.
+    await Promise.resolve();
     writes.push(db.put(KEY, 'rival'));
     if (attempts++ > 0) {
       for (let i = 0; i < WRITES_PER_ROUND; i++) counts.push(db.add('stalled', 1, { ttlMs: STALLED_TTL_MS }));

@@ -64,7 +64,7 @@ type Alias =
   | 'begin'
   | 'define';
 /** `close` has a drill of its own (drills.ts). */
-type Method = Exclude<keyof ClusterClient, Local | Alias | 'close' | symbol>;
+type Method = Exclude<keyof ClusterClient, Local | Alias | 'close' | 'strayWrites' | symbol>;
 
 /** Every row holds a number, so that `add` and INCR accept what any other call has written. */
 export const VALUE = '1';
