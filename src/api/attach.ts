@@ -3,7 +3,7 @@
 import type { Env } from '../base/env.js';
 import { BYTE_ROWS, callFormat, collectionFormat, ENCODING_NAMES, plainOptions } from '../encoding/call-options.js';
 import type { Given } from '../encoding/encoding.js';
-import type { EncodingOptions } from '../encoding/row-format.js';
+import type { EncodingOptions, RowFormat } from '../encoding/row-format.js';
 import type { As, Asked, CallEncodings, CollectionEncodings, TypedEncodings } from '../encoding/types.js';
 import type { Snapshot } from '../engine/read/snapshot.js';
 import type { GetOptions, ReadOptions } from '../engine/requests.js';
@@ -12,8 +12,10 @@ import { type AttachOptions, attachWith, type Reader as EngineReader } from '../
 import { mustBePlain } from '../indexes/format/layout.js';
 import type { Page } from '../paging/types.js';
 import { checkNames } from '../requests/option-names.js';
+import { EncodingGuards } from '../views/encoding-guards.js';
 import { ReadingView } from '../views/row-view.js';
 import { EMBEDDED_BACKEND } from './embedded-backend.js';
+import { EmbeddedRecords } from './record-store.js';
 import type { PageOptions, Scan, ScanOptions } from './types.js';
 
 /** The read methods of a database or collection in a worker thread. They behave like the same methods of `Db`. */
@@ -45,6 +47,13 @@ export interface Reader<K = Uint8Array, V = Uint8Array>
   extends ReaderRows<K, V>, Omit<EngineReader, keyof ReaderRows> {}
 
 class ReaderView extends ReadingView<EngineReader> {
+  readonly #guards: EncodingGuards;
+
+  constructor(reader: EngineReader, format: RowFormat, guards: EncodingGuards) {
+    super(reader, guards.guarded(format), EMBEDDED_BACKEND);
+    this.#guards = guards;
+  }
+
   snapshot(): Snapshot {
     return this.rows.snapshot();
   }
@@ -53,7 +62,7 @@ class ReaderView extends ReadingView<EngineReader> {
     checkNames(options, ENCODING_NAMES);
     const format = collectionFormat(this.format, name, options);
     mustBePlain(this.rows, format.prefix, name);
-    return new ReaderView(this.rows, format, EMBEDDED_BACKEND);
+    return new ReaderView(this.rows, format, this.#guards);
   }
 }
 
@@ -75,7 +84,7 @@ class TypedReader extends ReaderView {
 export function attachReader(env: Env, handle: DbHandle, options: AttachOptions & EncodingOptions): unknown {
   const format = callFormat(BYTE_ROWS, options);
   const reader = attachWith(env, handle, plainOptions(options));
-  const view = new TypedReader(reader, format, EMBEDDED_BACKEND);
+  const view = new TypedReader(reader, format, new EncodingGuards(new EmbeddedRecords(reader)));
   if (!format.isPlain) return view;
   return Object.assign(reader, {
     page: view.page.bind(view),

@@ -3,15 +3,20 @@
 import { BYTE_ROWS } from '../encoding/call-options.js';
 import type { Db as EngineDb } from '../engine/db.js';
 import { OpenCollections } from '../indexes/open-collections.js';
+import { EncodingGuards } from '../views/encoding-guards.js';
 import { DbView } from './db-view.js';
+import { EmbeddedRecords } from './record-store.js';
 import { ByteTransaction } from './transaction.js';
 
 /**
  * Returns the `place` that the functions of indexes/tools/tools.ts take. The database begins the API's transactions
  * from then on.
  */
-export function bytePlaceOf(db: EngineDb & { openCollections?: OpenCollections }): DbView {
+export function bytePlaceOf(
+  db: EngineDb & { openCollections?: OpenCollections; encodingGuards?: EncodingGuards },
+): DbView {
   db.openCollections ??= new OpenCollections();
+  db.encodingGuards ??= new EncodingGuards(new EmbeddedRecords(db));
   db.parts.transactionClass = ByteTransaction;
   return new DbView(db as ConstructorParameters<typeof DbView>[0], BYTE_ROWS);
 }

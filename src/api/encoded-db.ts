@@ -24,9 +24,11 @@ import { LocalEvents } from '../locks/local-events.js';
 import { acquireLock, tryAcquireLock } from '../locks/lock.js';
 import type { Election, Lock, LockOptions } from '../locks/types.js';
 import type { BatchInput, DeleteOptions, Key, PutOptions, RowEntry, Value, WriteOptions } from '../requests/types.js';
+import { EncodingGuards } from '../views/encoding-guards.js';
 import { HANDLE_VIEW_CALLS } from '../views/handle-view.js';
 import { DbView } from './db-view.js';
 import { lockHostOf } from './lock-host.js';
+import { EmbeddedRecords } from './record-store.js';
 import { ByteTransaction } from './transaction.js';
 
 const VIEW_CALLS = [...HANDLE_VIEW_CALLS, 'clear', 'count', 'estimate'] as const;
@@ -44,6 +46,8 @@ export class EncodedDb extends EngineDb {
   readonly openCollections = new OpenCollections();
   /** @internal */
   readonly openWatches = new OpenWatches(this.parts);
+  /** @internal */
+  readonly encodingGuards = new EncodingGuards(new EmbeddedRecords(this));
   readonly #view: DbView;
 
   static {

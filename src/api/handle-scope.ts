@@ -115,6 +115,7 @@ export class HandleScope {
       },
       lockEvents: new LocalEvents(shared.lockEvents),
       openCollections: new OpenCollections(),
+      encodingGuards: shared.encodingGuards,
       openWatches,
       settle: () => openWatches.settle(() => shared.settle()),
       untilUnthrottled: () => shared.untilUnthrottled(),

@@ -29,7 +29,7 @@ export class TypedDb extends DbView {
   }
 
   constructor(db: ByteDb, format: RowFormat) {
-    super(db, format);
+    super(db, db.encodingGuards.guarded(format));
     this.#db = db;
   }
 

@@ -56,6 +56,8 @@ export class ClusterCalls {
   /** Each of these calls may consist of several requests. */
   readonly #running = new RunningCalls();
   #isClosed = false;
+  /** What the writes that start now must wait for. It is set only during `holdWrites`. */
+  #precondition: Promise<unknown> | undefined = undefined;
 
   /** `isTimeoutStrict` is the option `strictTimeout` of `connect`. */
   constructor(env: Env, queue: CallQueue, nodes: Nodes, isTimeoutStrict = false) {
@@ -187,7 +189,38 @@ export class ClusterCalls {
     if (this.#isClosed) return Promise.reject(new ClosedError(name, 'client'));
     const context = this.begin(name);
     context.priority = priority;
-    return this.#watch(this.#order.run(context, call, bytes));
+    return this.#watch(this.#order.run(context, call, bytes, this.#heldBack()));
+  }
+
+  /**
+   * Calls `start`. The plain writes that it starts synchronously take their places in the order of writes, but are sent
+   * only after `precondition` has resolved, and fail with its error.
+   */
+  holdWrites<T>(precondition: Promise<unknown>, start: () => T): T {
+    const outer = this.#precondition;
+    this.#precondition = precondition;
+    try {
+      return start();
+    } finally {
+      this.#precondition = outer;
+    }
+  }
+
+  /** Returns `send` behind the current precondition. Undefined stands for the ordinary way to send a write. */
+  #heldBack(send?: SendWrite): SendWrite | undefined {
+    return this.#precondition === undefined ? send : this.#sendAfter(this.#precondition, send);
+  }
+
+  #sendAfter(precondition: Promise<unknown>, send: SendWrite = (...args) => this.#writes.write(...args)): SendWrite {
+    let hasPassed = false;
+    // A write that is sent again must be queued at once, as `WriteOrder` expects of a write with predecessors.
+    return (...args) =>
+      hasPassed
+        ? send(...args)
+        : precondition.then(() => {
+            hasPassed = true;
+            return send(...args);
+          });
   }
 
   /**
@@ -195,7 +228,7 @@ export class ClusterCalls {
    * delete.
    */
   runInOrder(name: string, call: WriteCall, steps: SendWrite): Promise<Result> {
-    return this.track(this.#order.run(this.begin(name), call, 0, steps));
+    return this.track(this.#order.run(this.begin(name), call, 0, this.#heldBack(steps)));
   }
 
   /** See `WriteOrder.untilFinished`. */

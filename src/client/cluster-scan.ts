@@ -52,6 +52,8 @@ type ScanResult = Extract<Result, { readonly kind: 'scan' }>;
  * can reject with NOKV_CHANGED when that snapshot is older than the cluster's history window.
  */
 export class ClusterScan implements AsyncIterable<Row> {
+  /** The scan reads nothing before this promise has resolved, and fails with its error. @internal */
+  precondition: Promise<void> | undefined = undefined;
   readonly #run: (call: ScanCall) => Promise<Result>;
   readonly #plan: ScanPlan;
   /** The keys after the current page, or undefined if that page is the last one. */
@@ -206,6 +208,7 @@ export class ClusterScan implements AsyncIterable<Row> {
    * Replaces the current page, which has been read to its end, with the next one. It closes the scan if there is none.
    */
   async #receivePage(): Promise<void> {
+    if (this.precondition !== undefined) await this.precondition;
     const rest = this.#rest;
     if (rest === undefined || this.#left === 0) return this.close();
     // A snapshot that a region names may be valid only for the range of that request. A later seek can move to any key

@@ -19,10 +19,13 @@ export class DecodedWatch implements Watch<AnyChange> {
   /** The token of the last delivered change. */
   #lastToken: string | undefined;
   #hasFailed = false;
+  /** The check of the handle against the recorded encodings, until it has passed. */
+  #checked: Promise<void> | undefined;
 
   /** The watch of an embedded database has a `position`, because its `token` may block at the start. */
-  constructor(watch: Watch & { readonly position?: string | undefined }, format: RowFormat) {
+  constructor(watch: Watch & { readonly position?: string | undefined }, format: RowFormat, checked?: Promise<void>) {
     this.#watch = watch;
+    this.#checked = checked;
     this.#format = format;
     this.#lastToken = 'position' in watch ? watch.position : watch.token;
   }
@@ -32,6 +35,7 @@ export class DecodedWatch implements Watch<AnyChange> {
   }
 
   async next(): Promise<IteratorResult<AnyChange, undefined>> {
+    if (this.#checked !== undefined) await this.#awaitCheck();
     const step = await this.#watch.next();
     if (step.done === true || this.#hasFailed) return DONE;
     try {
@@ -42,6 +46,18 @@ export class DecodedWatch implements Watch<AnyChange> {
       this.#hasFailed = true;
       await this.#watch.return();
       throw error;
+    }
+  }
+
+  async #awaitCheck(): Promise<void> {
+    try {
+      await this.#checked;
+    } catch (error) {
+      this.#hasFailed = true;
+      await this.#watch.return();
+      throw error;
+    } finally {
+      this.#checked = undefined;
     }
   }
 

@@ -14,6 +14,7 @@ import {
   rangeOptions,
   writeOptions,
 } from '../encoding/call-options.js';
+import type { RunningCheck } from '../encoding/encoding-record.js';
 import type { RowFormat } from '../encoding/row-format.js';
 import type { ScanOptions } from '../engine/requests.js';
 import type { Awaitable } from '../indexes/awaitable.js';
@@ -21,7 +22,7 @@ import { findRows } from '../lists/key-lists.js';
 import type { RowSource } from '../lists/row-source.js';
 import { type PagePlan, planPage } from '../paging/page-plan.js';
 import { checkKeys, rejectedWith } from '../requests/checks.js';
-import type { Key } from '../requests/types.js';
+import type { Key, Value } from '../requests/types.js';
 import type { Backend, ByteReads, ByteRows, Found, LocalReads } from './backend.js';
 
 export class ReadingView<R extends ByteReads> {
@@ -91,7 +92,7 @@ export class ReadingView<R extends ByteReads> {
 
   scan(options?: CallOptions): unknown {
     const format = this.formatOf(options);
-    const scan = this.rows.scan(rangeOptions(format, options));
+    const scan = this.openScan(rangeOptions(format, options));
     return this.backend.decodeScan(scan, format, (options as ScanOptions | undefined)?.keysOnly === true);
   }
 
@@ -99,7 +100,7 @@ export class ReadingView<R extends ByteReads> {
     try {
       const format = this.formatOf(options);
       const plan = planPage(format, options);
-      return this.backend.readPage(this.rows.scan(plan.scan), format, plan);
+      return this.backend.readPage(this.openScan(plan.scan), format, plan);
     } catch (error) {
       return this.failedRead(error);
     }
@@ -111,13 +112,48 @@ export class ReadingView<R extends ByteReads> {
     throw error;
   }
 
-  /** Returns the view's format, overridden by any encodings in the options of a call. @throws TypeError */
+  /** Opens a byte-level scan. */
+  protected openScan(options: object): unknown {
+    return this.rows.scan(options);
+  }
+
+  /**
+   * Checks the view against the recorded encodings, unless it has passed. The views of a cluster override this method,
+   * because their checks take a round trip. @throws NokvError NOKV_ENCODING
+   */
+  protected checkRecord(): void {
+    this.format.guard.check(false);
+  }
+
+  /**
+   * Returns the view's format, overridden by any encodings in the options of a call.
+   * @throws TypeError; the errors of `checkRecord`
+   */
   protected formatOf(options: CallOptions | undefined): RowFormat {
+    if (!this.format.guard.isReadable) this.checkRecord();
     return callFormat(this.format, options);
   }
 }
 
-export class RowView<R extends ByteRows> extends ReadingView<R> {
+/** A call that stores one row, with the arguments of the byte-level method. */
+export type StoredWrite =
+  | { readonly type: 'put'; readonly key: Key; readonly value: Value; readonly options: object | undefined }
+  | { readonly type: AtomicOperator; readonly key: Key; readonly value: number; readonly options: object };
+
+export abstract class RowView<R extends ByteRows> extends ReadingView<R> {
+  /** Starts a write so that it takes effect only if the check passes, and keeps its place in the order of writes. */
+  protected abstract writeAfter(check: RunningCheck, write: StoredWrite): unknown;
+
+  protected write({ type, key, value, options }: StoredWrite): unknown {
+    return type === 'put' ? this.rows.put(key, value, options) : this.rows[type](key, value, options);
+  }
+
+  /** Writes through a view that may lack its record. A call with encodings of its own records nothing. */
+  private writeChecked(format: RowFormat, write: StoredWrite): unknown {
+    const check = this.format.guard.check(format === this.format);
+    return check === undefined ? this.write(write) : this.writeAfter(check, write);
+  }
+
   getAsync(key: unknown, options?: CallOptions): unknown {
     return this.backend.isAsync ? this.get(key, options) : this.getLater('getAsync', key, options);
   }
@@ -142,7 +178,7 @@ export class RowView<R extends ByteRows> extends ReadingView<R> {
 
   /** Implements `ListedView`. @internal */
   openRows(plan: PagePlan, format: RowFormat, maxRead: number): RowSource {
-    return this.backend.listRows(this.rows.scan(plan.scan), format, plan, maxRead);
+    return this.backend.listRows(this.openScan(plan.scan), format, plan, maxRead);
   }
 
   add(key: unknown, operand: number, options?: CallOptions): unknown {
@@ -159,13 +195,19 @@ export class RowView<R extends ByteRows> extends ReadingView<R> {
 
   protected atomic(type: AtomicOperator, key: unknown, operand: number, options: CallOptions | undefined): unknown {
     const format = this.formatOf(options);
-    return this.rows[type](format.keyOf(key), operand, atomicOptions(format, options));
+    const stored = format.keyOf(key);
+    const plain = atomicOptions(format, options);
+    if (this.format.guard.isWritable) return this.rows[type](stored, operand, plain);
+    return this.writeChecked(format, { type, key: stored, value: operand, options: plain });
   }
 
   put(key: unknown, value: unknown, options?: CallOptions): unknown {
     const format = this.formatOf(options);
     const stored = format.keyOf(key);
-    return this.rows.put(stored, format.valueOf(value, key), writeOptions(format, key, options));
+    const encoded = format.valueOf(value, key);
+    const plain = writeOptions(format, key, options);
+    if (this.format.guard.isWritable) return this.rows.put(stored, encoded, plain);
+    return this.writeChecked(format, { type: 'put', key: stored, value: encoded, options: plain });
   }
 
   del(key: unknown, options?: CallOptions): unknown {

@@ -2,12 +2,13 @@
 
 import { type CallOptions, plainOptions, storedRange } from '../encoding/call-options.js';
 import { noteFormat } from '../encoding/conflict-key.js';
+import type { RunningCheck } from '../encoding/encoding-record.js';
 import type { RowFormat } from '../encoding/row-format.js';
 import { mustBeMeant } from '../engine/key-range.js';
 import { modifyInTransaction } from '../engine/txn/modify-in-transaction.js';
 import type { Backend, ByteTransaction } from './backend.js';
 import { plainRow } from './modified-row.js';
-import { RowView } from './row-view.js';
+import { RowView, type StoredWrite } from './row-view.js';
 
 /** The calls that only a view implements. A transaction without encodings forwards them to a view of itself. */
 export const TRANSACTION_VIEW_CALLS = ['page', 'find', 'modify'] as const;
@@ -30,6 +31,19 @@ export abstract class TransactionView<X extends ByteTransaction> extends RowView
     return format;
   }
 
+  /** Makes the transaction fail unless a check of the recorded encodings passes. */
+  protected abstract dependOn(check: RunningCheck): void;
+
+  protected override checkRecord(): void {
+    const check = this.format.guard.check(false);
+    if (check !== undefined) this.dependOn(check);
+  }
+
+  protected writeAfter(check: RunningCheck, write: StoredWrite): unknown {
+    this.dependOn(check);
+    return this.write(write);
+  }
+
   get isOpen(): boolean {
     return this.rows.isOpen;
   }
@@ -37,7 +51,10 @@ export abstract class TransactionView<X extends ByteTransaction> extends RowView
   modify(key: unknown, fn: (value: unknown) => unknown, options?: CallOptions): unknown {
     try {
       const { rows } = this;
-      const row = plainRow(rows.strayWrites, this.formatOf(options), key);
+      const format = this.formatOf(options);
+      const row = plainRow(rows.strayWrites, format, key);
+      const check = format.guard.check(true);
+      if (check !== undefined) this.dependOn(check);
       const id = Buffer.from(row.storedKey).toString('latin1');
       const own = { id, ownWrite: () => rows.ownWrite(row.storedKey), ...row };
       return modifyInTransaction<X>(rows, rows, own, fn, plainOptions(options));
@@ -48,6 +65,7 @@ export abstract class TransactionView<X extends ByteTransaction> extends RowView
 
   clear(range: object = {}, options?: object): void {
     mustBeMeant(range);
+    this.checkRecord();
     this.rows.clear(storedRange(this.format, range), options);
   }
 

@@ -8,6 +8,7 @@ import { forwardMethods } from '../../base/forward-methods.js';
 import { isLayered } from '../../base/rows/transaction-layer.js';
 import { storedRange } from '../../encoding/call-options.js';
 import { behindName, innerPrefix, nameAt } from '../../encoding/collection-prefix.js';
+import type { RunningCheck } from '../../encoding/encoding-record.js';
 import type { RowFormat } from '../../encoding/row-format.js';
 import { mustBeMeant } from '../../engine/key-range.js';
 import { listedNames, notACollection } from '../../indexes/format/layout.js';
@@ -17,12 +18,32 @@ import type { LockHost } from '../../locks/host.js';
 import { guardWrites } from '../../requests/stray-writes.js';
 import type { Key, WriteOptions } from '../../requests/types.js';
 import type { RangeEstimate } from '../../rpc/messages/kv.js';
-import { HandleView } from '../../views/handle-view.js';
+import type { EncodingGuards } from '../../views/encoding-guards.js';
+import { afterCheck, allDone, HandleView } from '../../views/handle-view.js';
+import type { StoredWrite } from '../../views/row-view.js';
 import { TransactionView } from '../../views/transaction-view.js';
 import type { ClusterClient } from '../cluster-client.js';
+import type { ClusterScan } from '../cluster-scan.js';
 import type { ClusterCountOptions } from '../options.js';
 import type { ClusterTransaction } from '../txn/transaction.js';
 import { CLUSTER_BACKEND } from './cluster-backend.js';
+import { guardsOf } from './record-store.js';
+
+/**
+ * The calls that store no row and return a promise. The first of them runs beside the check of the recorded encodings,
+ * and its result waits for that check.
+ */
+const CHECKED_CALLS = [
+  'get',
+  'getMany',
+  'getEntry',
+  'has',
+  'count',
+  'estimate',
+  'del',
+  'deleteRange',
+  'clear',
+] as const;
 
 export class ClientView extends HandleView<ClusterClient, ClusterTransaction> {
   /** The name of a collection. It is empty for a client. */
@@ -30,7 +51,19 @@ export class ClientView extends HandleView<ClusterClient, ClusterTransaction> {
   readonly client: ClusterClient;
 
   static {
-    guardWrites(this, ['clear'], (view) => view.rows.strayWrites);
+    for (const name of CHECKED_CALLS) {
+      const call = this.prototype[name] as (this: ClientView, ...args: unknown[]) => Promise<unknown>;
+      // The object literal gives the function its name, which stack traces show.
+      const { [name]: value } = {
+        [name](this: ClientView, first: unknown, second: unknown, third: unknown): Promise<unknown> {
+          const check = this.format.guard.check(false);
+          if (check === undefined) return call.call(this, first, second, third);
+          return afterCheck(check.done, this.client.holdWrites(check.done, call.bind(this, first, second, third)));
+        },
+      };
+      Object.defineProperty(this.prototype, name, { value, writable: true, configurable: true });
+    }
+    guardWrites(this, ['del', 'deleteRange', 'clear'], (view) => view.rows.strayWrites);
   }
 
   constructor(client: ClusterClient, format: RowFormat, name = '') {
@@ -55,6 +88,29 @@ export class ClientView extends HandleView<ClusterClient, ClusterTransaction> {
   async clear(range: object = {}, options?: WriteOptions): Promise<void> {
     mustBeMeant(range);
     await this.rows.clear(storedRange(this.format, range), options);
+  }
+
+  /** Each call waits for the check in its own way. */
+  protected override checkRecord(): void {
+    return undefined;
+  }
+
+  protected override openScan(options: object): ClusterScan {
+    const scan = this.rows.scan(options);
+    scan.precondition = this.format.guard.check(false)?.done;
+    return scan;
+  }
+
+  protected get guards(): EncodingGuards {
+    return guardsOf(this.client);
+  }
+
+  protected writeAfter({ done }: RunningCheck, write: StoredWrite): unknown {
+    return this.client.holdWrites(done, () => this.write(write));
+  }
+
+  protected batchAfter(checks: readonly RunningCheck[], write: (conditions: []) => Promise<void>): Promise<void> {
+    return this.client.holdWrites(allDone(checks), () => write([]));
   }
 
   protected formatIn(place: unknown): RowFormat {
@@ -114,6 +170,10 @@ export class TypedClientView extends ClientView {
     forwardMethods(this, ['status', 'sync'], (view) => view.client);
   }
 
+  constructor(client: ClusterClient, format: RowFormat) {
+    super(client, guardsOf(client).guarded(format));
+  }
+
   get isClosed(): boolean {
     return this.client.isClosed;
   }
@@ -133,6 +193,10 @@ export class ClientTransactionView extends TransactionView<ClusterTransaction> {
   constructor(client: ClusterClient, rows: ClusterTransaction, format: RowFormat) {
     super(rows, format, CLUSTER_BACKEND);
     this.client = client;
+  }
+
+  protected dependOn(check: RunningCheck): void {
+    this.rows.dependOn(check);
   }
 
   in(place: unknown): ClientTransactionView {

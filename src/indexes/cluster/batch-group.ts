@@ -95,7 +95,8 @@ function keyUsesOf({ defined, plain }: MixedBatch): KeyUses {
   return uses;
 }
 
-function commit({ defined, plain }: MixedBatch, mayCommit: MayCommit): Promise<void> {
+async function commit({ defined, plain, checked }: MixedBatch, mayCommit: MayCommit): Promise<void> {
+  if (checked !== undefined) await checked;
   const { keys: first } = defined[0] as MixedBatch['defined'][number];
   return first.transaction(async (transaction) => {
     const parts = defined.map(({ keys, writes }) => ({

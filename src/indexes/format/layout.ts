@@ -36,7 +36,12 @@ export function mustBePlain(rows: { has(key: Uint8Array): boolean }, prefix: Uin
     // A program may take a handle of a closed or corrupt database. The calls of that handle report the failure.
     return;
   }
-  throw new NokvError('NOKV_INVALID', `Cannot use collection "${name}": it is a defined collection`, {
+  throw notPlain(name);
+}
+
+/** Returns the error for a plain handle of a defined collection. */
+export function notPlain(name: string): NokvError {
+  return new NokvError('NOKV_INVALID', `Cannot use collection "${name}": it is a defined collection`, {
     details: { collection: name },
     hint: 'Open it with define instead of collection',
   });

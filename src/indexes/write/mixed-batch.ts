@@ -18,13 +18,14 @@ import type { IndexHost } from '../host.js';
 import { mustBeOf } from '../txn/scope.js';
 import type { DefinedPlace } from '../txn/transaction.js';
 import { writesOf } from './collection-writes.js';
-import { batchOf, type Write } from './writes.js';
+import { batchOf, type MixedBatch, type Write } from './writes.js';
 
 /** The handle whose `batch` was called. */
 export interface BatchCaller {
   readonly host: IndexHost;
   /** Applies the encodings to the operations of plain collections. */
   encode(operations: readonly unknown[]): readonly unknown[];
+  readonly checked: MixedBatch['checked'];
 }
 
 /**
@@ -66,7 +67,11 @@ export function writeMixedBatch(
     if (operation.type === 'deleteRange') for (const one of defined) mustSpare(one.keys, operation);
   }
   const queues = defined.map((one) => writesOf(one.keys));
-  return writesOf(keys).writeMixed({ defined, plain: plain.map(owned) }, queues, options.durability);
+  return writesOf(keys).writeMixed(
+    { defined, plain: plain.map(owned), checked: caller.checked },
+    queues,
+    options.durability,
+  );
 }
 
 /**

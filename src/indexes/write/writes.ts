@@ -33,6 +33,8 @@ export interface MixedBatch {
   readonly defined: readonly { readonly keys: CollectionKeys; readonly writes: readonly Write[] }[];
   /** The other operations, with stored keys and values. */
   readonly plain: readonly BatchInput[];
+  /** The running checks of the plain collections against their recorded encodings. A cluster client waits for them. */
+  readonly checked?: Promise<unknown> | undefined;
 }
 
 const namesOf = (text: string): ReadonlySet<string> => new Set(text.split(' '));

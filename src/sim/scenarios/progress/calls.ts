@@ -41,6 +41,7 @@ type Local =
   | 'byteIndexHost'
   | 'collection'
   | 'hasByteRows'
+  | 'holdWrites'
   | 'isClosed'
   | 'liveHost'
   | 'lockHost'
@@ -48,7 +49,7 @@ type Local =
   | 'sync'
   | 'untilWritten';
 /**
- * These methods send the same requests as `get`, `getMany`, `add`, `scan`, `watch`, `clear`, `update` or `transaction`.
+ * These methods send the same requests as `get`, `getMany`, `put`, `add`, `scan`, `watch`, `clear`, `update` or `transaction`.
  */
 type Alias =
   | 'getAsync'
@@ -61,6 +62,7 @@ type Alias =
   | 'live'
   | 'modify'
   | 'collections'
+  | 'recordEncodings'
   | 'begin'
   | 'define';
 /** `close` has a drill of its own (drills.ts). */

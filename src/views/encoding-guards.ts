@@ -1,0 +1,233 @@
+/**
+ * Checks the handles of a database or client against the recorded encodings (encoding/encoding-record.ts), and stores
+ * the record before the first write.
+ *
+ * A handle is checked at its first call for rows, and not when it is created. A cluster client could not do otherwise,
+ * and a handle that only leads to nested collections misreads nothing. All handles with the same key space and
+ * encodings share one guard, so a program that calls `collection` for each request pays for one check.
+ *
+ * The record changes only by a compare-and-swap, apart from `replace`. Of two handles that race with different
+ * encodings, the loser reads the record again and is refused.
+ */
+
+import { ConflictError, hasCode, NokvError } from '../base/errors.js';
+import { MIB } from '../base/limits.js';
+import { COLLECTIONS_MARK } from '../base/rows/collection-key.js';
+import { BYTE_ROWS } from '../encoding/call-options.js';
+import {
+  decodeRecord,
+  encodeRecord,
+  type EncodingRecord,
+  type FormatGuard,
+  isEmptyRecord,
+  mustMatchRecord,
+  RECORD_FIELDS,
+  recordKeyOf,
+  type RunningCheck,
+} from '../encoding/encoding-record.js';
+import type { RowFormat } from '../encoding/row-format.js';
+import { andThen, type Awaitable } from '../indexes/awaitable.js';
+import type { Found } from './backend.js';
+
+/** The number of key spaces whose guards are kept. A key space that has been dropped is checked again. */
+const KEY_SPACES_MAX = 10_000;
+/** Rows that are older than the record are tested from both ends of their key space, up to these limits for each. */
+const TESTED_ROWS = 32;
+const TESTED_BYTES = MIB;
+
+export interface TestedScan {
+  take(count: number): Awaitable<readonly { readonly key: Uint8Array; readonly value: Uint8Array }[]>;
+  close(): void;
+}
+
+/** The byte-level calls that the guards need. `key` is always the stored key of a record. */
+export interface RecordStore {
+  /** True if the database is closed. The call that has asked for a check then reports that itself. */
+  readonly isClosed: boolean;
+  read(key: Uint8Array): Awaitable<Found>;
+  /**
+   * Stores a record if the stored one is still `expected`, and otherwise rejects with a ConflictError. A store that
+   * has no rivals returns undefined once it has queued the write, and calls `onFailure` if the write fails later.
+   */
+  swap(key: Uint8Array, value: Uint8Array, expected: Found, onFailure: () => void): Awaitable<void>;
+  /** Stores a record, or deletes it if `value` is undefined. */
+  replace(key: Uint8Array, value: Found): Promise<void>;
+  scan(options: object): TestedScan;
+  /** Rejects if the collection is defined. An embedded database lacks this method, because `collection` tests that. */
+  mustBePlain?(prefix: Uint8Array): Promise<void>;
+  /** Makes `sync` and `close` wait for a check, which a write may be waiting for. */
+  track?(check: Promise<void>): void;
+}
+
+/** The guards of one database or client. */
+export class EncodingGuards {
+  readonly store: RecordStore;
+  /** The guards of each key space, by its prefix as Latin-1 text. */
+  readonly #guards = new Map<string, Guard[]>();
+
+  constructor(store: RecordStore) {
+    this.store = store;
+  }
+
+  /** Returns the format with its guard, for a handle. */
+  guarded(format: RowFormat): RowFormat {
+    const { prefix, record } = format;
+    const mayBeDefined = prefix.length > 0 && this.store.mustBePlain !== undefined;
+    if (isEmptyRecord(record) && !mayBeDefined) return format;
+    const isSame = ({ wanted }: Guard): boolean => RECORD_FIELDS.every((field) => wanted[field] === record[field]);
+    return format.guardedBy(this.#guards.get(idOf(prefix))?.find(isSame) ?? this.add(new Guard(this, prefix, record)));
+  }
+
+  /** Lets `reset` reach a guard. */
+  add(guard: Guard): Guard {
+    const id = idOf(guard.prefix);
+    const guards = this.#guards.get(id) ?? [];
+    if (!guards.includes(guard)) guards.push(guard);
+    this.#guards.set(id, guards);
+    if (this.#guards.size > KEY_SPACES_MAX) this.#drop(this.#guards.keys().next().value as string);
+    return guard;
+  }
+
+  /** Makes the handles of a key space check again, because its record or its definition has changed. */
+  reset(prefix: Uint8Array): void {
+    for (const guard of this.#guards.get(idOf(prefix)) ?? []) guard.pass(false, false);
+  }
+
+  #drop(id: string): void {
+    for (const guard of this.#guards.get(id) ?? []) guard.pass(false, false);
+    this.#guards.delete(id);
+  }
+
+  /** Implements `recordEncodings`. */
+  async replace({ prefix, record }: RowFormat): Promise<void> {
+    await this.store.replace(recordKeyOf(prefix), isEmptyRecord(record) ? undefined : encodeRecord(record));
+    this.reset(prefix);
+  }
+}
+
+class Guard implements FormatGuard {
+  isReadable = false;
+  isWritable = false;
+  readonly prefix: Uint8Array;
+  readonly wanted: EncodingRecord;
+  readonly #guards: EncodingGuards;
+  /** The running checks, by their argument `isStoring`. */
+  readonly #running = new Map<boolean, RunningCheck>();
+  #proposal: RunningCheck['proposal'] = undefined;
+
+  constructor(guards: EncodingGuards, prefix: Uint8Array, wanted: EncodingRecord) {
+    this.#guards = guards;
+    this.prefix = prefix;
+    this.wanted = wanted;
+  }
+
+  pass(isReadable: boolean, isWritable: boolean): void {
+    this.isReadable = isReadable;
+    this.isWritable = isWritable;
+  }
+
+  check(isStoring: boolean): RunningCheck | undefined {
+    const { store } = this.#guards;
+    if (isStoring ? this.isWritable : this.isReadable) return undefined;
+    if (this.#running.has(isStoring) || store.isClosed) return this.#running.get(isStoring);
+    this.#guards.add(this);
+    this.#proposal = undefined;
+    const checked = this.#run(isStoring);
+    if (!(checked instanceof Promise)) return undefined;
+    const done = checked
+      .catch((error: unknown) => {
+        // A role may have a grant of only some keys. If it may not read or store the record, it goes on without.
+        if (!hasCode(error, 'NOKV_DENIED')) throw error;
+        this.pass(true, true);
+      })
+      .finally(() => this.#running.delete(isStoring));
+    done.catch(() => undefined);
+    store.track?.(done);
+    const running = { done, proposal: this.#proposal };
+    this.#running.set(isStoring, running);
+    return running;
+  }
+
+  #run(isStoring: boolean): Awaitable<void> {
+    const { store } = this.#guards;
+    const key = recordKeyOf(this.prefix);
+    const stored = isEmptyRecord(this.wanted) ? undefined : store.read(key);
+    const isPlain = this.prefix.length === 0 ? undefined : store.mustBePlain?.(this.prefix);
+    const found = isPlain === undefined ? stored : Promise.all([stored, isPlain]).then(([bytes]) => bytes);
+    return andThen(found, (bytes) => this.#judge(key, bytes, isStoring));
+  }
+
+  #judge(key: Uint8Array, stored: Found, isStoring: boolean): Awaitable<void> {
+    const { prefix, wanted } = this;
+    const { store } = this.#guards;
+    const record = decodeRecord(stored, prefix);
+    this.pass(false, false);
+    mustMatchRecord(record, wanted, prefix);
+    const isRecorded = RECORD_FIELDS.every((field) => !wanted[field] || record[field]);
+    this.pass(true, isRecorded);
+    if (isRecorded || !isStoring) return undefined;
+    return andThen(decodesRows(store, BYTE_ROWS.with(wanted, prefix)), (decodes) => {
+      if (decodes) return this.#record(key, stored, record);
+      // A rival with other encodings may have stored its record and these rows since the record was read.
+      return andThen(store.read(key), (now) =>
+        idOf(now) === idOf(stored) ? this.pass(true, true) : this.#judge(key, now, true),
+      );
+    });
+  }
+
+  #record(key: Uint8Array, stored: Found, record: EncodingRecord): Awaitable<void> {
+    const guards = this.#guards;
+    const { keyEncoding = record.keyEncoding, valueEncoding = record.valueEncoding } = this.wanted;
+    const value = encodeRecord({ keyEncoding, valueEncoding });
+    this.#proposal = { key, value };
+    const succeed = (): void => {
+      guards.reset(this.prefix);
+      this.pass(true, true);
+    };
+    const swapped = guards.store.swap(key, value, stored, () => guards.reset(this.prefix));
+    if (!(swapped instanceof Promise)) return succeed();
+    return swapped.then(succeed, (error: unknown) => {
+      if (!(error instanceof ConflictError)) throw error;
+      return this.#run(true);
+    });
+  }
+}
+
+/** Returns true if the format decodes the first and the last rows of its key space, or if there are none. */
+function decodesRows(store: RecordStore, format: RowFormat): Awaitable<boolean> {
+  const { prefix } = format;
+  const range = { limit: TESTED_ROWS, ...(prefix.length === 0 ? { lt: COLLECTIONS_MARK } : { prefix }) };
+  let rows = 0;
+  const decodesRest = (scan: TestedScan, bytes: number): Awaitable<boolean> =>
+    andThen(scan.take(1), ([row]) => {
+      if (row === undefined) return true;
+      rows++;
+      if (!decodesRow(format, row.key, row.value)) return false;
+      return bytes + row.value.length >= TESTED_BYTES || decodesRest(scan, bytes + row.value.length);
+    });
+  const decodesEnd = (reverse: boolean): Awaitable<boolean> => {
+    let scan: TestedScan | undefined;
+    let result: Awaitable<boolean> = false;
+    try {
+      result = decodesRest((scan = store.scan({ reverse, ...range })), 0);
+    } catch (error) {
+      // A corrupt table must not stop the writes of other keys.
+      if (!(error instanceof NokvError)) throw error;
+    }
+    if (result instanceof Promise) return result.finally(() => scan?.close());
+    scan?.close();
+    return result;
+  };
+  return andThen(decodesEnd(false), (decodes) => decodes && (rows === 0 || decodesEnd(true)));
+}
+
+function decodesRow(format: RowFormat, key: Uint8Array, value: Uint8Array): boolean {
+  try {
+    format.valueFrom(value, format.keyFrom(key));
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+const idOf = (bytes: Found): string => Buffer.from(bytes ?? []).toString('latin1');

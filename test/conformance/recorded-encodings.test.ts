@@ -1,0 +1,184 @@
+/** Tests the recorded encodings of the root and of plain collections in every form of a database. */
+
+import { describe, expect, it, vi } from 'vitest';
+import type { Database } from '../../src/api/database.js';
+import type { Db } from '../../src/api/open.js';
+import { IN_METADATA } from '../../src/base/rows/metadata-key.js';
+import { recordKeyOf } from '../../src/encoding/encoding-record.js';
+import { type Form, type FormName, startClusterForm, startEmbedded, storedKey } from './forms.js';
+
+const JSON_ROWS = { keyEncoding: 'utf8', valueEncoding: 'json' } as const;
+const PACKED = { keyEncoding: 'utf8', valueEncoding: 'msgpack' } as const;
+const REFUSED = { code: 'NOKV_ENCODING', message: expect.stringContaining('its rows have') as string };
+const FORMS: readonly FormName[] = ['one process', 'a shared handle', 'another member', 'a cluster'];
+
+type Rows = Db<string, unknown>;
+type Call = (rows: Rows, db: Db) => unknown;
+
+/** Gives `modify` a row without a record. The byte of the text 1 decodes in both encodings of these tests. */
+const withOldRow = (rows: Rows): Promise<void> => rows.put('k', '1', { valueEncoding: 'bytes' });
+
+const WRITES: Record<string, Call> = {
+  put: (rows) => rows.put('k', 7),
+  add: (rows) => rows.add('k', 7),
+  batch: (rows, db) => db.batch([{ type: 'put', in: rows, key: 'k', value: 7 }]),
+  modify: (rows) => withOldRow(rows).then(() => rows.modify('k', () => 7)),
+  transaction: (rows, db) => db.transaction((txn) => txn.in(rows).put('k', 7)),
+  'modify in a transaction': (rows) => withOldRow(rows).then(() => rows.transaction((txn) => txn.modify('k', () => 7))),
+  async 'batch with a defined collection'(rows, db) {
+    const defined = await db.define('defined');
+    await db.batch([
+      { type: 'put', in: rows, key: 'k', value: 7 },
+      { type: 'put', in: defined, key: 'k', value: {} },
+    ]);
+  },
+};
+const OTHER_CALLS: Record<string, Call> = {
+  get: (rows) => rows.get('k'),
+  getMany: (rows) => rows.getMany(['k']),
+  getEntry: (rows) => rows.getEntry('k'),
+  getAsync: (rows) => rows.getAsync('k'),
+  has: (rows) => rows.has('k'),
+  scan: (rows) => rows.scan().take(1),
+  page: (rows) => rows.page(),
+  find: (rows) => rows.find({ filter: () => true }),
+  count: (rows) => rows.count(),
+  watch: (rows) => rows.watch().next(),
+  view: (rows) => rows.view((txn) => txn.get('k')),
+  del: (rows) => rows.del('k'),
+  deleteRange: (rows) => rows.deleteRange('a', 'z'),
+  clear: (rows) => rows.clear(),
+  'del in a transaction': (rows) => rows.transaction((txn) => txn.del('k')),
+};
+
+const asDb = (db: Database): Db => db as unknown as Db;
+const rowsOf = (db: Database, name: string, encodings: object): Rows => asDb(db).collection(name, encodings) as Rows;
+const outcomeOf = async (call: () => unknown): Promise<unknown> => {
+  try {
+    await call();
+    return 'done';
+  } catch (error) {
+    return error;
+  }
+};
+
+async function recordOf(db: Database, ...path: string[]): Promise<unknown> {
+  const stored = await db.get(recordKeyOf(storedKey(path)), IN_METADATA);
+  return stored && JSON.parse(Buffer.from(stored).toString());
+}
+
+describe.each(FORMS)('the recorded encodings in %s', (name) => {
+  const test = (title: string, body: (form: Form) => Promise<void>): void =>
+    it(title, async () => {
+      const form = await (name === 'a cluster' ? startClusterForm({ stores: [1] }) : startEmbedded(name));
+      await form.settled(body(form));
+    });
+
+  test('are stored by every kind of write, and refuse every call of another handle', async ({ db, other }) => {
+    for (const [kind, write] of Object.entries(WRITES)) {
+      await write(rowsOf(db, kind, PACKED), asDb(db));
+      expect(await recordOf(other, kind), kind).toEqual(PACKED);
+    }
+    for (const [kind, call] of Object.entries({ ...WRITES, ...OTHER_CALLS })) {
+      expect(await outcomeOf(() => call(rowsOf(other, 'put', JSON_ROWS), asDb(other))), kind).toMatchObject(REFUSED);
+    }
+    expect(await rowsOf(other, 'put', PACKED).get('k')).toBe(7);
+  });
+
+  test('let only one of two racing handles write', async ({ db, other }) => {
+    for (const [kind, write] of Object.entries(WRITES)) {
+      const handles = [rowsOf(db, kind, PACKED), rowsOf(other, kind, JSON_ROWS)];
+      const outcomes = await Promise.all([db, other].map((one, i) => outcomeOf(() => write(handles[i]!, asDb(one)))));
+      const winner = outcomes.indexOf('done');
+      expect(outcomes[1 - winner], kind).toMatchObject(REFUSED);
+      expect(await handles[winner]!.get('k'), kind).toBe(7);
+    }
+  });
+
+  test('let two racing handles with the same encodings both write', async ({ db, other }) => {
+    await Promise.all([db, other].map((one) => rowsOf(one, 'c', PACKED).add('k', 1)));
+    expect(await rowsOf(db, 'c', PACKED).get('k')).toBe(2);
+  });
+
+  test('keep the order of the first writes, which a close waits for', async (form) => {
+    const rows = rowsOf(form.db, 'c', JSON_ROWS);
+    const writes = [rows.put('a', 1), rows.add('a', 2), rows.put('b', 1), rows.del('b'), rows.put('c', 1)];
+    writes.push(form.db.put(storedKey(['c'], 'c'), '9'));
+    await Promise.all([...writes, form.db.close()]);
+    const found = await rowsOf(await form.join(), 'c', JSON_ROWS).getMany(['a', 'b', 'c']);
+    expect(found).toEqual([3, undefined, 9]);
+  });
+
+  test('allow bytes, custom encodings and the encodings of one call, which record nothing', async ({ db }) => {
+    const custom = { encode: String, decode: (bytes: Uint8Array) => bytes.length };
+    await rowsOf(db, 'c', {}).put('bytes', 'x');
+    await rowsOf(db, 'c', { valueEncoding: custom }).put('custom', 1);
+    await rowsOf(db, 'c', JSON_ROWS).put('own', 'x', { valueEncoding: 'utf8' });
+    await rowsOf(db, 'c', JSON_ROWS).clear();
+    expect(await recordOf(db, 'c')).toBeUndefined();
+    await rowsOf(db, 'c', PACKED).put('k', 55);
+    expect(await rowsOf(db, 'c', {}).get('k')).toEqual(Uint8Array.of(55));
+    expect(await rowsOf(db, 'c', { valueEncoding: custom }).get('k')).toBe(1);
+    expect(await rowsOf(db, 'c', PACKED).get('k', { valueEncoding: 'json' })).toBe(7);
+  });
+
+  test('are stored for older rows only if those decode', async ({ db }) => {
+    await rowsOf(db, 'c', {}).put('old', 'no JSON');
+    await rowsOf(db, 'c', JSON_ROWS).put('k', 1);
+    expect(await recordOf(db, 'c')).toBeUndefined();
+    const text = { keyEncoding: 'utf8', valueEncoding: 'utf8' };
+    await rowsOf(db, 'c', text).put('k', 'x');
+    expect(await recordOf(db, 'c')).toEqual(text);
+    expect(await outcomeOf(() => rowsOf(db, 'c', JSON_ROWS).get('k'))).toMatchObject(REFUSED);
+  });
+
+  test('are replaced and deleted by recordEncodings', async ({ db }) => {
+    const [old, next] = [rowsOf(db, 'c', JSON_ROWS), rowsOf(db, 'c', PACKED)];
+    await old.put('k', 1);
+    await next.recordEncodings();
+    await next.put('k', 2);
+    expect(await outcomeOf(() => old.get('k'))).toMatchObject(REFUSED);
+    await rowsOf(db, 'c', {}).recordEncodings();
+    expect(await recordOf(db, 'c')).toBeUndefined();
+  });
+
+  test('of the root are no rows, and do not bind its collections', async (form) => {
+    if (name === 'one process') await form.db.close();
+    const first = asDb(await form.join(PACKED)) as unknown as Rows;
+    await first.put('k', 7);
+    await first.close();
+    const db = await form.join(JSON_ROWS);
+    expect(await outcomeOf(() => db.get('k'))).toMatchObject(REFUSED);
+    expect(await db.collections()).toEqual([]);
+    await db.collection('c').put('k', 'v');
+    await db.close();
+    const bytes = await form.join();
+    expect(await bytes.count({ lt: storedKey(['c']) })).toBe(1);
+  });
+
+  test('are read once for all handles of a collection', async ({ db }) => {
+    await rowsOf(db, 'c', PACKED).put('k', 1);
+    const store = (db as unknown as { encodingGuards?: { store: object } }).encodingGuards?.store;
+    const viewed = (db as unknown as { guards?: { store: object } }).guards?.store;
+    using read = vi.spyOn((store ?? viewed) as { read(): unknown }, 'read');
+    await rowsOf(db, 'c', PACKED).put('k', 2);
+    expect(await rowsOf(db, 'c', PACKED).get('k')).toBe(2);
+    expect(read).not.toHaveBeenCalled();
+  });
+
+  test('refuse an adoption with other encodings', async ({ db }) => {
+    await rowsOf(db, 'c', JSON_ROWS).put('k', 1);
+    await expect(db.define('c', { adopt: true, ...PACKED })).rejects.toMatchObject(REFUSED);
+  });
+
+  test('refuse a plain handle of a defined collection', async ({ db, other }) => {
+    await (await db.define('users')).put('k', { name: 'Ada' });
+    for (const encodings of [{}, PACKED]) {
+      for (const [kind, call] of Object.entries({ ...OTHER_CALLS, put: (rows: Rows) => rows.put('k', 'v') })) {
+        const outcome = await outcomeOf(() => call(rowsOf(other, 'users', encodings), asDb(other)));
+        expect(outcome, kind).toMatchObject({ message: 'Cannot use collection "users": it is a defined collection' });
+      }
+    }
+    expect(await (await db.define('users')).count()).toBe(1);
+  });
+});
