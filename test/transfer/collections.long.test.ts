@@ -2,6 +2,7 @@
 
 import { beforeAll, expect, it, vi } from 'vitest';
 import { SILENT_LOG } from '../../src/base/env.js';
+import { runWhole } from '../../src/base/time/sliced-work.js';
 import type { Db } from '../../src/engine/db.js';
 import { openInspection } from '../../src/engine/inspect/open-inspection.js';
 import { Salvage } from '../../src/engine/inspect/salvage.js';
@@ -9,6 +10,7 @@ import { FAMILY_DEFAULT } from '../../src/engine/key.js';
 import { rangeOf } from '../../src/engine/requests.js';
 import { Reaper } from '../../src/redis/keyspace/reaper.js';
 import { ELEMENT_ROWS } from '../../src/redis/keyspace/row-keys.js';
+import { checkTableExport } from '../../src/transfer/check-table-export.js';
 import { DamagedCollections } from '../../src/transfer/damaged-collections.js';
 import { withCollections } from '../../src/transfer/export-collections.js';
 import type { ImportOptions } from '../../src/transfer/import.js';
@@ -64,6 +66,13 @@ it('exports the rows of the collections of a range once, and in key order', asyn
   expect(await exportOf(target.db, {})).toEqual(lines);
   const { backend } = await serveAgain(target);
   expect(await run(backend, 0, 'SMISMEMBER', 'u:b', MEMBERS[29]!, 'other')).toBe('array 1 0');
+});
+
+it('refuses tables of a range that lacks the elements of one of its collections', async () => {
+  const { db } = await serve();
+  await importInto(db, lines);
+  expect(() => runWhole(checkTableExport(db, { prefix: 'u:' }))).toThrow('lie outside of it');
+  for (const range of [{}, { prefix: 'u:c' }]) expect(() => runWhole(checkTableExport(db, range))).not.toThrow();
 });
 
 it('shows no collection of a source that is cut off, and all of them once the import has continued', async () => {

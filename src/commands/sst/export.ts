@@ -1,5 +1,7 @@
+import { setImmediate } from 'node:timers/promises';
 import { string } from '@oclif/core/flags';
 import { formatBytes, formatCountOf } from '../../base/text/units.js';
+import { runSliced } from '../../base/time/sliced-work.js';
 import { BaseCommand } from '../../cli/command/base-command.js';
 import { bytesFlag, workdirFlag } from '../../cli/flags/common-flags.js';
 import { toggle } from '../../cli/flags/flag-builders.js';
@@ -70,13 +72,16 @@ export default class SstExport extends BaseCommand<typeof SstExport> {
     }
   }
 
-  #export(db: Awaited<ReturnType<typeof open>>): Promise<BuiltTable[]> {
+  async #export(db: Awaited<ReturnType<typeof open>>): Promise<BuiltTable[]> {
     const { flags, signal } = this;
     const { name } = flags;
+    const range = rangeOfFlags({ ...flags, limit: undefined });
+    const { checkTableExport } = await import('../../transfer/check-table-export.js');
+    await runSliced(checkTableExport(db, range), { nextTurn: () => setImmediate() }, { signal });
     let entries = 0;
     const detail = (): string => formatCountOf(entries, 'entry', 'entries');
     return this.withProgress({ label: 'Exporting', detail }, (update) =>
-      db.exportTables(rangeOfFlags({ ...flags, limit: undefined }), flags.out, {
+      db.exportTables(range, flags.out, {
         allVersions: flags['all-versions'],
         tableBytes: flags['table-size'],
         ...(name === undefined ? {} : { name }),
