@@ -13,6 +13,7 @@ import { KeyFileWatch } from './encryption/key-file-watch.js';
 import type { DbParts } from './parts.js';
 import type { ReadState } from './read/read-view.js';
 import { DiskRoom } from './write/disk-room.js';
+import { HiddenWrites } from './write/hidden-writes.js';
 import type { LoggedMemtable } from './write/logged-memtable.js';
 import type { ValuePlacement } from './write/value-placement.js';
 import { WorkdirGuard } from './write/workdir-guard.js';
@@ -23,6 +24,7 @@ export class WriteSide {
   readonly compaction: CompactionRunner;
   readonly background: Background;
   readonly queue: WriteQueue;
+  readonly hiddenWrites: HiddenWrites;
   /** The guard and the watch exist only on a file system from which other programs can delete. */
   readonly guard: WorkdirGuard | undefined;
   readonly keyFiles: KeyFileWatch | undefined;
@@ -54,6 +56,7 @@ export class WriteSide {
       writer: () => this.queue,
     }));
     const { valueLog, active, lastSeq, blockCache, hotKeys } = core;
+    this.hiddenWrites = new HiddenWrites(parts, () => this.queue);
     const host = this.#queueHost(parts, placement, onSealed);
     this.queue = new WriteQueue(env, host, valueLog, active, lastSeq, blockCache.rows, hotKeys.writes);
     this.guard = WorkdirGuard.of(fs, core, this.queue, () => parts.flush());
@@ -74,6 +77,7 @@ export class WriteSide {
     const room = new DiskRoom(core, background, () => parts.state() as ReadState, beginFlush);
     return {
       hasDiskFor: (log, values, isDelete) => room.admits(2 * log + values, isDelete),
+      hiddenWrites: this.hiddenWrites,
       mayRotate: (isFlush) => !background.mustWait(isFlush),
       nextMemtable: (bytes, entries) => {
         const sealed = (parts.state() as ReadState).active;

@@ -5,6 +5,7 @@ import type { Prng } from '../../src/base/prng.js';
 import type { Db } from '../../src/engine/db.js';
 import { encodeKey, FAMILY_DEFAULT, FAMILY_LOCK, FAMILY_WRITE } from '../../src/engine/key.js';
 import { TINY } from '../engine/db-fixture.js';
+import { unlessHidden } from '../support/outcomes.js';
 
 /** With these options, long values go to the value log. */
 export const OPTIONS = { ...TINY, valueThreshold: 200 };
@@ -26,9 +27,9 @@ export async function writeAnything(db: Db, random: Prng, count: number, isManag
     const columnFamily = FAMILY_NAMES[random.below(3)] as (typeof FAMILY_NAMES)[number];
     const version = isManaged && random.chance(1, 3) ? { version: 1 + random.below(1000) } : {};
     const ttl = random.chance(1, 5) ? { ttlMs: 1 + random.below(20_000) } : {};
-    if (random.chance(1, 6)) await db.del(key, { columnFamily, ...version });
-    else await db.put(key, valueOf(random), { columnFamily, ...version, ...ttl });
-    if (random.chance(1, 60)) await db.deleteRange('k1', 'k3', { columnFamily, ...version });
+    if (random.chance(1, 6)) await db.del(key, { columnFamily, ...version }).catch(unlessHidden);
+    else await db.put(key, valueOf(random), { columnFamily, ...version, ...ttl }).catch(unlessHidden);
+    if (random.chance(1, 60)) await db.deleteRange('k1', 'k3', { columnFamily, ...version }).catch(unlessHidden);
     if (random.chance(1, 60)) await db.flush();
   }
 }

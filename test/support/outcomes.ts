@@ -30,3 +30,8 @@ export function expectError<E>(error: unknown, type: abstract new (...args: neve
   expect(error).toBeInstanceOf(type);
   return error as E;
 }
+
+/** For random writes that mix both kinds of versions. It passes only the refusal of a write that would be hidden. */
+export function unlessHidden(error: unknown): void {
+  if (!String(error).includes('a custom version that would hide the write')) throw error;
+}

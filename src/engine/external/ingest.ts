@@ -35,6 +35,7 @@ import type { Env } from '../../base/env.js';
 import { ClosedError, NokvError } from '../../base/errors.js';
 import type { EncodedRange } from '../../base/key-range.js';
 import { SerialQueue } from '../../base/serial-queue.js';
+import { runSliced } from '../../base/time/sliced-work.js';
 import type { CompactionRunner } from '../background/compaction-runner.js';
 import { rangesMeet } from '../encoded-ranges.js';
 import { settledFile } from '../files/settled-path.js';
@@ -45,6 +46,7 @@ import type { Tree } from '../tree.js';
 import type { PendingIngest } from '../watch/change-history.js';
 import type { ChangeHistory } from '../watch/change-history.js';
 import type { FormatGate } from '../write/format-gate.js';
+import type { HiddenWrites } from '../write/hidden-writes.js';
 import type { LoggedMemtable } from '../write/logged-memtable.js';
 import type { IngestSource, PlacedTable } from './ingest-job.js';
 import { type IngestPlan, planIngest } from './ingest-plan.js';
@@ -83,6 +85,7 @@ export interface IngestHost {
   readonly env: Env;
   readonly tree: Tree;
   readonly compaction: Pick<CompactionRunner, 'claims' | 'cutterOf'>;
+  readonly hiddenWrites: Pick<HiddenWrites, 'admitTable'>;
   background(): {
     kick(): void;
     /** Calls `work` when no compaction runs. @throws ClosedError */
@@ -243,6 +246,10 @@ export class Ingester {
   }
 
   async #install(placed: readonly PlacedTable[], firstNumber: number): Promise<IngestPlan> {
+    const { env, hiddenWrites } = this.#host;
+    for (const { target, facts } of placed) {
+      if (facts.maxOrdinarySeq > 0) await runSliced(hiddenWrites.admitTable(target), env.clock, {});
+    }
     const ranges = placed.map(({ meta: { lower, upper } }) => ({ lower, upper }));
     if (this.#isInMemory(ranges)) await this.#host.flush();
     const queue = this.#host.writeQueueOrThrow();

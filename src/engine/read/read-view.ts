@@ -94,6 +94,13 @@ export class ReadState {
     );
   }
 
+  /** Returns an upper bound on the versions of all entries and range tombstones. */
+  maxVersion(): number {
+    let max = Math.max(this.tree.maxVersion, this.active.memtable.maxVersion());
+    for (const { memtable } of this.sealed) max = Math.max(max, memtable.maxVersion());
+    return max;
+  }
+
   /** Returns the lowest sequence number in the memtables, or SEQ_MAX if they are empty. */
   minSeqInMemory(): number {
     const memtables = [this.active, ...this.sealed];

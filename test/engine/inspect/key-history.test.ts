@@ -6,6 +6,7 @@ import { openInspection } from '../../../src/engine/inspect/open-inspection.js';
 import { FAMILY_DEFAULT, FAMILY_WRITE } from '../../../src/engine/key.js';
 import type { MemFs } from '../../../src/sim/env/mem-fs.js';
 import type { SimEnv } from '../../../src/sim/env/sim-env.js';
+import { unlessHidden } from '../../support/outcomes.js';
 import { createDbEnv, flip, openSim, TINY, WORKDIR } from '../db-fixture.js';
 import { openForTest } from '../open-for-test.js';
 import { diskOf } from './disk-state.js';
@@ -93,12 +94,12 @@ describe('the history of a key', () => {
     for (let step = 0; step < 600; step++) {
       const [key, other] = [keyOf(), keyOf()];
       const what = random.u32() % 12;
-      if (what === 0) await db.del(key);
-      else if (what === 1 && key < other) await db.deleteRange(key, other);
-      else if (what === 2) await db.put(key, 'late', { expiresAt: env.clock.nowMs() - 5 });
+      if (what === 0) await db.del(key).catch(unlessHidden);
+      else if (what === 1 && key < other) await db.deleteRange(key, other).catch(unlessHidden);
+      else if (what === 2) await db.put(key, 'late', { expiresAt: env.clock.nowMs() - 5 }).catch(unlessHidden);
       else if (what === 3) await db.put(key, 'managed', { version: 1 + (random.u32() % 700) });
       else if (what === 4 && step % 3 === 0) await db.flush();
-      else await db.put(key, 'v'.repeat(random.u32() % 200));
+      else await db.put(key, 'v'.repeat(random.u32() % 200)).catch(unlessHidden);
       if (step % 40 !== 39) continue;
       for (let i = 0; i < 12; i++) {
         const value = db.get(`k${i}`);

@@ -73,7 +73,7 @@ describe.each([false, true])('a scan (reverse: %s)', (reverse) => {
   it('finds an earlier row whose version is above that of the clear', async () => {
     const { db, scan } = await openFilled();
     await db.put('k1500', '2', { version: 1_000_000 });
-    await db.deleteRange('k', 'l');
+    await db.deleteRange('k', 'l', { version: 500_000 });
     expect(scan(reverse).rows).toEqual(['a=1', 'k1500=2', 'z=1']);
     await db.flush();
     expect(scan(reverse).rows).toEqual(['a=1', 'k1500=2', 'z=1']);

@@ -15,6 +15,7 @@ import type { BatchInput } from '../../../src/requests/types.js';
 import type { SimEnv } from '../../../src/sim/env/sim-env.js';
 import { randomSteps } from '../../../src/sim/env/sim-executor.js';
 import { seeds } from '../../support/depth.js';
+import { unlessHidden } from '../../support/outcomes.js';
 import { createDbEnv, text, TINY, WORKDIR } from '../db-fixture.js';
 import { ThreadHub, WRITER } from '../shared/thread-hub.js';
 import { SkipHooks } from './skip-hooks.js';
@@ -93,10 +94,12 @@ class Program {
       const version = this.#version();
       const durability = this.#oneOf(['os', 'disk'] as const);
       this.#writes.push(
-        db.batch(
-          batch.map((one) => ({ ...one, ...version })),
-          { durability },
-        ),
+        db
+          .batch(
+            batch.map((one) => ({ ...one, ...version })),
+            { durability },
+          )
+          .catch(unlessHidden),
       );
     };
     const kind = random.below(100);
@@ -127,7 +130,7 @@ class Program {
       lower: encodeKey(FAMILY_DEFAULT, start),
       upper: encodeKey(FAMILY_DEFAULT, end),
     };
-    if (this.#random.chance(1, 2)) await this.#db.ingest(paths);
+    if (this.#random.chance(1, 2)) await this.#db.ingest(paths).catch(unlessHidden);
     else await this.#db.ingester!.replace([range], this.#random.chance(1, 3) ? [] : paths);
   }
 

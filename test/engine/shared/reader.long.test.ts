@@ -9,6 +9,7 @@ import { attachWith, type Reader } from '../../../src/engine/shared/reader.js';
 import { CLOSED, READERS_MAX, SNAPSHOTS_MAX, VERSION } from '../../../src/engine/shared/words.js';
 import type { SimEnv } from '../../../src/sim/env/sim-env.js';
 import { IS_FULL, repetitions } from '../../support/depth.js';
+import { unlessHidden } from '../../support/outcomes.js';
 import { createDbEnv, rowsOf, text, TINY, WORKDIR } from '../db-fixture.js';
 import { ThreadHub, WRITER } from './thread-hub.js';
 
@@ -82,10 +83,10 @@ describe('a reader in another thread', () => {
     const opened = await openShared({ ...TINY, memtable });
     const { db, env, hub } = opened;
     const prng = new Prng(7);
-    for (let i = 0; i < 200; i++) await writeAny(db, prng);
+    for (let i = 0; i < 200; i++) await writeAny(db, prng).catch(unlessHidden);
     const reader = attachTo(opened);
     for (let i = 0; i < repetitions(300, 600); i++) {
-      await writeAny(db, prng);
+      await writeAny(db, prng).catch(unlessHidden);
       if (prng.below(10) === 0) env.clock.advance(prng.below(20));
       if (prng.below(20) === 0) hub.turn();
       if (prng.below(3) === 0) expectSame(reader, db, prng);
