@@ -2,11 +2,12 @@
  * Repeatedly kills a writing process with SIGKILL, and checks after each kill that every acknowledged write exists,
  * that no batch is torn, and that nothing else appears.
  *
- *   node scripts/drivers/crash.mjs [--cycles 200] [--seed S] [--durability os|disk] [--wal-mib N]
+ *   node scripts/drivers/crash.mjs [--cycles 200] [--seed S] [--durability mixed|default|os|disk] [--wal-mib N]
  *       [--workdir DIR] [--json]
- *   node scripts/drivers/crash.mjs --workload bank [--cycles 200] [--seed S] [--durability os|disk]
+ *   node scripts/drivers/crash.mjs --workload bank [--cycles 200] [--seed S] [--durability mixed|default|os|disk]
  *       [--workdir DIR] [--json]
  *
+ * By default, each writer runs either with the default durability or with `os`.
  * --wal-mib kills when the WAL has that size, to measure the time of a reopen.
  *
  * Half of the kills come at random times. The others aim at the phase that was hit least, so that each phase gets its
@@ -45,7 +46,7 @@ const flags = flagsOf(import.meta.url, {
   workload: { type: 'string', default: 'writes' },
   cycles: { type: 'string', default: '200' },
   seed: { type: 'string', default: '1' },
-  durability: { type: 'string', default: 'os' },
+  durability: { type: 'string', default: 'mixed' },
   'wal-mib': { type: 'string', default: '0' },
   workdir: { type: 'string' },
   json: { type: 'boolean', default: false },

@@ -18,8 +18,9 @@ import type { KeyRange } from './types.js';
 /**
  * An open database with keys of type `K` and values of type `V`. Both default to bytes.
  *
- * Reads are synchronous, and writes return a promise. A write resolves when it is visible and survives a crash of the
- * process. With `durability: 'disk'`, it also survives a power loss. See docs/reference/guarantees.md.
+ * Reads are synchronous, and writes return a promise. A write resolves when it is synced, and so survives a power loss.
+ * With `durability: 'os'`, it resolves sooner and survives only a crash of the process. See
+ * docs/reference/guarantees.md.
  */
 export interface Db<K = Uint8Array, V = Uint8Array>
   extends RowCalls<K, V>, Omit<ByteDb, keyof RowCalls<unknown, unknown> | 'exportTables'> {

@@ -200,7 +200,7 @@ export interface RowMethods<K, V, Estimate, O extends RowTable, E extends RowTab
    *
    * await db.put('user:42', { name: 'Ada' });
    * await db.put('session:1', 'token', { ttlMs: 60_000 }); // expires in a minute
-   * await db.put('payment:1', 100, { durability: 'disk' }); // survives a power loss
+   * await db.put('visits', 1, { durability: 'os' }); // does not wait for the disk
    * try {
    *   await db.put('user:42', { name: 'Eve' }, { ifAbsent: true });
    * } catch (error) {

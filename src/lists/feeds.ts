@@ -26,6 +26,8 @@ export interface LiveHost {
   nowMs(): number;
   /** Watches stored keys from now on. The watch must not make the database keep its history. */
   watch(options: object): Watch;
+  /** Resolves when the visible writes are synced. A cluster lacks it, because its reads see only synced writes. */
+  untilSynced?(): Promise<void> | undefined;
 }
 
 export interface WatchedRange extends UserRange {

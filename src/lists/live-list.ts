@@ -231,6 +231,9 @@ export class LivePages implements LiveList<unknown, unknown> {
     let read: { page: Page; state: State };
     try {
       read = await this.#subject.open((source, of) => readPage(source, search, this.#limit, of));
+      // Like a watch, a list shows no write that a power loss can still take.
+      const synced = this.#host.untilSynced?.();
+      if (synced !== undefined) await synced;
     } catch (error) {
       if (hasFilterFailed || !isPassing(error)) throw error;
       this.#isStale = true;

@@ -23,7 +23,7 @@ export interface RowCondition {
 export interface WriteOptions {
   /**
    * A cluster ignores this option, because it syncs every write. In an embedded database, `os` survives a crash of the
-   * process, and `disk` also a power loss. Default: the `durability` of `open`, which is `os` unless set.
+   * process, and `disk` also a power loss. Default: the `durability` of `open`, which is `disk` unless set.
    */
   readonly durability?: Durability;
 }

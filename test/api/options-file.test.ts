@@ -107,7 +107,7 @@ describe('parseOptions', () => {
     ['a wrong type', 'cache_bytes = 0\nreadOnly = "yes"', 2, '"readOnly" must be true or false'],
     ['a value out of range', '\n\nvalue_log_buckets = 0', 3, '"value_log_buckets" must be'],
     ['a fraction', 'memtable-count = 2.5', 1, '"memtable-count" must be an integer from 2 to 64'],
-    ['a date', 'durability = 2026-01-01', 1, '"durability" must be one of os, disk'],
+    ['a date', 'durability = 2026-01-01', 1, '"durability" must be one of disk, os'],
     ['a list', 'cacheBytes = [\n 1 ]', 1, '"cacheBytes" must be an integer'],
     ['a wrong choice', 'memtable = """\narts"""', 1, '"memtable" must be one of art, skiplist'],
     [

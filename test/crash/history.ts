@@ -173,19 +173,20 @@ export function isFailedWalWrite(error: NokvError): boolean {
 
 function issue(db: Db, writes: readonly Write[], durability: Durability): Promise<void> {
   const [only] = writes;
+  const options = durability === db.options.durability ? undefined : { durability };
   if (writes.length > 1 || only === undefined) {
     return db.batch(
       writes.map((write): BatchInput => write),
-      { durability },
+      options,
     );
   }
   switch (only.type) {
     case 'put':
-      return db.put(only.key, only.value, { durability });
+      return db.put(only.key, only.value, options);
     case 'del':
-      return db.del(only.key, { durability });
+      return db.del(only.key, options);
     case 'deleteRange':
-      return db.deleteRange(only.start, only.end, { durability });
+      return db.deleteRange(only.start, only.end, options);
   }
 }
 

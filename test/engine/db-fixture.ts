@@ -15,9 +15,13 @@ export const WORKDIR = '/db';
  */
 export const UNCOMPRESSED = { compression: 'none' } as const;
 
-/** Room for little: a few KiB rotate a memtable, make tables and value-log segments. */
+/** Writes stay unsynced, so that a test can hold the syncs of the disk, or lose the writes in a power cut. */
+export const UNSYNCED = { durability: 'os' } as const;
+
+/** Room for little: a few KiB rotate a memtable, make tables and value-log segments. Its writes are not synced. */
 export const TINY: OpenOptions = {
   ...UNCOMPRESSED,
+  ...UNSYNCED,
   memtableBytes: 64 * 1024,
   tableBytes: 16 * 1024,
   blockBytes: 256,

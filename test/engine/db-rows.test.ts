@@ -68,13 +68,14 @@ describe('Db.get with rows cached', () => {
     expect(db.stats().cache.rows.hits).toBe(160);
   });
 
-  it('does not keep the old row when it is read while its successor waits for its sync', async () => {
+  it('drops the old row while its successor waits for its sync', async () => {
     const { db } = await openForTest(TINY);
     await db.put('k', value('1'));
     await db.flush();
     const written = db.put('k', value('2'), { durability: 'disk' });
-    await Promise.resolve();
     expect(text(db.get('k'))?.[0]).toBe('1');
+    await db.parts.writeQueueOrThrow('test').untilVisible();
+    expect(text(db.get('k'))?.[0]).toBe('2');
     await written;
     expect(text(db.get('k'))?.[0]).toBe('2');
   });

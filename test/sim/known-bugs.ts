@@ -443,7 +443,7 @@ export const KNOWN_BUGS: readonly KnownBug[] = [
         'ingestAt(log)',
         'ingestAt(bytes === 0 ? log : (logAfter(this.#parts, log) ?? 0))',
       ),
-      edit('backup/log/wal-changes.ts', 'open.sequence > this.#parts.visibleSeq()', 'false'),
+      edit('backup/log/wal-changes.ts', 'open.sequence > this.#parts.syncedSeq()', 'false'),
     ],
   },
   {

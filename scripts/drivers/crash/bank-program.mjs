@@ -41,7 +41,7 @@ export function transferOf(seed, generation, client, i) {
     partner,
     amount: 1 + random.below(random.below(4) === 0 ? 1500 : 100),
     isolation: partner !== undefined || random.below(2) === 0 ? 'serializable' : 'snapshot',
-    durability: random.below(8) === 0 ? 'disk' : 'os',
+    durability: random.below(8) === 0 ? 'disk' : undefined,
     /**
      * If true, the client begins, reads, waits a turn, writes and commits manually. Otherwise it uses db.transaction.
      */

@@ -3,11 +3,15 @@
  * often.
  */
 
-/** Draws new options for each restart. `walBytes` is the size that the log should reach, or 0 for the minimum. */
+/**
+ * Draws new options for each restart. `walBytes` is the size that the log should reach, or 0 for the minimum. The
+ * durability `default` leaves that option out, and `mixed` chooses between `default` and `os`.
+ */
 export function rollOptions(random, durability, walBytes) {
   const pick = (...choices) => choices[random.below(choices.length)];
+  const chosen = durability === 'mixed' ? pick('default', 'os') : durability;
   return {
-    durability,
+    ...(chosen === 'default' ? {} : { durability: chosen }),
     memtable: pick('art', 'skiplist'),
     memtableBytes: walBytes > 0 ? Math.ceil(walBytes * 1.1) : pick(65_536, 131_072, 262_144),
     memtableCount: pick(2, 3, 4),

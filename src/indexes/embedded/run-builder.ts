@@ -33,6 +33,7 @@ type Writer = WriteQueue | (RemoteWriter & RunSender);
 
 /** The results of a run. They do not refer to its rows, which a member no longer needs once it has encoded them. */
 class Results {
+  /** True once the run is visible or has failed. Its callers may still wait for the sync. */
   isSettled = false;
   /** Called when this run and all earlier ones have settled. */
   onPassed: (() => void) | undefined = undefined;
@@ -195,12 +196,17 @@ export class RunBuilder implements OpenRun {
         results.resolve();
         this.#onSettled(results);
       }, onFailure);
+      // A later transaction can read the run before its sync, and then share that sync.
+      if (draft.durability === 'disk' && !writer.isRemote && writer.waiting === 0) {
+        const visible = writer.pending.open()?.untilVisible() ?? Promise.resolve();
+        void visible.then(() => this.#onSettled(results));
+      }
     } catch (error) {
       void onFailure(error);
     }
   }
 
-  /** Resolves when the calls so far have settled. Returns undefined if there are none. */
+  /** Resolves when the calls so far are visible or have failed. Returns undefined if there are none. */
   settled(): Promise<void> | undefined {
     if (this.#unsettled.first === undefined) return undefined;
     return (this.#settled ??= new Promise((resolve) => {

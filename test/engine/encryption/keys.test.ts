@@ -28,7 +28,7 @@ const denied = (reason: string) => ({ code: 'NOKV_DENIED', details: { reason } }
 
 /** Returns the disk of a killed process, with a row in a table and one in a synced WAL. */
 async function made(encryptionKey: string | false, seed = 1): Promise<MemFs> {
-  const { db, env } = await openOn(new MemFs(), { encryptionKey, compression: 'none' }, seed);
+  const { db, env } = await openOn(new MemFs(), { encryptionKey, compression: 'none', durability: 'os' }, seed);
   await db.put('flushed', ROW);
   await db.flush();
   for (const key of ['logged', 'last']) await db.put(key, ROW);

@@ -10,7 +10,7 @@ import type { MemFs } from '../../../src/sim/env/mem-fs.js';
 import { RUN_MANUALLY } from '../../../src/sim/env/sim-executor.js';
 import { createDbEnv, type OpenedDb, openSim, text, TINY, WORKDIR } from '../db-fixture.js';
 
-const SEPARATED: OpenOptions = { valueThreshold: 100 };
+const SEPARATED: OpenOptions = { valueThreshold: 100, durability: 'os' };
 
 function value(fill: string, bytes = 600): Buffer {
   return Buffer.alloc(bytes, fill);

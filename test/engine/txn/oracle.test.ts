@@ -51,7 +51,8 @@ describe('a commit', () => {
     expect(reasons).toHaveLength(1);
     expect(other.get('k')).toBeUndefined();
     await expect(other.commit()).rejects.toMatchObject({ code: 'NOKV_READ_ONLY' });
-    expect(db.view((view) => view.get('k'))).toBeUndefined();
+    expect(db.view((view) => view.has('k'))).toBe(true);
+    await expect(db.transaction((read) => read.has('k'))).rejects.toMatchObject({ code: 'NOKV_READ_ONLY' });
     expect(db.stats().txns_active).toBe(0);
     await db.close().catch(() => undefined);
   });

@@ -16,6 +16,7 @@ import { filesBelow, text } from '../db-fixture.js';
 
 /** Six rows fill a memtable, and the second row starts the preparation. */
 const OPTIONS: OpenOptions = {
+  durability: 'os',
   memtableBytes: 65_536,
   valueThreshold: 1 << 20,
   compression: 'none',

@@ -73,16 +73,16 @@ describe('watch', () => {
     expect(await nextOf(watch)).toMatchObject({ expiresAt: 9_999_999_999_999, version: 7 });
   });
 
-  it('delivers a write only once it is durable', async () => {
+  it('delivers a write that waited for its sync when the watch began', async () => {
     const { db, env } = await openForTest();
     env.fs.syncMode = 'manual';
     const written = db.put('a', '1', { durability: 'disk' });
     await env.clock.nextTurn();
-    const [watch, rows] = [db.watch(), [...db.scan()]];
+    const watch = db.watch();
+    expect(db.has('a')).toBe(true);
     env.fs.syncMode = 'microtask';
     env.fs.completeSyncs();
     await written;
-    expect(rows).toEqual([]);
     expect(await take(watch, 1)).toEqual(['a=1']);
   });
 
@@ -195,7 +195,7 @@ describe('the end of a loop', () => {
       expect(shown(change)).toBe('a=1');
       break;
     }
-    expect(queue.onVisible).toBeUndefined();
+    expect(queue.onSynced).toBeUndefined();
     const closed = take(db.watch(), 1);
     await db.close();
     expect(await closed).toEqual(['end']);

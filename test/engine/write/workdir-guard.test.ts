@@ -168,7 +168,7 @@ describe.runIf(hasPosix('deleting open files'))('an open database', () => {
       await expect(db.put('late', 'x')).rejects.toMatchObject({ code: 'NOKV_READ_ONLY' });
     }
     await db.close();
-    expect(await keysIn(workdir)).toEqual(['first', 'small', ...(when === 'close' ? [] : ['unnoticed'])]);
+    expect(await keysIn(workdir)).toEqual(['first', 'small', ...(when === 'close' ? [] : ['unnoticed', 'unsynced'])]);
   });
 
   it('saves its rows if the prepared next segment was deleted with the WAL', async () => {

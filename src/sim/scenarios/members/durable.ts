@@ -15,7 +15,7 @@ const BULK_KEYS = 150;
 
 /**
  * Each process writes increasing numbers to rows of its own, and no row may fall below a number that is known to be
- * durable. A write with durability `disk` is invisible until it is synced, so any read of it proves that it is durable.
+ * durable. A plain read proves nothing, because a write is visible before its sync.
  */
 export class DurableRows implements Workload {
   readonly #floors = new Map<string, number>();
@@ -29,7 +29,8 @@ export class DurableRows implements Workload {
     const key = `durable/${way}/${name}`;
     if (way === 'disk') this.#recent = [...new Set([key, ...this.#recent])].slice(0, RECENT_KEYS);
     const { outcome } = await call(user, async () => {
-      await db.put(key, String(value), { durability: way === 'disk' ? 'disk' : 'os' });
+      const durability = way === 'disk' ? 'disk' : 'os';
+      await db.put(key, String(value), durability === db.options.durability ? {} : { durability });
       if (way === 'sync') await db.sync();
     });
     if (outcome === 'done') this.#raise(key, value);
@@ -47,7 +48,7 @@ export class DurableRows implements Workload {
   }
 
   look({ db }: User): void {
-    for (const key of this.#recent) this.#raise(key, this.#read(db, key));
+    for (const key of this.#recent) this.#read(db, key);
   }
 
   audit(db: Pick<Db, 'get'>): void {

@@ -2,9 +2,9 @@
  * The members of one simulated database, and their supervisor. Each slot has one process at a time, and the last slot
  * is read-only.
  *
- * A power loss may undo writes that were not durable, which no history would explain. It therefore ends an *epoch*: the
- * histories are checked against the disk as it was before the loss, and the workloads start again on new keys. If all
- * writes are durable, there is only one epoch.
+ * A power loss may undo writes that a member has read before their sync, which no history would explain. It therefore
+ * ends an *epoch*: the histories are checked against the disk as it was before the loss, and the workloads start again
+ * on new keys. Only the workload of durable.ts spans the epochs.
  */
 
 import { openMember } from '../../../api/member-db.js';
@@ -120,11 +120,9 @@ export class Group {
 
   cutPower(policy: CrashPolicy): void {
     this.disturb('the power fails');
-    if (this.#plan.options.durability !== 'disk') {
-      const workloads = this.#epoch.workloads.filter((one) => one !== this.#durable);
-      this.#ended.push({ workloads, disk: this.machine.disk.killClone() });
-      this.#epoch = this.#newEpoch();
-    }
+    const workloads = this.#epoch.workloads.filter((one) => one !== this.#durable);
+    this.#ended.push({ workloads, disk: this.machine.disk.killClone() });
+    this.#epoch = this.#newEpoch();
     this.machine.cutPower(policy);
     for (const life of this.lives) this.#replace(life, this.#plan.restartMs());
   }

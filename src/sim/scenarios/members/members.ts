@@ -66,7 +66,7 @@ function drawGroupPlan({ clients, pauseMs }: Plan, random: Prng): GroupPlan {
     options: {
       ...ENGINE,
       ...(random.chance(1, 2) ? stalls : {}),
-      durability: pick(random, 'os', 'os', 'disk'),
+      ...(pick(random, 'os', 'os', 'default') === 'os' ? { durability: 'os' } : {}),
     },
     restartMs: () => random.below(pick(random, 5, 100, 1000)),
     work(user, workloads, isOver) {

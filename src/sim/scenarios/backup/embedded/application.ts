@@ -61,8 +61,8 @@ export class Application {
     this.timeline = new Timeline(world.random('writes'), () => this.machine.nowMs);
     this.retentionMs = pick(random, 15_000, 40_000);
     this.isShared = random.chance(1, 3);
-    const durability = pick(random, 'os', 'os', 'disk');
-    this.#options = { ...ENGINE, durability, changeHistoryMs: this.retentionMs };
+    const durability = pick(random, 'os', 'os', 'default');
+    this.#options = { ...ENGINE, ...(durability === 'os' ? { durability } : {}), changeHistoryMs: this.retentionMs };
     world.note(JSON.stringify(this.#options));
     this.machine.onViolation = (violation) => cluster.fail(violation);
     this.machine.onOwner = () => counts.owners++;
@@ -169,7 +169,9 @@ export class Application {
     } else {
       world.note('the power fails');
       counts.powerCuts++;
-      this.timeline.notePowerLoss();
+      // With the default durability, the cut may take no write that a caller, a watch, a backup or the log has got.
+      if (this.#options.durability === 'os') this.timeline.notePowerLoss();
+      else this.timeline.expectNoLoss();
       this.machine.cutPower(pick(random, LOSE_UNSYNCED, { seed: random.u32(), tearPercent: 30 }));
     }
   }

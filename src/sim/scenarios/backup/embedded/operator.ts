@@ -128,7 +128,7 @@ export class EmbeddedOperator {
       else await app.closeAll();
       await app.replaceWorkdir(ending === 'rewind' ? follower.checkpointMs : 'latest');
       // After an orderly close, the next process must find every write.
-      if (ending === 'close') app.timeline.noteRestore();
+      if (ending === 'close') app.timeline.expectNoLoss();
       else app.timeline.notePowerLoss();
       // A backup with writes that a power loss has taken back may lie beyond the end of the log.
       if (ending === 'rewind' || app.timeline.losses > 0) follower.allowNewBase();

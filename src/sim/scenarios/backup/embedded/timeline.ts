@@ -48,8 +48,8 @@ export class Timeline {
   #pending: Period | undefined;
   /** True if the power has failed since the database was last read. */
   #hasLostPower = false;
-  /** True if the database was restored since it was last read. */
-  #isRestored = false;
+  /** True if `expectNoLoss` was called since the database was last read. */
+  #mustCheck = false;
   #writes = 0;
 
   constructor(random: Prng, nowMs: () => number) {
@@ -64,7 +64,7 @@ export class Timeline {
 
   /** True if `resolve` must be called before the next write. */
   get isInDoubt(): boolean {
-    return this.#pending !== undefined || this.#hasLostPower || this.#isRestored;
+    return this.#pending !== undefined || this.#hasLostPower || this.#mustCheck;
   }
 
   /** Draws the next write, whose keys begin with `prefix`. */
@@ -96,9 +96,9 @@ export class Timeline {
     this.#pending = undefined;
   }
 
-  /** Makes the next read check that a restore has lost no write. */
-  noteRestore(): void {
-    this.#isRestored = true;
+  /** Makes the next read check that no acknowledged write is lost, as after a restore. */
+  expectNoLoss(): void {
+    this.#mustCheck = true;
   }
 
   notePowerLoss(): void {
@@ -109,7 +109,7 @@ export class Timeline {
   resolve(rows: FoundRows): void {
     const has = (state: State): boolean => differencesOf(rows, state.rows).length === 0;
     const [newest, hasLostPower] = [this.#pending ?? this.#current, this.#hasLostPower];
-    this.#hasLostPower = this.#isRestored = false;
+    this.#hasLostPower = this.#mustCheck = false;
     if (has(newest.state)) return this.#continueWith(newest);
     if (!hasLostPower && has(this.#current.state)) return this.reject();
     let state = newest.state.parent;
