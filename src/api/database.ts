@@ -286,8 +286,8 @@ export interface HandleCalls<K, V, T extends ReadTiming> extends DefineCalls<T> 
    * console.log(await db.modify('ticket:2', (ticket) => ticket)); // undefined
    * ```
    * @throws NOKV_INVALID if `fn` returns undefined, or a value that cannot be encoded. Nothing was written.
-   * @throws NOKV_INVALID if `fn` changes its object in place and returns a primitive or a field of it. Nothing was
-   * written.
+   * @throws NOKV_INVALID if `fn` returns a primitive in place of an object, or a part of an object that it has
+   * changed. Nothing was written.
    * @throws the errors of `get` and `transaction`
    */
   modify<KE extends Asked = undefined, VE extends Asked = undefined>(

@@ -7,10 +7,15 @@
 import { type BackupOptions, type BackupResult, createBackup } from '../backup/create-backup.js';
 import { type BackupFollower, followBackup, type FollowBackupOptions } from '../backup/log/follow-database.js';
 import type { IngestOptions, IngestResult } from '../engine/external/ingest.js';
+import { guardWrites } from '../requests/stray-writes.js';
 import { EncodedDb } from './encoded-db.js';
 import { ingestTables } from './ingest/ingest-tables.js';
 
 export class ByteDb extends EncodedDb {
+  static {
+    guardWrites(this, ['ingest'], (db) => db.strayWrites);
+  }
+
   /**
    * Adds external SST files, from `openTableWriter` or `exportTables`, atomically and durably. The files must not
    * overlap each other. Their rows are newer than every write before the call. If they have keys of a defined

@@ -268,6 +268,7 @@ export interface RowCalls<K, V>
    * console.log(left); // 90
    * ```
    * @throws NOKV_CONFLICT if the last retry has conflicted too. Nothing was written.
+   * @throws NOKV_INVALID if `fn` starts a write outside the transaction before its first `await`. Use `txn.in`.
    * @throws NOKV_TXN_EXPIRED if an attempt has outlived `timeoutMs`.
    * @throws NOKV_TXN_DONE if the database was closed while `fn` ran.
    * @throws the errors of `Transaction.commit`, and whatever `fn` throws

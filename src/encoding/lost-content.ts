@@ -1,10 +1,10 @@
 /**
  * Finds content that `json` or `msgpack` would not store. Both store an unknown object as its own enumerable fields, so
  * an object that keeps its content elsewhere, such as a File, would become `{}`. The encoder of `msgpack` visits every
- * part of a value anyway, and calls `lossOfInstance`. `JSON.stringify` has no cheap hook, so `json` needs a second pass.
+ * part of a value anyway, and calls `lossOfInstance`. `JSON.stringify` has no cheap hook, so JSON has its own pass.
  *
  * A change of form is no loss. So these pass: a date or any other object with `toJSON`, a typed array, an instance with
- * public fields, an empty Map or Set, and the `undefined` and the functions that JSON omits.
+ * public fields, and the `undefined` and the functions that JSON omits.
  */
 
 import { isBoxedPrimitive, isDate, isMap, isSet } from 'node:util/types';
@@ -36,7 +36,7 @@ export class LostContentError extends TypeError {
   }
 }
 
-/** Formats the path of a field. The key of a Map may be an object, and Valibot gives an element of a Set the key null. */
+/** Formats a path. The key of a Map may be an object, and Valibot gives an element of a Set the key null. */
 export const dottedPath = (path: readonly unknown[]): string =>
   path.map((step) => (typeof step === 'object' ? '*' : String(step as PropertyKey))).join('.');
 
@@ -102,12 +102,13 @@ function lossInJson(value: unknown, step: string | number, depth: number): LostC
   if (typeof value !== 'object' || value === null) return lossOfPrimitive(value);
   if (depth === RECURSION_MAX) return searchJson(value, step);
   if ((value as { toJSON?: unknown }).toJSON !== undefined) {
+    // eslint-disable-next-line no-restricted-globals -- a value of the caller, not the time
     return value instanceof Date && !Number.isNaN(value.getTime()) ? undefined : searchJson(value, step);
   }
   if (Array.isArray(value)) {
     for (let i = 0; i < value.length; i++) {
       const item: unknown = value[i];
-      if (typeof item === 'string' || Number.isFinite(item)) continue;
+      if (isJsonScalar(item)) continue;
       const loss = lossInJson(item, i, depth + 1);
       if (loss !== undefined) return loss.within([i]);
     }
@@ -121,7 +122,7 @@ function lossInJson(value: unknown, step: string | number, depth: number): LostC
     if (!Object.prototype.hasOwnProperty.call(value, name)) continue;
     isEmpty = false;
     const field = (value as Record<string, unknown>)[name];
-    if (typeof field === 'string' || Number.isFinite(field)) continue;
+    if (isJsonScalar(field)) continue;
     if (typeof field === 'function') return searchJson(value, step);
     const loss = lossInJson(field, name, depth + 1);
     if (loss !== undefined) return loss.within([name]);
@@ -129,6 +130,9 @@ function lossInJson(value: unknown, step: string | number, depth: number): LostC
   // An iterator has no fields, and may inherit the constructor of a plain object.
   return isEmpty && Object.getPrototypeOf(value) !== Object.prototype ? lossOfInstance(value) : undefined;
 }
+
+const isJsonScalar = (value: unknown): boolean =>
+  typeof value === 'string' || typeof value === 'boolean' || value === null || Number.isFinite(value);
 
 /** True for an instance of a program's own class, or a plain object of another realm, that has no special role. */
 const isOrdinary = (value: object): boolean =>
@@ -148,7 +152,7 @@ interface Place {
   readonly parent: Place | undefined;
 }
 
-/** Judges any value. The search does not recurse, because `JSON.stringify` accepts deeper values than the stack would. */
+/** Judges any value without recursion, because `JSON.stringify` accepts deeper values than the stack would. */
 function searchJson(root: object, step: string | number): LostContentError | undefined {
   const pending: Place[] = [{ value: root, step, parent: undefined }];
   for (let place = pending.pop(); place !== undefined; place = pending.pop()) {
@@ -181,7 +185,7 @@ function lossOfObject(value: object): LostContentError | undefined {
   if (Array.isArray(value) || (ArrayBuffer.isView(value) && tagOf(value) !== 'DataView')) return undefined;
   if (isDate(value)) return lossOfDate(value);
   if (isBoxedPrimitive(value)) return lossOfPrimitive(value.valueOf());
-  if (isMap(value) || isSet(value)) return value.size === 0 ? undefined : lostContentOf(value, USE_MSGPACK);
+  if (isMap(value) || isSet(value)) return lostContentOf(value, USE_MSGPACK);
   if (isError(value)) {
     const [names, { errors }] = [Object.keys(value), value as { errors?: unknown }];
     const hidesErrors = Array.isArray(errors) && errors.length > 0 && !names.includes('errors');

@@ -1,7 +1,7 @@
 /**
  * Calls the user's function of `modify`, and refuses a result that is not meant as the new value. The arrow function
- * `(ticket) => ticket.done = true` returns `true`, and `(queue) => queue.jobs.pop()` returns a job. Either would replace
- * the whole row.
+ * `(ticket) => ticket.done = true` returns `true`, and `(queue) => queue.jobs.pop()` returns a job. Either would
+ * replace the whole row.
  */
 
 import { isDeepStrictEqual } from 'node:util';

@@ -4,7 +4,7 @@
  */
 
 import { expect } from 'vitest';
-import { contentOf, guarantee, type Row, type Scene, type Txn } from './guarantee.js';
+import { asDb, contentOf, guarantee, guaranteeUnless, type Row, type Scene, type Txn } from './guarantee.js';
 
 const REFUSAL = { code: 'NOKV_INVALID', outcome: 'none', message: expect.stringContaining('txn.in') as string };
 const ONE = { n: 1 };
@@ -91,6 +91,10 @@ guarantee('every function of a transaction is checked, however it ends', async (
   for (const call of calls) await expect(call(), String(call)).rejects.toMatchObject(REFUSAL);
   await lock.unlock();
   await expectUnchanged(scene);
+});
+
+guaranteeUnless('has no workdir')('an ingest outside the transaction fails it', async ({ db, rows }) => {
+  await expect(rows.transaction(() => void asDb(db).ingest(['/tables/1.sst']))).rejects.toMatchObject(REFUSAL);
 });
 
 guarantee('a function may read, lock, and write after an await or its own end', async (scene) => {
