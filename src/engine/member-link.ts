@@ -34,6 +34,11 @@ export interface MemberLink {
   readonly writer: RemoteWriter | undefined;
   /** Makes every acknowledged write visible. It never waits for another process. @throws the errors of `Db.refresh` */
   catchUp(): void;
+  /**
+   * Like `WriteQueue.untilSynced`, and it also waits for a takeover, whose recovery syncs the log. A read-only member
+   * cannot ask the owner, and returns undefined.
+   */
+  untilSynced(seq: number): Promise<void> | undefined;
   /** Requires a writer. @throws BusyError */
   watch(range: EncodedRange, start: WatchStart): OpenWatch;
   /** Syncs the member's own writes, if any of them may not be durable yet. */

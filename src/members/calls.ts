@@ -130,6 +130,7 @@ const call = <Argument, Result>(
 
 export const CALLS = {
   sync: MAINTENANCE,
+  untilSynced: call(NONE, NONE, false),
   flush: MAINTENANCE,
   compact: MAINTENANCE,
   settle: MAINTENANCE,

@@ -12,11 +12,13 @@
  */
 
 import { ByteReader } from '../base/bytes/byte-reader.js';
-import type { ByteWriter } from '../base/bytes/byte-writer.js';
+import { ByteWriter } from '../base/bytes/byte-writer.js';
+import { ReadOnlyError } from '../base/errors.js';
 import type { BatchOperation } from '../engine/batch.js';
 import { KIND_PUT } from '../engine/entry.js';
 import { FAMILY_SYSTEM } from '../engine/key.js';
 import { RECEIPT_PREFIX } from '../engine/receipt-keys.js';
+import { writeFailure } from './protocol.js';
 
 /** Receipts expire, so that those of dead members disappear. */
 export const RECEIPT_MS = 3_600_000;
@@ -52,6 +54,21 @@ export function beginReceipt(writer: ByteWriter, id: number, lastOrdered: number
 export function readReceipt(value: Uint8Array): Receipt {
   const rest = new ByteReader(value, 0, value.length);
   return { id: rest.read(), lastOrdered: rest.read(), isRefusal: rest.bool(), rest };
+}
+
+/** Returns the error of a write that is in the WAL, but that the owner cannot acknowledge after a permanent failure. */
+export function writeInDoubt(cause: unknown): ReadOnlyError {
+  return new ReadOnlyError('Cannot write: the database is read-only after a failure', { cause, outcome: 'unknown' });
+}
+
+/** Turns the receipt of a write whose sync has failed into one that reports the unknown outcome. */
+export function receiptInDoubt(value: Uint8Array, cause: unknown): Uint8Array {
+  const { id, lastOrdered, isRefusal } = readReceipt(value);
+  if (isRefusal) return value;
+  const writer = new ByteWriter();
+  beginReceipt(writer, id, lastOrdered, true);
+  writeFailure(writer, writeInDoubt(cause));
+  return writer.copy();
 }
 
 /** Returns the put of a receipt. The write queue replaces its expiry time. */

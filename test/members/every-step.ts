@@ -29,7 +29,7 @@ export async function dieAtStep(
     let hasClosed = false;
     const group: Group = new Group(run, {
       writers: WRITERS,
-      options: { ...ENGINE, durability: death === 'power' ? 'disk' : 'os' },
+      options: { ...ENGINE, ...(death !== 'power' && { durability: 'os' }) },
       restartMs: () => 10,
       async work(user, all) {
         if (user.slot === 0) return;

@@ -2,20 +2,28 @@ import { expect, test } from 'vitest';
 import { openBytes } from '../../src/api/open-bytes.js';
 import { HEAD_NAME } from '../../src/base/member-site.js';
 import { LOSE_UNSYNCED } from '../../src/sim/env/mem-crash.js';
-import { rowsOf } from '../engine/db-fixture.js';
+import type { MemFs } from '../../src/sim/env/mem-fs.js';
+import { createDbEnv, rowsOf } from '../engine/db-fixture.js';
 import { LocalMachine } from './local-machine.js';
 
-test('a read-only member that opens without an owner does not see a write that waits for its sync', async () => {
+/** Returns a machine whose owner was killed after it had written a record, and before it had published it. */
+async function killedBeforePublishing(): Promise<LocalMachine> {
   const machine = new LocalMachine();
-  const { db } = await machine.open({ durability: 'disk' });
-  await db.put('a', 'synced');
-  machine.fs.syncMode = 'manual';
-  void db.put('a', 'unsynced');
-  await machine.quiet();
-  expect(machine.fs.pendingSyncs).not.toHaveLength(0);
+  const { db } = await machine.open();
+  await db.put('a', 'published');
+  let disk: MemFs | undefined;
+  machine.fs.onOperation = ({ path }, when) => {
+    if (path.endsWith(HEAD_NAME) && when === 'before') disk ??= machine.fs.killClone();
+  };
+  await db.put('a', 'unpublished');
+  const plain = await openBytes(createDbEnv(9, disk!.killClone()), '/db', { readOnly: true });
+  expect(rowsOf(plain.scan())).toEqual(['a=unpublished']);
+  return new LocalMachine(disk);
+}
 
-  const reader = await new LocalMachine(machine.fs.killClone()).open({ readOnly: true });
-  expect(rowsOf(reader.db.scan())).toEqual(['a=synced']);
+test('a read-only member that opens without an owner does not see a write that was not published', async () => {
+  const reader = await (await killedBeforePublishing()).open({ readOnly: true });
+  expect(rowsOf(reader.db.scan())).toEqual(['a=published']);
 });
 
 test('a read-only member that opens without an owner ignores a head from before a power loss', async () => {
@@ -32,16 +40,9 @@ test('a read-only member that opens without an owner ignores a head from before 
 });
 
 test('without a boot id, a read-only member follows the head while a member of the lost owner lives', async () => {
-  const machine = new LocalMachine();
-  const { db } = await machine.open({ durability: 'disk' });
-  await db.put('a', 'synced');
-  machine.fs.syncMode = 'manual';
-  void db.put('a', 'unsynced');
-  await machine.quiet();
-
-  const { env } = new LocalMachine(machine.fs.killClone()).start();
+  const { env } = (await killedBeforePublishing()).start();
   await (await env.memberSite!('/db', env)).announce();
   const host = { ...env.host, bootId: '' };
   const reader = await openBytes({ ...env, host }, '/db', { multiProcess: true, readOnly: true });
-  expect(rowsOf(reader.scan())).toEqual(['a=synced']);
+  expect(rowsOf(reader.scan())).toEqual(['a=published']);
 });

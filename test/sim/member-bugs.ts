@@ -29,18 +29,23 @@ export const MEMBER_BUGS: readonly KnownBug[] = [
   ]),
   bug('the owner acknowledges a write before it has published the head', [
     'owner/publisher.ts',
-    'head.chain = view.getUint32(recordStart, true);',
-    'head.chain = view.getUint32(recordStart, true); return;',
+    'const { visible, synced } = this.#head;',
+    'return; const { visible, synced } = this.#head;',
   ]),
   bug('a member shows all that it has loaded', [
     'member/head-follower.ts',
-    'isOutdated ? Infinity : head.seq',
+    'isOutdated ? Infinity : head.visible.seq',
     'Infinity',
   ]),
   bug('the owner ignores the durability of a write', [
     'owner/writes.ts',
     "FLAG_DISK ? 'disk' : 'os'",
     "FLAG_DISK ? 'os' : 'os'",
+  ]),
+  bug('a transaction without writes does not wait for the sync of what it has read', [
+    'member/member.ts',
+    'this.#follower?.isSynced(seq) !== false',
+    'true',
   ]),
   // Few seeds lose power after the close and before any other sync.
   { ...bug('a member closes without a sync', ['member/member.ts', '() => this.syncOwn(),', '']), seed: 28 },

@@ -213,10 +213,6 @@ export class Watcher implements Watch, Listener {
         void history.starting?.then(resolve);
       });
     }
-    // A member takes its first position from the head, which may be ahead of the hub.
-    if (!this.#isEnded && isBefore(this.#hub.visible, this.#place as Place)) {
-      await this.#parts.untilSynced()?.catch((error: unknown) => this.end(error));
-    }
     while (!this.#isEnded) {
       try {
         const found = this.#next();

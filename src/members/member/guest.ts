@@ -67,7 +67,7 @@ export class Guest {
     }
   }
 
-  /** Returns the token of the end of the visible log, or undefined if the workdir has no valid head. @throws IoError */
+  /** Returns the token of the end of the synced log, or undefined if the workdir has no valid head. @throws IoError */
   tokenOfNow(): string | undefined {
     const [head, file] = [new Head(), this.#site.openHead()];
     if (file === undefined) return undefined;
@@ -76,7 +76,7 @@ export class Guest {
     } finally {
       file.close();
     }
-    const { log, end: bytes, chain } = head;
+    const { log, end: bytes, chain } = head.synced;
     return head.isValid ? tokenOf({ log, bytes, chain, skip: 0 }) : undefined;
   }
 

@@ -2,8 +2,8 @@
  * Keeps a member's read-only engine at the position that the owner has published (head.ts). If only the WAL has grown,
  * that takes one read of the new records. After any change of the manifest, it takes a refresh.
  *
- * The files may hold more than the head shows, such as a write that waits for its sync. Those entries are loaded, but
- * stay invisible. They also stay invisible after the owner's death, until the next owner publishes them, so that all
+ * The files may hold more than the head shows, such as a record that the owner is about to publish. Those entries are
+ * loaded, but stay invisible. They also stay invisible after the owner's death, until the next owner publishes them, so that all
  * members see them at the same time.
  */
 
@@ -72,9 +72,17 @@ export class HeadFollower {
     return Math.max(this.#parts.visibleSeq(), this.#lazySeq);
   }
 
-  /** The end of the visible WAL, as of the last `catchUp`. */
+  /** True if the writes up to `seq` are as durable as they have asked to be. @throws IoError */
+  isSynced(seq: number): boolean {
+    const head = this.#head;
+    if (head.isValid && seq <= head.synced.seq) return true;
+    if (!this.#isStopped) this.#readHead();
+    return head.isValid && seq <= head.synced.seq;
+  }
+
+  /** The end of the synced WAL as of the last `catchUp`, where a new watch starts. */
   get end(): Place {
-    const { log, end, chain } = this.#head;
+    const { log, end, chain } = this.#head.synced;
     return { log, bytes: end, chain, skip: 0 };
   }
 
@@ -97,7 +105,8 @@ export class HeadFollower {
   skipsTick(hasWritten: boolean): boolean {
     if (this.#isStopped || (!hasWritten && this.#lazyTicks === 0)) return false;
     this.#readHead();
-    const { seq, activeLog, isFlushing, isValid } = this.#head;
+    const { activeLog, isFlushing, isValid } = this.#head;
+    const { seq } = this.#head.visible;
     if (!isValid) return false;
     const isFast = hasWritten && seq - this.#lazySeq >= FAST_ENTRIES_MIN;
     this.#lazySeq = seq;
@@ -110,9 +119,9 @@ export class HeadFollower {
     this.#skips = 0;
     const head = this.#head;
     const isSameTree = head.isValid && head.manifest === this.#manifest && head.manifestBytes === this.#manifestBytes;
-    if (isSameTree && this.#tailer.readTo(head.log, head.end, this.#evict)) {
+    if (isSameTree && this.#tailer.readTo(head.visible.log, head.visible.end, this.#evict)) {
       this.#isBehind = false;
-      this.#show(head.seq);
+      this.#show(head.visible.seq);
     } else {
       this.#refresh();
     }
@@ -164,7 +173,7 @@ export class HeadFollower {
       // A program that is no member may have compacted those versions away. If the head has just moved, an owner runs
       // instead.
       const isOutdated = !head.isValid || (!this.#isBehind && this.#tailer.hasLaterWriter(head.activeLog));
-      this.#show(isOutdated ? Infinity : head.seq);
+      this.#show(isOutdated ? Infinity : head.visible.seq);
     }
   }
 

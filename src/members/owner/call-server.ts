@@ -47,6 +47,7 @@ export class CallServer {
 
   readonly #handlers: Handlers = {
     sync: () => this.#db.sync(),
+    untilSynced: () => this.#writes.queue.untilSynced(),
     flush: () => this.#db.flush(),
     compact: async () => {
       await this.#dropShortHistory();

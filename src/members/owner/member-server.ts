@@ -35,7 +35,7 @@ import {
   WELCOME,
   writeFailure,
 } from '../protocol.js';
-import { receiptPrefixOf } from '../receipts.js';
+import { receiptInDoubt, receiptPrefixOf } from '../receipts.js';
 import { CallServer, type SharedServers } from './call-server.js';
 import { ConnectedMember } from './connected-member.js';
 import { IngestServer } from './ingest-server.js';
@@ -170,7 +170,8 @@ export class MemberServer {
     const { parts, options } = this.#db;
     const { queue, publisher } = this.#writes;
     const { channel } = joined.member;
-    // The writes of the member's earlier connection must be visible, or their receipts would be missed.
+    // The writes of the member's earlier connection must be visible, or their receipts would be missed. A receipt
+    // acknowledges its write, so they must be synced too.
     await queue.untilPlacedSynced().catch(() => undefined);
     parts.tree.checkManifest();
     if (sinceMs >= this.#startedMs) this.#retireIfFailed();
@@ -182,8 +183,6 @@ export class MemberServer {
     }
     publisher.restore(this.#site);
     publisher.refresh();
-    // After a failure, the WAL may hold a write of this member that never becomes visible here. The next owner knows
-    // its outcome.
     const receipts = this.#receiptsOf(member);
     channel.frames.bytesMax = FRAME_BYTES_MAX;
     WELCOME.write(channel.begin(KIND_WELCOME), {
@@ -225,7 +224,11 @@ export class MemberServer {
     const inFamily = { columnFamily: SYSTEM_FAMILY };
     return [...this.#db.scan({ prefix: receiptPrefixOf(member), ...inFamily })].flatMap(({ key }) => {
       const entry = this.#db.getEntry(key, inFamily);
-      return entry === undefined ? [] : [{ seq: entry.version, value: entry.value }];
+      if (entry === undefined) return [];
+      const { version: seq, value } = entry;
+      // Only a failed sync leaves such a receipt.
+      const isInDoubt = seq > this.#writes.queue.syncedSeq;
+      return [{ seq, value: isInDoubt ? receiptInDoubt(value, this.#db.parts.failure()) : value }];
     });
   }
 

@@ -1,4 +1,4 @@
-/** Writes the head (head.ts) whenever more of the database has become visible, or its files have changed. */
+/** Writes the head (head.ts) whenever more of the database has become visible or synced, or its files have changed. */
 
 import type { HeadFile, OwnerSite } from '../../base/env.js';
 import { IoError, NokvError } from '../../base/errors.js';
@@ -8,10 +8,17 @@ import type { WriteGroup } from '../../engine/write/write-group.js';
 import type { WritePublisher } from '../../engine/write/write-queue-host.js';
 import type { WriteQueue } from '../../engine/write/write-queue.js';
 import { RECORD_HEADER_BYTES } from '../../log/record-log.js';
-import { Head, LEASE_MS } from '../head.js';
+import { Head, LEASE_MS, type LogEnd } from '../head.js';
 
 /** An owner creates the head again at most this often, because it has to keep writing to each earlier file. */
 const RESTORES_MAX = 64;
+
+/** Moves a position in the WAL behind the record of a group. */
+function moveBehind(position: LogEnd, { memtable: { logNumber, view }, recordStart }: WriteGroup): void {
+  position.log = logNumber;
+  position.end = recordStart + RECORD_HEADER_BYTES + view.getUint32(recordStart + 4, true);
+  position.chain = view.getUint32(recordStart, true);
+}
 
 export class Publisher implements WritePublisher {
   /**
@@ -41,17 +48,24 @@ export class Publisher implements WritePublisher {
     // The members may hold leases from the previous owner.
     this.#head.read(file);
     this.#endIdle();
+    // Recovery has synced all that it has found.
+    Object.assign(this.#head.synced, this.#head.visible);
     this.refresh();
     if (this.failure !== undefined) throw this.failure;
     queue.publisher = this;
   }
 
-  madeVisible({ memtable: { logNumber, view }, recordStart }: WriteGroup): void {
-    const head = this.#head;
+  madeVisible(group: WriteGroup): void {
     this.#endIdle();
-    head.log = logNumber;
-    head.end = recordStart + RECORD_HEADER_BYTES + view.getUint32(recordStart + 4, true);
-    head.chain = view.getUint32(recordStart, true);
+    moveBehind(this.#head.visible, group);
+    this.#write();
+  }
+
+  madeSynced(group: WriteGroup): void {
+    const { visible, synced } = this.#head;
+    this.#endIdle();
+    if (group.lastSeq === this.#queue.visibleSeq) moveBehind(visible, group);
+    moveBehind(synced, group);
     this.#write();
   }
 
@@ -145,13 +159,16 @@ export class Publisher implements WritePublisher {
     // A database that was opened on a full disk has no WAL segment yet.
     const position = this.#queue.active.wal?.position;
     if (position === undefined) return;
-    [this.#head.log, this.#head.end, this.#head.chain] = [position.fileNumber, position.bytes, position.chain];
+    const end = { log: position.fileNumber, end: position.bytes, chain: position.chain };
+    Object.assign(this.#head.visible, end);
+    if (this.#queue.syncedSeq === this.#queue.visibleSeq) Object.assign(this.#head.synced, end);
   }
 
   #write(): void {
     const head = this.#head;
     const { manifest } = this.#parts.tree;
-    head.seq = this.#queue.visibleSeq;
+    head.visible.seq = this.#queue.visibleSeq;
+    head.synced.seq = this.#queue.syncedSeq;
     head.manifest = manifest.fileNumber;
     head.manifestBytes = manifest.bytes;
     head.activeLog = this.#queue.active.logNumber;

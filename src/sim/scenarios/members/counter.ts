@@ -21,6 +21,8 @@ export class SharedCounter implements Workload {
   #most = 0;
   /** The highest value that any call has shown. */
   #least = 0;
+  /** The highest value that an increment has returned, or a watch has delivered. */
+  #reported = 0;
   readonly #positions = new Map<number, Position>();
 
   constructor(prefix: string) {
@@ -37,6 +39,7 @@ export class SharedCounter implements Workload {
       throw new Violation('outcomes', `two increments have returned ${result.value}`);
     }
     this.#results.add(result.value);
+    this.#reported = Math.max(this.#reported, result.value);
     this.#saw(`an increment of ${user.name}`, result.value, least);
     user.counts.increments++;
   }
@@ -47,6 +50,12 @@ export class SharedCounter implements Workload {
 
   audit(db: Db): void {
     this.look({ name: 'the audit', db });
+  }
+
+  auditSurvivors(db: Db): void {
+    const value = numberOf(db.get(this.#key));
+    if (value >= this.#reported) return;
+    throw new Violation('fresh-reads', `a power loss takes the counter from ${this.#reported} back to ${value}`);
   }
 
   /** True if the watch of the slot has delivered every increment. */
@@ -71,6 +80,7 @@ export class SharedCounter implements Workload {
         [position.token, position.value] = [change.token, value];
         // A member that has been told of a change can read it.
         this.#least = Math.max(this.#least, value);
+        this.#reported = Math.max(this.#reported, value);
         user.counts.changes++;
         if (random.chance(1, 40)) await clock.sleep(random.below(1000));
       }

@@ -9,13 +9,14 @@ import { Violation } from '../../violation.js';
 import { isThreadKilled } from '../../world/shared-machine.js';
 import { call, numberOf, type User, type Workload } from './user.js';
 
-/** `look` reads the rows that were written last. */
+/** The transactions and `look` read the rows that were written last. */
 const RECENT_KEYS = 3;
 const BULK_KEYS = 150;
 
 /**
  * Each process writes increasing numbers to rows of its own, and no row may fall below a number that is known to be
- * durable. A plain read proves nothing, because a write is visible before its sync.
+ * durable. A plain read can see a write with durability `disk` before its sync, but a transaction that has read it
+ * proves that it is durable, even if it writes nothing.
  */
 export class DurableRows implements Workload {
   readonly #floors = new Map<string, number>();
@@ -24,6 +25,7 @@ export class DurableRows implements Workload {
 
   async step(user: User): Promise<void> {
     const { db, random, name } = user;
+    if (random.chance(1, 3)) return this.#readInTransaction(user);
     const value = ++this.#last;
     const way = pick(random, 'disk', 'disk', 'sync');
     const key = `durable/${way}/${name}`;
@@ -34,6 +36,12 @@ export class DurableRows implements Workload {
       if (way === 'sync') await db.sync();
     });
     if (outcome === 'done') this.#raise(key, value);
+  }
+
+  async #readInTransaction(user: User): Promise<void> {
+    const read = (txn: Pick<Db, 'get'>): [string, number][] => this.#recent.map((key) => [key, this.#read(txn, key)]);
+    const result = await call(user, () => user.db.transaction(read));
+    if (result.outcome === 'done') for (const [key, value] of result.value) this.#raise(key, value);
   }
 
   /** Closes the member while a write is pending, which `close` must finish and sync. */

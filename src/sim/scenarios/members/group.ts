@@ -2,9 +2,9 @@
  * The members of one simulated database, and their supervisor. Each slot has one process at a time, and the last slot
  * is read-only.
  *
- * A power loss may undo writes that a member has read before their sync, which no history would explain. It therefore
- * ends an *epoch*: the histories are checked against the disk as it was before the loss, and the workloads start again
- * on new keys. Only the workload of durable.ts spans the epochs.
+ * A power loss may undo writes that a member has read, which no history would explain. It therefore ends an *epoch*:
+ * the histories are checked against the disk as it was before the loss, and the workloads start again on new keys.
+ * Unless the members have the durability `os`, the disk after the loss must also hold all that was acknowledged.
  */
 
 import { openMember } from '../../../api/member-db.js';
@@ -48,6 +48,13 @@ interface Epoch {
   readonly workloads: readonly Workload[];
 }
 
+interface EndedEpoch {
+  readonly workloads: readonly Workload[];
+  readonly disk: MemFs;
+  /** The disk after the power loss that has ended the epoch, if every acknowledged write must be on it. */
+  readonly survivor?: MemFs | undefined;
+}
+
 export interface Life {
   readonly slot: number;
   readonly program: Program;
@@ -63,7 +70,7 @@ export class Group {
   readonly #run: SimRun;
   readonly #plan: GroupPlan;
   readonly #durable = new DurableRows();
-  readonly #ended: { readonly workloads: readonly Workload[]; readonly disk: MemFs }[] = [];
+  readonly #ended: EndedEpoch[] = [];
   #epoch: Epoch;
   #isOver = false;
 
@@ -121,9 +128,11 @@ export class Group {
   cutPower(policy: CrashPolicy): void {
     this.disturb('the power fails');
     const workloads = this.#epoch.workloads.filter((one) => one !== this.#durable);
-    this.#ended.push({ workloads, disk: this.machine.disk.killClone() });
-    this.#epoch = this.#newEpoch();
+    const disk = this.machine.disk.killClone();
     this.machine.cutPower(policy);
+    const survivor = this.#plan.options.durability === 'os' ? undefined : this.machine.disk.killClone();
+    this.#ended.push({ workloads, disk, survivor });
+    this.#epoch = this.#newEpoch();
     for (const life of this.lives) this.#replace(life, this.#plan.restartMs());
   }
 
@@ -169,13 +178,18 @@ export class Group {
     await run.pass(0);
     this.#ended.push({ workloads: this.#epoch.workloads, disk: this.machine.disk.killClone() });
     for (const program of this.machine.programs) this.machine.kill(program);
-    for (const { workloads, disk } of this.#ended) {
-      disk.syncMode = 'microtask';
-      const env = withKeyOfDisk(createSimEnv(1, disk, { startJob }));
-      const db = await openBytes(env, WORKDIR, this.#plan.options);
-      for (const workload of workloads) await workload.audit?.(db);
-      await db.close();
+    for (const { workloads, disk, survivor } of this.#ended) {
+      await this.#audit(disk, workloads, 'audit');
+      if (survivor !== undefined) await this.#audit(survivor, workloads, 'auditSurvivors');
     }
+  }
+
+  async #audit(disk: MemFs, workloads: readonly Workload[], check: 'audit' | 'auditSurvivors'): Promise<void> {
+    disk.syncMode = 'microtask';
+    const env = withKeyOfDisk(createSimEnv(1, disk, { startJob }));
+    const db = await openBytes(env, WORKDIR, this.#plan.options);
+    for (const workload of workloads) await workload[check]?.(db);
+    await db.close();
   }
 
   #newEpoch(): Epoch {

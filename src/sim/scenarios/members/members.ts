@@ -66,7 +66,7 @@ function drawGroupPlan({ clients, pauseMs }: Plan, random: Prng): GroupPlan {
     options: {
       ...ENGINE,
       ...(random.chance(1, 2) ? stalls : {}),
-      ...(pick(random, 'os', 'os', 'default') === 'os' ? { durability: 'os' } : {}),
+      ...pick<OpenOptions>(random, { durability: 'os' }, {}, {}),
     },
     restartMs: () => random.below(pick(random, 5, 100, 1000)),
     work(user, workloads, isOver) {

@@ -91,6 +91,8 @@ export class Recorded implements Workload {
   readonly #history = new TransactionHistory();
   /** The rows that each attempt has written, by the key of its own row. */
   readonly #written = new Map<string, ReadonlyMap<string, string>>();
+  /** The own rows of the attempts whose commit was acknowledged. */
+  readonly #acknowledged: string[] = [];
 
   constructor(prefix: string) {
     this.#prefix = prefix;
@@ -108,7 +110,7 @@ export class Recorded implements Workload {
       if (scans) this.#scan(txn, recorded);
       else for (const key of reads) recorded.read(key, textOf(txn.get(key)));
       if (waitMs > 0) await clock.sleep(waitMs);
-      const own = `${this.#prefix}attempt/${recorded.id}`;
+      const own = this.#ownKeyOf(recorded);
       const rows = new Map([own, ...writes].map((key) => [key, recorded.write(key)]));
       this.#written.set(own, rows);
       for (const [key, value] of rows) txn.put(key, value);
@@ -120,7 +122,18 @@ export class Recorded implements Workload {
       (error, isDisturbed) => isExcused(error, isDisturbed || retries === 0),
     );
     latest?.over(outcome === 'unknown' ? 'open' : outcome);
-    if (outcome === 'done') user.counts.transactions++;
+    if (outcome !== 'done') return;
+    this.#acknowledged.push(this.#ownKeyOf(latest as RecordedTransaction));
+    user.counts.transactions++;
+  }
+
+  #ownKeyOf({ id }: RecordedTransaction): string {
+    return `${this.#prefix}attempt/${id}`;
+  }
+
+  auditSurvivors(db: Db): void {
+    const lost = this.#acknowledged.find((own) => !db.has(own));
+    if (lost !== undefined) throw new Violation('transactions', `a power loss takes the acknowledged ${lost}`);
   }
 
   look({ db, name }: Pick<User, 'name'> & { db: Pick<Db, 'scan'> }): void {

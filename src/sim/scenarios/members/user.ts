@@ -18,6 +18,8 @@ export interface Workload {
   look?(user: User): void;
   /** Checks the whole history against the final state, which a program without `multiProcess` has opened. */
   audit?(db: ByteDb): Promise<void> | void;
+  /** Checks that a power loss has left all that was acknowledged or delivered with the durability `disk`. */
+  auditSurvivors?(db: ByteDb): void;
 }
 
 /** The wall times until which faults have lasted, or will last. */
