@@ -154,6 +154,7 @@ describe.each(FORMS)('on %s', (formName, start) => {
     await expect(index.count({ prefix: ['acme'], lt: ['acme', '2026-02-01'] })).rejects.toThrow(
       'the bound for "b" is a string, but that field holds only other types, such as a date',
     );
+    await expect(index.count({ gt: ['acme', true], lte: ['new'] })).rejects.toThrow('the bound for "b" is a boolean');
     expect(await index.count({ prefix: ['new'], lt: ['new', '2026-02-01'] })).toBe(0);
     await expect(index.count({ prefix: ['acme'], gte: [new Date(0)] })).rejects.toThrow('gte must begin with');
     await expect(index.count({ gte: ['acme', new Date(0)] })).rejects.toThrow('no opposite bound');

@@ -142,8 +142,9 @@ function isInRange({ index, bounds }: Query, { key, position }: Entry): boolean 
     if (typeof bound === 'string' && name === 'prefix') return key.startsWith(bound);
     const values = typeof bound === 'string' ? [bound] : folded(index!, bound);
     // A null decides the comparison only if the bound names it.
-    if (position[values.findIndex((value, i) => compareValues(position[i] ?? null, value) !== 0)] === null)
+    if (position[values.findIndex((value, i) => compareValues(position[i] ?? null, value) !== 0)] === null) {
       return false;
+    }
     const order = compare(position, values);
     return { prefix: order === 0, gte: order >= 0, gt: order > 0, lte: order <= 0, lt: order < 0 }[name];
   });

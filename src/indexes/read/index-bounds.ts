@@ -10,7 +10,7 @@
 
 import { compareArrays, detach } from '../../base/bytes/bytes.js';
 import { typeError } from '../../base/errors.js';
-import { containsKey, intersectRanges, isEmptyRange, prefixEnd } from '../../base/key-range.js';
+import { containsKey, containsRange, intersectRanges, isEmptyRange, prefixEnd } from '../../base/key-range.js';
 import { isPrefixEnd, prefixIn } from '../../base/prefix-end.js';
 import { KeyWriter } from '../../encoding/key-writer.js';
 import { appendElement, beginTuple, type ValueType, valueTypeOf } from '../../encoding/ordered.js';
@@ -64,6 +64,8 @@ export class IndexBounds {
   /** The selected parts of the range in ascending order. It is undefined unless there are gaps between them. */
   readonly #parts: readonly Span[] | undefined;
   readonly #typedFields: TypedField[] = [];
+  /** True if every entry of the range has the leading values of the typed fields, and therefore their types too. */
+  readonly #isUniform: boolean = true;
 
   /** `tupleOf` validates the values of a bound, and returns them as an entry would hold them. @throws TypeError */
   constructor(shape: IndexShape, given: GivenRange, tupleOf: (given: unknown) => Tuple) {
@@ -93,7 +95,9 @@ export class IndexBounds {
         if (!this.#typedFields.some((other) => isSameField(field, other))) this.#typedFields.push(field);
       }
     }
-    this.range = { prefix: key, gte: parts[0]?.start ?? key, lt: parts.at(-1)?.end ?? key };
+    const whole = { start: parts[0]?.start ?? key, end: parts.at(-1)?.end ?? key };
+    this.range = { prefix: key, gte: whole.start, lt: whole.end };
+    this.#isUniform = this.#typedFields.every(({ lead }) => containsRange({ start: lead, end: behind(lead) }, whole));
     this.#parts = parts.length > 1 ? parts : undefined;
   }
 
@@ -124,13 +128,13 @@ export class IndexBounds {
   }
 
   /**
-   * Refuses a bound whose field holds only other types, apart from nulls. Without gaps, any entry of the range proves
-   * that the types fit, so this method then reads only if the caller has found none. It looks for the other types
-   * first. Their ranges are normally empty, so a serializable transaction gets no new conflicts from them.
+   * Refuses a bound whose field holds only other types, apart from nulls. Any entry of a uniform range proves that
+   * the types fit, so this method then reads only if the caller has found none. It looks for the other types first.
+   * Their ranges are normally empty, so a serializable transaction gets no new conflicts from them.
    * @throws TypeError
    */
   checkTypes(reads: IndexReads, index: LiveIndex, rowPrefix: Uint8Array, isEmpty: boolean): Awaitable<unknown> {
-    if (!isEmpty && this.#parts === undefined) return undefined;
+    if (!isEmpty && this.#isUniform) return undefined;
     const firstType = (lead: Uint8Array, start: number, end: number): Awaitable<ValueType | undefined> => {
       let found: ValueType | undefined;
       const plan = planPage(index.format, { limit: 1, ...boundsOf(heads(lead, start, end)) });
