@@ -72,8 +72,8 @@ export class PdSnapshots {
   }
 
   /**
-   * Returns a snapshot of the present, with a timestamp that no other caller gets. Without `use.range`, a large cluster is
-   * probed only as far as its routes are cached, because a probe wakes a hibernating region.
+   * Returns a snapshot of the present, with a timestamp that no other caller gets. Without `use.range`, a large cluster
+   * is probed only as far as its routes are cached, because a probe wakes a hibernating region.
    * @throws (rejects) TimeoutError if PD does not respond before the monotonic time `endMs`
    */
   async take(endMs: number, { range, canRecover }: SnapshotUse = {}): Promise<ReadSnapshot> {

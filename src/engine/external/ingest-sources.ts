@@ -24,7 +24,7 @@ export interface IngestOptions {
   /** Checks every checksum and the order of all entries first. Default true. */
   readonly verify?: boolean;
   /**
-   * Aborts the ingest with the signal's reason, changing nothing. It has an effect only while the files are verified
+   * Aborts the ingest with the signal's reason, changing no row. It has an effect only while the files are verified
    * and copied.
    */
   readonly signal?: AbortSignal | undefined;

@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import type { Database } from '../../../src/api/database.js';
 import { IngestMarks } from '../../../src/api/ingest/mark-ingested.js';
+import { openWorkdir } from '../../../src/api/open-workdir.js';
 import { connect } from '../../../src/client/index.js';
 import BackupCreate from '../../../src/commands/backup/create.js';
 import BackupRestore from '../../../src/commands/backup/restore.js';
@@ -236,7 +237,8 @@ describe('an ingest', () => {
   it('refuses to move a table of the database itself, also if it holds a definition', async () => {
     const { home, source, target } = await stage();
     const tables = await tablesOf(source, join(home, 'tables'));
-    const db = await open(target);
+    // The engine's own ingest keeps the definition unmarked, so the command would replace its table by a copy.
+    const db = await openWorkdir(target, undefined);
     await db.ingest(tables).finally(() => db.close());
     const own = readdirSync(target)
       .filter((name) => name.endsWith('.sst'))

@@ -4,7 +4,11 @@ import { KIB } from '../../../src/base/limits.js';
 import { createDbEnv, WORKDIR } from '../db-fixture.js';
 
 const rowsOf = (prefix: string, count: number, bytes: number) =>
-  Array.from({ length: count }, (_, i) => ({ type: 'put' as const, key: prefix + i, value: new Uint8Array(bytes) }));
+  Array.from({ length: count }, (_, i) => ({
+    type: 'put' as const,
+    key: `${prefix}${i}`,
+    value: new Uint8Array(bytes),
+  }));
 
 // The number of small rows decides where the blocks of the table begin.
 it.each([2000, 2010, 2025])('finds large values whose pointers share a block with %i small rows', async (small) => {
