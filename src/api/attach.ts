@@ -1,7 +1,7 @@
 /** The public type of readers in worker threads. It adds encodings and collections to the engine's reader. */
 
 import type { Env } from '../base/env.js';
-import { BYTE_ROWS, callFormat, collectionFormat, ENCODING_NAMES, plainOptions } from '../encoding/call-options.js';
+import { callFormat, collectionFormat, ENCODING_NAMES, plainOptions, ROOT_ROWS } from '../encoding/call-options.js';
 import type { Given } from '../encoding/encoding.js';
 import type { EncodingOptions, RowFormat } from '../encoding/row-format.js';
 import type { As, Asked, CallEncodings, CollectionEncodings, TypedEncodings } from '../encoding/types.js';
@@ -13,6 +13,7 @@ import { mustBePlain } from '../indexes/format/layout.js';
 import type { Page } from '../paging/types.js';
 import { checkNames } from '../requests/option-names.js';
 import { EncodingGuards } from '../views/encoding-guards.js';
+import { plainReaderOf } from '../views/root/plain-root.js';
 import { ReadingView } from '../views/row-view.js';
 import { EMBEDDED_BACKEND } from './embedded-backend.js';
 import { EmbeddedRecords } from './record-store.js';
@@ -82,11 +83,11 @@ class TypedReader extends ReaderView {
 
 /** Implements `attach`, whose overloads give the result its `Reader` type. */
 export function attachReader(env: Env, handle: DbHandle, options: AttachOptions & EncodingOptions): unknown {
-  const format = callFormat(BYTE_ROWS, options);
+  const format = callFormat(ROOT_ROWS, options);
   const reader = attachWith(env, handle, plainOptions(options));
   const view = new TypedReader(reader, format, new EncodingGuards(new EmbeddedRecords(reader)));
   if (!format.isPlain) return view;
-  return Object.assign(reader, {
+  return Object.assign(format.isRoot ? plainReaderOf(reader) : reader, {
     page: view.page.bind(view),
     collection: view.collection.bind(view),
   });

@@ -2,7 +2,7 @@
 
 import type { Env } from '../base/env.js';
 import { NokvError } from '../base/errors.js';
-import { BYTE_ROWS, isEncoded, plainOptions } from '../encoding/call-options.js';
+import { isEncoded, plainOptions, ROOT_ROWS } from '../encoding/call-options.js';
 import type { EncodingOptions } from '../encoding/row-format.js';
 import type { As, Asked, CallEncodings, TypedEncodings } from '../encoding/types.js';
 import type { BuiltTable } from '../engine/external/built-table.js';
@@ -10,6 +10,7 @@ import type { ExportTablesOptions } from '../engine/external/export-tables.js';
 import { type OpenOptions, resolveOptions } from '../engine/options.js';
 import type { ByteDb } from './db.js';
 import { openBytes } from './open-bytes.js';
+import { plainDbOf } from './root-host.js';
 import type { RowCalls } from './row-calls.js';
 import { joinShared, openHandle } from './shared-db.js';
 import { TypedDb } from './typed-db.js';
@@ -52,12 +53,13 @@ export async function openDb(env: Env, workdir: string, given: OpenOptions & Enc
   if (typeof workdir !== 'string' || workdir === '') {
     throw new NokvError('NOKV_INVALID', 'Cannot open: the workdir must be the path of a directory');
   }
-  const format = isEncoded(given) ? BYTE_ROWS.with(given) : BYTE_ROWS;
+  const format = isEncoded(given) ? ROOT_ROWS.with(given) : ROOT_ROWS;
   const options = plainOptions(given) as OpenOptions;
   const { shared, multiProcess } = resolveOptions(options);
   if (shared === true || multiProcess === true) return openHandle(env, workdir, options, given);
   const db = await openBytes(env, workdir, options);
-  return format.isPlain ? db : new TypedDb(db, format);
+  if (!format.isPlain) return new TypedDb(db, format);
+  return format.isRoot ? plainDbOf(db) : db;
 }
 
 /** An adapter's reference to a database that it may share with others. */
@@ -71,7 +73,8 @@ export interface SharedDb {
  * Opens the database for an adapter, or adds a reference to it, whatever its options are. @throws the errors of
  * `openDb`
  */
-export function openShared(env: Env, workdir: string, options?: OpenOptions): Promise<SharedDb>;
-export function openShared(env: Env, workdir: string, options?: OpenOptions): Promise<unknown> {
-  return joinShared(env, workdir, options);
+export async function openShared(env: Env, workdir: string, options?: OpenOptions): Promise<SharedDb>;
+export async function openShared(env: Env, workdir: string, options?: OpenOptions): Promise<unknown> {
+  const { db, close } = await joinShared(env, workdir, options);
+  return { db: plainDbOf(db), close };
 }

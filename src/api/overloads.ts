@@ -261,8 +261,9 @@ export interface RowMethods<K, V, Estimate, O extends RowTable, E extends RowTab
   deleteRange(start: Given<K>, end: Given<K>, options?: O['deleteRange']): Promise<void>;
 
   /**
-   * Deletes all keys of a range, or **all keys** if no range is given. An embedded database deletes them atomically, at
-   * a cost that does not depend on their number. A cluster deletes a large range in several steps.
+   * Deletes all keys of a range, or **all keys** if no range is given. Collections and locks keep their rows. An
+   * embedded database deletes the keys atomically, at a cost that does not depend on their number. A cluster
+   * deletes a large range in several steps.
    * @example
    * ```ts
    * await db.put('cache:a', 1);

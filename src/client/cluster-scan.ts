@@ -13,8 +13,10 @@
 import { checkNumeric } from '../base/arguments.js';
 import { compareArrays, detach } from '../base/bytes/bytes.js';
 import { rangeError } from '../base/errors.js';
-import { intersectRanges, isEmptyRange, type RowRange, type UserRange } from '../base/key-range.js';
+import { containsKey, intersectRanges, isEmptyRange, type RowRange, type UserRange } from '../base/key-range.js';
 import { MIB } from '../base/limits.js';
+import { FAMILY_LOCK } from '../base/rows/family-bytes.js';
+import type { ForeignRows, KeySpan } from '../base/rows/foreign-keys.js';
 import type { SimulationHooks } from '../base/simulation.js';
 import { keyAfter, keyRangeOf } from '../engine/key-range.js';
 import { boundOf } from '../engine/requests.js';
@@ -45,6 +47,9 @@ const PAGE_BYTES = MIB;
 /** Values up to this size are copied, so that they do not keep the buffer of a whole response alive. */
 const COPIED_BYTES_MAX = 64 * 1024;
 
+/** Tells a scan of the root which rows to skip. */
+export type RemoteForeignRows = ForeignRows<KeySpan | undefined | Promise<KeySpan | undefined>>;
+
 type ScanResult = Extract<Result, { readonly kind: 'scan' }>;
 
 /**
@@ -74,6 +79,7 @@ export class ClusterScan implements AsyncIterable<Row> {
   #turning: Promise<void> | undefined = undefined;
   #next: Promise<ScanResult> | undefined = undefined;
   #isClosed = false;
+  #foreign: RemoteForeignRows | undefined = undefined;
 
   /** Called by `ClusterClient.scan`. `at` is the snapshot to read; by default, the first response names it. */
   constructor(
@@ -169,6 +175,11 @@ export class ClusterScan implements AsyncIterable<Row> {
     this.#askedRows = count;
   }
 
+  /** Makes the scan skip the rows of collections and locks. Requires that no row has been read. @internal */
+  hideForeign(foreign: RemoteForeignRows): void {
+    this.#foreign = foreign;
+  }
+
   /** Makes the scan usable in `for await`. Leaving the loop ends the scan. */
   async *[Symbol.asyncIterator](): AsyncIterator<Row, void, void> {
     try {
@@ -219,15 +230,28 @@ export class ClusterScan implements AsyncIterable<Row> {
     // version.
     if (this.#snapshot === undefined || this.#snapshot.version === 0) this.#snapshot = page.at;
     this.#hasSnapshot = true;
+    const { isReverse, family } = this.#plan;
+    const mayHide =
+      this.#foreign !== undefined && !isProbe && page.rows.some(({ key }) => key[0] === 0xff || family === FAMILY_LOCK);
+    const own = mayHide ? await withoutForeign(page.rows, this.#foreign as RemoteForeignRows, isReverse) : undefined;
     // A seek has moved the scan meanwhile if `#rest` is another object.
     if (this.#isClosed || isProbe || rest !== this.#rest) return;
-    this.#rows = page.rows;
+    this.#rows = own?.rows ?? page.rows;
     this.#at = 0;
-    this.#rest = restAfter(page, rest, this.#plan.isReverse);
+    this.#rest = restAfter(page, rest, isReverse);
     this.#next = undefined;
+    if (own?.lastSpan !== undefined) return this.#skip(own.lastSpan);
     // A caller that reads beyond the first page will probably continue, so prefetching starts with the second page.
     if (this.#isFirstPage || this.#askedRows !== undefined) this.#isFirstPage = false;
     else if (this.#rest !== undefined && this.#left > page.rows.length) this.#prefetch(this.#rest);
+  }
+
+  /** Continues after a span of foreign rows, with a small page, because another collection may follow. */
+  #skip({ start, end }: KeySpan): void {
+    const beyond = this.#plan.isReverse ? { start: undefined, end: start } : { start: end, end: undefined };
+    const rest = this.#rest && intersectRanges(this.#rest, beyond);
+    this.#rest = rest === undefined || isEmptyRange(rest) ? undefined : rest;
+    this.#isFirstPage = true;
   }
 
   #prefetch(range: UserRange): void {
@@ -278,6 +302,23 @@ export function rangeFrom(plan: ScanPlan, key: Key): UserRange {
 function precedes(key: Uint8Array, { start, end }: UserRange, isReverse: boolean): boolean {
   if (isReverse) return end !== undefined && compareArrays(key, end) >= 0;
   return start !== undefined && compareArrays(key, start) < 0;
+}
+
+/** Returns the root's rows of a page, and the foreign span in which the page ends, if any. */
+async function withoutForeign(
+  page: readonly FoundRow[],
+  foreign: RemoteForeignRows,
+  isReverse: boolean,
+): Promise<{ readonly rows: FoundRow[]; readonly lastSpan: KeySpan | undefined }> {
+  const rows: FoundRow[] = [];
+  let span: KeySpan | undefined;
+  for (const row of page) {
+    if (span !== undefined && containsKey(span, row.key)) continue;
+    const found = foreign.spanFrom(row.key, isReverse);
+    span = found instanceof Promise ? await found : found;
+    if (span === undefined) rows.push(row);
+  }
+  return { rows, lastSpan: span };
 }
 
 /** Returns the part of a range that follows its first page, or undefined if there is none. */

@@ -5,7 +5,7 @@
  */
 
 import type { Env } from '../base/env.js';
-import { BYTE_ROWS, callFormat, isEncoded, plainOptions } from '../encoding/call-options.js';
+import { callFormat, isEncoded, plainOptions, ROOT_ROWS } from '../encoding/call-options.js';
 import type { EncodingOptions } from '../encoding/row-format.js';
 import type { As, Asked, SomeEncodings, TypedEncodings } from '../encoding/types.js';
 import { NodeNet } from '../env/net/node-net.js';
@@ -13,6 +13,7 @@ import { createNodeEnv } from '../env/node-env.js';
 import { type ConnectOptions, reachCluster } from './reach-cluster.js';
 import { TypedClientView } from './typed/client-view.js';
 import { type ByteClient as ClusterClient, EncodedClient } from './typed/encoded-client.js';
+import { plainClientOf } from './typed/root-host.js';
 import type { TypedClient } from './typed/typed-client.js';
 
 type Addresses = string | readonly string[];
@@ -71,10 +72,11 @@ export async function connectWithEnv(
   addresses: Addresses,
   options: ConnectOptions & EncodingOptions = {},
 ): Promise<unknown> {
-  const format = callFormat(BYTE_ROWS, options);
+  const format = callFormat(ROOT_ROWS, options);
   const { calls, nodes } = await reachCluster(env, addresses, plainOptions(options));
   const client = new EncodedClient(env, calls, nodes);
-  return isEncoded(options) ? new TypedClientView(client, format) : client;
+  if (format.isPlain && !format.isRoot) return client;
+  return isEncoded(options) ? new TypedClientView(client, format) : plainClientOf(client);
 }
 
 export type {

@@ -12,12 +12,12 @@ import { durabilityOf } from '../requests/checks.js';
 import { familyOf } from '../requests/families.js';
 import { NAMES } from '../requests/option-names.js';
 import type { WriteOptions } from '../requests/types.js';
-import type { RangeEstimate } from '../rpc/messages/kv.js';
+import type { RangeEstimate, RowOperation } from '../rpc/messages/kv.js';
 import { type ClusterCalls, resultOf } from './cluster-calls.js';
 import type { ClusterScan } from './cluster-scan.js';
 import { checkOptions } from './options.js';
 import { isTooMuchToClear } from './range-deletes.js';
-import type { RangeWrite } from './write/range-write.js';
+import { type RangeWrite, withRanges } from './write/range-write.js';
 
 type Calls = Pick<ClusterCalls, 'run'>;
 
@@ -67,6 +67,42 @@ export async function clearRange(
   }
 }
 
+/**
+ * Deletes ranges and makes groups of writes, in one write if that fits, and otherwise in steps like `clearRange`. It
+ * implements the `clear` of a root that has keys among those of collections.
+ */
+export async function clearParts(
+  calls: Calls,
+  ranges: readonly RowRange[],
+  groups: readonly (readonly RowOperation[])[],
+  mayDeleteRange: boolean,
+): Promise<void> {
+  const isSingle = ranges.length + groups.length <= 1;
+  const fits = !isSingle && mayDeleteRange && groups.length <= STEP.rowsMax && bytesOf(groups.flat()) <= STEP.bytesMax;
+  if (fits && (await tryWrite(calls, { operations: groups.flat(), ...withRanges(ranges) }))) return;
+  let isFirst = true;
+  try {
+    for (const range of ranges) {
+      await clearRange(calls, range, mayDeleteRange);
+      isFirst = false;
+    }
+    for (let at = 0; at < groups.length; isFirst = false) {
+      const operations: RowOperation[] = [];
+      let bytes = 0;
+      for (; at < groups.length && operations.length < STEP.rowsMax && bytes < STEP.bytesMax; at++) {
+        operations.push(...(groups[at] as RowOperation[]));
+        bytes += bytesOf(groups[at] as RowOperation[]);
+      }
+      await calls.run('clear', { kind: 'write', conditions: [], operations }, bytes);
+    }
+  } catch (error) {
+    throw !isFirst && error instanceof NokvError ? partlyCleared(error) : error;
+  }
+}
+
+const bytesOf = (operations: readonly RowOperation[]): number =>
+  operations.reduce((sum, { key }) => sum + key.length, 0);
+
 /** Deletes one page of keys. Returns the key at which to continue, or undefined at the end of the range. */
 async function clearStep(
   calls: Calls,
@@ -80,23 +116,23 @@ async function clearStep(
   if (isEnd && mayDeleteRange && (await tryRangeDelete(calls, range, last.key))) return undefined;
   const deleted = isSpared === undefined ? rows : rows.filter(({ key }) => !isSpared(key));
   const operations = deleted.map(({ key }) => ({ type: 'del', family: range.family, key }) as const);
-  const bytes = deleted.reduce((sum, { key }) => sum + key.length, 0);
+  const bytes = bytesOf(operations);
   if (deleted.length > 0) await calls.run('clear', { kind: 'write', conditions: [], operations }, bytes);
   return isEnd ? undefined : keyAfter(last.key);
 }
 
 /** Returns false if the range has too many rows. `key` is one of them, and serves as the primary key. */
-async function tryRangeDelete(calls: Calls, range: RowRange, key: Uint8Array): Promise<boolean> {
-  const operations = [{ type: 'del', family: range.family, key }] as const;
-  const call: RangeWrite = {
-    kind: 'write',
-    conditions: [],
+function tryRangeDelete(calls: Calls, range: RowRange, key: Uint8Array): Promise<boolean> {
+  return tryWrite(calls, {
     clears: [range],
-    operations,
+    operations: [{ type: 'del', family: range.family, key }],
     ranges: 'prepared',
-  };
+  });
+}
+
+async function tryWrite(calls: Calls, write: Pick<RangeWrite, 'clears' | 'operations' | 'ranges'>): Promise<boolean> {
   try {
-    await calls.run('clear', call, key.length);
+    await calls.run('clear', { kind: 'write', conditions: [], ...write }, bytesOf(write.operations));
     return true;
   } catch (error) {
     if (isTooMuchToClear(error)) return false;

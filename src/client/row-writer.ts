@@ -6,7 +6,7 @@
 import { detach } from '../base/bytes/bytes.js';
 import type { Clock } from '../base/env.js';
 import { atCaller, NokvError } from '../base/errors.js';
-import type { RowRange } from '../base/key-range.js';
+import { type RowRange, successorOf } from '../base/key-range.js';
 import { type AtomicOperator, KEEP_EXPIRY } from '../base/rows/row-update.js';
 import { encodeKey } from '../engine/key.js';
 import { checkOperations } from '../engine/requests.js';
@@ -16,14 +16,31 @@ import { familyOf } from '../requests/families.js';
 import { NAMES } from '../requests/option-names.js';
 import type { AtomicOptions, BatchInput, Key } from '../requests/types.js';
 import type { Result } from '../rpc/messages/calls.js';
-import { type Condition, type RowOperation, WRITE_BYTES_MAX, WRITE_OPERATIONS_MAX } from '../rpc/messages/kv.js';
+import {
+  type Condition,
+  type RowOperation,
+  WRITE_BYTES_MAX,
+  WRITE_OPERATIONS_MAX,
+  type WriteCall,
+} from '../rpc/messages/kv.js';
 import { type ClusterCalls, resultOf } from './cluster-calls.js';
 import { checkOptions, type KeyBytes, noVersions } from './options.js';
 import { deletedRange, separateRanges } from './range-deletes.js';
-import { clearRange } from './ranges.js';
+import { clearParts, clearRange } from './ranges.js';
 import type { Priority } from './routing/call-context.js';
 import { atomicPutOf, resultNumber } from './updates.js';
 import { withRanges } from './write/range-write.js';
+
+/** What a clear of the root deletes. The writes of one group must be atomic. */
+export interface PlannedClear {
+  readonly ranges: readonly RowRange[];
+  readonly writes: readonly (readonly BatchInput[])[];
+}
+
+interface SizedWrite {
+  readonly call: WriteCall;
+  readonly bytes: number;
+}
 
 export class ClusterRowWriter {
   readonly #clock: Pick<Clock, 'nowMs'>;
@@ -47,21 +64,50 @@ export class ClusterRowWriter {
     return resultNumber(type, put, result.value);
   }
 
-  /** Runs the steps of `clear` at its turn in the order of writes. */
-  async clear(whole: RowRange): Promise<void> {
+  /** Runs the steps of `clear` at its turn in the order of writes. `plan` then tells what a clear of the root deletes. */
+  async clear(whole: RowRange, plan?: () => Promise<PlannedClear>): Promise<void> {
     const calls = this.#calls;
     const call = { kind: 'write', conditions: [], clears: [whole], operations: [] } as const;
-    const send = (): Promise<Result> =>
-      clearRange(calls, whole, calls.hasClusterVersion2).then(() => ({ kind: 'write', unmet: -1 }));
+    const send = async (): Promise<Result> => {
+      if (plan === undefined) await clearRange(calls, whole, calls.hasClusterVersion2);
+      else await this.#clearPlanned(await plan());
+      return { kind: 'write', unmet: -1 };
+    };
     await calls.runInOrder('clear', call, send);
+  }
+
+  #clearPlanned({ ranges, writes }: PlannedClear): Promise<void> {
+    const groups = writes.map((group) => group.map((write) => this.#operation(write, []) as RowOperation));
+    return clearParts(this.#calls, ranges, groups, this.#calls.hasClusterVersion2);
   }
 
   /** Implements `put`, `del`, `deleteRange` and `batch`. `name` says which. */
   async write(name: string, given: readonly BatchInput[], priority?: Priority): Promise<void> {
+    const write = this.#callOf(given);
+    if (write !== undefined)
+      mustBeMet(write.call, await this.#calls.writeInOrder(name, write.call, write.bytes, priority));
+  }
+
+  /** Writes the result of `expand`, which runs when the earlier writes of the keys and ranges of `given` have ended. */
+  async writeExpanded(given: readonly BatchInput[], expand: () => Promise<readonly BatchInput[]>): Promise<void> {
+    const { call } = this.#callOf(given) as SizedWrite;
+    // A write with a range is never sent ahead of its predecessors.
+    const [first] = call.operations;
+    const own = first && { family: first.family, start: first.key, end: successorOf(first.key) };
+    const clears = [...(call.clears ?? []), ...(own === undefined ? [] : [own])];
+    await this.#calls.runInOrder('batch', { ...call, clears }, async () => {
+      const write = this.#callOf(await expand());
+      if (write !== undefined) mustBeMet(write.call, await this.#calls.run('batch', write.call, write.bytes));
+      return { kind: 'write', unmet: -1 };
+    });
+  }
+
+  /** Validates a batch and converts it. Returns undefined if it is empty. */
+  #callOf(given: readonly BatchInput[]): SizedWrite | undefined {
     checkOperations(given, this.#clock.nowMs());
     const conditions: Condition[] = [];
     const steps = given.map((operation) => this.#operation(operation, conditions));
-    if (steps.length === 0) return;
+    if (steps.length === 0) return undefined;
     const { operations, deleted } = separateRanges(steps);
     const bytes = sizeOf(operations, conditions) + deleted.bytes;
     if (bytes > WRITE_BYTES_MAX) {
@@ -72,10 +118,7 @@ export class ClusterRowWriter {
     if (operations.length + conditions.length > WRITE_OPERATIONS_MAX) {
       throw tooLarge(`more than ${WRITE_OPERATIONS_MAX} operations`);
     }
-    const call = { kind: 'write', conditions, operations, ...withRanges(deleted.list) } as const;
-    const { unmet } = resultOf('write', await this.#calls.writeInOrder(name, call, bytes, priority));
-    const condition = conditions[unmet];
-    if (condition !== undefined) throw atCaller(unmetCondition(condition.key, condition));
+    return { call: { kind: 'write', conditions, operations, ...withRanges(deleted.list) }, bytes };
   }
 
   /** Converts an operation to its wire form. If it has a condition, the condition is appended to `conditions`. */
@@ -97,6 +140,11 @@ export class ClusterRowWriter {
     const update = keepsExpiry(given) ? KEEP_EXPIRY : undefined;
     return { type: 'put', family, key, value, ttlMs, expiresAt, update };
   }
+}
+
+function mustBeMet({ conditions }: WriteCall, result: Result): void {
+  const condition = conditions[resultOf('write', result).unmet];
+  if (condition !== undefined) throw atCaller(unmetCondition(condition.key, condition));
 }
 
 function tooLarge(reason: string): NokvError {

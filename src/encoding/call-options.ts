@@ -13,8 +13,10 @@ import { type Bounds, type EncodingOptions, RowFormat } from './row-format.js';
 /** The options of a call. The byte-level API validates them. */
 export type CallOptions = EncodingOptions & object;
 
-/** The identity format: no prefix, with keys and values as bytes. */
+/** The identity format: no prefix, with keys and values as bytes. It sees all stored keys. */
 export const BYTE_ROWS = new RowFormat(new Uint8Array(0), BYTES, BYTES);
+/** The format of a database without encodings. */
+export const ROOT_ROWS = BYTE_ROWS.with({ keyEncoding: 'bytes' });
 
 const BOUNDS: readonly string[] = ['prefix', 'gte', 'gt', 'lte', 'lt'];
 
@@ -97,13 +99,14 @@ interface Operation extends EncodingOptions {
 
 /**
  * Encodes the operations of a batch, and adds their formats to `used`. `formatIn` returns the format of the collection
- * in an operation's `in` field, or throws.
+ * in an operation's `in` field, or throws. `onRoot` is called with each encoded operation of the root.
  */
 export function storedOperations(
   operations: readonly unknown[],
   own: RowFormat,
   formatIn: (place: unknown) => RowFormat,
   used?: UsedFormats,
+  onRoot?: (stored: object) => void,
 ): readonly unknown[] {
   if (!Array.isArray(operations)) return operations;
   // `map` would pass over holes.
@@ -122,11 +125,12 @@ export function storedOperations(
     used?.add(format);
     const { key, value, start, end, ifValue } = operation as Operation;
     if ('key' in operation) stored.key = format.keyOf(key);
-    if (isAtomicOperator(stored.type)) return atomicOptions(format, stored);
-    if ('value' in operation) stored.value = format.valueOf(value, key);
+    if (isAtomicOperator(stored.type)) stored = atomicOptions(format, stored);
+    else if ('value' in operation) stored.value = format.valueOf(value, key);
     if ('start' in operation) stored.start = format.keyOf(start);
     if ('end' in operation) stored.end = format.keyOf(end);
     if (ifValue !== undefined) stored.ifValue = format.valueOf(ifValue, key);
+    if (format.isRoot) onRoot?.(stored);
     return stored;
   });
 }

@@ -27,6 +27,8 @@ export interface PagePlan extends CursorScope {
    * page follows.
    */
   readonly scan: ScanOptions;
+  /** True if the scan must leave out the rows of collections and locks. */
+  readonly isRoot?: boolean;
 }
 
 /** `format` has the encodings of the call. @throws TypeError, RangeError; NokvError NOKV_INVALID for a bad cursor */
@@ -39,7 +41,7 @@ export function planPage(format: RowFormat, options: object = {}): PagePlan {
   const scan: StoredScan = rangeOptions(format, others);
   scan.limit = limit + 1;
   const isReverse = Boolean(scan.reverse);
-  const plan = { family: familyOf(scan), prefix: format.prefix, isReverse, limit, scan };
+  const plan = { family: familyOf(scan), prefix: format.prefix, isReverse, limit, scan, isRoot: format.isRoot };
   if (cursor === undefined || cursor === null || cursor === '') return plan;
 
   const key = decodeCursor(plan, cursor);

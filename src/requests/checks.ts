@@ -50,6 +50,13 @@ export function asBatch(write: BatchInput, { durability, ...options }: PutOption
   return [[{ ...options, ...write }], durability === undefined ? {} : { durability }];
 }
 
+/** Copies the bytes of an operation, because the caller may reuse them while its batch waits. */
+export function ownedOperation(operation: BatchInput): BatchInput {
+  const own: Record<string, unknown> = { ...operation };
+  for (const [name, field] of Object.entries(own)) if (isBytes(field)) own[name] = Buffer.from(field);
+  return own as unknown as BatchInput;
+}
+
 /** True if the write has a precondition. */
 export function isConditional(write: WriteConditions | BatchInput): boolean {
   return 'ifAbsent' in write || 'ifValue' in write || 'ifVersion' in write;

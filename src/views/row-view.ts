@@ -24,6 +24,8 @@ import { type PagePlan, planPage } from '../paging/page-plan.js';
 import { checkKeys, rejectedWith } from '../requests/checks.js';
 import type { Key, Value } from '../requests/types.js';
 import type { Backend, ByteReads, ByteRows, Found, LocalReads } from './backend.js';
+import { RootReads, type RootRows, sharedReachOf } from './root/root-rows.js';
+import { mayBeShared } from './root/root-writes.js';
 
 export class ReadingView<R extends ByteReads> {
   /** The encodings and key prefix of this view. */
@@ -92,7 +94,7 @@ export class ReadingView<R extends ByteReads> {
 
   scan(options?: CallOptions): unknown {
     const format = this.formatOf(options);
-    const scan = this.openScan(rangeOptions(format, options));
+    const scan = this.scanStored(rangeOptions(format, options), format.isRoot);
     return this.backend.decodeScan(scan, format, (options as ScanOptions | undefined)?.keysOnly === true);
   }
 
@@ -100,7 +102,7 @@ export class ReadingView<R extends ByteReads> {
     try {
       const format = this.formatOf(options);
       const plan = planPage(format, options);
-      return this.backend.readPage(this.openScan(plan.scan), format, plan);
+      return this.backend.readPage(this.scanStored(plan.scan, format.isRoot), format, plan);
     } catch (error) {
       return this.failedRead(error);
     }
@@ -110,6 +112,16 @@ export class ReadingView<R extends ByteReads> {
   protected failedRead(error: unknown): Promise<never> {
     if (this.backend.isAsync) return rejectedWith(error);
     throw error;
+  }
+
+  protected scanStored(options: object, isRoot: boolean): unknown {
+    const scan = this.openScan(options);
+    return isRoot && sharedReachOf(options) !== undefined ? this.root.hidingForeign(scan, options) : scan;
+  }
+
+  /** The byte-level calls that leave out the rows of collections and locks. */
+  protected get root(): RootReads {
+    return new RootReads(this.rows);
   }
 
   /** Opens a byte-level scan. */
@@ -136,21 +148,30 @@ export class ReadingView<R extends ByteReads> {
 }
 
 /** A call that stores one row, with the arguments of the byte-level method. */
-export type StoredWrite =
+export type StoredWrite = { readonly format: RowFormat } & (
   | { readonly type: 'put'; readonly key: Key; readonly value: Value; readonly options: object | undefined }
-  | { readonly type: AtomicOperator; readonly key: Key; readonly value: number; readonly options: object };
+  | { readonly type: AtomicOperator; readonly key: Key; readonly value: number; readonly options: object }
+);
 
 export abstract class RowView<R extends ByteRows> extends ReadingView<R> {
   /** Starts a write so that it takes effect only if the check passes, and keeps its place in the order of writes. */
   protected abstract writeAfter(check: RunningCheck, write: StoredWrite): unknown;
 
-  protected write({ type, key, value, options }: StoredWrite): unknown {
-    return type === 'put' ? this.rows.put(key, value, options) : this.rows[type](key, value, options);
+  protected abstract override get root(): RootRows;
+
+  /** Returns the byte-level calls for a write of a stored key, or for a range delete that ends at it. */
+  protected writerOf(format: RowFormat, key: Key, options: object | undefined): ByteRows {
+    return format.isRoot && mayBeShared(key, options) ? this.root : this.rows;
+  }
+
+  protected write({ format, type, key, value, options }: StoredWrite): unknown {
+    const rows = this.writerOf(format, key, options);
+    return type === 'put' ? rows.put(key, value, options) : rows[type](key, value, options);
   }
 
   /** Writes through a view that may lack its record. A call with encodings of its own records nothing. */
-  private writeChecked(format: RowFormat, write: StoredWrite): unknown {
-    const check = this.format.guard.check(format === this.format);
+  private writeChecked(write: StoredWrite): unknown {
+    const check = this.format.guard.check(write.format === this.format);
     return check === undefined ? this.write(write) : this.writeAfter(check, write);
   }
 
@@ -178,7 +199,7 @@ export abstract class RowView<R extends ByteRows> extends ReadingView<R> {
 
   /** Implements `ListedView`. @internal */
   openRows(plan: PagePlan, format: RowFormat, maxRead: number): RowSource {
-    return this.backend.listRows(this.openScan(plan.scan), format, plan, maxRead);
+    return this.backend.listRows(this.scanStored(plan.scan, plan.isRoot === true), format, plan, maxRead);
   }
 
   add(key: unknown, operand: number, options?: CallOptions): unknown {
@@ -197,8 +218,8 @@ export abstract class RowView<R extends ByteRows> extends ReadingView<R> {
     const format = this.formatOf(options);
     const stored = format.keyOf(key);
     const plain = atomicOptions(format, options);
-    if (this.format.guard.isWritable) return this.rows[type](stored, operand, plain);
-    return this.writeChecked(format, { type, key: stored, value: operand, options: plain });
+    if (this.format.guard.isWritable) return this.writerOf(format, stored, plain)[type](stored, operand, plain);
+    return this.writeChecked({ format, type, key: stored, value: operand, options: plain });
   }
 
   put(key: unknown, value: unknown, options?: CallOptions): unknown {
@@ -206,18 +227,20 @@ export abstract class RowView<R extends ByteRows> extends ReadingView<R> {
     const stored = format.keyOf(key);
     const encoded = format.valueOf(value, key);
     const plain = writeOptions(format, key, options);
-    if (this.format.guard.isWritable) return this.rows.put(stored, encoded, plain);
-    return this.writeChecked(format, { type: 'put', key: stored, value: encoded, options: plain });
+    if (this.format.guard.isWritable) return this.writerOf(format, stored, plain).put(stored, encoded, plain);
+    return this.writeChecked({ format, type: 'put', key: stored, value: encoded, options: plain });
   }
 
   del(key: unknown, options?: CallOptions): unknown {
     const format = this.formatOf(options);
-    return this.rows.del(format.keyOf(key), writeOptions(format, key, options));
+    const stored = format.keyOf(key);
+    return this.writerOf(format, stored, options).del(stored, writeOptions(format, key, options));
   }
 
   deleteRange(start: unknown, end: unknown, options?: CallOptions): unknown {
     const format = this.formatOf(options);
-    return this.rows.deleteRange(format.keyOf(start), format.keyOf(end), plainOptions(options));
+    const [first, last] = [format.keyOf(start), format.keyOf(end)];
+    return this.writerOf(format, last, options).deleteRange(first, last, plainOptions(options));
   }
 }
 

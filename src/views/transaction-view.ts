@@ -1,6 +1,6 @@
 /** The view of a transaction on one key space, for the embedded database and the cluster client. */
 
-import { type CallOptions, plainOptions, storedRange } from '../encoding/call-options.js';
+import { callFormat, type CallOptions, plainOptions, storedRange } from '../encoding/call-options.js';
 import { noteFormat } from '../encoding/conflict-key.js';
 import type { RunningCheck } from '../encoding/encoding-record.js';
 import type { RowFormat } from '../encoding/row-format.js';
@@ -8,6 +8,7 @@ import { mustBeMeant } from '../engine/key-range.js';
 import { modifyInTransaction } from '../engine/txn/modify-in-transaction.js';
 import type { Backend, ByteTransaction } from './backend.js';
 import { plainRow } from './modified-row.js';
+import type { RootTransaction } from './root/root-rows.js';
 import { RowView, type StoredWrite } from './row-view.js';
 
 /** The calls that only a view implements. A transaction without encodings forwards them to a view of itself. */
@@ -24,6 +25,8 @@ export abstract class TransactionView<X extends ByteTransaction> extends RowView
    * same database
    */
   abstract in(place: unknown): unknown;
+
+  protected abstract override get root(): RootTransaction;
 
   protected override formatOf(options: CallOptions | undefined): RowFormat {
     const format = super.formatOf(options);
@@ -66,7 +69,9 @@ export abstract class TransactionView<X extends ByteTransaction> extends RowView
   clear(range: object = {}, options?: object): void {
     mustBeMeant(range);
     this.checkRecord();
-    this.rows.clear(storedRange(this.format, range), options);
+    const stored = storedRange(this.format, range);
+    if (callFormat(this.format, range).isRoot) this.root.clearKeys(stored, options);
+    else this.rows.clear(stored, options);
   }
 
   savepoint(): object {

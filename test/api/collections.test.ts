@@ -64,14 +64,14 @@ describe('collections', () => {
     expect([...db.scan()]).toEqual([]);
   });
 
-  it('appear in a plain scan with their full keys', async () => {
+  it('appear with their full keys in a scan of stored keys', async () => {
     await using db = await openBytes();
     const log = db.collection('log', TEXTS);
     await db.batch([
       { type: 'put', key: 'z', value: '1' },
       { type: 'put', in: log, key: 'a1', value: 'x' },
     ]);
-    const keys = Array.from(db.scan(), ({ key }) => Buffer.from(key).toString('hex'));
+    const keys = Array.from(db.scan({ keyEncoding: 'stored' }), ({ key }) => Buffer.from(key).toString('hex'));
     expect(keys).toEqual(['7a', 'ffff6c6f67ff6131']);
     expect(Array.from(db.scan({ keyEncoding: 'utf8' }), ({ key }) => key)).toEqual(['z']);
   });

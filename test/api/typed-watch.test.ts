@@ -37,7 +37,7 @@ it('reports which keys a range delete includes', async () => {
   await visits.clear({ prefix: ['ada'] });
   await visits.clear({ gt: ['ada', 1] });
   await visits.deleteRange(['ada', 1], ['ada', 2]);
-  await db.clear();
+  await db.clear({ keyEncoding: 'stored' });
   for (const expected of [keys.slice(0, 2), keys.slice(1), keys.slice(0, 1), keys]) {
     const { value: change } = await watch.next();
     assert(change?.type === 'deleteRange');

@@ -36,9 +36,12 @@ export interface FormOptions {
   readonly platform?: SimPlatform;
   /** If true, all workdirs are encrypted. */
   readonly isEncrypted?: boolean;
+  /** If true, the programs see and write all stored keys, such as those of indexes. */
+  readonly isStored?: boolean;
 }
 
 export const ENCODINGS = { keyEncoding: 'utf8', valueEncoding: 'json' } as const;
+export const STORED = { keyEncoding: 'stored' } as const;
 /** The duration of `Form.stall`. */
 export const STALL_MS = 2000;
 /** `Form.stall` takes up to this long before the stall begins. */
@@ -123,13 +126,13 @@ export class EmbeddedForm extends Form {
   /** The shared databases of each process. */
   readonly #tables = new Map<Program, Map<string, unknown>>();
 
-  constructor(name: FormName, { open, platform, isEncrypted = false }: FormOptions) {
+  constructor(name: FormName, { open, platform, isEncrypted = false, isStored }: FormOptions) {
     super();
     this.world.world.isEncrypted ||= isEncrypted;
     this.#machine = startMachine(this.world, platform);
     this.#name = name;
     const sharing = name === 'a shared handle' ? { shared: true } : { multiProcess: true };
-    this.#options = { ...SMALL, ...(name !== 'one process' && sharing), ...open };
+    this.#options = { ...SMALL, ...(name !== 'one process' && sharing), ...(isStored && STORED), ...open };
   }
 
   get disks(): MemFs[] {
@@ -204,9 +207,11 @@ export class EmbeddedForm extends Form {
 
 export class ClusterForm extends Form {
   readonly world: SimulatedCluster;
+  readonly #options: object;
 
-  constructor(world: SimulatedCluster) {
+  constructor(world: SimulatedCluster, { isStored }: FormOptions = {}) {
     super();
+    this.#options = { ...(isStored && STORED) };
     this.world = world;
   }
 
@@ -232,7 +237,7 @@ export class ClusterForm extends Form {
   async join(options: object = {}): Promise<Database> {
     const { world } = this;
     const env = world.clientEnv();
-    const db = await connectWithEnv(env, world.addresses, options);
+    const db = await connectWithEnv(env, world.addresses, { ...this.#options, ...options });
     this.programs.set(db, { env, process: world.machineAt(env.host.name).process! });
     return db;
   }
@@ -283,6 +288,7 @@ export async function startClusterForm(options: FormOptions = {}): Promise<Clust
       options.platform,
       options.isEncrypted,
     ),
+    options,
   );
   return form.settled(form.start());
 }

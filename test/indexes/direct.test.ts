@@ -19,7 +19,7 @@ const keysOf = (users: Users): DefinedRows['keys'] => (users as unknown as Defin
 
 async function start(options: { valueThreshold?: number; hotKeyWriteLimit?: number } = {}) {
   const env = newEnv();
-  const db = await openDb(env, '/db', options);
+  const db = await openDb(env, '/db', { keyEncoding: 'stored', ...options });
   const users = await defineUsers(db);
   const [byEmail, byCity] = [await users.index('email', EMAIL), await users.index('city', CITY)];
   return { env, db, users, byEmail, byCity };

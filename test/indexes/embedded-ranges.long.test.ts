@@ -16,7 +16,7 @@ import { defineUsers, EMAIL, ENCODINGS, keyAt, putUsers, storedKey, type User, u
 
 async function filled(count: number) {
   const env = newEnv();
-  const db = await openDb(env, '/db');
+  const db = await openDb(env, '/db', { keyEncoding: 'stored' });
   const users = await db.define<string, User>('users', ENCODINGS);
   const byEmail = await users.index('email', EMAIL);
   await putUsers(users, count);

@@ -40,7 +40,7 @@ describe('an embedded database', () => {
       await using recovered = await openDb(createDbEnv(2, disk), '/db');
       const resumed = await defineUsers(recovered, { adopt: true });
       await expectIndexesToMatch(resumed);
-      expect([await resumed.count(), await recovered.count()]).toEqual([410, 3 * 410 + 1]);
+      expect([await resumed.count(), await recovered.count({ keyEncoding: 'stored' })]).toEqual([410, 3 * 410 + 1]);
     }
   });
 
@@ -91,7 +91,7 @@ describe('an embedded database', () => {
     ]) {
       expect(await rejectionOf(write())).toMatchObject({ code: 'NOKV_READ_ONLY' });
     }
-    const kinds = [...reader.scan()].map(({ key }) => classifyKey(key));
+    const kinds = [...reader.scan({ keyEncoding: 'stored' })].map(({ key }) => classifyKey(key));
     expect(kinds).toMatchObject(['entry', 'row', 'definition'].map((kind) => ({ kind, path: ['users'] })));
     expect(classifyKey(storedKey(['users'], 'a'))).toBeUndefined();
   });

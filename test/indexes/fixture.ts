@@ -39,12 +39,12 @@ export const defineUsers = (db: Database, options?: object): Promise<Users> =>
 
 /** The first index, the other indexes, the rows and the definition of `users` each have a region. */
 export const cluster = (): Promise<ClusterForm> =>
-  startClusterForm({ cuts: ['\0i2', '\0r', '\0z'].map((part) => storedKey(['users', part])) });
+  startClusterForm({ isStored: true, cuts: ['\0i2', '\0r', '\0z'].map((part) => storedKey(['users', part])) });
 
 export const FORMS: readonly (readonly [string, () => Promise<Form>])[] = [
-  ['an embedded database', () => startEmbedded('one process')],
-  ['a shared handle', () => startEmbedded('a shared handle')],
-  ['a member of a shared database', () => startEmbedded('another member')],
+  ['an embedded database', () => startEmbedded('one process', { isStored: true })],
+  ['a shared handle', () => startEmbedded('a shared handle', { isStored: true })],
+  ['a member of a shared database', () => startEmbedded('another member', { isStored: true })],
   ['a cluster', cluster],
 ];
 

@@ -155,7 +155,7 @@ interface Tagged {
 }
 
 it.each(COMBINATIONS)('%j agrees with a model while it is ready, stale and rebuilt', async (options) => {
-  const form = await startEmbedded('one process');
+  const form = await startEmbedded('one process', { isStored: true });
   const random = new Prng(SEED);
   const tag = (): string | null => pick<string | null>(random, null, ...'aAbBcdef'.split(''));
   const draw = (): [string, Tagged] => [
@@ -210,10 +210,10 @@ it.each(COMBINATIONS)('%j agrees with a model while it is ready, stale and rebui
   await form.settled(scenario());
 });
 
-const oneStore = (): Promise<Form> => startClusterForm({ stores: [1] });
+const oneStore = (): Promise<Form> => startClusterForm({ isStored: true, stores: [1] });
 
 it.each([
-  ['an embedded database', () => startEmbedded('one process'), 32],
+  ['an embedded database', () => startEmbedded('one process', { isStored: true }), 32],
   ['a cluster', oneStore, 20],
 ] as const)('%s divides the work on rows with 1,000 elements', async (_name, start, rowsMax) => {
   const form = await start();

@@ -51,7 +51,7 @@ describe.each(FORMS)('on %s', (name, start) => {
   beforeAll(async () => {
     // One store saves most of a cluster's CPU time. The scenario `indexes` makes these calls with three.
     const cuts = ['\0r', '\0z'].map((part) => storedKey(['users', part]));
-    form = await (name === 'a cluster' ? startClusterForm({ cuts, stores: [1] }) : start());
+    form = await (name === 'a cluster' ? startClusterForm({ isStored: true, cuts, stores: [1] }) : start());
   });
   const test = (title: string, body: (form: Form) => Promise<void>): void =>
     it(title, () => form.settled(form.db.clear().then(() => body(form))));

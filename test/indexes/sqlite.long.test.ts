@@ -247,9 +247,9 @@ async function play({ db, other }: Form, random: Prng): Promise<void> {
 const cuts = ['\0i3', '\0r', '\0z'].map((part) => storedKey(['tickets', part]));
 
 describe.each([
-  ['an embedded database', 0, seeds(2, 30), () => startEmbedded('one process')],
-  ['the owner and a member', 1, seeds(1, 20), () => startEmbedded('another member')],
-  ['a cluster', 2, seeds(1, 6), () => startClusterForm({ cuts, stores: IS_FULL ? [1, 2, 3] : [1] })],
+  ['an embedded database', 0, seeds(2, 30), () => startEmbedded('one process', { isStored: true })],
+  ['the owner and a member', 1, seeds(1, 20), () => startEmbedded('another member', { isStored: true })],
+  ['a cluster', 2, seeds(1, 6), () => startClusterForm({ isStored: true, cuts, stores: IS_FULL ? [1, 2, 3] : [1] })],
 ] as const)('on %s', (_name, offset, own, start) => {
   it.each(own)('agrees with SQLite, seed %i', async (seed) => {
     const form = await start();

@@ -248,7 +248,7 @@ describe.each(FORMS)('on %s', (formName, start) => {
 });
 
 it('refuses custom versions, and the collections of another database', async () => {
-  const form = await startEmbedded('one process');
+  const form = await startEmbedded('one process', { isStored: true });
   const [db, foreign] = [form.db as Db, await form.settled(form.join({}, '/foreign'))];
   const { users, byEmail } = await form.settled(open(db));
   expect(() => db.begin({ readVersion: 99 }).in(users).del('a')).toThrow('readVersion');

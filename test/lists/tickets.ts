@@ -26,10 +26,10 @@ export interface Desk {
 const CUTS = [['\0r'], ['\0r', 't5'], ['\0z']].map(([part, key]) => storedKey(['tickets', part!], key));
 
 export const FORMS: readonly (readonly [string, () => Promise<Form>])[] = [
-  ['an embedded database', () => startEmbedded('one process')],
-  ['a shared handle', () => startEmbedded('a shared handle')],
-  ['a member of a shared database', () => startEmbedded('another member')],
-  ['a cluster', () => startClusterForm({ cuts: CUTS })],
+  ['an embedded database', () => startEmbedded('one process', { isStored: true })],
+  ['a shared handle', () => startEmbedded('a shared handle', { isStored: true })],
+  ['a member of a shared database', () => startEmbedded('another member', { isStored: true })],
+  ['a cluster', () => startClusterForm({ isStored: true, cuts: CUTS })],
 ];
 
 export const isOpen = (ticket: Ticket): boolean => ticket.isOpen === true;

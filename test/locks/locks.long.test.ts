@@ -16,7 +16,7 @@ import { ENGINE, SimulatedWorld } from '../support/simulated-world.js';
 const TEXTS = { keyEncoding: 'utf8', valueEncoding: 'json' } as const;
 const LOST = { code: 'NOKV_LOCK_LOST' };
 const SHORT = { ttlMs: 300 };
-const LOCK_ROWS = { columnFamily: 'lock', keyEncoding: 'bytes', valueEncoding: 'bytes' } as const;
+const LOCK_ROWS = { columnFamily: 'lock', keyEncoding: 'stored', valueEncoding: 'bytes' } as const;
 const keyOf = (name: string, rest: string): Buffer => Buffer.from(`${name}\xff${rest}`, 'latin1');
 
 afterEach(() => void vi.restoreAllMocks());
@@ -126,12 +126,12 @@ describe.each([
 
   scene('issue higher tokens after their rows are lost, as in a restore', async (site) => {
     const old = await site.bytes.lock('job');
-    await site.bytes.clear({ columnFamily: 'lock' });
+    await site.bytes.clear(LOCK_ROWS);
     await site.world.nap(2);
     expect((await site.bytes.lock('job')).token).toBeGreaterThan(old.token);
     // The token of a holder whose clock was ahead still counts.
     const ahead = JSON.stringify({ token: 2 ** 52 + 5, ticket: 0 });
-    await site.bytes.put(keyOf('other', 'h'), ahead, { columnFamily: 'lock' });
+    await site.bytes.put(keyOf('other', 'h'), ahead, LOCK_ROWS);
     expect((await site.bytes.lock('other')).token).toBe(2 ** 52 + 6);
   });
 
@@ -141,7 +141,7 @@ describe.each([
       async (txn) => {
         txn.put('row', 'late');
         await Promise.resolve();
-        await bytes.del(keyOf('job', 'l'), { columnFamily: 'lock' });
+        await bytes.del(keyOf('job', 'l'), LOCK_ROWS);
         await bytes.lock('job');
       },
       { retries: 0 },
@@ -156,7 +156,7 @@ describe.each([
     const late = old.transaction(async (txn) => {
       txn.put('row', 'late');
       await Promise.resolve();
-      await bytes.del(keyOf('job', 'l'), { columnFamily: 'lock' });
+      await bytes.del(keyOf('job', 'l'), LOCK_ROWS);
       next = await bytes.lock('job');
     });
     await expect(late).rejects.toMatchObject(LOST);
@@ -357,7 +357,7 @@ it('fences a transaction that has only atomic operations', async () => {
   const late = old.transaction(async (txn) => {
     txn.add('count', 1);
     await Promise.resolve();
-    await bytes.del(keyOf('job', 'l'), { columnFamily: 'lock' });
+    await bytes.del(keyOf('job', 'l'), LOCK_ROWS);
     await bytes.lock('job');
   });
   await expect(world.settled(late)).rejects.toMatchObject(LOST);
@@ -424,7 +424,7 @@ it('refuses invalid arguments and foreign rows', async () => {
   ];
   for (const [call, message] of refusals) await expect(world.settled(call())).rejects.toThrow(message);
   for (const value of ['text', 'null', '{"token":-1,"ticket":0}']) {
-    await world.settled(bytes.put(keyOf('taken', 'h'), value, { columnFamily: 'lock' }));
+    await world.settled(bytes.put(keyOf('taken', 'h'), value, LOCK_ROWS));
     await expect(world.settled(bytes.lock('taken'))).rejects.toMatchObject({
       code: 'NOKV_ENCODING',
     });

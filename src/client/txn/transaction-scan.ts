@@ -7,10 +7,12 @@
 import { checkNumeric } from '../../base/arguments.js';
 import { assert } from '../../base/assert.js';
 import { compareArrays, detach } from '../../base/bytes/bytes.js';
-import { containsKey, isEmptyRange, type UserRange } from '../../base/key-range.js';
+import { containsKey, isEmptyRange, successorOf, type UserRange } from '../../base/key-range.js';
+import type { KeySpan } from '../../base/rows/foreign-keys.js';
 import { keyAfter } from '../../engine/key-range.js';
+import { andThen } from '../../indexes/awaitable.js';
 import type { Key } from '../../requests/types.js';
-import { type ClusterScan, rangeFrom, type Row, type ScanPlan } from '../cluster-scan.js';
+import { type ClusterScan, rangeFrom, type RemoteForeignRows, type Row, type ScanPlan } from '../cluster-scan.js';
 import { type OwnWrite, rowAfter } from './own-write.js';
 import type { RangeSet } from './range-set.js';
 
@@ -22,6 +24,10 @@ export interface TransactionScanParts {
   readonly own: readonly OwnWrite[];
   /** The stored rows in these ranges are hidden. */
   readonly deleted: RangeSet;
+  /** The root's stored rows in these ranges are hidden from a scan of the root. */
+  readonly rootDeleted: RangeSet;
+  /** True if the transaction has made a buffered put through the root. */
+  isOfRoot(write: OwnWrite): boolean;
   readonly checksInvariants: boolean;
   /** Opens a scan of the stored rows. It is called when the first row is requested, and again after each seek. */
   open(plan: ScanPlan): Promise<ClusterScan>;
@@ -63,11 +69,16 @@ export class TransactionScan implements AsyncIterable<Row> {
   /** The read of the next stored row, which concurrent calls of `next` share. */
   #reading: Promise<void> | undefined;
   #pageRows: number | undefined;
+  #foreign: RemoteForeignRows | undefined;
+  /** The buffered writes that the scan shows, in ascending key order. */
+  #shown: readonly OwnWrite[];
 
   /** Called by `ClusterTransaction.scan`. */
   constructor(parts: TransactionScanParts) {
     this.#parts = parts;
     this.#range = parts.plan;
+    this.#foreign = undefined;
+    this.#shown = parts.own;
     this.#own = this.#ownInRange();
     this.#stored = undefined;
     this.#next = undefined;
@@ -141,8 +152,20 @@ export class TransactionScan implements AsyncIterable<Row> {
     this.#pageRows = count;
   }
 
+  /** See `ClusterScan.hideForeign`. @internal */
+  hideForeign(foreign: RemoteForeignRows): void {
+    const { plan, own, rootDeleted, isOfRoot } = this.#parts;
+    const spanOf = (key: Uint8Array): KeySpan | undefined =>
+      rootDeleted.covers(plan.family, key) ? { start: key, end: successorOf(key) } : undefined;
+    this.#foreign = {
+      spanFrom: (key, isReverse) => andThen(foreign.spanFrom(key, isReverse), (span) => span ?? spanOf(key)),
+    };
+    this.#shown = own.filter((write) => write.type === 'del' || isOfRoot(write));
+    this.#own = this.#ownInRange();
+  }
+
   #ownInRange(): OwnWrite[] {
-    const own = this.#parts.own.filter(({ key }) => containsKey(this.#range, key));
+    const own = this.#shown.filter(({ key }) => containsKey(this.#range, key));
     return this.#parts.plan.isReverse ? own : own.reverse();
   }
 
@@ -155,6 +178,7 @@ export class TransactionScan implements AsyncIterable<Row> {
       const stored = await (this.#stored ?? open({ ...plan, ...range, limit }));
       // A seek has moved the scan meanwhile if the range is another object. The caller then reads again.
       if (range !== this.#range) return;
+      if (this.#stored === undefined && this.#foreign !== undefined) stored.hideForeign(this.#foreign);
       this.#stored = stored;
       if (this.#pageRows !== undefined) stored.setPageRows(this.#pageRows);
       const row = await stored.next();

@@ -29,6 +29,7 @@ interface Saved {
   readonly savepoint: ClusterSavepoint;
   readonly undoLength: number;
   readonly deleted: RangeSet;
+  readonly rootDeleted: RangeSet;
 }
 
 export class WriteBuffer {
@@ -41,6 +42,7 @@ export class WriteBuffer {
   readonly #undo: Undo[] = [];
   readonly #savepoints: Saved[] = [];
   #deleted: RangeSet = RangeSet.EMPTY;
+  #rootDeleted: RangeSet = RangeSet.EMPTY;
   #lastSavepoint = 0;
   #bytes = 0;
 
@@ -51,6 +53,15 @@ export class WriteBuffer {
   /** The ranges that the commit deletes before it applies the operations. */
   get deleted(): RangeSet {
     return this.#deleted;
+  }
+
+  /** The ranges in which the commit deletes the root's stored keys that have no buffered write (root-commit.ts). */
+  get rootDeleted(): RangeSet {
+    return this.#rootDeleted;
+  }
+
+  deleteRootKeys(range: RowRange): void {
+    this.#rootDeleted = this.#rootDeleted.with(range);
   }
 
   get operations(): OwnWrite[] {
@@ -113,7 +124,12 @@ export class WriteBuffer {
 
   savepoint(): ClusterSavepoint {
     const savepoint = { id: ++this.#lastSavepoint };
-    this.#savepoints.push({ savepoint, undoLength: this.#undo.length, deleted: this.#deleted });
+    this.#savepoints.push({
+      savepoint,
+      undoLength: this.#undo.length,
+      deleted: this.#deleted,
+      rootDeleted: this.#rootDeleted,
+    });
     return savepoint;
   }
 
@@ -129,6 +145,7 @@ export class WriteBuffer {
     }
     this.#savepoints.length = at + 1;
     this.#deleted = found.deleted;
+    this.#rootDeleted = found.rootDeleted;
     for (const { name, before } of this.#undo.splice(found.undoLength).reverse()) {
       const now = this.#writes.get(name);
       this.#bytes -= now === undefined ? 0 : sizeOf(now);

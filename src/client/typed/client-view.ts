@@ -6,28 +6,25 @@
 import { rangeError } from '../../base/errors.js';
 import { forwardMethods } from '../../base/forward-methods.js';
 import { isLayered } from '../../base/rows/transaction-layer.js';
-import { storedRange } from '../../encoding/call-options.js';
-import { behindName, innerPrefix, nameAt } from '../../encoding/collection-prefix.js';
 import type { RunningCheck } from '../../encoding/encoding-record.js';
 import type { RowFormat } from '../../encoding/row-format.js';
-import { mustBeMeant } from '../../engine/key-range.js';
-import { listedNames, notACollection } from '../../indexes/format/layout.js';
+import { notACollection } from '../../indexes/format/layout.js';
 import type { DecodedReads, IndexHost, PlainView } from '../../indexes/host.js';
 import type { LiveHost } from '../../lists/feeds.js';
 import type { LockHost } from '../../locks/host.js';
 import { guardWrites } from '../../requests/stray-writes.js';
-import type { Key, WriteOptions } from '../../requests/types.js';
-import type { RangeEstimate } from '../../rpc/messages/kv.js';
+import type { Key } from '../../requests/types.js';
 import type { EncodingGuards } from '../../views/encoding-guards.js';
 import { afterCheck, allDone, HandleView } from '../../views/handle-view.js';
+import { type RootHost, RootTransaction } from '../../views/root/root-rows.js';
 import type { StoredWrite } from '../../views/row-view.js';
 import { TransactionView } from '../../views/transaction-view.js';
 import type { ClusterClient } from '../cluster-client.js';
 import type { ClusterScan } from '../cluster-scan.js';
-import type { ClusterCountOptions } from '../options.js';
 import type { ClusterTransaction } from '../txn/transaction.js';
 import { CLUSTER_BACKEND } from './cluster-backend.js';
 import { guardsOf } from './record-store.js';
+import { rootHostOf } from './root-host.js';
 
 /**
  * The calls that store no row and return a promise. The first of them runs beside the check of the recorded encodings,
@@ -77,17 +74,8 @@ export class ClientView extends HandleView<ClusterClient, ClusterTransaction> {
     return this.format.isBytes;
   }
 
-  protected async countKeys(range: object = {}, options?: ClusterCountOptions): Promise<number> {
-    return this.rows.count(storedRange(this.format, range), options);
-  }
-
-  async estimate(range: object = {}): Promise<RangeEstimate> {
-    return this.rows.estimate(storedRange(this.format, range));
-  }
-
-  async clear(range: object = {}, options?: WriteOptions): Promise<void> {
-    mustBeMeant(range);
-    await this.rows.clear(storedRange(this.format, range), options);
+  protected get host(): RootHost {
+    return rootHostOf(this.client);
   }
 
   /** Each call waits for the check in its own way. */
@@ -149,19 +137,6 @@ export class ClientView extends HandleView<ClusterClient, ClusterTransaction> {
       ...client.byteIndexHost,
     };
   }
-
-  async collections(): Promise<string[]> {
-    const base = innerPrefix(this.format.prefix);
-    const names: string[] = [];
-    const scan = this.rows.scan({ prefix: base, keysOnly: true });
-    for await (const { key } of scan) {
-      const name = nameAt(key, base.length);
-      if (name === undefined) continue;
-      names.push(name);
-      scan.seek(behindName(base, name));
-    }
-    return listedNames(this.format.prefix, names);
-  }
 }
 
 /** A client that was connected with encodings. */
@@ -193,6 +168,10 @@ export class ClientTransactionView extends TransactionView<ClusterTransaction> {
   constructor(client: ClusterClient, rows: ClusterTransaction, format: RowFormat) {
     super(rows, format, CLUSTER_BACKEND);
     this.client = client;
+  }
+
+  protected get root(): RootTransaction {
+    return new RootTransaction(this.rows, this.client);
   }
 
   protected dependOn(check: RunningCheck): void {

@@ -10,11 +10,18 @@ import { BYTE_ROWS } from '../../encoding/call-options.js';
 import { overrideEncodedMethods } from '../../encoding/encoded-methods.js';
 import type { Place } from '../../encoding/types.js';
 import type { Key } from '../../requests/types.js';
+import type { ByteReads } from '../../views/backend.js';
 import { TRANSACTION_VIEW_CALLS } from '../../views/transaction-view.js';
 import type { ClusterClient } from '../cluster-client.js';
 import type { ClusterPageOptions, ClusterReadOptions } from '../options.js';
+import { DeferredRootWrites } from '../txn/root-commit.js';
 import type { TransactionScan } from '../txn/transaction-scan.js';
-import { type ClusterBeginOptions, ClusterTransaction, type TransactionHost } from '../txn/transaction.js';
+import {
+  type ClusterBeginOptions,
+  ClusterTransaction,
+  type RootWrites,
+  type TransactionHost,
+} from '../txn/transaction.js';
 import { ClientTransactionView } from './client-view.js';
 import type { EncodedTransactionCalls } from './encoded-calls.js';
 import type { ClusterPage } from './typed-scan.js';
@@ -53,6 +60,11 @@ export class EncodedTransaction extends ClusterTransaction {
   /** Returns a view of this transaction on a plain collection, a defined collection or an index. */
   in<CK, CV, B extends ViewBox = [unknown]>(place: Place<CK, CV> | HasView<B>): ViewOf<B, TypedTransaction<CK, CV>> {
     return this.#view.in(place) as unknown as TypedTransaction<CK, CV>;
+  }
+
+  /** @internal */
+  rootWrites(client: ByteReads): RootWrites {
+    return this.ownRootWrites('write', (writes) => new DeferredRootWrites(client, writes));
   }
 
   /** The same as `get`. */

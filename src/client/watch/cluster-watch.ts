@@ -39,6 +39,8 @@ const DONE = { done: true, value: undefined } as const;
 export class ClusterWatch implements Watch, Watcher {
   /** @internal */
   readonly requests = new Map<PendingCall, (reason: Error) => void>();
+  /** The number of responses so far. The changes of one response were all committed before it. @internal */
+  responses = 0;
   readonly #calls: WatchCalls;
   readonly #family: number;
   readonly #feed: RangeFeed;
@@ -136,6 +138,7 @@ export class ClusterWatch implements Watch, Watcher {
         const { value } = await this.#batches.next();
         if (this.#isOver) break;
         this.#checkToken();
+        this.responses++;
         [this.#rows, this.#at, this.#to] = [value.rows, 0, value.to];
         this.#serve();
       }

@@ -8,6 +8,7 @@
  */
 
 import { ClosedError, rangeError } from '../../base/errors.js';
+import type { ForeignRows } from '../../base/rows/foreign-keys.js';
 import { KIND_VALUE_POINTER } from '../entry.js';
 import type { EntryCursor } from '../iterators/entry-cursor.js';
 import { encodeKey, keySuccessor } from '../key.js';
@@ -16,6 +17,7 @@ import type { ValueLogReader } from '../vlog/reader.js';
 import { pointerRawLength } from '../vlog/value-pointer.js';
 import type { Hold } from './read-view.js';
 import { userKey, valueOf } from './row.js';
+import { skipForeign } from './skip-foreign.js';
 import type { ValueMemory } from './value-memory.js';
 
 export class DbIterator {
@@ -26,6 +28,7 @@ export class DbIterator {
   readonly #hold: Hold;
   /** False before the first seek and during a move, so that a move that throws leaves the iterator invalid. */
   #isPositioned = false;
+  #foreign: ForeignRows | undefined = undefined;
 
   /**
    * Created by `Db.iterator()` and `Transaction.iterator()`. `cursor` yields one entry per key, and `hold` pins its
@@ -37,6 +40,11 @@ export class DbIterator {
     this.#valueLog = valueLog;
     this.#memory = memory;
     this.#hold = hold;
+  }
+
+  /** Makes the iterator skip the rows of collections and locks. Requires that it has not moved. @internal */
+  hideForeign(foreign: ForeignRows): void {
+    this.#foreign = foreign;
   }
 
   /** True if the iterator is positioned on a row. */
@@ -79,7 +87,7 @@ export class DbIterator {
     this.#mustBeOpen();
     this.#isPositioned = false;
     this.#cursor.first();
-    return this.#moved();
+    return this.#moved(false);
   }
 
   /** Moves to the last row and returns `valid`. */
@@ -87,7 +95,7 @@ export class DbIterator {
     this.#mustBeOpen();
     this.#isPositioned = false;
     this.#cursor.last();
-    return this.#moved();
+    return this.#moved(true);
   }
 
   /** Moves to the first row with a key >= `key`. */
@@ -96,7 +104,7 @@ export class DbIterator {
     const target = encodeKey(this.#family, key);
     this.#isPositioned = false;
     this.#cursor.seek(target, 0, target.length);
-    return this.#moved();
+    return this.#moved(false);
   }
 
   /** Moves to the last row with a key <= `key`. */
@@ -105,7 +113,7 @@ export class DbIterator {
     const target = keySuccessor(encodeKey(this.#family, key));
     this.#isPositioned = false;
     this.#cursor.seekBefore(target, 0, target.length);
-    return this.#moved();
+    return this.#moved(true);
   }
 
   /** Moves to the next row. Returns false at the end, or if the iterator was invalid. */
@@ -114,7 +122,7 @@ export class DbIterator {
     if (!this.valid) return false;
     this.#isPositioned = false;
     this.#cursor.next();
-    return this.#moved();
+    return this.#moved(false);
   }
 
   /** Moves to the previous row. Returns false at the start, or if the iterator was invalid. */
@@ -123,7 +131,7 @@ export class DbIterator {
     if (!this.valid) return false;
     this.#isPositioned = false;
     this.#cursor.prev();
-    return this.#moved();
+    return this.#moved(true);
   }
 
   /** Releases the memtables and tables that the iterator pins. Idempotent. */
@@ -137,7 +145,8 @@ export class DbIterator {
     this.close();
   }
 
-  #moved(): boolean {
+  #moved(isReverse: boolean): boolean {
+    if (this.#foreign !== undefined) skipForeign(this.#cursor, this.#foreign, isReverse);
     this.#isPositioned = true;
     return this.#cursor.valid;
   }

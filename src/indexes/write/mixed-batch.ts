@@ -5,10 +5,9 @@
 
 import { ClosedError, rangeError } from '../../base/errors.js';
 import { BATCH_COLLECTIONS_MAX } from '../../base/limits.js';
-import { isBytes } from '../../base/realms.js';
 import { isDefinedPlace } from '../../base/rows/transaction-layer.js';
 import { checkOperations } from '../../engine/requests.js';
-import { durabilityOf } from '../../requests/checks.js';
+import { durabilityOf, ownedOperation } from '../../requests/checks.js';
 import { familyOf } from '../../requests/families.js';
 import { checkNames, NAMES } from '../../requests/option-names.js';
 import type { BatchInput, WriteOptions } from '../../requests/types.js';
@@ -68,7 +67,7 @@ export function writeMixedBatch(
   }
   const queues = defined.map((one) => writesOf(one.keys));
   return writesOf(keys).writeMixed(
-    { defined, plain: plain.map(owned), checked: caller.checked },
+    { defined, plain: plain.map(ownedOperation), checked: caller.checked },
     queues,
     options.durability,
   );
@@ -86,11 +85,4 @@ function mustSpare(keys: CollectionKeys, range: Extract<BatchInput, { type: 'del
       `Cannot write batch: a deleteRange covers the defined collection "${keys.name}", to which the batch writes`,
     );
   }
-}
-
-/** Copies the bytes of an operation, because the caller may reuse them while the batch waits. */
-function owned(operation: BatchInput): BatchInput {
-  const own: Record<string, unknown> = { ...operation };
-  for (const [name, field] of Object.entries(own)) if (isBytes(field)) own[name] = Buffer.from(field);
-  return own as unknown as BatchInput;
 }

@@ -135,7 +135,7 @@ describe.each<Shape>(['a workdir', 'a workdir with a member', 'a cluster'])('on 
   it('check finds a raw write, and rebuild repairs the indexes', async () => {
     const { program, raw, run, out, verify } = await shop(shape);
     expect((await raw(IndexCheck, '')).stdout).toMatch(/^users +email +ready +3 +3 +0 +0$/m);
-    await program((db) => db.put(storedKey(['users', '\0r'], 'x'), '{"email":"0@x"}'));
+    await program((db) => db.put(storedKey(['users', '\0r'], 'x'), '{"email":"0@x"}', { keyEncoding: 'stored' }));
     const checked = await run(IndexCheck, '');
     expectFailure(checked, 4, 'nokv index rebuild');
     expect(checked.stdout).toMatch(/^users +city +ready +4 +3 +1 +0$/m);
@@ -240,7 +240,7 @@ it.each<Shape>(['a workdir', 'a cluster'])('refuses the stored keys on %s', asyn
     expectFailure(await raw(command, `${line} --key-format hex`, ...more), 2, 'would bypass');
   }
   expect((await raw(Put, `${hexOf(['other', '\0r'], 'k')} v --key-format hex`)).status).toBe(0);
-  await program((db) => db.put(storedKey(['users'], 'k'), 'v'));
+  await program((db) => db.put(storedKey(['users'], 'k'), 'v', { keyEncoding: 'stored' }));
   expectFailure(await run(IndexCheck, ''), 4, `--prefix ${hexOf(['users'])} --key-format hex`);
   expect((await raw(Del, `--yes --prefix ${hexOf(['users'])} --key-format hex`)).status).toBe(0);
   await verify();

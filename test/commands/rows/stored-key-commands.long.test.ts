@@ -302,7 +302,7 @@ it('a repair names a collection that has lost its definition, which an import pu
   const db = await open(source);
   await db.flush();
   const before = tablesIn();
-  await db.put(key, db.get(key) as Uint8Array);
+  await db.put(key, db.get(key) as Uint8Array, { keyEncoding: 'stored' });
   await db.flush().finally(() => db.close());
   const table = join(source, tablesIn().find((name) => !before.includes(name)) ?? '');
   writeFileSync(table, readFileSync(table).fill(0x55, 20, 30));
@@ -375,12 +375,12 @@ describe('an import of a defined collection beside plain rows of the same name',
   it('copies a source that has both, and warns', async () => {
     const { home, source, target } = await stage(3);
     const [file, stray] = [join(home, 'strays.jsonl'), storedKey(['users'], 'stray')];
-    await using(source, (db) => db.put(stray, '{}'));
+    await using(source, (db) => db.put(stray, '{}', { keyEncoding: 'stored' }));
     await run(Export, ['--workdir', source, '--out', file]);
     expect((await run(Import, [file, '--workdir', target])).stderr).toContain('stray rows');
     await using(target, async (db) => {
       expect(db.has(stray)).toBe(true);
-      await db.del(stray);
+      await db.del(stray, { keyEncoding: 'stored' });
     });
     await withUsers(target, (users) => expectRows(users, 3));
   });

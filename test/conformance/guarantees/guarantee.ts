@@ -19,6 +19,7 @@ import {
   type FormOptions,
   startClusterForm,
   startEmbedded,
+  STORED,
   storedKey,
 } from '../forms.js';
 import { type Difference, DIFFERENCES, type Kind } from './differences.js';
@@ -65,7 +66,7 @@ interface Options extends Pick<FormOptions, 'open'> {
 }
 
 const FORMS = ['one process', 'the owner', 'another member', 'a cluster'] as const;
-const LOCKS = { columnFamily: 'lock' } as const;
+const LOCKS = { columnFamily: 'lock', ...STORED } as const;
 const ROWS = { plain: ['rows'], defined: ['rows', '\0r'] } as const;
 
 async function programOf(db: Database, kind: Kind): Promise<Program> {
@@ -157,7 +158,7 @@ async function withCluster(
           isEncrypted: kind === 'defined' && platform === 'Linux',
         });
   // These calls also wait for the elections and for PD, and give both clients their routes.
-  const [, locks] = await form.settled(Promise.all([form.db.clear(), form.other.count(LOCKS)]));
+  const [, locks] = await form.settled(Promise.all([form.db.clear(STORED), form.other.count(LOCKS)]));
   if (locks > 0) await form.settled(form.other.clear(LOCKS));
   await run(form);
   if (!spoils) spareClusters.set(layout, { file, form });

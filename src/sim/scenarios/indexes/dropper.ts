@@ -71,6 +71,6 @@ export async function dropFinally(env: Env, client: ClusterClient): Promise<void
     }
   }
   const prefix = internalPrefixOf(collectionPrefix(new Uint8Array(0), NAME));
-  const left = await insist(env, () => client.count({ prefix }));
+  const left = await insist(env, () => client.count({ prefix, keyEncoding: 'stored' }));
   if (left > 0) throw new Violation('indexes', `drop has left ${left} keys`);
 }

@@ -246,7 +246,7 @@ async function auditFinally(run: SimRun, env: Env, history: CallHistory): Promis
   if (readable !== kept.length) throw new Violation('indexes', `${readable} of ${kept.length} indexes can be read`);
   const counters = client.collection<string, number>('counters', ENCODINGS);
   history.checkCounter((await insist(env, () => counters.get('transactions'))) ?? 0);
-  const keys = await insist(env, () => client.scan({ prefix: ALL_PARTS }).take(10_000));
+  const keys = await insist(env, () => client.scan({ prefix: ALL_PARTS, keyEncoding: 'stored' }).take(10_000));
   const rows = keys
     .filter(({ key }) => classifyKey(key)?.kind === 'row')
     .map(({ value }) => ({ key: '', value: JSON.parse(Buffer.from(value).toString()) as User }));

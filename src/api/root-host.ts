@@ -1,0 +1,35 @@
+/** Connects the calls of the root (src/views/root) to an embedded database. */
+
+import { BYTE_ROWS } from '../encoding/call-options.js';
+import type { Db as EngineDb } from '../engine/db.js';
+import type { Transaction } from '../engine/txn/transaction.js';
+import type { BatchInput } from '../requests/types.js';
+import { plainRootOf } from '../views/root/plain-root.js';
+import type { RootDeletion } from '../views/root/root-keys.js';
+import type { RootHost } from '../views/root/root-rows.js';
+import { UnwrittenKeys } from '../views/root/root-writes.js';
+import { clear } from './clear.js';
+import { count, countRoot } from './count.js';
+import { estimate } from './estimate.js';
+import { lockHostOf } from './lock-host.js';
+
+/** The reads of an embedded database are synchronous, so no step of the root returns a promise. */
+export function rootHostOf(db: EngineDb): RootHost {
+  return {
+    unwritten: UnwrittenKeys.of(db.parts.reader),
+    write: (_operations, options, expand) => {
+      // A closed or read-only database must report that, and not what the reads of `expand` find.
+      db.parts.writer('batch');
+      return db.batch(expand() as BatchInput[], options);
+    },
+    clear: (range, options, plan) => clear(db, range, options, plan as (() => RootDeletion) | undefined),
+    count: (range, options, keys) =>
+      keys === undefined ? count(db, range, options) : countRoot(db, keys, range, options),
+    estimate: (range) => estimate(db, range),
+  };
+}
+
+/** Returns what a program gets for a database without encodings. */
+export function plainDbOf<D extends EngineDb>(db: D): D {
+  return plainRootOf<D, Transaction>(db, rootHostOf(db), (viewOf) => lockHostOf(db, BYTE_ROWS.prefix, viewOf));
+}

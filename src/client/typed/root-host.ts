@@ -1,0 +1,36 @@
+/** Connects the calls of the root (src/views/root) to a cluster client. */
+
+import { EMPTY_BYTES } from '../../base/bytes/bytes.js';
+import { familyOf } from '../../requests/families.js';
+import { plainRootOf } from '../../views/root/plain-root.js';
+import type { RootHost } from '../../views/root/root-rows.js';
+import { deletesOf } from '../../views/root/root-writes.js';
+import type { ClusterClient } from '../cluster-client.js';
+import type { ClusterTransaction } from '../txn/transaction.js';
+
+export function rootHostOf(client: ClusterClient): RootHost {
+  return {
+    unwritten: undefined,
+    write: (operations, options, expand) => client.writeExpanded(operations, options, async () => expand()),
+    clear(range = {}, options = {}, plan) {
+      if (plan === undefined) return client.clear(range, options);
+      return client.clearPlanned(range, options, async () => {
+        const [family, { ranges, keys }] = [familyOf(range), await plan()];
+        return {
+          ranges: ranges.map(({ start, end }) => ({ family, start, end })),
+          writes: keys.map((key) => deletesOf(family, [key])),
+        };
+      });
+    },
+    count: (range, options, keys) =>
+      keys === undefined ? client.count(range, options) : client.countOwn(keys, range, options),
+    estimate: (range) => client.estimate(range),
+  };
+}
+
+/** Returns what a program gets for a client without encodings. */
+export function plainClientOf<C extends ClusterClient>(client: C): C {
+  return plainRootOf<C, ClusterTransaction>(client, rootHostOf(client), (viewOf) =>
+    client.lockHost(EMPTY_BYTES, viewOf),
+  );
+}

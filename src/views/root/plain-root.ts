@@ -1,0 +1,180 @@
+/**
+ * The objects that a program gets for a root without encodings: the results of `open`, `connect` and `attach`, and their
+ * transactions. Each has the calls of root-rows.ts, and forwards all other members to the byte-level object. Views,
+ * indexes, locks and tools keep using that object, which sees all stored keys.
+ */
+
+import { hasFilter, isEncoded } from '../../encoding/call-options.js';
+import { LockElection } from '../../locks/election.js';
+import type { LockHost } from '../../locks/host.js';
+import { acquireLock, tryAcquireLock } from '../../locks/lock.js';
+import type { Election, Lock, LockOptions } from '../../locks/types.js';
+import { rejectedWith } from '../../requests/checks.js';
+import type { ByteHandle, ByteReads, ByteTransaction } from '../backend.js';
+import { asRoot, RootHandle, type RootHost, RootReads, RootTransaction } from './root-rows.js';
+
+type Members = Record<PropertyKey, unknown>;
+type Method = (...args: unknown[]) => unknown;
+type Wrapper = new (...args: never[]) => { readonly stored: object };
+type Body = (transaction: unknown) => unknown;
+
+/** A byte-level handle, whose methods take encodings. */
+type Handle = ByteHandle<ByteTransaction> & Record<'clear' | 'count' | 'estimate', (...args: never[]) => unknown>;
+
+/** The calls that take a range, and that the byte-level object always passes to its view. */
+const LIST_CALLS: readonly PropertyKey[] = ['page', 'find', 'live'];
+
+/** The subclasses of each wrapper class, by the class of the wrapped object. */
+const forwarding = new Map<Wrapper, WeakMap<object, Wrapper>>();
+
+/** Returns a subclass of `Base` that forwards each further member of objects like `sample` to its field `stored`. */
+function forwardingClass<W extends Wrapper>(Base: W, sample: object): W {
+  let classes = forwarding.get(Base);
+  if (classes === undefined) forwarding.set(Base, (classes = new WeakMap()));
+  let Class = classes.get(sample.constructor);
+  if (Class === undefined) classes.set(sample.constructor, (Class = newForwardingClass(Base, sample)));
+  return Class as W;
+}
+
+function newForwardingClass(Base: Wrapper, sample: object): Wrapper {
+  const { name } = sample.constructor;
+  const { [name]: Class } = { [name]: class extends Base {} } as Record<string, Wrapper>;
+  const prototype = (Class as Wrapper).prototype as object;
+  for (let holder = sample; Object.getPrototypeOf(holder) !== null; holder = Object.getPrototypeOf(holder) as object) {
+    for (const member of Reflect.ownKeys(holder)) {
+      if (member in prototype) continue;
+      const isMethod = typeof Object.getOwnPropertyDescriptor(holder, member)?.value === 'function';
+      Object.defineProperty(prototype, member, { configurable: true, ...forwarderOf(member, isMethod) });
+    }
+  }
+  return Class as Wrapper;
+}
+
+function forwarderOf(member: PropertyKey, isMethod: boolean): PropertyDescriptor & ThisType<{ stored: Members }> {
+  if (!isMethod) {
+    return {
+      get() {
+        return this.stored[member];
+      },
+      set(value: unknown) {
+        this.stored[member] = value;
+      },
+    };
+  }
+  // Only an embedded database has this method, so the wrapper classes cannot declare it.
+  if (member === 'iterator') return { writable: true, value: iterator };
+  if (LIST_CALLS.includes(member)) {
+    return {
+      writable: true,
+      value(options?: object) {
+        return (this.stored[member] as Method)(asRoot(options));
+      },
+    };
+  }
+  return {
+    writable: true,
+    value(...args: unknown[]) {
+      return (this.stored[member] as Method)(...args);
+    },
+  };
+}
+
+function iterator(this: RootReads<ByteReads & { iterator: Method }>, options?: object): unknown {
+  return isEncoded(options)
+    ? this.stored.iterator(asRoot(options))
+    : this.hidingForeign(this.stored.iterator(options), options);
+}
+
+class PlainTransaction extends RootTransaction {
+  clear(range?: object, options?: object): void {
+    if (isEncoded(range)) this.stored.clear(asRoot(range), options);
+    else this.clearKeys(range, options);
+  }
+}
+
+class PlainHandle extends RootHandle<Handle> {
+  readonly #locks: (viewOf: (transaction: ByteTransaction) => unknown) => LockHost<unknown>;
+
+  constructor(
+    stored: Handle,
+    host: RootHost,
+    locks: (viewOf: (transaction: ByteTransaction) => unknown) => LockHost<unknown>,
+  ) {
+    super(stored, host);
+    this.#locks = locks;
+  }
+
+  clear(range?: object, options?: object): unknown {
+    if (isEncoded(range)) return (this.stored.clear as Method)(asRoot(range), options);
+    return this.stored.strayWrites.refuse('clear') ?? this.clearKeys(range, options);
+  }
+
+  count(range?: object, options?: object): unknown {
+    const needsView = isEncoded(range) || hasFilter(range);
+    return needsView ? (this.stored.count as Method)(asRoot(range), options) : this.countKeys(range, options);
+  }
+
+  estimate(range?: object): unknown {
+    try {
+      return isEncoded(range) ? (this.stored.estimate as Method)(asRoot(range)) : this.estimateKeys(range);
+    } catch (error) {
+      if (this.host.unwritten !== undefined) throw error;
+      return rejectedWith(error);
+    }
+  }
+
+  begin(options?: object): unknown {
+    return this.#plain(this.stored.begin(options));
+  }
+
+  transaction(fn: Body, options?: object): unknown {
+    return this.stored.transaction(this.#bodyOf(fn), options);
+  }
+
+  update(fn: Body, options?: object): unknown {
+    return this.stored.update(this.#bodyOf(fn), options);
+  }
+
+  view(fn: Body, options?: object): unknown {
+    return this.stored.view(this.#bodyOf(fn), options);
+  }
+
+  lock(name: string, options?: LockOptions): Promise<Lock<unknown>> {
+    return acquireLock(this.#lockHost, name, options);
+  }
+
+  tryLock(name: string, options?: LockOptions): Promise<Lock<unknown> | undefined> {
+    return tryAcquireLock(this.#lockHost, name, options);
+  }
+
+  election(name: string): Election<unknown> {
+    return new LockElection(this.#lockHost, name);
+  }
+
+  get #lockHost(): LockHost<unknown> {
+    return this.#locks((transaction) => this.#plain(transaction));
+  }
+
+  /** If `fn` is not a function, it is passed on for the byte-level handle to reject. */
+  #bodyOf(fn: Body): (transaction: ByteTransaction) => unknown {
+    return typeof fn === 'function' ? (transaction) => fn(this.#plain(transaction)) : fn;
+  }
+
+  #plain(transaction: ByteTransaction): PlainTransaction {
+    return new (forwardingClass(PlainTransaction, transaction))(transaction, this.host.unwritten ?? this.stored);
+  }
+}
+
+/** Returns the root of a byte-level database or client. `locks` returns the host of its locks. */
+export function plainRootOf<H extends object, X>(
+  stored: H,
+  host: RootHost,
+  locks: (viewOf: (transaction: X) => unknown) => LockHost<unknown>,
+): H {
+  return new (forwardingClass(PlainHandle, stored))(stored as unknown as Handle, host, locks as never) as unknown as H;
+}
+
+/** Returns the root of the byte-level reader of a worker thread. */
+export function plainReaderOf<R extends ByteReads>(stored: R): R {
+  return new (forwardingClass(RootReads, stored))(stored) as unknown as R;
+}
