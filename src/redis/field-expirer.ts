@@ -16,7 +16,7 @@ import { deleteExpiredFields } from './commands/hash/open-hash.js';
 import { idOfValue } from './keyspace/head.js';
 import type { Keyspace } from './keyspace/keyspace.js';
 import { fieldDueKey, idOfRow, ownerIn, ownerKey } from './keyspace/ownership.js';
-import { databaseOf, FIELD_DUE_ROWS, keyOfRow } from './keyspace/row-keys.js';
+import { databaseOf, FIELD_DUE_ROWS, keyOfRow, NO_DATABASE } from './keyspace/row-keys.js';
 import { AbortedError, RedisError } from './protocol/reply.js';
 import { MemberTable } from './types/table/member-table.js';
 import { NO_VALUE } from './types/table/members.js';
@@ -168,6 +168,11 @@ function check(keyspace: Keyspace, row: Uint8Array, max: number): Outcome {
     view.deleteRow(row);
     view.putRow(needed, NO_VALUE);
     return 'stale';
+  }
+  // Release 0.10.0 may have stored the hash under a key that lies in a collection of the library.
+  if (databaseOf(owner) === NO_DATABASE) {
+    view.deleteRow(row);
+    return 'finished';
   }
   keyspace.db = databaseOf(owner);
   const key = keyOfRow(owner);

@@ -22,7 +22,7 @@ import { PlainTable } from '../../engine/external/plain-table.js';
 import { COLLECTION_FAMILIES, FAMILY_DEFAULT, userKeyOf } from '../../engine/key.js';
 import { ROWS_NAME } from '../../indexes/format/layout.js';
 import { classifyKey } from '../../indexes/tools/tools.js';
-import { databaseOf, NO_DATABASE } from '../../redis/keyspace/row-keys.js';
+import { isGatewayRow } from '../../redis/keyspace/row-keys.js';
 import type { FoundValue } from '../../rpc/messages/kv.js';
 import { ClusterSink } from './cluster-sink.js';
 
@@ -186,5 +186,5 @@ function asAdopted(row: ExpectedRow): ExpectedRow | undefined {
 function isInternal(row: ExpectedRow): boolean {
   const [family, key] = [row.name.charCodeAt(0), keyOf(row)];
   if (family !== FAMILY_DEFAULT) return COLLECTION_FAMILIES.includes(family);
-  return databaseOf(key) === NO_DATABASE || (classifyKey(key)?.kind ?? 'row') !== 'row';
+  return isGatewayRow(key) || (classifyKey(key)?.kind ?? 'row') !== 'row';
 }

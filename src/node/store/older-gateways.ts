@@ -12,7 +12,7 @@ import { FAMILY_DEFAULT } from '../../engine/key.js';
 import { refused, type Reply } from '../../raftstore/responses.js';
 import { hasNewLayout } from '../../redis/backend/embedded/new-layouts.js';
 import { hasHeadMark } from '../../redis/keyspace/head.js';
-import { databaseOf, NO_DATABASE } from '../../redis/keyspace/row-keys.js';
+import { isGatewayRow } from '../../redis/keyspace/row-keys.js';
 import { VERSION_OF_CLUSTER_RECORD } from '../../rpc/format.js';
 import type { Call } from '../../rpc/messages/calls.js';
 import { CLUSTER_VERSION_OF_PROTOCOL_4, type Remote } from '../../rpc/messages/cluster-record.js';
@@ -53,5 +53,5 @@ export function olderReadRefusal({ result }: Reply): Reply | undefined {
 
 function putsCollection(operation: RowOperation): boolean {
   if (operation.type !== 'put' || operation.family !== FAMILY_DEFAULT) return false;
-  return hasHeadMark(operation.value) || databaseOf(operation.key) === NO_DATABASE;
+  return hasHeadMark(operation.value) || isGatewayRow(operation.key);
 }

@@ -1,6 +1,7 @@
 /** Lists the keys of all databases in pages, without their values and without a common snapshot. */
 
 import { compareArrays } from '../../base/bytes/bytes.js';
+import { collectionSpanOf } from '../../base/rows/foreign-keys.js';
 import { type Backend, COUNT_NONE, type RowPage, type View } from '../backend.js';
 import { databaseOf, KEY_ROWS, NO_DATABASE, type RowSpan } from '../keyspace/row-keys.js';
 
@@ -18,7 +19,7 @@ export async function keyPageAt(backend: Backend, start: Uint8Array, max: number
   return {
     keys: page.keys.filter((_, i) => isKey[i]),
     expiries: page.expiries.filter((_, i) => isKey[i]),
-    next: page.next ?? KEY_ROWS[at + 1]?.start,
+    next: (page.next && (collectionSpanOf(page.next)?.end ?? page.next)) ?? KEY_ROWS[at + 1]?.start,
   };
 }
 

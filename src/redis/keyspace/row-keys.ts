@@ -2,6 +2,7 @@
  * The keys of the rows that hold Redis data. A key of database 0 is the row with the same bytes. Everything else lies
  * behind one reserved prefix. See docs/internals/redis.md.
  *
+ *   PREFIX 'A', key             a key of database 0 that has the layout of a row of a library collection
  *   PREFIX 'A' + db, key        a key of database 1 to 15
  *   PREFIX 'e', id, tag, name   a row of a collection
  *   PREFIX 'f', u64 time, id    when the first field of a hash expires
@@ -13,12 +14,18 @@
  *   PREFIX 't', u64 time, id    when to check whether these rows are still needed
  *   PREFIX 0xff, rest           a key of database 0 that begins with PREFIX itself
  *
+ * The rows of the library's collections (docs/internals/formats/collections.md) belong to no database, so no command
+ * reads, counts or deletes them.
+ *
  * The sections 'm' and 'p' exist only in the gateway and in exports. A backend stores their rows without the section,
  * in column families of their own (backend/local-rows.ts). The id of a local collection begins with its key, so these
  * rows lie in that key's region.
  */
 
+import { prefixEnd, successorOf } from '../../base/key-range.js';
 import { KEY_BYTES_MAX } from '../../base/limits.js';
+import { splitCollectionKey } from '../../base/rows/collection-key.js';
+import { COLLECTIONS_RANGE, collectionSpanOf } from '../../base/rows/foreign-keys.js';
 import { RedisError } from '../protocol/reply.js';
 
 export const DATABASES = 16;
@@ -66,9 +73,9 @@ export const LOCAL_OWNER_ROWS = sectionOf(0x70);
 export const LIBRARY_ROWS = sectionOf(0x6c);
 export const STAGING_ROWS = sectionOf(0x73);
 export const DUE_ROWS = sectionOf(0x74);
-/** All rows that are not keys of database 0. */
+/** The rows behind the reserved prefix, apart from the keys of database 0 that begin with it themselves. */
 export const RESERVED_ROWS: BoundedSpan = { start: PREFIX, end: sectionStart(ESCAPED) };
-/** The spans that hold the keys of all databases. */
+/** The spans that hold the keys of all databases, and the collections of the library. */
 export const KEY_ROWS: readonly RowSpan[] = [
   { start: new Uint8Array(1), end: sectionStart(FIRST_DATABASE + DATABASES) },
   { start: RESERVED_ROWS.end, end: undefined },
@@ -81,6 +88,23 @@ export function hasReservedPrefix(bytes: Uint8Array, start: number, length: numb
   return true;
 }
 
+/** False if a key of database 0, given as bytes[start, start + length), is certainly its own row key. */
+export function mayBeEscaped(bytes: Uint8Array, start: number, length: number): boolean {
+  return length > 2 && bytes[start] === 0xff && bytes[start + 1] === 0xff;
+}
+
+const isLibraryRow = (row: Uint8Array): boolean => row[0] === 0xff && splitCollectionKey(row) !== undefined;
+
+/** True for a row that the gateway keeps for itself, such as an element or an owner row. */
+export function isGatewayRow(row: Uint8Array): boolean {
+  return hasReservedPrefix(row, 0, row.length) && databaseOf(row) === NO_DATABASE;
+}
+
+/** Returns where a listing of keys continues after a row, which is past its library collection if it has one. */
+export function rowAfter(row: Uint8Array): Uint8Array | undefined {
+  return collectionSpanOf(row)?.end ?? (row.length === KEY_BYTES_MAX ? prefixEnd(row) : successorOf(row));
+}
+
 /** True if a row lies in one of the sections above. */
 export function isInSection({ start }: BoundedSpan, row: Uint8Array): boolean {
   return row[PREFIX.length] === start[PREFIX.length] && hasReservedPrefix(row, 0, row.length);
@@ -88,22 +112,23 @@ export function isInSection({ start }: BoundedSpan, row: Uint8Array): boolean {
 
 /** Returns the row key of a key, without checking its length. In database 0 this is nearly always the same array. */
 export function rowKeyOf(db: number, key: Uint8Array): Uint8Array {
-  if (db === 0 && !hasReservedPrefix(key, 0, key.length)) return key;
-  const rest = db === 0 ? key.subarray(PREFIX.length) : key;
+  const isEscaped = db === 0 && hasReservedPrefix(key, 0, key.length);
+  if (db === 0 && !isEscaped && !isLibraryRow(key)) return key;
+  const rest = isEscaped ? key.subarray(PREFIX.length) : key;
   const row = Buffer.allocUnsafe(SECTION_BYTES + rest.length);
   row.set(PREFIX);
-  row[PREFIX.length] = db === 0 ? ESCAPED : FIRST_DATABASE + db;
+  row[PREFIX.length] = isEscaped ? ESCAPED : FIRST_DATABASE + db;
   row.set(rest, SECTION_BYTES);
   return row;
 }
 
 /** The database of the key in a row, or NO_DATABASE. */
 export function databaseOf(row: Uint8Array): number {
-  if (!hasReservedPrefix(row, 0, row.length)) return 0;
+  if (!hasReservedPrefix(row, 0, row.length)) return isLibraryRow(row) ? NO_DATABASE : 0;
   const section = row[PREFIX.length] ?? 0;
   if (section === ESCAPED) return 0;
   const db = section - FIRST_DATABASE;
-  return db > 0 && db < DATABASES ? db : NO_DATABASE;
+  return db >= 0 && db < DATABASES ? db : NO_DATABASE;
 }
 
 /** The key as clients know it. Requires a row that has a database. */
@@ -115,13 +140,25 @@ export function keyOfRow(row: Uint8Array): Uint8Array {
 
 /**
  * Returns the spans that hold the keys of a database, in order. They exclude the empty key of database 0, which is
- * stored separately.
+ * stored separately. The first span of database 0 also has the collections of the library, which a listing must skip.
  */
 export function spansOf(db: number): readonly RowSpan[] {
   if (db > 0) return [sectionOf(FIRST_DATABASE + db)];
   return [
     { start: new Uint8Array(1), end: RESERVED_ROWS.start },
+    sectionOf(FIRST_DATABASE),
     { start: RESERVED_ROWS.end, end: undefined },
+  ];
+}
+
+/** Like `spansOf`, but without the range of the library's collections. A range delete may cover these spans. */
+export function exclusiveSpansOf(db: number): readonly RowSpan[] {
+  const spans = spansOf(db);
+  if (db > 0) return spans;
+  return [
+    { start: new Uint8Array(1), end: COLLECTIONS_RANGE.start },
+    { start: COLLECTIONS_RANGE.end, end: RESERVED_ROWS.start },
+    ...spans.slice(1),
   ];
 }
 

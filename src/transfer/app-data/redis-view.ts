@@ -15,7 +15,7 @@ import { memorySize } from '../../env/node-host.js';
 import { collectionIdOf, elementSpan } from '../../redis/keyspace/element-keys.js';
 import { isHead, typeOfValue } from '../../redis/keyspace/head.js';
 import { ROW_BYTES } from '../../redis/keyspace/memory-guard.js';
-import { keyOfRow, rowKeyOf, spansOf } from '../../redis/keyspace/row-keys.js';
+import { databaseOf, keyOfRow, rowKeyOf, spansOf } from '../../redis/keyspace/row-keys.js';
 import { RedisError } from '../../redis/protocol/reply.js';
 import { scanRows } from '../export-rows.js';
 import { readRedisRow } from '../redis-empty-key.js';
@@ -89,7 +89,10 @@ export class RedisView implements AppView {
     const empty = this.#db === 0 && containsKey(keys, EMPTY_BYTES) ? await this.head(source, EMPTY_BYTES) : undefined;
     if (empty !== undefined) parts.unshift(() => [[empty]]);
     for (const part of reverse ? parts.reverse() : parts) {
-      for await (const page of part()) yield page.map((row) => ({ ...row, key: keyOfRow(row.key) }));
+      for await (const page of part()) {
+        const own = page.filter(({ key }) => databaseOf(key) === this.#db);
+        if (own.length > 0) yield own.map((row) => ({ ...row, key: keyOfRow(row.key) }));
+      }
     }
   }
 

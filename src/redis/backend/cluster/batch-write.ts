@@ -8,7 +8,7 @@ import type { RowRange } from '../../../base/key-range.js';
 import { FAMILY_DEFAULT } from '../../../engine/key.js';
 import type { RowOperation, Unchanged, WriteCall } from '../../../rpc/messages/kv.js';
 import { NO_EXPIRY, type Stamp } from '../../backend.js';
-import { databasesIn, hasDatabase, spansOf } from '../../keyspace/row-keys.js';
+import { databasesIn, exclusiveSpansOf, hasDatabase } from '../../keyspace/row-keys.js';
 import type { Change, Changes } from './changes.js';
 import { familyIn, rowKeyIn } from './cluster-reader.js';
 import type { Dependencies } from './cluster-view.js';
@@ -52,10 +52,10 @@ export function watcherOf(watching: readonly Job[], index: number): Job | undefi
   return watching.find(({ watched }) => index < (end += watched?.size ?? 0));
 }
 
-/** Returns the key ranges of the databases in a bit mask. They do not include the empty key. */
+/** Returns the key ranges of the databases in a bit mask. They lack the empty key and those of shared-range.ts. */
 function rangesOf(databases: number): RowRange[] {
   return databasesIn(databases)
-    .flatMap(spansOf)
+    .flatMap(exclusiveSpansOf)
     .map((span) => ({ family: FAMILY_DEFAULT, ...span }));
 }
 

@@ -37,7 +37,7 @@ import { isOwnershipRow } from '../../keyspace/ownership.js';
 import type { BatchHost } from './batch-host.js';
 import { bytesOf, watcherOf, writeOf } from './batch-write.js';
 import { Decision, type Outcome } from './decision.js';
-import { flushInSteps } from './large-flush.js';
+import { flushInSteps, wholeFlush } from './large-flush.js';
 import { giveBack, type Job, SEVERAL_REGIONS } from './request.js';
 import { needsNewSnapshot, PdUnavailable } from './shared-snapshots.js';
 import { Wants } from './snapshot-reads.js';
@@ -306,12 +306,14 @@ export class Batch {
       if (!this.#hasTriedFirst) contention.expectedLossMs = this.#host.lostAttemptMs;
     }
     try {
-      return await calls.run('write', call, bytes, contention);
+      const whole = cleared === 0 ? call : await wholeFlush(calls, call, cleared);
+      if (whole !== undefined)
+        return await calls.run('write', whole, whole === call ? bytes : bytesOf(whole), contention);
     } catch (error) {
       if (!isTooMuchToClear(error)) throw error;
-      contention.release();
-      return { kind: 'write', unmet: await flushInSteps(calls, call, cleared) };
     }
+    contention.release();
+    return { kind: 'write', unmet: await flushInSteps(calls, call, cleared) };
   }
 
   /**

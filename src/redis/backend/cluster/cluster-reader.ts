@@ -5,6 +5,7 @@
 
 import { compareArrays, EMPTY_BYTES } from '../../../base/bytes/bytes.js';
 import { MIB } from '../../../base/limits.js';
+import { collectionSpanOf } from '../../../base/rows/foreign-keys.js';
 import { type ClusterCalls, resultOf } from '../../../client/cluster-calls.js';
 import { keyAfter } from '../../../engine/key-range.js';
 import { FAMILY_DEFAULT, FAMILY_REPLICATED_SYSTEM } from '../../../engine/key.js';
@@ -12,7 +13,7 @@ import { LEAD_MS_MAX } from '../../../raftstore/time/node-clocks.js';
 import type { Result } from '../../../rpc/messages/calls.js';
 import type { FoundRow, FoundValue, ReadSnapshot, ScanCall } from '../../../rpc/messages/kv.js';
 import { NO_EXPIRY } from '../../backend.js';
-import { type RowSpan, spansOf } from '../../keyspace/row-keys.js';
+import { exclusiveSpansOf, rowAfter, type RowSpan, spansOf } from '../../keyspace/row-keys.js';
 import { EMPTY_KEY } from '../embedded/layout.js';
 import { drawBetween, FEW_KEYS } from '../key-draw.js';
 import { familyOfRow, storedKeyOfRow } from '../local-rows.js';
@@ -93,7 +94,7 @@ export class ClusterReader {
     for (const run of wants.runs) await this.#extend(run, reads);
     for (const db of wants.counts) await this.#count(db, reads);
     for (const [db, random] of wants.draws) {
-      const [span] = spansOf(db);
+      const [span] = exclusiveSpansOf(db);
       reads.drawn.set(db, await drawKey((scan) => this.scan({ ...span, ...scan }, reads), random));
     }
   }
@@ -176,7 +177,7 @@ export class ClusterReader {
   }
 
   /**
-   * Calls `visit` for each live row of the spans after the key `after`, until `visit` returns false. `expectedRows`
+   * Calls `visit` for each live row of the spans, apart from those of library collections, after the key `after`, until `visit` returns false. `expectedRows`
    * limits the page size. Resolves to true if all rows have been visited.
    */
   async visit(
@@ -206,11 +207,11 @@ export class ClusterReader {
     for (;;) {
       const page = await this.scan({ start, end: span.end, rowsMax: Math.min(expectedRows, PAGE_ROWS) }, reads);
       for (const row of page.rows) {
-        const isWanted = !isLive(row.expiresAt, reads.nowMs) || visit(row);
+        const isWanted = !isLive(row.expiresAt, reads.nowMs) || collectionSpanOf(row.key) !== undefined || visit(row);
         if (isWanted !== true && !(await isWanted)) return false;
       }
       const last = page.rows.at(-1);
-      start = last === undefined ? undefined : keyAfter(last.key);
+      start = last === undefined ? undefined : rowAfter(last.key);
       if (page.isEnd || start === undefined) return true;
     }
   }

@@ -22,6 +22,7 @@ import { databaseOf, hasDatabase } from '../../keyspace/row-keys.js';
 import { tooLargeForCluster } from '../../keyspace/write-limit.js';
 import { partlyDone } from '../../partly-done.js';
 import { bytesOf } from './batch-write.js';
+import { deleteOf, sharedKeysOf, withSharedDeletes } from './shared-range.js';
 
 /**
  * The commit deletes the spared keys. The other half of its limit is left for keys that other clients write during the
@@ -39,8 +40,19 @@ const TOO_MANY_SPARED = tooLargeForCluster(
 const SWEPT =
   'The flush may have deleted some or all keys. Check them, and the other changes of the transaction, before you send it again';
 
+/** Adds the deletes of the keys that a flush's ranges leave out. Returns undefined if they do not fit one write. */
+export async function wholeFlush(
+  calls: ClusterCalls,
+  call: WriteCall,
+  cleared: number,
+): Promise<WriteCall | undefined> {
+  if (!hasDatabase(cleared, 0)) return call;
+  const operations = await withSharedDeletes(calls, call.operations, { rows: CLEAR_ROWS_MAX, bytes: CLEAR_BYTES_MAX });
+  return operations && { ...call, operations };
+}
+
 /**
- * Carries out `call`, which a region has refused because it clears too many rows. `cleared` is a bit mask of the
+ * Carries out `call`, which clears too many rows. `cleared` is a bit mask of the
  * flushed databases. Returns -1 on success. Otherwise nothing was changed, and the result is the index of a condition
  * that did not hold.
  * @throws (rejects) NokvError, with the outcome `unknown` once the sweep has begun; AbortedError before it
@@ -60,8 +72,11 @@ export async function flushInSteps(
   for (let sweeps = 1; ; sweeps++) {
     try {
       for (const range of clears) await clearRange(calls, range, false, (key) => spared.has(watchName(key)));
+      if (hasDatabase(cleared, 0)) await sweepShared(calls, spared);
+      const whole = await wholeFlush(calls, { kind: 'write', conditions: [], operations }, cleared);
+      if (whole === undefined) throw new NokvError('NOKV_BUSY', 'Cannot commit: other clients write too many new keys');
       // The commit gets a new startTs, because the refused write may have left a rollback record under the old one.
-      if ((await write(calls, { unchanged: checkable, clears, operations })) < 0) return -1;
+      if ((await write(calls, { unchanged: checkable, clears, operations: whole.operations })) < 0) return -1;
       throw new NokvError(
         'NOKV_CONFLICT',
         'Cannot commit: a key that was watched or read has changed during the flush',
@@ -69,6 +84,13 @@ export async function flushInSteps(
     } catch (error) {
       if (!isTooMuchToClear(error) || sweeps === SWEEPS_MAX) throw partlyDone(error, SWEPT);
     }
+  }
+}
+
+async function sweepShared(calls: ClusterCalls, spared: ReadonlySet<string>): Promise<void> {
+  for await (const keys of sharedKeysOf(calls)) {
+    const operations = keys.filter((key) => !spared.has(watchName(key))).map(deleteOf);
+    if (operations.length > 0) await write(calls, { operations });
   }
 }
 

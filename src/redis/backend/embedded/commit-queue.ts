@@ -16,12 +16,13 @@ import type { Durability } from '../../../engine/options.js';
 import { FORMAT_REDIS_TYPES } from '../../../engine/write/format-gate.js';
 import { nothingWritten } from '../../../engine/write/nothing-written.js';
 import { isHead } from '../../keyspace/head.js';
-import { databasesIn, hasReservedPrefix, spansOf } from '../../keyspace/row-keys.js';
+import { databasesIn, exclusiveSpansOf, hasReservedPrefix } from '../../keyspace/row-keys.js';
 import type { FullDisk } from './full-disk.js';
 import { COUNT_KEY, EMPTY_KEY, encodeCount, expiryBound, type Counts } from './layout.js';
 import { deleteOf, putOf, rangeDeleteOf } from './operations.js';
 import type { PendingWrite } from './pending-write.js';
 import type { PendingBatch, PendingWrites } from './pending.js';
+import { sharedKeysOf } from './shared-range.js';
 
 interface CommitParts {
   readonly db: Db;
@@ -88,7 +89,13 @@ export class CommitQueue {
     this.#isSending = true;
     batch.isSent = true;
     const counts = this.#committed.map((count, at) => count + (batch.added[at] as number));
-    const operations = this.#operationsOf(batch, counts);
+    let operations: BatchOperation[];
+    try {
+      operations = this.#operationsOf(batch, counts);
+    } catch (error) {
+      // A flush reads the keys that lie among the collections.
+      return this.#failed(nothingWritten(error));
+    }
     const { durability } = this;
     const onCommitted = (): void => {
       this.#disk.onCommitted(operations);
@@ -145,7 +152,8 @@ export class CommitQueue {
   }
 
   #operationsOf(batch: PendingBatch, counts: Counts): BatchOperation[] {
-    const operations = batch.clearing === 0 ? [] : databasesIn(batch.clearing).flatMap(clearingOf);
+    const operations =
+      batch.clearing === 0 ? [] : databasesIn(batch.clearing).flatMap((db) => clearingOf(this.#db, db));
     for (const write of batch.writes.all) operations.push(write);
     const value = encodeCount(counts, this.#nowMs());
     operations.push(putOf(FAMILY_SYSTEM, COUNT_KEY, value));
@@ -154,11 +162,12 @@ export class CommitQueue {
 }
 
 /** Returns the operations that delete all keys of a database. */
-function clearingOf(db: number): BatchOperation[] {
+function clearingOf(stored: Db, db: number): BatchOperation[] {
   return [
     ...(db === 0 ? [deleteOf(FAMILY_SYSTEM, EMPTY_KEY)] : []),
     rangeDeleteOf(FAMILY_SYSTEM, expiryBound(db, 0), expiryBound(db + 1, 0)),
-    ...spansOf(db).map(({ start, end }) => rangeDeleteOf(FAMILY_DEFAULT, start, end)),
+    ...exclusiveSpansOf(db).map(({ start, end }) => rangeDeleteOf(FAMILY_DEFAULT, start, end)),
+    ...(db === 0 ? sharedKeysOf(stored) : []).map((key) => deleteOf(FAMILY_DEFAULT, key)),
   ];
 }
 

@@ -42,7 +42,7 @@ import {
   watchName,
 } from '../../backend.js';
 import { isHead } from '../../keyspace/head.js';
-import { type BoundedSpan, DATABASES, hasReservedPrefix, type RowSpan } from '../../keyspace/row-keys.js';
+import { type BoundedSpan, DATABASES, mayBeEscaped, type RowSpan } from '../../keyspace/row-keys.js';
 import type { KeyListener, StopListening } from '../../relay.js';
 import { ScanCursors } from '../../scan-cursors.js';
 import { familyOfRow, rowOfStored, storedKeyOfRow, storedSpanOf } from '../local-rows.js';
@@ -168,7 +168,7 @@ export class EmbeddedBackend implements Backend {
   }
 
   find(bytes: Uint8Array, start: number, length: number, wallMs: number): FoundBytes | typeof UNSETTLED | undefined {
-    if (hasReservedPrefix(bytes, start, length)) return UNSETTLED;
+    if (mayBeEscaped(bytes, start, length)) return UNSETTLED;
     if (this.#pending.maybeHas(bytes, start, length)) return UNSETTLED;
     const nowMs = this.#time.of(wallMs);
     if (this.#reads.isSlow) return this.#findInMemory(bytes, start, length, nowMs);
@@ -190,7 +190,7 @@ export class EmbeddedBackend implements Backend {
     // A stream of plain SETs must not start one stall after another ahead of the commands that wait.
     if (this.untilUnstalled() !== undefined) return undefined;
     // Such keys and values have to be escaped.
-    if (hasReservedPrefix(key, 0, key.length) || isHead(value)) return undefined;
+    if (mayBeEscaped(key, 0, key.length) || isHead(value)) return undefined;
     this.#begin(this.#time.of(wallMs));
     try {
       this.#view.set(key, value, NO_EXPIRY);

@@ -29,7 +29,7 @@ import {
 } from '../../backend.js';
 import { HEAD_BYTES_MAX, HEAD_BYTES_MIN, isHead, isHeadWith } from '../../keyspace/head.js';
 import { PageCache } from '../../keyspace/page-cache.js';
-import { checkRowKey, databaseOf, type RowSpan, spansOf } from '../../keyspace/row-keys.js';
+import { checkRowKey, databaseOf, exclusiveSpansOf, type RowSpan } from '../../keyspace/row-keys.js';
 import { BorrowedBytes, RedisError } from '../../protocol/reply.js';
 import type { ScanCursors } from '../../scan-cursors.js';
 import { familyOfRow, storedKeyOfRow } from '../local-rows.js';
@@ -368,7 +368,7 @@ export class EmbeddedView implements KeyspaceView {
     const size = this.size(db);
     if (size === 0) return undefined;
     return randomLiveKey(
-      () => this.#db.iterator(rangeOfSpan(spansOf(db)[0] as RowSpan)),
+      () => this.#db.iterator(rangeOfSpan(exclusiveSpansOf(db)[0] as RowSpan)),
       (after) => this.keysAfter(db, after),
       size,
       random,

@@ -5,6 +5,7 @@
  *   key                                       value
  *   redis/empty                               the value of the empty key of database 0, with its expiry
  *   redis/expiry/ u8 db, u56 expiresAt, key   empty; one entry for each key that has an expiry and is still counted
+ *   redis/expiry/ ff                          empty; the count has left out collections of the library
  *   redis/count                               u64 keys of database 0, u64 wall time of the count in ms, u64 keys with
  *                                             an expiry; for each other non-empty database: u64 keys, u64 db, u64 keys
  *                                             with an expiry
@@ -26,6 +27,8 @@ export const COUNT_KEY = Buffer.from('redis/count');
 export const EXPIRY_PREFIX = Buffer.from('redis/expiry/');
 /** The exclusive upper bound of the keys with EXPIRY_PREFIX. */
 export const EXPIRY_END = Buffer.from('redis/expiry0');
+/** The row lies in the expiry index, so that a recount by release 0.10.0, which includes collections, deletes it. */
+export const OWN_COUNT_KEY = Buffer.concat([EXPIRY_PREFIX, Uint8Array.of(0xff)]);
 const INDEX_HEAD_BYTES = EXPIRY_PREFIX.length + 8;
 /**
  * Engine keys are limited in length, so for a longer key the index stores this many bytes, its checksum and its length.

@@ -6,6 +6,7 @@
 
 import { compareArrays, EMPTY_BYTES } from '../../../base/bytes/bytes.js';
 import type { Clock } from '../../../base/env.js';
+import { collectionSpanOf } from '../../../base/rows/foreign-keys.js';
 import { KIND_PUT } from '../../../engine/entry.js';
 import { FAMILY_SYSTEM } from '../../../engine/key.js';
 import type { EntryReader } from '../../../engine/read/entry-reader.js';
@@ -79,8 +80,11 @@ function* storedKeysAfter(
     const walk = reader.walk(isInside ? { gt: after, ...upper } : { gte, ...upper });
     try {
       for (let step = walk.step(passedMax); step !== AT_END; step = walk.step(passedMax)) {
-        if (step !== AT_KEY) yield new PassedKeys(walk.key);
-        else if (isLive(walk.expiresAt, nowMs)) yield walk.key;
+        const { key } = walk;
+        const collection = key[0] === 0xff ? collectionSpanOf(key) : undefined;
+        if (collection !== undefined) walk.continueAt(collection.end);
+        else if (step !== AT_KEY) yield new PassedKeys(key);
+        else if (isLive(walk.expiresAt, nowMs)) yield key;
       }
     } finally {
       walk.close();

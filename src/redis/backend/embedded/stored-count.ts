@@ -29,9 +29,11 @@ import {
   EXPIRING,
   KEYS,
   noCounts,
+  OWN_COUNT_KEY,
   rangeOfSpan,
 } from './layout.js';
 import { putOf, rangeDeleteOf } from './operations.js';
+import { COLLECTION_ROWS, hasCollections } from './shared-range.js';
 
 /** The number of keys that are counted in one turn of the event loop. */
 const KEYS_PER_TURN = 4096;
@@ -41,7 +43,8 @@ export async function openCount(db: Db, reader: EntryReader, clock: Clock): Prom
   const nowMs = clock.nowMs();
   const stored = reader.get(FAMILY_SYSTEM, COUNT_KEY, nowMs);
   const found = stored === undefined ? undefined : decodeCount(stored);
-  if (found !== undefined && reader.seq === reader.visibleSeq && found.atMs <= nowMs) return found.counts;
+  const isCurrent = found !== undefined && reader.seq === reader.visibleSeq && found.atMs <= nowMs;
+  if (isCurrent && (reader.has(FAMILY_SYSTEM, OWN_COUNT_KEY, nowMs) || !hasCollections(db))) return found.counts;
   // The gateway has to start on a full disk too, or no client could delete anything.
   return fromReserve(db, () => recount(db, reader, clock));
 }
@@ -61,6 +64,7 @@ async function recount(db: Db, reader: EntryReader, clock: Clock): Promise<Count
   if (reader.has(FAMILY_SYSTEM, EMPTY_KEY, nowMs)) add(EMPTY_BYTES, reader.expiresAt);
   for (const span of Array.from({ length: DATABASES }, (_, i) => spansOf(i)).flat()) {
     const iterator = db.iterator(rangeOfSpan(span));
+    iterator.hideForeign(COLLECTION_ROWS);
     try {
       for (let isRow = iterator.first(); isRow; isRow = iterator.next()) {
         add(iterator.key, iterator.expiresAt);
@@ -73,6 +77,7 @@ async function recount(db: Db, reader: EntryReader, clock: Clock): Promise<Count
       iterator.close();
     }
   }
+  if (hasCollections(db)) writes.push(putOf(FAMILY_SYSTEM, OWN_COUNT_KEY, EMPTY_BYTES));
   writes.push(putOf(FAMILY_SYSTEM, COUNT_KEY, encodeCount(counts, nowMs)));
   await db.commit(writes, 'os');
   return counts;

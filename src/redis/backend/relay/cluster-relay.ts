@@ -14,7 +14,15 @@ import { keyAfter, keyRangeOf } from '../../../engine/key-range.js';
 import { FAMILY_DEFAULT } from '../../../engine/key.js';
 import type { ChangedRow } from '../../../rpc/messages/changes.js';
 import { watchName } from '../../backend.js';
-import { DATABASES, hasReservedPrefix, type RowSpan, SECTION_BYTES, spansOf } from '../../keyspace/row-keys.js';
+import {
+  DATABASES,
+  databaseOf,
+  hasReservedPrefix,
+  NO_DATABASE,
+  type RowSpan,
+  SECTION_BYTES,
+  spansOf,
+} from '../../keyspace/row-keys.js';
 import type { ChannelName, KeyListener, Message, Relay, StopListening } from '../../relay.js';
 import { familyIn, rowKeyIn } from '../cluster/cluster-reader.js';
 import { Census } from './census.js';
@@ -24,10 +32,10 @@ import { Outbox } from './outbox.js';
 import { type RelayHost, Subscriber } from './subscriber.js';
 
 const ID_WORDS = 3;
-/** The key ranges of all databases. Databases 1 and above are adjacent, so one range covers them. */
+/** The key ranges of all databases. The sections of the databases are adjacent, so one range covers them. */
 const KEY_SPANS: readonly RowSpan[] = [
-  ...spansOf(0),
-  { start: (spansOf(1)[0] as RowSpan).start, end: spansOf(DATABASES - 1)[0]?.end },
+  ...spansOf(0).toSpliced(1, 1),
+  { start: (spansOf(0)[1] as RowSpan).start, end: spansOf(DATABASES - 1)[0]?.end },
 ];
 
 /** While there are fewer than `below` watches, a new watch covers all keys that share the first `keyBytes` bytes. */
@@ -103,7 +111,9 @@ export class ClusterRelay implements Relay {
   }
 
   watchKeys(onWrite: KeyListener, onGap: () => void, isUrgent = false): StopListening {
-    const onRow = ({ key, value, expiresAt }: ChangedRow): void => onWrite(key, value && { bytes: value, expiresAt });
+    const onRow = ({ key, value, expiresAt }: ChangedRow): void => {
+      if (databaseOf(key) !== NO_DATABASE) onWrite(key, value && { bytes: value, expiresAt });
+    };
     const emptyKey = new Uint8Array(0);
     const subscribers = [
       ...KEY_SPANS.map(

@@ -7,11 +7,10 @@
 import type { Timer } from '../../../base/env.js';
 import { MIB } from '../../../base/limits.js';
 import { resultOf } from '../../../client/cluster-calls.js';
-import { keyAfter } from '../../../engine/key-range.js';
 import { FAMILY_DEFAULT } from '../../../engine/key.js';
 import type { ChangedRow } from '../../../rpc/messages/changes.js';
 import { NO_EXPIRY, watchName } from '../../backend.js';
-import type { RowSpan } from '../../keyspace/row-keys.js';
+import { databaseOf, NO_DATABASE, rowAfter, type RowSpan } from '../../keyspace/row-keys.js';
 import { Subscriber, type RelayHost, type RowListener } from './subscriber.js';
 
 const TICK_MS = 100;
@@ -66,7 +65,7 @@ export class ExpiryWatch implements RowListener {
       const { rows, isEnd } = resultOf('scan', answer);
       for (const { key, expiresAt } of rows) this.#track(key, expiresAt);
       const last = rows.at(-1);
-      const next = last && keyAfter(last.key);
+      const next = last && rowAfter(last.key);
       if (isEnd || next === undefined) break;
       range.start = next;
     }
@@ -83,6 +82,7 @@ export class ExpiryWatch implements RowListener {
   }
 
   #track(row: Uint8Array, expiresAt: number): void {
+    if (databaseOf(row) === NO_DATABASE) return;
     const name = watchName(row);
     this.#keys.delete(name);
     if (expiresAt === NO_EXPIRY || this.#keys.add(name, expiresAt) || this.#hasWarned) return;
