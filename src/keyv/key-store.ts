@@ -2,8 +2,10 @@
 
 import type { Awaitable, DatabaseOperation, DatabaseRows, DatabaseScan } from '../api/database.js';
 import type { Db } from '../api/open.js';
+import { prefixEnd } from '../base/key-range.js';
 import { WriteGate } from '../level/write-gate.js';
 import type { Key } from '../requests/types.js';
+import type { Places } from './namespace.js';
 
 export interface KeyStore {
   get(key: Key): Awaitable<Uint8Array | undefined>;
@@ -11,8 +13,8 @@ export interface KeyStore {
   /** With `isBeforeWrite`, the result does not include the writes that this store makes after the call. */
   hasMany(keys: readonly Key[], isBeforeWrite?: boolean): Awaitable<boolean[]>;
   batch(operations: readonly DatabaseOperation[]): Promise<void>;
-  clear(prefix: string): Promise<void>;
-  scan(prefix: string): DatabaseScan;
+  clear(prefixes: Places): Promise<void>;
+  scan(prefix: Key): DatabaseScan;
 }
 
 /**
@@ -32,9 +34,15 @@ export function embeddedStore(db: Db): KeyStore {
     getMany: (keys) => (isSlow() ? db.getManyAsync(keys) : db.getMany(keys)),
     hasMany: (keys) => (isSlow() ? db.parts.asyncReader.hasMany(keys) : hasEach(keys)),
     batch: (operations) => rows.batch(operations),
-    clear: (prefix) => db.clear({ prefix }),
+    clear: (prefixes) =>
+      prefixes.length === 1 ? db.clear({ prefix: prefixes[0] }) : rows.batch(prefixes.map(deleteOf)),
     scan: (prefix) => db.scan({ prefix }),
   };
+}
+
+/** Returns the delete of all keys with a prefix that ends in a colon. */
+function deleteOf(prefix: Key): DatabaseOperation {
+  return { type: 'deleteRange', start: prefix, end: prefixEnd(Buffer.from(prefix)) as Uint8Array };
 }
 
 export function clusterStore(rows: DatabaseRows): KeyStore {
@@ -44,12 +52,15 @@ export function clusterStore(rows: DatabaseRows): KeyStore {
     // One request with the values is cheaper than a request for each key.
     return (await rows.getMany(keys)).map((value) => value !== undefined);
   };
+  const clear = async (prefixes: Places): Promise<void> => {
+    await Promise.all(prefixes.map((prefix) => rows.clear({ prefix })));
+  };
   return {
     get: (key) => rows.get(key),
     getMany: (keys) => rows.getMany(keys),
     hasMany: (keys, isBeforeWrite = false) => (isBeforeWrite ? gate.hold(hasMany(keys)) : hasMany(keys)),
     batch: (operations) => gate.pass(() => rows.batch(operations)),
-    clear: (prefix) => gate.hold(gate.pass(() => rows.clear({ prefix }))),
+    clear: (prefixes) => gate.hold(gate.pass(() => clear(prefixes))),
     scan: (prefix) => rows.scan({ prefix }),
   };
 }

@@ -122,3 +122,52 @@ it('refuses `has` once its shared handle is closed, although another handle is o
   await closed.close();
   await expect(store.has('a')).rejects.toMatchObject({ code: 'NOKV_CLOSED' });
 });
+
+describe.each([true, false])('nested namespaces with useKeyPrefix %s', (useKeyPrefix) => {
+  // keyv 5 removes only the first part of such a namespace from the keys that it lists.
+  const entriesOf = async (cache: Cache): Promise<unknown[]> => {
+    const rows: unknown[] = [];
+    for await (const [key, value] of cache.iterator()) rows.push([key.split(':').at(-1), value]);
+    return rows;
+  };
+
+  it('do not list or clear the rows of a longer one', async () => {
+    await using db = await openBytes();
+    const caches = ['app', 'app:sessions', 'app:sessions:old'].map(
+      (namespace) => new Keyv(new KeyvNokv(db), { namespace, useKeyPrefix }),
+    );
+    for (const [i, cache] of caches.entries()) await cache.set('k', i);
+    for (const [i, cache] of caches.entries()) {
+      expect(await entriesOf(cache)).toEqual([['k', i]]);
+      await cache.clear();
+      expect([await cache.get('k'), await db.count()]).toEqual([undefined, caches.length - i - 1]);
+    }
+  });
+
+  it('read, replace and delete the rows that have the namespace as plain text', async () => {
+    await using db = await openBytes();
+    const prefix = useKeyPrefix ? 'app:sessions:' : 'app:sessions:\xff';
+    for (const key of 'abcd') await db.put(Buffer.from(prefix + key, 'latin1'), JSON.stringify({ value: 'old' }));
+    const cache = new Keyv(new KeyvNokv(db), { namespace: 'app:sessions', useKeyPrefix });
+    await cache.set('b', 'new');
+    expect([await cache.delete('c'), await cache.has('a'), await cache.get('a')]).toEqual([true, true, 'old']);
+    expect(await cache.getMany(['a', 'b', 'c'])).toEqual(['old', 'new', undefined]);
+    expect(await entriesOf(cache)).toEqual([
+      ['a', 'old'],
+      ['b', 'new'],
+      ['d', 'old'],
+    ]);
+    expect(await db.count()).toBe(3);
+    await cache.clear();
+    expect(await db.count()).toBe(0);
+  });
+});
+
+it('spares collections when it clears without a namespace', async () => {
+  await using db = await openBytes();
+  await db.collection('users').put('ada', 'Ada');
+  const store = new KeyvNokv(db);
+  await store.set('k', 'v');
+  await store.clear();
+  expect([await store.get('k'), await db.collection('users').count()]).toEqual([undefined, 1]);
+});
