@@ -78,10 +78,10 @@ export class WatchedWorkdir {
   }
 
   /** @throws (rejects) the errors of a read-only `open` */
-  async getEntry(key: Uint8Array): Promise<RowEntry | undefined> {
+  async getEntry(key: Uint8Array, options?: { readonly columnFamily?: FamilyName }): Promise<RowEntry | undefined> {
     const db = await openDb(this.#place.env, this.#place.workdir, { readOnly: true });
     try {
-      return db.getEntry(key);
+      return db.getEntry(key, options);
     } finally {
       await db.close();
     }

@@ -6,8 +6,8 @@ import { filterFlags } from '../cli/flags/filter-flags.js';
 import { rangeOfFlags, rangeFlags } from '../cli/flags/range-flags.js';
 import { readTimeFlag } from '../cli/flags/time-flag.js';
 import { collectionNotes, hideCollections } from '../transfer/app-data/collection-notes.js';
-import { withDefinition } from '../transfer/app-data/definitions.js';
 import { openAppView } from '../transfer/app-data/open-view.js';
+import { withEncodings } from '../transfer/app-data/recorded-encodings.js';
 import { searchView } from '../transfer/app-data/row-search.js';
 import { rowFilter } from '../transfer/filter/row-filter.js';
 import { noMatchNotes, viewFilter } from '../transfer/filter/view-filter.js';
@@ -41,7 +41,7 @@ export default class Count extends BaseCommand<typeof Count> {
     const format = (count: number): string => formatCountOf(count, 'row');
     let [rows, rowsSearched] = [0, 0];
     try {
-      const flags = await withDefinition(store, this.flags);
+      const flags = await withEncodings(store, this.flags);
       const view = await openAppView(flags);
       const range = rangeOfFlags(flags, formatFor('key', flags['key-format'], view.isKeyJson));
       const matches = viewFilter(flags);

@@ -19,9 +19,9 @@ import { confirm } from '../cli/io/confirm.js';
 import type { ViewFlags } from '../transfer/app-data/app-view.js';
 import { formatPath } from '../transfer/app-data/collections.js';
 import { definedWriterOf, definitionChanged, warnIfDenied, withDefinition } from '../transfer/app-data/definitions.js';
-import { EncodingGuard } from '../transfer/app-data/encoding-guard.js';
 import { openKeyCodec } from '../transfer/app-data/open-view.js';
 import { type KeyOwner, ownerOfRawKey, refuseRawWrites } from '../transfer/app-data/raw-writes.js';
+import { mustKnowEncodings, withEncodings } from '../transfer/app-data/recorded-encodings.js';
 import { deletePrefix } from '../transfer/delete-prefix.js';
 import { openRowsToRead, openRowsToWrite } from '../transfer/rows/open-rows.js';
 import type { RowStore } from '../transfer/rows/row-store.js';
@@ -91,13 +91,13 @@ export default class Del extends BaseCommand<typeof Del> {
     await this.#selection(flags);
     if (flags.prefix !== undefined) return this.#deletePrefix(await this.#count());
     return this.#write(async (store) => {
-      const known = await withDefinition(store, flags);
+      const known = await withEncodings(store, flags);
       warnIfDenied(known, (text) => this.caution(text));
+      await mustKnowEncodings(store, known, 'delete', 'keys');
       const { keys, stored } = await this.#selection(known);
       const columnFamily = flags['column-family'];
       const deletes = stored.map((key) => ({ type: 'del' as const, key, columnFamily }));
       await refuseRawWrites(store, known, 'delete', stored);
-      await new EncodingGuard(store, known).check('delete', deletes);
       await ((await definedWriterOf(store, known)) ?? store).batch(deletes);
       return { keys: keys.map((key) => ({ key })) };
     });
@@ -149,10 +149,10 @@ export default class Del extends BaseCommand<typeof Del> {
   async #count(): Promise<Counted> {
     const store = await openRowsToRead(this.flags, this.watchedSignal);
     try {
-      const flags = await withDefinition(store, this.flags);
+      const flags = await withEncodings(store, this.flags);
       warnIfDenied(flags, (text) => this.caution(text));
       const [prefix] = (await this.#selection(flags)).stored as [Uint8Array];
-      await new EncodingGuard(store, flags).check('delete', [{ key: prefix }]);
+      if (flags.prefix !== '') await mustKnowEncodings(store, flags, 'delete', 'keys');
       let rows = 0;
       const dropped: KeyOwner[] = [];
       const range = { prefix, columnFamily: flags['column-family'], keysOnly: true };

@@ -16,8 +16,9 @@ import { gapFields, gapLines } from '../cli/reports/store-gaps.js';
 import { type AppView, shownPages, type ViewFlags } from '../transfer/app-data/app-view.js';
 import { collectionNotes, exportOmissions } from '../transfer/app-data/collection-notes.js';
 import type { ScanSource } from '../transfer/app-data/collections.js';
-import { withDefinition } from '../transfer/app-data/definitions.js';
+import type { DefinitionSource } from '../transfer/app-data/definitions.js';
 import { isRedisView, openAppView, openRowCodec, PLAIN_VIEW } from '../transfer/app-data/open-view.js';
+import { namesNothing, withEncodings } from '../transfer/app-data/recorded-encodings.js';
 import { type DamagedCollection, DamagedCollections } from '../transfer/damaged-collections.js';
 import { isWholeFamily, withCollections } from '../transfer/export-collections.js';
 import { createExportFile } from '../transfer/export-file.js';
@@ -101,7 +102,7 @@ export default class Export extends BaseCommand<typeof Export> {
     if (this.flags['skip-damaged']) return this.#salvage(out);
     const source = await openSnapshot(this.flags);
     try {
-      const { range, stored } = await this.#select(await withDefinition(source, this.flags));
+      const { range, stored } = await this.#select(await this.#withEncodings(source));
       const view = this.#view;
       if (source.isHeld === false) {
         this.note('the cluster does not hold the snapshot, so the export must end within the history window');
@@ -172,17 +173,22 @@ export default class Export extends BaseCommand<typeof Export> {
     }
   }
 
-  /** Reads the definition of the collection from a salvage of its own, for the same reason. */
+  /** An export without a collection and without encodings holds all stored keys, whatever the root has recorded. */
+  #withEncodings(source: DefinitionSource): Promise<Export['flags']> {
+    return namesNothing(this.flags) ? Promise.resolve(this.flags) : withEncodings(source, this.flags);
+  }
+
+  /** Reads the encodings of the collection from a salvage of its own, for the same reason. */
   async #salvagedFlags(): Promise<Export['flags']> {
-    const get = (key: Uint8Array): Promise<StoredRow | undefined> => {
-      const salvaged = salvageRows(workdirOf(this.flags), { gte: key, lte: key }, true);
+    const get = (key: Uint8Array, options?: object): Promise<StoredRow | undefined> => {
+      const salvaged = salvageRows(workdirOf(this.flags), { gte: key, lte: key, ...options }, true);
       try {
         return Promise.resolve([...salvaged.pages][0]?.[0]);
       } finally {
         salvaged.close();
       }
     };
-    return withDefinition({ get }, this.flags);
+    return this.#withEncodings({ get });
   }
 
   async #salvage(out: string | undefined): Promise<ExportSummary | undefined> {

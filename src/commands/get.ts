@@ -13,8 +13,8 @@ import { checkJsonBytes } from '../cli/format/json-limit.js';
 import { formatKey, formatPieces, KEY_FORMATS, parseKey, type TextFormat } from '../cli/format/key-format.js';
 import type { AppView, ShownRow } from '../transfer/app-data/app-view.js';
 import { collectionNotes } from '../transfer/app-data/collection-notes.js';
-import { withDefinition } from '../transfer/app-data/definitions.js';
 import { openAppView } from '../transfer/app-data/open-view.js';
+import { withEncodings } from '../transfer/app-data/recorded-encodings.js';
 import { keyField, valueFields } from '../transfer/lines/row-line.js';
 import { openRowsToRead } from '../transfer/rows/open-rows.js';
 
@@ -63,7 +63,7 @@ export default class Get extends BaseCommand<typeof Get> {
     await this.#request(this.flags);
     const rows = await openRowsToRead(this.flags);
     try {
-      const flags = await withDefinition(rows, this.flags);
+      const flags = await withEncodings(rows, this.flags);
       const { view, key, format } = await this.#request(flags);
       const row = await view.get(rows, key, flags['column-family']);
       if (row === undefined) {

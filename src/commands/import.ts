@@ -20,11 +20,11 @@ import { markReporter } from '../cli/reports/marked-indexes.js';
 import type { ViewFlags } from '../transfer/app-data/app-view.js';
 import { flagsOfImport, openCollectionImport, openRowsToPreview } from '../transfer/app-data/collection-import.js';
 import { plainCheckOf } from '../transfer/app-data/definitions.js';
-import { EncodingGuard } from '../transfer/app-data/encoding-guard.js';
 import { type ImportInput, openImportInput } from '../transfer/app-data/import-input.js';
 import type { ImportMerge } from '../transfer/app-data/import-merge.js';
 import type { ImportPreview } from '../transfer/app-data/import-preview.js';
 import { openRowCodec } from '../transfer/app-data/open-view.js';
+import { recordIfNew, storedRowCheckOf } from '../transfer/app-data/recorded-encodings.js';
 import { checkRedisRows } from '../transfer/check-redis-rows.js';
 import type { DefinedImport } from '../transfer/defined/stored-key-import.js';
 import { START, type ImportPosition } from '../transfer/import-position.js';
@@ -190,11 +190,9 @@ export default class Import extends BaseCommand<typeof Import> {
 
   async #import(store: RowStore, source: Source, input: ImportInput, flags: ImportFlags): Promise<ImportResult> {
     const meter = new ImportMeter(source, input.sourceBytes, flags);
-    const guard = new EncodingGuard(store, flags);
+    const mustDecode = await storedRowCheckOf(store, flags);
     const mustStayPlain = plainCheckOf(store, flags);
-    // Only the first rows of the collection are checked, so that a refusal leaves it unchanged. A resumed import is
-    // past those rows.
-    let isChecked = false;
+    let needsRecord = !flags['dry-run'] && !flags['update-only'];
     // A role that may not read the definition has a narrow grant, and a denied sample would go to the audit log.
     let needsComparison = flags.collection !== undefined && flags.isDefinitionDenied !== true;
     this.#defined = await this.#openDefined(store, source.name);
@@ -212,7 +210,7 @@ export default class Import extends BaseCommand<typeof Import> {
         nowMs: () => Date.now(),
         signal: this.signal,
         checkBatch: async (operations) => {
-          isChecked ||= await guard.check('import', operations);
+          mustDecode?.(operations);
           await merge?.columns?.check(operations, this.signal);
           if (needsComparison && operations.length > 0) {
             needsComparison = false;
@@ -220,10 +218,13 @@ export default class Import extends BaseCommand<typeof Import> {
           }
           await checkRedisRows(store, operations);
           await mustStayPlain();
+          if (needsRecord && operations.length > 0) {
+            needsRecord = false;
+            await recordIfNew(store, flags);
+          }
         },
         onStart: async (from) => {
           if (from.offset > 0) {
-            isChecked = from.rows > 0;
             const byte = input.sourceBytes === undefined ? `, byte ${formatCount(from.offset)}` : '';
             this.note(`resuming after line ${formatCount(from.line)}${byte}`);
           }

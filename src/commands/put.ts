@@ -20,10 +20,10 @@ import { toggle } from '../cli/flags/flag-builders.js';
 import { parseKey, parseText, type TextFormat } from '../cli/format/key-format.js';
 import { readWhole } from '../cli/io/source.js';
 import type { ViewFlags } from '../transfer/app-data/app-view.js';
-import { definedWriterOf, warnIfDenied, withDefinition } from '../transfer/app-data/definitions.js';
-import { EncodingGuard } from '../transfer/app-data/encoding-guard.js';
+import { definedWriterOf, warnIfDenied } from '../transfer/app-data/definitions.js';
 import { openRowCodec } from '../transfer/app-data/open-view.js';
 import { refuseRawWrites } from '../transfer/app-data/raw-writes.js';
+import { mustKnowEncodings, recordIfNew, withEncodings } from '../transfer/app-data/recorded-encodings.js';
 import { openRowsToWrite } from '../transfer/rows/open-rows.js';
 import type { RowStore } from '../transfer/rows/row-store.js';
 
@@ -106,11 +106,11 @@ export default class Put extends BaseCommand<typeof Put> {
       ...durabilityOption(flags.durability),
     });
     try {
-      const known = await withDefinition(rows, flags);
+      const known = await withEncodings(rows, flags);
       warnIfDenied(known, (text) => this.caution(text));
-      const { key, storedKey, value } = known.isDefined === true ? await this.#row(known) : plain;
+      await mustKnowEncodings(rows, known, 'put', 'rows');
+      const { key, storedKey, value } = known === flags ? plain : await this.#row(known);
       await refuseRawWrites(rows, known, 'put', [storedKey]);
-      await new EncodingGuard(rows, known).check('put', [{ key: storedKey, value }]);
       if (flags.merge) {
         const { mergeRow } = await import('../transfer/app-data/merge-row.js');
         const merged = await mergeRow(rows, known, {
@@ -127,6 +127,7 @@ export default class Put extends BaseCommand<typeof Put> {
         columnFamily: flags['column-family'],
         ...(ttlMs === undefined ? {} : { ttlMs }),
       };
+      await recordIfNew(rows, known);
       const writer = await definedWriterOf(rows, known);
       if (writer === undefined) await rows.put(storedKey, value, options);
       else await writer.batch([{ type: 'put', key: storedKey, value, ...options }]);

@@ -5,9 +5,8 @@ import { filterFlags } from '../cli/flags/filter-flags.js';
 import { rangeOfFlags, listingFlags, rangeFlags } from '../cli/flags/range-flags.js';
 import { readTimeFlag } from '../cli/flags/time-flag.js';
 import { collectionNotes, hideCollections } from '../transfer/app-data/collection-notes.js';
-import { withDefinition } from '../transfer/app-data/definitions.js';
-import { EncodingGuard } from '../transfer/app-data/encoding-guard.js';
 import { openAppView } from '../transfer/app-data/open-view.js';
+import { withEncodings } from '../transfer/app-data/recorded-encodings.js';
 import { searchView } from '../transfer/app-data/row-search.js';
 import { rowFilter } from '../transfer/filter/row-filter.js';
 import { noMatchNotes, viewFilter } from '../transfer/filter/view-filter.js';
@@ -44,7 +43,7 @@ export default class Scan extends ListingCommand<typeof Scan> {
     rowFilter(this.flags.where ?? [], this.flags.contains);
     const store = await openRowsToRead(this.flags, this.watchedSignal);
     try {
-      const flags = await withDefinition(store, this.flags);
+      const flags = await withEncodings(store, this.flags);
       const view = await openAppView(flags);
       const formats = formatsFor(flags, view);
       const search = this.searchWith(viewFilter(flags));
@@ -68,20 +67,8 @@ export default class Scan extends ListingCommand<typeof Scan> {
       if (hidden !== undefined) this.note(hidden.note);
       const rowsSeen = rows + this.rowsSearched;
       for (const note of await collectionNotes(store, flags, range, rowsSeen > 0)) this.note(note);
-      if (this.#needsSample(rowsSeen)) {
-        for (const note of await new EncodingGuard(store, flags).notes(!range.keysOnly)) this.note(note);
-      }
     } finally {
       await store.close();
     }
-  }
-
-  /**
-   * A range outside collections that has rows may be all that the role can read, and a denied sample would go to the
-   * audit log.
-   */
-  #needsSample(rows: number): boolean {
-    const { collection, prefix, from, to, quiet } = this.flags;
-    return !quiet && (collection !== undefined || rows === 0 || (prefix ?? from ?? to) === undefined);
   }
 }

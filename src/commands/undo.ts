@@ -17,8 +17,8 @@ import { markReporter } from '../cli/reports/marked-indexes.js';
 import type { LeftKey, UndoCounts, UndoOptions, UndoResult } from '../cluster-backup/undo/undo.js';
 import type { Encodings } from '../indexes/format/definition.js';
 import type { RowCodec, ShownRange } from '../transfer/app-data/app-view.js';
-import { EncodingGuard } from '../transfer/app-data/encoding-guard.js';
 import { checkRedisView, isRedisView, openRowCodec } from '../transfer/app-data/open-view.js';
+import { mustKnowEncodings, withEncodings } from '../transfer/app-data/recorded-encodings.js';
 import { openRowsToRead } from '../transfer/rows/open-rows.js';
 
 const REASONS: Record<LeftKey['reason'], string> = {
@@ -127,10 +127,10 @@ export default class Undo extends InspectingCommand<typeof Undo> {
   readonly #printed = new Set<string>();
 
   override async run(): Promise<undefined> {
-    const codec = await openRowCodec(this.flags);
+    // Bad flags are reported before the target is opened.
+    const codec = await this.#codecFor(this.#options(await openRowCodec(this.flags)));
     const options = this.#options(codec);
     if (!codec.isPlain && this.flags.prefix === '' && options.database === undefined) this.#noteOmissions();
-    await this.#checkEncoding(options);
     const { undoRange } = await import('../cluster-backup/undo/undo.js');
     const { withClusterAt } = await import('../client/connect-to.js');
     const result = await withClusterAt(this.flags, async (env, cluster) => {
@@ -148,13 +148,15 @@ export default class Undo extends InspectingCommand<typeof Undo> {
    * An undo writes stored bytes, so it needs no encodings, except for a prefix: as text, that would select the wrong
    * keys.
    */
-  async #checkEncoding({ prefix, database, isDryRun }: UndoOptions): Promise<void> {
+  async #codecFor({ database }: UndoOptions): Promise<RowCodec> {
     const { flags } = this;
-    if (flags.prefix === '' || flags['key-encoding'] !== undefined) return;
-    if (database !== undefined || isDryRun === true) return;
+    if (flags.prefix === '' || database !== undefined) return openRowCodec(flags);
     const store = await openRowsToRead({ ...flags, workdir: undefined, 'as-of': undefined });
     try {
-      await new EncodingGuard(store, flags).check('undo', [{ key: prefix }]);
+      const known = await withEncodings(store, flags);
+      await mustKnowEncodings(store, known, 'undo', 'keys');
+      // `#definedPrefix` applies the definition, which the undo reads at its own snapshot.
+      return await openRowCodec(known.isDefined === true ? flags : known);
     } finally {
       await store.close();
     }

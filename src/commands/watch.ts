@@ -17,14 +17,14 @@ import {
 import { formatKey, formatPieces, OPEN_END, parseText, type TextFormat } from '../cli/format/key-format.js';
 import { connectTo, seedAddressesOf } from '../client/connect-to.js';
 import type { RowCodec, ShownRange, ShownRow } from '../transfer/app-data/app-view.js';
-import { withDefinition } from '../transfer/app-data/definitions.js';
 import { openRowCodec } from '../transfer/app-data/open-view.js';
+import { withEncodings } from '../transfer/app-data/recorded-encodings.js';
 import { encodeListedRow } from '../transfer/lines/row-line.js';
 import { workdirOf } from '../transfer/rows/open-rows.js';
 
 /** The calls that a cluster client and a watched workdir have in common. */
 interface Watched {
-  getEntry(key: Uint8Array): Promise<{ readonly value: Uint8Array } | undefined>;
+  getEntry(key: Uint8Array, options?: object): Promise<{ readonly value: Uint8Array } | undefined>;
   watch(options: ShownRange & { readonly after?: string }): ChangeStream;
   close(): Promise<void>;
 }
@@ -83,8 +83,8 @@ export default class Watch extends BaseCommand<typeof Watch> {
     await displayOf(flags);
     const db = await this.connecting(this.#open());
     try {
-      const source = { get: async (key: Uint8Array) => db.getEntry(key) };
-      const display = await displayOf(await this.connecting(withDefinition(source, flags)));
+      const source = { get: async (key: Uint8Array, options?: object) => db.getEntry(key, options) };
+      const display = await displayOf(await this.connecting(withEncodings(source, flags)));
       const { codec, keyFormat } = display;
       const watch = db.watch({
         ...codec.storedRange(prefix === undefined ? {} : { prefix: parseText(prefix, keyFormat) }),

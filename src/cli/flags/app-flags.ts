@@ -19,13 +19,13 @@ export const encodingFlags = inGroup(GROUP, {
   }),
   'key-encoding': option({
     description:
-      'key encoding of the application; json, msgpack and ordered keys are written as JSON (default: as defined, or bytes)',
+      'key encoding of the application; json, msgpack and ordered keys are written as JSON (default: as recorded or defined, or bytes)',
     env: 'NOKV_KEY_ENCODING',
     options: ENCODINGS,
   })(),
   'value-encoding': option({
     description:
-      'value encoding of the application; json, msgpack and ordered values are written as JSON (default: as defined, or bytes)',
+      'value encoding of the application; json, msgpack and ordered values are written as JSON (default: as recorded or defined, or bytes)',
     env: 'NOKV_VALUE_ENCODING',
     options: ENCODINGS,
   })(),
@@ -83,7 +83,7 @@ export function formatFor<F extends string | undefined>(
     'NOKV_INVALID',
     `Cannot use --${part}-format ${chosen}: this --${part}-encoding is written as JSON`,
     {
-      hint: `Omit --${part}-format, or omit --${part}-encoding to work with the stored bytes`,
+      hint: `Omit --${part}-format, or give --${part}-encoding bytes to work with the stored bytes`,
     },
   );
 }

@@ -359,7 +359,7 @@ export class Shell {
       'key-encoding': encodingOf('key-encoding'),
       'value-encoding': encodingOf('value-encoding'),
     });
-    const notes = [...(await store.notes()), ...(await store.encodingNotes())];
+    const notes = await store.notes();
     // After Ctrl-C, the user already types further lines for the collection that the prompt shows.
     signal.throwIfAborted();
     this.#enter(store);

@@ -30,7 +30,8 @@ export class DryRun {
     const rows = indexes.some(needsRowCheck) ? [real.format.prefix] : [];
     if (rowPrefix !== undefined) rows.push(rowPrefix);
     this.#prefixes = [...ids.map((id) => real.entriesPrefix(id)), ...rows].map(idOf);
-    const dry: Pick<ByteStore, 'get' | 'getMany' | 'transaction'> = {
+    const dry: Pick<ByteStore, 'strayWrites' | 'get' | 'getMany' | 'transaction'> = {
+      strayWrites: store.strayWrites,
       get: (key) => store.get(key),
       getMany: (keys) => this.#getMany(store, keys),
       transaction: async (fn) => store.view((reads) => fn(this.#transactionOver(reads))),

@@ -4,6 +4,7 @@
  * commands. Under the encodings json, msgpack and ordered, those bytes are JSON text (tagged-json.ts).
  */
 
+import type { EncodingRecord } from '../../encoding/encoding-record.js';
 import type { EncodingName } from '../../encoding/encoding.js';
 import type { FamilyName } from '../../engine/options.js';
 import type { JsonParts, PrintedRow } from '../lines/row-line.js';
@@ -23,6 +24,8 @@ export interface EncodingFlags {
 export interface ViewFlags extends EncodingFlags {
   /** True if the user may not read the definition, so the collection counts as plain. `withDefinition` sets it. */
   readonly isDefinitionDenied?: boolean;
+  /** The recorded encodings of plain rows, if there are any. `withEncodings` sets it. */
+  readonly record?: EncodingRecord;
   readonly redis?: boolean | undefined;
   readonly 'redis-db'?: number | undefined;
   readonly 'column-family'?: FamilyName;

@@ -9,11 +9,12 @@ import type { ImportOptions } from '../import.js';
 import { openRowsInMemory, openRowsToRead, type RowPlace } from '../rows/open-rows.js';
 import { placeOf, type RowStore } from '../rows/row-store.js';
 import type { ViewFlags } from './app-view.js';
-import { definedWriterOf, definitionChanged, warnIfDenied, withDefinition } from './definitions.js';
+import { definedWriterOf, definitionChanged, warnIfDenied } from './definitions.js';
 import type { ImportInput, MergeFlags } from './import-input.js';
 import type { ImportMerge } from './import-merge.js';
 import type { ImportPreview } from './import-preview.js';
 import { openRowCodec } from './open-view.js';
+import { mustKnowEncodings, namesNothing, withEncodings } from './recorded-encodings.js';
 
 /** The layer writes more slowly than a batch does, so smaller batches keep the checkpoint close and Ctrl-C quick. */
 const BATCH_BYTES = 64 * KIB;
@@ -31,13 +32,13 @@ export interface CollectionImport {
 }
 
 /**
- * Like `withDefinition`, but it opens the target by itself and read-only. An import needs the encodings to check its
+ * Like `withEncodings`, but it opens the target by itself and read-only. An import needs the encodings to check its
  * input, and does that before it creates or locks a database.
  */
 export async function flagsOfImport<F extends RowPlace & CollectionImportFlags>(given: F): Promise<F> {
   checkFlags(given);
   const flags = given['update-only'] === true ? { ...given, merge: true } : given;
-  if (flags.collection === undefined) return flags;
+  if (namesNothing(flags)) return flags;
   // This refuses a bad name.
   await openRowCodec(flags);
   const store = await openRowsToRead(flags).catch((error: unknown) => {
@@ -47,7 +48,9 @@ export async function flagsOfImport<F extends RowPlace & CollectionImportFlags>(
     throw error;
   });
   try {
-    return store === undefined ? flags : await withDefinition(store, flags);
+    const known = store === undefined ? flags : await withEncodings(store, flags);
+    await mustKnowEncodings(store, known, 'import', 'rows');
+    return known;
   } finally {
     await store?.close();
   }
@@ -102,7 +105,7 @@ export async function openCollectionImport(
   const defined = await definedWriterOf(store, flags);
   const isDefined = defined !== undefined;
   if (!isDefined) {
-    const known = await withDefinition(store, flags);
+    const known = namesNothing(flags) ? flags : await withEncodings(store, flags);
     if (known.isDefined === true) throw definitionChanged(flags);
     warnIfDenied(known, onWarning);
     if (flags.merge !== true && flags['dry-run'] !== true) return { options: {} };

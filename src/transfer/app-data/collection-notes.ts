@@ -61,6 +61,7 @@ export async function collectionNotes(
     if (isPlain(flags) || !isOpenEnded(range)) return [];
     const omitted = described(await find(source, [], columnFamily));
     if (omitted === '') return [];
+    if (flags.record !== undefined) return [`the result leaves out ${omitted}; give --collection NAME to read one`];
     return [`an encoding leaves out ${omitted}; give --collection, or no encodings for all rows`];
   } catch (error) {
     if (error instanceof NokvError) return [];

@@ -4,6 +4,7 @@
 
 import { COLLECTION_NAME_BYTES_MAX } from '../../base/limits.js';
 import { OWN, splitCollectionKey } from '../../base/rows/collection-key.js';
+import { METADATA_NAME } from '../../base/rows/metadata-key.js';
 import { readableKey } from '../../base/text/escaped-text.js';
 import { behindName, collectionPrefix, innerPrefix, isCollectionKey } from '../../encoding/collection-prefix.js';
 import type { FamilyName } from '../../engine/options.js';
@@ -31,9 +32,10 @@ export function prefixOfRows({ collection = [], isDefined }: EncodingFlags): Uin
 
 /**
  * A defined collection is stored as nested collections. For the path of such a part, this returns that of the defined
- * collection.
+ * collection. The metadata rows of a key space belong to it in the same way.
  */
 export function ownerOf(path: CollectionPath): CollectionPath {
+  if (path.at(-1) === METADATA_NAME) return path.slice(0, -1);
   return path.length > 1 && isInternalName(path.at(-1) as string) ? path.slice(0, -1) : path;
 }
 
@@ -111,7 +113,7 @@ export async function listCollections(
   const { clock } = createNodeEnv();
   const listed = new Map<string, ListedCollection>();
   for await (const stored of collectionsIn(source, [], columnFamily)) {
-    if (stored !== undefined) {
+    if (stored !== undefined && stored.at(-1) !== METADATA_NAME) {
       const path = ownerOf(stored);
       const id = JSON.stringify(path);
       const isDefined = stored[path.length] === META_NAME;

@@ -4,6 +4,7 @@
  */
 
 import { hasCode, NokvError } from '../../base/errors.js';
+import type { FamilyName } from '../../engine/options.js';
 import { unfinishedAdoption } from '../../indexes/collection-keys.js';
 import { decodeDefinition, type Encodings } from '../../indexes/format/definition.js';
 import { definitionKeyOf } from '../../indexes/format/layout.js';
@@ -13,7 +14,10 @@ import { formatPath, prefixOfPath } from './collections.js';
 import type { DefinedWriter } from './defined-writer.js';
 
 export interface DefinitionSource {
-  get(key: Uint8Array): Promise<{ readonly value: Uint8Array } | undefined>;
+  get(
+    key: Uint8Array,
+    options?: { readonly columnFamily: FamilyName },
+  ): Promise<{ readonly value: Uint8Array } | undefined>;
 }
 
 interface FormatFlags extends ViewFlags {

@@ -1,8 +1,8 @@
 /**
- * Recognizes `ordered` keys and `msgpack` values in a sample of rows, because a plain collection does not store its
- * encodings.
+ * Recognizes `ordered` keys and `msgpack` values in a sample of rows. The data browser uses this to show rows whose
+ * encodings are not recorded.
  *
- * A wrong guess makes a command refuse a correct write, so decoding alone is not enough: many short byte strings are
+ * A wrong guess shows wrong values, so decoding alone is not enough: many short byte strings are
  * valid in both encodings by chance. Every sampled row must decode, and the sample must also contain something that
  * text and binary data rarely do.
  */

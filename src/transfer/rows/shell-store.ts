@@ -18,10 +18,10 @@ import type {
 import { collectionNotes, type HiddenCollections, hideCollections } from '../app-data/collection-notes.js';
 import { formatPath, listCollections, type ListedCollection } from '../app-data/collections.js';
 import type { DefinedWriter } from '../app-data/defined-writer.js';
-import { definedWriterOf, plainCheckOf, warnIfDenied, withDefinition } from '../app-data/definitions.js';
-import { EncodingGuard } from '../app-data/encoding-guard.js';
+import { definedWriterOf, plainCheckOf, warnIfDenied } from '../app-data/definitions.js';
 import { openAppView, openRowCodec } from '../app-data/open-view.js';
 import { refuseRawWrites } from '../app-data/raw-writes.js';
+import { mustKnowEncodings, recordIfNew, withEncodings } from '../app-data/recorded-encodings.js';
 import { type RowSearch, searchView } from '../app-data/row-search.js';
 import type { RowFilter } from '../filter/row-filter.js';
 import { type FilterFlags, viewFilter } from '../filter/view-filter.js';
@@ -68,7 +68,7 @@ async function scopeOf(
   given: ViewFlags,
   onWarning: ((text: string) => void) | undefined,
 ): Promise<Scope> {
-  const flags = await withDefinition(rows, given);
+  const flags = await withEncodings(rows, given);
   if (onWarning !== undefined && refusal === undefined) warnIfDenied(flags, onWarning);
   // A transaction of a workdir can read indexes only if it begins after this call.
   if (flags.isDefined === true) await rows.openPlace?.();
@@ -111,11 +111,12 @@ export class ShellRowStore {
   readonly refusal: Refusal | undefined;
   readonly view: AppView;
   readonly #opened: ShellTarget;
-  readonly #guard: EncodingGuard;
   readonly #scope: Scope;
   readonly #onWarning: ((text: string) => void) | undefined;
   /** The writer of a defined collection, for each time that the database was opened for writing. */
   readonly #writers = new WeakMap<RowStore, DefinedWriter | undefined>();
+  /** True once the flags have sufficed for a put. The rows that the shell adds must not change that. */
+  #knowsEncodings = false;
 
   constructor(opened: ShellTarget, scope: Scope, onWarning?: (text: string) => void) {
     this.#onWarning = onWarning;
@@ -123,7 +124,6 @@ export class ShellRowStore {
     this.refusal = opened.refusal;
     this.view = scope.view;
     this.#opened = opened;
-    this.#guard = new EncodingGuard(opened.rows, scope.flags);
     this.#scope = scope;
   }
 
@@ -144,7 +144,7 @@ export class ShellRowStore {
 
   /**
    * Returns a store for another collection. Both stores share the database, so only one of them is closed.
-   * @throws (rejects) as `openAppView` and `withDefinition`
+   * @throws (rejects) as `openAppView` and `withEncodings`
    */
   async use(selection: EncodingFlags): Promise<ShellRowStore> {
     const { flags, columnFamily } = this.#scope;
@@ -174,11 +174,6 @@ export class ShellRowStore {
     return hidden(this.#opened.rows, this.#scope, range);
   }
 
-  /** Returns a note if the rows seem to have encodings that the shell has not been given. */
-  encodingNotes(): Promise<string[]> {
-    return this.#guard.notes(true);
-  }
-
   get(key: Uint8Array): Promise<ShownRow | undefined> {
     this.#opened.follow?.();
     return this.view.get(this.#opened.rows, key, this.#scope.columnFamily);
@@ -197,13 +192,12 @@ export class ShellRowStore {
   async checkWrite(verb: string, keys: readonly Uint8Array[], value?: Uint8Array): Promise<void> {
     this.#opened.followOthers?.();
     const { codec, flags } = this.#scope;
-    const writes = keys.map((key) => ({
-      key: codec.storedKey(key),
-      ...(value === undefined ? {} : { value: codec.storedValue(value, key) }),
-    }));
-    const stored = writes.map(({ key }) => key);
+    if (!this.#knowsEncodings) {
+      await mustKnowEncodings(this.#opened.rows, flags, verb, value === undefined ? 'keys' : 'rows');
+      this.#knowsEncodings = value !== undefined;
+    }
+    const stored = keys.map((key) => codec.storedKey(key));
     await refuseRawWrites(this.#opened.rows, flags, value === undefined ? 'delete' : 'put', stored);
-    await this.#guard.check(verb, writes);
     await this.#scope.mustStayPlain();
   }
 
@@ -216,11 +210,11 @@ export class ShellRowStore {
     const { columnFamily, codec } = this.#scope;
     const options = { columnFamily, ...(ttlMs > 0 ? { ttlMs } : {}) };
     const row = { key: codec.storedKey(key), value: codec.storedValue(value, key) };
-    return this.#write('put', (rows, writer) =>
-      writer === undefined
-        ? rows.put(row.key, row.value, options)
-        : writer.batch([{ type: 'put', ...row, ...options }]),
-    );
+    return this.#write('put', async (rows, writer) => {
+      if (writer !== undefined) return writer.batch([{ type: 'put', ...row, ...options }]);
+      await recordIfNew(rows, this.#scope.flags);
+      return rows.put(row.key, row.value, options);
+    });
   }
 
   del(keys: readonly Uint8Array[]): Promise<void> {

@@ -8,6 +8,7 @@ import { byStart, intersectRanges, isEmptyRange, type UserRange } from '../../ba
 import { readableKey } from '../../base/text/escaped-text.js';
 import { parseText } from '../../cli/format/key-format.js';
 import { isCollectionKey } from '../../encoding/collection-prefix.js';
+import { RECORD_FIELDS } from '../../encoding/encoding-record.js';
 import { boundsOf, keyRangeOf } from '../../engine/key-range.js';
 import type { DefinedRows } from '../../indexes/defined-rows.js';
 import { isInternalName } from '../../indexes/format/layout.js';
@@ -15,9 +16,9 @@ import { isHead, typeOfValue } from '../../redis/keyspace/head.js';
 import type { DecodedRow, ShownRange, ViewFlags } from '../../transfer/app-data/app-view.js';
 import { grantedKeysOf } from '../../transfer/app-data/collection-grants.js';
 import { prefixOfRows } from '../../transfer/app-data/collections.js';
-import { withDefinition } from '../../transfer/app-data/definitions.js';
 import { EncodedView } from '../../transfer/app-data/encoded-view.js';
 import { countIndex, openCollection, queryIndex } from '../../transfer/app-data/index-rows.js';
+import { withEncodings } from '../../transfer/app-data/recorded-encodings.js';
 import type { RowFilter } from '../../transfer/filter/row-filter.js';
 import { encodeRow } from '../../transfer/lines/row-line.js';
 import type { RowStore, StoredRow } from '../../transfer/rows/row-store.js';
@@ -49,14 +50,18 @@ export class CollectionTable implements Table {
     this.#prefix = prefixOfRows(flags);
   }
 
-  /** A defined collection has its stored encodings, whatever the place says. @throws (rejects) as `withDefinition` */
+  /** Defined and recorded encodings apply whatever the place says. @throws (rejects) as `withEncodings` */
   static async open(store: RowStore, place: Place): Promise<CollectionTable> {
     const named: ViewFlags = place.path.length === 0 ? {} : { collection: place.path };
     checkPath(place.path);
-    const flags = await withDefinition(store, named);
+    const flags = await withEncodings(store, named);
     if (flags.isDefined !== true) {
-      const encodings = await guessEncodings(store, place);
-      return new CollectionTable(store, flags, { isDefined: false, indexes: [], ...encodings });
+      const { record = {} } = flags;
+      const { keyEncoding = place.keyEncoding, valueEncoding = place.valueEncoding } = record;
+      const encodings = await guessEncodings(store, { ...place, keyEncoding, valueEncoding });
+      const recorded = RECORD_FIELDS.filter((field) => record[field] !== undefined);
+      const info = { isDefined: false, indexes: [], ...encodings, ...(recorded.length > 0 && { recorded }) };
+      return new CollectionTable(store, flags, info);
     }
     const defined = await openCollection(store, place.path);
     const { keyEncoding, valueEncoding } = defined.keys.encodings;

@@ -1,11 +1,12 @@
 /**
- * Decides whether stored bytes prove the encodings of an edit in a plain collection. The byte 0x31 is the text "1", the
+ * Decides whether stored bytes prove the encodings of an edit, as far as no record names them. The byte 0x31 is the text "1", the
  * JSON number 1 and the MessagePack number 49, and a save in the wrong one of these makes the row unreadable for the
  * application.
  */
 
 import { asBuffer } from '../../base/bytes/bytes.js';
 import { readableKey } from '../../base/text/escaped-text.js';
+import { RECORD_FIELDS } from '../../encoding/encoding-record.js';
 import { coderOf } from '../../encoding/encoding.js';
 import {
   SAMPLE_ROWS,
@@ -31,6 +32,17 @@ const READING_LENGTH = 60;
  * collection.
  */
 export async function doubtsOf(
+  source: SampleSource,
+  place: Place,
+  info: PlaceInfo,
+  current: StoredRow | undefined,
+): Promise<Doubt[]> {
+  const { recorded = [] } = info;
+  if (recorded.length === RECORD_FIELDS.length) return [];
+  return (await sampledDoubts(source, place, info, current)).filter(({ part }) => !recorded.includes(part));
+}
+
+async function sampledDoubts(
   source: SampleSource,
   place: Place,
   { keyEncoding, valueEncoding }: PlaceInfo,

@@ -10,7 +10,7 @@ export interface Place {
   readonly path: readonly string[];
   /** Selects a Redis database instead of `path`. */
   readonly redis?: number | undefined;
-  /** The encodings of plain rows. The server guesses an absent one from a sample. */
+  /** The encodings of plain rows. A record overrides them. The server guesses any other absent one from a sample. */
   readonly keyEncoding?: EncodingName | undefined;
   readonly valueEncoding?: EncodingName | undefined;
 }
@@ -89,6 +89,8 @@ export interface IndexSummary {
 /** What the server has found out about a place. */
 export interface PlaceInfo {
   readonly isDefined: boolean;
+  /** The encodings of plain rows that are recorded, and so need no guess and no confirmation. */
+  readonly recorded?: readonly Doubt['part'][];
   readonly keyEncoding: EncodingName;
   readonly valueEncoding: EncodingName;
   readonly indexes: readonly IndexSummary[];

@@ -1,6 +1,5 @@
-/** The commands refuse to write without the encodings of a collection, and grant collections by name. */
+/** The commands keep to the encodings of a collection, and grant collections by name. */
 
-import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { KeySet } from '../../../src/auth/permissions.js';
@@ -42,58 +41,36 @@ async function shop(multiProcess = false) {
 }
 
 describe('a collection with ordered keys and msgpack values', () => {
-  it.each([false, true])('is not changed without them (beside a member: %s)', async (isShared) => {
-    const { home, run } = await shop(isShared);
-    const csv = join(home, 'products.csv');
-    writeFileSync(csv, 'sku,name\ntea,Tea\n');
-    const before = (await run(Export, '')).stdout;
-    for (const scope of ['--collection products', '']) {
-      for (const [command, line, flags, ...more] of [
-        [Put, 'tea Tea', BOTH],
-        [Put, 'tea Tea --key-encoding ordered', '--value-encoding msgpack'],
-        [Put, 'tea Tea --value-encoding msgpack', '--key-encoding ordered'],
-        [Put, 'tea Tea --key-encoding bytes', '--value-encoding msgpack'],
-        [Del, 'rice', '--key-encoding ordered'],
-        [Del, '--prefix r --yes', '--key-encoding ordered'],
-        [Import, '--key-column sku', BOTH, csv],
-        [Shell, '', BOTH, '-e', 'put tea Tea'],
-        [Shell, '', '--key-encoding ordered', '-e', 'begin', '-e', 'del rice', '-e', 'commit'],
-      ] as const) {
-        const { status, stderr } = await run(command, `${line} ${scope}`, ...more);
-        expect([status, stderr]).toEqual([2, expect.stringContaining(`Give ${flags}. `)]);
+  it.each([false, true])(
+    'is written with them, although no flag names them (beside a member: %s)',
+    async (isShared) => {
+      const { run } = await shop(isShared);
+      for (const scope of ['--collection products', '']) {
+        expect((await run(Put, `tea 7 ${scope}`)).status).toBe(0);
+        expect((await run(Scan, `--prefix t ${BOTH} ${scope}`)).stdout).toBe('"tea"\t7\n');
+        expect((await run(Shell, scope, '-e', 'begin', '-e', 'del tea', '-e', 'commit')).status).toBe(0);
+        expect((await run(Scan, `--prefix t ${BOTH} ${scope}`)).stdout).toBe('');
       }
-    }
-    expect((await run(Export, '')).stdout).toBe(before);
-  });
+    },
+  );
 
-  it('accepts encodings from flags and variables, also bytes', async () => {
+  it('accepts its encodings and bytes from flags and variables, but no others', async () => {
     const { run } = await shop();
     expect((await run(Put, `tea {"a":1} --collection products ${BOTH}`)).status).toBe(0);
     expect((await run(Del, 'tea --collection products --key-encoding ordered')).status).toBe(0);
-    expect((await run(Put, 'a b --collection products --collection nested')).status).toBe(0);
     expect((await run(Put, 'a b --collection products --column-family lock')).status).toBe(0);
     vi.stubEnv('NOKV_KEY_ENCODING', 'bytes');
-    vi.stubEnv('NOKV_VALUE_ENCODING', '');
+    vi.stubEnv('NOKV_VALUE_ENCODING', 'utf8');
     expect((await run(Put, 'a b --collection products')).status).toBe(2);
     expect((await run(Put, 'a b --collection products --value-encoding bytes')).status).toBe(0);
   });
 
-  it.each(['--collection products', ''])('takes its own stored bytes back: "%s"', async (scope) => {
+  it.each(['--collection products', ''])('takes its own export back: "%s"', async (scope) => {
     const { home, run } = await shop();
     const file = join(home, 'rows.jsonl');
     await run(Export, scope, '--out', file);
     expect(await run(Import, scope, file)).toMatchObject({ status: 0 });
-    expect((await run(Del, `b072696365 --key-format hex ${scope}`)).status).toBe(0);
-  });
-
-  it('is scanned as before, with a note on standard error', async () => {
-    const { run } = await shop();
-    const line = '--collection products';
-    const asBytes = await run(Scan, `${line} --key-encoding bytes --value-encoding bytes`);
-    expect(asBytes.stderr).toBe('');
-    const stderr: unknown = expect.stringContaining(`give ${BOTH}\n`);
-    expect(await run(Scan, line)).toEqual({ status: 0, stdout: asBytes.stdout, stderr });
-    expect((await run(Scan, `${line} --keys-only`)).stderr).toMatch(/give --key-encoding ordered\n/);
+    expect((await run(Del, `b072696365 --key-format hex --key-encoding bytes ${scope}`)).status).toBe(0);
   });
 });
 

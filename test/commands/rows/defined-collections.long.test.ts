@@ -20,7 +20,7 @@ import Shell from '../../../src/commands/shell.js';
 import Watch from '../../../src/commands/watch.js';
 import { markForRebuild } from '../../../src/indexes/tools/tools.js';
 import { plainCheckOf, withDefinition } from '../../../src/transfer/app-data/definitions.js';
-import { EncodingGuard } from '../../../src/transfer/app-data/encoding-guard.js';
+import * as comparison from '../../../src/transfer/app-data/import-comparison.js';
 import { ImportWriter } from '../../../src/transfer/app-data/import-writer.js';
 import { DbRows } from '../../../src/transfer/rows/db-rows.js';
 import { openShellStore, type ShellPlace } from '../../../src/transfer/rows/shell-store.js';
@@ -154,7 +154,7 @@ describe('a collection that a program defines while a command runs', () => {
   it('gets no plain row from the shell', async () => {
     const { target, program } = await shop('a workdir with a member');
     const place = { workdir: target[1], collection: ['late'], columnFamily: 'default', own: {} };
-    const store = await openShellStore(place as unknown as ShellPlace);
+    const store = await openShellStore({ ...place, 'value-encoding': 'json' } as unknown as ShellPlace);
     onTestFinished(() => store.close());
     const [key, value] = [Buffer.from('k'), Buffer.from('{}')];
     const transaction = await store.begin();
@@ -170,11 +170,12 @@ describe('a collection that a program defines while a command runs', () => {
     const { home, program, raw } = await shop('a workdir with a member');
     const file = join(home, 'late.jsonl');
     writeFileSync(file, lineAt(0));
-    // The guard runs when the first batch has been read.
-    vi.spyOn(EncodingGuard.prototype, 'check').mockImplementationOnce(() =>
-      program((db) => db.define('late', ENCODINGS)).then(() => true),
-    );
-    expectFailure(await raw(Import, '--collection late', file), 7, 'has just changed');
+    // The comparison runs when the first batch has been read.
+    vi.spyOn(comparison, 'compareImport').mockImplementationOnce(async (...args) => {
+      await program((db) => db.define('late', ENCODINGS));
+      return comparison.compareImport(...args);
+    });
+    expectFailure(await raw(Import, '--collection late --value-encoding json', file), 7, 'has just changed');
     expect((await raw(Import, '--collection late', file)).status).toBe(0);
     expect(await program(async (db) => (await db.define('late', ENCODINGS)).count())).toBe(1);
   });
@@ -378,7 +379,7 @@ it('warns before it writes to a collection whose definition the user may not rea
   ] as const) {
     const get = vi.spyOn(DbRows.prototype, 'get');
     get.mockRejectedValueOnce(new NokvError('NOKV_DENIED', 'Permission denied'));
-    const answer = await raw(command, `${line} --collection plain`);
+    const answer = await raw(command, `${line} --collection plain --key-encoding bytes --value-encoding bytes`);
     expectFailure(answer, 0, 'warning: you may not read whether the collection plain is defined');
   }
 });

@@ -202,9 +202,8 @@ it('an import compares a plain collection too, also after a stop at its first re
   const { load } = await tracker('a workdir');
   const plain = 'plain --key-encoding ordered --value-encoding msgpack';
   expect((await load('id,n\n,1\n', 'plain')).status).toBe(2);
-  expect(await load('id,n\na,1\n', 'plain')).toMatchObject(answer(2, 'seems to have ordered keys'));
   expect((await load('id,n\n,1\n', plain)).status).toBe(2);
-  expect(await load('id,n\na,1\n', plain)).toMatchObject(answer(0, '--column-type n=number'));
+  expect(await load('id,n\na,1\n', 'plain')).toMatchObject(answer(0, '--column-type n=number'));
   vi.spyOn(DbRows.prototype, 'scan').mockImplementation(() => {
     throw new NokvError('NOKV_DENIED', 'Permission denied');
   });
@@ -229,7 +228,9 @@ it('the shell completes names, and stays in its collection unless a switch succe
   const run = (line: string) => shell.execute(line, signal);
   await expect(run('scan --index email')).rejects.toThrow('not in a defined collection');
   await run('use plain');
-  await expect(run('put a 1')).rejects.toThrow('ordered keys and msgpack values');
+  await run('put a 1');
+  await run('use new');
+  await expect(run('put a 1')).rejects.toThrow('no encodings are recorded');
   await run('use users');
   await expect(run("use ''")).rejects.toMatchObject({ code: 'NOKV_INVALID' });
   await expect(run('use tickets --value-encoding json')).rejects.toThrow('is defined with msgpack');

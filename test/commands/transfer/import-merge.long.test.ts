@@ -211,7 +211,12 @@ it('a dry run refuses a directory with other files, as the import does', async (
   const { home } = await commandTarget('a workdir');
   const file = join(home, 'rows.csv');
   writeFileSync(file, 'id,name\na,Ada\n');
-  const args = [file, '--workdir', home, ...'--key-column id --collection u --dry-run'.split(' ')];
+  const args = [
+    file,
+    '--workdir',
+    home,
+    ...'--key-column id --collection u --value-encoding json --dry-run'.split(' '),
+  ];
   expect((await runInProcess(Import, args)).status).toBe(2);
   expect((await runInProcess(Import, [...args, '--among-files'])).status).toBe(0);
 });
@@ -221,7 +226,9 @@ it('a dry run creates no database, and the flags refuse what they cannot do', as
   const file = join(home, 'rows.csv');
   writeFileSync(file, 'id,name\na,Ada\n');
   const run = (flags: string) => runInProcess(Import, [file, '--key-column', 'id', ...flags.split(' '), ...target]);
-  expect((await run('--collection users --dry-run')).stdout).toContain('1 new row, 0 replaced rows');
+  expect((await run('--collection users --value-encoding json --dry-run')).stdout).toContain(
+    '1 new row, 0 replaced rows',
+  );
   for (const flags of [
     '--merge',
     '--dry-run',

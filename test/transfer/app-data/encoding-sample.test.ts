@@ -1,12 +1,10 @@
 /** The sample recognizes ordered keys and msgpack objects, and mistakes no text or binary collection for them. */
 
 import { expect, it } from 'vitest';
-import { NokvError } from '../../../src/base/errors.js';
 import { Prng } from '../../../src/base/prng.js';
 import { encodeMsgpack } from '../../../src/encoding/msgpack.js';
 import { encodeOrdered } from '../../../src/encoding/ordered.js';
 import { prefixOfPath } from '../../../src/transfer/app-data/collections.js';
-import { EncodingGuard } from '../../../src/transfer/app-data/encoding-guard.js';
 import { sampleEncodings, type SampleSource } from '../../../src/transfer/app-data/encoding-sample.js';
 
 type Make = (i: number) => Uint8Array | string;
@@ -105,12 +103,4 @@ it.each<[string, number, Make, Make, string]>([
   ['no rows', 0, String, String, '- -'],
 ])('judges %s', async (_, count, keyOf, valueOf, expected) => {
   expect(await judged(count, keyOf, valueOf)).toBe(expected);
-});
-
-it.each([
-  ['is denied', () => Promise.reject(new NokvError('NOKV_DENIED', 'Permission denied'))],
-  ['never arrives', () => new Promise<never>(() => undefined)],
-])('the guard lets a write through if the sample %s', async (_, get) => {
-  const guard = new EncodingGuard({ ...sourceOf(1, String, object), get }, { collection: ['c'] });
-  expect(await guard.check('put', [{ key: PREFIX, value: 'text' }])).toBe(true);
 });

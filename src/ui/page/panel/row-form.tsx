@@ -171,7 +171,7 @@ function Review(props: {
       {preview && preview.text !== base?.text && (
         <Notice tone="warning" title="Your application's schema is not applied">
           Make sure that the application can read this value.
-          {!props.info.isDefined && doubts.length === 0 && (
+          {!props.info.isDefined && props.info.recorded?.includes('valueEncoding') !== true && doubts.length === 0 && (
             <>
               {' '}
               It is stored with the encoding <code>{valueEncoding}</code>. If your application uses another one, cancel,

@@ -194,14 +194,17 @@ function Encodings({ view, info, navigate }: ControlProps & { readonly info: Pla
     navigate(withQuery(view, { place }));
   };
   return (
-    <div
-      class="group"
-      title="Plain rows do not store their encodings, so the page guesses them. Choose those of your application."
-    >
+    <div class="group">
       {(['keyEncoding', 'valueEncoding'] as const).map((part) => (
         <select
           aria-label={part === 'keyEncoding' ? 'Encoding of the keys' : 'Encoding of the values'}
           value={info[part]}
+          disabled={info.recorded?.includes(part) === true}
+          title={
+            info.recorded?.includes(part) === true
+              ? 'The application has recorded this encoding.'
+              : 'This encoding is not recorded, so the page guesses it. Choose that of your application.'
+          }
           onChange={({ currentTarget }) => choose(part, currentTarget.value)}
         >
           {ENCODINGS.map((name) => (
