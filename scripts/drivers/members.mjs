@@ -22,6 +22,9 @@
  * if it is the owner, it only reopens the database. In the last third, the owner survives while the other processes are
  * killed. The table of pauses has the longest wait for a write, in the other processes, after each fault.
  *
+ * The run ends with imitated power cuts. All processes are killed at once, and the WAL loses all that lies beyond the
+ * synced end in the head. No acknowledged write and no delivered change may be lost.
+ *
  *   --seconds N   default 600
  *   --kills N     kills the owner N times, instead of the two parts
  *   --rate N      plain writes per second of each process, default 100; half as many go to the defined collection

@@ -2,11 +2,15 @@
  * The test of members.mjs: it starts the processes, injects the faults, and compares the database with the journals.
  */
 
-import { readFileSync } from 'node:fs';
+import { readFileSync, statSync, truncateSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { buildSync } from 'esbuild';
+import { HEAD_NAME } from '../../../src/base/member-site.js';
+import { walName } from '../../../src/engine/files/file-names.js';
+import { createNodeEnv } from '../../../src/env/node-env.js';
 import type * as Library from '../../../src/index.js';
+import { Head } from '../../../src/members/head.js';
 import {
   checkIndexes,
   checkRows,
@@ -20,6 +24,7 @@ import { Life } from './life.js';
 import { ACCOUNTS, KINDS, OPENING_BALANCE, OPTIONS, type Position, transferOf } from './workload.js';
 
 const MEMBERS = 4;
+const POWER_CUTS = 3;
 const STOP_MS_MIN = 300;
 const STOP_MS_MAX = 1500;
 const LEVEL_SECONDS_MIN = 300;
@@ -156,6 +161,23 @@ class Members {
     }
   }
 
+  /** Starts new processes, and imitates a power cut while they write. Returns the bytes that the WAL has lost. */
+  async cutPower(): Promise<number> {
+    const started = this.running.splice(0).map((ended) => this.start(ended.journal().watch));
+    for (const life of await Promise.all(started)) await life.ask({ name: 'run' });
+    await this.#checkReads();
+    await Promise.all(this.running.map((life) => life.kill()));
+    const [head, file] = [new Head(), createNodeEnv().fs.open(join(this.workdir, HEAD_NAME), 'read')];
+    head.read(file);
+    file.close();
+    // Without a reboot, recovery refuses a segment that has lost its end although it has a successor.
+    if (head.synced.log !== head.activeLog) return 0;
+    const wal = join(this.workdir, walName(head.synced.log));
+    const lostBytes = statSync(wal).size - head.synced.end;
+    truncateSync(wal, head.synced.end);
+    return lostBytes;
+  }
+
   /** Ends the writes, and ends each process when its watch has delivered everything. */
   async finish(): Promise<void> {
     await Promise.all(this.running.map((life) => life.ask({ name: 'rest' })));
@@ -183,6 +205,10 @@ export async function test(run: Run, settings: Settings): Promise<void> {
   if (settings.kills === undefined) await runBothParts(run, members, settings.seconds, samples);
   else await members.disturb(0, Array<Fault>(settings.kills).fill('kill owner'), undefined, () => undefined);
   await members.finish();
+  run.progress('cutting the power');
+  let lostBytes = 0;
+  for (let i = 0; i < POWER_CUTS; i++) lostBytes += await members.cutPower();
+  Object.assign(run.report, { bytes_lost_at_power_cuts: lostBytes });
 
   for (const [name, pauses] of members.pauses) run.table('pauses')[name] = percentiles(pauses);
   await checkTotals(run, members);
@@ -216,7 +242,8 @@ async function checkTotals(run: Run, { workdir, lives }: Members): Promise<void>
   const people = await definePeople(db);
   let inFlight = 0;
   for (const life of lives) {
-    const { started, acknowledged } = life.journal();
+    const { started, acknowledged, watch } = life.journal();
+    check(watch.value <= stored('total'), () => `a watch has delivered the lost total ${watch.value}`);
     const number = life.plan.life;
     for (const kind of KINDS) {
       const [min, found, max] = [acknowledged[kind], stored(`${kind}:${number}`), started[kind]];
