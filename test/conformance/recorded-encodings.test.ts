@@ -5,7 +5,7 @@ import type { Database } from '../../src/api/database.js';
 import type { Db } from '../../src/api/open.js';
 import { IN_METADATA } from '../../src/base/rows/metadata-key.js';
 import { recordKeyOf } from '../../src/encoding/encoding-record.js';
-import { type Form, type FormName, startClusterForm, startEmbedded, storedKey } from './forms.js';
+import { type Form, type FormName, startClusterForm, startEmbedded, STORED, storedKey } from './forms.js';
 
 const JSON_ROWS = { keyEncoding: 'utf8', valueEncoding: 'json' } as const;
 const PACKED = { keyEncoding: 'utf8', valueEncoding: 'msgpack' } as const;
@@ -103,7 +103,7 @@ describe.each(FORMS)('the recorded encodings in %s', (name) => {
   test('keep the order of the first writes, which a close waits for', async (form) => {
     const rows = rowsOf(form.db, 'c', JSON_ROWS);
     const writes = [rows.put('a', 1), rows.add('a', 2), rows.put('b', 1), rows.del('b'), rows.put('c', 1)];
-    writes.push(form.db.put(storedKey(['c'], 'c'), '9'));
+    writes.push(form.db.put(storedKey(['c'], 'c'), '9', STORED));
     await Promise.all([...writes, form.db.close()]);
     const found = await rowsOf(await form.join(), 'c', JSON_ROWS).getMany(['a', 'b', 'c']);
     expect(found).toEqual([3, undefined, 9]);
@@ -158,7 +158,7 @@ describe.each(FORMS)('the recorded encodings in %s', (name) => {
 
   test('are read once for all handles of a collection', async ({ db }) => {
     await rowsOf(db, 'c', PACKED).put('k', 1);
-    const store = (db as unknown as { encodingGuards?: { store: object } }).encodingGuards?.store;
+    const store = (((db as { stored?: unknown }).stored ?? db) as { encodingGuards?: { store: object } }).encodingGuards?.store;
     const viewed = (db as unknown as { guards?: { store: object } }).guards?.store;
     using read = vi.spyOn((store ?? viewed) as { read(): unknown }, 'read');
     await rowsOf(db, 'c', PACKED).put('k', 2);

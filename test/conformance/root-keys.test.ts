@@ -115,6 +115,12 @@ describe.each(FORMS)('the root in %s', (name) => {
     }
   });
 
+  test('finishes the writes of such keys before it closes', async (form) => {
+    const { db } = form;
+    await Promise.all([putAll(db, FEW), db.deleteRange(NEIGHBOURS[2]!, LAST), db.put('later', '1'), db.close()]);
+    expect(await (await form.join()).count()).toBe(FEW.length - 2);
+  });
+
   test('shows a transaction its own writes and deletes', async ({ db }) => {
     const counts = await addCollections(db);
     await putAll(db, FEW);

@@ -177,8 +177,8 @@ export class ClusterReader {
   }
 
   /**
-   * Calls `visit` for each live row of the spans, apart from those of library collections, after the key `after`, until `visit` returns false. `expectedRows`
-   * limits the page size. Resolves to true if all rows have been visited.
+   * Calls `visit` for each live row of the spans, apart from those of library collections, after the key `after`, until
+   * `visit` returns false. `expectedRows` limits the page size. Resolves to true if all rows have been visited.
    */
   async visit(
     spans: readonly RowSpan[],
