@@ -36,7 +36,7 @@ const { address } = await startSmallCluster();
 it.each([...CLUSTER_EXAMPLES, ...ON_BOTH_SHAPES])('%s works on a cluster', async (_, programs) => {
   expect(programs).not.toEqual([]);
   const db = await connect(address);
-  await db.clear();
+  for (const columnFamily of ['default', 'lock'] as const) await db.clear({ keyEncoding: 'stored', columnFamily });
   await db.close();
   const directory = newDirectory();
   const topology = { cluster_id: 'small', stores: [{ store_id: 1, addr: address }] };
