@@ -5,4 +5,30 @@
 
 import type { Accepted } from './differences.js';
 
-export const ACCEPTED: readonly Accepted[] = [];
+export const ACCEPTED: readonly Accepted[] = [
+  {
+    step: 'Pass `--appendfsync everysec`',
+    command: 'nokv redis --appendfsync has lost its default, "everysec"',
+  },
+  {
+    step: 'read the rows without a value with `prefix: [null]`',
+    test: 'test/docs/embedded-guides.long.built.test.ts > docs/guides/indexes.md has examples that print what they say',
+    file: 'docs/guides/indexes.md',
+    from: "byCity.page({ lt: ['London'] })",
+    to: 'byCity.page({ prefix: [null] })',
+  },
+  {
+    step: 'The record is one more write in `stats()`',
+    test: 'test/docs/api-examples.long.built.test.ts > docs/reference/api/nokv.md > has an example that prints what it says: 29',
+    file: 'docs/reference/api/nokv.md',
+    from: 'txns_active); // 1 0',
+    to: 'txns_active); // 2 0',
+  },
+  {
+    step: "A program that copies or empties a whole database must pass `keyEncoding: 'stored'`",
+    test: 'test/examples/shop.long.built.test.ts > runs embedded, is migrated, runs again unchanged, and is restored into both shapes',
+    file: 'test/examples/shop.long.built.test.ts',
+    from: 'await db.clear();',
+    to: "await db.clear({ keyEncoding: 'stored' });",
+  },
+];
