@@ -29,6 +29,6 @@ export const ACCEPTED: readonly Accepted[] = [
     test: 'test/examples/shop.long.built.test.ts > runs embedded, is migrated, runs again unchanged, and is restored into both shapes',
     file: 'test/examples/shop.long.built.test.ts',
     from: 'await db.clear();',
-    to: "await db.clear({ keyEncoding: 'stored' });",
+    to: "for (const columnFamily of ['default', 'lock']) await db.clear({ keyEncoding: 'stored', columnFamily });",
   },
 ];
