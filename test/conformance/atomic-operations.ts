@@ -17,7 +17,7 @@ export function testAtomicOperations(test: Test): void {
   test('returns the new number, in each encoding of numbers', async ({ db, bytes }) => {
     expect(await db.add('a', 100)).toBe(100);
     expect([await db.min('a', 7), await db.max('a', 3), await db.max('h', -0.5)]).toEqual([7, 7, -0.5]);
-    const packed = db.collection<string, number>('jobs', {
+    const packed = db.collection<string, number>('packed', {
       keyEncoding: 'utf8',
       valueEncoding: 'msgpack',
     });

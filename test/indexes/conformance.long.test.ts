@@ -330,7 +330,7 @@ describe.each(FORMS)('on %s', (_name, start) => {
     await expect(defineUsers(db)).rejects.toThrow('adoption has not finished');
     const users = await defineUsers(db, { adopt: true });
     expect([await users.count(), (await users.getEntry('z'))?.expiresAt]).toEqual([251, expiresAt]);
-    await plain.put('stray', {});
+    await db.put(storedKey(['users'], 'stray'), '{}');
     expect(await users.check()).toMatchObject({ isConsistent: false, strayRows: 1 });
     await expect(defineUsers(db, { adopt: true })).rejects.toThrow('a plain handle has written');
   });

@@ -183,7 +183,7 @@ describe('the command line', () => {
         workdir,
       ).sources.includes('src/indexes/write/row-writer.ts');
     expect([
-      hasIndexes('plain', 'put', 'k', '1'),
+      hasIndexes('plain', 'put', 'k', '1', '--value-encoding', 'json'),
       hasIndexes('plain', 'get', 'k'),
       hasIndexes('users', 'put', 'k', '1'),
     ]).toEqual([false, false, true]);

@@ -217,6 +217,17 @@ it('shows and edits MessagePack counters as numbers', async () => {
   expect(counters.get('signups')).toBe(100);
 });
 
+it('uses recorded encodings without a doubt, whatever the place says', async () => {
+  const { ui, db } = await start();
+  await db.collection('counters', { keyEncoding: 'utf8', valueEncoding: 'msgpack' }).add('signups', 49);
+  const query = queryOf([], { place: { path: ['counters'], valueEncoding: 'json' } });
+  const { info } = await ui.page(query);
+  expect(info).toMatchObject({ valueEncoding: 'msgpack', recorded: ['keyEncoding', 'valueEncoding'] });
+  const { place, row } = await ui.row(query, 'signups');
+  expect(row.text).toBe('49');
+  expect((await ui.call('preview', { place, row, value: { form: row.form, text: '7' } })).doubts).toEqual([]);
+});
+
 it.each([
   ['msgpack', 49, ['bytes 1', 'json 1', 'msgpack 49']],
   ['msgpack', 12_345, ['bytes \\xcd09', 'msgpack 12345']],
@@ -228,9 +239,8 @@ it.each([
   'knows whether the bytes of the %s value %j prove their encoding',
   async (valueEncoding, stored, readings) => {
     const { ui, db } = await start();
-    await db
-      .collection<string, unknown>('plain', { keyEncoding: 'utf8', valueEncoding } as never)
-      .put('first key', stored);
+    // The encodings of a single call are not recorded.
+    await db.collection('plain').put('first key', stored as never, { keyEncoding: 'utf8', valueEncoding });
     const { place, row } = await ui.row(queryOf(['plain']), 'first key');
     const value = { form: row.form, text: row.form === 'bytes' ? '00' : '7' };
     for (const target of [row, { key: 'new' }]) {

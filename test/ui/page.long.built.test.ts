@@ -377,7 +377,8 @@ describe.runIf(hasChromium())('nokv ui', () => {
   it('saves in a guessed encoding only after one confirmation, and in a chosen one at once', async () => {
     const { workdir, db } = await startWorkdir(true);
     const counters = db.collection('counters', { keyEncoding: 'utf8', valueEncoding: 'msgpack' });
-    await counters.add('signups', 49);
+    // A call with its own encodings records nothing, so the page has to guess.
+    await counters.add('signups', 49, { valueEncoding: 'msgpack' });
     const page = await visit(`${(await startUi(['--workdir', workdir, '--write'])).link}&collection=counters`);
     const review = async (text: string) => {
       await click(page, 'Edit');

@@ -102,14 +102,12 @@ describe('pages', () => {
     expect(await shown('\\xff')).toEqual([['\\xff\\x01', '00 01']]);
   });
 
-  it('guess the encodings of plain rows, and show the other rows as they are stored', async () => {
+  it('guess the encodings of rows without a record, and show the other rows as they are stored', async () => {
     const { ui, db } = await start();
-    const json = db.collection('json', { keyEncoding: 'utf8', valueEncoding: 'utf8' });
+    const json = db.collection('json', { keyEncoding: 'bytes', valueEncoding: 'bytes' });
     for (const key of 'abc') await json.put(key, '{"id": 12345678901234567890}');
     await json.put('d', '{broken');
-    await db
-      .collection('packed', { keyEncoding: 'ordered', valueEncoding: 'msgpack' })
-      .put(['a', 1], { at: new Date(0) });
+    await db.collection('packed').put(['a', 1], { at: new Date(0) }, { keyEncoding: 'ordered', valueEncoding: 'msgpack' });
     const { info, rows } = await ui.page(queryOf(['json']));
     expect(info).toMatchObject({ keyEncoding: 'bytes', valueEncoding: 'json' });
     expect(rows[0]!.fields).toEqual([['id', { kind: 'number', text: '12345678901234567890' }]]);

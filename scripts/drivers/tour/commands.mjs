@@ -61,7 +61,7 @@ export const COMMAND_STEPS = [
     async run({ open, nokv }) {
       await createWorkdir(open);
       writeFileSync('products.csv', 'sku,name\r\na,lamp\r\n');
-      await nokv('import products.csv --key-column sku --collection products -w db');
+      await nokv('import products.csv --key-column sku --collection products --value-encoding json -w db');
       await nokv('get a --collection products -w db', /"lamp"/);
     },
   },

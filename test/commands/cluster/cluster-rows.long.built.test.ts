@@ -180,7 +180,7 @@ it.each([[['--collection', 'orders']], [['--redis-db', '3']]])(
     const ask = (...args: string[]): Promise<Run> => nokv([...args, '--cluster', address]);
     const put =
       selection[0] === '--collection'
-        ? ['in:a', ...selection]
+        ? ['in:a', ...selection, '--key-encoding', 'utf8', '--value-encoding', 'utf8']
         : [Buffer.from('\xff\xff\xffredisDin:a', 'latin1').toString('hex'), '--key-format', 'hex'];
     await ask('put', put[0]!, 'old', ...put.slice(1));
     const asOf = String(Date.now());

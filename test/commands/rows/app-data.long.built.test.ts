@@ -44,17 +44,17 @@ describe.each([
     await db.close();
   });
 
-  it('the commands refuse to write without the encodings of the collection', async () => {
-    const undo = typeof place === 'string' ? '' : 'nokv undo $O --prefix ada --as-of -1s --yes';
-    const { stdout, stderr } = await run(`O='${target} --collection orders'
-      nokv put $O ada text; nokv shell $O -e begin -e 'del ada'; nokv count $O; ${undo}`);
-    expect(stdout).toBe('3\n');
-    expect(stderr.match(/Give --key-encoding ordered/g)).toHaveLength(undo === '' ? 2 : 3);
+  it('the commands use the encodings that the import has recorded', async () => {
+    const undo = typeof place === 'string' ? '' : 'nokv undo $O --prefix eve --as-of $T --yes --quiet >/dev/null';
+    const { stdout } = await run(`O='${target} --collection orders'; T=${Date.now()}
+      nokv put $O eve 7; nokv get ${target} ${ORDERS} eve
+      ${undo || "nokv shell $O -e begin -e 'del eve' -e commit"}; nokv count $O`);
+    expect(stdout).toMatch(/^7\s*3\n$/);
   });
 
   it('the commands list collections, and name those that they leave out', async () => {
     const { stdout, stderr } = await run(`set -e; T='${target}'
-      nokv put $T --collection orders --collection old k text --quiet
+      nokv put $T --collection orders --collection old k text --value-encoding bytes --quiet
       nokv collections $T
       nokv shell $T --collection ordrs -e begin -e collections -e rollback --json
       nokv scan $T --collection ordrs

@@ -240,7 +240,7 @@ it('a dry run creates no database, and the flags refuse what they cannot do', as
   ]) {
     expect((await run(flags)).status, flags).toBe(2);
   }
-  expect((await run('--collection users --update-only')).status).toBe(3);
+  expect((await run('--collection users --value-encoding json --update-only')).status).toBe(3);
   expect(existsSync(join(home, 'db'))).toBe(false);
   // This variable belongs to other commands, and a script that sets it has always imported.
   vi.stubEnv('NOKV_DRY_RUN', 'true');
