@@ -47,7 +47,7 @@ const COPY_FIELDS = 'Copy the fields of the error into a plain object';
 const CONVERT = 'Convert it to plain data';
 /** The tags of the built-in objects, other than containers and errors, that only MessagePack stores. */
 const MSGPACK_TAGS: readonly string[] = ['ArrayBuffer', 'SharedArrayBuffer', 'RegExp', 'DataView'];
-/** The recursive pass leaves deeper parts to `searchJson`. */
+/** The recursive pass leaves a deeper value to `searchJson`. */
 const RECURSION_MAX = 100;
 
 /**
@@ -93,42 +93,44 @@ const tagOf = (value: object): string => Object.prototype.toString.call(value).s
  * that it has no cycle. @throws LostContentError
  */
 export function checkJsonContent(value: unknown): void {
-  const loss = lossInJson(value, '', 0);
+  if (isJsonScalar(value) || isWhole(value, '', 0)) return;
+  const loss = searchJson(value, '');
   if (loss !== undefined) throw loss;
 }
 
-/** This pass runs for every write, and allocates nothing for plain data. It leaves all other parts to `searchJson`. */
-function lossInJson(value: unknown, step: string | number, depth: number): LostContentError | undefined {
-  if (typeof value !== 'object' || value === null) return lossOfPrimitive(value);
-  if (depth === RECURSION_MAX) return searchJson(value, step);
-  if ((value as { toJSON?: unknown }).toJSON !== undefined) {
-    // eslint-disable-next-line no-restricted-globals -- a value of the caller, not the time
-    return value instanceof Date && !Number.isNaN(value.getTime()) ? undefined : searchJson(value, step);
-  }
-  if (Array.isArray(value)) {
-    for (let i = 0; i < value.length; i++) {
-      const item: unknown = value[i];
-      if (isJsonScalar(item)) continue;
-      const loss = lossInJson(item, i, depth + 1);
-      if (loss !== undefined) return loss.within([i]);
-    }
-    return undefined;
-  }
+/**
+ * True if JSON stores all of a value that is no scalar. It may be false for a valid value. This pass runs for every
+ * write, so it allocates nothing for plain data, and leaves the other parts to `searchJson`.
+ */
+function isWhole(value: unknown, step: string | number, depth: number): boolean {
+  if (typeof value !== 'object' || value === null) return value === undefined;
+  if (depth === RECURSION_MAX) return false;
   // `Object.getPrototypeOf` calls into the runtime of V8, which takes several times as long as reading this property.
-  if (value.constructor !== Object && !isOrdinary(value)) return searchJson(value, step);
+  const type: unknown = value.constructor;
+  if (type !== Object) {
+    if (type === Array && Array.isArray(value)) return hasWholeItems(value, depth + 1);
+    // eslint-disable-next-line no-restricted-globals -- a value of the caller, not the time
+    if (value instanceof Date) return !Number.isNaN(value.getTime());
+    if (!isOrdinary(value)) return searchJson(value, step) === undefined;
+  }
   let isEmpty = true;
   // In this form of loop, V8 reads each property by its position, and does not look up its name.
   for (const name in value) {
-    if (!Object.prototype.hasOwnProperty.call(value, name)) continue;
+    if (!Object.prototype.hasOwnProperty.call(value, name)) return false;
     isEmpty = false;
     const field = (value as Record<string, unknown>)[name];
-    if (isJsonScalar(field)) continue;
-    if (typeof field === 'function') return searchJson(value, step);
-    const loss = lossInJson(field, name, depth + 1);
-    if (loss !== undefined) return loss.within([name]);
+    if (!isJsonScalar(field) && !isWhole(field, name, depth + 1)) return false;
   }
   // An iterator has no fields, and may inherit the constructor of a plain object.
-  return isEmpty && Object.getPrototypeOf(value) !== Object.prototype ? lossOfInstance(value) : undefined;
+  return !isEmpty || Object.getPrototypeOf(value) === Object.prototype;
+}
+
+function hasWholeItems(items: readonly unknown[], depth: number): boolean {
+  for (let i = 0; i < items.length; i++) {
+    const item = items[i];
+    if (!isJsonScalar(item) && !isWhole(item, i, depth)) return false;
+  }
+  return true;
 }
 
 const isJsonScalar = (value: unknown): boolean =>
@@ -137,7 +139,7 @@ const isJsonScalar = (value: unknown): boolean =>
 /** True for an instance of a program's own class, or a plain object of another realm, that has no special role. */
 const isOrdinary = (value: object): boolean =>
   Object.prototype.toString.call(value) === '[object Object]' &&
-  !(value instanceof Error || Symbol.asyncIterator in value || isPromiseLike(value));
+  !(value instanceof Error || 'toJSON' in value || Symbol.asyncIterator in value || isPromiseLike(value));
 
 function lossOfPrimitive(value: unknown): LostContentError | undefined {
   if (typeof value === 'symbol') return new LostContentError('a symbol', 'Store a string instead');
@@ -153,7 +155,7 @@ interface Place {
 }
 
 /** Judges any value without recursion, because `JSON.stringify` accepts deeper values than the stack would. */
-function searchJson(root: object, step: string | number): LostContentError | undefined {
+function searchJson(root: unknown, step: string | number): LostContentError | undefined {
   const pending: Place[] = [{ value: root, step, parent: undefined }];
   for (let place = pending.pop(); place !== undefined; place = pending.pop()) {
     const value = convertedOf(place);

@@ -36,7 +36,7 @@ export function testAtomicOperations(test: Test): void {
       code: 'NOKV_INVALID',
       details: { key: 'z' },
     });
-    await db.collection('jobs').put('p', null);
+    await db.collection('jobs').put('p', null as never);
     await expect(db.collection('jobs').add('p', 1)).rejects.toThrow('key p of the collection jobs');
     await expect(db.add('a', NaN)).rejects.toThrow(RangeError);
     const batch = db.batch(['a', 'p'].map((key) => ({ type: 'add', key, value: 1 })));

@@ -74,6 +74,7 @@ it.each<Example>([
   ['a date', new Date(0), ''],
   ['a URL', new URL('https://example.com'), ''],
   ['bytes', [Buffer.from('a'), new Uint8Array(1), new Float64Array(0)], ''],
+  ['inherited fields', Object.create({ a: 1 }), 'json msgpack'],
   ['an empty Set', new Set(), 'json'],
   ['empty containers', [{}, [], Object.create(null)], ''],
   ['objects of another realm', runInNewContext('[{}, [], { a: new Date(0) }]'), ''],
