@@ -271,8 +271,8 @@ describe('a failed sync', () => {
       expect(later?.code).toBe('NOKV_READ_ONLY');
       expect(namesFile(later)).toBe(true);
     }
-    expect(db.get('v2')).toBeUndefined();
-    expect(db.get('v1')).toHaveLength(500);
+    // The write in doubt was visible before its sync, and stays so until the database is reopened.
+    expect([db.get('v1')?.length, db.get('v2')?.length]).toEqual([500, 500]);
     const cut = fs.crashClone(LOSE_UNSYNCED);
     await expect(patiently(env.clock, 'close', db.close())).rejects.toThrow();
     const what = 'power cut';

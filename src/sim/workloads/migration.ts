@@ -98,7 +98,7 @@ function useDatabase(
   const isClosed = random.chance(1, 2);
   return run.call(machine, READY_MS_MAX, (env) =>
     mustNotFail('a database', async () => {
-      const db = await openDb(env, WORKDIR, ENGINE);
+      const db = await openDb(env, WORKDIR, { ...ENGINE, durability: 'os' });
       await work(db, env);
       await (isClosed ? db.close() : db.sync());
     }),

@@ -8,9 +8,9 @@ import type { OpenOptions } from '../../../src/engine/options.js';
 import { LOSE_UNSYNCED } from '../../../src/sim/env/mem-crash.js';
 import type { MemFs } from '../../../src/sim/env/mem-fs.js';
 import { RUN_MANUALLY } from '../../../src/sim/env/sim-executor.js';
-import { createDbEnv, type OpenedDb, openSim, text, TINY, WORKDIR } from '../db-fixture.js';
+import { createDbEnv, type OpenedDb, openSim, text, TINY, UNSYNCED, WORKDIR } from '../db-fixture.js';
 
-const SEPARATED: OpenOptions = { valueThreshold: 100, durability: 'os' };
+const SEPARATED: OpenOptions = { ...UNSYNCED, valueThreshold: 100 };
 
 function value(fill: string, bytes = 600): Buffer {
   return Buffer.alloc(bytes, fill);
@@ -19,7 +19,7 @@ function value(fill: string, bytes = 600): Buffer {
 async function openOn(fs: MemFs, options: OpenOptions = {}, workdir = WORKDIR): Promise<OpenedDb> {
   fs.syncMode = 'microtask';
   const env = createDbEnv(2, fs);
-  return { db: await openDb(env, workdir, options), env };
+  return { db: await openDb(env, workdir, { ...UNSYNCED, ...options }), env };
 }
 
 async function turns(): Promise<void> {
@@ -112,7 +112,7 @@ describe('a record whose value is not durable is not marked as durable', () => {
 
 describe('while a power loss is recovered', () => {
   it.each(['read', 'open'] as const)('a value that could not be %s is not mistaken for a lost one', async (op) => {
-    const { db, env } = await openSim();
+    const { db, env } = await openSim(UNSYNCED);
     await db.put('a', value('x', 5000), { durability: 'disk' });
     const crashed = env.fs.crashClone(LOSE_UNSYNCED);
     const fault = crashed.injectFault({ op, path: '.vlog', errno: 'EIO' });
@@ -139,7 +139,7 @@ describe('while a power loss is recovered', () => {
   });
 
   it('a torn record does not hide that the value before it was durable', async () => {
-    const options: OpenOptions = { valueThreshold: 3000 };
+    const options: OpenOptions = { ...UNSYNCED, valueThreshold: 3000 };
     const { db, env } = await openSim(options);
     await db.put('k5', value('5', 5000), { durability: 'disk' });
     await db.put('k6', value('6', 2500));
@@ -158,7 +158,7 @@ describe('while a power loss is recovered', () => {
 describe('the directory entry of the workdir is as durable as its writes', () => {
   it('including those of the parent directories that were created for it', async () => {
     const env = createDbEnv();
-    const db = await openDb(env, '/new/sub/db', {});
+    const db = await openDb(env, '/new/sub/db', UNSYNCED);
     await db.put('a', '1', { durability: 'disk' });
     const again = await openOn(env.fs.crashClone(LOSE_UNSYNCED), {}, '/new/sub/db');
     expect(text(again.db.get('a'))).toBe('1');
