@@ -32,7 +32,13 @@ export function isInMemory(fs: Fs, workdir: string): boolean {
 
 /** @throws the errors of `open` */
 export async function openBytes(given: Env, workdir: string, options: OpenOptions): Promise<ByteDb> {
-  const env = isInMemory(given.fs, workdir) ? (await import('./memory-env.js')).inMemory(given, workdir) : given;
+  if (!isInMemory(given.fs, workdir)) return openIn(given, workdir, options);
+  const { inMemory } = await import('./memory-env.js');
+  // Nothing in memory survives, so a sync would only slow the writes down.
+  return openIn(inMemory(given, workdir), workdir, { ...options, durability: options.durability ?? 'os' });
+}
+
+async function openIn(env: Env, workdir: string, options: OpenOptions): Promise<ByteDb> {
   try {
     if (options.multiProcess === true) return await (await import('./member-db.js')).openMember(env, workdir, options);
     const db = await openFor(env, workdir, options, (core) => new ByteDb(env, core.workdir, core.options, core));
