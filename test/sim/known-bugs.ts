@@ -424,6 +424,12 @@ export const KNOWN_BUGS: readonly KnownBug[] = [
     ],
   },
   {
+    name: 'embedded backup: a write is acknowledged and announced before its sync',
+    scenario: 'embedded-backup',
+    breaks: ['outcomes', 'watch', 'restored-whole'],
+    edits: [edit('engine/write/write-queue.ts', 'group.needsSync || this.#isSyncing', 'false')],
+  },
+  {
     name: 'embedded backup: the follower logs an ingest before it is visible',
     scenario: 'embedded-backup',
     breaks: ['restored-whole'],

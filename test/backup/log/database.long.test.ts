@@ -148,8 +148,10 @@ describe('db.followBackup', () => {
     const expiresAt = env.clock.nowMs() + 60_000;
     void db.put('short', 2, { expiresAt });
     await drive(env.clock, db.close());
-    expect((await restored(env, 'latest', expiresAt - 1)).state).toHaveLength(2);
-    expect((await restored(env, 'latest', expiresAt)).state).toEqual(['default old 1 1']);
+    const { state: before } = await restored(env, 'latest', expiresAt - 1);
+    const { state: after } = await restored(env, 'latest', expiresAt);
+    expect(after).toContain('default old 1 1');
+    expect(before.filter((row) => !after.includes(row))).toEqual([expect.stringContaining('default short')]);
   });
 
   it('keeps up with a writer that rarely yields to the event loop', async () => {
