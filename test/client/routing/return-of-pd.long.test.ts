@@ -122,7 +122,7 @@ it('serves the snapshots of several outages in a row', async () => {
 });
 
 it('probes after an outage in which earlier calls have timed out', async () => {
-  const cluster = await started(['n'], { timeoutMs: 2000 });
+  const cluster = await started(['n'], { timeoutMs: 3000 });
   const { world, db } = cluster;
   world.kill('pd');
   for (let i = 0; i < 10; i++) {
