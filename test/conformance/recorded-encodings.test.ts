@@ -105,7 +105,7 @@ describe.each(FORMS)('the recorded encodings in %s', (name) => {
     const writes = [rows.put('a', 1), rows.add('a', 2), rows.put('b', 1), rows.del('b'), rows.put('c', 1)];
     writes.push(form.db.put(storedKey(['c'], 'c'), '9', STORED));
     await Promise.all([...writes, form.db.close()]);
-    const found = await rowsOf(await form.join(), 'c', JSON_ROWS).getMany(['a', 'b', 'c']);
+    const found = await rowsOf(await form.join(), 'c', JSON_ROWS).getManyAsync(['a', 'b', 'c']);
     expect(found).toEqual([3, undefined, 9]);
   });
 

@@ -37,8 +37,8 @@ describe.each(SHAPES)('%s', (name, start) => {
     shape = await start();
   });
   beforeEach(async () => {
-    await shape.settled(shape.bytes.clear());
-    await shape.settled(shape.db.clear({ keyEncoding: 'bytes' }));
+    await shape.settled(shape.bytes.clear({ keyEncoding: 'stored' }));
+    await shape.settled(shape.db.clear({ keyEncoding: 'stored' }));
   });
   const test: Test = (title, body) => it(title, () => shape.settled(body(shape)));
 
@@ -247,7 +247,7 @@ function testRangeDeletes(test: Test): void {
   });
 
   test('reaches a watcher, with keys that it can decode', async ({ db }) => {
-    const jobs = db.collection<string, number>('jobs', { ...TEXTS, keyEncoding: 'json' });
+    const jobs = db.collection<string, number>('quoted', { ...TEXTS, keyEncoding: 'json' });
     const watch = jobs.watch();
     await fill(jobs);
     await jobs.deleteRange('c', 'm');

@@ -107,7 +107,9 @@ describe('pages', () => {
     const json = db.collection('json', { keyEncoding: 'bytes', valueEncoding: 'bytes' });
     for (const key of 'abc') await json.put(key, '{"id": 12345678901234567890}');
     await json.put('d', '{broken');
-    await db.collection('packed').put(['a', 1], { at: new Date(0) }, { keyEncoding: 'ordered', valueEncoding: 'msgpack' });
+    await db
+      .collection('packed')
+      .put(['a', 1], { at: new Date(0) }, { keyEncoding: 'ordered', valueEncoding: 'msgpack' });
     const { info, rows } = await ui.page(queryOf(['json']));
     expect(info).toMatchObject({ keyEncoding: 'bytes', valueEncoding: 'json' });
     expect(rows[0]!.fields).toEqual([['id', { kind: 'number', text: '12345678901234567890' }]]);

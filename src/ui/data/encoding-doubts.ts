@@ -1,7 +1,7 @@
 /**
- * Decides whether stored bytes prove the encodings of an edit, as far as no record names them. The byte 0x31 is the text "1", the
- * JSON number 1 and the MessagePack number 49, and a save in the wrong one of these makes the row unreadable for the
- * application.
+ * Decides whether stored bytes prove the encodings of an edit, as far as no record names them. The byte 0x31 is the
+ * text "1", the JSON number 1 and the MessagePack number 49, and a save in the wrong one of these makes the row
+ * unreadable for the application.
  */
 
 import { asBuffer } from '../../base/bytes/bytes.js';

@@ -53,7 +53,9 @@ it.runIf(hasPosix())('an operator adds users, and rotates the secret with SIGHUP
   expect(run('put tea 1 --collection cart --collection old --value-encoding json', asApp).status).toBe(0);
   expect(run('put rice 1 --collection cart --key-encoding ordered --value-encoding msgpack', asApp).status).toBe(0);
   expect(run('scan --collection cart', asApp).stdout).toBe('"rice"\t1\n');
-  expect(run('put tea 1 --collection carts --key-encoding bytes --value-encoding bytes', asApp).stderr).toContain('NOKV_DENIED');
+  expect(run('put tea 1 --collection carts --key-encoding bytes --value-encoding bytes', asApp).stderr).toContain(
+    'NOKV_DENIED',
+  );
   // This prefix covers the rows of the collection n, but not the key of its definition.
   expect(run('role grant orders ffff6eff --key-format hex --access read-write').status).toBe(0);
   expect(run('put tea 1 --collection n', asApp).stderr).toContain('you may not read the encodings');

@@ -245,7 +245,7 @@ it('a dry run creates no database, and the flags refuse what they cannot do', as
   // This variable belongs to other commands, and a script that sets it has always imported.
   vi.stubEnv('NOKV_DRY_RUN', 'true');
   onTestFinished(() => void vi.unstubAllEnvs());
-  expect((await run('--collection users')).stdout).toMatch(/^1 row/);
+  expect((await run('--collection users --value-encoding json')).stdout).toMatch(/^1 row/);
 });
 
 describe('the warnings of a merge', () => {

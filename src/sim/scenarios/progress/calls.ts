@@ -52,7 +52,8 @@ type Local =
   | 'sync'
   | 'untilWritten';
 /**
- * These methods send the same requests as `get`, `getMany`, `put`, `add`, `scan`, `watch`, `clear`, `update` or `transaction`.
+ * These methods send the same requests as `get`, `getMany`, `put`, `add`, `scan`, `watch`, `clear`, `update` or
+ * `transaction`.
  */
 type Alias =
   | 'getAsync'
