@@ -22,11 +22,11 @@ export const MEMBER_BUGS: readonly KnownBug[] = [
     'if (!this.#open.has(id)) continue;',
     'lastOrdered = 0; if (isRefusal || !this.#open.has(id)) continue;',
   ]),
-  bug('the owner welcomes a member before its earlier writes are visible', [
-    'owner/member-server.ts',
-    'await queue.untilPlacedSynced().catch(() => undefined);',
-    '',
-  ]),
+  bug(
+    'the owner welcomes a member before its earlier writes are visible',
+    ['owner/member-server.ts', 'await queue.untilPlacedSynced().catch(() => undefined);', ''],
+    [...WRONG_RESULTS, 'watch'],
+  ),
   bug('the owner acknowledges a write before it has published the head', [
     'owner/publisher.ts',
     'const { visible, synced } = this.#head;',

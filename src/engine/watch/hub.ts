@@ -1,7 +1,8 @@
 /**
- * Notifies watchers of writes once they are as durable as they have asked to be. In this folder, "visible" means visible
- * to watchers, which ends at the queue's `syncedSeq`. No change and no token therefore names a `disk` write that a power
- * loss can take. A database has one hub, which is hooked into the write queue only while there are watchers.
+ * Notifies watchers of writes once they are as durable as they have asked to be. In this folder, "visible" means
+ * visible to watchers, which ends at the queue's `syncedSeq`. No change and no token therefore names a `disk` write
+ * that a power loss can take. A database has one hub, which is hooked into the write queue only while there are
+ * watchers.
  *
  * The writer looks up each key once in an index of the watched ranges, and gives each matching watcher the entry's
  * position in the log. No data is copied.

@@ -3,7 +3,7 @@
 import * as crypto from 'node:crypto';
 import * as timers from 'node:timers/promises';
 import { expect, it } from 'vitest';
-import type { Database, DatabaseTransaction } from '../../../src/api/database.js';
+import type { DatabaseTransaction } from '../../../src/api/database.js';
 import { openDb } from '../../../src/api/open.js';
 import { createDbEnv, WORKDIR } from '../../engine/db-fixture.js';
 import { loadRecipe } from './recipe.js';
@@ -19,9 +19,9 @@ it('takes at most 0.1 syncs for each job', async () => {
   const env = createDbEnv();
   await using db = await openDb(env, WORKDIR, { memtableBytes: 4 << 20, cacheBytes: 1 << 20 });
   const modules = { 'node:crypto': crypto, 'node:timers/promises': timers };
-  const queue = await loadRecipe<Queue>('job-queue', db as unknown as Database, ['enqueue', 'runNext'], { modules });
+  const queue = await loadRecipe<Queue>('job-queue', db, ['enqueue', 'runNext'], { modules });
   await db.transaction((txn) => {
-    for (let job = 0; job < JOBS; job++) queue.enqueue(txn as unknown as DatabaseTransaction, job);
+    for (let job = 0; job < JOBS; job++) queue.enqueue(txn, job);
   });
   // A sync takes one turn of the event loop, and the clock moves with it, so that a backoff ends.
   env.fs.syncMode = 'manual';

@@ -66,7 +66,7 @@ function track(promise: Promise<unknown>) {
   const ends: unknown[] = [];
   const done = promise.then(
     (value) => ends.push(value),
-    (error: Error & { code?: string }) => ends.push(error.code ?? error.message),
+    (error: unknown) => ends.push((error as { code?: string }).code ?? (error as Error).message),
   );
   return { ends, done };
 }
