@@ -31,4 +31,11 @@ export const ACCEPTED: readonly Accepted[] = [
     from: 'await db.clear();',
     to: "for (const columnFamily of ['default', 'lock']) await db.clear({ keyEncoding: 'stored', columnFamily });",
   },
+  {
+    step: 'a new collection needs only `--value-encoding`',
+    test: 'test/docs/guides.long.built.test.ts > docs/guides/import-export.md has terminal sessions that print what they show',
+    file: 'docs/guides/import-export.md',
+    from: '--decimal comma --collection products',
+    to: '--decimal comma --collection products --value-encoding json',
+  },
 ];
