@@ -29,17 +29,15 @@ const beginsWith = (tuple: Tuple, start: Tuple): boolean =>
 const boundsIn = ({ prefix: _, ...bounds }: Bounds) => Object.entries(bounds) as [BoundName, Tuple][];
 
 export function isSelected(entry: Tuple, range: Bounds): boolean {
-  const bounds = boundsIn(range);
   const matches = ([name, bound]: [BoundName, Tuple]): boolean => {
-    const isLead = bounds.some(([, other]) => other.length > bound.length && beginsWith(other, bound));
     for (const [i, value] of bound.entries()) {
       if (value !== null && rankOf(entry[i]!) !== rankOf(value)) return false;
-      const order = (i < bound.length - 1 || isLead ? compareExactly : compareValues)(entry[i]!, value);
+      const order = compareValues(entry[i]!, value);
       if (order !== 0) return order > 0 === name.startsWith('g');
     }
     return name.endsWith('e');
   };
-  return beginsWith(entry, range.prefix ?? []) && bounds.every(matches);
+  return beginsWith(entry, range.prefix ?? []) && boundsIn(range).every(matches);
 }
 
 /** False if a read refuses the range, whatever the index holds. */
@@ -50,11 +48,16 @@ export function isConfined(range: Bounds): boolean {
   );
 }
 
-/** True if a bound has a value for a field in which the entries with its leading values have only other types. */
+/**
+ * True if a bound has a value for a field in which the entries with its leading values have only other types, or if a
+ * value before its last is a number that those entries hold as a bigint, or the reverse.
+ */
 export function hasForeignType(entries: readonly Tuple[], range: Bounds): boolean {
   const isForeign = (value: Value, i: number, bound: Tuple): boolean => {
     if (value === null || i < (range.prefix?.length ?? 0)) return false;
     const held = entries.filter((entry) => beginsWith(entry, bound.slice(0, i)) && entry[i] !== null);
+    const isTwin = (entry: Tuple): boolean => typeof entry[i] !== typeof value && compareValues(entry[i]!, value) === 0;
+    if (i < bound.length - 1 && held.some(isTwin)) return true;
     return held.length > 0 && held.every((entry) => rankOf(entry[i]!) !== rankOf(value));
   };
   return boundsIn(range).some(([, bound]) => bound.some(isForeign));

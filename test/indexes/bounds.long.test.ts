@@ -174,6 +174,23 @@ describe.each(FORMS)('on %s', (formName, start) => {
     expect(await Promise.all(counts)).toEqual([2, 2, 0, 0]);
   });
 
+  test('refuses a leading number that its field holds as a bigint, and the reverse', async (form) => {
+    const { index } = await indexOf(
+      form,
+      [
+        { a: 5n, b: 1 },
+        { a: 5n, b: 15 },
+        { a: 7, b: 99 },
+      ],
+      {},
+    );
+    await expect(index.count({ gte: [5, 10], lte: [5, 20] })).rejects.toThrow('holds that value as a bigint');
+    await expect(index.count({ prefix: [], gt: [5, 10] })).rejects.toThrow('holds that value as a bigint');
+    await expect(index.count({ gte: [5], lt: [7n, 10] })).rejects.toThrow('holds that value as a number');
+    expect(await index.count({ gte: [5n, 10n], lte: [7, 99n] })).toBe(2);
+    expect(await index.count({ gte: [4, 10], lte: [8n, 0] })).toBe(3);
+  });
+
   test('the check of an empty range adds no conflict with rows of the same type', async (form) => {
     const { table, readsIn } = await indexOf(form, [{ a: 1 }], {});
     let attempts = 0;

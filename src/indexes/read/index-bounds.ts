@@ -54,6 +54,13 @@ interface TypedField {
   readonly type: ValueType;
 }
 
+/** The entries that hold a leading value of a bound as the equal bigint or number. */
+interface Twin {
+  readonly name: string;
+  readonly key: Uint8Array;
+  readonly type: string;
+}
+
 /** The head byte that follows that of null, and one that follows those of all values. */
 const [FIRST_HEAD, LAST_HEAD] = [valueTypeOf(0).end, 0xff];
 
@@ -64,11 +71,15 @@ export class IndexBounds {
   /** The selected parts of the range in ascending order. It is undefined unless there are gaps between them. */
   readonly #parts: readonly Span[] | undefined;
   readonly #typedFields: TypedField[] = [];
+  readonly #twins: Twin[] = [];
   /** True if every entry of the range has the leading values of the typed fields, and therefore their types too. */
   readonly #isUniform: boolean = true;
 
-  /** `tupleOf` validates the values of a bound, and returns them as an entry would hold them. @throws TypeError */
-  constructor(shape: IndexShape, given: GivenRange, tupleOf: (given: unknown) => Tuple) {
+  /**
+   * `tupleOf` validates the values of a bound, and returns them as an entry would hold them. `hasBigints` is false if
+   * the encoding of the rows cannot store a bigint. @throws TypeError
+   */
+  constructor(shape: IndexShape, given: GivenRange, tupleOf: (given: unknown) => Tuple, hasBigints = true) {
     this.#shape = shape;
     const prefix = given.prefix === undefined ? undefined : this.#encode(tupleOf(given.prefix));
     const bounds: Bound[] = [];
@@ -87,6 +98,7 @@ export class IndexBounds {
     let parts: Span[] = [{ start: key, end: behind(key) }];
     for (const bound of bounds) {
       this.#mustBeConfined(bound, bounds, prefix);
+      if (hasBigints) this.#addTwinsOf(bound, values.length);
       const edge = this.#edgeOf(bound, bounds);
       parts = without(parts, bound.isLower ? { start: key, end: edge } : { start: edge, end: behind(key) });
       for (const field of this.#typedFieldsOf(bound, values.length)) {
@@ -128,12 +140,35 @@ export class IndexBounds {
   }
 
   /**
-   * Refuses a bound whose field holds only other types, apart from nulls. Any entry of a uniform range proves that
-   * the types fit, so this method then reads only if the caller has found none. It looks for the other types first.
-   * Their ranges are normally empty, so a serializable transaction gets no new conflicts from them.
+   * Refuses a bound whose field holds only other types, apart from nulls. It also refuses a bound whose leading
+   * value has a twin in the index: all entries with `5` precede those with `5n`, so the later values of the bound would
+   * apply to only one of the two. `isEmpty` is true if the caller has found no entry.
    * @throws TypeError
    */
   checkTypes(reads: IndexReads, index: LiveIndex, rowPrefix: Uint8Array, isEmpty: boolean): Awaitable<unknown> {
+    const checkTwin = ({ name, key, type }: Twin): Awaitable<unknown> => {
+      let isHeld = false;
+      const reading = reads.join(planPage(index.format, { limit: 1, prefix: key }), rowPrefix, () => {
+        isHeld = true;
+      });
+      return andThen(reading, () => {
+        if (!isHeld) return;
+        throw this.#refusal(
+          `a bound continues after its value for "${name}", but that field holds that value as a ${type}, which ` +
+            `sorts apart; store one of the two types in the field, and use it in the bound`,
+        );
+      });
+    };
+    if (this.#twins.length === 0) return this.#checkFields(reads, index, rowPrefix, isEmpty);
+    return andThen(allOf(this.#twins.map(checkTwin)), () => this.#checkFields(reads, index, rowPrefix, isEmpty));
+  }
+
+  /**
+   * Any entry of a uniform range proves that the types fit, so this method then reads only if the caller has found
+   * none. It looks for the other types first. Their ranges are normally empty, so a serializable transaction gets no
+   * new conflicts from them. @throws TypeError
+   */
+  #checkFields(reads: IndexReads, index: LiveIndex, rowPrefix: Uint8Array, isEmpty: boolean): Awaitable<unknown> {
     if (!isEmpty && this.#isUniform) return undefined;
     const firstType = (lead: Uint8Array, start: number, end: number): Awaitable<ValueType | undefined> => {
       let found: ValueType | undefined;
@@ -184,6 +219,17 @@ export class IndexBounds {
       twin === undefined || bounds.some((other) => other.values.length > values.length && beginsWith(other, bound));
     const { key } = isExact ? bound : this.#encode(values.with(-1, twin));
     return isBehind ? behind(key) : key;
+  }
+
+  /** The first `fixed` values only repeat the prefix. */
+  #addTwinsOf({ values }: Bound, fixed: number): void {
+    for (let at = fixed; at < values.length - 1; at++) {
+      const twin = asBigint(values[at]) ?? asNumber(values[at]);
+      if (twin === undefined) continue;
+      const { key } = this.#encode([...values.slice(0, at), twin]);
+      if (this.#twins.some((other) => compareArrays(other.key, key) === 0)) continue;
+      this.#twins.push({ name: this.#shape.fields[at] as string, key, type: typeof twin });
+    }
   }
 
   /** The first `fixed` values only repeat the prefix. */

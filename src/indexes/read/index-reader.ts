@@ -372,7 +372,9 @@ export class IndexReader implements IndexShape {
   #select(given: unknown, names: ReadonlySet<string>): Selection {
     checkNames(given as object, names);
     const { prefix, gte, gt, lte, lt, snapshot, ...options } = given as GivenRange & Pick<Selection, 'snapshot'>;
-    const bounds = new IndexBounds(this, { prefix, gte, gt, lte, lt }, (bound) => this.#tupleOf(bound, false));
+    const tupleOf = (bound: unknown): readonly unknown[] => this.#tupleOf(bound, false);
+    const hasBigints = this.keys.encodings.valueEncoding !== 'json';
+    const bounds = new IndexBounds(this, { prefix, gte, gt, lte, lt }, tupleOf, hasBigints);
     return { bounds, snapshot, options: Object.assign(options, bounds.range) };
   }
 
