@@ -1,6 +1,6 @@
 /**
  * The watches that a program has opened on one handle of a database. `settle` and `close` let them deliver the changes
- * that were acknowledged before.
+ * that were acknowledged before. `close` includes the visible writes that still wait for their sync.
  *
  * A loop may need any time for a change, and may itself await `settle` or `close`. Both calls therefore wait at most
  * WATCH_BODY_MS for one run of a loop's body, and WATCH_DELIVERY_MS in all. A loop may call `settle` for each change,
@@ -54,6 +54,25 @@ export class OpenWatches {
    */
   close(closeDatabase: () => Promise<void>): Promise<void> {
     if (this.#closing !== undefined) return this.#closing;
+    const proceed = (): Promise<void> => this.#deliverAndClose(closeDatabase);
+    return (this.#closing = this.#untilSynced()?.then(proceed, proceed) ?? proceed());
+  }
+
+  /** A watch learns of a visible write only after its sync. Returns undefined if no watch has to wait for one. */
+  #untilSynced(): Promise<void> | undefined {
+    const [watch] = this.#watches;
+    if (watch === undefined) return undefined;
+    try {
+      // In a member, this call also catches up with the writes that the owner has made visible.
+      watch.visibleEnd();
+      return this.#parts.untilSynced();
+    } catch (error) {
+      if (!(error instanceof NokvError)) throw error;
+      return undefined;
+    }
+  }
+
+  #deliverAndClose(closeDatabase: () => Promise<void>): Promise<void> {
     const owed = new Map(Array.from(this.#watches, (watch) => [watch, watch.visibleEnd()]));
     const failIfBehind = (watch: OpenWatch): void => {
       const end = owed.get(watch);
@@ -67,7 +86,7 @@ export class OpenWatches {
     const isBusy = (watch: OpenWatch): boolean =>
       isStarting || (watch.consumer.isLoop && !watch.consumer.isWaiting) || watch.isBehind(watch.visibleEnd());
     const consumed = [...this.#watches].filter(({ consumer }) => consumer.isLoop || consumer.requested > 0);
-    if (!consumed.some(isBusy)) return (this.#closing = finish());
+    if (!consumed.some(isBusy)) return finish();
     // A loop that computes without awaiting anything would keep the polls from running.
     const { clock } = this.#parts.env;
     let endMs: number | undefined;
@@ -79,7 +98,7 @@ export class OpenWatches {
       };
     }
     const deliveries = consumed.map((watch) => new Delivery(watch, true));
-    return (this.#closing = this.#deliver(deliveries).then(finish));
+    return this.#deliver(deliveries).then(finish);
   }
 
   /** Never rejects. */

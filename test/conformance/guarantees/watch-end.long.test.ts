@@ -3,9 +3,11 @@
 import { Readable } from 'node:stream';
 import { expect, vi } from 'vitest';
 import { WATCH_BODY_MS, WATCH_DELIVERY_MS } from '../../../src/base/limits.js';
-import { asDb, fill, guaranteeUnless, keysOf, type Rows, type Scene } from './guarantee.js';
+import { asDb, fill, guaranteeUnless, guaranteeWith, keysOf, type Rows, type Scene } from './guarantee.js';
 
-const guarantee = guaranteeUnless('has no workdir');
+/** Most tests hold the syncs to delay the start of a watch, so their writes must not wait for a sync. */
+const guarantee = guaranteeWith({ open: { durability: 'os' }, unless: ['has no workdir'] });
+const byDefault = guaranteeUnless('has no workdir');
 const KEYS = keysOf(20);
 /** The time that a call may need beside its wait for a loop. */
 const SLACK_MS = 500;
@@ -131,6 +133,18 @@ guarantee('close reports no loss to a loop whose range has not changed', async (
   await fill(other.rows, KEYS);
   await Promise.all([db.close(), ended]);
   expect(handled).toEqual([]);
+});
+
+byDefault('close delivers the writes that still wait for their sync', async ({ db, rows, form, advance }) => {
+  const { handled, ended } = follow(rows, () => advance(20));
+  await fill(rows, 'a');
+  await advance(300);
+  const resume = form.holdSyncs();
+  const written = fill(rows, 'bcd');
+  await advance(50);
+  void advance(100).then(resume);
+  await Promise.all([db.close(), written, ended]);
+  expect(handled).toEqual(['a', 'b', 'c', 'd']);
 });
 
 guarantee('close lets a loop finish its last change', async ({ db, rows, plain, advance }) => {
