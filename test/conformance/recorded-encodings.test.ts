@@ -52,7 +52,8 @@ const OTHER_CALLS: Record<string, Call> = {
 };
 
 const asDb = (db: Database): Db => db as unknown as Db;
-const rowsOf = (db: Database, name: string, encodings: object): Rows => asDb(db).collection(name, encodings) as Rows;
+const rowsOf = (db: Database, name: string, encodings: object): Rows =>
+  asDb(db).collection(name, encodings) as unknown as Rows;
 const outcomeOf = async (call: () => unknown): Promise<unknown> => {
   try {
     await call();
@@ -175,7 +176,7 @@ describe.each(FORMS)('the recorded encodings in %s', (name) => {
   test('refuse a plain handle of a defined collection', async ({ db, other }) => {
     await (await db.define('users')).put('k', { name: 'Ada' });
     for (const encodings of [{}, PACKED]) {
-      for (const [kind, call] of Object.entries({ ...OTHER_CALLS, put: (rows: Rows) => rows.put('k', 'v') })) {
+      for (const [kind, call] of Object.entries<Call>({ ...OTHER_CALLS, put: (rows) => rows.put('k', 'v') })) {
         const outcome = await outcomeOf(() => call(rowsOf(other, 'users', encodings), asDb(other)));
         expect(outcome, kind).toMatchObject({ message: 'Cannot use collection "users": it is a defined collection' });
       }
