@@ -38,7 +38,7 @@ it.each<[string, (db: SimLevel, options: object) => Promise<void>]>([
     [{ durability: 'os' }, { sync: true }, true],
   ] as const) {
     const db = new SimLevel(`/${name} ${JSON.stringify([open, options])}`, open);
-    await db.put('a', '1', { sync: false });
+    await db.put('a', '1', { sync: false } as object);
     await write(db, options);
     disks.set(db.location, disks.get(db.location)!.crashClone(LOSE_UNSYNCED));
     await db.close();

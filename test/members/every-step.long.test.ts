@@ -9,10 +9,13 @@ import { type Death, dieAtStep } from './every-step.js';
 /**
  * Lets the owner die at a sample of its steps. Returns the steps of the first run with a violation, or else the sample.
  */
-async function dieAtEveryStep(death: Death): Promise<{ steps: string[]; violation?: Violation | undefined }> {
+async function dieAtEveryStep(
+  death: Death,
+  every = stride(10, 1),
+): Promise<{ steps: string[]; violation?: Violation | undefined }> {
   const whole = await dieAtStep(Infinity, death);
   if (whole.violation !== undefined) return whole;
-  const isChosen = sampler(stride(10, 1));
+  const isChosen = sampler(every);
   const steps: string[] = [];
   for (const [i, step] of whole.steps.entries()) {
     if (!isChosen(step) && !step.startsWith('listen')) continue;
@@ -44,6 +47,7 @@ it('finds a write that applies twice when receipts are disabled', async () => {
       },
   );
   onTestFinished(undo);
-  const { violation } = await dieAtEveryStep('kill');
+  // Few steps lie between a write and its response, and the search ends at the first of them.
+  const { violation } = await dieAtEveryStep('kill', stride(3, 1));
   expect(violation?.promise).toMatch(/^(outcomes|client-order|linearizable|transactions)$/);
 });

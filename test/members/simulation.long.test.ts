@@ -1,12 +1,12 @@
 import { expect, it } from 'vitest';
 import { FAULT_KINDS } from '../../src/sim/plan.js';
 import { runSeeds } from '../../src/sim/run-seeds.js';
-import { IS_FULL, repetitions } from '../support/depth.js';
+import { repetitions } from '../support/depth.js';
 
 it('members keep their guarantees under all faults', async () => {
-  const seeds = repetitions(2, 4);
-  // The first two seeds neither kill a process nor reset a connection.
-  const seed = IS_FULL ? 1 : 3;
+  const seeds = repetitions(3, 4);
+  // These seeds have every kind of fault.
+  const seed = 9;
   const settings = { scenario: 'members', seed, seeds, faults: FAULT_KINDS, stormMs: 20_000 };
   const { failure, counts } = await runSeeds(settings);
   expect(failure).toBeUndefined();

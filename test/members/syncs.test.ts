@@ -7,6 +7,7 @@ import { Head } from '../../src/members/head.js';
 import { VERSION_UNSYNCED_READS } from '../../src/members/protocol.js';
 import { LOSE_UNSYNCED } from '../../src/sim/env/mem-crash.js';
 import { text } from '../engine/db-fixture.js';
+import { defineUsers, EMAIL } from '../indexes/fixture.js';
 import { LocalMachine } from './local-machine.js';
 import { killOwner } from './owner-death.js';
 
@@ -82,8 +83,8 @@ test('a conflict without a retry waits for the sync of the write that has caused
 
 test('a duplicate that a transaction finds waits for the sync of the other row', async () => {
   const { machine, host, db, endSyncs } = await start();
-  const [theirs, ours] = [await host.db.define('users'), await db.define('users')];
-  await ours.index('email', { fields: ['email'], unique: true });
+  const [theirs, ours] = [await defineUsers(host.db as never), await defineUsers(db as never)];
+  await ours.index('email', EMAIL);
   machine.fs.syncMode = 'manual';
   void theirs.put('a', { email: 'x' });
   await machine.quiet();

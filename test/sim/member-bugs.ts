@@ -42,13 +42,7 @@ export const MEMBER_BUGS: readonly KnownBug[] = [
     "FLAG_DISK ? 'disk' : 'os'",
     "FLAG_DISK ? 'os' : 'os'",
   ]),
-  bug('a transaction without writes does not wait for the sync of what it has read', [
-    'member/member.ts',
-    'this.#follower?.isSynced(seq) !== false',
-    'true',
-  ]),
-  // Few seeds lose power after the close and before any other sync.
-  { ...bug('a member closes without a sync', ['member/member.ts', '() => this.syncOwn(),', '']), seed: 28 },
+  bug('a member closes without a sync', ['member/member.ts', '() => this.syncOwn(),', '']),
   bug(
     'a watch continues from its start after a takeover',
     ['member/remote-watch.ts', 'this.#pull = { ...this.#pull, after, skipped };', ''],

@@ -140,14 +140,14 @@ async function runSteps(
     signal?.throwIfAborted();
     if (await worker.mayLeave()) return;
     const step = await keys.transaction((transaction) => backfillStep(keys, index, worker, transaction), NO_SYNC);
-    if (step === undefined) return keys.syncSteps();
+    if (step === undefined) return keys.syncCommits();
     report(step.rows);
     if (step.outcome === 'done') break;
     worker.note(step.id, step.rows);
     if (step.outcome === 'overtaken') await worker.wait(step.id, signal, report);
     else await keys.host.env.clock.nextTurn();
   }
-  await keys.syncSteps();
+  await keys.syncCommits();
   await sweep(keys, keys.definitionOf(await keys.host.store.get(keys.definitionKey)));
 }
 

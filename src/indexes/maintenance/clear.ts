@@ -69,7 +69,7 @@ export function clearRows(keys: CollectionKeys, range: ByteRange, options: Write
   const steps = new Steps(keys);
   const deleteAll = async (): Promise<void> => {
     await deleteRows(steps, range);
-    if ((options.durability ?? keys.host.durability) === 'disk') await keys.syncSteps();
+    if ((options.durability ?? keys.host.durability) === 'disk') await keys.syncCommits();
   };
   return steps.report(deleteAll(), 'A part of the range has been deleted; call clear again');
 }
@@ -99,7 +99,7 @@ export async function dropCollection(keys: CollectionKeys): Promise<void> {
   const deleteAll = async (): Promise<void> => {
     do await deleteRows(steps, { prefix: keys.format.prefix });
     while (await steps.run((transaction) => deleteRest(keys, transaction)));
-    await keys.syncSteps();
+    await keys.syncCommits();
   };
   await steps.report(deleteAll(), 'A part of the collection has been deleted; call drop again');
 }

@@ -3,8 +3,8 @@
  * that takes one read of the new records. After any change of the manifest, it takes a refresh.
  *
  * The files may hold more than the head shows, such as a record that the owner is about to publish. Those entries are
- * loaded, but stay invisible. They also stay invisible after the owner's death, until the next owner publishes them, so that all
- * members see them at the same time.
+ * loaded, but stay invisible. They also stay invisible after the owner's death, until the next owner publishes them,
+ * so that all members see them at the same time.
  */
 
 import type { Clock, FsFile, MemberSite } from '../../base/env.js';

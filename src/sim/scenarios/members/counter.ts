@@ -12,6 +12,11 @@ import { call, numberOf, type User, type Workload } from './user.js';
 interface Position {
   token: string | undefined;
   value: number;
+  /**
+   * Until its first change, a new watch may stand at any value from this one to `value`, because it also delivers the
+   * writes that were visible and waited for their sync.
+   */
+  least: number;
 }
 
 export class SharedCounter implements Workload {
@@ -68,7 +73,9 @@ export class SharedCounter implements Workload {
     const { db, random, slot, name, clock } = user;
     const earlier = this.#positions.get(slot);
     const position =
-      earlier !== undefined && random.chance(2, 3) ? earlier : { token: undefined, value: this.look(user) };
+      earlier !== undefined && random.chance(2, 3)
+        ? earlier
+        : { token: undefined, least: this.#reported, value: this.look(user) };
     const after = position.token === undefined ? {} : { after: position.token };
     const changes = db.watch({ prefix: this.#key, ...after });
     position.token = changes.token;
@@ -76,8 +83,9 @@ export class SharedCounter implements Workload {
     try {
       for await (const change of changes) {
         const value = change.type === 'put' ? numberOf(change.value) : Number.NaN;
-        if (value !== position.value + 1) throw new Violation('watch', `${name} gets ${value} after ${position.value}`);
-        [position.token, position.value] = [change.token, value];
+        const isNext = value > position.least && value <= position.value + 1;
+        if (!isNext) throw new Violation('watch', `${name} gets ${value} after ${position.value}`);
+        [position.token, position.least, position.value] = [change.token, value, value];
         // A member that has been told of a change can read it.
         this.#least = Math.max(this.#least, value);
         this.#reported = Math.max(this.#reported, value);

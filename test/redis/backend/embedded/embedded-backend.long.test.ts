@@ -286,7 +286,8 @@ it('a failed commit fails the commands that depended on it, and later commands a
 });
 
 it('expired keys are removed from the count in batches, and a failed batch is retried', async () => {
-  const { backend, env } = await serve();
+  // The trailer that follows a sync would use up a fault.
+  const { backend, env } = await serve({ durability: 'os' });
   const at = env.clock.nowMs() + 100;
   for (let i = 0; i < 3500; i++) void set(backend, `k${i}`, 'v', at + (i % 2));
   await set(backend, 'later', 'v', at + 50);
@@ -333,6 +334,7 @@ it('a stamp changes with every write, delete, expiry and clear', async () => {
 
 it('durability disk replies after a sync, and os before it', async () => {
   const { backend, env } = await serve();
+  backend.setDurability('os');
   env.fs.syncMode = 'manual';
   await set(backend, 'a', '1');
   backend.setDurability('disk');
