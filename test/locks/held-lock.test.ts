@@ -22,7 +22,7 @@ async function acquire(writes: number) {
   const batch = vi.fn<LockStore['batch']>(() =>
     clock.sleep(sentMs.push(clock.monotonicMs()) <= writes ? ACKNOWLEDGEMENT_MS : 3_600_000),
   );
-  const store = { getMany: () => [], scan: () => [], batch };
+  const store = { getMany: () => [], scan: () => [], batch, strayWrites: { exempt: <T>(write: () => T) => write() } };
   const rows = new LockRows(
     { env, store, events: new LocalEvents(), prefix: new Uint8Array() } as unknown as LockHost,
     'job',
