@@ -2,7 +2,6 @@
 
 import { BYTE_ROWS } from '../encoding/call-options.js';
 import type { Db as EngineDb } from '../engine/db.js';
-import type { Transaction } from '../engine/txn/transaction.js';
 import type { BatchInput } from '../requests/types.js';
 import { plainRootOf } from '../views/root/plain-root.js';
 import type { RootDeletion } from '../views/root/root-keys.js';
@@ -31,5 +30,5 @@ export function rootHostOf(db: EngineDb): RootHost {
 
 /** Returns what a program gets for a database without encodings. */
 export function plainDbOf<D extends EngineDb>(db: D): D {
-  return plainRootOf<D, Transaction>(db, rootHostOf(db), (viewOf) => lockHostOf(db, BYTE_ROWS.prefix, viewOf));
+  return plainRootOf(db, rootHostOf(db), (viewOf) => lockHostOf(db, BYTE_ROWS.prefix, viewOf));
 }

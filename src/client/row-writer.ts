@@ -64,7 +64,7 @@ export class ClusterRowWriter {
     return resultNumber(type, put, result.value);
   }
 
-  /** Runs the steps of `clear` at its turn in the order of writes. `plan` then tells what a clear of the root deletes. */
+  /** Runs the steps of `clear` at its turn in the order of writes. `plan` then tells what the root deletes. */
   async clear(whole: RowRange, plan?: () => Promise<PlannedClear>): Promise<void> {
     const calls = this.#calls;
     const call = { kind: 'write', conditions: [], clears: [whole], operations: [] } as const;

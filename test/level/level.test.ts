@@ -6,6 +6,7 @@ import { expect, it } from 'vitest';
 import { Level } from '../../src/level/index.js';
 import { LOSE_UNSYNCED } from '../../src/sim/env/mem-crash.js';
 import { temporaryDirectory } from '../env/temp-directory.js';
+import { markedHashes } from '../support/marked-hashes.js';
 import { disks, machine, MemberLevel, SimLevel } from './sim-level.js';
 
 it.each([
@@ -132,4 +133,17 @@ it('repair accepts a path that ends with a slash, and runs twice', async () => {
   expect(await db.get('a')).toBe('x');
   await db.close();
   expect(readdirSync(parent).sort()).toEqual(['db', 'db.damaged', 'db.damaged-2']);
+});
+
+it('lists and clears its binary keys, but no collection of the same database', async () => {
+  const db = new SimLevel<Buffer>('/collections', { keyEncoding: 'buffer' });
+  await db.open();
+  const users = db.nokv.collection('users');
+  await users.put('ada', 'Ada');
+  const hashes = markedHashes(2000);
+  await db.batch(hashes.map((key) => ({ type: 'put', key, value: 'x' })));
+  expect(await db.keys().all()).toEqual(hashes);
+  await db.clear();
+  expect([await db.keys().all(), await users.count()]).toEqual([[], 1]);
+  await db.close();
 });

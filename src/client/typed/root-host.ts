@@ -6,7 +6,6 @@ import { plainRootOf } from '../../views/root/plain-root.js';
 import type { RootHost } from '../../views/root/root-rows.js';
 import { deletesOf } from '../../views/root/root-writes.js';
 import type { ClusterClient } from '../cluster-client.js';
-import type { ClusterTransaction } from '../txn/transaction.js';
 
 export function rootHostOf(client: ClusterClient): RootHost {
   return {
@@ -30,7 +29,7 @@ export function rootHostOf(client: ClusterClient): RootHost {
 
 /** Returns what a program gets for a client without encodings. */
 export function plainClientOf<C extends ClusterClient>(client: C): C {
-  return plainRootOf<C, ClusterTransaction>(client, rootHostOf(client), (viewOf) =>
+  return plainRootOf(client, rootHostOf(client), (viewOf) =>
     client.lockHost(EMPTY_BYTES, viewOf),
   );
 }

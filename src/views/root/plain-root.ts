@@ -1,7 +1,7 @@
 /**
- * The objects that a program gets for a root without encodings: the results of `open`, `connect` and `attach`, and their
- * transactions. Each has the calls of root-rows.ts, and forwards all other members to the byte-level object. Views,
- * indexes, locks and tools keep using that object, which sees all stored keys.
+ * The objects that a program gets for a root without encodings: the results of `open`, `connect` and `attach`, and
+ * their transactions. Each has the calls of root-rows.ts, and forwards all other members to the byte-level object.
+ * Views, indexes, locks and tools keep using that object, which sees all stored keys.
  */
 
 import { hasFilter, isEncoded } from '../../encoding/call-options.js';
@@ -24,15 +24,14 @@ type Handle = ByteHandle<ByteTransaction> & Record<'clear' | 'count' | 'estimate
 /** The calls that take a range, and that the byte-level object always passes to its view. */
 const LIST_CALLS: readonly PropertyKey[] = ['page', 'find', 'live'];
 
-/** The subclasses of each wrapper class, by the class of the wrapped object. */
-const forwarding = new Map<Wrapper, WeakMap<object, Wrapper>>();
+/** The forwarding class for each class of wrapped objects. */
+// eslint-disable-next-line no-restricted-syntax -- a cache of classes, which holds no state of a database
+const forwarding = new WeakMap<object, Wrapper>();
 
 /** Returns a subclass of `Base` that forwards each further member of objects like `sample` to its field `stored`. */
 function forwardingClass<W extends Wrapper>(Base: W, sample: object): W {
-  let classes = forwarding.get(Base);
-  if (classes === undefined) forwarding.set(Base, (classes = new WeakMap()));
-  let Class = classes.get(sample.constructor);
-  if (Class === undefined) classes.set(sample.constructor, (Class = newForwardingClass(Base, sample)));
+  let Class = forwarding.get(sample.constructor);
+  if (Class === undefined) forwarding.set(sample.constructor, (Class = newForwardingClass(Base, sample)));
   return Class as W;
 }
 
@@ -93,12 +92,12 @@ class PlainTransaction extends RootTransaction {
 }
 
 class PlainHandle extends RootHandle<Handle> {
-  readonly #locks: (viewOf: (transaction: ByteTransaction) => unknown) => LockHost<unknown>;
+  readonly #locks: (viewOf: (transaction: ByteTransaction) => unknown) => LockHost;
 
   constructor(
     stored: Handle,
     host: RootHost,
-    locks: (viewOf: (transaction: ByteTransaction) => unknown) => LockHost<unknown>,
+    locks: (viewOf: (transaction: ByteTransaction) => unknown) => LockHost,
   ) {
     super(stored, host);
     this.#locks = locks;
@@ -139,19 +138,19 @@ class PlainHandle extends RootHandle<Handle> {
     return this.stored.view(this.#bodyOf(fn), options);
   }
 
-  lock(name: string, options?: LockOptions): Promise<Lock<unknown>> {
+  lock(name: string, options?: LockOptions): Promise<Lock> {
     return acquireLock(this.#lockHost, name, options);
   }
 
-  tryLock(name: string, options?: LockOptions): Promise<Lock<unknown> | undefined> {
+  tryLock(name: string, options?: LockOptions): Promise<Lock | undefined> {
     return tryAcquireLock(this.#lockHost, name, options);
   }
 
-  election(name: string): Election<unknown> {
+  election(name: string): Election {
     return new LockElection(this.#lockHost, name);
   }
 
-  get #lockHost(): LockHost<unknown> {
+  get #lockHost(): LockHost {
     return this.#locks((transaction) => this.#plain(transaction));
   }
 
@@ -166,10 +165,10 @@ class PlainHandle extends RootHandle<Handle> {
 }
 
 /** Returns the root of a byte-level database or client. `locks` returns the host of its locks. */
-export function plainRootOf<H extends object, X>(
+export function plainRootOf<H extends object>(
   stored: H,
   host: RootHost,
-  locks: (viewOf: (transaction: X) => unknown) => LockHost<unknown>,
+  locks: (viewOf: (transaction: object) => unknown) => LockHost,
 ): H {
   return new (forwardingClass(PlainHandle, stored))(stored as unknown as Handle, host, locks as never) as unknown as H;
 }
