@@ -84,8 +84,9 @@ export class ClusterRowWriter {
   /** Implements `put`, `del`, `deleteRange` and `batch`. `name` says which. */
   async write(name: string, given: readonly BatchInput[], priority?: Priority): Promise<void> {
     const write = this.#callOf(given);
-    if (write !== undefined)
+    if (write !== undefined) {
       mustBeMet(write.call, await this.#calls.writeInOrder(name, write.call, write.bytes, priority));
+    }
   }
 
   /** Writes the result of `expand`, which runs when the earlier writes of the keys and ranges of `given` have ended. */

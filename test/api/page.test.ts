@@ -8,6 +8,7 @@ import { attachReader, type Reader } from '../../src/api/attach.js';
 import { type Db, openDb } from '../../src/api/open.js';
 import { endOf } from '../../src/base/prefix-end.js';
 import { ThreadHub, WRITER } from '../engine/shared/thread-hub.js';
+import { hexOf, markedHashes } from '../support/marked-hashes.js';
 import { newEnv } from './fixture.js';
 
 const TEXTS = { keyEncoding: 'utf8', valueEncoding: 'utf8' } as const;
@@ -77,4 +78,28 @@ it('bounds an iterator and an export with endOf', async () => {
   await copy.ingest(tables.map(({ file }) => file));
   expect(copy.page({ keysOnly: true }).rows.map(({ key }) => key)).toEqual(KEYS.slice(10, 20));
   expect(await db.exportTables({ gt: endOf('') }, '/nothing')).toEqual([]);
+});
+
+it('shows a reader thread the keys of the root, and all stored keys only on request', async () => {
+  const [env, hub] = [newEnv(), new ThreadHub()];
+  await using db = await openDb({ ...env, threads: hub.thread(WRITER) }, '/db');
+  await db.collection('jobs').put('a', '1');
+  const hashes = markedHashes(2000);
+  await db.batch(hashes.map((key) => ({ type: 'put', key, value: '1' })));
+  using root = attachReader({ ...env, threads: hub.thread(2) }, db.handle, {}) as Reader;
+  using stored = attachReader({ ...env, threads: hub.thread(3) }, db.handle, { keyEncoding: 'stored' }) as Reader;
+  expect(hexOf(Array.from(root.scan(), ({ key }) => key))).toEqual(hexOf(hashes));
+  expect(root.page({ limit: 3000, reverse: true }).rows).toHaveLength(hashes.length);
+  expect([...stored.scan()]).toHaveLength(hashes.length + 1);
+});
+
+it('keeps the keys of the root visible through an export and an ingest', async () => {
+  const env = newEnv();
+  await using source = await openDb(env, '/source');
+  await using target = await openDb(env, '/target');
+  const hashes = markedHashes(2000);
+  await source.batch(hashes.map((key) => ({ type: 'put', key, value: '1' })));
+  await source.collection('jobs').put('a', '1');
+  await target.ingest((await source.exportTables({}, '/tables')).map(({ path }) => path));
+  expect([await target.count(), target.collections()]).toEqual([hashes.length, ['jobs']]);
 });

@@ -29,7 +29,5 @@ export function rootHostOf(client: ClusterClient): RootHost {
 
 /** Returns what a program gets for a client without encodings. */
 export function plainClientOf<C extends ClusterClient>(client: C): C {
-  return plainRootOf(client, rootHostOf(client), (viewOf) =>
-    client.lockHost(EMPTY_BYTES, viewOf),
-  );
+  return plainRootOf(client, rootHostOf(client), (viewOf) => client.lockHost(EMPTY_BYTES, viewOf));
 }

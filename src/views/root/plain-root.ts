@@ -43,7 +43,10 @@ function newForwardingClass(Base: Wrapper, sample: object): Wrapper {
     for (const member of Reflect.ownKeys(holder)) {
       if (member in prototype) continue;
       const isMethod = typeof Object.getOwnPropertyDescriptor(holder, member)?.value === 'function';
-      Object.defineProperty(prototype, member, { configurable: true, ...forwarderOf(member, isMethod) });
+      const forwarder = forwarderOf(member, isMethod);
+      // Stack traces show the name of a method.
+      if (isMethod) Object.defineProperty(forwarder.value, 'name', { value: String(member) });
+      Object.defineProperty(prototype, member, { configurable: true, ...forwarder });
     }
   }
   return Class as Wrapper;
@@ -94,11 +97,7 @@ class PlainTransaction extends RootTransaction {
 class PlainHandle extends RootHandle<Handle> {
   readonly #locks: (viewOf: (transaction: ByteTransaction) => unknown) => LockHost;
 
-  constructor(
-    stored: Handle,
-    host: RootHost,
-    locks: (viewOf: (transaction: ByteTransaction) => unknown) => LockHost,
-  ) {
+  constructor(stored: Handle, host: RootHost, locks: (viewOf: (transaction: ByteTransaction) => unknown) => LockHost) {
     super(stored, host);
     this.#locks = locks;
   }

@@ -59,8 +59,9 @@ export interface RootHost {
 export function sharedReachOf(options: RangeOptions | undefined = {}): RowRange | undefined {
   if (typeof options !== 'object' || (options as unknown) === null || isEncoded(options)) return undefined;
   const { columnFamily, prefix, lt, lte } = options;
-  if (columnFamily === undefined && (lt === COLLECTIONS_MARK || isLow(prefix) || isLow(lt) || isLow(lte)))
+  if (columnFamily === undefined && (lt === COLLECTIONS_MARK || isLow(prefix) || isLow(lt) || isLow(lte))) {
     return undefined;
+  }
   const range = { family: familyOf(options), ...keyRangeOf(options) };
   return partsOf(range.family, range).shared === undefined ? undefined : range;
 }

@@ -307,8 +307,9 @@ export class Batch {
     }
     try {
       const whole = cleared === 0 ? call : await wholeFlush(calls, call, cleared);
-      if (whole !== undefined)
+      if (whole !== undefined) {
         return await calls.run('write', whole, whole === call ? bytes : bytesOf(whole), contention);
+      }
     } catch (error) {
       if (!isTooMuchToClear(error)) throw error;
     }
