@@ -5,6 +5,7 @@ import type { BatchOperation } from '../engine/batch.js';
 import { KIND_DELETE, KIND_PUT, NO_EXPIRY } from '../engine/entry.js';
 import { FAMILY_DEFAULT } from '../engine/key.js';
 import { expiryOf } from '../requests/checks.js';
+import type { BatchInput } from '../requests/types.js';
 import { AbstractChainedBatch } from './abstract.js';
 import type { Data } from './format.js';
 
@@ -34,6 +35,12 @@ export function batchOperation(operation: Operation, nowMs: number): BatchOperat
     ttlMs: isPut ? operation.ttlMs : undefined,
     version: 0,
   };
+}
+
+/** Converts such an operation for `Db.batch`. */
+export function inputOf({ kind, key, value, expiresAt, ttlMs }: BatchOperation): BatchInput {
+  if (kind === KIND_DELETE) return { type: 'del', key };
+  return { type: 'put', key, value, ...(ttlMs === undefined ? { expiresAt } : { ttlMs }) };
 }
 
 export const copyOf = (data: Data): Data => (typeof data === 'string' ? data : Buffer.from(data));

@@ -13,8 +13,9 @@ import type { Snapshot } from '../engine/read/snapshot.js';
 import { createNodeEnv } from '../env/node-env.js';
 import { NO_SYNC } from '../requests/checks.js';
 import type { PutOptions } from '../requests/types.js';
+import { mayBeShared } from '../views/root/root-writes.js';
 import { AbstractLevel, AbstractSnapshot } from './abstract.js';
-import { batchOperation, ChainedBatch, type Operation, type WriteOptions } from './batch.js';
+import { batchOperation, ChainedBatch, inputOf, type Operation, type WriteOptions } from './batch.js';
 import { clearRange } from './clear.js';
 import { LevelError, levelError, rethrow } from './errors.js';
 import { type Data, decodeTo, valueOf } from './format.js';
@@ -255,6 +256,10 @@ export class Level<K = string, V = string> extends AbstractLevel<Data, K, V> {
     const db = this.nokv;
     const nowMs = db.parts.env.clock.nowMs();
     const checked = operations.map((operation) => batchOperation(operation, nowMs));
+    // Only `batch` treats a key that may lie among those of collections as a key of the root.
+    if (checked.some(({ key }) => mayBeShared(key, undefined))) {
+      return db.batch(checked.map(inputOf), syncOptionsOf(options)).catch(rethrow);
+    }
     return db.commit(checked, syncOptionsOf(options)?.durability ?? db.options.durability).catch(rethrow);
   }
 

@@ -100,6 +100,6 @@ it('keeps the keys of the root visible through an export and an ingest', async (
   const hashes = markedHashes(2000);
   await source.batch(hashes.map((key) => ({ type: 'put', key, value: '1' })));
   await source.collection('jobs').put('a', '1');
-  await target.ingest((await source.exportTables({}, '/tables')).map(({ path }) => path));
+  await target.ingest((await source.exportTables({}, '/tables')).map(({ file }) => file));
   expect([await target.count(), target.collections()]).toEqual([hashes.length, ['jobs']]);
 });
