@@ -24,6 +24,8 @@ import { drive } from './log-fixture.js';
 
 const TARGET = '/backups';
 const NOT_COVERED = { code: 'NOKV_NOT_FOUND' };
+/** The tests compare and replay all stored keys, including those of collections. */
+const STORED = { keyEncoding: 'stored' } as const;
 const FAMILIES = ['default', 'lock', 'write'] as const;
 const GAP = 'change log has a gap; a new full backup follows';
 
@@ -35,7 +37,7 @@ function envOn(fs?: MemFs, nowMs?: number): SimEnv {
 }
 
 async function following(env = envOn(), options: OpenOptions = {}, workdir = '/db') {
-  const db = await openDb(env, workdir, { ...TINY, ...options });
+  const db = await openDb(env, workdir, { ...TINY, ...options, ...STORED });
   const follower = await db.followBackup(TARGET);
   const checkpoint = (): Promise<number> => drive(env.clock, follower.checkpoint());
   return { env, db, follower, checkpoint };
@@ -66,7 +68,7 @@ async function restored({ fs }: SimEnv, time: number | 'latest', readMs?: number
   const env = envOn(fs.killClone(), readMs);
   const plan = await planRestoreAt(await openTarget(env, TARGET), time);
   await restoreWith(env, TARGET, '/restored', { id: plan.backupId });
-  const db = await openDb(env, '/restored', TINY);
+  const db = await openDb(env, '/restored', { ...TINY, ...STORED });
   for await (const changes of plan.changes()) {
     for (const change of changes) {
       const name = change.family === FAMILY_DEFAULT ? 'default' : change.family === FAMILY_LOCK ? 'lock' : 'write';
