@@ -263,6 +263,7 @@ it.each(seeds(3, 100))('keeps whatever it has reported through a power cut at an
   const { db, fs, hold } = await start({ valueThreshold: 100 });
   const random = new Prng(seed);
   const keys = ['a', 'b', 'c'];
+  const filler = db.collection('filler', { keyEncoding: 'utf8', valueEncoding: 'utf8' });
   for (const key of keys) await db.put(key, 0);
   // The counters only grow, so a power cut must leave at least the highest value that anything has reported.
   const reported: Record<string, number> = {};
@@ -271,8 +272,8 @@ it.each(seeds(3, 100))('keeps whatever it has reported through a power cut at an
     async (key) => report(key, await db.add(key, 1)),
     async (key) => report(key, await db.modify(key, (n) => n + 1, { retries: 0 }).catch(() => 0)),
     async (key) => report(key, await db.transaction((txn) => txn.get(key))),
-    (key) => db.collection<string, string>('filler').put(key, 'x'.repeat(random.below(30_000))),
-    (key) => db.collection<string, string>('filler').put(key, 'x', { durability: 'os' }),
+    (key) => filler.put(key, 'x'.repeat(random.below(30_000))),
+    (key) => filler.put(key, 'x', { durability: 'os' }),
     () => (random.chance(1, 4) ? db.flush() : db.sync()),
   ];
   const watch = db.watch({ gte: 'a', lte: 'c' });
