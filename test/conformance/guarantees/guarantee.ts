@@ -87,7 +87,7 @@ async function createDefinitions(): NonNullable<typeof definitions> {
   const { db, settled } = await startEmbedded('one process');
   const { rows, second } = await settled(programOf(db, 'defined'));
   for (const one of [rows, second]) await settled(one.index('n', { fields: ['n'] }));
-  return (await db.scan().take(99)).map(({ key, value }) => ({ type: 'put', key, value }));
+  return (await db.scan(STORED).take(99)).map(({ key, value }) => ({ type: 'put', key, value }));
 }
 
 /**
@@ -187,7 +187,7 @@ export const guaranteeWith =
             disableStoragesAfterTest();
             const stored = kind === 'defined' && (await (definitions ??= createDefinitions()));
             const run = async (form: Form): Promise<void> => {
-              if (stored) await form.settled(form.db.batch(stored, { durability: 'disk' }));
+              if (stored) await form.settled(form.db.batch(stored, STORED));
               await form.settled(play(form, kind, differs, body));
               if (form.world.world.isEncrypted) for (const disk of form.disks) expectNothingPlain(disk);
             };
