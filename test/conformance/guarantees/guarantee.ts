@@ -187,7 +187,7 @@ export const guaranteeWith =
             disableStoragesAfterTest();
             const stored = kind === 'defined' && (await (definitions ??= createDefinitions()));
             const run = async (form: Form): Promise<void> => {
-              if (stored) await form.settled(form.db.batch(stored, STORED));
+              if (stored) await form.settled(form.db.batch(stored, { durability: 'disk', ...STORED }));
               await form.settled(play(form, kind, differs, body));
               if (form.world.world.isEncrypted) for (const disk of form.disks) expectNothingPlain(disk);
             };
