@@ -76,6 +76,7 @@ export class Run implements DerivedBatch<WriteGroup> {
     const { calls } = this;
     const refusals: Refusals = (this.refusals = []);
     const writers: Writers = new Map();
+    const versioned: BatchOperation[] = [];
     while (refusals.length < calls.length) {
       const first = calls[refusals.length] as RunCall;
       if (this.#lacksSpace(first)) {
@@ -84,8 +85,10 @@ export class Run implements DerivedBatch<WriteGroup> {
         const together = this.#consecutive(first.keys, refusals.length);
         for (const refusal of apply(writers, rows, first.keys, together)) refusals.push(refusal);
       } else {
-        rows.operations.push(first);
-        refusals.push(undefined);
+        const refusal = this.#refusalOf(first, versioned);
+        if (refusal === undefined) rows.operations.push(first);
+        if (first.version !== 0) versioned.push(first);
+        refusals.push(refusal);
       }
     }
     return rows.operations;
@@ -106,6 +109,19 @@ export class Run implements DerivedBatch<WriteGroup> {
     } catch (error) {
       this.refusals = [error as Error];
       return [];
+    }
+  }
+
+  /**
+   * Returns the error of a plain write that a custom version would hide, for which the write queue would refuse the
+   * whole run. `versioned` has the earlier writes of the run that have such a version.
+   */
+  #refusalOf(call: BatchOperation, versioned: readonly BatchOperation[]): Error | undefined {
+    try {
+      if (call.version === 0) this.parts.refuseHidden([...versioned, call]);
+      return undefined;
+    } catch (error) {
+      return error as Error;
     }
   }
 

@@ -1,11 +1,12 @@
 /** A write without a version takes effect or fails, whatever custom versions its key has. */
 
 import { describe, expect, it } from 'vitest';
+import { type Db as ApiDb, openDb as openApi } from '../../../src/api/open.js';
 import type { Db } from '../../../src/engine/db.js';
 import { TableWriter } from '../../../src/engine/external/table-writer.js';
 import type { BatchInput } from '../../../src/requests/types.js';
 import { LocalMachine } from '../../members/local-machine.js';
-import { type OpenedDb, openSim, reopen, rowsOf } from '../db-fixture.js';
+import { createDbEnv, type OpenedDb, openSim, reopen, rowsOf, text, WORKDIR } from '../db-fixture.js';
 
 const HIDDEN = { code: 'NOKV_INVALID', outcome: 'none', details: { key: 'k' } };
 const version = 2026;
@@ -97,4 +98,22 @@ it('refuses the write of a member, and no other write beside it', async () => {
     { status: 'fulfilled' },
   ]);
   expect(rowsOf(db.scan())).toEqual(['a=1', 'k=custom', 'z=2']);
+});
+
+describe.each(['one process', 'a member'])('beside the writes of a defined collection in %s', (form) => {
+  it.each(['earlier', 'in the same turn'])('refuses only the write that a version from %s hides', async (when) => {
+    const machine = new LocalMachine();
+    const opening = form === 'a member' ? machine.open().then(({ db }) => db) : openApi(createDbEnv(), WORKDIR);
+    const db = (await machine.settled<unknown>(opening)) as ApiDb;
+    const users = await machine.settled(db.define('users'));
+    await machine.settled(Promise.all([users.put('first', 0), db.put('first', '0')]));
+    const custom = (): Promise<void> => db.put('k', 'custom', { version });
+    if (when === 'earlier') await machine.settled(custom());
+    const writes = [users.put('ada', 1), when === 'earlier' ? db.put('a', '1') : custom()];
+    writes.push(db.put('k', 'plain'), db.del('k'), db.put('z', '2'), users.put('bob', 2));
+    const results = await machine.settled(Promise.allSettled(writes));
+    const [stored, hidden] = [{ status: 'fulfilled' }, { reason: HIDDEN }];
+    expect(results).toMatchObject([stored, stored, hidden, hidden, stored, stored]);
+    expect([users.get('ada'), users.get('bob'), text(db.get('k')), text(db.get('z'))]).toEqual([1, 2, 'custom', '2']);
+  });
 });
