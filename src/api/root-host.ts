@@ -2,6 +2,7 @@
 
 import { BYTE_ROWS } from '../encoding/call-options.js';
 import type { Db as EngineDb } from '../engine/db.js';
+import { checkOperations } from '../engine/requests.js';
 import type { BatchInput } from '../requests/types.js';
 import { plainRootOf } from '../views/root/plain-root.js';
 import type { RootDeletion } from '../views/root/root-keys.js';
@@ -16,6 +17,7 @@ import { lockHostOf } from './lock-host.js';
 export function rootHostOf(db: EngineDb): RootHost {
   return {
     unwritten: UnwrittenKeys.of(db.parts.reader),
+    check: (operations) => void checkOperations(operations, 0),
     write: (_operations, options, expand) => {
       // A closed or read-only database must report that, and not what the reads of `expand` find.
       db.parts.writer('batch');

@@ -1,6 +1,7 @@
 /** Connects the calls of the root (src/views/root) to a cluster client. */
 
 import { EMPTY_BYTES } from '../../base/bytes/bytes.js';
+import { checkOperations } from '../../engine/requests.js';
 import { familyOf } from '../../requests/families.js';
 import { plainRootOf } from '../../views/root/plain-root.js';
 import type { RootHost } from '../../views/root/root-rows.js';
@@ -10,6 +11,7 @@ import type { ClusterClient } from '../cluster-client.js';
 export function rootHostOf(client: ClusterClient): RootHost {
   return {
     unwritten: undefined,
+    check: (operations) => void checkOperations(operations, 0),
     write: (operations, options, expand) => client.writeExpanded(operations, options, async () => expand()),
     clear(range = {}, options = {}, plan) {
       if (plan === undefined) return client.clear(range, options);

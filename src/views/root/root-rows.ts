@@ -4,7 +4,7 @@
  * (base/rows/foreign-keys.ts) is passed on as it is. A call with encodings goes to a view, which then returns here.
  */
 
-import type { RowRange, UserRange } from '../../base/key-range.js';
+import { isEmptyRange, type RowRange, type UserRange } from '../../base/key-range.js';
 import { isBytes } from '../../base/realms.js';
 import type { Watch } from '../../base/rows/change.js';
 import { COLLECTIONS_MARK } from '../../base/rows/collection-key.js';
@@ -12,10 +12,10 @@ import type { AtomicOperator } from '../../base/rows/row-update.js';
 import { isEncoded, isEncodedBatch } from '../../encoding/call-options.js';
 import type { EncodingOptions } from '../../encoding/row-format.js';
 import { boundsOf, keyRangeOf, mustBeMeant, type RangeOptions, rangeToClear } from '../../engine/key-range.js';
-import { checkOperations } from '../../engine/requests.js';
 import { andThen, type Awaitable } from '../../indexes/awaitable.js';
 import { asBatch, ownedOperation, rejectedWith } from '../../requests/checks.js';
 import { familyOf, nameOfFamily } from '../../requests/families.js';
+import { checkNames, NAMES } from '../../requests/option-names.js';
 import type { BatchInput, Key, Value } from '../../requests/types.js';
 import type { ByteHandle, ByteReads, ByteRows, ByteTransaction, Found } from '../backend.js';
 import { partsOf, type RootCursor, type RootDeletion, RootKeys } from './root-keys.js';
@@ -46,6 +46,8 @@ interface Estimate {
 export interface RootHost {
   /** Undefined on a cluster, which reads the keys of a range delete only after the earlier writes have ended. */
   readonly unwritten: UnwrittenKeys | undefined;
+  /** Validates the operations of a batch. @throws TypeError, RangeError */
+  check(operations: readonly BatchInput[]): void;
   /** Writes the result of `expand` in the place that `operations` have in the order of writes. */
   write(operations: readonly BatchInput[], options: object, expand: () => Awaitable<BatchInput[]>): Promise<void>;
   /** Validates a `clear`, and runs it. `plan` replaces the range, in its place in the order of writes. */
@@ -65,6 +67,8 @@ export function sharedReachOf(options: RangeOptions | undefined = {}): RowRange 
   const range = { family: familyOf(options), ...keyRangeOf(options) };
   return partsOf(range.family, range).shared === undefined ? undefined : range;
 }
+
+const isKey = (key: unknown): boolean => typeof key === 'string' || isBytes(key);
 
 /** True if all keys that begin with this bound sort before those of collections. */
 function isLow(bound: unknown): boolean {
@@ -193,7 +197,7 @@ export class RootHandle<H extends ByteHandle<unknown> = ByteHandle<unknown>> ext
       const [operations, writeOptions] = asBatch(operation, options);
       if (type === 'put' || type === 'del') return this.batch(operations, writeOptions);
       // A batch does not return the new number, so the claim precedes the update as a write of its own.
-      checkOperations(operations, 0);
+      this.host.check(operations);
       const [family, own] = [familyOf(options), Buffer.from(key)];
       const claim = claimOf(family, own, false);
       const check = (): Awaitable<BatchInput[]> =>
@@ -222,7 +226,7 @@ export class RootHandle<H extends ByteHandle<unknown> = ByteHandle<unknown>> ext
 
   /** Writes a batch of stored keys. `own` has the operations of the root for which `mayTouchShared` is true. */
   async mixedBatch(given: readonly BatchInput[], own: ReadonlySet<unknown>, options: object = {}): Promise<void> {
-    checkOperations(given, 0);
+    this.host.check(given);
     // A cluster reads the operations when it is their turn, and the caller may have reused their bytes by then.
     const operations = given.map(ownedOperation);
     const ofRoot = operations.filter((_, i) => own.has(given[i]));
@@ -236,7 +240,7 @@ export class RootHandle<H extends ByteHandle<unknown> = ByteHandle<unknown>> ext
 
   /** Like `mixedBatch`, but returns the operations at once, for a batch that a defined collection writes. */
   storedWrites(operations: readonly BatchInput[], own: ReadonlySet<unknown>): BatchInput[] {
-    checkOperations(operations, 0);
+    this.host.check(operations);
     const { unwritten } = this.host;
     return run(storedWritesOf(operations, own, unwritten && this.stored, unwritten)) as BatchInput[];
   }
@@ -245,7 +249,7 @@ export class RootHandle<H extends ByteHandle<unknown> = ByteHandle<unknown>> ext
     const { unwritten } = this.host;
     if (unwritten === undefined) return written;
     const puts = operations.filter((one): one is KeyWrite => one.type !== 'deleteRange' && one.type !== 'del');
-    const valid = puts.filter(({ key }) => typeof key === 'string' || isBytes(key));
+    const valid = puts.filter(({ key }) => isKey(key));
     const ends = valid.map((put) => unwritten.add(familyOf(put), put.key));
     return written.finally(() => ends.forEach((end) => end()));
   }
@@ -357,7 +361,12 @@ export class RootTransaction<X extends ByteTransaction = ByteTransaction> extend
 
   protected deleteShared(given: RangeDelete, options: object): void {
     const operation = { ...options, ...given };
-    checkOperations([operation], 0);
+    const { start, end } = given;
+    checkNames(options, NAMES.laterDelete);
+    // The wrapped transaction refuses these bounds.
+    if (!isKey(start) || !isKey(end) || isEmptyRange(rangeOfDelete(operation))) {
+      return void this.stored.deleteRange(start, end, options);
+    }
     const { columnFamily: _, ...others } = options as RangeOptions & { readonly version?: number };
     this.#deleteKeys(rangeOfDelete(operation), others);
   }
