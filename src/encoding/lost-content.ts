@@ -4,11 +4,11 @@
  * part of a value anyway, and calls `lossOfInstance`. `JSON.stringify` has no cheap hook, so JSON has its own pass.
  *
  * A change of form is no loss. So these pass: a date or any other object with `toJSON`, a typed array, an instance with
- * public fields, and the `undefined` and the functions that JSON omits.
+ * public fields, and the `undefined` that JSON omits.
  */
 
 import { isBoxedPrimitive, isDate, isMap, isSet } from 'node:util/types';
-import { isError, isPromiseLike } from '../base/realms.js';
+import { isBytes, isError, isPromiseLike } from '../base/realms.js';
 
 /** The refusal of an encoder. `RowFormat` makes it the cause of an error that names the key. */
 export class LostContentError extends TypeError {
@@ -142,6 +142,7 @@ const isOrdinary = (value: object): boolean =>
   !(value instanceof Error || 'toJSON' in value || Symbol.asyncIterator in value || isPromiseLike(value));
 
 function lossOfPrimitive(value: unknown): LostContentError | undefined {
+  if (typeof value === 'function') return new LostContentError('a function', 'Store its result, or leave it out');
   if (typeof value === 'symbol') return new LostContentError('a symbol', 'Store a string instead');
   if (typeof value !== 'number' || Number.isFinite(value)) return undefined;
   return new LostContentError(`the number ${value}`, USE_MSGPACK);
@@ -166,10 +167,12 @@ function searchJson(root: unknown, step: string | number): LostContentError | un
       for (let at = place; at.parent !== undefined; at = at.parent) steps.push(at.step);
       return loss.within(steps.reverse());
     }
-    if (!isObject || ArrayBuffer.isView(value)) continue;
+    if (!isObject || isBytes(value)) continue;
     // The parts are pushed from last to first, so that the search takes the first one next.
     for (const name of (Array.isArray(value) ? [...value.keys()] : Object.keys(value)).reverse()) {
-      pending.push({ value: (value as Record<string, unknown>)[name], step: name, parent: place });
+      const part = (value as Record<string, unknown>)[name];
+      // The result of `toJSON` may still have that method, which is no content.
+      if (name !== 'toJSON' || typeof part !== 'function') pending.push({ value: part, step: name, parent: place });
     }
   }
   return undefined;

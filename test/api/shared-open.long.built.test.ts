@@ -27,6 +27,17 @@ describe('the option shared', () => {
     await (await open(workdir)).close();
   });
 
+  it('refuses a write through another handle inside the function of a transaction', async () => {
+    const workdir = temporaryDirectory();
+    await using db = await open(workdir, { shared: true });
+    await using other = await open(workdir, { shared: true });
+    const defined = await other.define('defined');
+    for (const place of [other, other.collection('plain'), defined]) {
+      await expect(db.transaction(() => void place.put('key', 'value'))).rejects.toThrow('txn.in');
+      expect(place.has('key')).toBe(false);
+    }
+  });
+
   it.each(['settle', 'close'] as const)('lets the watches of a handle deliver at %s', async (call) => {
     const workdir = temporaryDirectory();
     const options = { shared: true, keyEncoding: 'utf8', valueEncoding: 'json' } as const;

@@ -80,7 +80,10 @@ it.each<Example>([
   ['objects of another realm', runInNewContext('[{}, [], { a: new Date(0) }]'), ''],
   ['instances', [new Point(), new Settings(), Object(1), Object('a')], ''],
   ['what JSON omits', { a: undefined, b: [undefined] }, ''],
-  ['a method', { a: 1, c: () => 1 }, 'msgpack', ['c']],
+  ['a function', Date.now, 'json msgpack'],
+  ['a function in a field', { a: 1, c: () => 1 }, 'json msgpack', ['c']],
+  ['a toJSON that copies itself', { a: 1, toJSON: (): object => ({ a: 1, toJSON: () => 1 }) }, ''],
+  ['NaN in a typed array', Float32Array.of(1, NaN), 'json', ['1']],
 ])('%s', (_, value, losing, path = []) => {
   const row = { list: [0, value] };
   for (const encoding of ['json', 'msgpack'] as const) {

@@ -27,6 +27,7 @@ export function resultOf(fn: Modifier, decode: () => unknown): unknown {
   const argument = decode();
   // The parts are listed before the call, because the function may remove the one that it returns.
   const parts = isObject(argument) ? partsOf(argument) : undefined;
+  const elements = Array.isArray(argument) ? (argument as unknown[]).slice() : undefined;
   return whenResolved(fn(argument), (result) => {
     if (result === undefined) {
       throw typeError('Cannot modify: the function returned undefined instead of the new value');
@@ -41,11 +42,31 @@ export function resultOf(fn: Modifier, decode: () => unknown): unknown {
     const isNewPart = !parts.has(result) && partsOf(argument as object).has(result);
     // `splice` returns the parts that it has removed in a new array.
     const isOldPart = parts.has(result) || (Array.isArray(result) && !Array.isArray(argument));
-    if (isNewPart || (isOldPart && !isDeepStrictEqual(argument, decode()))) {
+    const isRemoved = elements && Array.isArray(result) && isSpliced(elements, argument as unknown[], result);
+    if (isNewPart || isRemoved === true || (isOldPart && !isDeepStrictEqual(argument, decode()))) {
       throw notTheRow('changed its argument in place, but returned a part of it');
     }
     return result;
   });
+}
+
+/**
+ * True if `result` has the elements that a `splice` has removed or replaced to turn `before` into `after`. A result
+ * that may be a copy of either array is a whole row, and an empty one proves nothing.
+ */
+function isSpliced(before: readonly unknown[], after: readonly unknown[], result: readonly unknown[]): boolean {
+  if (result.length === 0 || after.length > before.length) return false;
+  // A `splice` keeps the elements on both sides of its result.
+  const kept = before.length - result.length;
+  if (kept <= 0 || kept > after.length || isDeepStrictEqual(result, after)) return false;
+  let [head, tail] = [0, 0];
+  while (head < after.length && Object.is(before[head], after[head])) head++;
+  if (head === before.length) return false;
+  while (tail < after.length && Object.is(before.at(-1 - tail), after.at(-1 - tail))) tail++;
+  for (let start = Math.max(0, kept - tail); start <= Math.min(head, kept); start++) {
+    if (result.every((element, i) => Object.is(element, before[start + i]))) return true;
+  }
+  return false;
 }
 
 /** Returns a row and the objects in it, at any depth. */

@@ -28,6 +28,7 @@ function writesOf({ db, second, plain }: Scene): (() => Promise<unknown>)[] {
     () => second.update(put),
     manual,
     () => plain.add('z', 1),
+    () => plain.recordEncodings(),
     () => db.put('z', 'z'),
     () => db.put('z', 1, { valueEncoding: 'json' }),
     () => db.max('z', 1),

@@ -40,6 +40,31 @@ describe('a function that has changed its argument', () => {
   });
 });
 
+describe('a function that has changed an array', () => {
+  type OfList = (list: unknown[]) => unknown;
+  const runOn = (stored: unknown[], fn: OfList): unknown => resultOf(fn as Modifier, () => structuredClone(stored));
+
+  it.each<OfList>([
+    (list) => list.splice(0, 1),
+    (list) => list.splice(1, 1),
+    (list) => list.splice(-2),
+    (list) => list.splice(1, 1, 9),
+  ])('may not return the elements that it has removed: %s', (fn) => {
+    expect(() => runOn([1, 2, 3], fn)).toThrow('returned a part of it');
+    expect(() => runOn([{ id: 1 }, { id: 2 }, { id: 3 }], fn)).toThrow('returned a part of it');
+  });
+
+  it('may return a new array with other elements', () => {
+    const rest: OfList = (list) => (list.shift(), [...list]);
+    expect([runOn([1, 2], rest), runOn([1, 1], rest), runOn([1], rest)]).toEqual([[2], [1], []]);
+    expect(runOn([1, 2], (list) => (list.push(2), [...new Set(list)]))).toEqual([1, 2]);
+    expect(runOn([1, 2], (list) => [list.pop(), ...list])).toEqual([2, 1]);
+    expect(runOn([1, 2, 3], (list) => list.slice(1))).toEqual([2, 3]);
+    expect(runOn([1, 3, 2], (list) => list.sort().slice(0, 1))).toEqual([1]);
+    expect(runOn([1, 2], (list) => (list.push(3), list.filter((n) => n === 2)))).toEqual([2]);
+  });
+});
+
 it('lets a function that changes nothing unwrap the row', () => {
   expect(run((row) => row.meta)).toEqual({ n: 1 });
   expect(run((row) => row.jobs.map(({ id }) => id))).toEqual([2, 1]);
