@@ -55,12 +55,12 @@ describe('the option shared', () => {
   it('refuses other options, and keeps no reference for a refused call', async () => {
     const workdir = temporaryDirectory();
     const db = await open(workdir, { shared: true });
-    await expect(open(workdir, { shared: true, durability: 'disk' })).rejects.toMatchObject({
+    await expect(open(workdir, { shared: true, durability: 'os' })).rejects.toMatchObject({
       code: 'NOKV_INVALID',
       details: { option: 'durability' },
     });
     await expect(open(workdir, { shared: true, errorIfExists: true })).rejects.toThrow('already');
-    await (await open(workdir, { shared: true, durability: 'os', lockTimeoutMs: 5 })).close();
+    await (await open(workdir, { shared: true, durability: 'disk', lockTimeoutMs: 5 })).close();
     await db.close();
     expect(db.isClosed).toBe(true);
   });
