@@ -23,6 +23,8 @@ export function rootHostOf(db: EngineDb): RootHost {
       db.parts.writer('batch');
       return db.batch(expand() as BatchInput[], options);
     },
+    // The write queue keeps the order of the calls.
+    writeAfter: (_earlier, start) => start(),
     clear: (range, options, plan) => clear(db, range, options, plan as (() => RootDeletion) | undefined),
     count: (range, options, keys) =>
       keys === undefined ? count(db, range, options) : countRoot(db, keys, range, options),

@@ -24,7 +24,7 @@ import { type PagePlan, planPage } from '../paging/page-plan.js';
 import { checkKeys, rejectedWith } from '../requests/checks.js';
 import type { Key, Value } from '../requests/types.js';
 import type { Backend, ByteReads, ByteRows, Found, LocalReads } from './backend.js';
-import { RootReads, type RootRows, sharedReachOf } from './root/root-rows.js';
+import { mayReachShared, RootReads, type RootRows } from './root/root-rows.js';
 import { mayBeShared } from './root/root-writes.js';
 
 export class ReadingView<R extends ByteReads> {
@@ -116,7 +116,7 @@ export class ReadingView<R extends ByteReads> {
 
   protected scanStored(options: object, isRoot: boolean): unknown {
     const scan = this.openScan(options);
-    return isRoot && sharedReachOf(options) !== undefined ? this.root.hidingForeign(scan, options) : scan;
+    return isRoot && mayReachShared(options) ? this.root.hidingForeign(scan, options) : scan;
   }
 
   /** The byte-level calls that leave out the rows of collections and locks. */

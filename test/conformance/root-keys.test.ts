@@ -115,6 +115,18 @@ describe.each(FORMS)('the root in %s', (name) => {
     }
   });
 
+  test('keeps the order of an update and the writes around it', async ({ db }) => {
+    const key = LOOKALIKES[0]!;
+    for (const remove of [() => db.del(key), () => db.clear()]) {
+      await Promise.all([db.add(key, 1), remove()]);
+      expect(await db.has(key)).toBe(false);
+    }
+    await Promise.all([db.add(key, 1), db.put(key, '70'), db.add(key, 2)]);
+    expect(await db.add(key, 0)).toBe(72);
+    expect((await Promise.all([db.del(key), db.add(key, 3)]))[1]).toBe(3);
+    expect(await keysOf(db.scan())).toEqual(hexOf([key]));
+  });
+
   test('finishes the writes of such keys before it closes', async (form) => {
     const { db } = form;
     await Promise.all([putAll(db, FEW), db.deleteRange(NEIGHBOURS[2]!, LAST), db.put('later', '1'), db.close()]);

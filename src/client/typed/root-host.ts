@@ -13,6 +13,7 @@ export function rootHostOf(client: ClusterClient): RootHost {
     unwritten: undefined,
     check: (operations) => void checkOperations(operations, 0),
     write: (operations, options, expand) => client.writeExpanded(operations, options, async () => expand()),
+    writeAfter: (earlier, start) => client.holdWrites(earlier, start),
     clear(range = {}, options = {}, plan) {
       if (plan === undefined) return client.clear(range, options);
       return client.clearPlanned(range, options, async () => {

@@ -8,6 +8,7 @@ import { isEmptyRange, type RowRange, type UserRange } from '../../base/key-rang
 import { isBytes } from '../../base/realms.js';
 import type { Watch } from '../../base/rows/change.js';
 import { COLLECTIONS_MARK } from '../../base/rows/collection-key.js';
+import { sharedRangeOf } from '../../base/rows/foreign-keys.js';
 import type { AtomicOperator } from '../../base/rows/row-update.js';
 import { isEncoded, isEncodedBatch } from '../../encoding/call-options.js';
 import type { EncodingOptions } from '../../encoding/row-format.js';
@@ -50,6 +51,8 @@ export interface RootHost {
   check(operations: readonly BatchInput[]): void;
   /** Writes the result of `expand` in the place that `operations` have in the order of writes. */
   write(operations: readonly BatchInput[], options: object, expand: () => Awaitable<BatchInput[]>): Promise<void>;
+  /** Calls `start`, whose write takes its place in the order of writes at once, but follows the write `earlier`. */
+  writeAfter(earlier: Promise<void>, start: () => unknown): unknown;
   /** Validates a `clear`, and runs it. `plan` replaces the range, in its place in the order of writes. */
   clear(range: object | undefined, options: object | undefined, plan?: () => Awaitable<RootDeletion>): Promise<void>;
   /** Counts all keys of a range, or only those of the root. */
@@ -59,16 +62,20 @@ export interface RootHost {
 
 /** Returns the range of a call if it reaches the shared range. @throws TypeError, RangeError for invalid options */
 export function sharedReachOf(options: RangeOptions | undefined = {}): RowRange | undefined {
-  if (typeof options !== 'object' || (options as unknown) === null || isEncoded(options)) return undefined;
-  const { columnFamily, prefix, lt, lte } = options;
-  if (columnFamily === undefined && (lt === COLLECTIONS_MARK || isLow(prefix) || isLow(lt) || isLow(lte))) {
-    return undefined;
-  }
+  if (!mayReachShared(options)) return undefined;
   const range = { family: familyOf(options), ...keyRangeOf(options) };
   return partsOf(range.family, range).shared === undefined ? undefined : range;
 }
 
 const isKey = (key: unknown): boolean => typeof key === 'string' || isBytes(key);
+
+/** False if a range certainly lies outside the shared range. This test is on the path of every scan. */
+export function mayReachShared(options: RangeOptions | undefined = {}): boolean {
+  if (typeof options !== 'object' || (options as unknown) === null || isEncoded(options)) return false;
+  const { columnFamily, prefix, lt, lte } = options;
+  if (columnFamily !== undefined) return sharedRangeOf(familyOf(options)) !== undefined;
+  return !(lt === COLLECTIONS_MARK || isLow(prefix) || isLow(lt) || isLow(lte));
+}
 
 /** True if all keys that begin with this bound sort before those of collections. */
 function isLow(bound: unknown): boolean {
@@ -109,8 +116,8 @@ export class RootReads<R extends ByteReads = ByteReads> implements ByteReads {
 
   /** Makes a new scan or iterator of the wrapped object skip the foreign rows. */
   hidingForeign<C>(cursor: C, options: object | undefined): C {
-    const range = sharedReachOf(options);
-    if (range !== undefined) (cursor as RootCursor).hideForeign(new RootKeys(this.claimReader, range.family));
+    if (mayReachShared(options))
+      (cursor as RootCursor).hideForeign(new RootKeys(this.claimReader, familyOf(options ?? {})));
     return cursor;
   }
 
@@ -121,11 +128,7 @@ export class RootReads<R extends ByteReads = ByteReads> implements ByteReads {
 
 export abstract class RootRows<R extends ByteRows = ByteRows> extends RootReads<R> implements ByteRows {
   /** Runs a write of one key for which `mayBeShared` is true. `write` passes the call on unchanged. */
-  protected abstract writeShared(
-    operation: KeyWrite,
-    options: object | undefined,
-    write: (key?: Key) => unknown,
-  ): unknown;
+  protected abstract writeShared(operation: KeyWrite, options: object | undefined, write: () => unknown): unknown;
   protected abstract deleteShared(operation: RangeDelete, options: object): unknown;
 
   get strayWrites(): ByteRows['strayWrites'] {
@@ -170,7 +173,7 @@ export abstract class RootRows<R extends ByteRows = ByteRows> extends RootReads<
   #atomic(type: AtomicOperator, key: Key, value: number, options: object | undefined): unknown {
     if (!mayBeShared(key, options)) return this.stored[type](key, value, options);
     if (isEncoded(options)) return this.stored[type](key, value, asRoot(options));
-    return this.writeShared({ type, key, value }, options, (own = key) => this.stored[type](own, value, options));
+    return this.writeShared({ type, key, value }, options, () => this.stored[type](key, value, options));
   }
 
   deleteRange(start: Key, end: Key, options?: object): unknown {
@@ -188,7 +191,7 @@ export class RootHandle<H extends ByteHandle<unknown> = ByteHandle<unknown>> ext
     this.host = host;
   }
 
-  protected writeShared(operation: KeyWrite, options: object = {}, write: (key?: Key) => unknown): unknown {
+  protected writeShared(operation: KeyWrite, options: object = {}, write: () => unknown): unknown {
     const refused = this.stored.strayWrites.refuse(operation.type);
     if (refused !== undefined) return refused;
     try {
@@ -202,9 +205,9 @@ export class RootHandle<H extends ByteHandle<unknown> = ByteHandle<unknown>> ext
       const claim = claimOf(family, own, false);
       const check = (): Awaitable<BatchInput[]> =>
         andThen(run(new RootKeys(this.stored, family).mustBeFree(own)), () => [claim]);
-      const claimed = this.host.write([claim], writeOptions, check);
-      if (this.host.unwritten === undefined) return claimed.then(() => write(own));
-      return this.#tracked(operations, Promise.all([write(), claimed])).then(([number]) => number);
+      const claimed = this.host.write(operations, writeOptions, check);
+      const updated = this.host.writeAfter(claimed, write);
+      return this.#tracked(operations, Promise.all([updated, claimed])).then(([number]) => number);
     } catch (error) {
       return rejectedWith(error);
     }
@@ -321,7 +324,7 @@ export class RootTransaction<X extends ByteTransaction = ByteTransaction> extend
 
   override hidingForeign<C>(cursor: C, options: object | undefined): C {
     // The scan of a cluster asks the deferred writes which of the buffered keys are the root's.
-    if (this.#client !== undefined && sharedReachOf(options) !== undefined) this.#deferred(this.#client);
+    if (this.#client !== undefined && mayReachShared(options)) this.#deferred(this.#client);
     return super.hidingForeign(cursor, options);
   }
 
