@@ -127,3 +127,23 @@ it('keeps the mark of an index whose rebuild meets a duplicate, and undoes a swa
   };
   await settled(scenario());
 });
+
+it('leaves the collections of the library out of Redis database 0, and reports their keys in that database', async () => {
+  const { db, settled, undo, now } = await stage();
+  const scenario = async (): Promise<void> => {
+    const [users, notes] = [await defineUsers(db), db.collection('notes')];
+    await db.put('plain', 'old');
+    const asOf = await now();
+    await Promise.all([db.del('plain'), putUsers(users, 2), notes.put('n', 'x')]);
+    const until = await now();
+    expect(await undo({ asOf, database: 0 })).toMatchObject({ restored: 1, deleted: 0, examined: 1 });
+    expect([await db.has('plain'), await users.count(), await notes.count()]).toEqual([true, 2, 1]);
+
+    await notes.put('n', 'later');
+    const left: LeftKey[] = [];
+    const onLeftAlone = (key: LeftKey): Promise<unknown> => Promise.resolve(left.push(key));
+    await undo({ asOf, until, prefix: storedKey(['notes']), onLeftAlone });
+    expect(left).toMatchObject([{ database: 0, reason: 'written-later' }]);
+  };
+  await settled(scenario());
+});

@@ -31,7 +31,7 @@ import { FAMILY_DEFAULT, FAMILY_REPLICATED_SYSTEM } from '../../engine/key.js';
 import type { FamilyName } from '../../engine/options.js';
 import type { Encodings } from '../../indexes/format/definition.js';
 import { classifyKey, type MarkedIndexes, rebuildMarked } from '../../indexes/tools/tools.js';
-import { databaseOf, keyOfRow } from '../../redis/keyspace/row-keys.js';
+import { databaseOf, keyOfRow, NO_DATABASE } from '../../redis/keyspace/row-keys.js';
 import { familyOf } from '../../requests/families.js';
 import type { ClusterRecord } from '../../rpc/messages/cluster-record.js';
 import { historyMsOf } from '../../rpc/messages/history-window.js';
@@ -368,8 +368,11 @@ class UndoPass {
     for (const range of ranges) {
       const hasElements = (row: FoundValue | undefined): boolean =>
         isRedisFamily(range.family) && idIn(row) !== undefined;
-      for await (const pairs of pairsOf(calls.pages(range, before), calls.pages(range, after))) {
+      for await (const page of pairsOf(calls.pages(range, before), calls.pages(range, after))) {
         const isDefault = range.family === FAMILY_DEFAULT;
+        // The collections of the library lie among the keys of Redis database 0.
+        const pairs =
+          isDefault && this.#options.database === 0 ? page.filter(({ key }) => databaseOf(key) === 0) : page;
         const changed = pairs.filter(({ first, second }) => !isSameRow(first, second) || hasElements(first));
         await this.#undoPage(range.family, isDefault ? await this.#defined.begin(changed) : changed);
         await this.#defined.write();
@@ -498,16 +501,9 @@ class UndoPass {
     else counts.refused = (counts.refused ?? 0) + 1;
     if (reason === 'written-later') this.#lastLeft = { family, key };
     const row = rowOf(family, key);
-    this.#left.push(
-      isRedisFamily(family)
-        ? {
-            key: keyOfRow(row),
-            database: databaseOf(row),
-            reason,
-            ...(problem !== undefined && { problem }),
-          }
-        : { key, database: 0, reason },
-    );
+    const database = isRedisFamily(family) ? databaseOf(row) : NO_DATABASE;
+    const place = database === NO_DATABASE ? { key, database: 0 } : { key: keyOfRow(row), database };
+    this.#left.push({ ...place, reason, ...(problem !== undefined && { problem }) });
   }
 }
 
