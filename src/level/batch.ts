@@ -8,10 +8,9 @@ import { expiryOf } from '../requests/checks.js';
 import type { BatchInput } from '../requests/types.js';
 import { AbstractChainedBatch } from './abstract.js';
 import type { Data } from './format.js';
+import type { LevelWriteOptions } from './options.js';
 
-export interface WriteOptions {
-  /** `true` selects the durability `disk`, and `false` selects `os`. Default: the durability of the database. */
-  readonly sync?: boolean;
+export interface WriteOptions extends LevelWriteOptions {
   readonly ttlMs?: number;
   readonly expiresAt?: number;
 }

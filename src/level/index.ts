@@ -11,4 +11,4 @@ export { ClusterLevel, Level };
 /** The class name that programs written for classic-level import. */
 export { Level as ClassicLevel };
 export type { ClusterLevelOptions } from './cluster-level.js';
-export type { LevelOpenOptions, LevelOptions } from './options.js';
+export type { LevelOpenOptions, LevelOptions, LevelWriteOptions } from './options.js';

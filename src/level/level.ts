@@ -4,7 +4,14 @@
  * arguments. See docs/guides/level.md.
  */
 
-import type { AbstractSnapshot as AbstractSnapshotClass } from 'abstract-level';
+import type {
+  AbstractBatchOperation,
+  AbstractBatchOptions,
+  AbstractChainedBatch,
+  AbstractDelOptions,
+  AbstractPutOptions,
+  AbstractSnapshot as AbstractSnapshotClass,
+} from 'abstract-level';
 import type { Db } from '../api/open.js';
 import type { Env } from '../base/env.js';
 import { typeError } from '../base/errors.js';
@@ -21,7 +28,7 @@ import { LevelError, levelError, rethrow } from './errors.js';
 import { type Data, decodeTo, valueOf } from './format.js';
 import { EntryIterator, type IterateOptions, KeyIterator, type Source, ValueIterator } from './iterators.js';
 import { destroyAt, type OpenLocation, openAt, repairAt } from './location.js';
-import type { LevelOpenOptions, LevelOptions } from './options.js';
+import type { LevelOpenOptions, LevelOptions, LevelWriteOptions } from './options.js';
 import { type Range, rangeOf, Rows } from './rows.js';
 
 interface ReadOptions {
@@ -115,6 +122,36 @@ export class Level<K = string, V = string> extends AbstractLevel<Data, K, V> {
       throw new LevelError('Database is not open', 'LEVEL_DATABASE_NOT_OPEN');
     }
     return this.#open.db;
+  }
+
+  /** Writes a row. */
+  override put(key: K, value: V): Promise<void>;
+  override put<Key = K, Value = V>(
+    key: Key,
+    value: Value,
+    options: AbstractPutOptions<Key, Value> & LevelWriteOptions,
+  ): Promise<void>;
+  override put(key: K, value: V, options?: LevelWriteOptions): Promise<void> {
+    return super.put(key, value, options as object);
+  }
+
+  /** Deletes a row. */
+  override del(key: K): Promise<void>;
+  override del<Key = K>(key: Key, options: AbstractDelOptions<Key> & LevelWriteOptions): Promise<void>;
+  override del(key: K, options?: LevelWriteOptions): Promise<void> {
+    return super.del(key, options as object);
+  }
+
+  /** Applies several writes atomically. Without arguments, it returns a chained batch. */
+  override batch(operations: AbstractBatchOperation<this, K, V>[]): Promise<void>;
+  override batch<Key = K, Value = V>(
+    operations: AbstractBatchOperation<this, Key, Value>[],
+    options: AbstractBatchOptions<Key, Value> & LevelWriteOptions,
+  ): Promise<void>;
+  override batch(): AbstractChainedBatch<this, K, V>;
+  override batch(...args: unknown[]): unknown {
+    // abstract-level tells the two forms apart by the number of arguments.
+    return super.batch(...(args as []));
   }
 
   /** Estimates the bytes that the rows from `start` up to, but not including, `end` take. */
