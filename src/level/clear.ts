@@ -3,7 +3,7 @@
 import type { DatabaseRows, DatabaseSnapshot } from '../api/database.js';
 import { isEmptyRange } from '../base/key-range.js';
 import { keyRangeOf } from '../engine/key-range.js';
-import { NO_SYNC } from '../requests/checks.js';
+import { stepOptionsOf } from '../requests/checks.js';
 import type { Durability } from '../requests/types.js';
 import type { Range } from './rows.js';
 
@@ -12,13 +12,13 @@ const KEYS_MAX = 10_000;
 
 /**
  * Deletes the rows of a range with `db.clear`. With a limit or a snapshot only some rows qualify, so they are deleted
- * key by key, in batches that share one sync at the end.
+ * key by key, in batches that share one sync at the end. `durability` is that of an embedded database.
  */
 export async function clearRange(
   db: DatabaseRows,
   range: Range,
   snapshot: DatabaseSnapshot | undefined,
-  durability: Durability = 'disk',
+  durability?: Durability,
 ): Promise<void> {
   const { limit, reverse, ...bounds } = range;
   // `db.clear` refuses such a range; abstract-level does not.
@@ -39,11 +39,11 @@ export async function clearRange(
       if (keys.length === 0) break;
       await db.batch(
         keys.map(({ key }) => ({ type: 'del', key }) as const),
-        NO_SYNC,
+        stepOptionsOf(durability),
       );
     }
   } finally {
     rows.close();
   }
-  await db.batch([], { durability });
+  if (durability === 'disk') await db.batch([], { durability });
 }

@@ -22,10 +22,19 @@ import type {
   Value,
 } from './types.js';
 
+/**
+ * The internal durability of one step of a `disk` call. The step is acknowledged when it is visible, and its sync is
+ * deferred, so that all steps share one. Watches, the change log and backups see it only after that sync.
+ */
+export const DEFERRED: unique symbol = Symbol('deferred');
+
+/** The durabilities that the write path knows. */
+export type WriteDurability = Durability | typeof DEFERRED;
+
 /** Returns the durability that a write requests, or `initial` if it requests none. @throws RangeError */
-export function durabilityOf({ durability }: WriteOptions, initial: Durability): Durability {
+export function durabilityOf({ durability }: WriteOptions, initial: Durability): WriteDurability {
   if (durability === undefined) return initial;
-  if (durability === 'os' || durability === 'disk') return durability;
+  if (durability === 'os' || durability === 'disk' || durability === DEFERRED) return durability;
   throw rangeError(`Cannot write: durability must be os or disk, not ${shownValue(durability)}`);
 }
 
@@ -37,8 +46,19 @@ const IS_OWN_SYNC = Symbol('isOwnSync');
  */
 export const OWN_SYNC = { durability: 'disk', [IS_OWN_SYNC]: true } as WriteOptions;
 
-/** The options of an internal write that a later sync covers, or that a power loss may take without harm. */
+/** The options of an internal write that a power loss may take without harm. */
 export const NO_SYNC: WriteOptions = { durability: 'os' };
+
+/** The public types do not name DEFERRED. Every layer passes the value on to `durabilityOf`. */
+const DEFERRED_SYNC = { durability: DEFERRED } as unknown as WriteOptions;
+
+/**
+ * Returns the options for the steps of a call with this durability. The call must sync after its last step. Pass
+ * undefined for a cluster, which syncs every write.
+ */
+export function stepOptionsOf(durability: Durability | undefined): WriteOptions {
+  return durability === 'disk' ? DEFERRED_SYNC : NO_SYNC;
+}
 
 /** True if a call with these options promises that all earlier calls are durable too. */
 export function coversEarlierWrites(options: WriteOptions | null): boolean {

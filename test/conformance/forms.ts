@@ -24,6 +24,8 @@ import { startMachine, startStores } from './machines.js';
 export type FormName = 'one process' | 'a shared handle' | 'the owner' | 'another member' | 'a cluster';
 
 export interface FormOptions {
+  /** @see SharedMachine.ownerVersion */
+  readonly ownerVersion?: number;
   /** The options of an embedded database. */
   readonly open?: OpenOptions;
   /** The keys at which a cluster is split into regions. */
@@ -126,10 +128,11 @@ export class EmbeddedForm extends Form {
   /** The shared databases of each process. */
   readonly #tables = new Map<Program, Map<string, unknown>>();
 
-  constructor(name: FormName, { open, platform, isEncrypted = false, isStored }: FormOptions) {
+  constructor(name: FormName, { open, platform, isEncrypted = false, isStored, ownerVersion }: FormOptions) {
     super();
     this.world.world.isEncrypted ||= isEncrypted;
     this.#machine = startMachine(this.world, platform);
+    this.#machine.ownerVersion = ownerVersion;
     this.#name = name;
     const sharing = name === 'a shared handle' ? { shared: true } : { multiProcess: true };
     this.#options = { ...SMALL, ...(name !== 'one process' && sharing), ...(isStored && STORED), ...open };

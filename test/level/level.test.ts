@@ -2,7 +2,7 @@
 
 import { existsSync, readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import { Level } from '../../src/level/index.js';
 import { LOSE_UNSYNCED } from '../../src/sim/env/mem-crash.js';
 import { temporaryDirectory } from '../env/temp-directory.js';
@@ -39,7 +39,7 @@ it.each<[string, (db: SimLevel, options: object) => Promise<void>]>([
     [{ durability: 'os' }, { sync: true }, true],
   ] as const) {
     const db = new SimLevel(`/${name} ${JSON.stringify([open, options])}`, open);
-    await db.put('a', '1', { sync: false } as object);
+    await db.put('a', '1', { sync: false });
     await write(db, options);
     disks.set(db.location, disks.get(db.location)!.crashClone(LOSE_UNSYNCED));
     await db.close();
@@ -59,6 +59,24 @@ it('clears rows one by one with a single sync at the end', async () => {
   await db.close();
   await db.open();
   expect(await db.keys().all()).toEqual(['9999']);
+  await db.close();
+});
+
+it('shows a watch the deletes of such a clear only after their sync', async () => {
+  const db = new SimLevel('/watched clear');
+  await db.batch([{ type: 'put', key: 'a', value: '' }], { sync: true });
+  await db.del('b', { sync: false });
+  const { parts } = db.nokv;
+  const before = parts.syncedSeq();
+  const sync = vi.spyOn(parts.writeQueueOrThrow('sync'), 'sync');
+  let seen: number[] = [];
+  sync.mockImplementationOnce(() => {
+    seen = [parts.visibleSeq(), parts.syncedSeq()];
+    return parts.writeQueueOrThrow('sync').sync();
+  });
+  await db.clear({ limit: 1 });
+  expect(seen).toEqual([before + 1, before]);
+  expect(parts.syncedSeq()).toBe(before + 1);
   await db.close();
 });
 

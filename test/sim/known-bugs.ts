@@ -427,7 +427,7 @@ export const KNOWN_BUGS: readonly KnownBug[] = [
     name: 'embedded backup: a write is acknowledged and announced before its sync',
     scenario: 'embedded-backup',
     breaks: ['outcomes', 'watch', 'restored-whole'],
-    edits: [edit('engine/write/write-queue.ts', 'group.needsSync || this.#isSyncing', 'false')],
+    edits: [edit('engine/write/write-queue.ts', 'group.needsSync || this.#unsynced.length > 0', 'false')],
   },
   {
     name: 'embedded backup: the follower logs an ingest before it is visible',

@@ -5,6 +5,7 @@
  */
 
 import { RECORD_HEADER_BYTES } from '../../log/record-log.js';
+import { DEFERRED, type WriteDurability } from '../../requests/checks.js';
 import { entryBytes, entryKeyLength, entryKeyStart } from '../entry.js';
 import { hashEncodedKey } from '../key.js';
 import type { LoggedMemtable } from './logged-memtable.js';
@@ -47,8 +48,10 @@ export class WriteGroup {
   lastSeq = 0;
   /** The size of the record. It is set when the group becomes visible. */
   bytes = 0;
-  /** True from the first write with durability `disk` until a sync has covered the record. */
+  /** True from the first write with another durability than `os` until a sync has covered the record. */
   needsSync = false;
+  /** True if the group is acknowledged before its sync, which needs all of its writes to be DEFERRED. */
+  isDeferred = true;
   readonly promise: Promise<void>;
   resolve!: () => void;
   #reject!: (error: unknown) => void;
@@ -64,6 +67,12 @@ export class WriteGroup {
       this.resolve = resolve;
       this.#reject = reject;
     });
+  }
+
+  /** Notes the durability of a caller that waits for this group. */
+  require(durability: WriteDurability): void {
+    if (durability !== 'os') this.needsSync = true;
+    if (durability !== DEFERRED) this.isDeferred = false;
   }
 
   reject(error: unknown): void {

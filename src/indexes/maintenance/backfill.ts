@@ -9,7 +9,6 @@
 
 import { hasCode, NokvError } from '../../base/errors.js';
 import { INDEXES_MAX } from '../../base/limits.js';
-import { NO_SYNC } from '../../requests/checks.js';
 import { type CollectionKeys, idOf, type LiveIndex } from '../collection-keys.js';
 import {
   type Definition,
@@ -139,7 +138,10 @@ async function runSteps(
   for (;;) {
     signal?.throwIfAborted();
     if (await worker.mayLeave()) return;
-    const step = await keys.transaction((transaction) => backfillStep(keys, index, worker, transaction), NO_SYNC);
+    const step = await keys.transaction(
+      (transaction) => backfillStep(keys, index, worker, transaction),
+      keys.stepOptions(),
+    );
     if (step === undefined) return keys.syncCommits();
     report(step.rows);
     if (step.outcome === 'done') break;

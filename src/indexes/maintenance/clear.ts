@@ -11,8 +11,8 @@
  */
 
 import { NokvError } from '../../base/errors.js';
-import { NO_SYNC, OWN_SYNC } from '../../requests/checks.js';
-import type { WriteOptions } from '../../requests/types.js';
+import { OWN_SYNC } from '../../requests/checks.js';
+import type { Durability, WriteOptions } from '../../requests/types.js';
 import type { Awaitable } from '../awaitable.js';
 import { type CollectionKeys, idOf } from '../collection-keys.js';
 import { decodeDefinition, type Definition, encodeDefinition } from '../format/definition.js';
@@ -31,16 +31,18 @@ class Steps {
   /** The definition that the first step has read. */
   #first: Definition | undefined;
   #hasCommitted = false;
+  readonly #options: WriteOptions;
 
-  constructor(keys: CollectionKeys, first?: Definition) {
+  constructor(keys: CollectionKeys, first?: Definition, durability?: Durability) {
     this.keys = keys;
+    this.#options = keys.stepOptions(durability);
     this.#first = first;
   }
 
   /** Runs a step. Returns undefined without running it if the collection has been dropped since the first step. */
   async run<T>(
     step: (transaction: ByteTransaction, bytes: Uint8Array) => Awaitable<T>,
-    options = NO_SYNC,
+    options = this.#options,
   ): Promise<T | undefined> {
     const { keys } = this;
     if (this.#hasCommitted) await keys.host.env.clock.nextTurn();
@@ -66,7 +68,7 @@ class Steps {
 
 /** Implements `clear`. `range` has stored keys as its bounds. */
 export function clearRows(keys: CollectionKeys, range: ByteRange, options: WriteOptions): Promise<void> {
-  const steps = new Steps(keys);
+  const steps = new Steps(keys, undefined, options.durability);
   const deleteAll = async (): Promise<void> => {
     await deleteRows(steps, range);
     if ((options.durability ?? keys.host.durability) === 'disk') await keys.syncCommits();

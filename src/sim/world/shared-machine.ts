@@ -52,6 +52,8 @@ export interface Program extends Thread {
 }
 
 export class SharedMachine implements NetHost {
+  /** The protocol version of the owners that start from now on. By default, some of them imitate an older release. */
+  ownerVersion: number | undefined = undefined;
   readonly address = '10.0.9.1';
   readonly isUp = true;
   readonly programs = new Set<Program>();
@@ -203,7 +205,7 @@ export class SharedMachine implements NetHost {
     const stopping = new AbortController();
     process.post(this.#random.below(START_US_MAX), EVENT_KINDS.timer, () => {
       const site = this.#ownerSite(thread, start.workdir);
-      const version = this.#random.chance(1, 4) ? VERSION_MIN : VERSION_MAX;
+      const version = this.ownerVersion ?? (this.#random.chance(1, 4) ? VERSION_MIN : VERSION_MAX);
       runOwner(env, site, start, notify, stopping.signal, version).then(
         () => end(undefined),
         (error: unknown) => {

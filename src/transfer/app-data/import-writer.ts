@@ -9,7 +9,6 @@ import type { CollectionKeys } from '../../indexes/collection-keys.js';
 import type { ByteTransaction, ReadRow } from '../../indexes/host.js';
 import { IndexedRowWriter } from '../../indexes/write/row-writer.js';
 import { fixedExpiry, type Write } from '../../indexes/write/writes.js';
-import { NO_SYNC } from '../../requests/checks.js';
 import type { WriteOptions } from '../../requests/types.js';
 import { type CheckpointAfter, stopsImport } from '../import.js';
 import type { RowWrite } from '../rows/row-store.js';
@@ -75,7 +74,7 @@ export class ImportWriter {
       try {
         const checkpointOf = (refused: number): RowWrite | undefined => checkpointAfter(to, refusals.size + refused);
         // The sync of the last step covers the earlier ones.
-        const options = to < writes.length ? NO_SYNC : undefined;
+        const options = to < writes.length ? this.#keys.stepOptions() : undefined;
         const errors = await this.#commit(writes.slice(from, to), isSkipping, checkpointOf, options);
         for (const [i, error] of errors.entries()) if (error) refusals.set(from + i, error);
       } catch (error) {
