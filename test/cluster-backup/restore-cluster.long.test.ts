@@ -22,6 +22,8 @@ import {
 import { RestoreSession } from '../../src/cluster-backup/restore/restore-session.js';
 import { diagnoseCluster } from '../../src/diagnose/checks/cluster-checks.js';
 import { ClusterSurveyor } from '../../src/diagnose/cluster-surveyor.js';
+import { collectionPrefix } from '../../src/encoding/collection-prefix.js';
+import { recordKeyOf } from '../../src/encoding/encoding-record.js';
 import { openDb } from '../../src/engine/db.js';
 import { FAMILY_DEFAULT, FAMILY_ELEMENTS, FAMILY_REPLICATED_SYSTEM } from '../../src/engine/key.js';
 import { ClusterState } from '../../src/raftstore/cluster/cluster-state.js';
@@ -159,6 +161,21 @@ describe('a restore into a cluster', () => {
     expect((await world.settled(later)).value).toMatchObject({ type: 'put' });
     expect(await operator.restore({ id: 1 })).toMatchObject({ wasRestored: true });
     await expect(operator.restore({ id: 2 })).rejects.toThrow('it is not empty');
+  });
+
+  it('replaces the recorded encodings of deleted rows, but no other row of their column family', async () => {
+    const { world, operator, store, db } = await setUp(['g']);
+    const rows = sampleRows(5, 0);
+    await world.settled(writeBackup(operator.env, store, rows));
+    const [last, inLock] = [Uint8Array.of(0xff, 0xff, 0xff), { keyEncoding: 'stored', columnFamily: 'lock' } as const];
+    const records = Array.from({ length: 1001 }, (_, i) => recordKeyOf(collectionPrefix(new Uint8Array(0), `c${i}`)));
+    const keys = [...records, last];
+    await world.settled(db.batch(keys.map((key) => ({ type: 'put', key, value: '{}', ...inLock }))));
+    await expect(operator.restore()).rejects.toThrow('it is not empty');
+    expect(await operator.lines()).toHaveLength(keys.length);
+    await world.settled(db.del(last, inLock));
+    await operator.restore();
+    expect(await operator.lines()).toEqual(rows.map(lineOf));
   });
 
   it('shows no part of the rows on a store that missed the beginning or the end', async () => {

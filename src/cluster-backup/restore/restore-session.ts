@@ -8,6 +8,9 @@ import { BACKUP_FAMILIES } from '../../backup/cluster-backup.js';
 import { wholeRangeOf } from '../../backup/restore/restore-parts.js';
 import type { Env } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
+import { successorOf } from '../../base/key-range.js';
+import { MIB } from '../../base/limits.js';
+import { isMetadataKey } from '../../base/rows/metadata-key.js';
 import { AdminSession } from '../../client/admin/admin-session.js';
 import { readForChange, setRestore } from '../../client/admin/cluster-settings.js';
 import { type ClusterCalls, isSnapshotUnavailable, resultOf } from '../../client/cluster-calls.js';
@@ -15,7 +18,7 @@ import type { Credentials } from '../../client/credentials.js';
 import { holdHistory } from '../../client/history-hold.js';
 import { reachCluster, type ReachedCluster } from '../../client/reach-cluster.js';
 import { CallContext } from '../../client/routing/call-context.js';
-import { FAMILY_REPLICATED_SYSTEM } from '../../engine/key.js';
+import { FAMILY_LOCK, FAMILY_REPLICATED_SYSTEM } from '../../engine/key.js';
 import { ClientRecord } from '../../rpc/messages/cluster-record.js';
 import type { ReadSnapshot } from '../../rpc/messages/kv.js';
 import { laterRestore, type RestoreState, RUNS_PER_REVISION } from '../../rpc/messages/restore-state.js';
@@ -27,6 +30,7 @@ export interface ClusterAddress extends Credentials {
 
 /** A call outlasts an election, and a store that stalls its writes. */
 const CALL_TIMEOUT_MS = 60_000;
+const PAGE_ROWS = 1000;
 const WHAT = 'restore into the cluster';
 
 class RestorerRecord extends ClientRecord {
@@ -133,15 +137,27 @@ export class RestoreSession {
     }
   }
 
-  /** True if the cluster has a row that a backup would hold. The other notes of Redis gateways do not count. */
-  async hasRows(): Promise<boolean> {
+  /**
+   * Tells what a backup of the cluster would hold. The other notes of Redis gateways do not count. Metadata, such as
+   * recorded encodings, outlives the rows that it describes.
+   */
+  async contents(): Promise<'nothing' | 'metadata' | 'rows'> {
+    let hasMetadata = false;
     for (const family of BACKUP_FAMILIES) {
-      const range = wholeRangeOf(family);
-      const limits = { rowsMax: 1, bytesMax: 1, isReverse: false, isKeysOnly: true, at: undefined };
-      const page = await this.calls.run('restore', { kind: 'scan', ...range, ...limits }, 0);
-      if (resultOf('scan', page).rows.length > 0) return true;
+      const mayBeMetadata = family === FAMILY_LOCK;
+      const limits = { rowsMax: mayBeMetadata ? PAGE_ROWS : 1, bytesMax: MIB, isReverse: false, isKeysOnly: true };
+      let range = wholeRangeOf(family);
+      for (;;) {
+        const call = { kind: 'scan', at: undefined, ...range, ...limits } as const;
+        const { rows, isEnd } = resultOf('scan', await this.calls.run('restore', call, 0));
+        if (rows.some(({ key }) => !mayBeMetadata || !isMetadataKey(key))) return 'rows';
+        const last = rows.at(-1);
+        hasMetadata ||= last !== undefined;
+        if (isEnd || last === undefined) break;
+        range = { ...range, start: successorOf(last.key) };
+      }
     }
-    return false;
+    return hasMetadata ? 'metadata' : 'nothing';
   }
 
   /**
