@@ -35,6 +35,13 @@ const KEY_SPACES_MAX = 10_000;
 const TESTED_ROWS = 32;
 const TESTED_BYTES = MIB;
 
+export interface TestedRange {
+  readonly reverse: boolean;
+  readonly limit: number;
+  readonly prefix?: Uint8Array;
+  readonly lt?: Uint8Array;
+}
+
 export interface TestedScan {
   take(count: number): Awaitable<readonly { readonly key: Uint8Array; readonly value: Uint8Array }[]>;
   close(): void;
@@ -52,7 +59,7 @@ export interface RecordStore {
   swap(key: Uint8Array, value: Uint8Array, expected: Found, onFailure: () => void): Awaitable<void>;
   /** Stores a record, or deletes it if `value` is undefined. */
   replace(key: Uint8Array, value: Found): Promise<void>;
-  scan(options: object): TestedScan;
+  scan(range: TestedRange): TestedScan;
   /** Rejects if the collection is defined. An embedded database lacks this method, because `collection` tests that. */
   mustBePlain?(prefix: Uint8Array): Promise<void>;
   /** Makes `sync` and `close` wait for a check, which a write may be waiting for. */
@@ -211,14 +218,19 @@ function decodesRows(store: RecordStore, format: RowFormat): Awaitable<boolean> 
     try {
       result = decodesRest((scan = store.scan({ reverse, ...range })), 0);
     } catch (error) {
-      // A corrupt table must not stop the writes of other keys.
-      if (!(error instanceof NokvError)) throw error;
+      result = unreadable(error);
     }
-    if (result instanceof Promise) return result.finally(() => scan?.close());
+    if (result instanceof Promise) return result.catch(unreadable).finally(() => scan?.close());
     scan?.close();
     return result;
   };
   return andThen(decodesEnd(false), (decodes) => decodes && (rows === 0 || decodesEnd(true)));
+}
+
+/** A corrupt table or a lost region must not stop the writes of other keys. */
+function unreadable(error: unknown): false {
+  if (error instanceof NokvError) return false;
+  throw error;
 }
 
 function decodesRow(format: RowFormat, key: Uint8Array, value: Uint8Array): boolean {

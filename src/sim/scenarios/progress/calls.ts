@@ -42,6 +42,8 @@ type Local =
   | 'collection'
   | 'hasByteRows'
   | 'holdWrites'
+  | 'writeExempt'
+  | 'regionRangeOf'
   | 'countOwn'
   | 'writeExpanded'
   | 'clearPlanned'
