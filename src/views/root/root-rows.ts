@@ -116,8 +116,9 @@ export class RootReads<R extends ByteReads = ByteReads> implements ByteReads {
 
   /** Makes a new scan or iterator of the wrapped object skip the foreign rows. */
   hidingForeign<C>(cursor: C, options: object | undefined): C {
-    if (mayReachShared(options))
+    if (mayReachShared(options)) {
       (cursor as RootCursor).hideForeign(new RootKeys(this.claimReader, familyOf(options ?? {})));
+    }
     return cursor;
   }
 
