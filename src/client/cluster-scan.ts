@@ -15,6 +15,7 @@ import { compareArrays, detach } from '../base/bytes/bytes.js';
 import { rangeError } from '../base/errors.js';
 import { containsKey, intersectRanges, isEmptyRange, type RowRange, type UserRange } from '../base/key-range.js';
 import { MIB } from '../base/limits.js';
+import { settleLayout } from '../base/object-layout.js';
 import { FAMILY_LOCK } from '../base/rows/family-bytes.js';
 import type { ForeignRows, KeySpan } from '../base/rows/foreign-keys.js';
 import type { SimulationHooks } from '../base/simulation.js';
@@ -95,6 +96,7 @@ export class ClusterScan implements AsyncIterable<Row> {
     this.#hasSnapshot = at !== undefined && at.version !== 0;
     this.#left = plan.limit;
     this.#pageRowsMax = simulation?.knob('scanPageRows', PAGE_ROWS_MAX) ?? PAGE_ROWS_MAX;
+    settleLayout(ClusterScan, run, plan);
   }
 
   /** Returns the next row, or undefined at the end. @throws (rejects) the errors of `ClusterClient.get` */

@@ -179,6 +179,8 @@ describe.runIf(hasLinux('sockets and inode numbers') && hasProgram('git'))('in a
   it('all members stop writing after their workdir is deleted, and still close', async () => {
     const workdir = temporaryDirectory();
     const [owner, other] = [await MemberProcess.open(workdir), await MemberProcess.open(workdir)];
+    // The first write of a handle reads the recorded encodings, and a read of a deleted workdir has another error.
+    for (const member of [owner, other]) expect(await member.run(WRITE)).toBe('written');
     rmSync(workdir, { recursive: true });
     await expect.poll(() => other.run(WRITE), { timeout: 30_000 }).toBe('NOKV_READ_ONLY');
     expect(await owner.run(WRITE)).toBe('NOKV_READ_ONLY');

@@ -18,6 +18,7 @@ const two = await import(root + 'entry/index.cjs');
 assert.notEqual(one.open, two.open);
 
 const first = await one.open(workdir, { shared: true });
+await first.put('later', 'row');
 const second = await two.open(workdir, { shared: true, valueEncoding: 'json' });
 await second.transaction((txn) => txn.in(first.collection('locks')).put('key', 'mine'));
 const error = await second.collection('locks').put('key', 1, { ifAbsent: true }).catch((thrown) => thrown);

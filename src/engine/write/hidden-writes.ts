@@ -6,6 +6,7 @@
  * would outlive it. While no version is above the sequence numbers, which is the usual case, nothing is looked up.
  */
 
+import { compareArrays } from '../../base/bytes/bytes.js';
 import { ClosedError, NokvError } from '../../base/errors.js';
 import { SEQ_MAX } from '../../base/limits.js';
 import { SLICE_BYTES, type SlicedWork } from '../../base/time/sliced-work.js';
@@ -107,7 +108,7 @@ export class HiddenWrites {
         if (kind === KIND_PUT) higherPuts.push(key.copy());
       } else if (kind === KIND_RANGE_DELETE) {
         const lower = key.copy();
-        const kept = higherPuts.find((put) => Buffer.compare(lower, put) <= 0 && Buffer.compare(put, value) < 0);
+        const kept = higherPuts.find((put) => compareArrays(lower, put) <= 0 && compareArrays(put, value) < 0);
         if (kept !== undefined) throw hiddenWrite(kept);
         this.#checkRange(lower, value);
       } else {

@@ -28,8 +28,11 @@ async function start(options: ConnectOptions = {}, cutAt: (i: number) => string 
     await world.nap(SCAN_MS);
     return handle();
   });
-  const keysOf = async (range: object): Promise<string[]> =>
-    (await world.settled(Promise.resolve(db.scan(range).take(1000)))).map(({ key }) => key);
+  // The first write looks for older rows before it records the encodings, so `scanned` begins again with each scan.
+  const keysOf = async (range: object): Promise<string[]> => {
+    scanned.length = 0;
+    return (await world.settled(Promise.resolve(db.scan(range).take(1000)))).map(({ key }) => key);
+  };
   return { world, db, scanned, keysOf };
 }
 
@@ -96,7 +99,6 @@ it('keeps its position and its rows when a region splits', async () => {
   for (const key of keys) await world.settled(db.put(key, 1));
   await keysOf({});
   await world.settled(world.admin().split(Buffer.from('k30m')));
-  scanned.length = 0;
   expect(await keysOf({})).toEqual(keys);
   expect(scanned.filter((id) => id === 1)).toHaveLength(1);
 });

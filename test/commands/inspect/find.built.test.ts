@@ -35,7 +35,7 @@ describe('nokv find', () => {
   it('shows a range delete without an end, as the dumps do', async () => {
     const workdir = join(base, 'cleared');
     const db = await open(workdir);
-    await db.clear({ gte: 'm' });
+    await db.clear({ gte: 'm', keyEncoding: 'stored' });
     await db.close();
     expect(nokv(['find', 'z', '--workdir', workdir]).stdout).toMatch(/keys\s+m\s+\.\.\s+\(end\)/);
     expect(nokv(['wal', 'dump', '--workdir', workdir]).stdout).toContain('default m .. (end) @1');

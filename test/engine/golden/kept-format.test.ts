@@ -48,8 +48,8 @@ const FEATURES: Record<string, (db: Db, env: SimEnv) => Promise<unknown>> = {
   'a batch with the empty key': (db) => db.batch([{ type: 'put', key: '', value: 'v' }]),
   'a transaction with the empty key': (db) => db.update((txn) => txn.put('', 'v')),
   'a range delete from the empty key': (db) => db.deleteRange('', 'b'),
-  'a clear without an end': (db) => db.clear({ gte: 'x' }),
-  'a clear in a transaction': (db) => db.update((txn) => txn.clear({ gte: 'x' })),
+  'a clear without an end': (db) => db.clear({ gte: 'x', keyEncoding: 'stored' }),
+  'a clear in a transaction': (db) => db.update((txn) => txn.clear({ gte: 'x', keyEncoding: 'stored' })),
   'an ingest of the empty key': (db, env) => ingest(db, env, ''),
 };
 
