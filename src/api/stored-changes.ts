@@ -7,6 +7,7 @@
 import type { Env } from '../base/env.js';
 import { NokvError } from '../base/errors.js';
 import type { EncodedRange } from '../base/key-range.js';
+import { syncLogsOf } from '../engine/copy/sync-logs.js';
 import { Db } from '../engine/db.js';
 import { walName } from '../engine/files/file-names.js';
 import { openReadOnlyCore } from '../engine/inspect/read-only-core.js';
@@ -33,7 +34,7 @@ export class StoredChanges {
     this.#db = db;
   }
 
-  /** @throws (rejects) the errors of a read-only `open` */
+  /** @throws (rejects) the errors of a read-only `open`; IoError if the WAL cannot be synced */
   static async open(env: Env, workdir: string): Promise<StoredChanges> {
     const given = { readOnly: true };
     const options = resolveOptions(given, env);
@@ -47,7 +48,10 @@ export class StoredChanges {
         isLost: false,
       }));
       core.history.loadLedger(recovered, core.lastSeq);
-      return new StoredChanges(new Db(env, workdir, options, core));
+      const db = new Db(env, workdir, options, core);
+      // The last writer may have been killed between a write and its sync.
+      await syncLogsOf(db.parts);
+      return new StoredChanges(db);
     } catch (error) {
       // A failure to close is only a consequence of the original error, so it is not reported.
       await core.close(core.lastSeq).catch(() => undefined);

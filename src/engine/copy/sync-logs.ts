@@ -1,33 +1,43 @@
 /**
  * Makes the writes that a read-only database has read durable. It reads another process's WAL, and cannot tell which
- * records still wait for their sync. A backup must not hold a write that a power loss then takes from the workdir.
+ * records lack their sync. Neither a backup nor a watch may hand out a write that a power loss then takes from the
+ * workdir.
  */
 
 import type { Fs, OpenMode } from '../../base/env.js';
 import { IoError } from '../../base/errors.js';
 import { walName } from '../files/file-names.js';
 import type { DbParts } from '../parts.js';
-import type { PinnedState } from './pinned-state.js';
 
-/** Syncs the files that recovery needs for the memtables of `pinned`. It changes none of them. */
-export async function syncLogsOf({ env, tree, workdir }: DbParts, pinned: PinnedState): Promise<void> {
-  const { memtables, segments } = pinned;
-  if (memtables.length === 0) return;
-  const { wals, sealedWals } = tree.manifest.version;
+/**
+ * The writer deletes a file only when its content is durable elsewhere. A file system that cannot sync at all, such as
+ * that of a disk image, has no writer.
+ */
+const NEEDS_NO_SYNC = new Set(['ENOENT', 'EINVAL', 'ENOTSUP']);
+
+const HINT = 'If the disk is failing, stop the writer, copy the workdir to a healthy disk, and use that copy';
+
+/**
+ * Syncs the files that recovery needs for the present state of the database. It changes none of them, and a workdir
+ * that was closed cleanly needs no sync. @throws (rejects) IoError
+ */
+export async function syncLogsOf({ env, tree, workdir }: DbParts): Promise<void> {
+  const { wals, sealedWals, valueLog } = tree.manifest.version;
   const logs = [...wals.keys()].filter((log) => !sealedWals.has(log)).sort((a, b) => a - b);
   if (logs.length === 0) return;
-  const values = [...segments.values()].filter(({ isSealed }) => !isSealed);
+  const values = [...valueLog].filter(([, { sealedBytes }]) => sealedBytes === undefined);
   const paths = [
-    ...values.map(({ fileNumber, bucket }) => tree.segmentPath(fileNumber, bucket)),
+    ...values.map(([fileNumber, { bucket }]) => tree.segmentPath(fileNumber, bucket)),
     tree.manifest.path,
     ...logs.map((log) => env.fs.join(workdir, walName(log))),
   ];
   for (const path of paths) {
-    // Windows syncs only a file that is open for writing.
-    const error = (await trySync(env.fs, path, 'read')) && (await trySync(env.fs, path, 'update'));
-    // The writer deletes a file only when its content is durable elsewhere. A failing disk needs its backup most.
-    if (error === undefined || error.errno === 'ENOENT') continue;
-    env.log.write('warn', 'sync before backup failed', { message: error.message });
+    let error = await trySync(env.fs, path, 'read');
+    // Windows syncs only a file that is open for writing. No other failure may be retried, because Linux reports a lost
+    // write only once.
+    if (error?.errno === 'EPERM') error = await trySync(env.fs, path, 'update');
+    if (error === undefined || NEEDS_NO_SYNC.has(error.errno)) continue;
+    throw new IoError({ op: error.op, path, errno: error.errno }, { cause: error, hint: HINT });
   }
 }
 
