@@ -1,6 +1,6 @@
 /**
  * The watches that a program has opened on one handle of a database. `settle` and `close` let them deliver the changes
- * that were acknowledged before. `close` includes the visible writes that still wait for their sync.
+ * that were acknowledged before. `close` includes the writes that still wait for the WAL or for their sync.
  *
  * A loop may need any time for a change, and may itself await `settle` or `close`. Both calls therefore wait at most
  * WATCH_BODY_MS for one run of a loop's body, and WATCH_DELIVERY_MS in all. A loop may call `settle` for each change,
@@ -58,14 +58,15 @@ export class OpenWatches {
     return (this.#closing = this.#untilSynced()?.then(proceed, proceed) ?? proceed());
   }
 
-  /** A watch learns of a visible write only after its sync. Returns undefined if no watch has to wait for one. */
+  /** A watch learns of a write only after its sync. Returns undefined if no watch has to wait for one. */
   #untilSynced(): Promise<void> | undefined {
     const [watch] = this.#watches;
     if (watch === undefined) return undefined;
     try {
       // In a member, this call also catches up with the writes that the owner has made visible.
       watch.visibleEnd();
-      return this.#parts.untilSynced();
+      this.#parts.unqueued.run?.seal();
+      return this.#parts.untilPlacedSynced() ?? this.#parts.untilSynced();
     } catch (error) {
       if (!(error instanceof NokvError)) throw error;
       return undefined;

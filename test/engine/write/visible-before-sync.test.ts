@@ -3,11 +3,14 @@
  * waits for its sync.
  */
 
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { type Db, openDb } from '../../../src/api/open.js';
+import { StoredChanges } from '../../../src/api/stored-changes.js';
 import { restoreWith } from '../../../src/backup/restore/restore-workdir.js';
 import { Prng } from '../../../src/base/prng.js';
+import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
 import type { OpenOptions } from '../../../src/engine/options.js';
+import { rangeOf } from '../../../src/engine/requests.js';
 import { LOSE_UNSYNCED } from '../../../src/sim/env/mem-crash.js';
 import { MemFs } from '../../../src/sim/env/mem-fs.js';
 import { seeds } from '../../support/depth.js';
@@ -194,6 +197,57 @@ describe('while a write waits for its sync', () => {
     expect([await restoredRows(fs), await rowsAfterPowerCut(fs)]).toEqual([{ k: 1 }, { k: 1 }]);
   });
 
+  it.each(['Linux', 'Windows'])('a backup by another process on %s fails if its sync does', async (system) => {
+    const { fs } = await startUnsynced();
+    fs.syncMode = 'microtask';
+    await using reader = await openDb(createDbEnv(2, fs), WORKDIR, { readOnly: true });
+    // Linux also syncs a file that is open for reading. It reports a failure only once, so a retry would prove nothing.
+    const open = fs.open.bind(fs);
+    if (system === 'Linux') {
+      vi.spyOn(fs, 'open').mockImplementation((path, mode) => open(path, isLog({ path }) ? 'update' : mode));
+    }
+    fs.injectFault({ op: 'sync', path: '.wal', errno: 'EIO' });
+    const error: unknown = await reader.backup('/backups').catch((cause: unknown) => cause);
+    expect(error).toMatchObject({ code: 'NOKV_IO', errno: 'EIO' });
+    expect(error).toHaveProperty('hint', expect.stringContaining('copy the workdir'));
+  });
+
+  it('a backup by another process works on a file system that cannot sync', async () => {
+    const { fs } = await startUnsynced();
+    fs.syncMode = 'microtask';
+    await using reader = await openDb(createDbEnv(2, fs), WORKDIR, { readOnly: true });
+    fs.injectFault({ op: 'sync', path: `${WORKDIR}/`, errno: 'EINVAL', times: Infinity });
+    await reader.backup('/backups');
+    expect(await restoredRows(fs)).toEqual({ k: 1 });
+  });
+
+  it('a watch of the files of a killed writer makes it durable', async () => {
+    const { db, fs, hold, pass } = await start();
+    const token = db.watch().token!;
+    await db.put('synced', 1);
+    hold();
+    void db.put('k', 1);
+    await pass();
+    const disk = fs.killClone();
+    disk.syncMode = 'microtask';
+    const stored = await StoredChanges.open(createDbEnv(2, disk), WORKDIR);
+    const types: string[] = [];
+    const watch = stored.watch(rangeOf(FAMILY_DEFAULT, { lte: 'z' }), token, new AbortController().signal);
+    for await (const { type } of watch) types.push(type);
+    await stored.close();
+    expect([types, await rowsAfterPowerCut(disk)]).toEqual([['put', 'put'], { synced: 1, k: 1 }]);
+  });
+
+  it('settle does not poll for it', async () => {
+    const { db, env, pass, release } = await startUnsynced();
+    const nextTurn = vi.spyOn(env.clock, 'nextTurn');
+    const settled = db.settle();
+    await pass();
+    expect(nextTurn).not.toHaveBeenCalled();
+    release();
+    await settled;
+  });
+
   it('the change log lacks it, and a checkpoint waits for it', async () => {
     const { db, env, fs, hold, pass, release } = await start();
     const run = async (): Promise<void> => {
@@ -229,6 +283,27 @@ describe('while a write waits for its sync', () => {
     await db.put('a', 2);
     await db.modify('a', (n) => n + 1);
     expect(await rowsAfterPowerCut(fs)).toEqual({ k: 1, a: 3 });
+  });
+});
+
+describe.each(['disk', 'os'] as const)('close with durability %s', (durability) => {
+  it.each(['plain', 'defined'])('lets a watch deliver the unawaited writes of a %s collection', async (kind) => {
+    const { db, env, pass } = await start({ durability });
+    const rows = kind === 'plain' ? db : ((await db.define('rows')) as unknown as Rows);
+    await rows.put('first', 0);
+    const keys: string[] = [];
+    const watching = (async () => {
+      for await (const change of rows.watch()) {
+        if (change.type === 'put') keys.push(change.key);
+        await pass();
+      }
+    })();
+    await pass();
+    const writes = ['a', 'b', 'c'].map((key) => rows.put(key, 1));
+    const closed = track(db.close());
+    while (closed.ends.length === 0) await pass().then(() => env.clock.advance(10));
+    await Promise.all([...writes, watching]);
+    expect([keys, closed.ends]).toEqual([['a', 'b', 'c'], [undefined]]);
   });
 });
 
