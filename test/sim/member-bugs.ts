@@ -39,8 +39,8 @@ export const MEMBER_BUGS: readonly KnownBug[] = [
   ]),
   bug('the owner ignores the durability of a write', [
     'owner/writes.ts',
-    "FLAG_DISK ? 'disk' : 'os'",
-    "FLAG_DISK ? 'os' : 'os'",
+    "if (flags & FLAG_DISK) return 'disk';",
+    "if (flags & FLAG_DISK) return 'os';",
   ]),
   bug('a member closes without a sync', ['member/member.ts', '() => this.syncOwn(),', '']),
   bug(
