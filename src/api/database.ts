@@ -184,8 +184,8 @@ export interface DatabaseTransaction<K = Uint8Array, V = Uint8Array>
   [Symbol.dispose](): void;
 }
 
-/** The methods that a database and its plain collections share. */
-interface SharedCalls<K, V>
+/** The methods that a database and its plain collections share. The adapters take this type. */
+export interface DatabaseRows<K = Uint8Array, V = Uint8Array>
   extends
     Reads<K, V, AtSnapshot>,
     Pages<K, V, AtSnapshot>,
@@ -296,10 +296,27 @@ export interface HandleCalls<K, V, T extends ReadTiming> extends DefineCalls<T> 
     options: ModifyOptions & SomeEncodings<KE, VE>,
   ): Promise<As<V, VE> | undefined>;
   modify(key: Given<K>, fn: (value: V) => Awaitable<Given<V>>, options?: ModifyOptions): Promise<V | undefined>;
+
+  /**
+   * Replaces the recorded encodings of this database or collection by those of this handle. It converts no row. With
+   * bytes or custom encodings, it deletes the record. Other processes notice the change when they open the database or
+   * connect again. See docs/guides/encodings.md.
+   * @example
+   * ```ts
+   * await db.collection('cache', { valueEncoding: 'json' }).put('a', 1);
+   * await db.collection('cache', { valueEncoding: 'bytes' }).clear();
+   * const cache = db.collection('cache', { valueEncoding: 'msgpack' });
+   * await cache.recordEncodings();
+   * await cache.put('a', 2);
+   * console.log(await cache.get('a')); // 2
+   * ```
+   * @throws the errors of `put`
+   */
+  recordEncodings(): Promise<void>;
 }
 
 /** A named key space of an embedded database or a cluster. */
-export interface DatabaseCollection<K = Uint8Array, V = Uint8Array> extends SharedCalls<K, V> {
+export interface DatabaseCollection<K = Uint8Array, V = Uint8Array> extends DatabaseRows<K, V> {
   /** The name that was passed to `collection`. */
   readonly name: string;
 }
@@ -309,16 +326,13 @@ export interface DatabaseCollection<K = Uint8Array, V = Uint8Array> extends Shar
  * program that uses this interface and awaits every read runs on both. docs/reference/open-and-connect.md lists the
  * options that it leaves out.
  */
-export interface Database<K = Uint8Array, V = Uint8Array> extends SharedCalls<K, V> {
+export interface Database<K = Uint8Array, V = Uint8Array> extends DatabaseRows<K, V> {
   readonly isClosed: boolean;
   /** Resolves when every earlier write that succeeds is on disk. */
   sync(): Promise<void>;
   close(): Promise<void>;
   [Symbol.asyncDispose](): Promise<void>;
 }
-
-/** The methods that a database and its plain collections share. The adapters take this type. */
-export type DatabaseRows<K = Uint8Array, V = Uint8Array> = Pick<Database<K, V>, keyof SharedCalls<K, V>>;
 
 /**
  * The type of the keys for the option `keyEncoding`, or `string` without it. `NonNullable` preserves an explicit `any`.
@@ -443,7 +457,7 @@ export interface DefinedCollection<K, V, T extends ReadTiming = ReadTiming, I = 
     options?: Pick<BeginOptions, 'timeoutMs'>,
   ): { sync: R; async: Promise<Awaited<R>> }[T];
   /** Returns a plain collection that is nested in this one. It inherits the encodings that `options` does not set. */
-  collection: SharedCalls<K, V>['collection'];
+  collection: DatabaseRows<K, V>['collection'];
   /** Returns the sorted names of the non-empty collections that are nested in this one. */
   collections(): Timed<string[], T>;
 }

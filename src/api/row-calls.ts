@@ -316,23 +316,6 @@ export interface RowCalls<K, V>
 
   /** Returns the sorted names of the non-empty collections at this level, without their nested collections. */
   collections(): string[];
-
-  /**
-   * Replaces the recorded encodings of this database or collection by those of this handle. It converts no row. With
-   * bytes or custom encodings, it deletes the record. Other processes notice the change when they open the database or
-   * connect again. See docs/guides/encodings.md.
-   * @example
-   * ```ts
-   * await db.collection('cache', { valueEncoding: 'json' }).put('a', 1);
-   * await db.collection('cache', { valueEncoding: 'bytes' }).clear();
-   * const cache = db.collection('cache', { valueEncoding: 'msgpack' });
-   * await cache.recordEncodings();
-   * await cache.put('a', 2);
-   * console.log(cache.get('a')); // 2
-   * ```
-   * @throws the errors of `put`
-   */
-  recordEncodings(): Promise<void>;
 }
 
 /** A named key space within a database. `Db.collection` returns it. */

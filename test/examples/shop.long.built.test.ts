@@ -103,7 +103,7 @@ it('runs embedded, is migrated, runs again unchanged, and is restored into both 
   // A restore needs an empty cluster, and clearing this one is faster than starting another.
   runCode(`import { connect } from 'nokv/client';
     const db = await connect('${address}');
-    for (const columnFamily of ['default', 'lock']) await db.clear({ keyEncoding: 'stored', columnFamily });
+    await db.clear({ keyEncoding: 'stored' });
     await db.close();`);
   nokvData('backup', 'restore', '--from', firstBackup, '--cluster', address);
   expect(stateOf(address)).toMatchObject(stateAfter(1));

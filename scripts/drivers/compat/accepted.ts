@@ -29,7 +29,7 @@ export const ACCEPTED: readonly Accepted[] = [
     test: 'test/examples/shop.long.built.test.ts > runs embedded, is migrated, runs again unchanged, and is restored into both shapes',
     file: 'test/examples/shop.long.built.test.ts',
     from: 'await db.clear();',
-    to: "for (const columnFamily of ['default', 'lock']) await db.clear({ keyEncoding: 'stored', columnFamily });",
+    to: "await db.clear({ keyEncoding: 'stored' });",
   },
   {
     step: 'a new collection needs only `--value-encoding`',

@@ -23,8 +23,8 @@ export type KeyWrite = Exclude<BatchInput, RangeDelete>;
  * False if a key, or the end of a range, is certainly outside the shared range. This test is on the path of every
  * write, and must accept invalid arguments.
  */
-export function mayBeShared(key: unknown, options: unknown): boolean {
-  if (options !== undefined && (options as { columnFamily?: unknown } | null)?.columnFamily === 'lock') return true;
+export function mayBeShared(key: unknown, options: { readonly columnFamily?: unknown } | null | undefined): boolean {
+  if (options?.columnFamily === 'lock') return true;
   return typeof key === 'object' && (key as Uint8Array | null)?.[0] === 0xff && (key as Uint8Array)[1] === 0xff;
 }
 
