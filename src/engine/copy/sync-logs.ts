@@ -16,6 +16,9 @@ import type { DbParts } from '../parts.js';
 const NEEDS_NO_SYNC = new Set(['ENOENT', 'EINVAL', 'ENOTSUP']);
 
 const HINT = 'If the disk is failing, stop the writer, copy the workdir to a healthy disk, and use that copy';
+const ACCESS_HINT =
+  'Windows needs write access to sync the log of a workdir that was not closed. Use an account with that access, ' +
+  'or stop the writer and use a writable copy of the workdir';
 
 /**
  * Syncs the files that recovery needs for the present state of the database. It changes none of them, and a workdir
@@ -35,9 +38,11 @@ export async function syncLogsOf({ env, tree, workdir }: DbParts): Promise<void>
     let error = await trySync(env.fs, path, 'read');
     // Windows syncs only a file that is open for writing. No other failure may be retried, because Linux reports a lost
     // write only once.
-    if (error?.errno === 'EPERM') error = await trySync(env.fs, path, 'update');
+    const needsWriteAccess = error?.errno === 'EPERM';
+    if (needsWriteAccess) error = await trySync(env.fs, path, 'update');
     if (error === undefined || NEEDS_NO_SYNC.has(error.errno)) continue;
-    throw new IoError({ op: error.op, path, errno: error.errno }, { cause: error, hint: HINT });
+    const hint = needsWriteAccess && error.op === 'open' ? ACCESS_HINT : HINT;
+    throw new IoError({ op: error.op, path, errno: error.errno }, { cause: error, hint });
   }
 }
 

@@ -7,6 +7,7 @@ import { describe, expect, it, vi } from 'vitest';
 import { type Db, openDb } from '../../../src/api/open.js';
 import { StoredChanges } from '../../../src/api/stored-changes.js';
 import { restoreWith } from '../../../src/backup/restore/restore-workdir.js';
+import { IoError } from '../../../src/base/errors.js';
 import { Prng } from '../../../src/base/prng.js';
 import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
 import type { OpenOptions } from '../../../src/engine/options.js';
@@ -210,6 +211,20 @@ describe('while a write waits for its sync', () => {
     const error: unknown = await reader.backup('/backups').catch((cause: unknown) => cause);
     expect(error).toMatchObject({ code: 'NOKV_IO', errno: 'EIO' });
     expect(error).toHaveProperty('hint', expect.stringContaining('copy the workdir'));
+  });
+
+  it.each(['EPERM', 'EROFS'])('a backup on Windows names the write access that it lacks (%s)', async (errno) => {
+    const { fs } = await startUnsynced();
+    fs.syncMode = 'microtask';
+    await using reader = await openDb(createDbEnv(2, fs), WORKDIR, { readOnly: true });
+    const open = fs.open.bind(fs);
+    vi.spyOn(fs, 'open').mockImplementation((path, mode) => {
+      if (mode === 'update' && path.startsWith(WORKDIR)) throw new IoError({ op: 'open', path, errno });
+      return open(path, mode);
+    });
+    const error: unknown = await reader.backup('/backups').catch((cause: unknown) => cause);
+    expect(error).toMatchObject({ code: 'NOKV_IO', errno });
+    expect(error).toHaveProperty('hint', expect.stringContaining('write access'));
   });
 
   it('a backup by another process works on a file system that cannot sync', async () => {
