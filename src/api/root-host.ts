@@ -4,6 +4,7 @@ import { BYTE_ROWS } from '../encoding/call-options.js';
 import type { Db as EngineDb } from '../engine/db.js';
 import { checkOperations } from '../engine/requests.js';
 import type { BatchInput } from '../requests/types.js';
+import type { EncodingGuards } from '../views/encoding-guards.js';
 import { plainRootOf } from '../views/root/plain-root.js';
 import type { RootDeletion } from '../views/root/root-keys.js';
 import type { RootHost } from '../views/root/root-rows.js';
@@ -33,6 +34,6 @@ export function rootHostOf(db: EngineDb): RootHost {
 }
 
 /** Returns what a program gets for a database without encodings. */
-export function plainDbOf<D extends EngineDb>(db: D): D {
-  return plainRootOf(db, rootHostOf(db), (viewOf) => lockHostOf(db, BYTE_ROWS.prefix, viewOf));
+export function plainDbOf<D extends EngineDb & { readonly encodingGuards: EncodingGuards }>(db: D): D {
+  return plainRootOf(db, rootHostOf(db), db.encodingGuards, (viewOf) => lockHostOf(db, BYTE_ROWS.prefix, viewOf));
 }

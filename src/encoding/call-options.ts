@@ -67,6 +67,12 @@ export function atomicOptions(format: RowFormat, options: CallOptions = {}): obj
   return { [NUMBER_FORMAT]: format.numbers, ...plainOptions(options) };
 }
 
+/** True if an operation of a batch is an `add`, `min` or `max` on byte values. @throws TypeError for a bad encoding */
+export function isByteCounter(operation: unknown, format: RowFormat, batchOptions: object | undefined): boolean {
+  if (!isAtomicOperator((operation as Operation | null | undefined)?.type)) return false;
+  return callFormat(callFormat(format, batchOptions), operation as object).hasByteCounters;
+}
+
 export function hasBounds(range: object | undefined): boolean {
   return Object.entries(range ?? {}).some(([name, bound]) => BOUNDS.includes(name) && bound !== undefined);
 }

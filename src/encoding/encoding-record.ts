@@ -31,6 +31,8 @@ export interface FormatGuard {
   readonly isReadable: boolean;
   /** True if the handle may also store rows without a check. */
   readonly isWritable: boolean;
+  /** The guard of `add`, `min` and `max` on byte values in the same key space. Its check never stores a record. */
+  readonly counters: FormatGuard;
   /**
    * Checks the format, and with `isStoring` also records it. Returns undefined if the call may go on at once.
    * @throws NokvError NOKV_ENCODING if the record names other encodings; the errors of a read
@@ -39,7 +41,14 @@ export interface FormatGuard {
 }
 
 /** The guard of the formats that need no check, such as that of a single call. */
-export const UNGUARDED: FormatGuard = { isReadable: true, isWritable: true, check: () => undefined };
+export const UNGUARDED: FormatGuard = {
+  isReadable: true,
+  isWritable: true,
+  get counters() {
+    return UNGUARDED;
+  },
+  check: () => undefined,
+};
 
 export const RECORD_FIELDS = ['keyEncoding', 'valueEncoding'] as const;
 
@@ -85,7 +94,22 @@ export function mustMatchRecord(record: EncodingRecord, wanted: EncodingRecord, 
   const { keyEncoding = null, valueEncoding = null } = record;
   throw new NokvError('NOKV_ENCODING', message, {
     details: { collection: collectionNameOf(prefix) ?? null, keyEncoding, valueEncoding },
-    hint: 'Pass the encodings of the rows. After you have converted or deleted the rows, call recordEncodings',
+    hint:
+      'Pass the encodings of the rows. If the record is wrong, or if you have converted or deleted the rows, ' +
+      'call recordEncodings() on a handle with the right encodings',
+  });
+}
+
+/**
+ * A counter on byte values is decimal text, and the MessagePack numbers 48 to 57 look like digits.
+ * @throws NokvError NOKV_ENCODING if such a counter would corrupt the rows
+ */
+export function mustHoldTextNumbers({ keyEncoding, valueEncoding }: EncodingRecord, prefix: Uint8Array): void {
+  if (valueEncoding !== 'msgpack') return;
+  const reason = "its rows have valueEncoding 'msgpack'";
+  throw new NokvError('NOKV_ENCODING', `Cannot use add, min or max on bytes in ${keySpaceName(prefix)}: ${reason}`, {
+    details: { collection: collectionNameOf(prefix) ?? null, keyEncoding: keyEncoding ?? null, valueEncoding },
+    hint: "Pass valueEncoding 'msgpack'. If the record is wrong, call recordEncodings() on a handle with the right encodings",
   });
 }
 

@@ -123,13 +123,13 @@ export function expiryOf(options: { readonly ttlMs?: number; readonly expiresAt?
   if (Number.isInteger(at) && at > Number.MAX_SAFE_INTEGER) {
     throw rangeError('Cannot put: expiresAt, or the current time plus ttlMs, must be at most 2^53 - 1 milliseconds');
   }
-  if (!Number.isSafeInteger(at) || at < 1 || (ttlMs !== undefined && ttlMs < 1)) {
-    throw rangeError('Cannot put: ttlMs and expiresAt must be positive integers in milliseconds');
-  }
   // As seconds, these are the years 2001 to 5138, and as milliseconds 1970 to 1973. That proves nothing on a machine
   // whose clock has never been set, and shows those early years itself.
-  if (at < 1e11 && at >= 1e9 && nowMs >= 1e11) {
+  if (typeof expiresAt === 'number' && at < 1e11 && at >= 1e9 && nowMs >= 1e11) {
     throw rangeError(`Cannot put: expiresAt ${at} is a time in seconds; multiply it by 1000 to get milliseconds`);
+  }
+  if (!Number.isSafeInteger(at) || at < 1 || (ttlMs !== undefined && ttlMs < 1)) {
+    throw rangeError('Cannot put: ttlMs and expiresAt must be positive integers in milliseconds');
   }
   return at;
 }

@@ -20,11 +20,13 @@ import {
   type EncodingRecord,
   type FormatGuard,
   isEmptyRecord,
+  mustHoldTextNumbers,
   mustMatchRecord,
   RECORD_FIELDS,
   recordKeyOf,
   type RunningCheck,
 } from '../encoding/encoding-record.js';
+import type { EncodingName } from '../encoding/encoding.js';
 import type { RowFormat } from '../encoding/row-format.js';
 import { andThen, type Awaitable } from '../indexes/awaitable.js';
 import type { Found } from './backend.js';
@@ -34,6 +36,8 @@ const KEY_SPACES_MAX = 10_000;
 /** Rows that are older than the record are tested from both ends of their key space, up to these limits for each. */
 const TESTED_ROWS = 32;
 const TESTED_BYTES = MIB;
+/** If the tested values also decode with another of these encodings, they do not prove the encoding of a handle. */
+const RIVAL_ENCODINGS: readonly EncodingName[] = ['json', 'msgpack'];
 
 export interface TestedRange {
   readonly reverse: boolean;
@@ -79,9 +83,8 @@ export class EncodingGuards {
   /** Returns the format with its guard, for a handle. */
   guarded(format: RowFormat): RowFormat {
     const { prefix, record } = format;
-    const mayBeDefined = prefix.length > 0 && this.store.mustBePlain !== undefined;
-    if (isEmptyRecord(record) && !mayBeDefined) return format;
-    const isSame = ({ wanted }: Guard): boolean => RECORD_FIELDS.every((field) => wanted[field] === record[field]);
+    const isSame = ({ wanted, isOfCounters }: Guard): boolean =>
+      !isOfCounters && RECORD_FIELDS.every((field) => wanted[field] === record[field]);
     return format.guardedBy(this.#guards.get(idOf(prefix))?.find(isSame) ?? this.add(new Guard(this, prefix, record)));
   }
 
@@ -117,15 +120,23 @@ class Guard implements FormatGuard {
   isWritable = false;
   readonly prefix: Uint8Array;
   readonly wanted: EncodingRecord;
+  /** True if this guard is the `counters` of another one. */
+  readonly isOfCounters: boolean;
   readonly #guards: EncodingGuards;
+  #counters: Guard | undefined = undefined;
   /** The running checks, by their argument `isStoring`. */
   readonly #running = new Map<boolean, RunningCheck>();
   #proposal: RunningCheck['proposal'] = undefined;
 
-  constructor(guards: EncodingGuards, prefix: Uint8Array, wanted: EncodingRecord) {
+  constructor(guards: EncodingGuards, prefix: Uint8Array, wanted: EncodingRecord, isOfCounters = false) {
     this.#guards = guards;
     this.prefix = prefix;
     this.wanted = wanted;
+    this.isOfCounters = isOfCounters;
+  }
+
+  get counters(): Guard {
+    return (this.#counters ??= new Guard(this.#guards, this.prefix, {}, true));
   }
 
   pass(isReadable: boolean, isWritable: boolean): void {
@@ -158,6 +169,12 @@ class Guard implements FormatGuard {
   #run(isStoring: boolean): Awaitable<void> {
     const { store } = this.#guards;
     const key = recordKeyOf(this.prefix);
+    if (this.isOfCounters) {
+      return andThen(store.read(key), (bytes) => {
+        mustHoldTextNumbers(decodeRecord(bytes, this.prefix), this.prefix);
+        this.pass(true, true);
+      });
+    }
     const stored = isEmptyRecord(this.wanted) ? undefined : store.read(key);
     const isPlain = this.prefix.length === 0 ? undefined : store.mustBePlain?.(this.prefix);
     const found = isPlain === undefined ? stored : Promise.all([stored, isPlain]).then(([bytes]) => bytes);
@@ -173,8 +190,10 @@ class Guard implements FormatGuard {
     const isRecorded = RECORD_FIELDS.every((field) => !wanted[field] || record[field]);
     this.pass(true, isRecorded);
     if (isRecorded || !isStoring) return undefined;
-    return andThen(decodesRows(store, BYTE_ROWS.with(wanted, prefix)), (decodes) => {
-      if (decodes) return this.#record(key, stored, record);
+    const isNew = wanted.valueEncoding !== undefined && record.valueEncoding === undefined;
+    const rivals = isNew ? RIVAL_ENCODINGS.filter((name) => name !== wanted.valueEncoding) : [];
+    return andThen(fitsRows(store, BYTE_ROWS.with(wanted, prefix), rivals), (fits) => {
+      if (fits) return this.#record(key, stored, record);
       // A rival with other encodings may have stored its record and these rows since the record was read.
       return andThen(store.read(key), (now) =>
         idOf(now) === idOf(stored) ? this.pass(true, true) : this.#judge(key, now, true),
@@ -200,16 +219,21 @@ class Guard implements FormatGuard {
   }
 }
 
-/** Returns true if the format decodes the first and the last rows of its key space, or if there are none. */
-function decodesRows(store: RecordStore, format: RowFormat): Awaitable<boolean> {
+/**
+ * Returns true if the key space has no rows, or if the format decodes its first and last rows and none of the rival
+ * value encodings decodes them all.
+ */
+function fitsRows(store: RecordStore, format: RowFormat, rivals: readonly EncodingName[]): Awaitable<boolean> {
   const { prefix } = format;
   const range = { limit: TESTED_ROWS, ...(prefix.length === 0 ? { lt: COLLECTIONS_MARK } : { prefix }) };
   let rows = 0;
+  let fitting = rivals;
   const decodesRest = (scan: TestedScan, bytes: number): Awaitable<boolean> =>
     andThen(scan.take(1), ([row]) => {
       if (row === undefined) return true;
       rows++;
       if (!decodesRow(format, row.key, row.value)) return false;
+      fitting = fitting.filter((valueEncoding) => decodesRow(format.with({ valueEncoding }), row.key, row.value));
       return bytes + row.value.length >= TESTED_BYTES || decodesRest(scan, bytes + row.value.length);
     });
   const decodesEnd = (reverse: boolean): Awaitable<boolean> => {
@@ -224,7 +248,8 @@ function decodesRows(store: RecordStore, format: RowFormat): Awaitable<boolean> 
     scan?.close();
     return result;
   };
-  return andThen(decodesEnd(false), (decodes) => decodes && (rows === 0 || decodesEnd(true)));
+  const fitsRest = (): Awaitable<boolean> => andThen(decodesEnd(true), (decodes) => decodes && fitting.length === 0);
+  return andThen(decodesEnd(false), (decodes) => decodes && (rows === 0 || fitsRest()));
 }
 
 /** A corrupt table or a lost region must not stop the writes of other keys. */

@@ -169,9 +169,13 @@ export abstract class RowView<R extends ByteRows> extends ReadingView<R> {
     return type === 'put' ? rows.put(key, value, options) : rows[type](key, value, options);
   }
 
-  /** Writes through a view that may lack its record. A call with encodings of its own records nothing. */
-  private writeChecked(write: StoredWrite): unknown {
-    const check = this.format.guard.check(write.format === this.format);
+  /**
+   * Writes through a view that may lack its record. A call with encodings of its own records nothing. `other` is a
+   * further check that the write must wait for.
+   */
+  private writeChecked(write: StoredWrite, other?: RunningCheck): unknown {
+    const own = this.format.guard.check(write.format === this.format);
+    const check = own && other ? { ...own, done: allDone([own, other]) } : (own ?? other);
     return check === undefined ? this.write(write) : this.writeAfter(check, write);
   }
 
@@ -218,8 +222,10 @@ export abstract class RowView<R extends ByteRows> extends ReadingView<R> {
     const format = this.formatOf(options);
     const stored = format.keyOf(key);
     const plain = atomicOptions(format, options);
-    if (this.format.guard.isWritable) return this.writerOf(format, stored, plain)[type](stored, operand, plain);
-    return this.writeChecked({ format, type, key: stored, value: operand, options: plain });
+    const { guard } = this.format;
+    const check = format.hasByteCounters ? guard.counters.check(false) : undefined;
+    if (guard.isWritable && !check) return this.writerOf(format, stored, plain)[type](stored, operand, plain);
+    return this.writeChecked({ format, type, key: stored, value: operand, options: plain }, check);
   }
 
   put(key: unknown, value: unknown, options?: CallOptions): unknown {
@@ -242,6 +248,13 @@ export abstract class RowView<R extends ByteRows> extends ReadingView<R> {
     const [first, last] = [format.keyOf(start), format.keyOf(end)];
     return this.writerOf(format, last, options).deleteRange(first, last, plainOptions(options));
   }
+}
+
+/** Resolves when all checks have passed. A rejection needs no handler. */
+export function allDone(checks: readonly RunningCheck[]): Promise<void> {
+  const all = Promise.all(checks.map(({ done }) => done)).then(() => undefined);
+  all.catch(() => undefined);
+  return all;
 }
 
 /** Decodes the result of a read at once, or when its promise resolves. */

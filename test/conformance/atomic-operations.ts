@@ -114,6 +114,7 @@ export function testAtomicOperations(test: Test): void {
     await db.put('a', 1);
     const writes: (() => Promise<unknown>)[] = [
       () => db.put('a', 2, expiry),
+      () => db.put('a', 2, { expiresAt: expiry.expiresAt + 0.5 }),
       () => db.batch([{ type: 'put', key: 'a', value: 2, ...expiry }]),
       () => db.add('a', 1, expiry),
       () => db.modify('a', (n) => n + 1, expiry),

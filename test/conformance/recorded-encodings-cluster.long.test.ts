@@ -17,7 +17,8 @@ const hasRecord = (form: ClusterForm, ...path: string[]): Promise<boolean> =>
 
 describe('the first write of a handle on a cluster', () => {
   it.each([
-    ['1', true],
+    ['{}', true],
+    ['1', false],
     ['no JSON', false],
   ])('tests the older row %j of a middle region while PD is down', async (old, isRecorded) => {
     const form = await startClusterForm({ cuts: CUTS, stores: [1] });

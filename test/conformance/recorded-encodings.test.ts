@@ -15,8 +15,8 @@ const FORMS: readonly FormName[] = ['one process', 'a shared handle', 'another m
 type Rows = Db<string, unknown>;
 type Call = (rows: Rows, db: Db) => unknown;
 
-/** Gives `modify` a row without a record. The byte of the text 1 decodes in both encodings of these tests. */
-const withOldRow = (rows: Rows): Promise<void> => rows.put('k', '1', { valueEncoding: 'bytes' });
+/** Gives `modify` a row without a record. */
+const withOldRow = (rows: Rows): Promise<void> => rows.put('k', 'old', { valueEncoding: 'msgpack' });
 
 const WRITES: Record<string, Call> = {
   put: (rows) => rows.put('k', 7),
@@ -24,7 +24,11 @@ const WRITES: Record<string, Call> = {
   batch: (rows, db) => db.batch([{ type: 'put', in: rows, key: 'k', value: 7 }]),
   modify: (rows) => withOldRow(rows).then(() => rows.modify('k', () => 7)),
   transaction: (rows, db) => db.transaction((txn) => txn.in(rows).put('k', 7)),
-  'modify in a transaction': (rows) => withOldRow(rows).then(() => rows.transaction((txn) => txn.modify('k', () => 7))),
+  'modify in a transaction': (rows) =>
+    rows.transaction((txn) => {
+      txn.put('k', '1', { valueEncoding: 'bytes' });
+      return txn.modify('k', () => 7);
+    }),
   async 'batch with a defined collection'(rows, db) {
     const defined = await db.define('defined');
     await db.batch([
@@ -87,7 +91,8 @@ describe.each(FORMS)('the recorded encodings in %s', (name) => {
   });
 
   test('let only one of two racing handles write', async ({ db, other }) => {
-    for (const [kind, write] of Object.entries(WRITES)) {
+    // `modify` needs an older row, and no row proves both encodings.
+    for (const [kind, write] of Object.entries(WRITES).filter(([one]) => one !== 'modify')) {
       const handles = [rowsOf(db, kind, PACKED), rowsOf(other, kind, JSON_ROWS)];
       const outcomes = await Promise.all([db, other].map((one, i) => outcomeOf(() => write(handles[i]!, asDb(one)))));
       const winner = outcomes.indexOf('done');
@@ -131,6 +136,59 @@ describe.each(FORMS)('the recorded encodings in %s', (name) => {
     await rowsOf(db, 'c', text).put('k', 'x');
     expect(await recordOf(db, 'c')).toEqual(text);
     expect(await outcomeOf(() => rowsOf(db, 'c', JSON_ROWS).get('k'))).toMatchObject(REFUSED);
+  });
+
+  test('are not stored for older rows that fit another encoding too', async ({ db }) => {
+    const cases = [
+      ['{"a":1}', 'utf8', JSON_ROWS, { a: 1 }],
+      ['9', 'json', PACKED, 57],
+    ] as const;
+    for (const [bytes, wrong, right, value] of cases) {
+      await rowsOf(db, wrong, {}).put('old', bytes);
+      await rowsOf(db, wrong, { valueEncoding: wrong }).put('k', 'x');
+      expect(await recordOf(db, wrong)).toBeUndefined();
+      expect(await rowsOf(db, wrong, right).get('old')).toEqual(value);
+    }
+    await rowsOf(db, 'c', {}).put('old', '{"a":1}');
+    await rowsOf(db, 'c', JSON_ROWS).put('k', 1);
+    expect(await recordOf(db, 'c')).toEqual(JSON_ROWS);
+    expect(await outcomeOf(() => rowsOf(db, 'c', PACKED).get('k'))).toMatchObject({
+      hint: expect.stringMatching(/If the record is wrong.*recordEncodings\(\)/) as string,
+    });
+  });
+
+  test('refuse a counter on the bytes of msgpack values', async (form) => {
+    if (name === 'one process') await form.db.close();
+    const typed = await form.join(PACKED);
+    for (const rows of [asDb(typed) as unknown as Rows, rowsOf(typed, 'c', PACKED)]) await rows.put('k', 57);
+    await rowsOf(typed, 'text', JSON_ROWS).put('k', 57);
+    await typed.close();
+    const db = await form.join();
+    const calls: Call[] = [
+      (rows) => rows.add('k', 1),
+      (rows) => rows.min('k', 1),
+      (rows) => rows.max('k', 99),
+      (rows) => rows.batch([{ type: 'add', key: 'k', value: 1 }]),
+      (rows) => rows.transaction((txn) => txn.add('k', 1)),
+      (_, root) => root.batch([{ type: 'add', in: rowsOf(db, 'c', {}), key: 'k', value: 1 }]),
+    ];
+    for (const rows of [db as unknown as Rows, rowsOf(db, 'c', {}), rowsOf(db, 'c', { keyEncoding: 'utf8' })]) {
+      for (const call of calls)
+        expect(await outcomeOf(() => call(rows, asDb(db))), String(call)).toMatchObject(REFUSED);
+      expect(await rows.get('k')).toEqual(Uint8Array.of(57));
+    }
+    expect(await rowsOf(db, 'text', {}).add('k', 1)).toBe(58);
+    expect(await rowsOf(db, 'new', {}).add('n', 10)).toBe(10);
+    await rowsOf(db, 'new', PACKED).recordEncodings();
+    expect(await outcomeOf(() => rowsOf(db, 'new', {}).add('n', 1))).toMatchObject(REFUSED);
+  });
+
+  test('do not outlive the adoption and the drop of a collection', async ({ db }) => {
+    await rowsOf(db, 'c', JSON_ROWS).put('k', 1);
+    await (await db.define('c', { adopt: true, ...JSON_ROWS })).drop();
+    expect(await recordOf(db, 'c')).toBeUndefined();
+    await rowsOf(db, 'c', PACKED).put('k', 2);
+    expect(await recordOf(db, 'c')).toEqual(PACKED);
   });
 
   test('are replaced and deleted by recordEncodings', async ({ db }) => {

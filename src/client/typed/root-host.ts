@@ -7,6 +7,7 @@ import { plainRootOf } from '../../views/root/plain-root.js';
 import type { RootHost } from '../../views/root/root-rows.js';
 import { deletesOf } from '../../views/root/root-writes.js';
 import type { ClusterClient } from '../cluster-client.js';
+import { guardsOf } from './record-store.js';
 
 export function rootHostOf(client: ClusterClient): RootHost {
   return {
@@ -32,5 +33,5 @@ export function rootHostOf(client: ClusterClient): RootHost {
 
 /** Returns what a program gets for a client without encodings. */
 export function plainClientOf<C extends ClusterClient>(client: C): C {
-  return plainRootOf(client, rootHostOf(client), (viewOf) => client.lockHost(EMPTY_BYTES, viewOf));
+  return plainRootOf(client, rootHostOf(client), guardsOf(client), (viewOf) => client.lockHost(EMPTY_BYTES, viewOf));
 }

@@ -123,10 +123,14 @@ export class OpenWatches {
 }
 
 function changesDropped(): NokvError {
-  return new NokvError('NOKV_CLOSED', 'Cannot watch on: the database has closed before the loop received all changes', {
-    hint: 'Open the database again and resume after watch.token, or leave the loop before you call close',
-    details: { call: 'watch', what: 'database' },
-  });
+  return new NokvError(
+    'NOKV_CLOSED',
+    'Cannot continue the watch: the database has closed before the loop received all changes',
+    {
+      hint: 'Open the database again and resume after watch.token, or leave the loop before you call close',
+      details: { call: 'watch', what: 'database' },
+    },
+  );
 }
 
 /** The wait of one call of `settle` or `close` for one watch. */

@@ -9,6 +9,8 @@
 import { compareArrays } from '../../base/bytes/bytes.js';
 import { ClosedError, NokvError } from '../../base/errors.js';
 import { SEQ_MAX } from '../../base/limits.js';
+import { splitCollectionKey } from '../../base/rows/collection-key.js';
+import { asciiOrHex } from '../../base/text/escaped-text.js';
 import { SLICE_BYTES, type SlicedWork } from '../../base/time/sliced-work.js';
 import type { BatchOperation, PendingGroups } from '../batch.js';
 import { BlockCache } from '../cache/block-cache.js';
@@ -168,13 +170,13 @@ export class HiddenWrites {
 
 function hiddenWrite(encodedKey: Uint8Array): NokvError {
   const key = shownKey(encodedKey);
-  return new NokvError(
-    'NOKV_INVALID',
-    'Cannot write without a version: the key has a custom version that would hide the write',
-    {
-      outcome: 'none',
-      details: { key },
-      hint: 'Give the write a version at least as high as the newest one that db.versions(key) lists',
-    },
-  );
+  const split = splitCollectionKey(userKeyOf(encodedKey));
+  const name = split ? `"${asciiOrHex(split.key)}" of collection "${split.names.join('/')}"` : `"${key}"`;
+  return new NokvError('NOKV_INVALID', `Cannot write key ${name}: it has a custom version that would hide the write`, {
+    outcome: 'none',
+    details: { key },
+    hint:
+      'Call put or del with a version at least as high as the newest one that versions(key) lists. ' +
+      'In place of modify, add, min or max, which take no version, read the value and put the result',
+  });
 }

@@ -160,15 +160,30 @@ function rangeOf({ index, values, from, to }: IndexQuery, fields: readonly strin
   return Object.fromEntries(bounds.filter(([, tuple]) => tuple !== undefined));
 }
 
+/** Replaces the library's option names in the refusal of a bound (indexes/read/index-bounds.ts). */
+function inTermsOfFlags(message: string): string {
+  const opposite = message.includes(': gte has several') ? '--to' : '--from';
+  return message
+    .replace(/: gte (?=has several|must begin)/, ': --from ')
+    .replace(/: lte? (?=has several|must begin)/, ': --to ')
+    .replace('the values of prefix', 'the given values')
+    .replace(
+      /add a prefix with .*/,
+      `give its leading values as arguments, or add ${opposite} '[]' if you want those rows`,
+    );
+}
+
 /** Reports the TypeError or RangeError of a bad bound as wrong usage. */
 async function orInvalid<T>(read: () => Promise<T>): Promise<T> {
   try {
     return await read();
   } catch (cause) {
     if (!(cause instanceof TypeError || cause instanceof RangeError)) throw cause;
-    throw new NokvError('NOKV_INVALID', cause.message, {
+    throw new NokvError('NOKV_INVALID', inTermsOfFlags(cause.message), {
       hint:
-        'Give each value of the prefix as its own argument, and repeat those values in --from and --to. ' +
+        (cause.message.includes('holds only other types')
+          ? `Check the type of the bound: 7 is a number, '"7"' is a string, and '{"$date":"2026-01-31"}' is a date. `
+          : 'Give each leading value as its own argument, and repeat those values in --from and --to. ') +
         'docs/guides/application-data.md describes the bounds, and docs/reference/cli.md how values are written',
       cause,
     });

@@ -4,18 +4,24 @@
  * Views, indexes, locks and tools keep using that object, which sees all stored keys.
  */
 
-import { hasFilter, isEncoded } from '../../encoding/call-options.js';
+import { type AtomicOperator, isAtomicOperator } from '../../base/rows/row-update.js';
+import { callFormat, hasFilter, isByteCounter, isEncoded, ROOT_ROWS } from '../../encoding/call-options.js';
+import type { FormatGuard, RunningCheck } from '../../encoding/encoding-record.js';
 import { LockElection } from '../../locks/election.js';
 import type { LockHost } from '../../locks/host.js';
 import { acquireLock, tryAcquireLock } from '../../locks/lock.js';
 import type { Election, Lock, LockOptions } from '../../locks/types.js';
 import { rejectedWith } from '../../requests/checks.js';
+import type { BatchInput, Key } from '../../requests/types.js';
 import type { ByteHandle, ByteReads, ByteTransaction } from '../backend.js';
+import type { EncodingGuards } from '../encoding-guards.js';
 import { asRoot, RootHandle, type RootHost, RootReads, RootTransaction } from './root-rows.js';
+import type { UnwrittenKeys } from './root-writes.js';
 
 type Members = Record<PropertyKey, unknown>;
 type Method = (...args: unknown[]) => unknown;
 type Wrapper = new (...args: never[]) => { readonly stored: object };
+type CheckedTransaction = ByteTransaction & { dependOn(check: RunningCheck): void };
 type Body = (transaction: unknown) => unknown;
 
 /** A byte-level handle, whose methods take encodings. */
@@ -88,18 +94,66 @@ function iterator(this: RootReads<ByteReads & { iterator: Method }>, options?: o
 }
 
 class PlainTransaction extends RootTransaction {
+  readonly #counters: FormatGuard;
+
+  constructor(stored: ByteTransaction, owner: UnwrittenKeys | ByteReads, counters: FormatGuard) {
+    super(stored, owner);
+    this.#counters = counters;
+  }
+
+  protected override writeNumber(type: AtomicOperator, key: Key, value: number, options: object | undefined): unknown {
+    const check = callFormat(ROOT_ROWS, options).hasByteCounters ? this.#counters.check(false) : undefined;
+    if (check !== undefined) (this.stored as CheckedTransaction).dependOn(check);
+    return super.writeNumber(type, key, value, options);
+  }
+
   clear(range?: object, options?: object): void {
     if (isEncoded(range)) this.stored.clear(asRoot(range), options);
     else this.clearKeys(range, options);
   }
 }
 
+function isRootCounter(operation: { readonly type?: unknown; readonly in?: unknown } | null | undefined): boolean {
+  return isAtomicOperator(operation?.type) && operation?.in === undefined;
+}
+
 class PlainHandle extends RootHandle<Handle> {
   readonly #locks: (viewOf: (transaction: ByteTransaction) => unknown) => LockHost;
+  readonly #counters: FormatGuard;
 
-  constructor(stored: Handle, host: RootHost, locks: (viewOf: (transaction: ByteTransaction) => unknown) => LockHost) {
+  constructor(
+    stored: Handle,
+    host: RootHost,
+    guards: EncodingGuards,
+    locks: (viewOf: (transaction: ByteTransaction) => unknown) => LockHost,
+  ) {
     super(stored, host);
     this.#locks = locks;
+    this.#counters = guards.guarded(ROOT_ROWS).guard.counters;
+  }
+
+  protected override writeNumber(type: AtomicOperator, key: Key, value: number, options: object | undefined): unknown {
+    if (this.#counters.isReadable) return super.writeNumber(type, key, value, options);
+    return this.#checked([{ type }], options, super.writeNumber.bind(this, type, key, value, options));
+  }
+
+  override batch(operations: readonly BatchInput[], options?: object): Promise<void> {
+    if (this.#counters.isReadable || !Array.isArray(operations) || !operations.some(isRootCounter)) {
+      return super.batch(operations, options);
+    }
+    const write = super.batch.bind(this, operations, options);
+    return this.#checked(operations.filter(isRootCounter), options, write) as Promise<void>;
+  }
+
+  /** Starts a write, which takes effect only if its counters on byte values fit the recorded encodings. */
+  #checked(counters: readonly unknown[], options: object | undefined, write: () => unknown): unknown {
+    try {
+      const hasBytes = counters.some((one) => isByteCounter(one, ROOT_ROWS, options));
+      const check = hasBytes ? this.#counters.check(false) : undefined;
+      return check === undefined ? write() : this.host.writeAfter(check.done, write);
+    } catch (error) {
+      return rejectedWith(error);
+    }
   }
 
   clear(range?: object, options?: object): unknown {
@@ -159,7 +213,11 @@ class PlainHandle extends RootHandle<Handle> {
   }
 
   #plain(transaction: ByteTransaction): PlainTransaction {
-    return new (forwardingClass(PlainTransaction, transaction))(transaction, this.host.unwritten ?? this.stored);
+    return new (forwardingClass(PlainTransaction, transaction))(
+      transaction,
+      this.host.unwritten ?? this.stored,
+      this.#counters,
+    );
   }
 }
 
@@ -167,9 +225,15 @@ class PlainHandle extends RootHandle<Handle> {
 export function plainRootOf<H extends object>(
   stored: H,
   host: RootHost,
+  guards: EncodingGuards,
   locks: (viewOf: (transaction: object) => unknown) => LockHost,
 ): H {
-  return new (forwardingClass(PlainHandle, stored))(stored as unknown as Handle, host, locks as never) as unknown as H;
+  return new (forwardingClass(PlainHandle, stored))(
+    stored as unknown as Handle,
+    host,
+    guards,
+    locks as never,
+  ) as unknown as H;
 }
 
 /** Returns the root of the byte-level reader of a worker thread. */

@@ -160,18 +160,18 @@ export abstract class RootRows<R extends ByteRows = ByteRows> extends RootReads<
   }
 
   add(key: Key, operand: number, options?: object): unknown {
-    return this.#atomic('add', key, operand, options);
+    return this.writeNumber('add', key, operand, options);
   }
 
   min(key: Key, operand: number, options?: object): unknown {
-    return this.#atomic('min', key, operand, options);
+    return this.writeNumber('min', key, operand, options);
   }
 
   max(key: Key, operand: number, options?: object): unknown {
-    return this.#atomic('max', key, operand, options);
+    return this.writeNumber('max', key, operand, options);
   }
 
-  #atomic(type: AtomicOperator, key: Key, value: number, options: object | undefined): unknown {
+  protected writeNumber(type: AtomicOperator, key: Key, value: number, options: object | undefined): unknown {
     if (!mayBeShared(key, options)) return this.stored[type](key, value, options);
     if (isEncoded(options)) return this.stored[type](key, value, asRoot(options));
     return this.writeShared({ type, key, value }, options, () => this.stored[type](key, value, options));

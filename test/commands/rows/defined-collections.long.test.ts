@@ -315,9 +315,12 @@ it('reads beside a program that holds the workdir', async () => {
     expect(await keys('city --from c2')).toHaveLength(100);
     expect(await keys('city c1 --from ["c1",295]')).toEqual(['u0295', 'u0298']);
     expect(await keys('city --from ["c1",295] --to []')).toHaveLength(102);
-    expectFailure(await run(IndexGet, 'city --from ["c1",295]'), 2, 'no opposite bound');
-    expectFailure(await run(IndexGet, 'city c1 --from 295'), 2, 'must begin with the values of prefix');
+    expectFailure(await run(IndexGet, 'city --from ["c1",295]'), 2, '--from has several values');
+    expectFailure(await run(IndexGet, 'city --from ["c1",295]'), 2, "add --to '[]'");
+    expectFailure(await run(IndexGet, 'city --to ["c1",295]'), 2, "add --from '[]'");
+    expectFailure(await run(IndexGet, 'city c1 --from 295'), 2, '--from must begin with the given values');
     expectFailure(await run(IndexGet, 'city --to 7'), 2, 'holds only other types');
+    expectFailure(await run(IndexGet, 'city --to 7'), 2, '{"$date":');
     expect(await keys('city nowhere')).toEqual([]);
     expect(await out(IndexGet, 'city c0 0 --json')).toBe(`${lineAt(0)}{"end":true,"rows":1}\n`);
     expectFailure(await run(IndexGet, 'city c0 "0"'), 3, 'no row has this address.city and joined');

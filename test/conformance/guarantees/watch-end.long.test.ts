@@ -11,7 +11,10 @@ const byDefault = guaranteeUnless('has no workdir');
 const KEYS = keysOf(20);
 /** The time that a call may need beside its wait for a loop. */
 const SLACK_MS = 500;
-const DROPPED = { code: 'NOKV_CLOSED', message: expect.stringContaining('before the loop received all changes') };
+const DROPPED = {
+  code: 'NOKV_CLOSED',
+  message: expect.stringMatching(/^Cannot continue the watch: .* before the loop received all changes/),
+};
 
 /** Starts a loop. `handled` gets each key after `body` has finished with it. */
 function follow(rows: Rows, body: (key: string) => unknown = () => undefined) {

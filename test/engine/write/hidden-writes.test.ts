@@ -77,6 +77,21 @@ it('refuses the whole batch, also after a reopen, and accepts other keys and hig
   expect(rowsOf(db.scan())).toEqual([]);
 });
 
+it('names the key, and tells the caller of add what to do', async () => {
+  const machine = new LocalMachine();
+  const { db } = await machine.settled(machine.open());
+  for (const [rows, name] of [
+    [db, '"k"'],
+    [db.collection('c'), '"k" of collection "c"'],
+  ] as const) {
+    await machine.settled(rows.put('k', '1', { version }));
+    await expect(machine.settled(rows.add('k', 1))).rejects.toMatchObject({
+      message: expect.stringContaining(`Cannot write key ${name}: `) as string,
+      hint: expect.stringContaining('read the value and put the result') as string,
+    });
+  }
+});
+
 it('accepts a plain write whose sequence number is above the custom version', async () => {
   await using opened = await openSim();
   await opened.db.batch([CUSTOM.put, { type: 'put', key: 'low', value: 'custom', version: 1 }]);
