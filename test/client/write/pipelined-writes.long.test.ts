@@ -137,6 +137,8 @@ it('sends a line in few requests if the leader records none of its refusals', as
 it('does not evaluate a refused add again after a later put, if the refusal is lost', async () => {
   const { world, db, results, get } = await start();
   await world.settled(db.put('k', 'text'));
+  // The first counter of a client reads the recorded encodings, and that request must not be the lost one.
+  await results([db.add('other', 1)]);
   let attempts = 0;
   intercept((_call, handle) => (attempts++ === 0 ? handle().then(inDoubt) : handle()));
   expect(await results([db.add('k', 1), db.put('k', '5')])).toEqual(['NOKV_TIMEOUT', undefined]);
