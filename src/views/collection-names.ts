@@ -1,9 +1,9 @@
 /** Lists the collections inside a database or a collection, with one seek for each. */
 
+import type { Awaitable } from '../base/awaitable.js';
 import { FAMILY_DEFAULT } from '../base/rows/family-bytes.js';
 import { COLLECTIONS_RANGE } from '../base/rows/foreign-keys.js';
 import { behindName, innerPrefix, nameAt } from '../encoding/collection-prefix.js';
-import type { Awaitable } from '../indexes/awaitable.js';
 import { listedNames } from '../indexes/format/layout.js';
 import type { ByteReads } from './backend.js';
 import { RootKeys } from './root/root-keys.js';

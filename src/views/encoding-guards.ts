@@ -10,6 +10,7 @@
  * encodings, the loser reads the record again and is refused.
  */
 
+import { andThen, type Awaitable } from '../base/awaitable.js';
 import { ConflictError, hasCode, NokvError } from '../base/errors.js';
 import { MIB } from '../base/limits.js';
 import { COLLECTIONS_MARK } from '../base/rows/collection-key.js';
@@ -28,7 +29,6 @@ import {
 } from '../encoding/encoding-record.js';
 import type { EncodingName } from '../encoding/encoding.js';
 import type { RowFormat } from '../encoding/row-format.js';
-import { andThen, type Awaitable } from '../indexes/awaitable.js';
 import type { Found } from './backend.js';
 
 /** The number of key spaces whose guards are kept. A key space that has been dropped is checked again. */

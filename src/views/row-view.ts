@@ -4,6 +4,7 @@
  * here, because programs see a view only through the interfaces in src/api and src/client/typed.
  */
 
+import type { Awaitable } from '../base/awaitable.js';
 import { isPromiseLike } from '../base/realms.js';
 import type { AtomicOperator } from '../base/rows/row-update.js';
 import {
@@ -17,7 +18,6 @@ import {
 import type { RunningCheck } from '../encoding/encoding-record.js';
 import type { RowFormat } from '../encoding/row-format.js';
 import type { ScanOptions } from '../engine/requests.js';
-import type { Awaitable } from '../indexes/awaitable.js';
 import { findRows } from '../lists/key-lists.js';
 import type { RowSource } from '../lists/row-source.js';
 import { type PagePlan, planPage } from '../paging/page-plan.js';

@@ -6,11 +6,11 @@
 
 import { checkNumeric } from '../../base/arguments.js';
 import { assert } from '../../base/assert.js';
+import { andThen } from '../../base/awaitable.js';
 import { compareArrays, detach } from '../../base/bytes/bytes.js';
 import { containsKey, isEmptyRange, successorOf, type UserRange } from '../../base/key-range.js';
 import type { KeySpan } from '../../base/rows/foreign-keys.js';
 import { keyAfter } from '../../engine/key-range.js';
-import { andThen } from '../../indexes/awaitable.js';
 import type { Key } from '../../requests/types.js';
 import { type ClusterScan, rangeFrom, type RemoteForeignRows, type Row, type ScanPlan } from '../cluster-scan.js';
 import { type OwnWrite, rowAfter } from './own-write.js';

@@ -7,10 +7,10 @@
  */
 
 import { checkNumeric } from '../../base/arguments.js';
+import type { Awaitable } from '../../base/awaitable.js';
 import { ChangedError, ConflictError } from '../../base/errors.js';
 import { Fifo } from '../../base/fifo.js';
 import { SerialQueue } from '../../base/serial-queue.js';
-import type { Awaitable } from '../awaitable.js';
 import type { ByteRow, EntryScan, IndexRow } from '../host.js';
 
 export interface ClusterSource extends EntryScan {

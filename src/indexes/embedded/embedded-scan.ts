@@ -4,11 +4,11 @@
  */
 
 import { checkNumeric } from '../../base/arguments.js';
+import { andThen, type Awaitable } from '../../base/awaitable.js';
 import type { Core } from '../../engine/core.js';
 import type { Row as EngineRow } from '../../engine/read/row.js';
 import { AsyncRowIterator, RowIterator } from '../../engine/read/scan-iterators.js';
 import type { Scan } from '../../engine/read/scan.js';
-import { andThen, type Awaitable } from '../awaitable.js';
 import type { ByteRow, EntryScan, IndexRow, PinnedReads } from '../host.js';
 
 /** Stands for an entry without a row. */

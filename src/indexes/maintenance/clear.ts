@@ -10,10 +10,10 @@
  * interruption.
  */
 
+import type { Awaitable } from '../../base/awaitable.js';
 import { NokvError } from '../../base/errors.js';
 import { OWN_SYNC } from '../../requests/checks.js';
 import type { Durability, WriteOptions } from '../../requests/types.js';
-import type { Awaitable } from '../awaitable.js';
 import { type CollectionKeys, idOf } from '../collection-keys.js';
 import { decodeDefinition, type Definition, encodeDefinition } from '../format/definition.js';
 import { internalPrefixOf } from '../format/layout.js';

@@ -8,6 +8,7 @@
  * `['b', null]` matches, but `['c', null]` does not.
  */
 
+import { allOf, andThen, type Awaitable } from '../../base/awaitable.js';
 import { compareArrays, detach } from '../../base/bytes/bytes.js';
 import { typeError } from '../../base/errors.js';
 import { containsKey, containsRange, intersectRanges, isEmptyRange, prefixEnd } from '../../base/key-range.js';
@@ -16,7 +17,6 @@ import { KeyWriter } from '../../encoding/key-writer.js';
 import { appendElement, beginTuple, type ValueType, valueTypeOf } from '../../encoding/ordered.js';
 import { boundsOf, keyRangeOf } from '../../engine/key-range.js';
 import { type PagePlan, planPage } from '../../paging/page-plan.js';
-import { allOf, andThen, type Awaitable } from '../awaitable.js';
 import { joined, type LiveIndex } from '../collection-keys.js';
 import type { IndexShape } from '../format/definition.js';
 import type { ByteRange, IndexReads, JoinedEntry } from '../host.js';

@@ -3,6 +3,7 @@
  * their rows.
  */
 
+import type { Awaitable } from '../../base/awaitable.js';
 import { detach } from '../../base/bytes/bytes.js';
 import { successorOf } from '../../base/key-range.js';
 import { BYTE_ROWS } from '../../encoding/call-options.js';
@@ -12,7 +13,6 @@ import { closing, planSearch, type Search, type WithRows } from '../../lists/fin
 import { LivePages, type PositionsOf, type ShownRow } from '../../lists/live-list.js';
 import { type RowSource, SKIPPED } from '../../lists/row-source.js';
 import type { LiveList } from '../../lists/types.js';
-import type { Awaitable } from '../awaitable.js';
 import type { CollectionKeys, LiveIndex } from '../collection-keys.js';
 import { addEntries, type Entry } from '../format/entries.js';
 import type { ByteRange, ByteReads, DirectAccess, IndexRow, JoinedEntry } from '../host.js';

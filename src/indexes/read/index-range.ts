@@ -4,13 +4,13 @@
  */
 
 import { checkCallbacks } from '../../base/arguments.js';
+import { andThen, type Awaitable } from '../../base/awaitable.js';
 import { unlessAborted } from '../../base/time/aborted.js';
 import { rangeOptions } from '../../encoding/call-options.js';
 import type { ScanOptions } from '../../engine/requests.js';
 import type { PagePosition } from '../../paging/types.js';
 import { scanLimitOf } from '../../requests/checks.js';
 import { checkNames } from '../../requests/option-names.js';
-import { andThen, type Awaitable } from '../awaitable.js';
 import { handled } from '../cluster/deferred-scan.js';
 import { ClusterIndexScan, type ClusterSource } from '../cluster/index-scan.js';
 import type { CollectionKeys, LiveIndex } from '../collection-keys.js';

@@ -4,6 +4,7 @@
  */
 
 import { isDate } from 'node:util/types';
+import { andThen, type Awaitable } from '../../base/awaitable.js';
 import { detach } from '../../base/bytes/bytes.js';
 import { typeError } from '../../base/errors.js';
 import { KeyWriter } from '../../encoding/key-writer.js';
@@ -12,7 +13,6 @@ import { encodeCursor } from '../../paging/cursor.js';
 import { planPage } from '../../paging/page-plan.js';
 import type { Page } from '../../paging/types.js';
 import { checkNames } from '../../requests/option-names.js';
-import { andThen, type Awaitable } from '../awaitable.js';
 import { handled } from '../cluster/deferred-scan.js';
 import { type CollectionKeys, joined, type LiveIndex } from '../collection-keys.js';
 import { copied } from '../copied-argument.js';

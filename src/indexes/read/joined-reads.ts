@@ -3,8 +3,8 @@
  * one.
  */
 
+import { andThen } from '../../base/awaitable.js';
 import type { RowEntry } from '../../requests/types.js';
-import { andThen } from '../awaitable.js';
 import { joined } from '../collection-keys.js';
 import type { ByteRange, ByteReads, ByteRow, ByteStore, IndexReads, JoinedEntry, PinnedReads } from '../host.js';
 

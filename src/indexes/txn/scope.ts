@@ -7,10 +7,10 @@
  * its error. Only a rollback to an earlier savepoint clears that failure.
  */
 
+import { andThen, type Awaitable } from '../../base/awaitable.js';
 import { atCaller, rangeError, throwAtCaller, TransactionTooLargeError, typeError } from '../../base/errors.js';
 import { MIB } from '../../base/limits.js';
 import type { TransactionLayer } from '../../base/rows/transaction-layer.js';
-import { andThen, type Awaitable } from '../awaitable.js';
 import type { CollectionKeys } from '../collection-keys.js';
 import { copied } from '../copied-argument.js';
 import type { ByteTransaction, IndexHost, ReadRow, RowAccess } from '../host.js';

@@ -1,12 +1,12 @@
 /** The view of a transaction on a defined collection. The state that all views share is in scope.ts. */
 
+import { andThen, type Awaitable } from '../../base/awaitable.js';
 import { retriesOf } from '../../engine/txn/attempts.js';
 import { modifyInTransaction } from '../../engine/txn/modify-in-transaction.js';
 import { type ModifyOptions, modifyRow } from '../../engine/txn/modify.js';
 import { rejectedWith } from '../../requests/checks.js';
 import { checkNames } from '../../requests/option-names.js';
 import type { PutOptions, RowEntry } from '../../requests/types.js';
-import { andThen, type Awaitable } from '../awaitable.js';
 import { DeferredScan } from '../cluster/deferred-scan.js';
 import type { CollectionKeys } from '../collection-keys.js';
 import { copied } from '../copied-argument.js';

@@ -4,9 +4,9 @@
  * by one delete for each row in it.
  */
 
+import { andThen, type Awaitable } from '../../base/awaitable.js';
 import { NokvError } from '../../base/errors.js';
 import { DEFINED_RANGE_BYTES_MAX, DEFINED_RANGE_ROWS_MAX, MIB } from '../../base/limits.js';
-import { andThen, type Awaitable } from '../awaitable.js';
 import { type CollectionLayout, idOf } from '../collection-keys.js';
 import type { RowAccess } from '../host.js';
 import { plainWrite, type Write } from './writes.js';

@@ -11,7 +11,7 @@
  *   version.
  */
 
-import { andThen, type Awaitable } from '../awaitable.js';
+import { andThen, type Awaitable } from '../../base/awaitable.js';
 import { type CollectionLayout, idOf, type LiveIndex } from '../collection-keys.js';
 import { duplicate, type Entries, entriesOf } from '../format/entries.js';
 import type { RowAccess } from '../host.js';

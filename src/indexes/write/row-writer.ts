@@ -10,11 +10,11 @@
  * is optimized, which would deoptimize the functions that read the array.
  */
 
+import { andThen, type Awaitable } from '../../base/awaitable.js';
 import { compareArrays } from '../../base/bytes/bytes.js';
 import { pooledCopy } from '../../base/bytes/pooled-bytes.js';
 import { UsedFormats } from '../../encoding/conflict-key.js';
 import { unmetCondition } from '../../engine/shown-key.js';
-import { andThen, type Awaitable } from '../awaitable.js';
 import { type CollectionLayout, idOf, type LiveIndex } from '../collection-keys.js';
 import {
   addEntries,

@@ -11,6 +11,7 @@
  * can still attribute the delete of the key. If the row of a deleted key exists again, a collection has written it.
  */
 
+import type { Awaitable } from '../../base/awaitable.js';
 import { compareArrays, EMPTY_BYTES } from '../../base/bytes/bytes.js';
 import { NokvError } from '../../base/errors.js';
 import { intersectRanges, isEmptyRange, prefixEnd, successorOf, type UserRange } from '../../base/key-range.js';
@@ -21,7 +22,6 @@ import { IN_METADATA, METADATA_NAME } from '../../base/rows/metadata-key.js';
 import { readableKey } from '../../base/text/escaped-text.js';
 import { innerPrefix } from '../../encoding/collection-prefix.js';
 import { boundsOf } from '../../engine/key-range.js';
-import type { Awaitable } from '../../indexes/awaitable.js';
 import { nameOfFamily } from '../../requests/families.js';
 import type { ByteReads } from '../backend.js';
 import { run, type Steps, valueOf } from './steps.js';

@@ -4,6 +4,7 @@
  * (base/rows/foreign-keys.ts) is passed on as it is. A call with encodings goes to a view, which then returns here.
  */
 
+import { andThen, type Awaitable } from '../../base/awaitable.js';
 import { isEmptyRange, type RowRange, type UserRange } from '../../base/key-range.js';
 import { isBytes } from '../../base/realms.js';
 import type { Watch } from '../../base/rows/change.js';
@@ -13,7 +14,6 @@ import type { AtomicOperator } from '../../base/rows/row-update.js';
 import { isEncoded, isEncodedBatch } from '../../encoding/call-options.js';
 import type { EncodingOptions } from '../../encoding/row-format.js';
 import { boundsOf, keyRangeOf, mustBeMeant, type RangeOptions, rangeToClear } from '../../engine/key-range.js';
-import { andThen, type Awaitable } from '../../indexes/awaitable.js';
 import { asBatch, ownedOperation, rejectedWith } from '../../requests/checks.js';
 import { familyOf, nameOfFamily } from '../../requests/families.js';
 import { checkNames, NAMES } from '../../requests/option-names.js';

@@ -3,12 +3,12 @@
  * root's last change must carry `isWhole` instead. The watch therefore reads ahead within a batch, by one change.
  */
 
+import type { Awaitable } from '../../base/awaitable.js';
 import { compareArrays } from '../../base/bytes/bytes.js';
 import { prefixEnd } from '../../base/key-range.js';
 import type { Change, DeleteRangeChange, Watch } from '../../base/rows/change.js';
 import { COLLECTIONS_MARK, INNER, OWN } from '../../base/rows/collection-key.js';
 import { collectionSpanOf } from '../../base/rows/foreign-keys.js';
-import type { Awaitable } from '../../indexes/awaitable.js';
 import type { ByteReads } from '../backend.js';
 import { RootKeys } from './root-keys.js';
 

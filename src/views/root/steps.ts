@@ -1,6 +1,6 @@
 /** Lets one generator run synchronously on an embedded database, and asynchronously on a cluster. */
 
-import type { Awaitable } from '../../indexes/awaitable.js';
+import type { Awaitable } from '../../base/awaitable.js';
 
 /** A computation that yields the results of its reads, and is resumed with their values. */
 export type Steps<T> = Generator<unknown, T, unknown>;

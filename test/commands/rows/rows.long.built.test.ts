@@ -334,7 +334,7 @@ describe('--options', () => {
 
   it.each([
     ['cache_byte = 1', 2, 'nokv.toml, line 1: unknown option "cache_byte"; did you mean'],
-    ['\ndurability = 1', 2, 'nokv.toml, line 2: "durability" must be one of os, disk'],
+    ['\ndurability = 1', 2, 'nokv.toml, line 2: "durability" must be one of disk, os'],
     ['durability =', 2, 'nokv.toml, line 1: invalid TOML'],
   ])('refuses the file "%s" and leaves the workdir alone', (text, status, message) => {
     writeFileSync(FILE, text);
