@@ -43,6 +43,24 @@ const OF_INDEXES = [
  * a simulated cluster with failovers.
  */
 const OF_LISTS = ['ClusterClient.liveHost', 'ClusterScan.setPageRows', 'TransactionScan.setPageRows'];
+/**
+ * Only the root's key space, the recorded encodings and the guard against writes outside a transaction use these
+ * internal members. test/conformance runs all three on a simulated cluster.
+ */
+const OF_VIEWS = [
+  'ClusterClient.countOwn',
+  'ClusterClient.writeExpanded',
+  'ClusterClient.clearPlanned',
+  'ClusterClient.writeExempt',
+  'ClusterClient.regionRangeOf',
+  'ClusterClient.holdWrites',
+  'ClusterScan.hideForeign',
+  'TransactionScan.hideForeign',
+  'ClusterTransaction.ownRootWrites',
+  'ClusterTransaction.hasWrites',
+  'ClusterTransaction.strayWrites',
+  'ClusterTransaction.dependOn',
+];
 /** The scenario `locks` calls these methods. */
 const IN_SCENARIO = ['ClusterClient.lock', 'ClusterClient.tryLock', 'ClusterClient.election'];
 /**
@@ -60,8 +78,8 @@ function spyOn(prototype: object, key: string | symbol, name: string, unused: Se
   const slot = 'get' in original ? 'get' : 'value';
   function spy(this: unknown, ...args: unknown[]): unknown {
     const frames = unused.has(name) ? new Error('where').stack?.split('\n').slice(2) : undefined;
-    // The subclasses that add encodings pass each call on.
-    const caller = frames?.find((frame) => !/(typed|encoding)[/\\]encoded-/.test(frame));
+    // The subclasses that add encodings, and the wrapper of the root, pass each call on.
+    const caller = frames?.find((frame) => !/(typed|encoding)[/\\]encoded-|views[/\\]root[/\\]|root-host/.test(frame));
     if (caller !== undefined && /src[/\\]sim[/\\]/.test(caller)) unused.delete(name);
     return (original[slot] as Method).apply(this, args);
   }
@@ -78,7 +96,7 @@ it('has a workload for every public call of the client', async () => {
       .map((key) => spyOn(prototype, key, `${name}.${String(key)}`, unused)),
   );
   try {
-    const exempt = [...INTERNAL, ...OF_INDEXES, ...OF_LISTS, ...IN_SCENARIO];
+    const exempt = [...INTERNAL, ...OF_INDEXES, ...OF_LISTS, ...OF_VIEWS, ...IN_SCENARIO];
     expect(exempt.filter((name) => !unused.delete(name))).toEqual([]);
     const atomic = await runSeed(ATOMIC, 1, { faults: [], stormMs: 3000 });
     expect(atomic.violation).toBeUndefined();
