@@ -173,8 +173,9 @@ describe.each(FORMS)('the recorded encodings in %s', (name) => {
       (_, root) => root.batch([{ type: 'add', in: rowsOf(db, 'c', {}), key: 'k', value: 1 }]),
     ];
     for (const rows of [db as unknown as Rows, rowsOf(db, 'c', {}), rowsOf(db, 'c', { keyEncoding: 'utf8' })]) {
-      for (const call of calls)
+      for (const call of calls) {
         expect(await outcomeOf(() => call(rows, asDb(db))), String(call)).toMatchObject(REFUSED);
+      }
       expect(await rows.get('k')).toEqual(Uint8Array.of(57));
     }
     expect(await rowsOf(db, 'text', {}).add('k', 1)).toBe(58);

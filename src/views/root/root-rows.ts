@@ -132,6 +132,7 @@ export abstract class RootRows<R extends ByteRows = ByteRows> extends RootReads<
   protected abstract writeShared(operation: KeyWrite, options: object | undefined, write: () => unknown): unknown;
   protected abstract deleteShared(operation: RangeDelete, options: object): unknown;
 
+  /** @internal */
   get strayWrites(): ByteRows['strayWrites'] {
     return this.stored.strayWrites;
   }
