@@ -36,7 +36,7 @@ export async function ingestMarked(
     () => undefined,
   );
   try {
-    return await ingestMarkedTables(env, files, { newPath, move, signal }, async (paths) => {
+    return await ingestMarkedTables(env, files, { newPath, copyFs: env.fs, move, signal }, async (paths) => {
       await marks.before(env.fs, paths);
       return marks.after(ingest(paths));
     });

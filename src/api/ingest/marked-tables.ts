@@ -4,7 +4,7 @@
  * lack the rows of the target.
  */
 
-import type { Env } from '../../base/env.js';
+import type { Env, Fs } from '../../base/env.js';
 import { limitOfFile } from '../../base/files/file-access.js';
 import { runSliced } from '../../base/time/sliced-work.js';
 import { BlockCache } from '../../engine/cache/block-cache.js';
@@ -30,6 +30,8 @@ interface CopyOptions {
    * `move` may not remove. The caller removes the copies.
    */
   readonly newPath: (file: string, meta: TableMeta) => string | Promise<string>;
+  /** The file system of the copies. Outside a workdir it must be the plain one, because external tables are plain. */
+  readonly copyFs: Fs;
   /** Removes the originals of the copies after the ingest. */
   readonly move: boolean | undefined;
   readonly signal: AbortSignal | undefined;
@@ -44,14 +46,14 @@ export async function ingestMarkedTables<
 >(
   env: Env,
   files: readonly string[],
-  { newPath, move, signal }: CopyOptions,
+  options: CopyOptions,
   ingest: (paths: readonly string[]) => Promise<Result>,
 ): Promise<Result> {
   const paths: string[] = [];
-  for (const file of files) paths.push(await markedTable(env, file, (meta) => newPath(file, meta), signal));
+  for (const file of files) paths.push(await markedTable(env, file, options));
   const result = await ingest(paths);
   const leftBehind = [...result.leftBehind];
-  for (const file of move === true ? new Set(files.filter((one, i) => one !== paths[i])) : []) {
+  for (const file of options.move === true ? new Set(files.filter((one, i) => one !== paths[i])) : []) {
     await env.fs.removeLater(file).catch(() => leftBehind.push(file));
   }
   return { ...result, tables: result.tables.map((table, i) => ({ ...table, file: files[i] as string })), leftBehind };
@@ -59,15 +61,10 @@ export async function ingestMarkedTables<
 
 /**
  * Returns `path` itself if the table needs no marks. Otherwise it writes a marked copy to the path that `newPath`
- * returns, and returns that path. `newPath` gets the metadata of the original.
+ * returns, and returns that path.
  * @throws (rejects) CorruptionError, FormatError, IoError; the errors of `newPath`; the reason of `signal`
  */
-async function markedTable(
-  env: Env,
-  path: string,
-  newPath: (original: TableMeta) => string | Promise<string>,
-  signal: AbortSignal | undefined,
-): Promise<string> {
+async function markedTable(env: Env, path: string, { newPath, copyFs, signal }: CopyOptions): Promise<string> {
   const reader = TableReader.openAlone(env.fs, path, new BlockCache(0));
   try {
     // The ingest refuses a table that a flush or a compaction has written, and its error should name the original.
@@ -76,8 +73,8 @@ async function markedTable(
       if (markedValueOf(row) === undefined) continue;
       const [corruption] = await runSliced(reader.verifyInSlices(), env.clock, { signal });
       if (corruption !== undefined) throw corruption;
-      const copy = await newPath(reader.meta);
-      await writeCopy(env, reader, copy, signal);
+      const copy = await newPath(path, reader.meta);
+      await writeCopy({ ...env, fs: copyFs }, reader, copy, signal);
       return copy;
     }
     return path;

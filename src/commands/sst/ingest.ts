@@ -148,7 +148,8 @@ export default class SstIngest extends BaseCommand<typeof SstIngest> {
       return join(directories.at(-1) as string, basename(file));
     };
     try {
-      return await ingestMarkedTables(env, files, { newPath, move: this.flags.move, signal: this.signal }, ingest);
+      const options = { newPath, copyFs: env.fs.plain ?? env.fs, move: this.flags.move, signal: this.signal };
+      return await ingestMarkedTables(env, files, options, ingest);
     } finally {
       for (const directory of directories) await rm(directory, { recursive: true, force: true });
     }
