@@ -25,6 +25,13 @@ export const ACCEPTED: readonly Accepted[] = [
     to: 'txns_active); // 2 0',
   },
   {
+    step: 'one more row in a backup',
+    test: 'test/docs/tutorials.long.built.test.ts > docs/start/cluster.md works as written',
+    file: 'docs/start/cluster.md',
+    from: 'backup 1: 2 rows',
+    to: 'backup 1: 3 rows',
+  },
+  {
     step: "A program that copies or empties a whole database must pass `keyEncoding: 'stored'`",
     test: 'test/examples/shop.long.built.test.ts > runs embedded, is migrated, runs again unchanged, and is restored into both shapes',
     file: 'test/examples/shop.long.built.test.ts',

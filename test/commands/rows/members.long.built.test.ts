@@ -170,6 +170,6 @@ it('the keyv adapter shares its directory, and refuses an adapter that disagrees
   await store.set('a', '1');
   outputOf(nokv(['put', 'a', '2', '--workdir', workdir]));
   expect(await store.get('a')).toBe('2');
-  const other = new KeyvNokv(workdir, { multiProcess: true, durability: 'disk' });
+  const other = new KeyvNokv(workdir, { multiProcess: true, durability: 'os' });
   await expect(other.set('a', '3')).rejects.toMatchObject({ details: { option: 'durability' } });
 });
