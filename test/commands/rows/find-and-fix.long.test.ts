@@ -180,9 +180,11 @@ describe.each(SHAPES)('on %s', (shape) => {
 
   it('put names a new collection and dropped fields, but only on a terminal', async () => {
     const { run, inOrders } = await shop(shape);
-    expect((await run(Put, 'a 1 --collection odrers', true)).stderr).toBe('created the collection odrers\n');
+    expect((await run(Put, 'a 1 --collection odrers --value-encoding json', true)).stderr).toBe(
+      'created the collection odrers\n',
+    );
     expect((await run(Put, 'b 1 --collection odrers', true)).stderr).toBe('');
-    expect((await run(Put, 'a 1 --collection other')).stderr).toBe('');
+    expect((await run(Put, 'a 1 --collection other --value-encoding json')).stderr).toBe('');
     const row = '{"cents":1,"at":1,"roles":1,"count":1}';
     expect((await inOrders(Put, `2 ${row}`, true)).stderr).toMatch(/^dropped the fields "ref", "city"; --merge/);
     expect((await inOrders(Put, `2 ${row}`, true)).stderr).toBe('');
