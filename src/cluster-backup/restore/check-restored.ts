@@ -13,13 +13,14 @@ import type { Env } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { KEY_BYTES_MAX, MIB } from '../../base/limits.js';
 import { splitCollectionKey } from '../../base/rows/collection-key.js';
+import { isMetadataKey } from '../../base/rows/metadata-key.js';
 import { rowName } from '../../base/rows/row-name.js';
 import { formatCount, formatCountOf } from '../../base/text/units.js';
 import { type ClusterCalls, resultOf } from '../../client/cluster-calls.js';
 import { collectionPrefix } from '../../encoding/collection-prefix.js';
 import { NO_EXPIRY } from '../../engine/entry.js';
 import { PlainTable } from '../../engine/external/plain-table.js';
-import { COLLECTION_FAMILIES, FAMILY_DEFAULT, userKeyOf } from '../../engine/key.js';
+import { COLLECTION_FAMILIES, FAMILY_DEFAULT, FAMILY_LOCK, userKeyOf } from '../../engine/key.js';
 import { ROWS_NAME } from '../../indexes/format/layout.js';
 import { classifyKey } from '../../indexes/tools/tools.js';
 import { isGatewayRow } from '../../redis/keyspace/row-keys.js';
@@ -179,12 +180,13 @@ function asAdopted(row: ExpectedRow): ExpectedRow | undefined {
 }
 
 /**
- * True for the entries and the metadata of indexes, which every update or rebuild replaces, and for the internal rows
- * of Redis. The elements of a Redis collection do not carry the expiry time of their key, and a gateway deletes them
- * once that key is gone.
+ * True for the entries and the metadata of indexes, which every update or rebuild replaces, for the metadata rows of
+ * key spaces, and for the internal rows of Redis. The elements of a Redis collection do not carry the expiry time of
+ * their key, and a gateway deletes them once that key is gone.
  */
 function isInternal(row: ExpectedRow): boolean {
   const [family, key] = [row.name.charCodeAt(0), keyOf(row)];
+  if (family === FAMILY_LOCK) return isMetadataKey(key);
   if (family !== FAMILY_DEFAULT) return COLLECTION_FAMILIES.includes(family);
   return isGatewayRow(key) || (classifyKey(key)?.kind ?? 'row') !== 'row';
 }
