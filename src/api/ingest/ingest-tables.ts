@@ -13,6 +13,7 @@ import { checkRequest, type IngestOptions, type IngestResult } from '../../engin
 import { settledFile } from '../../engine/files/settled-path.js';
 import { encodeKey, FAMILY_DEFAULT } from '../../engine/key.js';
 import { TableReader } from '../../engine/sst/table-reader.js';
+import { ingestMarked } from './ingest-marked.js';
 
 /** The event loop gets a turn after this many files have been opened. */
 const FILES_PER_TURN = 100;
@@ -38,7 +39,6 @@ export async function ingestTables(
     if ((i + 1) % FILES_PER_TURN === 0) await env.clock.nextTurn();
   }
   if (!needsMarks) return ingest(given, own);
-  const { ingestMarked } = await import('./ingest-marked.js');
   const result = await ingestMarked(db, files, own, (marked) => ingest(marked, own));
   // The result names the files as the caller has spelled them.
   return {

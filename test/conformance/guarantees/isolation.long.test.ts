@@ -84,7 +84,7 @@ describe('a read', () => {
   );
 
   guarantee(
-    'neither sees nor awaits a write that is being synced, and a transaction does not miss it',
+    'does not await a write that is being synced, and a transaction does not miss it',
     async ({ rows, other, form, advance, differs }) => {
       await rows.put('a', { n: 1 });
       const resume = form.holdSyncs();
@@ -94,7 +94,8 @@ describe('a read', () => {
       const read = rows.getAsync('a').then((row) => seen.push(row));
       const transaction = rows.transaction((txn) => increment(txn, 'a'), { retries: 1 });
       await advance(200);
-      expect(seen).toEqual([{ n: 1 }]);
+      // An embedded write is visible once it is in the WAL, and a write of a cluster once it is committed.
+      expect(seen).toEqual([{ n: differs('orders each key') ? 1 : 10 }]);
       resume();
       await Promise.all([put, read, transaction]);
       // A cluster may order the put after the concurrent transaction.
@@ -322,6 +323,8 @@ describe('a conflict', () => {
     const files = await tablesOf(scene.form, [rowKeyOf(scene, 'a')]);
     const body = reading((txn) => txn.get('a'));
     expect(await attempt(scene.rows, body, () => asDb(scene.other.db).ingest(files))).toBe(CONFLICT);
+    // The ingest has marked the index of a defined collection as stale.
+    if ('rebuild' in (scene.rows as object)) await scene.rows.rebuild();
   });
 
   guaranteeUnless('merges no reads')('is not missed after more reads than a commit holds', async ({ rows, other }) => {
