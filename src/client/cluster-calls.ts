@@ -214,12 +214,14 @@ export class ClusterCalls {
   #sendAfter(precondition: Promise<unknown>, send: SendWrite = (...args) => this.#writes.write(...args)): SendWrite {
     let hasPassed = false;
     // A write that is sent again must be queued at once, as `WriteOrder` expects of a write with predecessors.
-    return (...args) =>
+    return (context, ...rest) =>
       hasPassed
-        ? send(...args)
+        ? send(context, ...rest)
         : precondition.then(() => {
             hasPassed = true;
-            return send(...args);
+            // The steps of the precondition had timeouts of their own, like an earlier write of the same key.
+            if (this.strictTimeoutMs === undefined) context.restartTimeout(this.timeoutMs);
+            return send(context, ...rest);
           });
   }
 
