@@ -68,6 +68,8 @@ export interface RecordStore {
   mustBePlain?(prefix: Uint8Array): Promise<void>;
   /** Makes `sync` and `close` wait for a check, which a write may be waiting for. */
   track?(check: Promise<void>): void;
+  /** Returns a rejected promise once `close` has been called. A later call must not join a check that it waits for. */
+  refuseIfClosing?(): Promise<never> | undefined;
 }
 
 /** The guards of one database or client. */
@@ -147,6 +149,8 @@ class Guard implements FormatGuard {
   check(isStoring: boolean): RunningCheck | undefined {
     const { store } = this.#guards;
     if (isStoring ? this.isWritable : this.isReadable) return undefined;
+    const refused = store.refuseIfClosing?.();
+    if (refused !== undefined) return { done: refused, proposal: undefined };
     if (this.#running.has(isStoring) || store.isClosed) return this.#running.get(isStoring);
     this.#guards.add(this);
     this.#proposal = undefined;

@@ -1,5 +1,6 @@
 /** Connects the guards of recorded encodings (views/encoding-guards.ts) to a cluster client. */
 
+import { ClosedError } from '../../base/errors.js';
 import { intersectRanges, isEmptyRange, type UserRange } from '../../base/key-range.js';
 import { IN_METADATA } from '../../base/rows/metadata-key.js';
 import { collectionNameOf } from '../../encoding/encoding-record.js';
@@ -25,6 +26,13 @@ function recordsOf(client: ClusterClient): RecordStore {
     scan: (options) => scanByRegion(client, options),
     async mustBePlain(prefix) {
       if ((await client.get(definitionKeyOf(prefix))) !== undefined) throw notPlain(collectionNameOf(prefix) as string);
+    },
+    refuseIfClosing() {
+      if (!client.byteIndexHost.open.isClosed) return undefined;
+      const refused = Promise.reject(new ClosedError('start a call', 'client'));
+      // A scan or a transaction looks at the result only later, or never.
+      refused.catch(() => undefined);
+      return refused;
     },
     track(check) {
       const { env, open } = client.byteIndexHost;
