@@ -185,7 +185,8 @@ describe.each([
   it.each([false, true])(
     'commits at close a transaction that waits only for a put (awaited: %s)',
     async (isAwaited) => {
-      const { machine, db, users } = await start(version);
+      // Under 'disk', the transactions begin during the sync of the put, and so no longer wait when it resolves.
+      const { machine, db, users } = await start(version, isAwaited ? { durability: 'os' } : {});
       const put = users.put('a', userAt(0));
       const codes = codesOf([
         users.transaction(async (txn) => {

@@ -203,7 +203,8 @@ describe('the outcome is unknown', () => {
       form.disks[0]!.injectFault({ op: 'sync', path: '.wal', errno: 'EIO' });
       expect(await endOf(rows.put('b', { n: 1 }, DISK))).toMatch(/^NOKV_(IO|READ_ONLY) unknown/);
       for (const writer of [rows, other.rows]) expect(await endOf(fill(writer, 'c'))).toBe('NOKV_READ_ONLY none');
-      expect(await contentOf(other.rows)).toBe('a=1');
+      // The write was visible before its sync failed.
+      expect(await contentOf(other.rows)).toBe('a=1 b=1');
       form.crash();
       const after = await restart();
       await fill(after.rows, 'd');

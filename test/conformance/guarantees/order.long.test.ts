@@ -4,6 +4,7 @@ import { describe, expect } from 'vitest';
 import { Prng } from '../../../src/base/prng.js';
 import { STEP_ROWS } from '../../../src/indexes/maintenance/steps.js';
 import { repetitions } from '../../support/depth.js';
+import { STORED } from '../forms.js';
 import {
   asCluster,
   asDb,
@@ -138,7 +139,7 @@ describe('writes that are not awaited', () => {
   guaranteeUnless('orders each key')(
     'keep their order across alternating collections',
     async ({ db, rows, second, plain }) => {
-      const watch = db.watch();
+      const watch = db.watch(STORED);
       await times(60, (n) => (n % 3 === 2 ? plain.put(`k${n}`, n) : (n % 3 === 0 ? rows : second).put(`k${n}`, { n })));
       const seen: number[] = [];
       for await (const change of watch) {
@@ -294,6 +295,7 @@ describe('a watch', () => {
     const { changes, texts } = await take(watch, 'z=1');
     expect(texts).toEqual(['a=1', 'b=1', 'c=1', 'z=1']);
     expect((await take(rows.watch({ after: changes[1]!.token }), 'z=1')).texts).toEqual(texts);
+    if ('rebuild' in (rows as object)) await rows.rebuild();
   });
 
   guaranteeUnless('has one copy', 'writes only with PD')(
