@@ -213,14 +213,22 @@ export class ClusterCalls {
 
   #sendAfter(precondition: Promise<unknown>, send: SendWrite = (...args) => this.#writes.write(...args)): SendWrite {
     let hasPassed = false;
+    // The steps of the precondition have timeouts of their own, like an earlier write of the same key. The new timeout
+    // counts from its end, so that the writes of a line do not each wait for a whole timeout during an outage.
+    let deadlineMs = 0;
+    if (this.strictTimeoutMs === undefined) {
+      precondition.then(
+        () => (deadlineMs = this.nowMs() + this.timeoutMs),
+        () => undefined,
+      );
+    }
     // A write that is sent again must be queued at once, as `WriteOrder` expects of a write with predecessors.
     return (context, ...rest) =>
       hasPassed
         ? send(context, ...rest)
         : precondition.then(() => {
             hasPassed = true;
-            // The steps of the precondition had timeouts of their own, like an earlier write of the same key.
-            if (this.strictTimeoutMs === undefined) context.restartTimeout(this.timeoutMs);
+            context.deadlineMs = Math.max(context.deadlineMs, deadlineMs);
             return send(context, ...rest);
           });
   }

@@ -48,6 +48,19 @@ describe('the first write of a handle on a cluster', () => {
     expect(await hasRecord(form)).toBe(true);
   });
 
+  it('gets no further timeout after its check when an earlier write of its key times out', async () => {
+    const form = await startClusterForm({ stores: [1], isStored: true });
+    const timeoutMs = 2000;
+    const client = (await form.settled(form.join({ timeoutMs }))) as unknown as ClusterClient;
+    form.world.kill(1);
+    const first = client.put('k', '1').catch(() => undefined);
+    await form.settled(form.advance(timeoutMs / 4));
+    const startMs = form.nowMs();
+    const second = client.holdWrites(Promise.resolve(), () => client.deleteRange('k', 'l'));
+    await expect(form.settled(Promise.all([first, second]))).rejects.toMatchObject({ code: 'NOKV_TIMEOUT' });
+    expect(form.nowMs() - startMs).toBeLessThan(1.1 * timeoutMs);
+  });
+
   it('stores its record although the client admits no further write', async () => {
     const form = await startClusterForm({ stores: [1], isStored: true });
     const client = form.db as unknown as ClusterClient;
