@@ -102,6 +102,10 @@ export function isNewWork(call: Call): boolean {
   return isWork && !isKeepAlive(call);
 }
 
+/** True for new work that only reads, and therefore waits for neither replication nor a sync. */
+export const isReadWork = (call: Call): boolean =>
+  call.kind === 'execute' ? call.isReadOnly : call.kind === 'get' || call.kind === 'scan';
+
 export const isOverload = ({ code, details }: Failure): boolean =>
   code === 'NOKV_BUSY' && details['queue'] === OVERLOADED_QUEUE;
 

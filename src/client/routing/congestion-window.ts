@@ -17,7 +17,11 @@ import { CLIENT_COST_MAX } from '../../rpc/request-cost.js';
 const FIRST_COST = 512 * KIB;
 /** The growth per round trip after the first sign of congestion, unless one request costs more. */
 const STEP_COST = 32 * KIB;
-/** A round trip that exceeds the shortest one by this share of the timeout is a sign of congestion. */
+/**
+ * A round trip that exceeds the shortest one by this share of the timeout is a sign of congestion. Reads and writes
+ * have separate shortest round trips, because only a write waits for replication and a sync. One read would otherwise
+ * make all later writes to slow disks look queued, and each of their round trips would halve the window.
+ */
 const DELAY_SHARE = 1 / 10;
 /** A window that has sent nothing for this long is dropped, and the next call starts with a new one. */
 const IDLE_MS = 5000;
@@ -31,6 +35,7 @@ const COST_PER_PAUSE_MS = KIB;
 /** A request, as far as a window knows it. */
 export interface WindowEntry {
   readonly cost: number;
+  readonly isRead: boolean;
   /** When the current attempt entered the window, or undefined if it takes no room there. */
   enteredWindowMs: number | undefined;
 }
@@ -38,7 +43,8 @@ export interface WindowEntry {
 export class CongestionWindow {
   readonly #random: Random;
   readonly #delayMsMax: number;
-  #shortestMs = Number.POSITIVE_INFINITY;
+  #shortestReadMs = Number.POSITIVE_INFINITY;
+  #shortestWriteMs = Number.POSITIVE_INFINITY;
   /** The number and the cost of the requests in flight. */
   #count = 0;
   #cost = 0;
@@ -81,10 +87,12 @@ export class CongestionWindow {
   /** The window is adjusted only with `isLimiting`, which says that it holds other requests back. */
   onSuccess(pending: WindowEntry, nowMs: number, isLimiting: boolean): void {
     const tookMs = nowMs - (pending.enteredWindowMs as number);
-    this.#shortestMs = Math.min(this.#shortestMs, tookMs);
+    if (pending.isRead) this.#shortestReadMs = Math.min(this.#shortestReadMs, tookMs);
+    else this.#shortestWriteMs = Math.min(this.#shortestWriteMs, tookMs);
     this.#pauses = 0;
     if (isLimiting) {
-      if (tookMs - this.#shortestMs > this.#delayMsMax) this.#halve(pending, nowMs);
+      const shortestMs = pending.isRead ? this.#shortestReadMs : this.#shortestWriteMs;
+      if (tookMs - shortestMs > this.#delayMsMax) this.#halve(pending, nowMs);
       else this.#grow(pending.cost);
     }
     this.release(pending);

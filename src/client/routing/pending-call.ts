@@ -5,7 +5,7 @@
 import type { Call, Request, Result, RpcResponse } from '../../rpc/messages/calls.js';
 import { type Caller, WORST_DRIFT } from '../../rpc/net/caller.js';
 import type { PendingRequest, ClientConnection } from '../../rpc/net/client-connection.js';
-import { costOf, sizeOfOperations } from '../../rpc/request-cost.js';
+import { costOf, isReadWork, sizeOfOperations } from '../../rpc/request-cost.js';
 import type { CallContext } from './call-context.js';
 import type { CongestionWindow, WindowEntry } from './congestion-window.js';
 
@@ -80,6 +80,10 @@ export class PendingCall implements PendingRequest, WindowEntry {
     this.resolve = resolve;
     this.reject = reject;
     this.#owner = owner;
+  }
+
+  get isRead(): boolean {
+    return isReadWork(this.call);
   }
 
   /**

@@ -18,7 +18,7 @@ import { GIB, KIB, MIB } from '../../base/limits.js';
 import { AMPLE_MEMORY } from '../../base/memory-size.js';
 import type { Call, Request } from '../messages/calls.js';
 import { LIST_ITEMS_MAX } from '../messages/field-reader.js';
-import { costOf, isNewWork, NODE_COST_MAX } from '../request-cost.js';
+import { costOf, isNewWork, isReadWork, NODE_COST_MAX } from '../request-cost.js';
 
 export interface AdmissionOptions {
   /** The limit on requests in progress per connection. Default: 4096. */
@@ -139,8 +139,7 @@ export class Admission {
 
   #budgetOf(call: Call): Budget | undefined {
     if (!isNewWork(call)) return undefined;
-    const isRead = call.kind === 'execute' ? call.isReadOnly : call.kind === 'get' || call.kind === 'scan';
-    return isRead ? this.#reads : this.#writes;
+    return isReadWork(call) ? this.#reads : this.#writes;
   }
 
   /** Reports lasting overload. A burst that is over within a few seconds is not reported. */

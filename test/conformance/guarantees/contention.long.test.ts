@@ -323,6 +323,15 @@ describe('under overload', () => {
     expect(await contentOf(rows)).toBe('a=2099');
   });
 
+  client('a fast read does not make a burst of slow writes look like overload', async (scene) => {
+    const { rows } = await scene.join({ timeoutMs: TIMEOUT_MS });
+    slowDown(scene, 0.4 * TIMEOUT_MS);
+    await rows.put('a', { n: -1 });
+    expect(await rows.get('a')).toEqual({ n: -1 });
+    await times(2100, (n) => rows.put('a', { n }));
+    expect(await contentOf(rows)).toBe('a=2099');
+  });
+
   client('a put ends within twice a strict timeout', async (scene) => {
     const { rows } = await scene.join({ timeoutMs: TIMEOUT_MS, strictTimeout: true });
     slowDown(scene, 0.4 * TIMEOUT_MS);
