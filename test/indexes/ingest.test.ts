@@ -42,8 +42,6 @@ describe.each([
     const fs = new MemFs({ seed: 1 });
     const machine = new LocalMachine(fs);
     const files = await exported(fs, range);
-    // The simulated machine cannot wait for a module to load.
-    await import('../../src/api/ingest/ingest-marked.js');
     const { db, users, find } = await machine.settled(openUsers(machine.start().env, '/db', 2, options));
     const { tables, leftBehind } = await machine.settled(db.ingest(files, { move: true }));
     expect([tables.map(({ file }) => file), leftBehind]).toEqual([files, []]);

@@ -196,6 +196,8 @@ describe('after a stall', () => {
 
 describe('a TTL', () => {
   guarantee('runs during a slow sync', async ({ rows, form, advance, nowMs }) => {
+    // On a cluster, the first write of a collection is evaluated only after the sync of its recorded encodings.
+    await rows.put('first', { n: 1 });
     const calledMs = nowMs();
     void advance(400).then(form.holdSyncs());
     await rows.put('a', { n: 1 }, { ttlMs: HOUR_MS, durability: 'disk' });

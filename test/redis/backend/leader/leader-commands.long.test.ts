@@ -117,13 +117,13 @@ describe.each([
 
   it('a blocked client is served at the leader before the push is answered', async () => {
     const { peers, client, paths } = await gateway();
-    // A pop needs a deadline in cluster time, which a new gateway learns by running its first pop on the general path.
+    // A pop needs a deadline in cluster time, which the gateway has learned from the reads of the fixture's flush.
     expect([await client.ask('RPUSH a 0'), await client.ask('BLPOP a 0')]).toEqual(['1', '[a 0]']);
-    expect(paths.general).toBe(1);
+    expect(paths.general).toBe(0);
     const [first, second] = [await peers.blocked('BLPOP a 0'), await peers.blocked('BLPOP b a 0')];
     expect([await client.ask('RPUSH a 1 2 3'), await client.ask('LLEN a')]).toEqual(['3', '1']);
     expect([await first.read(), await second.read()]).toEqual(['[a 1]', '[a 2]']);
-    expect(paths.general).toBe(1);
+    expect(paths.general).toBe(0);
   });
 
   it.each([[['LPUSH a 1']], [['MULTI', 'LPUSH a 1', 'EXEC']]])(
