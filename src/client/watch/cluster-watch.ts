@@ -17,7 +17,7 @@ import { ownValue } from '../cluster-scan.js';
 import type { PendingCall } from '../routing/pending-call.js';
 import { positionOf, tokenOf } from './change-token.js';
 import { type ChangeBatch, RangeFeed } from './range-feed.js';
-import type { Watcher, WatchCalls } from './watch-calls.js';
+import type { WatchCalls } from './watch-calls.js';
 
 /**
  * The range and the options of `ClusterClient.watch`.
@@ -36,7 +36,7 @@ interface Waiter {
 const DONE = { done: true, value: undefined } as const;
 
 /** A watch on a range of keys. Iterate over it with `for await`; leaving the loop or aborting its signal ends it. */
-export class ClusterWatch implements Watch, Watcher {
+export class ClusterWatch implements Watch {
   /** @internal */
   readonly requests = new Map<PendingCall, (reason: Error) => void>();
   /** The number of responses so far. The changes of one response were all committed before it. @internal */
