@@ -20,6 +20,8 @@ describe('a PD that starts with empty disks', () => {
     const world = new TimeWorld(1, [LOW, HIGH]);
     const db = await world.begin();
     await world.settled(world.admin().split(Buffer.from('t')));
+    // The first write of a client checks the recorded encodings, which lie in the last region.
+    await world.settled(db.put('a', 'first'));
     const unused = await ask(world, ID);
     world.killAll(['pd', ...HIGH]);
     await world.rebuildPd();
