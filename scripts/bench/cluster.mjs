@@ -154,7 +154,7 @@ async function startNokv(directory = 'nokv') {
   await untilReady(load);
   for (let region = 1; region <= regions; region++) {
     const to = flags.spread ? IDS[(region - 1) % IDS.length] : 1;
-    await nokv('regions', 'transfer-leader', '--cluster', addresses, '--region', region, '--to', to);
+    await nokv('regions', 'transfer-leader', '--cluster', addresses, '--region', region, '--store', to);
   }
   return { name: 'nokv', pids, addresses: cluster.addresses, load };
 }

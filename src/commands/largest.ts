@@ -28,7 +28,6 @@ export default class Largest extends InspectingCommand<typeof Largest> {
   static override flags = {
     workdir: workdirFlag,
     limit: integer({
-      aliases: ['top'],
       description: 'number of prefixes, and of keys, to show',
       env: 'NOKV_LARGEST_TOP',
       default: 10,

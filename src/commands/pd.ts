@@ -73,7 +73,6 @@ export default class Pd extends BaseCommand<typeof Pd> {
       }),
     }),
     'metrics-addr': string({
-      aliases: ['http-addr'],
       description:
         'serve the cluster page, /tso, /health, /livez, /readyz, /metrics and /debug/vars on this address (default none)',
       env: 'NOKV_HTTP_ADDR',

@@ -55,7 +55,6 @@ export default class Top extends BaseCommand<typeof Top> {
       default: 1000,
     }),
     limit: integer({
-      aliases: ['count'],
       char: 'n',
       description: 'print this many samples as lines, then exit (default: no limit)',
       env: 'NOKV_COUNT',

@@ -5,7 +5,44 @@
 
 import type { Accepted } from './differences.js';
 
+/** Returns the entries for flags that a command has lost. */
+function lostFlags(step: string, flagsByCommand: Readonly<Record<string, readonly string[]>>): Accepted[] {
+  return Object.entries(flagsByCommand).flatMap(([name, flags]) =>
+    flags.map((flag) => ({ step, command: `nokv ${name} has lost --${flag}` })),
+  );
+}
+
 export const ACCEPTED: readonly Accepted[] = [
+  ...lostFlags('Use the names that the help shows', {
+    'backup create': ['backups'],
+    'backup follow': ['backups'],
+    'backup list': ['backups'],
+    'backup prune': ['backups'],
+    'backup restore': ['backups', 'out'],
+    'backup verify': ['backups'],
+    'cluster logs': ['lines'],
+    'config catalog': ['store-id'],
+    'config explain': ['store-id'],
+    largest: ['top'],
+    pd: ['http-addr'],
+    'regions replace-peer': ['with'],
+    'regions transfer-leader': ['to'],
+    top: ['count'],
+  }),
+  ...lostFlags('For a cluster, run `nokv regions verify`', {
+    'migrate verify': [
+      'cluster',
+      'user',
+      'password',
+      'password-file',
+      'secret',
+      'secret-file',
+      'tls-ca',
+      'tls-cert',
+      'tls-key',
+    ],
+  }),
+  { step: '`migrate verify` takes only a workdir', command: 'nokv migrate verify requires --workdir' },
   {
     step: 'Pass `--appendfsync everysec`',
     command: 'nokv redis --appendfsync has lost its default, "everysec"',

@@ -73,7 +73,6 @@ export function targetOptionsOf(flags: {
 
 /** `--to` of the commands that write backups. */
 export const destinationFlag = string({
-  aliases: ['backups'],
   description: 'directory or s3://bucket/prefix that holds the backups; created if missing',
   env: 'NOKV_BACKUPS',
   helpValue: 'TARGET',

@@ -12,15 +12,6 @@ export function toggle(options: Partial<BooleanFlag<boolean>>): BooleanFlag<bool
 
 /** Returns the same flags, listed under their own heading in the help. */
 export function inGroup<T extends Flags>(helpGroup: string, flags: T): T {
-  return withProperties(flags, { helpGroup });
-}
-
-/** Returns the same flags, left out of the help and of Tab completion. */
-export function hiddenFlags<T extends Flags>(flags: T): T {
-  return withProperties(flags, { hidden: true });
-}
-
-function withProperties<T extends Flags>(flags: T, properties: object): T {
-  const entries = Object.entries(flags).map(([name, flag]) => [name, { ...flag, ...properties }]);
+  const entries = Object.entries(flags).map(([name, flag]) => [name, { ...flag, helpGroup }]);
   return Object.fromEntries(entries) as T;
 }

@@ -1,7 +1,7 @@
 /**
  * Flags shared by the `migrate` commands. Their `--cluster` goes together with `--workdir`, and has its own variable,
- * so that an exported NOKV_CLUSTER does not change what they do. Only a required `--cluster` falls back to
- * NOKV_CLUSTER; see variables.ts.
+ * so that an exported NOKV_CLUSTER does not change what they do. The aliases and the ignored flags are those of
+ * the Go system's commands.
  */
 
 import { integer, string } from '@oclif/core/flags';
@@ -44,7 +44,7 @@ export const statusFlags = {
 export const replicaChangeFlags = {
   cluster: string({
     aliases: ['addr'],
-    description: 'address of a node of the cluster; the first address in NOKV_CLUSTER is the fallback',
+    description: 'address of a node of the cluster',
     env: 'NOKV_NODE_ADDR',
     helpValue: 'HOST:PORT',
     required: true,
@@ -62,7 +62,7 @@ export const replicaChangeFlags = {
     default: 30_000,
   }),
   'poll-interval': durationFlag({
-    description: 'ignored, and accepted for compatibility; the command polls every half second',
+    description: 'ignored, and accepted for scripts of the Go system; the command polls every half second',
     env: 'NOKV_POLL_INTERVAL',
     default: 200,
   }),
@@ -83,7 +83,7 @@ export const replicaFlags = {
     min: 1,
   }),
   'target-addr': string({
-    description: "ignored, and accepted for compatibility; the nodes know each other's addresses",
+    description: "ignored, and accepted for scripts of the Go system; the nodes know each other's addresses",
     env: 'NOKV_TARGET_ADDR',
     helpValue: 'HOST:PORT',
   }),

@@ -6,7 +6,7 @@
 
 import type { FlagInput } from '@oclif/core/interfaces';
 import { NokvError } from '../../base/errors.js';
-import { variableOf } from './variables.js';
+import { ambiguousNameOf, isSet } from './variables.js';
 
 /** The static property with which a command declares that it changes rows. */
 export interface SelectionRules {
@@ -48,7 +48,7 @@ export function refuseIgnoredSelection(
   if (changesRows === undefined) return;
   const handled = [...Object.values(flags).map(({ env }) => env), ...changesRows.unaffectedBy];
   for (const own of [...Object.keys(KEY_SPACES), ...(values['prefix'] === undefined ? [] : BOUNDS)]) {
-    const variable = variableOf({ env: own });
+    const variable = isSet(own) ? own : ambiguousNameOf(own);
     if (variable === undefined) continue;
     const value = process.env[variable] ?? '';
     if (handled.includes(own) || handled.includes(`${own}=${value}`) || KEY_SPACES[own]?.includes(value) === true) {

@@ -1,6 +1,6 @@
 /**
- * Environment variables as a source of flag values. oclif reads one variable for each flag. This module adds fallback
- * names, strict booleans, lists, and a note when a variable changes which rows a command works on.
+ * Environment variables as a source of flag values. oclif reads one variable for each flag. This module adds strict
+ * booleans, lists, a note when a variable changes which rows a command works on, and the refusal of an ambiguous name.
  */
 
 import type { FlagInput } from '@oclif/core/interfaces';
@@ -9,10 +9,11 @@ import { parseBoolean } from '../../base/text/boolean-text.js';
 import type { Parsed } from './target.js';
 
 /**
- * Each key is a name that several unrelated flags share. It applies to a flag only if that flag's own variable, one of
- * the listed names, is not set. docs/reference/cli.md has the same table.
+ * Each key is a name that 0.10.0 applied to all flags with the listed variables. It sets none of them, but a script
+ * that still exports it would silently get other rows, files or addresses, so a command refuses it. NOKV_YES and
+ * NOKV_QUICK are not listed, because a command that ignores them only asks or checks more.
  */
-export const SHARED_VARIABLES: Readonly<Record<string, readonly string[]>> = {
+const AMBIGUOUS: Readonly<Record<string, readonly string[]>> = {
   NOKV_ADDR: ['NOKV_LISTEN_ADDR', 'NOKV_NODE_ADDR', 'NOKV_NEW_STORE_ADDR'],
   NOKV_AS_OF: ['NOKV_READ_AS_OF', 'NOKV_VERIFY_AS_OF'],
   NOKV_FROM: ['NOKV_FROM_KEY'],
@@ -22,13 +23,11 @@ export const SHARED_VARIABLES: Readonly<Record<string, readonly string[]>> = {
   NOKV_OUT: ['NOKV_EXPORT_OUT', 'NOKV_REPAIR_OUT', 'NOKV_SST_OUT'],
   NOKV_PEER: ['NOKV_STORE_PEERS', 'NOKV_PD_PEERS'],
   NOKV_PREFIX: ['NOKV_KEY_PREFIX', 'NOKV_DELETE_PREFIX'],
-  NOKV_QUICK: ['NOKV_BACKUP_QUICK', 'NOKV_DOCTOR_QUICK'],
   NOKV_REGION: ['NOKV_FIRST_REGION'],
   NOKV_REPLICAS: ['NOKV_REGION_REPLICAS', 'NOKV_MIGRATE_REPLICAS'],
   NOKV_STORE: ['NOKV_FIRST_STORE'],
   NOKV_TO: ['NOKV_TO_KEY', 'NOKV_RESTORE_TO', 'NOKV_LEADER_STORE'],
   NOKV_TOP: ['NOKV_LARGEST_TOP', 'NOKV_REGIONS_TOP'],
-  NOKV_YES: ['NOKV_DELETE_YES', 'NOKV_CLUSTER_DOWN_YES'],
 };
 
 /** The variables of flags that choose the rows or records that a command reads or deletes. */
@@ -57,31 +56,47 @@ const SELECTING: ReadonlySet<string> = new Set([
 
 type Flag = FlagInput[string];
 
-/** Returns the flag definitions to pass to oclif's parser, each bound to the variable that is in effect. */
+/**
+ * Returns the flag definitions to pass to oclif's parser. The parser then throws NOKV_INVALID if only an ambiguous
+ * variable gives a value for a flag.
+ */
 export function bindVariables(flags: FlagInput): FlagInput {
-  const entries = Object.entries(flags).map(([name, flag]) => [name, bound(flag)] as const);
+  const entries = Object.entries(flags).map(([name, flag]) => [name, bound(name, flag)] as const);
   return Object.fromEntries(entries);
 }
 
-function bound(flag: Flag): Flag {
-  const variable = variableOf(flag);
+function bound(name: string, flag: Flag): Flag {
+  const variable = flag.env;
   if (variable === undefined) return flag;
-  if (flag.type !== 'boolean') return { ...flag, env: variable };
+  if (!isSet(variable)) {
+    const ambiguous = ambiguousNameOf(variable);
+    // The parser asks for a default only if the flag is not given, and before it reports a missing flag.
+    return ambiguous === undefined ? flag : { ...flag, default: () => refuseAmbiguous(ambiguous, name, variable) };
+  }
+  if (flag.type !== 'boolean') return flag;
   const value = parseBoolean(process.env[variable]);
   // A variable that only repeats the default must not conflict with an exclusive flag.
   if (value === undefined || value === (flag.default ?? false)) return { ...flag, env: '' };
   // oclif knows fewer words, and reads every other word as false.
   process.env[variable] = String(value);
-  return { ...flag, env: variable };
+  return flag;
 }
 
-/** Returns the name of the variable that sets the flag. An empty variable counts as not set. */
-export function variableOf({ env: own, required }: Pick<Flag, 'env' | 'required'>): string | undefined {
-  if (own === undefined) return undefined;
-  const shared = Object.keys(SHARED_VARIABLES).filter((name) => SHARED_VARIABLES[name]?.includes(own));
-  // A `migrate` command that cannot run without --cluster falls back to the variable of all other commands.
-  const last = own === 'NOKV_NODE_ADDR' && required === true ? ['NOKV_CLUSTER'] : [];
-  return [own, ...shared, ...last].find((name) => (process.env[name] ?? '') !== '');
+/** An empty variable counts as not set. */
+export function isSet(variable: string): boolean {
+  return (process.env[variable] ?? '') !== '';
+}
+
+/** Returns the ambiguous name that is set and may be meant as the variable `own`, if there is one. */
+export function ambiguousNameOf(own: string): string | undefined {
+  return Object.keys(AMBIGUOUS).find((name) => AMBIGUOUS[name]?.includes(own) === true && isSet(name));
+}
+
+function refuseAmbiguous(variable: string, flag: string, own: string): never {
+  throw new NokvError('NOKV_INVALID', `Cannot apply ${variable}: it is not the variable of --${flag}`, {
+    hint: `Give --${flag}, or set ${own}. If ${variable} is not meant for this command, put ${variable}= in front of it`,
+    details: { variable },
+  });
 }
 
 /**
@@ -93,14 +108,12 @@ export function applyVariables(parsed: Parsed, flags: FlagInput): string[] {
   overrideCredentials(parsed, given);
   const notes: string[] = [];
   for (const [name, flag] of Object.entries(flags)) {
-    const variable = variableOf(flag);
-    if (variable === undefined || given.has(name)) continue;
+    const variable = flag.env;
+    if (variable === undefined || !isSet(variable) || given.has(name)) continue;
     const text = process.env[variable] ?? '';
     if (flag.type === 'boolean') checkBoolean(variable, text);
     else if (flag.multiple === true) parsed.flags[name] = listOf(parsed.flags[name], flag.delimiter);
-    // NOKV_CLUSTER may list several nodes, but the `migrate` commands take one and discover the others.
-    else if (variable === 'NOKV_CLUSTER' && flag.env !== variable) parsed.flags[name] = listOf(text, ',')[0];
-    if (SELECTING.has(flag.env ?? '')) {
+    if (SELECTING.has(variable)) {
       notes.push(`${variable} selects rows: it is applied as --${name} ${JSON.stringify(text)}`);
     }
   }

@@ -9,7 +9,6 @@ import { type Column, right } from '../format/table.js';
 
 /** `--from TARGET` for the commands that read existing backups. */
 export const backupsFlag = string({
-  aliases: ['backups'],
   description: 'directory or s3://bucket/prefix that holds the backups',
   env: 'NOKV_BACKUPS',
   helpValue: 'TARGET',

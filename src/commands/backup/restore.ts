@@ -41,13 +41,11 @@ export default class BackupRestore extends BaseCommand<typeof BackupRestore> {
   static readonly otherTarget = 'to';
   static override flags = {
     from: string({
-      aliases: ['backups'],
       description: 'directory or s3://bucket/prefix that holds the backups; required except with --abandon',
       env: 'NOKV_BACKUPS',
       helpValue: 'TARGET',
     }),
     to: string({
-      aliases: ['out'],
       description: 'directory of the new database; it must be absent or empty',
       env: 'NOKV_RESTORE_TO',
       helpValue: 'NEWDIR',

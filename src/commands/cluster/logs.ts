@@ -19,7 +19,6 @@ export default class ClusterLogs extends BaseCommand<typeof ClusterLogs> {
       env: 'NOKV_FOLLOW',
     }),
     last: integer({
-      aliases: ['lines'],
       description: 'start with this many recent lines of each node',
       env: 'NOKV_LINES',
       default: 50,

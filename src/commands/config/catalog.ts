@@ -22,7 +22,6 @@ export default class ConfigCatalog extends InspectingCommand<typeof ConfigCatalo
   static override flags = {
     config: configFlag,
     store: integer({
-      aliases: ['store-id'],
       description: 'id of the store, from 1',
       env: 'NOKV_STORE_ID',
       exactlyOne: ['store', 'pd-member'],

@@ -20,7 +20,6 @@ export default class ConfigExplain extends InspectingCommand<typeof ConfigExplai
     config: configFlag,
     scope: scopeFlag(),
     store: integer({
-      aliases: ['store-id'],
       description: 'id of the store',
       env: 'NOKV_STORE_ID',
       default: 1,

@@ -1,5 +1,4 @@
-import { clusterFlags, optionalWorkdirFlag } from '../../cli/flags/common-flags.js';
-import { hiddenFlags } from '../../cli/flags/flag-builders.js';
+import { workdirFlag } from '../../cli/flags/common-flags.js';
 import { digestTimeFlag } from '../../cli/flags/time-flag.js';
 import { DigestCommand } from '../regions/verify.js';
 
@@ -17,14 +16,9 @@ export default class MigrateVerify extends DigestCommand<typeof MigrateVerify> {
     '<%= config.bin %> migrate verify --as-of 2h --workdir ./data',
     '<%= config.bin %> migrate verify --as-of 1798135200000 --workdir ./copy',
   ];
-  static override flags = {
-    workdir: optionalWorkdirFlag,
-    'as-of': digestTimeFlag,
-    // `migrate verify --cluster` is the former name of `regions verify`.
-    ...hiddenFlags(clusterFlags),
-  };
+  static override flags = { workdir: workdirFlag, 'as-of': digestTimeFlag };
 
   override run(): Promise<object> {
-    return this.digest(this.flags);
+    return this.digestWorkdir(this.flags.workdir, this.flags['as-of']);
   }
 }

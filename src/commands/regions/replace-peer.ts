@@ -16,7 +16,6 @@ export default class RegionsReplacePeer extends CopyingCommand<typeof RegionsRep
     ...confChangeFlags,
     wait: copyWaitFlag,
     'new-store': integer({
-      aliases: ['with'],
       description: 'id of the store that replaces --store',
       env: 'NOKV_WITH',
       required: true,

@@ -12,7 +12,6 @@ export default class RegionsTransferLeader extends InspectingCommand<typeof Regi
   ];
   static override flags = {
     store: integer({
-      aliases: ['to'],
       description: 'id of the store that becomes the leader',
       env: 'NOKV_LEADER_STORE',
       required: true,

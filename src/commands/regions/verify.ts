@@ -17,26 +17,15 @@ import { familyName } from '../../engine/key.js';
 import { createNodeEnv } from '../../index.js';
 import { digestDatabase } from '../../migrate/digest-database.js';
 
-/** The flags that DigestCommand reads. Exactly one of `workdir` and `cluster` is set. */
-interface DigestFlags extends ClusterFlags {
-  readonly workdir?: string | undefined;
-  readonly 'as-of': number | undefined;
-}
-
 /**
  * The base of `regions verify` and `migrate verify`. Both print a digest of all live rows, and the former compares
  * replicas.
  */
 export abstract class DigestCommand<T extends typeof Command> extends InspectingCommand<T> {
-  /** Prints the digest of the workdir or of the cluster. Returns the result for --json. */
-  protected digest(flags: DigestFlags): Promise<object> {
-    const { workdir } = flags;
-    return workdir === undefined ? this.#digestCluster(flags) : this.#digestWorkdir(workdir, flags);
-  }
-
-  async #digestWorkdir(workdir: string, flags: DigestFlags): Promise<object> {
+  /** Prints the digest of a workdir. Returns the result for --json. */
+  protected async digestWorkdir(workdir: string, givenAsOf: number | undefined): Promise<object> {
     const nowMs = Date.now();
-    const asOf = flags['as-of'] ?? nowMs;
+    const asOf = givenAsOf ?? nowMs;
     if (asOf < nowMs) {
       this.note('--as-of is in the past: rows that have expired since then may be gone already');
     }
@@ -54,9 +43,9 @@ export abstract class DigestCommand<T extends typeof Command> extends Inspecting
     }
   }
 
-  async #digestCluster(flags: DigestFlags): Promise<object> {
+  /** Prints the digest of a cluster, and compares its replicas. Returns the result for --json. */
+  protected async digestCluster(flags: ClusterFlags, asOf: number | undefined): Promise<object> {
     const { ClusterAdmin } = await import('../../client/admin/cluster-admin.js');
-    const asOf = flags['as-of'];
     const found = await this.withProgress({ label: 'Reading' }, (onProgress) =>
       ClusterAdmin.fromFlags(flags).digest({ asOf, signal: this.signal, onProgress }),
     );
@@ -144,7 +133,7 @@ export default class RegionsVerify extends DigestCommand<typeof RegionsVerify> {
   static override flags = { 'as-of': digestTimeFlag, ...clusterFlags };
 
   override run(): Promise<object> {
-    return this.digest(this.flags);
+    return this.digestCluster(this.flags, this.flags['as-of']);
   }
 }
 

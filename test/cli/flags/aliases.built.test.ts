@@ -1,4 +1,4 @@
-/** The former name of a flag behaves like the current one, and the help shows only the current one. */
+/** A flag has one name, apart from the Go system's name for it, which the help does not show. */
 
 import { beforeAll, expect, it } from 'vitest';
 import { nokv } from '../../commands/support/in-thread.js';
@@ -24,16 +24,15 @@ it.each([
   ['backup list --from ./backups', '--from', '--backups'],
   ['largest -w ./db --limit 1', '--limit', '--top'],
   ['config explain --config ./topology.json --store=2', '--store', '--store-id'],
-])('%s prints the same with %s and %s', (line, name, alias) => {
-  const current = run(line);
-  expect(current).toMatchObject({ status: 0, stderr: '' });
-  expect(run(line.replace(name, alias))).toEqual(current);
+])('%s takes %s, but not %s', (line, name, other) => {
+  expect(run(line)).toMatchObject({ status: 0, stderr: '' });
+  expect(run(line.replace(name, other)).status).toBe(2);
 });
 
-it('an alias overrides the variable, and cannot be combined with the current name', () => {
-  const explain = 'config explain --config ./topology.json';
-  expect(run(`${explain} --store-id 2`, { NOKV_STORE_ID: '9' }).status).toBe(0);
-  expect(run(`${explain} --store-id 2 --store 3`).status).toBe(2);
+it("the Go system's name overrides the variable, and cannot be combined with the other name", () => {
+  const status = 'migrate status -w ./db';
+  expect(run(`${status} --timeout 2s`, { NOKV_TIMEOUT: 'never' }).status).toBe(0);
+  expect(run(`${status} --timeout 2s --wait 3s`).status).toBe(2);
 });
 
 it('NOKV_STORE, which names the target of an admin command, does not say which store a node is', () => {
@@ -41,9 +40,8 @@ it('NOKV_STORE, which names the target of an admin command, does not say which s
   expect(stderr).toContain('Missing required flag store');
 });
 
-it('the help groups the commands by task and hides former names', () => {
+it('the help groups the commands by task and hides aliases', () => {
   const titles = run('--help').stdout.match(/^[A-Z]+$/gm);
   expect(titles?.join(' ')).toBe('VERSION USAGE DATA SERVE CLUSTER DIAGNOSE FILES DEVELOP');
   expect(run('serve --help').stdout).not.toContain('--store-id');
-  expect(run('migrate verify --help').stdout).not.toContain('--cluster');
 });

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { hiddenFlags, inGroup, toggle } from '../../../src/cli/flags/flag-builders.js';
+import { inGroup, toggle } from '../../../src/cli/flags/flag-builders.js';
 
 describe('flag builders', () => {
   const flags = { yes: toggle({ env: 'NOKV_YES' }) };
@@ -8,9 +8,8 @@ describe('flag builders', () => {
     expect(flags.yes).toMatchObject({ type: 'boolean', env: 'NOKV_YES', default: false });
   });
 
-  it('grouping and hiding change copies, because commands share flags', () => {
+  it('grouping changes copies, because commands share flags', () => {
     expect(inGroup('RUN', flags).yes).toEqual({ ...flags.yes, helpGroup: 'RUN' });
-    expect(hiddenFlags(flags).yes).toEqual({ ...flags.yes, hidden: true });
-    expect([flags.yes.helpGroup, flags.yes.hidden]).toEqual([undefined, undefined]);
+    expect(flags.yes.helpGroup).toBeUndefined();
   });
 });

@@ -1,12 +1,11 @@
 /** Tests the input that a command takes from environment variables and from the files that its flags name. */
 
-import { readFileSync, writeFileSync } from 'node:fs';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeAll, describe, expect, it } from 'vitest';
-import { SHARED_VARIABLES } from '../../../src/cli/flags/variables.js';
 import { readSecretFile } from '../../../src/config/secret-file.js';
 import { shellHome } from '../../commands/support/in-shell.js';
-import { ROOT, RUN_JS, runNode } from '../../commands/support/spawn.js';
+import { RUN_JS, runNode } from '../../commands/support/spawn.js';
 
 const { home, run } = shellHome();
 
@@ -35,13 +34,11 @@ describe('a boolean variable', () => {
   });
 });
 
-describe('a variable that several flags share', () => {
-  it('applies, and the command says that it selects rows', async () => {
-    expect(await run('NOKV_TO=./restored nokv export -w db')).toEqual({
-      status: 0,
-      stdout: '',
-      stderr: 'NOKV_TO selects rows: it is applied as --to "./restored"\n',
-    });
+describe('an ambiguous variable', () => {
+  it('is refused, with the name of the right one', async () => {
+    const refused = await run('NOKV_TO=./restored nokv export -w db');
+    expect(refused).toMatchObject({ status: 2, stdout: '' });
+    expect(refused.stderr).toMatch(/Cannot apply NOKV_TO.*NOKV_TO_KEY/s);
   });
 
   it("gives way to the flag's own variable, and to the flag", async () => {
@@ -51,19 +48,10 @@ describe('a variable that several flags share', () => {
     const flag = await run('NOKV_TO=a NOKV_RESTORE_TO=a nokv count -w db --to c');
     expect(flag).toEqual({ status: 0, stdout: '2\n', stderr: '' });
   });
-
-  it('is the fallback only of variables that exist and are documented', () => {
-    const manifest = readFileSync(join(ROOT, 'oclif.manifest.json'), 'utf8');
-    const page = readFileSync(join(ROOT, 'docs/reference/cli.md'), 'utf8');
-    for (const name of Object.values(SHARED_VARIABLES).flat()) {
-      expect(manifest).toContain(`"env": "${name}"`);
-      expect(page).toContain(`\`${name}\``);
-    }
-  });
 });
 
 it('the variable of a repeatable flag is a list', async () => {
-  const { stderr } = await run('NOKV_PEER=2=127.0.0.1:1,2=127.0.0.1:2 nokv pd -w pd');
+  const { stderr } = await run('NOKV_PD_PEERS=2=127.0.0.1:1,2=127.0.0.1:2 nokv pd -w pd');
   expect(stderr).toContain('two members have the same id');
 });
 

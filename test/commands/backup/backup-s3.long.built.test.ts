@@ -107,7 +107,7 @@ describe.runIf(hasS3Server())('a target in S3', () => {
       [`create --workdir data --to ${TARGET}`, /^backup 2: /],
       [`list --from ${TARGET}`, /^ +1 .*\n +2 /m],
       [`prune --from ${TARGET} --keep 1`, /^removed 1 backup/],
-      [`verify --backups ${TARGET} --rate-limit 10MiB`, /^sound +1 backup/],
+      [`verify --from ${TARGET} --rate-limit 10MiB`, /^sound +1 backup/],
       [`restore --from ${TARGET} --to copy`, /^restored backup 2 /],
     ] as const) {
       const expected = { status: 0, stdout: expect.stringMatching(output), stderr: '' };

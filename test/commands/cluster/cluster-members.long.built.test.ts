@@ -56,7 +56,7 @@ describe('a node that is unknown to the cluster', () => {
     moved = `127.0.0.1:${await freePort()}`;
     await serve(moved);
     // The store can lead only once the others reach it.
-    const lead = ['regions', 'transfer-leader', '--cluster', cluster, '--to', '4'];
+    const lead = ['regions', 'transfer-leader', '--cluster', cluster, '--store', '4'];
     let led = await nokv(...lead);
     // On a busy machine they may take longer to find it than the command waits.
     while (led.status === 7) led = await nokv(...lead);
@@ -67,7 +67,7 @@ describe('a node that is unknown to the cluster', () => {
     // One store leaves, and later replaces another one.
     const removed = await nokv('regions', 'remove-peer', '--cluster', cluster, '--store', '3');
     expect(removed.stdout).toContain('stores 1, 2, 4');
-    const exchange = ['--cluster', cluster, '--store', '2', '--with', '3'];
+    const exchange = ['--cluster', cluster, '--store', '2', '--new-store', '3'];
     const replaced = await nokv('regions', 'replace-peer', ...exchange);
     expect(replaced).toMatchObject({ status: 0, stderr: '' });
     expect(replaced.stdout).toContain('stores 1, 3, 4');

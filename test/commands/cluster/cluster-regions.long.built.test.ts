@@ -59,7 +59,7 @@ describe('a cluster with several regions', () => {
     // PD balances the leaders, and could undo the transfer before the next command has started.
     const members = ['pd-1', 'pd-2', 'pd-3'];
     for (const member of members) nokvData('cluster', 'stop', member, '--home', home);
-    nokvData('regions', 'transfer-leader', '--region', '3', '--to', '2', ...cluster);
+    nokvData('regions', 'transfer-leader', '--region', '3', '--store', '2', ...cluster);
     const { regions } = nokvData('regions', ...cluster) as { regions: readonly object[] };
     for (const member of members) nokvData('cluster', 'start', member, '--home', home);
     expect(nokv(['cluster', 'health', '--wait', '20s', '--home', home]).status).toBe(0);

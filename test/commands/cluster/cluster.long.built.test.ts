@@ -45,7 +45,7 @@ describe('nokv cluster', () => {
 
   it('transfers leadership to another store', () => {
     const [first] = nodesOf(home) as [PlaygroundNode];
-    const to = ['regions', 'transfer-leader', '--cluster', first.address, '--to'];
+    const to = ['regions', 'transfer-leader', '--cluster', first.address, '--store'];
     for (const store of ['2', '3', '3']) output(...to, store);
     expect(output('regions', '--cluster', first.address)).toMatch(/leader/);
     expect(output(...to, '3')).toContain('store 3 leads already');
@@ -68,10 +68,10 @@ describe('nokv cluster', () => {
   it('gives that node a new replica on request', () => {
     const [first, second] = nodesOf(home) as [PlaygroundNode, PlaygroundNode];
     const cluster = ['--cluster', first.address];
-    output('regions', 'transfer-leader', ...cluster, '--to', '1');
+    output('regions', 'transfer-leader', ...cluster, '--store', '1');
     expect(output('regions', 'remove-peer', ...cluster, '--store', '2')).toContain('stores 1, 3');
     const file = join(home, 'raft_config.json');
-    output('config', 'catalog', '--config', file, '--store-id', '2', '--workdir', second.workdir);
+    output('config', 'catalog', '--config', file, '--store', '2', '--workdir', second.workdir);
     run('cluster', 'start', 'node-2', '--home', home);
     expect(output('regions', 'add-peer', ...cluster, '--store', '2')).toMatch(/stores .*2/);
     expect(run('cluster', 'health', '--wait', '10s', '--home', home).status).toBe(0);
@@ -102,10 +102,10 @@ describe('nokv config', () => {
     expect(output('config', 'explain', '--config', file, '--scope', 'docker')).toContain('docker_addr');
     expect(run('config', 'init', '--config', file).status).toBe(2);
     const workdir = join(base, 'one');
-    const catalog = ['config', 'catalog', '--config', file, '--store-id', '1', '--workdir', workdir];
+    const catalog = ['config', 'catalog', '--config', file, '--store', '1', '--workdir', workdir];
     expect(output(...catalog)).toBe(`${workdir} belongs to store 1\n`);
     expect(output(...catalog)).toBe(`${workdir} belongs to store 1\n`);
-    expect(run('config', 'catalog', '--config', file, '--store-id', '9').status).toBe(2);
+    expect(run('config', 'catalog', '--config', file, '--store', '9').status).toBe(2);
     expect(run('get', 'a', '--workdir', workdir).status).not.toBe(0);
     expect(run('check', '--workdir', workdir).status).toBe(0);
     const text = readFileSync(file, 'utf8').replace('"stores"', '"store"');

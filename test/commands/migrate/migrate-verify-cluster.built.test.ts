@@ -28,13 +28,6 @@ it('regions verify names a replica that differs, and one that does not answer', 
     expect(one).toMatchObject({ digest: data.digest, difference: null, problem: '' });
   }
 
-  // The former name of the command compares the same replicas.
-  const former = await nokv('migrate', 'verify', '--json', ...at);
-  expect(JSON.parse(former.stdout)).toMatchObject({
-    ok: true,
-    data: { ...data, as_of: expect.any(Number) as unknown },
-  });
-
   const last = nodes[2] as ClusterNode;
   const [newest] = [...last.db.db.versions('b')];
   await last.db.db.put('b', '2', { version: newest?.version ?? 0 });

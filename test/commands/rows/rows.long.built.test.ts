@@ -378,7 +378,7 @@ describe('scan', () => {
   it('are counted, and the largest named', () => {
     expect(nokv(['count'], scanned)).toEqual({ status: 0, stdout: `${ROWS + 1}\n`, stderr: '' });
     expect(nokv(['count', '--prefix=row:0001'], scanned).stdout).toBe('10\n');
-    const run = nokv(['largest', '--top=2'], scanned);
+    const run = nokv(['largest', '--limit=2'], scanned);
     expect(run).toMatchObject({ status: 0, stderr: '' });
     expect(run.stdout).toMatch(/^20,001 rows, .*\n\nPREFIX +ROWS +SIZE +SHARE +LARGEST\nrow: +20,000 /);
     const { data } = json(nokv(['largest', '--json'], scanned).stdout) as { data: object };

@@ -59,7 +59,7 @@ describe('servers', () => {
     [http.pd, http.store, http.gateway, http.embedded, embedded] = rest as [0, 0, 0, 0, 0];
     const at = (port: number | undefined): string => `127.0.0.1:${port}`;
     store = at(storePort);
-    await start(`pd --init -w data/pd --addr ${at(pd)} --http-addr ${at(http.pd)}`, {
+    await start(`pd --init -w data/pd --addr ${at(pd)} --metrics-addr ${at(http.pd)}`, {
       NOKV_SECRET_FILE: 'secret',
     });
     await start(
@@ -209,7 +209,7 @@ it('control characters from a file or an argument are printed as escapes', async
   topology.stores[0] = { ...topology.stores[0], work_dir: 'a\x1b[2J\x9b\u202e\nb' };
   writeFileSync(file, JSON.stringify(topology));
   const { stdout, stderr } = await run(
-    'nokv config stores; nokv config stores --json; nokv config explain --store-id 1; nokv "\x1b[2J"',
+    'nokv config stores; nokv config stores --json; nokv config explain --store 1; nokv "\x1b[2J"',
   );
   expect(stdout).toContain('a\\x1b[2J\\x9b\\u202e\\x0ab');
   expect(stdout).toContain('a\\u001b[2J\\u009b\\u202e\\nb');
