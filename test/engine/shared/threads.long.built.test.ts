@@ -11,8 +11,8 @@ const LIBRARY = pathToFileURL(`${ROOT}/dist/index.js`).href;
 
 /**
  * Each batch gives all rows of a group one value, and increments the counter. A snapshot of a group must therefore have
- * equal values, and the counter never decreases. Two threads make READS calls each, and one thread is terminated
- * midway.
+ * equal values, and the counter never decreases. Two threads read until they have made their number of calls and the
+ * writer has flushed four times. A third thread is terminated midway.
  */
 const READER = `
   Promise.all([import('node:worker_threads')]).then(async ([{ workerData, parentPort }]) => {
@@ -23,7 +23,8 @@ const READER = `
       if (new Set(values).size > 1) throw new Error(what + ' of two batches: ' + values.join());
     };
     let last = 0;
-    for (let i = 0; i < workerData.reads; i++) {
+    const awaitsFlushes = () => !workerData.isLeft && Atomics.load(workerData.flushes, 0) < 4;
+    for (let i = 0; i < workerData.reads || awaitsFlushes(); i++) {
       const counter = Number(text(reader.get('counter')));
       if (counter < last) throw new Error('counter fell from ' + last + ' to ' + counter);
       last = counter;
@@ -56,8 +57,9 @@ const WRITER = `
   const [, library, directory, memtable] = process.argv;
   const { open } = await import(library);
   const db = await open(directory, { memtable, memtableBytes: 1 << 18, tableBytes: 1 << 18, l0CompactionTrigger: 2 });
+  const flushes = new Int32Array(new SharedArrayBuffer(4));
   const start = (reads, isLeft) =>
-    new Worker(process.env.READER, { eval: true, workerData: { library, handle: db.handle, reads, isLeft } });
+    new Worker(process.env.READER, { eval: true, workerData: { library, handle: db.handle, reads, isLeft, flushes } });
   const ended = (worker) => new Promise((resolve, reject) => worker.on('error', reject).on('exit', resolve));
   let isOver = false;
   const readers = Promise.all([ended(start(4000, false)), ended(start(4000, false))]).finally(() => (isOver = true));
@@ -76,13 +78,13 @@ const WRITER = `
       batches.push(db.batch([...first, ...rest, { type: 'put', key: 'counter', value: String(n) }]));
     }
     await Promise.all(batches);
+    if (n % 80 === 0) Atomics.store(flushes, 0, db.stats().flush.completed);
     await new Promise(setImmediate);
   }
   const codes = await readers;
   await gone;
-  const flushes = db.stats().flush.completed;
   while (process.platform === 'linux' && db.stats().readers.snapshots > 0) await new Promise(setImmediate);
-  console.log(JSON.stringify({ codes, hasFlushed: flushes > 3 }));
+  console.log(JSON.stringify({ codes, hasFlushed: flushes[0] > 3 }));
   await db.close();
 `;
 
