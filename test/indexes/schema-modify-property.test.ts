@@ -7,7 +7,7 @@ import { expect, it } from 'vitest';
 import { z } from 'zod';
 import { Prng } from '../../src/base/prng.js';
 import { startEmbedded } from '../conformance/forms.js';
-import { repetitions, SEED } from '../support/depth.js';
+import { IS_FULL, seeds } from '../support/depth.js';
 
 type Fields = Record<string, number | undefined>;
 
@@ -98,9 +98,9 @@ function randomInputs(random: Prng, { inputs }: Plan, inFour: number): Fields {
   return Object.fromEntries(chosen.map(({ name }) => [name, pick(random, [0, 1, 2, 7, 300])]));
 }
 
-it('leaves no computed field that contradicts its changed input', async () => {
+it.each(seeds(1, 20))('leaves no computed field that contradicts its changed input, seed %i', async (seed) => {
   const { db, settled } = await startEmbedded('one process');
-  const random = new Prng(SEED);
+  const random = new Prng(seed);
   const counts = { followed: 0, refused: 0 };
   const play = async (plan: Plan): Promise<void> => {
     const [original, drawn] = [randomInputs(random, plan, 3), randomInputs(random, plan, 2)];
@@ -129,7 +129,7 @@ it('leaves no computed field that contradicts its changed input', async () => {
       if (actual[name] !== stored[name]) counts.followed++;
     }
   };
-  const rounds = repetitions(300, 20_000);
+  const rounds = IS_FULL ? 1000 : 300;
   for (let round = 0; round < rounds; round++) await settled(play(planOf(random)));
   expect(Math.min(counts.followed, counts.refused)).toBeGreaterThan(rounds / 30);
 });
