@@ -8,7 +8,7 @@ import { entryKeyLength, entryKind, entryValueLength, entryValueStart, KIND_VALU
 import { rowBytesOf } from '../sst/size-samples.js';
 
 /** Every row of this size is in the sample. Of the smaller rows, one is chosen for each STEP bytes. */
-const STEP = 4 * KIB;
+const STEP = 2 * KIB;
 
 export class WeightedEntries {
   /** The offsets of the chosen entries, in order of insertion. Callers must not modify it. */
