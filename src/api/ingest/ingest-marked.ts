@@ -1,5 +1,5 @@
 /**
- * Ingests tables with keys of collections for a program, and marks the indexes that they bypass. The marked copies of
+ * Ingests tables with keys of collections into a workdir, and marks the indexes that they bypass. The marked copies of
  * tables (marked-tables.ts) are staged in the workdir, where they are encrypted like its other files.
  */
 
@@ -8,6 +8,7 @@ import type { Db } from '../../engine/db.js';
 import { checkForeign, type IngestOptions, type IngestResult } from '../../engine/external/ingest-sources.js';
 import { removeTablesLater } from '../../engine/external/remove-tables.js';
 import { parseStagedName, STAGED_MS_MAX, stagedPrefix } from '../../engine/files/file-names.js';
+import { settledFile } from '../../engine/files/settled-path.js';
 import type { TableMeta } from '../../engine/table-meta.js';
 import { IngestMarks } from './mark-ingested.js';
 import { ingestMarkedTables } from './marked-tables.js';
@@ -15,28 +16,28 @@ import { ingestMarkedTables } from './marked-tables.js';
 /** Stands for the id of a member in the staged names of the copies. */
 const NO_MEMBER = '0'.repeat(16);
 
-/** `files` are absolute paths, and `db` is a database of the public API. @throws (rejects) as Db.ingest */
+/** Without `marks`, `db` must be a database of the public API. @throws (rejects) as Db.ingest */
 export async function ingestMarked(
   db: Db,
   files: readonly string[],
   { move, signal }: IngestOptions,
   ingest: (paths: readonly string[]) => Promise<IngestResult>,
+  marks = new IngestMarks(
+    () => Promise.resolve(db),
+    () => undefined,
+  ),
 ): Promise<IngestResult> {
   const { env, tree, workdir } = db.parts;
   await removeAbandonedCopies(env, workdir);
   const prefix = stagedPrefix({ member: NO_MEMBER, stagedMs: env.clock.nowMs() }, env.random.u32());
   const copies: string[] = [];
   const newPath = (path: string, meta: TableMeta): string => {
-    checkForeign(tree, { path, meta });
+    checkForeign(tree, { path: settledFile(env.fs, path), meta });
     copies.push(env.fs.join(workdir, `${prefix}${copies.length}.sst`));
     return copies.at(-1) as string;
   };
-  const marks = new IngestMarks(
-    () => Promise.resolve(db),
-    () => undefined,
-  );
   try {
-    return await ingestMarkedTables(env, files, { newPath, copyFs: env.fs, move, signal }, async (paths) => {
+    return await ingestMarkedTables(env, files, { newPath, move, signal }, async (paths) => {
       await marks.before(env.fs, paths);
       return marks.after(ingest(paths));
     });

@@ -4,7 +4,7 @@
  * lack the rows of the target.
  */
 
-import type { Env, Fs } from '../../base/env.js';
+import type { Env } from '../../base/env.js';
 import { limitOfFile } from '../../base/files/file-access.js';
 import { runSliced } from '../../base/time/sliced-work.js';
 import { BlockCache } from '../../engine/cache/block-cache.js';
@@ -30,8 +30,6 @@ interface CopyOptions {
    * `move` may not remove. The caller removes the copies.
    */
   readonly newPath: (file: string, meta: TableMeta) => string | Promise<string>;
-  /** The file system of the copies. Outside a workdir it must be the plain one, because external tables are plain. */
-  readonly copyFs: Fs;
   /** Removes the originals of the copies after the ingest. */
   readonly move: boolean | undefined;
   readonly signal: AbortSignal | undefined;
@@ -64,7 +62,7 @@ export async function ingestMarkedTables<
  * returns, and returns that path.
  * @throws (rejects) CorruptionError, FormatError, IoError; the errors of `newPath`; the reason of `signal`
  */
-async function markedTable(env: Env, path: string, { newPath, copyFs, signal }: CopyOptions): Promise<string> {
+async function markedTable(env: Env, path: string, { newPath, signal }: CopyOptions): Promise<string> {
   const reader = TableReader.openAlone(env.fs, path, new BlockCache(0));
   try {
     // The ingest refuses a table that a flush or a compaction has written, and its error should name the original.
@@ -74,7 +72,7 @@ async function markedTable(env: Env, path: string, { newPath, copyFs, signal }: 
       const [corruption] = await runSliced(reader.verifyInSlices(), env.clock, { signal });
       if (corruption !== undefined) throw corruption;
       const copy = await newPath(path, reader.meta);
-      await writeCopy({ ...env, fs: copyFs }, reader, copy, signal);
+      await writeCopy(env, reader, copy, signal);
       return copy;
     }
     return path;

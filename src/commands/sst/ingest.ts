@@ -20,10 +20,8 @@ import type { ReachedCluster } from '../../client/reach-cluster.js';
 import type { Db } from '../../engine/db.js';
 import { refusePlainSource } from '../../engine/encryption/single-files.js';
 import type { BuiltTable } from '../../engine/external/built-table.js';
-import { checkForeign } from '../../engine/external/ingest-sources.js';
 import type { IngestedTable } from '../../engine/external/ingest.js';
 import { settledFile } from '../../engine/files/settled-path.js';
-import type { TableMeta } from '../../engine/table-meta.js';
 import { FORMAT_REDIS_7_4 } from '../../engine/write/format-gate.js';
 
 /** The interval between progress updates. */
@@ -133,22 +131,20 @@ export default class SstIngest extends BaseCommand<typeof SstIngest> {
     return summary;
   }
 
-  /** Runs `ingestMarkedTables` with copies in the temporary directory. */
+  /** Runs `ingestMarkedTables` for a cluster, with copies in the temporary directory. */
   async #withMarkedTables(
     env: Env,
     files: readonly string[],
     ingest: (paths: readonly string[]) => Promise<Ingested>,
-    checkOriginal?: (file: string, meta: TableMeta) => void,
   ): Promise<Ingested> {
     const { ingestMarkedTables } = await import('../../api/ingest/marked-tables.js');
     const directories: string[] = [];
-    const newPath = async (file: string, meta: TableMeta): Promise<string> => {
-      checkOriginal?.(file, meta);
+    const newPath = async (file: string): Promise<string> => {
       directories.push(await mkdtemp(join(tmpdir(), 'nokv-ingest-')));
       return join(directories.at(-1) as string, basename(file));
     };
     try {
-      const options = { newPath, copyFs: env.fs.plain ?? env.fs, move: this.flags.move, signal: this.signal };
+      const options = { newPath, move: this.flags.move, signal: this.signal };
       return await ingestMarkedTables(env, files, options, ingest);
     } finally {
       for (const directory of directories) await rm(directory, { recursive: true, force: true });
@@ -207,13 +203,9 @@ export default class SstIngest extends BaseCommand<typeof SstIngest> {
         await refuseNewLayoutsIn(env, files, signal);
       }
       const marks = await this.#marks(async () => (await import('../../api/byte-place.js')).bytePlaceOf(db));
-      const ingest = async (paths: readonly string[]): Promise<Ingested> => {
-        await marks.before(env.fs, paths);
-        return marks.after(db.ingest(paths, { move, verify, signal }));
-      };
-      return await this.#withMarkedTables(env, files, ingest, (file, meta) =>
-        checkForeign(tree, { path: settledFile(env.fs, file), meta }),
-      );
+      const { ingestMarked } = await import('../../api/ingest/ingest-marked.js');
+      const options = { move, verify, signal };
+      return await ingestMarked(db, files, options, (paths) => db.ingest(paths, options), marks);
     } finally {
       clearInterval(poll);
       progress.stop();

@@ -220,13 +220,13 @@ describe('an ingest', () => {
     writer.put(key, definition);
     const file = (await writer.finish())[0]?.file as string;
     await using(target, (db) => db.batch(['a', 'b', 'd', 'e'].map((one) => ({ type: 'put', key: one, value: 'old' }))));
-    const scratch = temporaryDirectory();
-    vi.stubEnv('TMPDIR', scratch);
+    // The marked copy belongs in the workdir, where it is encrypted like the other files.
+    vi.stubEnv('TMPDIR', join(home, 'missing'));
     const { stdout } = await run(SstIngest, [file, '--workdir', target, '--move', '--json']);
     expect(JSON.parse(stdout)).toMatchObject({
       data: { tables: [{ file, entries: 3, range_deletes: 1 }], left_behind: [] },
     });
-    expect([existsSync(file), readdirSync(scratch)]).toEqual([false, []]);
+    expect([existsSync(file), readdirSync(target).filter((name) => name.startsWith('staged-'))]).toEqual([false, []]);
     await using(target, async (db) => {
       const values = await db.getMany(['a', 'b', 'd', 'e']);
       expect(values.map((one) => one && text(one))).toEqual([undefined, 'new', undefined, 'old']);
